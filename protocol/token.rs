@@ -41,6 +41,9 @@ pub struct Claims {
     /// `bigbluebutton:USER_ID` or `jitsi:ID`. Empty for a guest.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub account: String,
+    /// Extension: the holder got this token for a token of Jitsi, which need not name a user.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub from_jitsi: bool,
     /// Display name.
     pub name: String,
     /// `standard`, `ingress`, `egress`, `sip`, `agent`, `connector`, `bridge`; empty = standard.

@@ -74,7 +74,10 @@ const CRATES: [(&str, &str); 42] = [
     ("actors/revocation", "cluster protocol registry runtime storage"),
     ("actors/webhooks", "certificates cluster core media-types protocol registry runtime storage"),
     ("actors/trunks", "cluster media runtime"),
-    ("actors/rooms", "cluster core media meeting objects placement protocol runtime storage trunks webhooks"),
+    (
+        "actors/rooms",
+        "cluster core media meeting objects placement protocol revocation runtime storage trunks webhooks",
+    ),
     ("actors/streams", "certificates live recording runtime"),
     (
         "actors/egress",
@@ -88,7 +91,10 @@ const CRATES: [(&str, &str); 42] = [
     ("media/client", "media protocol"),
     ("media/crowd", "client media protocol"),
     ("media/load", "certificates crowd protocol"),
-    ("actors/integrations", "cluster core egress meeting node objects protocol registry runtime slides storage webhooks"),
+    (
+        "actors/integrations",
+        "cluster core egress meeting node objects protocol registry runtime slides storage webhooks",
+    ),
     ("actors/ingress", "client cluster core live media node protocol recording registry rooms rtmp runtime"),
     ("actors/telephone", "certificates client cluster core node placement protocol registry runtime sip voice"),
     (".", ANY),

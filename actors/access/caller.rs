@@ -2,6 +2,7 @@
 
 use starling_actor_types::standing::{Participation, Standing};
 use starling_protocol::token::{Claims, VideoGrants};
+use std::net::IpAddr;
 
 /// Time for which a host's token may prepare a meeting before its holder has entered, milliseconds: the validity of a new token.
 const PREPARATION_MS: i64 = 600_000;
@@ -19,6 +20,8 @@ pub struct Caller {
     pub unused_hosts_ms: i64,
     /// Unix time of the request, milliseconds.
     pub now_ms: i64,
+    /// Address of the client, for the audit trail. No decision depends on it.
+    pub address: Option<IpAddr>,
 }
 
 impl Caller {

@@ -9,7 +9,7 @@ mod meeting_role;
 mod ownership;
 mod policy;
 
-pub use action::{Action, Object, Recording};
+pub use action::{Action, Object, PAGE_INGRESS_IDENTITY, PAGE_INGRESS_NAME, Recording};
 pub use administration::{AdminAction, AdminRefusal, AdminRole};
 pub use caller::Caller;
 pub use denial::Denial;

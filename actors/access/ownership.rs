@@ -54,13 +54,18 @@ impl User {
         self.aliases.iter().copied().chain([Alias::of(&self.account)])
     }
 
+    /// Whether a co-owner's name applies to the user.
+    #[must_use]
+    pub fn is_named(&self, name: &str) -> bool {
+        name == self.account || self.aliases.contains(&Alias::of(name))
+    }
+
     /// The user's relation to a meeting with this owner and these co-owners.
     #[must_use]
     pub fn relation(&self, owner: Option<&str>, co_owners: &BTreeSet<String>) -> Relation {
-        let is_named = |name: &String| *name == self.account || self.aliases.contains(&Alias::of(name));
         if owner == Some(&self.account) {
             Relation::Owner
-        } else if co_owners.iter().any(is_named) {
+        } else if co_owners.iter().any(|name| self.is_named(name)) {
             Relation::CoOwner
         } else {
             Relation::Colleague

@@ -17,7 +17,7 @@ use starling_actor_types::report::Report;
 use starling_cluster_types::member::MemberId;
 use starling_media_types::codec::Channel;
 use starling_media_types::id::{PeerId, RoomKey, TrackKey};
-use starling_meeting::BreakoutEffect;
+use starling_meeting::{BreakoutEffect, EndedTokens};
 use starling_placement::Epoch;
 use starling_protocol::livekit as lk;
 use starling_protocol::response::EncodedResponse;
@@ -99,6 +99,8 @@ pub enum RoomEffect {
     /// All clients were sent to `winner`.
     Departed { winner: MemberId, epoch: Epoch },
 
+    /// Have all nodes refuse these tokens, because the meeting has ended.
+    EndTokens(EndedTokens),
     /// The room has closed here. It has no report if it continues elsewhere.
     Closed { is_elsewhere: bool, report: Option<Report> },
     /// Answer the calls of a closed room once the standby has dropped its replica.

@@ -34,6 +34,7 @@ impl Visitor {
     pub fn complete(self, claims: &mut Claims) {
         claims.name = self.name.unwrap_or_else(|| claims.name.clone());
         claims.account = self.account.unwrap_or_default();
+        claims.from_jitsi = true;
         claims.attributes.extend(self.avatar.map(|url| (AVATAR_ATTRIBUTE.into(), url)));
         claims.video.invited = self.is_invited;
         claims.video.room_record &= self.may_record;

@@ -4,10 +4,12 @@
 //! A page sends a request to any node (`POST /meet/room/FEATURE/METHOD`, `src/http/meetings/room.rs`), which passes it to the room's
 //! host. Pages may repeat a request after the host has died: ids are chosen by the page, and a repetition changes nothing.
 
+pub mod application_rooms;
 pub mod breakouts;
 mod captions;
 mod chat;
 mod cohosts;
+mod departures;
 mod documents;
 mod entry;
 mod files;
@@ -36,6 +38,7 @@ mod webinar;
 pub use breakouts::BreakoutEffect;
 pub use captions::is_language;
 pub use cohosts::Cohost;
+pub use departures::EndedTokens;
 pub use entry::{EntryMode, People, WAITING_MAX};
 pub use files::{FileRequest, Presence};
 pub use lock_set::{Lock, Locks};

@@ -17,9 +17,10 @@ const RECORDS_MAX: usize = 20_000;
 const RECORD_BYTES: usize = 32;
 /// Prefixes of the records with limits of their own. They take no space from what participants write, and participants cannot use up
 /// their space.
-const APART: [&str; 11] = [
+const APART: [&str; 12] = [
     "captions/",
     "deleted/",
+    "departures/",
     "entry/host_entered",
     "entry/removed/",
     "groups/",

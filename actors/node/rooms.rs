@@ -48,7 +48,6 @@ pub struct Rooms {
     pub(crate) actors: RoomActors,
     egress: Egress,
     agents: Agents,
-    revocations: Arc<Revocations>,
     storage_task: AbortHandle,
     pub(crate) logs: Arc<RoomLogs>,
     /// Hashes of the settings that must be the same on all nodes, by name.
@@ -108,14 +107,12 @@ impl Rooms {
             tokio::spawn(maintain_storage(Arc::clone(&objects), node, Arc::clone(&started))).abort_handle();
         start_tables(&storage);
         let actors = RoomActors::start(config, media, events, Arc::clone(&cluster), objects).await?;
-        let revocations = Revocations::start(Arc::clone(&cluster), &storage).await;
         let egress = Egress::start(Arc::clone(&actors.context), egress).await?;
         let agents = Agents::start(Arc::clone(&actors.context)).await?;
         let rooms = Self {
             actors,
             egress,
             agents,
-            revocations,
             issuer,
             storage_task,
             relay: Arc::new(Relay::new(cluster)),
@@ -157,7 +154,7 @@ impl Rooms {
     /// other nodes.
     pub async fn shutdown(&self) {
         self.actors.context.closing.store(true, Ordering::Release);
-        self.revocations.stop();
+        self.revocations().stop();
 
         self.relay.redirect_clients();
         ask(&self.actors.supervisor, |reply| SupervisorMessage::Shutdown { reply }).await;
@@ -333,7 +330,7 @@ impl Rooms {
     /// Tokens and meeting links that every node refuses.
     #[must_use]
     pub fn revocations(&self) -> &Arc<Revocations> {
-        &self.revocations
+        &self.context().revocations
     }
 
     /// Removes the attendance and content of the rooms that have ended from this node's database.

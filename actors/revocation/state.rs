@@ -128,6 +128,12 @@ impl Revocation {
         Self { room: room.into(), meeting_ended_ms: ended_ms, ends_at, ..Self::default() }
     }
 
+    /// Keeps the revocation for its minimum lifetime from this time on.
+    #[must_use]
+    pub fn kept_from(self, now_s: i64) -> Self {
+        Self { ends_at: self.ends_at.max(now_s + REVOCATION_KEPT_MIN_S), ..self }
+    }
+
     /// Ends the hosts' tokens that were issued up to `until_ms` and have not been used.
     pub fn of_unused_hosts(room: &str, until_ms: i64) -> Self {
         let ends_at = until_ms / 1_000 + REVOCATION_KEPT_MIN_S;

@@ -29,6 +29,7 @@ use starling_media::worker::MediaPlane;
 use starling_objects::Objects;
 use starling_placement::Input;
 use starling_placement::PlacementSettings;
+use starling_revocation::Revocations;
 use starling_runtime::calls::ask;
 use starling_runtime::ids::{Ids, Numbers};
 use starling_runtime::inspection::InspectedActor;
@@ -101,6 +102,7 @@ impl RoomActors {
         let numbers = Numbers::with_track_base(Ids::random().seed());
         let webhooks = Arc::new(Webhooks::new(Arc::clone(&cluster), numbers.clone(), &objects.storage));
         let trunks = Trunks::new(Arc::clone(&cluster), media.clone());
+        let revocations = Revocations::start(Arc::clone(&cluster), &objects.storage).await;
         let context = Arc::new(NodeContext {
             config: Arc::new(config),
             media,
@@ -116,6 +118,7 @@ impl RoomActors {
             breakout_commands: broadcast::Sender::new(BREAKOUT_COMMANDS_MAX),
             storage: Arc::clone(&objects.storage),
             objects,
+            revocations,
             recordings: watch::Sender::default(),
             closing: AtomicBool::new(false),
             numbers,

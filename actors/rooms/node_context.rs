@@ -20,6 +20,7 @@ use starling_meeting::BreakoutEffect;
 use starling_objects::Objects;
 use starling_protocol::livekit as lk;
 use starling_protocol::subroom::public_name;
+use starling_revocation::Revocations;
 use starling_runtime::blob::Blob;
 use starling_runtime::ids::Numbers;
 use starling_runtime::journal::Journal;
@@ -78,6 +79,8 @@ pub struct NodeContext {
     pub storage: Arc<Storage>,
     /// Recordings, chat files and reports.
     pub objects: Arc<Objects>,
+    /// Revoked tokens and withdrawn links.
+    pub revocations: Arc<Revocations>,
     /// Recording load of this node, as last reported by its egress actor.
     pub recordings: watch::Sender<RecordingLoad>,
     /// Whether the node is shutting down. It accepts no joins then.

@@ -58,6 +58,8 @@ pub struct Standing {
     pub is_host_by_token: bool,
     /// See [`Claims::person`].
     pub person: String,
+    /// Identities of the person's devices in the room that answers, also those in its waiting room.
+    pub devices: Vec<String>,
     /// Number of the breakout room to which the person belongs; 0 = the main room.
     pub breakout_room: usize,
     /// Id of the main room, which differs for each meeting of the same name.

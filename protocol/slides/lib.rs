@@ -73,7 +73,9 @@ pub fn read_offers(body: &[u8]) -> Result<Vec<Offer>, SlidesError> {
             Event::End(_) => documents.end(),
             Event::Text(text) => documents.text(&text)?,
             Event::CData(text) => documents.text(&text)?,
-            Event::GeneralRef(reference) => documents.text(character(&reference).encode_utf8(&mut [0; 4]).as_bytes())?,
+            Event::GeneralRef(reference) => {
+                documents.text(character(&reference).encode_utf8(&mut [0; 4]).as_bytes())?
+            }
             Event::Eof => return documents.finish(),
             _ => {}
         }

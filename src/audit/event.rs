@@ -1,6 +1,7 @@
 //! The facts that a handler reports to the audit trail.
 
 use serde::{Deserialize, Serialize};
+use starling_access::Caller;
 use starling_protocol::token::Claims;
 use std::net::IpAddr;
 use utoipa::ToSchema;
@@ -108,6 +109,11 @@ impl AuditEvent {
             detail: String::new(),
             address: None,
         }
+    }
+
+    /// An event whose actor is the holder of a token.
+    pub fn by(caller: &Caller, action: AuditAction) -> Self {
+        Self::new(actor_of(&caller.claims), action).address(caller.address)
     }
 
     /// Sets the room.

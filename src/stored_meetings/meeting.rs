@@ -1,10 +1,11 @@
 //! One stored meeting. Each setting has a version of its own, so that changes of different settings at different nodes all last.
 
+use super::co_owner_login::{CoOwnerLogin, key_of};
 use super::room_use::{OtherRoom, RoomUse, SeenRoom};
 use super::schedule::{Schedule, ScheduleFields};
 use super::settings::{Change, Settings};
 use serde::{Deserialize, Serialize};
-use starling_access::{Alias, Relation, User};
+use starling_access::{Relation, User};
 use starling_meeting::Lock;
 use starling_protocol::limits::TOKEN_LEEWAY_SECONDS;
 use starling_registry::{Version, all_but_latest, version_after};
@@ -84,9 +85,9 @@ pub(crate) struct StoredMeeting {
     /// Names as [`starling_access::co_owner_names`] returns them.
     #[serde(skip_serializing_if = "is_default")]
     co_owners: Versioned<BTreeSet<String>>,
-    /// Hashes of the accounts that have got a token as co-owners, each with the time. Tokens have neither address nor groups.
+    /// By the hash of each account that has got a token as a co-owner.
     #[serde(skip_serializing_if = "is_default")]
-    co_owner_accounts: BTreeMap<String, i64>,
+    co_owner_logins: BTreeMap<String, CoOwnerLogin>,
     /// The owner after an offboarding. It replaces the one in `origin`, which an older copy would otherwise bring back.
     #[serde(skip_serializing_if = "is_default")]
     successor: Versioned<Option<String>>,
@@ -97,10 +98,6 @@ pub(crate) struct StoredMeeting {
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
-}
-
-fn account_key(account: &str) -> String {
-    format!("{:016x}", u64::from_be_bytes(Alias::of(account).0))
 }
 
 impl StoredMeeting {
@@ -123,14 +120,31 @@ impl StoredMeeting {
 
     /// Whether this account is the owner, or has joined as one of the present co-owners.
     pub(crate) fn is_held_by(&self, account: &str) -> bool {
-        let is_co_owner = |at_ms: &i64| *at_ms >= self.co_owners.0.0;
         self.owner() == Some(account)
             || self.co_owners().contains(account)
-            || self.co_owner_accounts.get(&account_key(account)).is_some_and(is_co_owner)
+            || self.co_owner_logins.get(&key_of(account)).is_some_and(|login| login.holds_among(self.co_owners()))
     }
 
-    pub(super) fn add_co_owner_account(&mut self, account: &str, now_ms: i64) {
-        self.co_owner_accounts.insert(account_key(account), now_ms.max(self.co_owners.0.0));
+    /// Whether this account has joined as a co-owner, and is none now.
+    pub(crate) fn is_former_co_owner(&self, account: &str) -> bool {
+        self.co_owner_logins.contains_key(&key_of(account)) && !self.is_held_by(account)
+    }
+
+    /// The last change of the co-owners, milliseconds since the epoch.
+    pub(crate) fn co_owners_changed_ms(&self) -> i64 {
+        self.co_owners.0.0
+    }
+
+    /// Records the names by which a user is a co-owner. Returns whether that is new.
+    pub(super) fn record_co_owner(&mut self, user: &User, now_ms: i64) -> bool {
+        let names = self.co_owners().iter().filter(|name| user.is_named(name)).map(|name| key_of(name)).collect();
+        let login = self.co_owner_logins.entry(key_of(&user.account)).or_default();
+        if login.names == names {
+            return false;
+        }
+
+        *login = CoOwnerLogin { at_ms: now_ms.max(login.at_ms + 1), names };
+        true
     }
 
     /// Gives the meeting to another owner.
@@ -325,12 +339,12 @@ impl StoredMeeting {
             origin.owner = Some(successor.clone());
         }
         later(&mut self.co_owners, other.co_owners);
-        for (account, at_ms) in other.co_owner_accounts {
-            later(self.co_owner_accounts.entry(account).or_default(), at_ms);
+        for (account, login) in other.co_owner_logins {
+            later(self.co_owner_logins.entry(account).or_default(), login);
         }
-        let accounts = self.co_owner_accounts.iter().map(|(account, at_ms)| (*at_ms, account));
+        let accounts = self.co_owner_logins.iter().map(|(account, login)| (login.at_ms, account));
         for account in all_but_latest(accounts, CO_OWNER_ACCOUNTS_MAX) {
-            self.co_owner_accounts.remove(&account);
+            self.co_owner_logins.remove(&account);
         }
         later(&mut self.used_ms, other.used_ms);
         later(&mut self.title, other.title);

@@ -1,6 +1,7 @@
 //! Meetings that keep their title, owner and settings after their room has ended. Every node has all of them.
 
 mod calendar_file;
+mod co_owner_login;
 mod meeting;
 mod room_use;
 mod schedule;
@@ -119,12 +120,11 @@ impl StoredMeetings {
         self.0.publish_all(&meetings).await;
     }
 
-    /// Records that a co-owner gets a token, so that the rooms which this account joins belong to the meeting.
-    pub(crate) async fn record_co_owner(&self, room: &str, account: &str) {
-        if let Some(mut meeting) =
-            self.get(room).filter(|meeting| !meeting.is_reserved() && !meeting.is_held_by(account))
+    /// Records that a co-owner gets a token, so that the account's rooms belong to the meeting, and its role ends with its removal.
+    pub(crate) async fn record_co_owner(&self, room: &str, user: &User) {
+        if let Some(mut meeting) = self.get(room)
+            && meeting.record_co_owner(user, clock::calendar().unix_ms)
         {
-            meeting.add_co_owner_account(account, clock::calendar().unix_ms);
             self.0.publish(meeting).await;
         }
     }

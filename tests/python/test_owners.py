@@ -5,6 +5,7 @@ import json
 from contextlib import closing
 from functools import cache
 
+import jitsi
 import pytest
 import requests
 from node import Node, token
@@ -12,13 +13,14 @@ from openid_provider import OpenIdProvider
 from participant import joined
 from released import releases_with
 from signal_client import Session
+from test_ingress import OFFER, SDP
 from test_meetings import LINKS, join
 from test_objects import run
 from test_past_meetings import write_notes
 from test_storage import ask
 from test_stored_meetings import User, entry_of, with_login
 
-from cluster import Cluster, admin, cluster_of, command, operate, post, until
+from cluster import Cluster, admin, cluster_of, command, get, operate, post, request, until
 
 PRIVATE = ("--set", "meetings.private=true")
 
@@ -115,6 +117,57 @@ def test_co_owners_are_named_by_address_id_or_group():
 
 
 @pytest.mark.gate
+def test_removed_co_owner_leaves_the_meeting_and_the_others_stay():
+    with closing(OpenIdProvider()) as provider, Node((*with_staff(), *PRIVATE, *provider.settings())) as node:
+        ada = Colleague(node, "ada")
+        room = ada.ask(node, "POST", "meetings", title="Maths", co_owners=["bob", "group:Year 7", "group:Year 8"])["room"]
+        users = [
+            Colleague(node, "bob"),
+            *(Colleague(node, f"u-{len(groups)}", provider, groups=groups) for groups in (["Year 7"], ["Year 7", "Year 8"])),
+        ]
+        gone, removed, staying = (user.token(node, room) for user in users)
+        with Session(node, removed) as first, Session(node, staying) as second:
+            with Session(node, gone) as session:
+                gone = session.receive("refresh_token").refresh_token
+                session.leave()
+            ada.ask(node, "PATCH", f"meetings/{room}", co_owners=["group:Year 8"])
+            first.receive("leave")
+            assert second.answers()
+            assert [get(node, "/rtc/validate", access)[0] for access in (gone, removed, staying)] == [401, 401, 200]
+            assert [post(node, "/meet/links", access, {"room": room})[0] for access in (gone, removed, staying)] == [403, 403, 200]
+
+            ada.ask(node, "PATCH", f"meetings/{room}", co_owners=["bob"])
+            with Session(node, again := users[0].token(node, room)):
+                assert post(node, "/meet/links", again, {"room": room})[0] == 200
+
+
+@pytest.mark.gate
+def test_typed_name_gives_no_room_of_an_ingress_or_a_nameless_jitsi_user():
+    with cluster_of("one", args=(*with_staff(), *jitsi.FLAGS)) as cluster:
+        node = cluster.nodes["one"]
+        ada = Colleague(node, "ada")
+        ada.token(node, "team", title="Team")
+
+        def send_from(identity: str) -> None:
+            ingress = {"input_type": "WHIP_INPUT", "room_name": "team", "participant_identity": identity}
+            key = json.loads(post(node, "/twirp/livekit.Ingress/CreateIngress", token("team", "app", {"ingressAdmin": True}), ingress)[1])[
+                "stream_key"
+            ]
+            assert request(node, "POST", "/whip", {"Authorization": f"Bearer {key}", **SDP}, OFFER)[0] == 201
+
+        send_from("camera")
+        with Session(node, ada.token(node, "team")) as session:
+            close(node, "team", session)
+        with Session(node, jitsi.join(node, "team", name="Eve")), Session(node, ada.token(node, "team")) as session:
+            close(node, "team", session)
+        send_from("obs")
+        with Session(node, ada.token(node, "team")) as session:
+            until("the room is hers", lambda: ada.ask(node, "GET", "meetings/team/attendance")["sessions"])
+            own = close(node, "team", session)
+        assert ada.past(node) == [own]
+
+
+@pytest.mark.gate
 def test_typed_name_gives_no_rooms_of_applications_or_colleagues():
     with cluster_of("one", args=with_staff()) as cluster:
         node = cluster.nodes["one"]
@@ -176,13 +229,16 @@ def test_offboarding_outlives_an_absent_node_a_restart_and_an_older_backup(tmp_p
         for words, text in [(("adda", "--to", "bob"), "no such user"), (("ada", "--to", "bobby"), "no such user"), (("ada",), "to is missing")]:
             refused = command(one, "user", "offboard", *words)
             assert refused.returncode == 1 and text in refused.stderr, refused
-        with Session(two, ada.token(two, shared)) as present:
+        guarded, link = cem.ask(one, "POST", "meetings", title="Guarded", entry="waiting")["path"].split("/")[2:]
+        with Session(two, ada.token(two, shared)) as present, Session(one, ada.token(one, guarded, link=link)) as waiting:
+            assert waiting.join.participant.attributes["starling.entry"] == "waiting"
             planned = run(one, "user", "offboard", "ada", "--to", "bob", "--dry-run")
             assert present.answers() and ada.rooms(two) == [shared, room]
             done = run(one, "user", "offboard", "ada", "--to", "bob")
             present.receive("leave")
+            waiting.receive("leave")
         assert done == planned and "meetings.users" in done["remaining"][0]
-        assert [done[key] for key in ("transferred", "co_owner_removed", "disconnected")] == [[room], [shared], [shared]]
+        assert [done[key] for key in ("transferred", "co_owner_removed", "disconnected")] == [[room], [shared], sorted([shared, guarded])]
         assert (ada.role(two, room), bob.role(two, room), bob.past(two)) == ("link_required", "host", [past])
 
         for node in (one, two):

@@ -6,6 +6,7 @@ import re
 import time
 from contextlib import ExitStack
 
+import jitsi
 import pytest
 from bigbluebutton import FLAGS, Application, ask_room
 from node import KEY, ROOT, SECRET, Node, admin_token, claims, server_token, sign, token
@@ -22,7 +23,8 @@ from cluster import cluster_of, get, operate, post, request, rooms, until
 
 JSON = {"Content-Type": "application/json"}
 SCHEDULE = {"start": "2099-03-01T10:00", "time_zone": "Europe/Berlin", "minutes": 45}
-HIDDEN = ("no such recording", "checksumError")
+# Refusals with another status.
+HIDDEN = ("no such recording", "checksumError", "this meeting allows only")
 
 
 @pytest.fixture
@@ -210,6 +212,81 @@ def test_roles_have_their_rights_until_a_removal_or_the_end_also_after_a_dead_ho
         assert [line for role, access in ended.items() for line in school.differences("stranger", bearer(access), f"last meeting's {role}")] == []
 
 
+def test_users_of_jitsi_and_bigbluebutton_have_the_rights_of_their_roles(production):
+    args = (*FLAGS, *jitsi.FLAGS, *private_meetings())
+    with cluster_of("one", "two", "three", args=args) as cluster, Application(cluster) as app, ExitStack() as stack:
+        school = School(cluster, stack)
+        app.call("create", meetingID="lesson", name="Lesson", record="true")
+        numbers = itertools.count()
+
+        def by_jitsi(is_host: bool) -> str:
+            return jitsi.join(school.node, school.room, id=f"user-{next(numbers)}", name="Ada", moderator=is_host)
+
+        def by_bigbluebutton(is_host: bool) -> str:
+            return app.join(meetingID="lesson", userID=f"user-{next(numbers)}", fullName="Ada", role="MODERATOR" if is_host else "VIEWER")
+
+        def differences(columns: dict[str, str], moment: str) -> list[str]:
+            found = []
+            for access, column in columns.items():
+                for each in (host, guest):
+                    school.enter(each)
+                found += school.differences(column, bearer(access), f"{column} {moment}")
+            return found
+
+        for new_token, roles in ((by_jitsi, ("host", "guest")), (by_bigbluebutton, ("moderator", "attendee"))):
+            host, guest, *removed = (new_token(is_host) for is_host in (True, False, True, False))
+            school.room = school.names["meeting"] = claims_of(host)["video"]["room"]
+            school.enter(host)
+            school.names["recording"] = school.record(host)
+            school.names["file"] = school.ask(bearer(host), "/files?name=plan.txt")["id"]
+            for access in removed:
+                school.enter(access)
+                assert room_service(school.node, "RemoveParticipant", host, identity=identity_of(access))[0] == 200
+            columns = {host: roles[0], guest: roles[1], **dict.fromkeys(removed, "removed")}
+            assert differences(columns, "in the meeting") == []
+
+            placed = until("the room has a standby", lambda: (room := rooms(school.node)[school.room])["standby"] and room)
+            cluster.nodes[placed["host"]].kill()
+            cluster.await_all()
+            assert differences(columns, "after a dead host") == []
+
+            cluster.start(placed["host"])
+            cluster.await_all()
+            assert room_service(school.node, "DeleteRoom", host)[0] == 200
+            ended = "stranger" if new_token is by_jitsi else "former attendee"
+            assert [line for access in (host, guest) for line in school.differences(ended, bearer(access))] == []
+
+
+@pytest.mark.gate
+def test_roles_end_when_everybody_has_left_but_not_with_the_network(production):
+    args = ("--set", "meetings.access=open", "--set", "room.departure_timeout=1")
+    with cluster_of("one", "two", args=args) as cluster:
+        one, two = cluster.nodes.values()
+
+        def join(room: str) -> str:
+            return json.loads(post(one, "/meet/join", "", {"room": room, "name": "Ada"})[1])["token"]
+
+        def await_end(room: str) -> None:
+            until("the room has closed", lambda: room not in rooms(two), 60)
+
+        with Session(one, host := join("standup")) as first, Session(two, guest := join("standup")) as second:
+            refreshed = next_token(first, is_host=True)
+            first.leave()
+            second.leave()
+        await_end("standup")
+        until("the tokens have ended", lambda: [get(two, "/rtc/validate", access)[0] for access in (host, refreshed, guest)] == [401] * 3)
+        with Session(two, next_host := join("standup")):
+            assert room_service(one, "ListParticipants", next_host)[0] == 200
+            assert refusal(one, refreshed)[0] == 401
+
+        with Session(one, host := join("retro")) as first, Session(two, guest := join("retro")):
+            first.leave()
+        await_end("retro")
+        until("the token of the host who left has ended", lambda: get(two, "/rtc/validate", host)[0] == 401)
+        with Session(two, guest) as returned:
+            assert returned.answers()
+
+
 @pytest.mark.gate
 def test_lesson_has_its_rules_whoever_arrives_first(production):
     with cluster_of("one", args=FLAGS) as cluster, Application(cluster) as app:
@@ -322,6 +399,7 @@ def test_private_meeting_stays_closed_to_former_hosts_and_later_guests(productio
 
         expected = {"recording_started", "meeting_ended", "link_created", "link_withdrawn", "owners_changed", "banned"}
         until("the trail has all acts", lambda: expected <= {each["action"] for each in entries(node)})
+        assert {each["address"] for each in entries(node) if each["action"] in expected} == {"127.0.0.1"}
 
 
 @pytest.mark.gate

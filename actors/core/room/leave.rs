@@ -4,6 +4,8 @@ use crate::effect::RoomEffect;
 use crate::endpoint::message::ToEndpoint;
 use crate::room::RoomState;
 use crate::state::updates::Update;
+use starling_meeting::application_rooms::id_of_room;
+use starling_meeting::breakouts::main_room;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
@@ -55,6 +57,17 @@ impl RoomState {
         self.report_closed(now);
     }
 
+    /// Closes the room because everybody has gone, which ends its meeting.
+    pub(super) fn close_deserted(&mut self, now: Instant) {
+        let name = &self.room.name;
+        let ends_meeting = self.part.decides() && main_room(name).is_none() && id_of_room(name).is_none();
+        if ends_meeting {
+            self.effects.extend(self.meeting.ended_tokens().into_iter().map(RoomEffect::EndTokens));
+        }
+
+        self.close(DisconnectReason::RoomClosed, Action::Disconnect, now);
+    }
+
     /// Ends the room at this host. A retired room leaves its report and its webhook events to the next one.
     pub(super) fn report_closed(&mut self, now: Instant) {
         let report = if self.retired { None } else { self.report(now).map(|report| self.with_content(report)) };
@@ -86,7 +99,11 @@ impl RoomState {
         }
         // The same participant has joined again.
         if reason != DisconnectReason::DuplicateIdentity && self.part.decides() {
-            self.meeting.leave(&info.identity, self.calendar.unix_ms(now));
+            let now_ms = self.calendar.unix_ms(now);
+            if !member.waits && !self.closed {
+                self.meeting.note_departure(&member.caller(), reason == DisconnectReason::ClientInitiated, now_ms);
+            }
+            self.meeting.leave(&info.identity, now_ms);
             self.apply_meeting_effects(now);
         }
         self.auto_egress.member_left(sid);

@@ -63,8 +63,6 @@ use starling_actor_types::ids::{Ids, Numbers};
 use starling_media_types::id::RoomKey;
 use starling_meeting::Meeting;
 use starling_protocol::livekit as lk;
-use starling_protocol::livekit::DisconnectReason;
-use starling_protocol::livekit::leave_request::Action;
 use starling_protocol::response::EncodedResponse;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -217,7 +215,7 @@ impl RoomState {
         if self.closes_at.is_some_and(|at| at <= now) && self.meeting.has_breakouts() {
             self.closes_at = Some(now + BREAKOUT_CHECK_INTERVAL);
         } else if self.closes_at.is_some_and(|at| at <= now) {
-            return self.close(DisconnectReason::RoomClosed, Action::Disconnect, now);
+            return self.close_deserted(now);
         }
         if self.room_update_at.take_if(|at| *at <= now).is_some() {
             self.broadcast_room();

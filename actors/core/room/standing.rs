@@ -22,6 +22,7 @@ impl RoomState {
             is_cohost: !is_removed && self.meeting.is_cohost(&who),
             is_host_by_token: devices.any(|device| device.is_host_by_token()),
             person: who.person().to_owned(),
+            devices: self.members.devices(who.person()).map(|member| member.info.identity.clone()).collect(),
             breakout_room: if is_removed { 0 } else { self.meeting.breakout_room_of(&who) },
             room_sid: self.room.sid.clone(),
             started_ms: self.room.creation_time_ms,

@@ -1,13 +1,14 @@
 //! Removes a meeting from the table, and a person from callbacks.
 
 use super::callbacks::FORM;
-use super::meeting::{Meeting, Stage, id_of_room, is_meeting_room};
+use super::meeting::{Meeting, Stage, is_meeting_room};
 use super::request::hash;
 use super::room::user_id;
 use super::service::{BigBlueButton, now_ms};
 use super::table::{HOOKS, Hook, Row};
 use aws_lc_rs::digest::SHA256;
 use serde_json::Value;
+use starling_meeting::application_rooms::id_of_room;
 use starling_registry::next_version;
 use starling_runtime::calls::Unavailable;
 use starling_webhooks::Callback;

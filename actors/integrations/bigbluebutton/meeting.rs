@@ -6,13 +6,10 @@ use super::settings::{Settings, random_key};
 use super::xml::Xml;
 use aws_lc_rs::digest::SHA256;
 use serde::{Deserialize, Serialize};
-use starling_meeting::breakouts::main_room;
+use starling_meeting::application_rooms::{KEY_DIGITS, ROOM_PREFIX, id_of_room};
 use starling_registry::Version;
 use std::collections::BTreeMap;
 
-const ROOM_PREFIX: &str = "bbb-";
-/// Digits of a key, as in BigBlueButton's internal ids.
-const KEY_DIGITS: usize = 40;
 /// Length of an id or a name.
 const TEXT_CHARS_MAX: usize = 256;
 
@@ -95,14 +92,6 @@ pub(super) struct Part {
 /// The start of the ids of all meetings that an application has created with one `meetingID`.
 pub(super) fn key(application: &str, external_id: &str) -> String {
     hash(&SHA256, &format!("{}:{application}{external_id}", application.len()))[..KEY_DIGITS].into()
-}
-
-/// The id of the meeting to which a room or a breakout room belongs.
-pub(super) fn id_of_room(room: &str) -> Option<&str> {
-    let id = main_room(room).map_or(room, |(main, _)| main).strip_prefix(ROOM_PREFIX)?;
-    let (key, time) = id.split_once('-')?;
-    (key.len() == KEY_DIGITS && key.bytes().all(|it| it.is_ascii_hexdigit()) && time.parse::<u64>().is_ok())
-        .then_some(id)
 }
 
 /// Whether a room has the name of one that `create` makes.

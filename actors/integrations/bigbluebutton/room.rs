@@ -1,6 +1,6 @@
 //! The room of a meeting: joins, people, the recording and the end.
 
-use super::meeting::{Meeting, Stage, id_of_room};
+use super::meeting::{Meeting, Stage};
 use super::service::{BigBlueButton, now_ms};
 use super::table::Row;
 use futures_util::future::try_join_all;
@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use starling_core::{Join, JoinError, RecordingControl};
 use starling_egress::{EgressError, PAUSED};
 use starling_meeting::Caller;
+use starling_meeting::application_rooms::id_of_room;
 use starling_meeting::breakouts::room_name;
 use starling_node::{RoomAnswer, RoomCall};
 use starling_protocol::livekit as lk;

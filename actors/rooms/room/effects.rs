@@ -15,11 +15,14 @@ use starling_core::{
     AgentCommand, Document, EgressCommand, ForwardMessage, ForwardedParticipant, HostReply, MergeSource, RequestId,
     RoomAnswer, RoomEffect, RoomInput, RoomReply, ToEndpoint,
 };
+use starling_meeting::EndedTokens;
 use starling_objects::Report;
 use starling_placement::Epoch;
 use starling_placement::Input;
 use starling_protocol::subroom::public_name;
+use starling_revocation::Revocation;
 use starling_runtime::calls::{ask, respond};
+use starling_runtime::clock;
 use starling_webhooks::WebhookMessage;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -118,6 +121,7 @@ impl RunningRoom {
             RoomEffect::Departed { .. } => {
                 context.send_to_egress(EgressCommand::RoomClosed { room, is_elsewhere: true })
             }
+            RoomEffect::EndTokens(tokens) => self.end_tokens(tokens),
             RoomEffect::Closed { is_elsewhere, report } => self.close(is_elsewhere, report),
             RoomEffect::AnswerAfterDrop { standby, answers } => self.answer_after_drop(standby, answers),
             RoomEffect::Stop => self.myself.stop(None),
@@ -171,6 +175,16 @@ impl RunningRoom {
             merge_into(&context, &winner, room, epoch, document, MergeSource::LosingHost).await;
             let _ = myself.cast(RoomMessage::Input(RoomInput::Depart { transferred: BTreeSet::new() }));
         });
+    }
+
+    fn end_tokens(&self, tokens: EndedTokens) {
+        let identity = tokens.identity.unwrap_or_default();
+        let revocation = Revocation { identity, ..Revocation::of_meeting(&self.entry.name, tokens.until_ms) };
+        // The tokens may be much older than the end, and have been refreshed since.
+        let revocation = revocation.kept_from(clock::calendar().unix_ms / 1_000);
+
+        let revocations = Arc::clone(&self.context.revocations);
+        tokio::spawn(async move { revocations.revoke(vec![revocation]).await });
     }
 
     /// The actor ends after the messages that have arrived so far.

@@ -177,7 +177,7 @@ async fn disconnect(
     remaining: &mut Vec<String>,
 ) -> BTreeSet<String> {
     let mut rooms = BTreeSet::new();
-    let devices = match devices_of(state, account).await {
+    let devices = match devices_of(state, account, |_| true).await {
         Ok(devices) => devices,
         Err(error) => {
             remaining.push(format!("running meetings, which could not be searched ({error}): repeat the request"));

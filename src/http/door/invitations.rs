@@ -1,7 +1,7 @@
 //! The callers who manage the links and the telephone of a meeting: hosts, applications and operators.
 
-use super::{identify, verified_claims};
-use crate::audit::{actor_of, admin_actor};
+use super::{address_of, identify, verified_claims};
+use crate::audit::{AuditAction, AuditEvent, actor_of, admin_actor};
 use crate::config::MeetingAccess;
 use crate::http::admin::may_operate;
 use crate::http::meetings::refusal::MeetingRefusal;
@@ -10,7 +10,7 @@ use crate::http::state::HttpState;
 use axum::extract::{ConnectInfo, FromRequestParts};
 use axum::http::request::Parts;
 use starling_access::{Action, Caller, Object};
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 /// Extractor for a caller who may invite people to some meeting.
@@ -18,8 +18,8 @@ use std::sync::Arc;
 pub(crate) enum Inviter {
     /// The holder of an access token.
     Token(Box<Caller>),
-    /// The operator with this name, by the token or login of the admin API.
-    Operator(String),
+    /// The operator with this name and address, by the token or login of the admin API.
+    Operator(String, IpAddr),
 }
 
 impl FromRequestParts<Arc<HttpState>> for Inviter {
@@ -32,10 +32,10 @@ impl FromRequestParts<Arc<HttpState>> for Inviter {
         let claims = verified_claims(state, &parts.headers, None)?;
         let Some(claims) = claims.filter(|claims| claims.admin.is_empty()) else {
             let ConnectInfo(remote) = parts.extensions.get::<ConnectInfo<SocketAddr>>().ok_or(Refusal::Permission)?;
-            return Ok(Self::Operator(may_operate(state, *remote, &parts.headers)?));
+            return Ok(Self::Operator(may_operate(state, *remote, &parts.headers)?, remote.ip()));
         };
 
-        let caller = identify(state, claims, Action::Invite).await?;
+        let caller = Caller { address: address_of(parts), ..identify(state, claims, Action::Invite).await? };
         caller.may(Action::Invite, Object::Any).map_err(Refusal::from)?;
         Ok(Self::Token(Box::new(caller)))
     }
@@ -50,7 +50,7 @@ impl Inviter {
         match self {
             _ if room.is_empty() => Err(Refusal::NoRoom),
             Self::Token(caller) => Ok(caller.may(action, Object::Room(room))?),
-            Self::Operator(_) => Ok(()),
+            Self::Operator(..) => Ok(()),
         }
     }
 
@@ -58,7 +58,15 @@ impl Inviter {
     pub(crate) fn name(&self) -> String {
         match self {
             Self::Token(caller) => actor_of(&caller.claims),
-            Self::Operator(name) => admin_actor(name),
+            Self::Operator(name, _) => admin_actor(name),
+        }
+    }
+
+    /// An event of the audit trail with the caller as its actor.
+    pub(crate) fn event(&self, action: AuditAction) -> AuditEvent {
+        match self {
+            Self::Token(caller) => AuditEvent::by(caller, action),
+            Self::Operator(_, address) => AuditEvent::new(self.name(), action).address(*address),
         }
     }
 

@@ -10,9 +10,10 @@ pub(super) mod standing;
 pub(super) mod watcher;
 
 use super::access::query;
+use super::meetings::co_owners::is_token_of_former;
 use super::refusal::Refusal;
 use super::state::HttpState;
-use axum::extract::FromRequestParts;
+use axum::extract::{ConnectInfo, FromRequestParts};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, Uri, header};
 use standing::standing_of;
@@ -23,6 +24,7 @@ use starling_meeting::breakouts::main_room;
 use starling_protocol::token::{self, Claims};
 use starling_runtime::clock;
 use std::marker::PhantomData;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 /// The action of a route, as a type.
@@ -55,7 +57,7 @@ impl<E: Entrance> FromRequestParts<Arc<HttpState>> for Permitted<E> {
     type Rejection = Refusal;
 
     async fn from_request_parts(parts: &mut Parts, state: &Arc<HttpState>) -> Result<Self, Refusal> {
-        let caller = permit(state, &parts.uri, &parts.headers, E::ACTION).await?;
+        let caller = permit(state, parts, E::ACTION).await?;
         Ok(Self { caller, entrance: PhantomData })
     }
 }
@@ -64,16 +66,15 @@ impl<E: Entrance> FromRequestParts<Arc<HttpState>> for Permitted<E> {
 ///
 /// # Errors
 /// [`Refusal`] for an invalid token, with the policy's reason, or if the facts are not available.
-pub(super) async fn permit(
-    state: &HttpState,
-    uri: &Uri,
-    headers: &HeaderMap,
-    action: Action,
-) -> Result<Caller, Refusal> {
-    let claims = verified_claims(state, headers, Some(uri))?.unwrap_or_default();
-    let caller = identify(state, claims, action).await?;
+pub(super) async fn permit(state: &HttpState, request: &Parts, action: Action) -> Result<Caller, Refusal> {
+    let claims = verified_claims(state, &request.headers, Some(&request.uri))?.unwrap_or_default();
+    let caller = Caller { address: address_of(request), ..identify(state, claims, action).await? };
     caller.may(action, Object::Any).map_err(|denial| refusal(&caller, action, denial))?;
     Ok(caller)
+}
+
+fn address_of(request: &Parts) -> Option<IpAddr> {
+    request.extensions.get::<ConnectInfo<SocketAddr>>().map(|ConnectInfo(remote)| remote.ip())
 }
 
 /// Clients rely on the statuses of LiveKit's entrances.
@@ -109,7 +110,8 @@ async fn identify(state: &HttpState, claims: Claims, action: Action) -> Result<C
     if action.needs_standing() && action != Action::UseRoom && action != Action::UseFiles {
         rooms.complete_revocations().await?;
     }
-    caller.is_revoked = is_revoked(state, &caller.claims)?;
+    caller.is_revoked =
+        is_revoked(state, &caller.claims)? || is_token_of_former(state, &caller.claims, dates.unused_hosts_ms);
     caller.unused_hosts_ms = dates.unused_hosts_ms;
     let needs_standing = action.needs_standing() || caller.must_have_entered();
     if caller.has_meeting_role() && needs_standing && !caller.is_revoked {

@@ -36,6 +36,19 @@ pub(crate) async fn standing_of_target(state: &HttpState, room: &str, identity: 
     Ok(standing.unwrap_or_else(|| Standing { person: identity.into(), ..Standing::default() }))
 }
 
+/// The identities of an account's devices in one room, also those in its waiting room.
+///
+/// # Errors
+/// [`Refusal`] if the room does not answer.
+pub(crate) async fn devices_in(state: &HttpState, room: &str, account: &str) -> Result<Vec<String>, Refusal> {
+    let video = VideoGrants { room: room.into(), meeting_page: true, ..VideoGrants::default() };
+    let claims = Claims { account: account.into(), video, ..Claims::default() };
+    let standing = ask(&*state.services()?.rooms, room, &claims).await?;
+
+    // An application may have chosen the account's name as an identity.
+    Ok(standing.into_iter().flat_map(|standing| standing.devices).filter(|identity| identity != account).collect())
+}
+
 async fn ask(rooms: &dyn RoomBackend, room: &str, claims: &Claims) -> Result<Option<Standing>, Refusal> {
     let from = starling_meeting::Caller { is_host: true, ..Default::default() };
     let body = serde_json::json!(TokenHolder::of(claims)).to_string().into_bytes().into();

@@ -1,11 +1,18 @@
-//! The co-owners in a request, and the check that all nodes honour them.
+//! The co-owners in a request, the check that all nodes honour them, and the end of their role.
 
+use super::presence::{devices_of, running_room};
+use super::removal::end_unused_host_tokens;
+use crate::config::MeetingAccess;
+use crate::erasure::meeting_of;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
+use crate::stored_meetings::StoredMeeting;
 use futures_util::future::try_join_all;
 use starling_access::{Directory, co_owner_names};
 use starling_cluster::member::Member;
 use starling_node::{NodeAnswer, NodeCall, Unavailable};
+use starling_protocol::limits::TOKEN_LEEWAY_SECONDS;
+use starling_protocol::token::Claims;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -53,4 +60,42 @@ async fn check_node(state: &HttpState, member: &Member, feature: &str) -> Result
         Ok(_) => Err(outdated()),
         Err(error) => Err(Unavailable::new(format!("node {node} has not confirmed its version: {error}")).into()),
     }
+}
+
+/// Ends the role of the hosts who are no longer co-owners of a meeting, and disconnects them.
+pub(super) async fn end_roles_of_former(state: &HttpState, meeting: &StoredMeeting) -> Result<(), Refusal> {
+    end_unused_host_tokens(state, &meeting.room).await?;
+    if are_all_users_hosts(state) {
+        return Ok(());
+    }
+
+    let report = running_room(state, meeting.room.clone()).await?.report;
+    let hosts = report.into_iter().flat_map(|report| report.participants).filter(|stay| stay.was_host);
+    let accounts: BTreeSet<String> = hosts.map(|stay| stay.account).collect();
+    for account in accounts.iter().filter(|account| meeting.is_former_co_owner(account)) {
+        for device in devices_of(state, account, |room| meeting_of(room) == meeting.room).await? {
+            state.services()?.rooms.remove_participant(&device.room, &device.identity).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Whether a host's token dates from a co-ownership that has ended. `unused_hosts_ms` is the date of [`end_unused_host_tokens`].
+pub(crate) fn is_token_of_former(state: &HttpState, claims: &Claims, unused_hosts_ms: i64) -> bool {
+    let grants = &claims.video;
+    let issued_ms = claims.issue_time_ms();
+    let is_older_host = grants.meeting_page && grants.room_admin && !grants.cohost && issued_ms <= unused_hosts_ms;
+    if !is_older_host || are_all_users_hosts(state) {
+        return false;
+    }
+
+    // A withdrawal of all links sets that date too.
+    let is_before_change = |it: &StoredMeeting| issued_ms <= it.co_owners_changed_ms() + TOKEN_LEEWAY_SECONDS * 1_000;
+    let meeting = state.meetings.stored.get().and_then(|stored| stored.get(meeting_of(&grants.room)));
+    meeting.is_some_and(|meeting| is_before_change(&meeting) && meeting.is_former_co_owner(&claims.account))
+}
+
+fn are_all_users_hosts(state: &HttpState) -> bool {
+    let config = &state.meetings.config;
+    !config.private && config.access != MeetingAccess::Login
 }

@@ -25,7 +25,7 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use serde::Deserialize;
 use serde_json::json;
-use starling_access::{AccessMode, Applicant, EntryRefusal, Relation, RoleDecision, ShownLink, Venue};
+use starling_access::{AccessMode, Applicant, EntryRefusal, Relation, RoleDecision, ShownLink, User, Venue};
 use starling_integrations::bigbluebutton::is_meeting_room;
 use starling_integrations::jitsi::{self, Visitor};
 use starling_meeting::Caller;
@@ -77,7 +77,7 @@ pub(super) async fn join(
     let browser = request.browser.as_deref().map(|secret| Browser {
         secret,
         room: &request.room,
-        user: entitlement.user.as_deref().or(entitlement.visitor.as_ref().map(|visitor| &*visitor.user)),
+        user: entitlement.account().or(entitlement.visitor.as_ref().map(|visitor| &*visitor.user)),
         has_host_link: matches!(entitlement.applicant, Applicant::Browser { link: ShownLink::Host, .. }),
     });
     browser.as_ref().map(Browser::check).transpose()?;
@@ -87,18 +87,18 @@ pub(super) async fn join(
     let meeting = stored.get(&request.room);
     let as_host = browser.map(|browser| browser.identity(Role::Host, secret));
     let role = role(&state, &request.room, &entitlement, as_host).await?;
-    if let Some(account) = &entitlement.user
+    if let Some(user) = &entitlement.user
         && matches!(entitlement.applicant, Applicant::Browser { login: Some(Relation::CoOwner), .. })
     {
-        stored.record_co_owner(&request.room, account).await;
+        stored.record_co_owner(&request.room, user).await;
     }
     let mut settings = meeting.map(|meeting| meeting.settings()).unwrap_or_default();
     if let Some(title) = title.filter(|_| role == Role::Host && settings.title.is_none()) {
-        settings.title = store_title(&state, &request.room, entitlement.user.clone(), title).await;
+        settings.title = store_title(&state, &request.room, entitlement.account().map(String::from), title).await;
     }
     let identity = browser.map_or_else(|| random_identity(name), |browser| browser.identity(role, secret));
     let mut claims = role.claims(&request.room, identity, name.to_owned(), now);
-    claims.account = entitlement.user.clone().unwrap_or_default();
+    claims.account = entitlement.account().unwrap_or_default().to_owned();
     // The clock of the node that ended earlier tokens may be ahead.
     let ended_ms = state.services()?.rooms.meeting_dates(&request.room).latest_ms();
     claims.issued_ms = state.date_meeting_token(&claims.account).await.max(ended_ms + 1);
@@ -137,11 +137,17 @@ pub(super) struct Entitlement {
     applicant: Applicant,
     venue: Venue,
     /// The user who has logged in, as the owner of meetings.
-    user: Option<String>,
+    user: Option<User>,
     /// The holder of a valid token of Jitsi.
     visitor: Option<Visitor>,
     /// Whether the holder may have the link of the whole series, which outlasts other links.
     pub(super) covers_series: bool,
+}
+
+impl Entitlement {
+    fn account(&self) -> Option<&str> {
+        self.user.as_ref().map(|user| user.account.as_str())
+    }
 }
 
 /// The stored meeting that decides about a room, and the facts of both for the policy.
@@ -219,7 +225,7 @@ pub(super) async fn entitlement(
     let covers_series = applicant.enters_by_login(&venue)
         || venue.access == AccessMode::Open
         || valid_link.is_some_and(|link| link.is_of_series());
-    Ok(Entitlement { applicant, venue, user: user.map(|user| user.account), visitor: None, covers_series })
+    Ok(Entitlement { applicant, venue, user, visitor: None, covers_series })
 }
 
 /// The role that the policy gives. `as_host` is the identity that the browser has as a host.

@@ -7,7 +7,7 @@ use super::removal::withdraw_all;
 use super::role::Role;
 use super::settings::{self, Entry, SettingsRequest};
 use super::state::LINKS;
-use crate::audit::{AuditAction, AuditEvent};
+use crate::audit::AuditAction;
 use crate::http::access::public_url;
 use crate::http::admin::read_json;
 use crate::http::door::invitations::Inviter;
@@ -88,7 +88,7 @@ pub(super) async fn create(
     let path = link_path(&state, &room, &link, request_key(&state, &headers).as_deref())?;
     state.services()?.rooms.note_link(&room, created_at).await;
     let detail = format!("{} link for {validity_s} s", role.name());
-    state.audit(AuditEvent::new(&who, AuditAction::LinkCreated).room(&room).detail(detail));
+    state.audit(inviter.event(AuditAction::LinkCreated).room(&room).detail(detail));
     tracing::info!(who, room, ?role, validity_s, "meeting link created");
     let url = format!("{}{path}", public_url(&state, &headers));
     let answer = json!({ "url": url, "path": path, "role": role, "expires_at": link.expires_at() });
@@ -125,7 +125,7 @@ pub(super) async fn withdraw(
         None => withdraw_all(&state, &room).await?,
     }
     let detail = if link.is_some() { "one link" } else { "all links" };
-    state.audit(AuditEvent::new(&who, AuditAction::LinkWithdrawn).room(&room).detail(detail));
+    state.audit(inviter.event(AuditAction::LinkWithdrawn).room(&room).detail(detail));
     tracing::info!(who, room, all = link.is_none(), "meeting links withdrawn");
     Ok(json(StatusCode::OK, &json!({ "done": "withdrawn" })))
 }

@@ -1,13 +1,13 @@
 //! `/meet/meetings`: the meetings of the user who has logged in.
 
-use super::co_owners::changed_co_owners;
+use super::co_owners::{changed_co_owners, end_roles_of_former};
 use super::dial_in::DialInBody;
 use super::invitation::guest_path;
 use super::ownership::{LoggedIn, own_meeting, permit};
 use super::past::deletion::{erase, purge};
 use super::past::sessions::Archive;
 use super::refusal::MeetingRefusal;
-use super::removal::{delete_stored, end_unused_host_tokens, is_private_and_running};
+use super::removal::{delete_stored, is_private_and_running};
 use super::settings::{self, Entry, SettingsRequest, check_nodes, origin};
 use super::user_audit::UserAudit;
 use super::watch_link::watch_path;
@@ -98,10 +98,11 @@ pub(super) async fn change(
 
     let change = Change { co_owners, ..request.change()? };
     let meeting = settings::change(&state, &room, &change).await?;
-    if !before.co_owners().is_subset(meeting.co_owners()) {
-        end_unused_host_tokens(&state, &room).await?;
-    }
     record_co_owners(&audit, &room, before.co_owners(), meeting.co_owners());
+    if !before.co_owners().is_subset(meeting.co_owners()) {
+        end_roles_of_former(&state, &meeting).await?;
+    }
+
     Ok(json(StatusCode::OK, &body(&state, &headers, &user, &meeting)?))
 }
 

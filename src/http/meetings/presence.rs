@@ -1,6 +1,7 @@
 //! The people in running rooms, and the devices of one user among them.
 
 use super::settings::ask_room;
+use crate::http::door::standing::devices_in;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -35,17 +36,18 @@ pub(super) async fn running_room(state: &HttpState, room: String) -> Result<Room
     serde_json::from_slice(&reply.body.bytes()).map_err(|_| Refusal::Unreadable)
 }
 
-/// The devices of an account in all rooms of the cluster, except those in a waiting room.
-pub(crate) async fn devices_of(state: &HttpState, account: &str) -> Result<Vec<Device>, Refusal> {
+/// The devices of an account in the wanted rooms of the cluster.
+pub(crate) async fn devices_of(
+    state: &HttpState,
+    account: &str,
+    is_wanted: impl Fn(&str) -> bool,
+) -> Result<Vec<Device>, Refusal> {
     let rooms = state.services()?.rooms.list_rooms(Vec::new()).await?;
-    let names: Vec<String> = rooms.into_iter().map(|room| room.name).collect();
-    let calls = stream::iter(names).map(|room| devices_in(state, room, account));
-    calls.buffer_unordered(PARALLEL_CALLS).try_concat().await
-}
+    let names: Vec<String> = rooms.into_iter().map(|room| room.name).filter(|name| is_wanted(name)).collect();
 
-async fn devices_in(state: &HttpState, room: String, account: &str) -> Result<Vec<Device>, Refusal> {
-    let RoomAttendance { report, present } = running_room(state, room.clone()).await?;
-    let stays = report.into_iter().flat_map(|report| report.participants);
-    let own = stays.filter(|stay| stay.account == account && present.contains(&stay.identity));
-    Ok(own.map(|stay| Device { room: room.clone(), identity: stay.identity }).collect())
+    let calls = stream::iter(names).map(|room| async move {
+        let identities = devices_in(state, &room, account).await?;
+        Ok(Vec::from_iter(identities.into_iter().map(|identity| Device { room: room.clone(), identity })))
+    });
+    calls.buffer_unordered(PARALLEL_CALLS).try_concat().await
 }

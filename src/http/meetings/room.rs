@@ -4,7 +4,7 @@
 use super::refusal::MeetingRefusal;
 use super::settings::is_success;
 use super::{breakouts, live_preview, running, webinar};
-use crate::audit::{AuditAction, AuditEvent, actor_of};
+use crate::audit::{AuditAction, AuditEvent};
 use crate::http::door::standing::standing_of_target;
 use crate::http::door::{Permitted, UseRoom};
 use crate::http::refusal::Refusal;
@@ -134,7 +134,7 @@ async fn audit_event(
 
     let room = &caller.claims.video.room;
     let person = standing_of_target(state, room, &identity).await?.person;
-    Ok(Some(AuditEvent::new(actor_of(&caller.claims), action).room(room).object(person)))
+    Ok(Some(AuditEvent::by(caller, action).room(room).object(person)))
 }
 
 fn response(reply: Reply) -> Response {

@@ -9,12 +9,14 @@ use crate::http::state::HttpState;
 use crate::stored_meetings::{Change, RoomUse, SeenRoom, StoredMeeting};
 use axum::http::HeaderMap;
 use serde::Deserialize;
+use starling_access::PAGE_INGRESS_IDENTITY;
 use starling_core::Join;
 use starling_integrations::bigbluebutton::is_meeting_room;
 use starling_meeting::breakouts::main_room;
 use starling_meeting::{EntryMode, Lock};
 use starling_node::RoomCall;
 use starling_protocol::livekit as lk;
+use starling_protocol::livekit::participant_info::Kind;
 use starling_protocol::token::{Claims, VideoGrants};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -74,10 +76,17 @@ pub(crate) fn record_join(state: &Arc<HttpState>, claims: &Claims) {
             if claims.video.only_room {
                 stored.record_use(&main).await;
             }
-            if let Some(usage) = stored.get(&main).and_then(|meeting| room_use(&meeting, &claims, breakout))
+            if let Some(meeting) = stored.get(&main)
+                && let Some(mut usage) = room_use(&meeting, &claims, breakout)
                 && let Some(room) =
                     state.services()?.rooms.call_room(&name, RoomCall::Room).await?.message::<lk::Room>()
             {
+                let is_claimed_now =
+                    usage == RoomUse::Own && !meeting.is_reserved() && !meeting.rooms.contains_key(&room.sid);
+                if is_claimed_now && has_source_of_application(&state, &name).await? {
+                    usage = RoomUse::Foreign;
+                }
+
                 let room = SeenRoom { sid: room.sid, created_s: room.creation_time, breakout };
                 stored.record_room(&main, &room, usage).await;
             }
@@ -87,6 +96,17 @@ pub(crate) fn record_join(state: &Arc<HttpState>, claims: &Claims) {
             tracing::warn!(room = name, %error, "a room may be missing from the attendance of its meeting");
         }
     });
+}
+
+/// Whether a room has an ingress or a caller that an application has sent there. These do not pass the door.
+async fn has_source_of_application(state: &HttpState, room: &str) -> Result<bool, Refusal> {
+    let answer = state.services()?.rooms.call_room(room, RoomCall::Participants).await?;
+    let list = answer.message::<lk::ListParticipantsResponse>().unwrap_or_default();
+    Ok(list.participants.iter().any(|participant| match participant.kind() {
+        Kind::Ingress => participant.identity != PAGE_INGRESS_IDENTITY,
+        Kind::Sip => participant.attributes.contains_key("sip.ruleID"),
+        _ => false,
+    }))
 }
 
 /// The consequence of a join for its room; `None` if it has none.
@@ -99,7 +119,7 @@ fn room_use(meeting: &StoredMeeting, claims: &Claims, breakout: usize) -> Option
     }
 
     let is_person = matches!(claims.kind.as_str(), "" | "standard") && !grants.agent && !grants.recorder;
-    let is_of_application = !grants.only_room || claims.account.starts_with("jitsi:");
+    let is_of_application = !grants.only_room || claims.from_jitsi;
     // The tokens of released nodes name no account.
     let is_owner = claims.issued_ms == 0 && grants.room_admin || meeting.is_held_by(&claims.account);
     Some(if !is_person {

@@ -2,7 +2,7 @@
 
 use super::call::Call;
 use super::error::{Code, TwirpError};
-use crate::audit::{AuditAction, AuditEvent, actor_of};
+use crate::audit::{AuditAction, AuditEvent};
 use crate::http::door::recordings::recording_facts;
 use crate::http::state::HttpState;
 use crate::room_backend::RoomBackend;
@@ -107,7 +107,7 @@ async fn start(
 }
 
 fn started(state: &HttpState, caller: &Caller, info: lk::EgressInfo) -> lk::EgressInfo {
-    let event = AuditEvent::new(actor_of(&caller.claims), AuditAction::RecordingStarted);
+    let event = AuditEvent::by(caller, AuditAction::RecordingStarted);
     state.audit(event.room(&info.room_name).object(&info.egress_id));
     reported(info)
 }

@@ -2,19 +2,14 @@
 
 use super::call::Call;
 use super::error::{Code, TwirpError};
-use crate::audit::{AuditAction, AuditEvent, actor_of};
+use crate::audit::{AuditAction, AuditEvent};
 use crate::http::access::public_url;
 use crate::http::state::HttpState;
 use axum::http::{HeaderMap, Uri};
 use axum::response::Response;
-use starling_access::{Action, Caller, Denial, Object};
+use starling_access::{Action, Caller, Denial, Object, PAGE_INGRESS_IDENTITY, PAGE_INGRESS_NAME};
 use starling_ingress::IngressError;
 use starling_protocol::livekit as lk;
-
-/// Name of the ingress that *Stream from OBS* creates.
-const PAGE_INGRESS_NAME: &str = "OBS";
-/// Identity of that ingress's participant.
-const PAGE_INGRESS_IDENTITY: &str = "obs";
 
 /// Carries out a call.
 pub(super) async fn serve(
@@ -80,7 +75,7 @@ pub(super) async fn serve(
 }
 
 fn audit(state: &HttpState, caller: &Caller, action: AuditAction, info: &lk::IngressInfo) {
-    let event = AuditEvent::new(actor_of(&caller.claims), action).room(&info.room_name);
+    let event = AuditEvent::by(caller, action).room(&info.room_name);
     state.audit(event.object(&info.ingress_id).detail("stream key"));
 }
 

@@ -42,23 +42,19 @@ async fn call(State(state): State<Arc<HttpState>>, Path(call): Path<String>, req
 }
 
 /// Answers a call. Reads the body only if the caller may use the method.
-async fn answer(
-    state: &Arc<HttpState>,
-    service: &str,
-    method: &str,
-    mut request: Request,
-) -> Result<Response, Response> {
+async fn answer(state: &Arc<HttpState>, service: &str, method: &str, request: Request) -> Result<Response, Response> {
     let refuse = |refusal: Refusal| refusal.response();
     let action = actions::of_method(service, method).map_err(IntoResponse::into_response)?;
-    let uri = request.uri().clone();
-    let headers = request.headers().clone();
-    let caller = match door::permit(state, &uri, &headers, action).await {
+    let (head, body) = request.into_parts();
+    let caller = match door::permit(state, &head, action).await {
         Ok(caller) => caller,
         Err(Refusal::Denied(denial)) => return Err(TwirpError::from(denial).into_response()),
         Err(Refusal::Unavailable(error)) => return Err(TwirpError::from(error).into_response()),
         Err(refusal) => return Err(refuse(refusal)),
     };
 
+    let headers = head.headers.clone();
+    let mut request = Request::from_parts(head, body);
     DefaultBodyLimit::max(state.limits.get().api_body_bytes()).apply(&mut request);
     let body = Bytes::from_request(request, state).await.map_err(IntoResponse::into_response)?;
     let rooms = &*state.services_after_start().await.map_err(refuse)?.rooms;

@@ -3,7 +3,7 @@
 use super::agent_dispatch::check_agent;
 use super::call::Call;
 use super::error::{Code, TwirpError};
-use crate::audit::{AuditAction, AuditEvent, actor_of};
+use crate::audit::{AuditAction, AuditEvent};
 use crate::http::door::standing::standing_of_target;
 use crate::http::state::HttpState;
 use crate::room_backend::RoomBackend;
@@ -186,7 +186,7 @@ impl RoomService<'_> {
     }
 
     fn audit(&self, action: AuditAction, room: &str, object: &str) {
-        self.state.audit(AuditEvent::new(actor_of(&self.caller.claims), action).room(room).object(object));
+        self.state.audit(AuditEvent::by(self.caller, action).room(room).object(object));
     }
 
     async fn revoke_tokens(&self, room: &str, identity: &str, valid_from: i64) -> Result<(), TwirpError> {

@@ -2,13 +2,14 @@
 
 use crate::bigbluebutton::auditor::Change;
 use crate::bigbluebutton::failure::Failure;
-use crate::bigbluebutton::meeting::{Meeting, Stage, id_of_room, key};
+use crate::bigbluebutton::meeting::{Meeting, Stage, key};
 use crate::bigbluebutton::request::{PARAMETERS_BYTES_MAX, Request, is_same};
 use crate::bigbluebutton::service::{BigBlueButton, now_ms};
 use crate::bigbluebutton::table::Row;
 use crate::bigbluebutton::xml::Xml;
 use starling_cluster::Isolation;
 use starling_egress::EgressError;
+use starling_meeting::application_rooms::id_of_room;
 use starling_registry::next_version;
 use starling_runtime::calls::Unavailable;
 use std::sync::Arc;
