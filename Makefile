@@ -10,7 +10,7 @@ SEQUENCES ?= 2000
 
 UI_SOURCES := $(shell find admin-ui -type f -not -path '*/node_modules/*' -not -path '*/dist/*' 2>/dev/null)
 
-.PHONY: run package cluster test test-all bench bench-cluster bench-school bench-telephone capacity overload failover quality conformance gallery reference chaos fmt lint node release aws-lc ui fuzz
+.PHONY: run package cluster test test-all bench bench-cluster bench-school bench-telephone capacity overload failover failure-plot quality conformance gallery animation reference chaos fmt lint node release aws-lc ui fuzz
 
 # The start page and a host's controls, without a login. Flags and a configuration file override these variables.
 run cluster: export STARLING_MEETINGS_ACCESS ?= open
@@ -87,6 +87,10 @@ failover: $(if $(STARLING_BINARY),,ui)
 	STARLING_BINARY="$(or $(STARLING_BINARY),$(CURDIR)/target/release/starling)" STARLING_CHAOS="$(CURDIR)/target/release/starling-chaos" \
 	  tests/.venv/bin/python tests/failover/run.py \
 	  --runs $(RUNS) $(if $(ONLY),--only $(ONLY)) $(ARGS)
+
+## draws the plot of docs/failures.md; with JOURNAL=target/failover/journal.jsonl, that run's figures replace the published ones
+failure-plot:
+	python3 tests/failover/plot.py $(if $(JOURNAL),--journal $(JOURNAL)) $(ARGS)
 
 ## measures what a viewer sees on bad lines: make quality ONLY=loss5,thin RUNS=3 LIVEKIT_SERVER=FILE; STARLING_BINARY=FILE skips the build
 quality: $(if $(STARLING_BINARY),,ui)
