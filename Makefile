@@ -119,6 +119,11 @@ gallery: admin-ui/node_modules/.package-lock.json
 	cd admin-ui && $(NPM) run build:demo --silent
 	node tests/browser/gallery.mjs $(ONLY) $(ARGS)
 
+## records the README's animation of a meeting whose host is killed; STARLING_BINARY=FILE skips the build
+animation: $(if $(STARLING_BINARY),,node)
+	tests/run --install-only
+	STARLING_BINARY="$(abspath $(or $(STARLING_BINARY),target/release/starling))" node tests/browser/animation.mjs $(ARGS)
+
 ## writes the settings, commands and routes in docs/reference; STARLING_BINARY=FILE skips the build
 reference: $(if $(STARLING_BINARY),,node)
 	tests/run --install-only
