@@ -1,5 +1,6 @@
 """Figures that the README and the sizing table derive from measurements agree with them."""
 
+import csv
 import re
 
 from manual import ROOT, rows
@@ -10,6 +11,10 @@ FORWARDING = "docs/performance.md#forwarding"
 CALLS = "docs/performance.md#takeovers-of-calls"
 CRASHES = "docs/failures.md#crashes-frozen-hosts-partitions"
 MACHINES = "docs/failures.md#power-loss-and-cut-links"
+NAT = "docs/failures.md#clients-behind-a-nat"
+FIREFOX = "docs/failures.md#firefox"
+CAPACITY = "docs/load-test.md#comparison-with-livekits-server"
+FAILURES = list(csv.DictReader((ROOT / "docs/failures.csv").read_text().splitlines()))
 DIFFERENCES = "docs/livekit.md#differences-from-livekits-server"
 
 
@@ -25,28 +30,48 @@ def span(values):
     return f"{min(values):.2f} to {max(values):.2f} ×"
 
 
-def seconds(scenario, title, part):
-    """The p50 (part 0) or p95 (part 1) of all clients in a scenario."""
-    return [ms / 1000 for row in rows(CRASHES) + rows(MACHINES) if row[""] == scenario for ms in numbers(row[title].split("/")[part])]
+def limits(server: str) -> list[dict[str, str]]:
+    return [row for row in rows(CAPACITY) if row["server"] == server]
 
 
-def silence(scenario):
-    return f"{max(seconds(scenario, 'audio gap', 0)):.2f} s, p95 up to {max(seconds(scenario, 'audio gap', 1)):.2f} s"
+def gap(scenarios: set[str], percentile: str) -> str:
+    """The worst audio gap of any client in these scenarios."""
+    ms = column([row for row in FAILURES if row["scenario"] in scenarios], f"gap_{percentile}")
+    return f"{max(ms) / 1000:.2f} s"
+
+
+def stated(link: str, pattern: str) -> tuple[str, ...]:
+    """The groups of a pattern in the prose of a page."""
+    text = " ".join((ROOT / link.split("#")[0]).read_text().split())
+    found = re.search(pattern, text)
+    assert found, f"{link} lacks {pattern}"
+    return found.groups()
 
 
 def test_readme_quotes_its_sources():
     forwarding = [row for row in rows(FORWARDING) if row[""].startswith("CPU per forwarded packet")]
-    resumed = seconds("2", "reconnected", 0)
-    scenarios = re.search(r"Its (\d+) scenarios", (ROOT / "docs/livekit.md").read_text())[1]
-    assert re.findall(r"\[([^\]]*\d[^\]]*)\]\((docs/[^)]*)\)", README) == [
+    carried = {row["preset"]: numbers(row["people"])[0] for row in limits("Starling")}
+    more_people = [carried[row["preset"]] / numbers(row["people"])[0] for row in limits("LiveKit")]
+    (scenarios,) = stated(DIFFERENCES, r"Its (\d+) scenarios")
+    (highest_rate,) = stated(FORWARDING, r"which is ([\d.]+ to [\d.]+ ×) str0m's")
+    (freeze,) = stated(FIREFOX, r"freeze the video in Firefox for ([\d.]+ s)")
+    (behind_nat,) = stated(NAT, r"such a client had ([\d.]+ s) of silence")
+    calls = stated(CALLS, r"caller misses at most ([\d.]+) s of sound when its node drains, ([\d.]+) s when it is killed, and ([\d.]+) s")
+    killed = {"1", "2"}
+    without_power = {"20", "21"}
+
+    assert re.findall(r"(?<!!)\[([^\]]*\d[^\]]*)\]\((docs/[^)]*)\)", README) == [
         (span(column(rows(ROOMS), "Starling : LiveKit")), ROOMS),
         (span(column(rows(ROOMS), "Starling : loop")), ROOMS),
+        (f"{min(more_people):.1f} to {max(more_people):.1f} ×", CAPACITY),
         (span(column(forwarding, "ratio")), FORWARDING),
-        (f"the same in {scenarios} scenarios, but for listed differences", DIFFERENCES),
-        (silence("20"), MACHINES),
-        (silence("1"), CRASHES),
-        (f"{silence('2')}; they resume their session in {min(resumed):.1f} to {max(resumed):.1f} s", CRASHES),
-        ("{}, {} and {} s".format(*column(rows(CALLS), "sound that the caller misses, at most")), CALLS),
+        (highest_rate, FORWARDING),
+        (f"in {scenarios} scenarios, but for listed differences", DIFFERENCES),
+        (f"can freeze for {freeze}", FIREFOX),
+        (f"{gap(killed, 'p50')} of sound, and {gap(killed, 'p95')} at p95", CRASHES),
+        (f"{gap(without_power, 'p50')}, and {gap(without_power, 'p95')} at p95", MACHINES),
+        (f"up to {behind_nat}", NAT),
+        ("{}, {} and {} s".format(*calls), CALLS),
     ]
 
 
@@ -62,15 +87,28 @@ def test_first_screen_has_the_nearest_fractions():
 
 
 def test_listeners_stay_connected_if_only_the_host_dies():
-    assert {row["reconnected"] for row in rows(CRASHES) if row[""] == "1"} == {"none"}
+    assert {row["reconnected_max"] for row in FAILURES if row["scenario"] == "1"} == {""}
 
 
 def test_sizes_follow_from_the_limits_of_the_load_test():
-    limits = {row["preset"]: row for row in rows("docs/load-test.md#comparison-with-livekits-server")}
+    by_preset = {row["preset"]: row for row in limits("Starling")}
     sizes = rows("docs/production.md#sizes")
     assert sizes
     for row in sizes:
-        limit = limits[row["preset"]]
+        limit = by_preset[row["preset"]]
         (megabits,), people = numbers(row["each receives"]), round(0.6 * numbers(limit["people per core"])[0], -1)
-        assert megabits == float(f"{numbers(limit['Mbit/s'])[0] / numbers(limit['people, Starling / LiveKit'])[0]:.2g}"), row
+        assert megabits == float(f"{numbers(limit['Mbit/s'])[0] / numbers(limit['people'])[0]:.2g}"), row
         assert (numbers(row["people per core"]), numbers(row["traffic per core"])) == ([people], [round(people * megabits / 1000, 1)]), row
+
+
+def test_cluster_estimates_follow_from_the_limits_of_the_load_test() -> None:
+    per_core = {row["preset"]: numbers(row["people per core"])[0] for row in limits("Starling")}
+    megabits = {row["preset"]: numbers(row["each receives"])[0] for row in rows("docs/production.md#sizes")}
+    estimates = rows("docs/design/benchmarks.md#what-a-cluster-carries")
+    assert estimates
+    for row in estimates:
+        per_node = 0.6 * min(8 * per_core[row["preset"]], 10_000 / megabits[row["preset"]])
+        for nodes in (5, 20, 100):
+            people = int(nodes * per_node) - (nodes - 1)
+            rounded_down = people - people % 10 ** (len(str(people)) - 2)
+            assert numbers(row[f"{nodes} nodes"]) == [rounded_down], row

@@ -8,6 +8,7 @@ import pytest
 from manual import PAGES, ROOT, Page
 
 PICTURE_BYTES_MAX = 200_000
+ANIMATION_BYTES_MAX = 1_500_000
 
 
 def dead_links(page, text):
@@ -51,6 +52,12 @@ def test_source_files_that_pages_name_exist():
 def test_readme_shows_a_small_picture(picture):
     assert picture in Page.read("README.md").links
     assert (ROOT / picture).stat().st_size < PICTURE_BYTES_MAX
+
+
+def test_readme_shows_a_small_animation() -> None:
+    animation = "docs/images/failover.gif"
+    assert animation in Page.read("README.md").links
+    assert (ROOT / animation).stat().st_size < ANIMATION_BYTES_MAX
 
 
 def test_formats_lists_every_topic_between_nodes():

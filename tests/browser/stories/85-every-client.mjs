@@ -1,5 +1,5 @@
-// Each kind of client against each fault of the node that it has connected to, which also hosts its room. Prints the rows of the table in
-// docs/failures.md. A frozen process stands for the power loss: it answers nothing and resets no connection.
+// Each kind of client against each fault of the node that it has connected to, which also hosts its room. Prints the results that
+// docs/failures.md describes. A frozen process stands for the power loss: it answers nothing and resets no connection.
 import assert from 'node:assert/strict';
 import { sleep, until } from '../lib/check.mjs';
 import { CLIENTS, inBrowser, meets } from '../lib/clients.mjs';
