@@ -99,7 +99,8 @@ impl Plan {
             if fault.needs_root() && !self.size.has_network {
                 continue;
             }
-            let (from_ms, to_ms) = (begin + after_ms, begin + after_ms + duration_ms);
+            let from_ms = begin + after_ms;
+            let to_ms = begin + after_ms + duration_ms;
             self.at_ms = self.at_ms.max(to_ms + RECOVERY_MS);
             self.steps.push(Step { from_ms, to_ms, fault });
         }

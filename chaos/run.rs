@@ -62,9 +62,12 @@ pub struct RunOptions {
 pub async fn run(options: &RunOptions, print: impl Fn(&str)) -> Result<History, TestbedError> {
     let RunOptions { scenario, seed, size, slack, binary, folder } = options;
     let steps = scenario.plan(*seed, *size);
-    let (binary, folder) = (binary.clone(), folder.clone());
+    let binary = binary.clone();
+    let folder = folder.clone();
     let has_clocks = steps.iter().any(|step| matches!(step.fault, Fault::ClockJump(_)));
-    let (nodes, has_network, settings) = (size.nodes, size.has_network, Vec::new());
+    let nodes = size.nodes;
+    let has_network = size.has_network;
+    let settings = Vec::new();
     let mut testbed = Testbed::open(TestbedOptions { binary, folder, nodes, has_network, has_clocks, settings })?;
     testbed.start_all(START_TIMEOUT).await?;
     print(&format!("{} nodes agree on the members after {} ms", size.nodes, testbed.clock.now_ms()));
@@ -124,7 +127,8 @@ async fn inject_faults(
     for (at_ms, number, begins) in turns {
         start_ms = start_ms.max(testbed.clock.now_ms().saturating_sub(at_ms));
         observe_until(testbed, start_ms + at_ms).await;
-        let (fault, now_ms) = (&steps[number].fault, testbed.clock.now_ms());
+        let fault = &steps[number].fault;
+        let now_ms = testbed.clock.now_ms();
         if begins {
             let record = fault.record(&history.nodes, now_ms, u64::MAX);
             print(&format!("{now_ms:>7} ms  {} {}: {}", record.kind, record.nodes.join(" "), record.description));

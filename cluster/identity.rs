@@ -328,7 +328,8 @@ mod tests {
     fn a_corrupt_file_is_reported_and_not_changed() {
         let folder = scratch_folder("corrupt");
         drop(load(&folder, NOW).unwrap());
-        let (node, members) = (folder.join(NODE_FILE), folder.join(MEMBERS_FILE));
+        let node = folder.join(NODE_FILE);
+        let members = folder.join(MEMBERS_FILE);
         let long = format!("{{\"version\":1,\"node_id\":\"{}\",\"boot_id\":1}}", "a".repeat(70_000));
         let cases = [
             "",

@@ -40,7 +40,8 @@ pub fn join_request(data: &[u8]) {
 pub fn partial_message(data: &[u8]) {
     let Some((cut, bytes)) = data.split_first() else { return };
     let (first, second) = bytes.split_at(bytes.len().min(usize::from(*cut)));
-    let (mut whole, mut parts) = (PartialMessage::default(), PartialMessage::default());
+    let mut whole = PartialMessage::default();
+    let mut parts = PartialMessage::default();
     whole.read(bytes);
     parts.read(first);
     parts.read(second);

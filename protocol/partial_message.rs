@@ -116,7 +116,8 @@ mod tests {
 
     #[test]
     fn only_an_incomplete_message_is_kept() {
-        let (small, large) = (frame(BINARY, 3), frame(BINARY, 70_000));
+        let small = frame(BINARY, 3);
+        let large = frame(BINARY, 70_000);
         assert_eq!(partial(&[&small, &large, &frame(BINARY, 126)]), Some(vec![]));
         assert_eq!(partial(&[&small, &large[..69_999]]), Some(large[..69_999].to_vec()));
         assert_eq!(partial(&[&small, &small[..1]]), Some(small[..1].to_vec()));
@@ -124,7 +125,10 @@ mod tests {
 
     #[test]
     fn a_fragmented_message_is_kept_without_its_pings() {
-        let (begin, more, last, ping) = (frame(BEGIN, 5), frame(MORE, 6), frame(LAST, 7), frame(PING, 4));
+        let begin = frame(BEGIN, 5);
+        let more = frame(MORE, 6);
+        let last = frame(LAST, 7);
+        let ping = frame(PING, 4);
         let kept = [begin.clone(), more.clone()].concat();
         assert_eq!(partial(&[&ping, &begin, &ping, &more, &ping]), Some(kept.clone()));
         assert_eq!(partial(&[&begin, &more, &ping[..3]]), Some([kept, ping[..3].to_vec()].concat()));
@@ -144,24 +148,25 @@ mod tests {
     }
 
     proptest! {
-        #[test]
-        fn the_result_does_not_depend_on_the_size_of_reads(
-            frames in prop::collection::vec((prop::sample::select(vec![BINARY, BEGIN, MORE, LAST, PING]), 0_usize..300), 0..20),
-            cuts in prop::collection::vec(1_usize..400, 1..40),
-            missing in 0_usize..200,
-        ) {
-            let mut bytes: Vec<u8> = frames.iter().flat_map(|(head, payload)| frame(*head, *payload)).collect();
-            bytes.truncate(bytes.len().saturating_sub(missing));
-            let (mut parts, mut rest) = (PartialMessage::default(), bytes.as_slice());
-            for cut in cuts.iter().cycle() {
-                let (part, others) = rest.split_at((*cut).min(rest.len()));
-                parts.read(part);
-                rest = others;
-                if rest.is_empty() {
-                    break;
+            #[test]
+            fn the_result_does_not_depend_on_the_size_of_reads(
+                frames in prop::collection::vec((prop::sample::select(vec![BINARY, BEGIN, MORE, LAST, PING]), 0_usize..300), 0..20),
+                cuts in prop::collection::vec(1_usize..400, 1..40),
+                missing in 0_usize..200,
+            ) {
+                let mut bytes: Vec<u8> = frames.iter().flat_map(|(head, payload)| frame(*head, *payload)).collect();
+                bytes.truncate(bytes.len().saturating_sub(missing));
+                let mut parts = PartialMessage::default();
+    let mut rest = bytes.as_slice();
+                for cut in cuts.iter().cycle() {
+                    let (part, others) = rest.split_at((*cut).min(rest.len()));
+                    parts.read(part);
+                    rest = others;
+                    if rest.is_empty() {
+                        break;
+                    }
                 }
+                prop_assert_eq!(parts.into_bytes(), partial(&[&bytes]));
             }
-            prop_assert_eq!(parts.into_bytes(), partial(&[&bytes]));
         }
-    }
 }

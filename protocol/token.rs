@@ -252,7 +252,8 @@ impl Claims {
     /// Takes over the dates of the participant's latest token, if they are later.
     pub fn renew(&mut self, latest: &Self) {
         if latest.issued_at() > self.issued_at() {
-            (self.iat, self.nbf) = (latest.iat, latest.nbf);
+            self.iat = latest.iat;
+            self.nbf = latest.nbf;
         }
         self.issued_ms = self.issued_ms.max(latest.issued_ms);
         let original_exp = self.original_exp().max(latest.original_exp());

@@ -200,8 +200,11 @@ mod tests {
     async fn development_mode_binds_the_cluster_port_to_loopback_or_bind() {
         let both = |text: &str| (text.to_owned(), text.to_owned());
         assert_eq!(chosen(|config| config.development = true).await, both("127.0.0.1:7946"));
-        let bound =
-            chosen(|config| (config.development, config.bind_addresses) = (true, vec!["10.1.2.3".into()])).await;
+        let bound = chosen(|config| {
+            config.development = true;
+            config.bind_addresses = vec!["10.1.2.3".into()];
+        })
+        .await;
         assert_eq!(bound, both("10.1.2.3:7946"));
         assert_eq!(chosen(|config| config.cluster.bind = "10.1.2.3".into()).await, both("10.1.2.3:7946"));
     }

@@ -161,7 +161,8 @@ impl MediaConfig {
         if self.is_local() {
             return NodeAddresses::default();
         }
-        let (machine, advertised) = (self.client_addresses(machine), self.node_ip.clone());
+        let machine = self.client_addresses(machine);
+        let advertised = self.node_ip.clone();
         NodeAddresses { machine, advertised, external: Vec::new() }
     }
 
@@ -300,7 +301,8 @@ mod tests {
 
     /// Addresses to bind, and addresses of the machine in candidates.
     fn bound(change: impl FnOnce(&mut Config)) -> (Vec<String>, Vec<String>) {
-        let (media, texts) = (media(change), |ips: Vec<IpAddr>| ips.iter().map(ToString::to_string).collect());
+        let media = media(change);
+        let texts = |ips: Vec<IpAddr>| ips.iter().map(ToString::to_string).collect();
         (texts(media.bind_addresses(&machine())), texts(media.node_addresses(&machine()).machine))
     }
 
@@ -388,7 +390,8 @@ mod tests {
         let silent = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
         let config = media(|config| {
             config.rtc.udp_port = PortRange { first: 0, last: 0 };
-            (config.rtc.use_external_ip, config.any_tcp_port) = (true, true);
+            config.rtc.use_external_ip = true;
+            config.any_tcp_port = true;
             config.rtc.stun_servers = vec![silent.local_addr().unwrap().to_string()];
         });
         let error = start(&config).await.map(|_| ()).unwrap_err();

@@ -122,7 +122,8 @@ mod tests {
 
     #[test]
     fn scaling_policy_is_adopted_unless_it_drops_a_pool() {
-        let (mut running, mut new) = (Config::default(), Config::default());
+        let mut running = Config::default();
+        let mut new = Config::default();
         new.scaling.pools.insert("main".into(), crate::config::Pool::default());
         assert_eq!(names(&adopt(&mut running, &new).adopted), ["scaling.pools.main"]);
         let changed = adopt(&mut running, &Config::default());
@@ -136,10 +137,14 @@ mod tests {
         let user = |hash| vec![User { name: "ada".into(), password_hash: Secret::new(hash), ..User::default() }];
         let running = Config::default();
         let mut new = running.clone();
-        (new.cluster.key, new.prometheus.password, new.tls.eab_hmac_key) = (secret(), secret(), secret());
+        new.cluster.key = secret();
+        new.prometheus.password = secret();
+        new.tls.eab_hmac_key = secret();
         assert_eq!(names(&differences(&running, &new)), ["cluster.key", "prometheus.password", "tls.eab_hmac_key"]);
-        let (mut running, mut new) = (Config::default(), Config::default());
-        (running.admin.users, new.admin.users) = (user("one"), user("two"));
+        let mut running = Config::default();
+        let mut new = Config::default();
+        running.admin.users = user("one");
+        new.admin.users = user("two");
         running.rtc.turn_servers = vec![TurnServer { credential: secret(), ..TurnServer::default() }];
         new.rtc.turn_servers = vec![TurnServer { credential: Secret::new("other"), ..TurnServer::default() }];
         assert_eq!(names(&differences(&running, &new)), ["admin.users", "rtc.turn_servers"]);

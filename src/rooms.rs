@@ -127,7 +127,8 @@ pub fn rooms_config(
         version: CLAIMED_VERSION.to_owned(),
     };
     rooms.rebalance_percent = config.cluster.rebalance_percent;
-    (rooms.handover, rooms.takeover) = (config.cluster.handover, config.cluster.takeover);
+    rooms.handover = config.cluster.handover;
+    rooms.takeover = config.cluster.takeover;
     rooms.mobile_handover = config.cluster.mobile_handover;
     let directory = storage_directory(config);
     let folder = directory.as_ref().map(|directory| directory.join("recordings"));

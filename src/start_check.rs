@@ -200,7 +200,8 @@ fn port_errors(config: &Config) -> Vec<StartError> {
 
 /// The error of filters that leave no address for media.
 fn interface_error(config: &Config) -> Option<StartError> {
-    let (rtc, machine) = (&config.rtc, machine_addresses());
+    let rtc = &config.rtc;
+    let machine = machine_addresses();
     let has_filter = rtc.interfaces != Filter::default() || rtc.ips != Filter::default();
     if !has_filter || !MediaConfig::new(config, 1).bind_addresses(&machine).is_empty() {
         return None;

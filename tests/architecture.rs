@@ -200,7 +200,9 @@ const ROOMS: &[&str] = &["starling_rooms", "starling_node", "starling_placement"
 /// A file's code without comments and test modules.
 fn code(file: &Path) -> String {
     let text = fs::read_to_string(file).expect("source file");
-    let (mut code, mut is_test, mut after_cfg) = (String::new(), false, false);
+    let mut code = String::new();
+    let mut is_test = false;
+    let mut after_cfg = false;
     for line in text.lines() {
         if is_test {
             is_test = line != "}";
@@ -253,7 +255,8 @@ fn only_the_door_and_the_logins_verify_tokens() {
 
 #[test]
 fn the_room_core_cannot_reach_a_runtime() {
-    let (mut seen, mut open) = (BTreeSet::new(), vec!["starling-core".to_owned()]);
+    let mut seen = BTreeSet::new();
+    let mut open = vec!["starling-core".to_owned()];
     while let Some(name) = open.pop() {
         let manifest = CRATES.iter().map(|(folder, _)| format!("{folder}/Cargo.toml")).find(|manifest| {
             fs::read_to_string(root().join(manifest)).unwrap().contains(&format!("[package]\nname = \"{name}\""))

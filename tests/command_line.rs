@@ -228,7 +228,8 @@ fn setup_gives_all_machines_the_same_keys() {
 #[test]
 fn setup_replaces_a_configuration_only_with_force() {
     let folder = Folder::new("setup-force");
-    let (file, copy) = (folder.0.join("one/node.yaml"), folder.0.join("one/node.yaml.old1"));
+    let file = folder.0.join("one/node.yaml");
+    let copy = folder.0.join("one/node.yaml.old1");
     let read = || fs::read_to_string(&file).expect("a configuration");
     let (_, output) = setup(&folder, "one", &["--domain", "a.example.org"]);
     let first = read() + "\nprometheus: {port: 9090}\n";

@@ -33,7 +33,8 @@ impl Module {
 
     fn read(&mut self, tokens: TokenStream, is_top: bool) {
         let mut tokens = tokens.into_iter().peekable();
-        let (mut path, mut is_public) = (Segments::new(), false);
+        let mut path = Segments::new();
+        let mut is_public = false;
         while let Some(token) = tokens.next() {
             match token {
                 TokenTree::Ident(name) if name == "use" => {
@@ -164,7 +165,8 @@ impl Crate {
         let uses: BTreeMap<&Segments, BTreeSet<Segments>> =
             self.0.iter().map(|(path, module)| (path, self.uses(path, module))).collect();
         let reachable = |from: &Segments| {
-            let (mut seen, mut open) = (BTreeSet::new(), vec![from.clone()]);
+            let mut seen = BTreeSet::new();
+            let mut open = vec![from.clone()];
             while let Some(module) = open.pop() {
                 open.extend(
                     uses.get(&module).into_iter().flatten().filter(|next| seen.insert((*next).clone())).cloned(),

@@ -50,7 +50,8 @@ impl Actor for AgentActor {
         context: Arc<NodeContext>,
     ) -> Result<AgentService, ActorProcessingErr> {
         let state = AgentsState::new(context.me.clone());
-        let (outputs, asked) = (BTreeMap::new(), BTreeMap::new());
+        let outputs = BTreeMap::new();
+        let asked = BTreeMap::new();
         Ok(AgentService { context, state, ids: Ids::random(), alarm: Alarm::default(), outputs, asked })
     }
 
@@ -139,7 +140,8 @@ impl AgentService {
         let state = job.state.get_or_insert_default();
         state.participant_identity.clone_from(&response.participant_identity);
         // Older hosts offer a job as pending.
-        (state.status, state.worker_id) = (JobStatus::JsRunning as i32, worker_id.into());
+        state.status = JobStatus::JsRunning as i32;
+        state.worker_id = worker_id.into();
         metrics::counter!("starling_agents_jobs_assigned_total").increment(1);
         self.state.send(worker_id, ToWorker::Assignment(lk::JobAssignment { job: Some(job), url: None, token }));
         true

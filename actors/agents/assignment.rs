@@ -40,14 +40,16 @@ impl Agents {
                 Answer::Accepted(response) => response,
                 Answer::Declined => continue,
                 Answer::Ended => {
-                    let (job_id, status) = (job.id.clone(), JobStatus::JsSuccess as i32);
+                    let job_id = job.id.clone();
+                    let status = JobStatus::JsSuccess as i32;
                     let report = JobReport::Status { worker_id, job_id, status, error: String::new() };
                     let _ = room.cast(RoomMessage::Input(RoomInput::Agent(AgentEvent::Report(report))));
                     return true;
                 }
             };
             let accepted = |reply| {
-                let (job_id, identity) = (job.id.clone(), response.participant_identity.clone());
+                let job_id = job.id.clone();
+                let identity = response.participant_identity.clone();
                 RoomMessage::AcceptJob {
                     acceptance: JobAcceptance { job_id, worker_id: worker_id.clone(), identity },
                     reply,
@@ -108,7 +110,8 @@ impl Agents {
         job: &lk::Job,
         response: &lk::AvailabilityResponse,
     ) -> bool {
-        let (job, response) = (Blob::of(job), Blob::of(response));
+        let job = Blob::of(job);
+        let response = Blob::of(response);
         self.call(node, AgentCall::Assign { worker_id: worker_id.into(), job, response }).await == AgentAnswer::Done
     }
 
@@ -128,7 +131,8 @@ impl Agents {
 
     /// Gives a worker of this node a job without a dispatch.
     pub(crate) async fn simulate(self, worker_id: String, job: lk::Job) {
-        let (me, job) = (self.context.me.clone(), offered(&job, &worker_id));
+        let me = self.context.me.clone();
+        let job = offered(&job, &worker_id);
         if let Answer::Accepted(response) = self.ask_worker(&me, &worker_id, &job).await {
             self.give_job(&me, &worker_id, &job, &response).await;
         }

@@ -157,7 +157,8 @@ impl AgentsState {
                 let was_available = worker.is_available;
                 let is_available = update.status.map_or(was_available, |it| it == WorkerStatus::WsAvailable as i32);
                 worker.is_available = is_available && !update.draining;
-                (worker.load, worker.new_jobs) = (update.load, 0);
+                worker.load = update.load;
+                worker.new_jobs = 0;
                 if worker.is_available && !was_available {
                     let kind = worker.registration.kind.clone();
                     self.announce_available(kind, now);
@@ -219,7 +220,8 @@ impl AgentsState {
     pub(crate) fn command(&mut self, command: AgentCommand, now: Instant) {
         match command {
             AgentCommand::Start { room, job } => {
-                let (id, pause) = (job.id.clone(), SEARCH_BACKOFF.first);
+                let id = job.id.clone();
+                let pause = SEARCH_BACKOFF.first;
                 let search = Some(Search { job, at: Some(now), pause, is_outdated: false });
                 self.jobs.insert(id, RoomJob { room, search });
                 self.search_due(now);

@@ -147,7 +147,8 @@ fn rooms_learn_what_happens_to_their_jobs() {
     service.effects();
     let failed = lk::UpdateJobStatus { job_id: "AJ_1".into(), status: JobStatus::JsFailed as i32, error: "e".into() };
     service.state.handle_worker("AW_1", FromWorker::UpdateJob(failed), 0, service.now);
-    let (worker_id, job_id) = ("AW_1".to_owned(), "AJ_1".to_owned());
+    let worker_id = "AW_1".to_owned();
+    let job_id = "AJ_1".to_owned();
     let status = JobStatus::JsFailed as i32;
     assert_eq!(service.reports(), [JobReport::Status { worker_id, job_id, status, error: "e".into() }]);
     service.state.disconnect("AW_1");
@@ -174,7 +175,8 @@ fn new_members_receive_the_kinds_of_agents() {
 
 #[test]
 fn kinds_that_overtake_each_other_leave_the_latest() {
-    let (mut sender, mut receiver) = (Service::new(), Service::new());
+    let mut sender = Service::new();
+    let mut receiver = Service::new();
     for name in ["x", "y"] {
         sender.state.connect(name.into(), Registration { kind: kind(name), ..Registration::default() }, sender.now);
     }

@@ -66,7 +66,8 @@ impl Accounts {
         let mut current = self.current.lock();
         if let Some(offered) = offered.filter(|offered| current.is_none() && offered.fits(&self.settings)) {
             *current = Some(offered.clone());
-            let (store, offered) = (Arc::clone(&self.store), offered.clone());
+            let store = Arc::clone(&self.store);
+            let offered = offered.clone();
             tokio::task::spawn_blocking(move || store.save_account(&offered));
         }
     }

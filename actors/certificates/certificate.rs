@@ -67,7 +67,8 @@ impl Certificate {
             CertificateDer::pem_slice_iter(chain.as_bytes()).collect::<Result<_, _>>().map_err(|_| PemError::Chain)?;
         let first = chain.first().ok_or(PemError::Chain)?;
         let (_, parsed) = X509Certificate::from_der(first).map_err(|_| PemError::Chain)?;
-        let (validity, domains) = (validity(&parsed), domains(&parsed));
+        let validity = validity(&parsed);
+        let domains = domains(&parsed);
         let key = PrivateKeyDer::from_pem_slice(key.as_bytes()).map_err(|_| PemError::Key)?;
         let provider = aws_lc_rs::default_provider();
         let key = provider.key_provider.load_private_key(key).map_err(|_| PemError::Key)?;

@@ -134,7 +134,8 @@ impl CertificateFiles {
                 Ok((content, certificate)) => {
                     tracing::info!(file = %self.certificate.display(), "new connections use the changed certificate");
                     certificates.set(certificate);
-                    (used, last_error) = (Some(content), String::new());
+                    used = Some(content);
+                    last_error = String::new();
                 }
                 Err(error) => {
                     let error = error.to_string();

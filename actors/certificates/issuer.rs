@@ -60,9 +60,11 @@ impl Issuer {
         settings.domains.iter_mut().for_each(|domain| domain.make_ascii_lowercase());
         settings.domains.sort();
         settings.domains.dedup();
-        let (store, state) = (Arc::new(Store::new(data_dir)), Mutex::new(State::new(me, settings.challenges.clone())));
+        let store = Arc::new(Store::new(data_dir));
+        let state = Mutex::new(State::new(me, settings.challenges.clone()));
         let accounts = Accounts::new(settings.clone(), Arc::clone(&store));
-        let (current, wake) = (Mutex::default(), Notify::new());
+        let current = Mutex::default();
+        let wake = Notify::new();
         let issuer = Self(Arc::new(Shared { settings, certificates, store, accounts, state, current, wake }));
         if let Some(stored) = issuer.0.store.certificate(&issuer.0.settings.url) {
             issuer.install(&PemCertificate(stored), Age::Unknown);
@@ -99,7 +101,8 @@ impl Issuer {
             CertificateCall::Status { subject, issued_at } if subject == self.subject() => {
                 let current = self.0.current.lock().clone();
                 let newer = current.filter(|(_, certificate)| certificate.validity.start.as_secs() > issued_at);
-                let (certificate, account) = (newer.map(|(pem, _)| pem), self.0.accounts.record());
+                let certificate = newer.map(|(pem, _)| pem);
+                let account = self.0.accounts.record();
                 if self.0.state.lock().join_renewal(issued_at) {
                     self.0.wake.notify_one();
                 }
@@ -179,7 +182,8 @@ impl Issuer {
             return Input::Failed;
         }
         tracing::info!(domains = ?settings.domains, "certificate issued");
-        let (subject, account) = (self.subject(), accounts.record());
+        let subject = self.subject();
+        let account = accounts.record();
         tell_all(cluster, &CertificateCall::Install { subject, certificate, account }).await;
         self.installed().unwrap_or(Input::Failed)
     }
@@ -223,7 +227,8 @@ impl Issuer {
     fn use_newer(&self, pem: &PemCertificate, age: Age) -> bool {
         let is_used = self.install(pem, age);
         if is_used {
-            let (shared, pem) = (Arc::clone(&self.0), pem.clone());
+            let shared = Arc::clone(&self.0);
+            let pem = pem.clone();
             tokio::task::spawn_blocking(move || shared.store.save_certificate(&shared.settings.url, &pem.0));
         }
         is_used

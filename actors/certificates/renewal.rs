@@ -180,11 +180,14 @@ mod tests {
 
     #[test]
     fn windows_that_are_always_in_the_past_cause_few_orders() {
-        let (mut now, mut previous, mut orders) = (START, None, Vec::new());
+        let mut now = START;
+        let mut previous = None;
+        let mut orders = Vec::new();
         while now < START + DAY && orders.len() < 100 {
             let mut renewal = Renewal::new(issued(now, 90 * DAY), previous.as_ref(), now);
             renewal.advise(window(now - 2 * HOUR, now - HOUR), now);
-            (now, previous) = (renewal.due_at(), Some(renewal));
+            now = renewal.due_at();
+            previous = Some(renewal);
             orders.push(now - START);
         }
         assert_eq!(orders[..3], [0, 120, 360].map(Duration::from_secs));

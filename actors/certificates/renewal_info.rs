@@ -93,7 +93,8 @@ async fn get(client: &Client, url: &str) -> reqwest::Result<Response> {
 }
 
 async fn json<T: DeserializeOwned>(response: Response) -> Result<T, InfoError> {
-    let (mut response, mut body) = (response.error_for_status()?, Vec::new());
+    let mut response = response.error_for_status()?;
+    let mut body = Vec::new();
     while let Some(chunk) = response.chunk().await? {
         if body.len() + chunk.len() > BODY_BYTES_MAX {
             return Err(InfoError::TooLong);

@@ -69,7 +69,8 @@ pub(crate) struct State {
 
 impl State {
     pub(crate) fn new(me: NodeId, challenges: Vec<ChallengeKind>) -> Self {
-        let (failures, failed_at) = (0, Duration::ZERO);
+        let failures = 0;
+        let failed_at = Duration::ZERO;
         Self { me, challenges, renewal: None, is_ordering: false, failures, failed_at, silent_since: None }
     }
 
@@ -99,7 +100,8 @@ impl State {
             Input::Installed(certificate) => {
                 if self.renewal.as_ref().is_none_or(|renewal| renewal.certificate() != certificate) {
                     self.renewal = Some(Renewal::new(certificate, self.renewal.as_ref(), now));
-                    (self.failures, self.silent_since) = (0, None);
+                    self.failures = 0;
+                    self.silent_since = None;
                 }
                 self.is_ordering = false;
                 self.next(now)
@@ -109,7 +111,8 @@ impl State {
                 self.next(now)
             }
             Input::Failed => {
-                (self.is_ordering, self.failed_at) = (false, now);
+                self.is_ordering = false;
+                self.failed_at = now;
                 self.failures = self.failures.saturating_add(1);
                 Effect::Sleep(COMPARE_INTERVAL)
             }
@@ -119,7 +122,8 @@ impl State {
 
     fn next(&self, now: Duration) -> Effect {
         let Some(renewal) = &self.renewal else { return Effect::Compare };
-        let (due_at, poll_at) = (renewal.due_at(), renewal.poll_at(now).unwrap_or(Duration::MAX));
+        let due_at = renewal.due_at();
+        let poll_at = renewal.poll_at(now).unwrap_or(Duration::MAX);
         if poll_at <= now {
             Effect::Poll
         } else if due_at <= now {

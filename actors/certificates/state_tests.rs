@@ -51,7 +51,8 @@ fn certificate_is_renewed_when_a_third_of_its_validity_is_left() {
 
 #[test]
 fn window_in_the_past_starts_the_renewal_at_once() {
-    let (mut state, now) = (with_certificate(), START + DAY);
+    let mut state = with_certificate();
+    let now = START + DAY;
     assert_eq!(state.handle(Input::Woken, now), Effect::Poll);
     let revoked = Advice::Window { start: START, end: START + SLEEP_MAX, retry_after: None };
     assert_eq!(state.handle(Input::Advised(revoked), now), Effect::Compare);
@@ -109,7 +110,8 @@ fn silent_node_delays_the_order_for_a_while() {
 #[test]
 fn failed_orders_are_repeated_after_growing_pauses() {
     let mut state = new_state();
-    let (mut now, mut orders) = (START, Vec::new());
+    let mut now = START;
+    let mut orders = Vec::new();
     let mut effect = state.handle(Input::Woken, now);
     while now < START + DAY {
         effect = match effect {

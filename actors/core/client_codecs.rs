@@ -97,7 +97,9 @@ mod tests {
     const VIDEO: [Codec; 4] = [Codec::Vp8, Codec::H264, Codec::Vp9, Codec::Av1];
 
     fn browser(browser: &str, version: &str, os: &str) -> DisabledCodecs {
-        let (browser, browser_version, os) = (browser.into(), version.into(), os.into());
+        let browser = browser.into();
+        let browser_version = version.into();
+        let os = os.into();
         DisabledCodecs::of(&lk::ClientInfo { browser, browser_version, os, ..Default::default() })
     }
 
@@ -118,7 +120,8 @@ mod tests {
         ] {
             assert_eq!(unpublishable(&disabled), expected, "{disabled:?}");
         }
-        let (os, device_model) = ("android".into(), "Xiaomi 2201117TI".into());
+        let os = "android".into();
+        let device_model = "Xiaomi 2201117TI".into();
         let phone = DisabledCodecs::of(&lk::ClientInfo { os, device_model, ..Default::default() });
         assert_eq!(unpublishable(&phone), [Codec::H264]);
     }

@@ -22,12 +22,14 @@ pub fn set_features(info: &mut lk::TrackInfo, features: Vec<i32>) {
 
 /// Sets whether a track is stereo and whether it disables DTX.
 pub fn set_audio(info: &mut lk::TrackInfo, (stereo, disable_dtx): (bool, bool)) {
-    (info.stereo, info.disable_dtx) = (stereo, disable_dtx);
+    info.stereo = stereo;
+    info.disable_dtx = disable_dtx;
 }
 
 /// Copies a track's audio options to an AddTrack request.
 pub fn ask_audio(request: &mut lk::AddTrackRequest, info: &lk::TrackInfo) {
-    (request.stereo, request.disable_dtx) = (info.stereo, info.disable_dtx);
+    request.stereo = info.stereo;
+    request.disable_dtx = info.disable_dtx;
 }
 
 /// Whether the track is stereo.
@@ -62,7 +64,8 @@ pub fn is_simulcast(info: &lk::TrackInfo) -> bool {
 }
 
 pub(crate) fn set_roles(permission: &mut lk::ParticipantPermission, recorder: bool, agent: bool) {
-    (permission.recorder, permission.agent) = (recorder, agent);
+    permission.recorder = recorder;
+    permission.agent = agent;
 }
 
 pub(crate) fn is_recorder(permission: &lk::ParticipantPermission) -> bool {

@@ -103,8 +103,8 @@ impl RoomSettings {
             let number = field.and_then(|field| field.as_u64().or_else(|| field.as_str()?.parse().ok()));
             number.and_then(|number| u32::try_from(number).ok()).unwrap_or(0)
         };
-        let (min_ms, max_ms) =
-            (number("minPlayoutDelay", "min_playout_delay"), number("maxPlayoutDelay", "max_playout_delay"));
+        let min_ms = number("minPlayoutDelay", "min_playout_delay");
+        let max_ms = number("maxPlayoutDelay", "max_playout_delay");
         Self {
             empty_timeout_s: number("emptyTimeout", "empty_timeout"),
             departure_timeout_s: number("departureTimeout", "departure_timeout"),

@@ -11,7 +11,9 @@ pub const UPDATE_BYTES_MAX: usize = 128 * 1024;
 
 /// Updates with these encoded `lk::ParticipantInfo`s, split by [`UPDATE_BYTES_MAX`].
 pub(crate) fn updates<'a>(participants: impl IntoIterator<Item = &'a Blob>) -> Vec<EncodedResponse> {
-    let (mut messages, mut part, mut part_bytes) = (Vec::new(), Vec::new(), 0);
+    let mut messages = Vec::new();
+    let mut part = Vec::new();
+    let mut part_bytes = 0;
     for info in participants {
         if !part.is_empty() && part_bytes + info.len() > UPDATE_BYTES_MAX {
             messages.push(EncodedResponse::update(&std::mem::take(&mut part)));

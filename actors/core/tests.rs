@@ -42,7 +42,8 @@ pub(crate) fn websocket(number: u64) -> crate::WebSocket {
 pub(crate) fn view(nodes: &[&str]) -> View {
     let members = nodes.iter().map(|node| {
         let facts = node_metadata(node);
-        let (state, link) = (MemberState::Serving, LinkState::Up);
+        let state = MemberState::Serving;
+        let link = LinkState::Up;
         let address = ([127, 0, 0, 1], 1).into();
         let member = Member {
             id: facts.member.clone(),

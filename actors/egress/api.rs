@@ -119,11 +119,12 @@ impl Egress {
         let (sender, first_scan) = watch::channel(progress);
         let folder = config.folder.clone().unwrap_or_else(std::env::temp_dir).join(".streams");
         let streams = StreamsConfig { allowed: delivery.allowed.clone(), video_encoder: config.video_encoder, folder };
-        let (composer, is_hls_public) =
-            (Arc::new(Composer::new(Streams::new(streams), Arc::clone(&delivery))), config.is_hls_public);
+        let composer = Arc::new(Composer::new(Streams::new(streams), Arc::clone(&delivery)));
+        let is_hls_public = config.is_hls_public;
         let endpoint = config.transcription.clone().map(Endpoint::new).transpose();
         let endpoint = endpoint.map_err(|error| SpawnErr::StartupFailed(error.into()))?.map(Arc::new);
-        let (captions, transcript_claim) = (endpoint.clone().map(CaptionSessions::new).map(Arc::new), Claim::default());
+        let captions = endpoint.clone().map(CaptionSessions::new).map(Arc::new);
+        let transcript_claim = Claim::default();
         if let Some((endpoint, disk)) = endpoint.zip(disk_store.clone()) {
             tokio::spawn(Queue { endpoint, disk, claim: Arc::clone(&transcript_claim) }.run(Arc::downgrade(&shared)));
         }
@@ -137,7 +138,8 @@ impl Egress {
         };
         let (service, _) = Actor::spawn(None, EgressActor, arguments).await?;
         // The cells are empty: they are set only here.
-        let (context, disk) = (Arc::downgrade(&shared), disk_store.clone());
+        let context = Arc::downgrade(&shared);
+        let disk = disk_store.clone();
         let _ = shared.objects.send_to_older_node.set(Box::new(move |info, node: MemberId| {
             let parts = context.upgrade().zip(disk.clone());
             Box::pin(async move {
@@ -228,7 +230,8 @@ impl Egress {
     /// Marks the copies of a recording that its room has stopped, so that no node lists it as running after the host's death. A node
     /// that does not answer gets the status from the host, or ends its copy once the host is lost.
     pub async fn stop_copies(&self, id: &str) {
-        let (call, others) = (EgressCall::Stopped { id: id.into() }, other_nodes(&*self.shared.cluster));
+        let call = EgressCall::Stopped { id: id.into() };
+        let others = other_nodes(&*self.shared.cluster);
         self.answer_call(&self.shared.me, call.clone()).await;
         call_all(&others, |node| try_call_node(&self.shared, node, call.clone()).map(Result::ok)).await;
     }
@@ -239,7 +242,8 @@ impl Egress {
         call: EgressCall,
         is_good: impl Fn(&EgressAnswer) -> bool,
     ) -> Result<Option<EgressAnswer>, Unavailable> {
-        let (mut answer, mut silent) = (self.answer_call(&self.shared.me, call.clone()).await, None);
+        let mut answer = self.answer_call(&self.shared.me, call.clone()).await;
+        let mut silent = None;
         for member in other_nodes(&*self.shared.cluster) {
             if is_good(&answer) {
                 break;
@@ -298,7 +302,8 @@ impl Egress {
         let me = &self.shared.me;
         let others = other_nodes(&*self.shared.cluster);
         let calls = call_all(&others, |node| try_call_node(&self.shared, node, EgressCall::Work).map(Result::ok));
-        let (own, answers) = (self.answer_call(me, EgressCall::Work).await, calls.await);
+        let own = self.answer_call(me, EgressCall::Work).await;
+        let answers = calls.await;
         let mut by_recording: BTreeMap<String, Vec<(RecordingWork, String)>> = BTreeMap::new();
         for (member, answer) in [(me.clone(), own)].into_iter().chain(answers.answered) {
             let EgressAnswer::Work(recordings) = answer else { continue };

@@ -51,7 +51,8 @@ pub(crate) async fn load(
 impl EgressService {
     /// Applies the deletions and final statuses of the catalog.
     pub(crate) fn follow_catalog(&mut self) {
-        let (objects, recordings) = (&self.shared.objects, self.state.recordings());
+        let objects = &self.shared.objects;
+        let recordings = self.state.recordings();
         let open = recordings.iter().filter(|(_, it)| it.is_idle() && !is_final(&it.egress));
         let ended: Vec<_> = open.filter_map(|(id, _)| final_status(objects, id)).collect();
         let deleted: Vec<_> = recordings.keys().filter(|id| objects.catalog().is_deleted(id)).cloned().collect();
@@ -79,7 +80,9 @@ impl EgressService {
         }
         self.is_archiving = true;
         let transcribes = self.captions.is_some();
-        let (objects, disk, myself) = (Arc::clone(&self.shared.objects), self.disk_store.clone(), myself.clone());
+        let objects = Arc::clone(&self.shared.objects);
+        let disk = self.disk_store.clone();
+        let myself = myself.clone();
         tokio::spawn(async move {
             let described = spawn_blocking(move || {
                 Vec::from_iter(ended.into_iter().map(|it| describe(it, disk.as_ref(), transcribes)))
@@ -97,7 +100,8 @@ impl EgressService {
         if excess == 0 {
             return;
         }
-        let (objects, mut expired) = (Arc::clone(&self.shared.objects), Vec::new());
+        let objects = Arc::clone(&self.shared.objects);
+        let mut expired = Vec::new();
         let is_free = |id: &&String| self.state.recordings().get(*id).is_none_or(|it| it.is_idle() && it.is_over());
         let dated = |id| Some((objects.catalog().get(id)?.about.kept_since_ms, id));
         let mut oldest: Vec<_> =
@@ -112,7 +116,9 @@ impl EgressService {
 }
 
 fn describe(recording: Recording, disk: Option<&DiskStore>, transcribes: bool) -> EndedRecording {
-    let (is_kept, is_new_file, mut info) = (recording.is_undelivered(), recording.has_new_file, recording.egress);
+    let is_kept = recording.is_undelivered();
+    let is_new_file = recording.has_new_file;
+    let mut info = recording.egress;
     hide_secrets(&mut info);
     let participants = disk.and_then(|disk| disk.manifest(&info.egress_id)).into_iter().flat_map(|it| it.participants);
     let people = participants.flat_map(|it| [Person::with_identity(&it.identity), Person::named(&it.name)]).collect();

@@ -31,7 +31,8 @@ impl EgressState {
 
     pub(crate) fn archived(&mut self, id: &str, updated_at: i64) {
         if let Some(recording) = self.recordings.get_mut(id).filter(|it| it.egress.updated_at == updated_at) {
-            (recording.archived_at, recording.has_new_file) = (Some(updated_at), false);
+            recording.archived_at = Some(updated_at);
+            recording.has_new_file = false;
         }
     }
 

@@ -34,8 +34,9 @@ impl EgressService {
         let (Some(disk_store), Some(recording)) = (self.disk_store.clone(), self.state.recordings().get(&id)) else {
             return;
         };
-        let (shared, delivery, egress) =
-            (Arc::clone(&self.shared), Arc::clone(&self.delivery), recording.egress.clone());
+        let shared = Arc::clone(&self.shared);
+        let delivery = Arc::clone(&self.delivery);
+        let egress = recording.egress.clone();
         tokio::spawn(async move {
             if let Some(by) = shared_store::claim_composition(&shared, &id).await {
                 let _ = myself.cast(EgressMessage::Event(EgressEvent::CompositionClaimed { id, by }));
@@ -48,7 +49,8 @@ impl EgressService {
                 let _ = myself.cast(EgressMessage::Event(EgressEvent::Composed { id, result }));
                 return;
             }
-            let (service, recording_id) = (myself.clone(), id.clone());
+            let service = myself.clone();
+            let recording_id = id.clone();
             let progress = move |Progress { share, is_reused, .. }: Progress<'_>| {
                 if is_reused {
                     metrics::counter!("starling_recordings_parts_reused_total").increment(1);
@@ -68,7 +70,8 @@ impl EgressService {
         let folder = self.disk_store.as_ref().and_then(|disk_store| disk_store.folder(&id));
         let Some((folder, recording)) = folder.zip(self.state.recordings().get(&id)) else { return };
         let paths = recording.delivery.as_ref().map(|delivery| delivery.paths.clone()).unwrap_or_default();
-        let (config, egress) = (Arc::clone(&self.delivery), recording.egress.clone());
+        let config = Arc::clone(&self.delivery);
+        let egress = recording.egress.clone();
         tokio::spawn(async move {
             let attempt = tokio::spawn(async move { deliver(&config, &folder, egress, &paths).await });
             // A library's panic must not leave the recording waiting.
@@ -91,7 +94,8 @@ impl EgressService {
         let disk_store = self.disk_store.clone().filter(|_| !unreplicated.is_empty() && !self.is_replicating);
         let Some(disk_store) = disk_store else { return };
         self.is_replicating = true;
-        let (shared, myself) = (Arc::clone(&self.shared), myself.clone());
+        let shared = Arc::clone(&self.shared);
+        let myself = myself.clone();
         tokio::spawn(async move {
             let mut complete = Vec::new();
             for egress in unreplicated {
@@ -113,7 +117,8 @@ impl EgressService {
         if incomplete.is_empty() || uploads.is_uploading.swap(true, Ordering::AcqRel) {
             return;
         }
-        let (shared, uploads) = (Arc::clone(&self.shared), Arc::clone(uploads));
+        let shared = Arc::clone(&self.shared);
+        let uploads = Arc::clone(uploads);
         tokio::spawn(async move {
             shared_store::upload_all(&shared, &uploads, &disk_store, incomplete).await;
             uploads.is_uploading.store(false, Ordering::Release);
@@ -138,7 +143,9 @@ impl EgressService {
         let recordings = self.state.recordings().iter();
         let ended = recordings.filter(|(_, it)| it.egress.status() >= EgressStatus::EgressComplete);
         let ended: BTreeSet<String> = ended.map(|(id, _)| id.clone()).collect();
-        let (shared, uploads, first_scan) = (Arc::clone(&self.shared), Arc::clone(uploads), self.first_scan.clone());
+        let shared = Arc::clone(&self.shared);
+        let uploads = Arc::clone(uploads);
+        let first_scan = self.first_scan.clone();
         tokio::spawn(async move {
             shared.objects.loaded().await;
             let mut found = shared_store::find_recordings(&shared, &ended).await;
@@ -167,7 +174,8 @@ impl EgressService {
     ) {
         let Some(recording) = self.state.recordings().get(&id) else { return };
         let egress = Blob::of(&recording.egress);
-        let (shared, myself) = (Arc::clone(&self.shared), myself.clone());
+        let shared = Arc::clone(&self.shared);
+        let myself = myself.clone();
         tokio::spawn(async move {
             let is_done = call_node(&shared, &to, call(egress)).await == EgressAnswer::Done;
             if let Some(event) = event(id, to, is_done) {
@@ -197,9 +205,11 @@ impl EgressService {
             return drop(myself.cast(EgressMessage::Event(EgressEvent::CaptureDeleted { id, is_done: false })));
         }
         let Some(disk_store) = self.disk_store.clone() else { return };
-        let (shared, uploads) = (Arc::clone(&self.shared), Arc::clone(&self.uploads));
+        let shared = Arc::clone(&self.shared);
+        let uploads = Arc::clone(&self.uploads);
         tokio::spawn(async move {
-            let (disk, folder_id) = (disk_store.clone(), id.clone());
+            let disk = disk_store.clone();
+            let folder_id = id.clone();
             let delete = if is_capture_only { DiskStore::delete_capture } else { DiskStore::delete };
             match tokio::task::spawn_blocking(move || delete(&disk, &folder_id)).await {
                 Ok(Ok(())) if is_capture_only => tracing::info!(recording = id, "capture of a recording deleted"),

@@ -38,7 +38,8 @@ impl EgressState {
                     recording.egress.details = format!("attempt {} failed: {error}", recording.attempts);
                 }
                 Err(error) => {
-                    (recording.attempts, recording.stage) = (ATTEMPTS_MAX, Stage::Done);
+                    recording.attempts = ATTEMPTS_MAX;
+                    recording.stage = Stage::Done;
                     recording.fail(error, now_ns);
                 }
             }
@@ -105,7 +106,8 @@ impl EgressState {
         if recording.stage != Stage::Captured {
             return true;
         }
-        (recording.composing_node, recording.delivery) = (None, None);
+        recording.composing_node = None;
+        recording.delivery = None;
         recording.stage = Stage::Done;
         recording.attempts = if egress.status() == EgressStatus::EgressComplete { 0 } else { ATTEMPTS_MAX };
         recording.egress = egress;

@@ -52,7 +52,8 @@ pub(crate) async fn deliver(
     for (index, location) in &delivered.locations {
         egress.file_results[*index].location.clone_from(location);
     }
-    let (manifests, text) = (manifests(&plan, &egress, &destinations), manifest(&egress).to_string());
+    let manifests = manifests(&plan, &egress, &destinations);
+    let text = manifest(&egress).to_string();
     let uploads = manifests.iter().map(|object| (object, Content::Bytes(text.clone().into()), "application/json"));
     let Delivered { locations, failure, .. } = upload_all(uploads).await;
     delivered.manifest_location = locations.into_iter().next().map(|(_, location)| location).unwrap_or_default();
@@ -62,7 +63,9 @@ pub(crate) async fn deliver(
 async fn upload_all<'a>(uploads: impl Iterator<Item = (&'a Object<'a>, Content<'a>, &'static str)>) -> Delivered {
     let uploads: Vec<_> =
         uploads.map(|(object, content, content_type)| upload(object, content, content_type)).collect();
-    let (mut locations, mut reasons, mut is_refused) = (Vec::new(), BTreeSet::new(), true);
+    let mut locations = Vec::new();
+    let mut reasons = BTreeSet::new();
+    let mut is_refused = true;
     for (object, result) in join_all(uploads).await {
         match result {
             Ok(location) => locations.push((object.index, location)),

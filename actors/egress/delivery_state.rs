@@ -122,7 +122,9 @@ impl Recording {
         } else {
             let path = download_path(&self.egress.egress_id);
             self.fail(format!("{why}; the cluster keeps the recording at {path}"), now_ns);
-            (self.stage, self.attempts, self.egress.backup_storage_used) = (Stage::Done, ATTEMPTS_MAX, true);
+            self.stage = Stage::Done;
+            self.attempts = ATTEMPTS_MAX;
+            self.egress.backup_storage_used = true;
             if let Some(file) = self.egress.file_results.first_mut().filter(|file| file.location.is_empty()) {
                 file.location = path;
             }
@@ -137,7 +139,9 @@ impl Recording {
 
     /// Continues after a failure: with the uploads if this node has composed the files, otherwise with the composition.
     pub(crate) fn retry(&mut self, now_ns: i64) {
-        (self.stage, self.attempts, self.egress.backup_storage_used) = (Stage::Captured, 0, false);
+        self.stage = Stage::Captured;
+        self.attempts = 0;
+        self.egress.backup_storage_used = false;
         self.egress.set_status(EgressStatus::EgressEnding);
         self.egress.error.clear();
         self.origin = None;

@@ -233,7 +233,9 @@ pub(crate) fn read_part(path: &Path, from: u64) -> io::Result<(Vec<u8>, u64)> {
 
 /// Writes a fetched segment into the folder of segments; returns its length.
 pub(crate) async fn write_segment(segments: &Path, name: &str, bytes: Vec<u8>) -> io::Result<u64> {
-    let (segments, name, length) = (segments.to_owned(), name.to_owned(), bytes.len() as u64);
+    let segments = segments.to_owned();
+    let name = name.to_owned();
+    let length = bytes.len() as u64;
     let written = tokio::task::spawn_blocking(move || {
         create_folder(&segments)?;
         let fetched = segments.join(format!("{name}.fetched"));

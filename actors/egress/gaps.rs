@@ -25,7 +25,8 @@ pub(crate) fn outer_gaps(manifest: &Manifest, egress: &lk::EgressInfo) -> impl I
 pub(crate) fn described(gaps: &[Gap]) -> Vec<String> {
     let mut long = gaps.iter().filter(|gap| gap.span.to_us - gap.span.from_us >= NAMED_US_MIN);
     let text = |Gap { span, reason }: &Gap| {
-        let (length_s, at_s) = ((span.to_us - span.from_us) as f64 / 1e6, span.from_us.max(0) / 1_000_000);
+        let length_s = (span.to_us - span.from_us) as f64 / 1e6;
+        let at_s = span.from_us.max(0) / 1_000_000;
         format!("{length_s:.1} s missing at {}:{:02} ({reason})", at_s / 60, at_s % 60)
     };
     let mut texts: Vec<String> = long.by_ref().take(NAMED_MAX).map(text).collect();

@@ -69,7 +69,8 @@ impl Egress {
 
     /// The catalog is read after the nodes, so that a recording which moves into it is not missed.
     async fn known_recordings(&self, filter: &EgressFilter) -> Result<Vec<lk::EgressInfo>, Unavailable> {
-        let (objects, others) = (&self.shared.objects, other_nodes(&*self.shared.cluster));
+        let objects = &self.shared.objects;
+        let others = other_nodes(&*self.shared.cluster);
         let mut found = self.local_recordings().await;
         found.extend(try_join_all(others.iter().map(|node| self.recordings_at(node))).await?.into_iter().flatten());
         found.sort_by_key(|info| (info.updated_at, info.status));

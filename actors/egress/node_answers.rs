@@ -118,7 +118,8 @@ impl Egress {
         all.retain(|it| !self.shared.objects.catalog().is_deleted(&it.egress_id));
         all.sort_by_key(|it| it.updated_at);
         let all: BTreeMap<_, _> = all.iter().map(|it| (&it.egress_id, it)).collect();
-        let (mut page, mut bytes) = (Vec::new(), 0);
+        let mut page = Vec::new();
+        let mut bytes = 0;
         for recording in all.into_values().filter(|it| it.egress_id.as_str() > id) {
             let encoded = Blob::of(recording);
             bytes += encoded.len();
@@ -132,7 +133,8 @@ impl Egress {
 
     /// Takes deletions from an older node.
     async fn add_tombstones(&self, ids: Vec<String>) -> EgressAnswer {
-        let (objects, now_ms) = (&self.shared.objects, clock::calendar().unix_ms);
+        let objects = &self.shared.objects;
+        let now_ms = clock::calendar().unix_ms;
         objects.add_deleted_recordings(ids.into_iter().map(|id| (id, now_ms)).collect()).await;
         objects.store_catalog().await.map_or(EgressAnswer::Failed, |()| EgressAnswer::Done)
     }

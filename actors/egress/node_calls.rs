@@ -38,7 +38,8 @@ pub(crate) async fn list_recordings(
     shared: &NodeContext,
     member: &MemberId,
 ) -> Result<Vec<lk::EgressInfo>, Unavailable> {
-    let (mut found, mut call) = (Vec::<lk::EgressInfo>::new(), EgressCall::List);
+    let mut found = Vec::<lk::EgressInfo>::new();
+    let mut call = EgressCall::List;
     loop {
         let (page, has_more) = match call_living_node(shared, member, call).await? {
             EgressAnswer::Page(page) => (page, true),

@@ -30,7 +30,8 @@ pub(crate) fn is_available(member: &Member, roles: &[Role]) -> bool {
 /// The nodes that can store replicas of a room's recordings, the best first: the room's standby if it has a recording role.
 pub(crate) fn replica_nodes(view: &View, room: &str, me: &MemberId) -> Vec<MemberId> {
     let is_candidate = |member: &Member| member.id != *me && is_available(member, &[Role::Record, Role::Transcode]);
-    let (mut candidates, standby) = (ranked(view, room, is_candidate), standby(view, room, me));
+    let mut candidates = ranked(view, room, is_candidate);
+    let standby = standby(view, room, me);
     candidates.sort_by_key(|candidate| Some(candidate) != standby.as_ref());
     candidates
 }

@@ -103,7 +103,8 @@ impl EgressService {
     }
 
     fn finish_cuts(&self, id: String, myself: ActorRef<EgressMessage>) {
-        let (shared, composer) = (Arc::clone(&self.shared), Arc::clone(&self.composer));
+        let shared = Arc::clone(&self.shared);
+        let composer = Arc::clone(&self.composer);
         tokio::spawn(async move {
             let update = StreamUpdate::CutsFinished(finish_everywhere(&shared, &composer, &id).await);
             let _ = myself.cast(EgressMessage::Event(EgressEvent::StreamUpdated { id, update }));

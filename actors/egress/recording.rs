@@ -264,7 +264,8 @@ impl Recording {
 
     /// Takes the composed files. The recording is complete unless some have to be uploaded.
     pub(crate) fn composed(&mut self, composed: Composed, now_ns: i64) {
-        let (left_out, Composed { files, duration_ns, .. }) = (composed.left_out(), composed);
+        let left_out = composed.left_out();
+        let Composed { files, duration_ns, .. } = composed;
         let describe = |file: &ComposedFile| lk::FileInfo {
             filename: file.name.clone(),
             started_at: self.capture_started_at().max(self.egress.started_at),
@@ -284,7 +285,8 @@ impl Recording {
 
     /// All files are where the request wants them, so its credentials are no longer needed.
     pub(crate) fn complete(&mut self, left_out: String) {
-        (self.stage, self.delivery) = (Stage::Done, None);
+        self.stage = Stage::Done;
+        self.delivery = None;
         self.egress.set_status(EgressStatus::EgressComplete);
         self.egress.details = left_out;
         hide_secrets(&mut self.egress);

@@ -118,7 +118,9 @@ impl EgressState {
             .get_mut(id)
             .filter(|recording| recording.room.is_none() && recording.log_node.as_ref() == Some(to));
         if let Some(recording) = transferred {
-            (recording.stage, recording.log_node, recording.composing_node) = (Stage::MovedAway, None, None);
+            recording.stage = Stage::MovedAway;
+            recording.log_node = None;
+            recording.composing_node = None;
             self.effects.push_back(EgressEffect::Save { id: id.into() });
         }
     }
@@ -147,7 +149,8 @@ mod tests {
 
     /// A host without the role `record`, and its log node. The recording starts at 100 s.
     fn host_and_log_node() -> (EgressState, EgressState) {
-        let (mut host, mut log_node) = (EgressState::default(), EgressState::default());
+        let mut host = EgressState::default();
+        let mut log_node = EgressState::default();
         host.record(ROOM, 0, info("a"), false, 0, 100 * S);
         assert!(matches!(host.poll_effect(), Some(EgressEffect::SendWebhook { event: "egress_started", .. })));
         assert!(matches!(host.poll_effect(), Some(EgressEffect::StartRecorder { log_node: None, .. })));

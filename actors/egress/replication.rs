@@ -40,7 +40,8 @@ pub(crate) async fn replicate_to(
 ) -> Option<bool> {
     let id = &egress.egress_id;
     let mut files = {
-        let (disk_store, id) = (disk_store.clone(), id.clone());
+        let disk_store = disk_store.clone();
+        let id = id.clone();
         tokio::task::spawn_blocking(move || disk_store.files(&id)).await.unwrap_or_default()
     };
     // The catalog of objects copies the composed file.

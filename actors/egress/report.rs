@@ -15,7 +15,8 @@ pub fn reported(mut info: lk::EgressInfo) -> lk::EgressInfo {
     let status = info.status();
     for file in &mut info.file_results {
         if file.ended_at == 0 && file.started_at > 0 && info.ended_at > 0 {
-            (file.ended_at, file.duration) = (info.ended_at, info.ended_at - file.started_at);
+            file.ended_at = info.ended_at;
+            file.duration = info.ended_at - file.started_at;
         }
     }
     info.result = info.file_results.first().cloned().map(lk::egress_info::Result::File).or(info.result);
@@ -71,7 +72,8 @@ mod tests {
 
     #[test]
     fn aborted_and_failed_recordings_have_an_error_code() {
-        let (mut aborted, mut failed) = (requested(), requested());
+        let mut aborted = requested();
+        let mut failed = requested();
         aborted.stop("a", 2 * S);
         aborted.recorder_finished("a", 2 * S);
         failed.recorder_started("a", Err("no space".into()), 2 * S);

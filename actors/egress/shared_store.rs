@@ -105,12 +105,14 @@ async fn upload(
     recording: &Recording,
 ) -> Result<(), ObjectError> {
     let Some(store) = shared.storage.shared() else { return Ok(()) };
-    let (egress, id) = (&recording.egress, &recording.egress.egress_id);
+    let egress = &recording.egress;
+    let id = &recording.egress.egress_id;
     let mut uploaded = match uploads.get(id) {
         Some(uploaded) => uploaded,
         None => UploadedRecording { files: stored_files(store, id).await?, ..UploadedRecording::default() },
     };
-    let (disk_store, folder_id) = (disk_store.clone(), id.clone());
+    let disk_store = disk_store.clone();
+    let folder_id = id.clone();
     let files = tokio::task::spawn_blocking(move || disk_store.files(&folder_id)).await.unwrap_or_default();
     for RecordingFile { name, path, length } in files {
         let is_open = recording.has_recorder && path.extension().is_some_and(|extension| extension == "part");
@@ -214,7 +216,8 @@ pub(crate) async fn delete(
     }
     if matches!(store.length(&file_key(id, RESULT)).await, Ok(Some(_))) {
         // All nodes read the composed file from the store, so the disk does not need it.
-        let (disk_store, id) = (disk_store.clone(), id.to_owned());
+        let disk_store = disk_store.clone();
+        let id = id.to_owned();
         let _ = tokio::task::spawn_blocking(move || disk_store.delete_result(&id)).await;
     }
     deleted.inspect_err(|error| log_failure("delete", id, error)).is_ok()

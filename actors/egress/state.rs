@@ -245,7 +245,8 @@ impl EgressState {
         };
         let is_new = is_untouched && new.egress.status() == EgressStatus::EgressStarting;
         let announced = new.announced.filter(|_| !is_new);
-        let (webhook_room, room) = (Some(room), Some((room, worker)));
+        let webhook_room = Some(room);
+        let room = Some((room, worker));
         let recording = Recording { room, webhook_room, has_recorder, epoch, last_epoch, is_paused, announced, ..new };
         self.recordings.insert(id.clone(), recording);
         self.announce(&id);
@@ -261,7 +262,8 @@ impl EgressState {
         let now_s = u32::try_from(now_ns / 1_000_000_000).unwrap_or(u32::MAX);
         // The room may not know of its lost host's last recorder, which then started at an earlier time.
         recording.epoch = now_s.max(recording.epoch.max(recording.last_epoch).saturating_add(1));
-        (recording.has_recorder, recording.log_node) = (true, None);
+        recording.has_recorder = true;
+        recording.log_node = None;
         self.effects.push_back(EgressEffect::StartRecorder {
             id: id.into(),
             room,
@@ -277,7 +279,8 @@ impl EgressState {
         match result {
             Ok(()) => recording.start_capture(now_ns),
             Err(error) => {
-                (recording.has_recorder, recording.stage) = (false, Stage::Done);
+                recording.has_recorder = false;
+                recording.stage = Stage::Done;
                 recording.fail(error, now_ns);
             }
         }

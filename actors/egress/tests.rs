@@ -216,7 +216,8 @@ fn details_name_the_tracks_that_are_missing_from_the_file() {
         drive(&mut state, S);
         state.stop("a", 2 * S);
         drive(&mut state, 2 * S);
-        let (undecodable_tracks, encrypted_tracks) = (sids(undecodable), sids(encrypted));
+        let undecodable_tracks = sids(undecodable);
+        let encrypted_tracks = sids(encrypted);
         state.composed("a", Ok(Composed { undecodable_tracks, encrypted_tracks, ..composed() }), 3 * S);
         state.recordings()["a"].egress.details.clone()
     };
@@ -241,7 +242,8 @@ fn waiting_recordings_are_offered_and_the_first_result_counts() {
         origin.stop(id, at * S);
         drive(&mut origin, at * S);
     }
-    let (one, two) = (member("ND_one"), member("ND_two"));
+    let one = member("ND_one");
+    let two = member("ND_two");
     let both = BTreeSet::from([one.clone(), two.clone()]);
     origin.offer_compositions(&both);
     assert_eq!(drive(&mut origin, 4 * S), ["offer a to ND_one", "offer b to ND_two"]);
@@ -290,7 +292,8 @@ fn replica_is_composed_once_no_other_node_has_the_recording() {
 
 #[test]
 fn segments_are_sent_again_to_a_node_that_has_restarted() {
-    let (mut state, before) = (EgressState::default(), member("ND_other"));
+    let mut state = EgressState::default();
+    let before = member("ND_other");
     state.record(ROOM, 0, info("a"), false, 0, S);
     drive(&mut state, S);
     state.stop("a", S);
@@ -402,7 +405,8 @@ fn running_and_moved_recordings_are_kept_until_they_end() {
 
 #[test]
 fn replica_of_a_stopped_recording_is_not_active_although_its_host_is_lost() {
-    let (mut state, host) = (EgressState::default(), member("ND_host"));
+    let mut state = EgressState::default();
+    let host = member("ND_host");
     let paused = lk::EgressInfo { status: EgressStatus::EgressActive as i32, details: "paused".into(), ..info("a") };
     state.set_slots(1);
     state.store_replica(paused.clone(), host.clone());

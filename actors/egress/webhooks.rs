@@ -59,7 +59,8 @@ impl EgressState {
         let now = (recording.egress.status(), recording.is_paused);
         let before = recording.announced.replace(now);
         if before != Some(now) {
-            let (event, egress) = (event_name(before, now.0), Box::new(recording.egress.clone()));
+            let event = event_name(before, now.0);
+            let egress = Box::new(recording.egress.clone());
             let room = recording.webhook_room;
             self.effects.push_back(EgressEffect::SendWebhook { event, egress, room });
         }

@@ -76,7 +76,8 @@ fn check(info: lk::IngressInfo, limits: &Limits) -> Result<lk::IngressInfo, Ingr
     limits.check_identity(&info.participant_identity).map_err(invalid)?;
     limits.check_name(&info.participant_name).map_err(invalid)?;
     limits.check_metadata(&info.participant_metadata).map_err(invalid)?;
-    let (audio, video) = (info.audio.as_ref(), info.video.as_ref());
+    let audio = info.audio.as_ref();
+    let video = info.video.as_ref();
     let sizes = [
         ("name", info.name.len(), NAME_BYTES_MAX),
         ("participant_name", info.participant_name.len(), NAME_BYTES_MAX),

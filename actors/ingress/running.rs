@@ -58,7 +58,8 @@ impl Ingress {
             return Err(IngressError::NotReady(obstacle.into()));
         }
         count(input, "accepted");
-        let (status, resource_id) = (Status::EndpointBuffering as i32, Ids::random().sid("RS_"));
+        let status = Status::EndpointBuffering as i32;
+        let resource_id = Ids::random().sid("RS_");
         let state = lk::IngressState { status, resource_id, started_at: now_ns(), ..Default::default() };
         self.set_state(&info.ingress_id, state.clone()).await;
         Ok(Running { service: Arc::clone(self), info, state, changes: self.registry.changes(), participant: None })
@@ -66,7 +67,8 @@ impl Ingress {
 
     async fn set_state(&self, id: &str, state: lk::IngressState) {
         let Some(entry) = self.registry.table().get(id).cloned() else { return };
-        let (state, node) = (lk::IngressState { updated_at: now_ns(), ..state }, Some(self.rooms.context().me.clone()));
+        let state = lk::IngressState { updated_at: now_ns(), ..state };
+        let node = Some(self.rooms.context().me.clone());
         self.registry.publish(Entry { state_version: next_version(entry.state_version), state, node, ..entry }).await;
     }
 
@@ -89,7 +91,8 @@ impl Ingress {
         for mut info in lost {
             let state = info.state.get_or_insert_default();
             let was_publishing = state.status() == Status::EndpointPublishing;
-            (state.status, state.ended_at) = (Status::EndpointError as i32, now_ns());
+            state.status = Status::EndpointError as i32;
+            state.ended_at = now_ns();
             state.error = NODE_STOPPED.into();
             self.set_state(&info.ingress_id, state.clone()).await;
             // The media of WHIP go to the host, and would continue without anybody who could end them.
@@ -110,7 +113,8 @@ fn count(input: lk::IngressInput, result: &'static str) {
 
 impl Running {
     pub(crate) fn claims(&self) -> Claims {
-        let (info, now_s) = (&self.info, clock::calendar().unix_ms / 1_000);
+        let info = &self.info;
+        let now_s = clock::calendar().unix_ms / 1_000;
         let mut claims = Claims {
             sub: info.participant_identity.clone(),
             name: info.participant_name.clone(),
@@ -128,7 +132,9 @@ impl Running {
             ..Claims::default()
         };
         if let Some(lk::ParticipantInfo { name, metadata, attributes, permission, .. }) = self.participant.clone() {
-            (claims.name, claims.metadata, claims.attributes) = (name, metadata, attributes.into_iter().collect());
+            claims.name = name;
+            claims.metadata = metadata;
+            claims.attributes = attributes.into_iter().collect();
             permission.inspect(|permission| into_grants(permission, &mut claims.video));
         }
         claims
@@ -197,9 +203,11 @@ impl Running {
 
     pub(crate) async fn end(mut self, end: &End) {
         let was_publishing = self.state.status() == Status::EndpointPublishing;
-        (self.state.status, self.state.ended_at) = (Status::EndpointInactive as i32, now_ns());
+        self.state.status = Status::EndpointInactive as i32;
+        self.state.ended_at = now_ns();
         if let End::Failed(error) = end {
-            (self.state.status, self.state.error) = (Status::EndpointError as i32, error.clone());
+            self.state.status = Status::EndpointError as i32;
+            self.state.error = error.clone();
         }
         tracing::info!(ingress = self.info.ingress_id, ?end, "ingress ended");
         self.report().await;

@@ -105,7 +105,8 @@ impl Ingress {
     }
 
     async fn watch_senders(self: Arc<Self>) {
-        let (mut view, started) = (self.rooms.view(), starling_runtime::clock::now());
+        let mut view = self.rooms.view();
+        let started = starling_runtime::clock::now();
         loop {
             self.end_lost_senders(starling_runtime::clock::now() < started + JOIN_TIME).await;
             // Views of a large cluster change all the time.
@@ -180,7 +181,8 @@ impl Ingress {
         request: lk::UpdateIngressRequest,
         limits: &Limits,
     ) -> Result<lk::IngressInfo, IngressError> {
-        let (id, entry) = (request.ingress_id.clone(), self.entry(&request.ingress_id).await?);
+        let id = request.ingress_id.clone();
+        let entry = self.entry(&request.ingress_id).await?;
         let info = request::update(entry.info.clone().ok_or(IngressError::Unknown)?, request, limits)?;
         self.change(entry, Some(info)).await?;
         self.find(&id).await

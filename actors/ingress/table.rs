@@ -99,10 +99,13 @@ impl starling_registry::Table for Table {
         let rank = |entry: &Entry| (entry.info.is_none(), entry.version);
         let known = self.0.entry(entry.id.clone()).or_insert_with(|| entry.clone());
         if rank(known) < rank(&entry) {
-            (known.version, known.info) = (entry.version, entry.info);
+            known.version = entry.version;
+            known.info = entry.info;
         }
         if known.state_version < entry.state_version {
-            (known.state_version, known.state, known.node) = (entry.state_version, entry.state, entry.node);
+            known.state_version = entry.state_version;
+            known.state = entry.state;
+            known.node = entry.node;
         }
         if known.info.is_none() {
             *known = Entry { id: entry.id, version: known.version, ..Entry::default() };

@@ -107,7 +107,8 @@ impl Ingress {
     }
 
     pub(crate) fn open_resource(self: &Arc<Self>, signalling: &Signalling, sdp: String) -> (Answer, Resource) {
-        let (mut ids, (stop, stopped)) = (Ids::random(), oneshot::channel());
+        let mut ids = Ids::random();
+        let (stop, stopped) = oneshot::channel();
         let name = ids.sid("WH_") + &ids.sid("");
         self.resources.lock().insert(name.clone(), stop);
         let answer = Answer { sdp, resource: name.clone(), ice_servers: signalling.joined.ice_servers.clone() };

@@ -56,7 +56,8 @@ pub fn verify(token: &str, room: &str, applications: &KeyRing, now_s: i64) -> Re
     if named != "*" && !spellings.iter().any(|name| name.trim().to_lowercase() == room) {
         return Err(TokenError::Claims("the claim room names another room".into()));
     }
-    let (user, features) = (&claims["context"]["user"], &claims["context"]["features"]);
+    let user = &claims["context"]["user"];
+    let features = &claims["context"]["features"];
     let text = |name: &str| user[name].as_str().map(str::trim).filter(|text| !text.is_empty());
     let allows = |feature: &str| flag(&features[feature]) != Some(false);
     // Moodle's plugin takes `affiliation` from a parameter of the browser, so `moderator` goes first.

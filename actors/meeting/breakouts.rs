@@ -323,7 +323,8 @@ impl Meeting {
         for name in rooms.iter().chain([&id]) {
             check("name of a breakout room in bytes", name.len(), ROOM_NAME_BYTES_MAX)?;
         }
-        let (has_timer, ends_at_ms) = (minutes.is_some(), end_ms(minutes, now_ms)?);
+        let has_timer = minutes.is_some();
+        let ends_at_ms = end_ms(minutes, now_ms)?;
         let plan = Plan {
             id,
             rooms,

@@ -42,7 +42,8 @@ impl Meeting {
         }
         match method {
             "read" => {
-                let (ReadBody { reads }, sid) = (read(body)?, sid.ok_or(MeetingError::NotInMeeting)?);
+                let ReadBody { reads } = read(body)?;
+                let sid = sid.ok_or(MeetingError::NotInMeeting)?;
                 if reads {
                     self.require_enabled("captions/read")?;
                     self.records.put_apart(&format!("{READERS}{sid}"), &(), now_ms);

@@ -159,7 +159,8 @@ impl Chat {
 
     /// Reads a packet of a text stream; returns the stream if it has ended.
     pub(crate) fn read_stream(&mut self, sender: &Caller, packet: &lk::DataPacket) -> Option<FinishedStream> {
-        let (from, to) = (&sender.identity, &packet.destination_identities);
+        let from = &sender.identity;
+        let to = &packet.destination_identities;
         match &packet.value {
             Some(Value::StreamHeader(header)) if header.topic == TOPIC => self.streams.begin(from, header.clone(), to),
             Some(Value::StreamChunk(chunk)) => {
@@ -230,7 +231,7 @@ impl From<FinishedStream> for Change {
 
 fn from_json(user: &lk::UserPacket, to: &[String]) -> Option<Change> {
     #[expect(deprecated, reason = "older clients send the destinations here")]
-    let (identities, sids) = (&user.destination_identities, &user.destination_sids);
+    let lk::UserPacket { destination_identities: identities, destination_sids: sids, .. } = user;
     let json: JsonMessage = serde_json::from_slice(&user.payload).ok()?;
     // Session ids do not name a recipient for longer than the session.
     let is_readable = !json.ignore_legacy && sids.is_empty();

@@ -291,7 +291,8 @@ impl Meeting {
             return Err(MeetingError::Body("mode or wait_for_host is needed".into()));
         }
         let before = (self.entry_mode(), self.waits_for_host());
-        let (mode, waits_for_host) = (body.mode.unwrap_or(before.0), body.wait_for_host.unwrap_or(before.1));
+        let mode = body.mode.unwrap_or(before.0);
+        let waits_for_host = body.wait_for_host.unwrap_or(before.1);
         if (mode, waits_for_host) == before {
             return Ok(());
         }

@@ -201,7 +201,8 @@ fn create(records: &mut Records, caller: &Caller, request: CreateRequest, now_ms
     if records.with_prefix::<Poll>("polls/").count() >= POLLS_MAX {
         return Err(MeetingError::TooLarge { what: "number of polls", max: POLLS_MAX });
     }
-    let (question, options) = (question.trim().to_owned(), trimmed(options));
+    let question = question.trim().to_owned();
+    let options = trimmed(options);
     check_length("question in characters", &question, QUESTION_MAX)?;
     options.iter().try_for_each(|option| check_length("option in characters", option, OPTION_MAX))?;
     if question.is_empty() || !(2..=OPTIONS_MAX).contains(&options.len()) {
@@ -360,7 +361,8 @@ mod tests {
     #[test]
     fn votes_are_counted_once_for_each_person_and_outlive_the_host() {
         let mut meeting = Meeting::default();
-        let (ada, bob) = (caller("ada", false), caller("bob", false));
+        let ada = caller("ada", false);
+        let bob = caller("bob", false);
         // The second request repeats the first one.
         for _ in 0..2 {
             done(&mut meeting, &ada, "create", &lunch(&json!(["Soup", "", " Rice "])));
@@ -377,7 +379,9 @@ mod tests {
 
     #[test]
     fn running_totals_follow_votes_merges_and_deletion() {
-        let (mut meeting, ada, bob) = (Meeting::default(), caller("ada", false), caller("bob", false));
+        let mut meeting = Meeting::default();
+        let ada = caller("ada", false);
+        let bob = caller("bob", false);
         let totals = |meeting: &mut Meeting| {
             let poll = &list(meeting, &ada)["polls"][0];
             json!([poll["voters"], poll["results"][0]["votes"], poll["results"][1]["votes"]])
@@ -400,9 +404,11 @@ mod tests {
     #[test]
     fn secret_and_anonymous_polls_show_nothing_too_early_and_no_names() {
         let mut meeting = Meeting::default();
-        let (ada, bob) = (caller("ada", false), caller("bob", false));
+        let ada = caller("ada", false);
+        let bob = caller("bob", false);
         let mut poll = lunch(&json!(["Soup", "Rice"]));
-        (poll["anonymous"], poll["secret"]) = (true.into(), true.into());
+        poll["anonymous"] = true.into();
+        poll["secret"] = true.into();
         done(&mut meeting, &ada, "create", &poll);
         done(&mut meeting, &bob, "vote", &json!({ "id": "lunch", "choices": [0] }));
         assert_eq!(list(&mut meeting, &bob)["polls"][0]["results"], Value::Null);

@@ -226,7 +226,8 @@ fn ask(records: &mut Records, caller: &Caller, body: AskBody, now_ms: i64) -> Re
     if records.with_prefix(ASKED).filter(is_own_open).count() >= OPEN_PER_AUTHOR_MAX {
         return Err(MeetingError::TooLarge { what: "number of your unanswered questions", max: OPEN_PER_AUTHOR_MAX });
     }
-    let (author, author_name) = (caller.identity.clone(), caller.name.clone());
+    let author = caller.identity.clone();
+    let author_name = caller.name.clone();
     let author_account = caller.token.account.clone();
     let question = Question { created_at_ms: now_ms, author, author_account, author_name, text, is_answered: false };
     records.put(&question_key(&id), &question, now_ms)?;

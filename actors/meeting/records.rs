@@ -170,7 +170,8 @@ impl Records {
         self.remove(&key);
         self.rules_version += u64::from(is_rule(&key));
         if is_limited(&key) {
-            (self.bytes, self.count) = (self.bytes + size(&key, &record), self.count + 1);
+            self.bytes += size(&key, &record);
+            self.count += 1;
         }
         self.changed.insert(key.clone());
         self.all.insert(key, record);
@@ -180,7 +181,8 @@ impl Records {
     pub fn remove(&mut self, key: &str) {
         if let Some(record) = self.all.remove(key) {
             if is_limited(key) {
-                (self.bytes, self.count) = (self.bytes - size(key, &record), self.count - 1);
+                self.bytes -= size(key, &record);
+                self.count -= 1;
             }
             self.rules_version += u64::from(is_rule(key));
             self.changed.insert(key.into());
@@ -243,7 +245,8 @@ mod tests {
 
     #[test]
     fn changes_turn_the_previous_records_into_the_current_ones() {
-        let (mut records, mut replica) = (Records::default(), BTreeMap::new());
+        let mut records = Records::default();
+        let mut replica = BTreeMap::new();
         records.put("a/1", &"one", 5).unwrap();
         records.put("a/2", &"two", 5).unwrap();
         records.put("b/1", &"three", 5).unwrap();
@@ -276,7 +279,8 @@ mod tests {
 
     #[test]
     fn two_hosts_that_merge_have_the_same_records() {
-        let (mut left, mut right) = (Records::default(), Records::default());
+        let mut left = Records::default();
+        let mut right = Records::default();
         for (records, word, at_ms) in [(&mut left, "left", 7), (&mut right, "right", 7)] {
             records.put("same", &word, at_ms).unwrap();
             records.put(word, &word, at_ms).unwrap();

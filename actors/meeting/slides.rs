@@ -124,7 +124,8 @@ impl Meeting {
     /// Makes the caller the presenter, and returns the page and the drawings. A host's deck replaces all others.
     fn present_deck(&mut self, caller: &Caller, request: &DeckRequest, now_ms: i64) -> Result<Value, MeetingError> {
         self.require_unlocked(caller, Lock::Screen)?;
-        let (deck, me) = (self.deck(caller, request)?, Some(caller.identity.clone()));
+        let deck = self.deck(caller, request)?;
+        let me = Some(caller.identity.clone());
         if deck.presenter.is_some() && deck.presenter != me && !(request.take_over && caller.is_host) {
             return Err(MeetingError::Conflict("another participant presents these slides"));
         }
@@ -132,7 +133,8 @@ impl Meeting {
         for other in self.decks().filter(|it| ends(it) && it.id != deck.id).collect::<Vec<_>>() {
             self.change_presenter(other, None, now_ms);
         }
-        let (prefix, page) = (format!("{DRAWINGS}{}/", deck.id), deck.page);
+        let prefix = format!("{DRAWINGS}{}/", deck.id);
+        let page = deck.page;
         if deck.presenter != me {
             self.change_presenter(deck, me, now_ms);
         }
@@ -195,7 +197,8 @@ mod tests {
 
     #[test]
     fn another_host_takes_over_the_page_and_the_drawings() {
-        let (mut meeting, strokes) = (Meeting::default(), json!([{ "colour": "red", "points": [[1, 2]] }]));
+        let mut meeting = Meeting::default();
+        let strokes = json!([{ "colour": "red", "points": [[1, 2]] }]);
         let request = json!({ "id": "FI_1", "name": "a.pdf", "page": 3, "strokes": strokes });
         for method in ["add", "present", "page", "draw", "add"] {
             assert_eq!(ask(&mut meeting, "ada", method, &request).0, 200, "{method}");

@@ -24,7 +24,8 @@ impl Throttle {
     pub(crate) fn take_event(&mut self, now_ms: i64) -> bool {
         let is_due = self.poll_timeout().is_some_and(|at_ms| at_ms <= now_ms);
         if is_due {
-            (self.is_changed, self.notified_at_ms) = (false, now_ms);
+            self.is_changed = false;
+            self.notified_at_ms = now_ms;
         }
         is_due
     }

@@ -37,7 +37,8 @@ pub struct ClusterCensus {
 
 impl ClusterCensus {
     fn of(answers: Answers<Census>, is_partial: bool) -> Self {
-        let (mut expected, mut served) = (Self::default(), BTreeMap::<String, usize>::new());
+        let mut expected = Self::default();
+        let mut served = BTreeMap::<String, usize>::new();
         let mut roots = BTreeSet::new();
         expected.missing_nodes.extend(answers.silent.into_iter().map(|node| node.node_id));
         for (_, census) in answers.answered {
@@ -143,8 +144,10 @@ impl Rooms {
 
     /// Lists this node's rooms, and the participants in them whose WebSocket is at node `entry`.
     pub async fn census(&self, signal_node: &NodeId) -> Census {
-        let (mut census, mut names) = (Census::default(), Vec::new());
-        let (rooms, context) = (self.snapshot().await.rooms, self.context());
+        let mut census = Census::default();
+        let mut names = Vec::new();
+        let rooms = self.snapshot().await.rooms;
+        let context = self.context();
         // A forwarded participant has its actor and its WebSocket in another room.
         let homes = context.participants.iter().map(|entry| (entry.sid.clone(), entry.room));
         let homes: BTreeMap<String, RoomKey> = homes.collect();
@@ -201,8 +204,10 @@ mod tests {
             let members = (0..nodes).map(|number| {
                 let mut metadata = crate::tests::node_metadata(&format!("ND_{number:02}"));
                 metadata.load.rooms = u32::from(number % 2 == 1);
-                let (id, address) = (metadata.member.clone(), ([127, 0, 0, 1], 1).into());
-                let (state, link) = (MemberState::Serving, LinkState::Up);
+                let id = metadata.member.clone();
+                let address = ([127, 0, 0, 1], 1).into();
+                let state = MemberState::Serving;
+                let link = LinkState::Up;
                 (
                     id.node_id.clone(),
                     Member {

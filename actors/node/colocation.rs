@@ -33,7 +33,8 @@ pub(crate) async fn run(rooms: Rooms) {
         if !moving.lock().insert(wanted.room.clone()) {
             continue;
         }
-        let (rooms, moving) = (rooms.clone(), Arc::clone(&moving));
+        let rooms = rooms.clone();
+        let moving = Arc::clone(&moving);
         tokio::spawn(async move {
             bring(&rooms, &wanted).await;
             moving.lock().remove(&wanted.room);

@@ -29,7 +29,8 @@ impl Rooms {
             };
             new.meeting_start_ms = room.map(|room| room.creation_time_ms);
         }
-        let (room, identity) = (new.room.clone(), new.identity.clone());
+        let room = new.room.clone();
+        let identity = new.identity.clone();
         let is_permitted = async { Ok(self.call(&room, RoomCall::MayWrite { identity }).await?.is_done()) };
         self.objects().store_file(new, body, is_permitted).await
     }

@@ -57,7 +57,8 @@ impl HostSearch {
                     let located = rooms.locate_room(room, hints.clone(), create, failed_host.clone()).await;
                     // The root knows of the subroom, whose loss may be unreported. Its new host asks all nodes for replicas.
                     if located == Err(JoinError::RoomNotFound) && self.last_host.is_some() && !create {
-                        (create, failed_host) = (true, self.last_host.clone());
+                        create = true;
+                        failed_host = self.last_host.clone();
                         continue;
                     }
                     // A new directory node has no entry for a room whose host has just failed.

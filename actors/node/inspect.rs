@@ -44,7 +44,8 @@ impl Rooms {
 
     async fn all_actors(&self) -> Vec<(ActorEntry, InspectedActor)> {
         let entry_of = |kind: &str, name: String, room: Option<String>, actor: InspectedActor| {
-            let (id, waiting) = (actor.id().to_string(), depth(actor.id()));
+            let id = actor.id().to_string();
+            let waiting = depth(actor.id());
             (ActorEntry { id, kind: kind.into(), name, room, waiting }, actor)
         };
         let of_rooms = self.actors.inspect().into_iter();

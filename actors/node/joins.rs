@@ -40,7 +40,8 @@ impl Rooms {
 
     /// Asks the node that a join would reach, without creating the room.
     async fn validate_at_host(&self, join: &Join) -> Result<(), JoinError> {
-        let (hints, mut search) = (self.hints(join), HostSearch::default());
+        let hints = self.hints(join);
+        let mut search = HostSearch::default();
         loop {
             let located = match search.next(self, &join.claims.video.room, &hints, false).await {
                 // A resume is answered over its WebSocket.
@@ -65,7 +66,8 @@ impl Rooms {
 
     /// Checks whether a node would accept a new room.
     fn check_capacity(&self, join: &Join) -> Result<(), JoinError> {
-        let (view, full) = (Arc::clone(&self.view().borrow()), self.actors.context.full());
+        let view = Arc::clone(&self.view().borrow());
+        let full = self.actors.context.full();
         match obstacle(&view, &join.claims.video.room, &self.hints(join), clock::now()) {
             Some(why) => Err(full.unwrap_or(JoinError::NoCapacity { why })),
             None => full.filter(|_| !self.others_take_rooms()).or_else(|| self.new_room_refusal()).map_or(Ok(()), Err),
@@ -81,7 +83,8 @@ impl Rooms {
         let late = Err(JoinError::Unavailable { reason: "the join took too long".into() });
         let session = async {
             // A resume may create a room as well: the room may have been lost with its host and its standby.
-            let (hints, is_return) = (self.hints(&join), join.parameters.reconnect || join.rejoins);
+            let hints = self.hints(&join);
+            let is_return = join.parameters.reconnect || join.rejoins;
             let open = || self.open_at_host(&join, &hints, self.may_create(&join));
             let opened = self.place_if_needed(join.destination(), is_return, open).await?;
             self.follow_ticket(&join, opened).await
@@ -207,7 +210,8 @@ impl Rooms {
 
     /// Checks that do not need the room.
     fn check(&self, join: &Join) -> Result<(), JoinError> {
-        let (claims, limits) = (&join.claims, self.actors.context.config.limits.get());
+        let claims = &join.claims;
+        let limits = self.actors.context.config.limits.get();
         if !claims.video.room_join {
             return Err(JoinError::PermissionDenied);
         }

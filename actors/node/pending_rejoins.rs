@@ -69,7 +69,8 @@ mod tests {
 
     #[test]
     fn participant_is_returned_once_and_within_a_minute() {
-        let (mut rejoins, now) = (PendingRejoins::default(), Instant::now());
+        let mut rejoins = PendingRejoins::default();
+        let now = Instant::now();
         rejoins.add(participant("ada"), now);
         assert!(!rejoins.take(&participant("bob"), now));
         assert!(rejoins.take(&participant("ada"), now));
@@ -80,7 +81,8 @@ mod tests {
 
     #[test]
     fn second_leave_restarts_the_time_limit() {
-        let (mut rejoins, now) = (PendingRejoins::default(), Instant::now());
+        let mut rejoins = PendingRejoins::default();
+        let now = Instant::now();
         rejoins.add(participant("ada"), now);
         let later = now + PENDING_TIMEOUT / 2;
         rejoins.add(participant("ada"), later);
@@ -89,7 +91,8 @@ mod tests {
 
     #[test]
     fn oldest_participant_is_removed_from_a_full_list() {
-        let (mut rejoins, now) = (PendingRejoins::default(), Instant::now());
+        let mut rejoins = PendingRejoins::default();
+        let now = Instant::now();
         for number in 0..=PENDING_MAX {
             rejoins.add(participant(&number.to_string()), now);
         }

@@ -49,7 +49,8 @@ impl Rooms {
     pub async fn complete_rooms(&self) -> Result<RoomsSnapshot, Unavailable> {
         in_time(async {
             loop {
-                let (survey, snapshot) = (self.survey(None).await, self.cluster_rooms().await);
+                let survey = self.survey(None).await;
+                let snapshot = self.cluster_rooms().await;
                 if !snapshot.missing.is_empty() {
                     return Ok(snapshot);
                 }

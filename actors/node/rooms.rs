@@ -103,7 +103,8 @@ impl Rooms {
         let NodeConfig { rooms: config, egress, storage, objects, issuer } = config;
         let storage = Arc::new(Storage::open(storage)?);
         let objects = Objects::new(objects, Arc::clone(&storage), Arc::clone(&cluster));
-        let (started, node) = (Arc::new(SetOnce::new()), cluster.view().borrow().me.node_id.clone());
+        let started = Arc::new(SetOnce::new());
+        let node = cluster.view().borrow().me.node_id.clone();
         let storage_task =
             tokio::spawn(maintain_storage(Arc::clone(&objects), node, Arc::clone(&started))).abort_handle();
         start_tables(&storage);
@@ -279,7 +280,9 @@ impl Rooms {
 
     /// Finds the host of a room after `failed_host` did not answer.
     pub async fn locate_without(&self, room: &str, failed_host: &MemberId) -> Option<Located> {
-        let (room, hints, failed_host) = (room.to_owned(), RoomHints::default(), Some(failed_host.clone()));
+        let room = room.to_owned();
+        let hints = RoomHints::default();
+        let failed_host = Some(failed_host.clone());
         let locate = |reply| PlacementMessage::Locate { room, create: false, hints, failed_host, reply };
         ask_within(&self.actors.placement, PLACEMENT_TIMEOUT, locate).await?.ok()
     }

@@ -56,7 +56,8 @@ mod tests {
 
     #[test]
     fn a_gap_causes_doubt_for_a_while() {
-        let (stalls, start) = (Stalls::default(), clock::now());
+        let stalls = Stalls::default();
+        let start = clock::now();
         assert!(!stalls.beat(start) && !stalls.beat(start + BEAT));
         let woken = start + Duration::from_secs(1);
         let doubts = (0..200).take_while(|beats| stalls.beat(woken + BEAT * *beats)).count();

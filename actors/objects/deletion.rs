@@ -117,7 +117,8 @@ impl Objects {
     }
 
     async fn apply_everywhere(&self, entries: &[Entry]) -> Result<(), Unavailable> {
-        let (nodes, mut others) = (self.nodes(), other_nodes(&*self.cluster));
+        let nodes = self.nodes();
+        let mut others = other_nodes(&*self.cluster);
         others.retain(|node| nodes.older().all(|older| older != node));
         for some in entries.chunks(APPLIED_MAX) {
             let entries: Vec<Entry> = some.iter().filter_map(|entry| self.entry(&entry.id)).collect();

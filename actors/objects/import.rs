@@ -35,7 +35,8 @@ impl Objects {
     pub async fn imported(&self) -> Result<(), Unavailable> {
         self.complete().await?;
         self.nodes();
-        let (now, mut progress) = (clock::now(), self.import.subscribe());
+        let now = clock::now();
+        let mut progress = self.import.subscribe();
         let since = progress.borrow().older_node.map(|seen| now.min(seen + LAST_WRITES));
         if progress.borrow().searched < since {
             self.needs_import.notify_one();
@@ -54,7 +55,10 @@ impl Objects {
             let started = clock::now();
             let is_done = self.search().await.is_ok();
             if is_done {
-                self.import.send_modify(|import| (import.searched, import.is_behind) = (Some(started), false));
+                self.import.send_modify(|import| {
+                    import.searched = Some(started);
+                    import.is_behind = false;
+                });
             }
             // The pause ends this wait too.
             let _ = timeout(if is_done { SEARCH_INTERVAL } else { RETRY_PAUSE }, self.needs_import.notified()).await;

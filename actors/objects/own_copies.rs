@@ -51,7 +51,8 @@ impl Objects {
         for some in ids.chunks(CHUNK) {
             let mut changed = Vec::new();
             for id in some {
-                let (id, _lock) = (id.as_ref(), self.lock(id.as_ref()).await);
+                let id = id.as_ref();
+                let _lock = self.lock(id).await;
                 let Some(before) = self.entry(id) else { continue };
                 result = result.and(self.check(before.clone(), depth).await);
                 if depth == Depth::Length {
@@ -132,7 +133,8 @@ impl Objects {
 }
 
 pub(crate) async fn checksum(store: &Store, key: &str) -> Result<Option<Measured>, ObjectError> {
-    let (mut hasher, mut read) = (crc32fast::Hasher::new(), 0);
+    let mut hasher = crc32fast::Hasher::new();
+    let mut read = 0;
     while let Some(part) = store.read(key, read, PART_BYTES_MAX).await? {
         hasher.update(&part.bytes);
         read += part.bytes.len() as u64;

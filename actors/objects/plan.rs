@@ -83,7 +83,8 @@ impl Nodes {
         self.living = view.living().map(|member| member.id.node_id.to_string()).collect();
         self.seen.extend(self.living.iter().map(|node| (node.clone(), now)));
         self.seen.retain(|_, at| now < *at + REBOOT_TIME);
-        (self.view, self.now) = (view, now);
+        self.view = view;
+        self.now = now;
     }
 
     pub(crate) fn is_living(&self, holder: &str) -> bool {

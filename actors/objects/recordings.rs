@@ -68,10 +68,12 @@ impl Objects {
     /// If the storage fails. The call can be repeated.
     pub async fn add_recordings(&self, recordings: Vec<EndedRecording>) -> Result<(), Unavailable> {
         self.complete().await?;
-        let (mut changed, mut result) = (Vec::new(), Ok(()));
+        let mut changed = Vec::new();
+        let mut result = Ok(());
         for recording in recordings {
             let id = recording.info.egress_id.clone();
-            let (_lock, before) = (self.lock(&id).await, self.entry(&id));
+            let _lock = self.lock(&id).await;
+            let before = self.entry(&id);
             result = result.and(self.add_recording(recording).await);
             changed.extend((self.entry(&id) != before).then_some(id));
         }
@@ -84,8 +86,10 @@ impl Objects {
         &self,
         EndedRecording { info, people, is_new_file, is_kept, is_transcribed }: EndedRecording,
     ) -> Result<(), Unavailable> {
-        let (id, mut entry) = (&info.egress_id, Entry { people, ..Entry::of_recording(&info) });
-        let (known, failed) = (self.entry(id).unwrap_or_default(), |error| failure("read", id, &error));
+        let id = &info.egress_id;
+        let mut entry = Entry { people, ..Entry::of_recording(&info) };
+        let known = self.entry(id).unwrap_or_default();
+        let failed = |error| failure("read", id, &error);
         if is_kept {
             entry.about.kept_since_ms = i64::MAX;
         }
@@ -142,7 +146,8 @@ impl Objects {
 
     /// Puts a status beside a recording's file, unless there is one. It has the fields for a disk and for a bucket.
     pub(crate) async fn write_status(&self, store: &Store, entry: &Entry) -> Result<(), ObjectError> {
-        let (key, info) = (status_key(&entry.id), entry.egress().unwrap_or_default());
+        let key = status_key(&entry.id);
+        let info = entry.egress().unwrap_or_default();
         if store.length(&key).await?.is_some() {
             return Ok(());
         }

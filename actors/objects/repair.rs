@@ -76,9 +76,12 @@ impl Objects {
 
     /// Counts the objects, and finds those with too few copies.
     pub async fn copy_status(&self) -> CopyStatus {
-        let (nodes, mut objects, mut bytes) = (self.nodes(), 0, 0);
+        let nodes = self.nodes();
+        let mut objects = 0;
+        let mut bytes = 0;
         let count = |entry: &Entry| {
-            (objects, bytes) = (objects + usize::from(entry.content.is_some()), bytes + entry.bytes());
+            objects += usize::from(entry.content.is_some());
+            bytes += entry.bytes();
             Some((nodes.shortage(entry)?, entry.id.clone()))
         };
         let mut short = self.select(count).await;
@@ -109,7 +112,8 @@ impl Objects {
         let skipped = now_ms().unsigned_abs() as usize % self.catalog().after("").count().max(1);
         let mut after = self.catalog().after("").nth(skipped).map(|entry| entry.id.clone()).unwrap_or_default();
         loop {
-            let (mut ids, mut bytes) = (Vec::new(), 0);
+            let mut ids = Vec::new();
+            let mut bytes = 0;
             {
                 let catalog = self.catalog();
                 let wrapped = catalog.after(&after).chain(catalog.after("").take_while(|entry| entry.id <= after));
@@ -149,7 +153,9 @@ impl Objects {
     async fn keep_counted(&self, running_rooms: &RunningRooms) {
         let mut view = self.cluster.view();
         loop {
-            let (nodes, mut short, mut deleted) = (self.nodes(), [0_u32; 2], String::new());
+            let nodes = self.nodes();
+            let mut short = [0_u32; 2];
+            let mut deleted = String::new();
             let survey = |entry: &Entry| {
                 // Transcripts follow their recording in the order of ids, and go with it whatever has deleted it.
                 match (entry.kind(), entry.is_deleted()) {

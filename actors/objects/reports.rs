@@ -65,7 +65,8 @@ impl Objects {
     /// If a part of them cannot be reached.
     pub async fn connections(&self, sid: &str, identity: &str) -> Result<Vec<ConnectionLog>, Unavailable> {
         self.complete().await?;
-        let (person, mut logs) = (Person::with_identity(identity), Vec::new());
+        let person = Person::with_identity(identity);
+        let mut logs = Vec::new();
         let parts: Vec<Entry> = self.catalog().parts_of(sid).filter(|part| part.has(person)).cloned().collect();
         for part in parts {
             let report = self.without_erased(&part.id, self.read_report(&part).await?.0);
@@ -95,7 +96,8 @@ impl Objects {
             return Ok((entry, None));
         }
         let report = self.without_erased(&entry.id, self.read_report(&entry).await?.0);
-        let (bytes, version) = (encode(&report), entry.about.version);
+        let bytes = encode(&report);
+        let version = entry.about.version;
         Ok((described(entry, &report, &bytes, version), Some(bytes)))
     }
 
@@ -234,7 +236,8 @@ impl Objects {
     }
 
     pub(crate) async fn read_whole(&self, entry: &Entry, source: Source) -> Result<Option<Bytes>, Unavailable> {
-        let (mut parts, mut whole) = (self.stream(entry, source), BytesMut::new());
+        let mut parts = self.stream(entry, source);
+        let mut whole = BytesMut::new();
         while let Some(part) = parts.next().await.filter(|_| whole.len() < REPORT_BYTES_MAX) {
             match part {
                 Ok(part) => whole.extend_from_slice(&part),

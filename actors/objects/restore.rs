@@ -17,7 +17,8 @@ impl Objects {
         entry: Entry,
         body: &mut (dyn Stream<Item = io::Result<Bytes>> + Send + Unpin),
     ) -> Result<bool, PutError> {
-        let (id, mut entry) = (entry.id.clone(), entry.without_copies());
+        let id = entry.id.clone();
+        let mut entry = entry.without_copies();
         match self.entry(&id) {
             Some(known) if known.is_deleted() => return Ok(false),
             Some(known) if entry.is_deleted() => return Ok(self.delete(vec![known]).await.map(|()| false)?),

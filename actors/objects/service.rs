@@ -157,7 +157,8 @@ impl Objects {
 
     /// Goes through all entries and tombstones, and lets other tasks run in between.
     pub async fn select<T>(&self, mut pick: impl FnMut(&Entry) -> Option<T>) -> Vec<T> {
-        let (mut picked, mut next) = (Vec::new(), Some(String::new()));
+        let mut picked = Vec::new();
+        let mut next = Some(String::new());
         while let Some(after) = next {
             next =
                 self.catalog().after(&after).inspect(|it| picked.extend(pick(it))).nth(CHUNK).map(|it| it.id.clone());
@@ -176,7 +177,8 @@ impl Objects {
     }
 
     pub(crate) fn nodes(&self) -> Nodes {
-        let (view, mut nodes) = (Arc::clone(&self.cluster.view().borrow()), self.nodes.lock());
+        let view = Arc::clone(&self.cluster.view().borrow());
+        let mut nodes = self.nodes.lock();
         nodes.update(view, clock::now());
         if nodes.older().next().is_some() {
             self.import.send_modify(|import| import.older_node = Some(clock::now()));

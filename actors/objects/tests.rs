@@ -32,7 +32,8 @@ fn nodes(living: &[&str], after_s: u64) -> Nodes {
         all.members.extend(other.members);
         all
     });
-    let (view, start) = (Arc::new(view.unwrap()), starling_runtime::clock::now());
+    let view = Arc::new(view.unwrap());
+    let start = starling_runtime::clock::now();
     let mut nodes = Nodes::new(Arc::clone(&view), false, start);
     nodes.update(view, start + Duration::from_secs(after_s));
     nodes
@@ -45,7 +46,8 @@ fn changes_merge_to_the_same_entry_in_any_order() {
         let mut change = |_| {
             let [version, holder, person, erased] = [5, 20, 30, 60].map(|end| random.random_range(0..end));
             let mut entry = recording(&[]).claimed(&holder.to_string(), CopyState::Held(person as u32), version);
-            (entry.about.version, entry.about.time_ms) = (version, holder);
+            entry.about.version = version;
+            entry.about.time_ms = holder;
             [entry.people, entry.erased] = [person, erased].map(|it| vec![Person::named(&it.to_string())]);
             if random.random_ratio(1, 100) { entry.deleted(version + 1) } else { entry }
         };
@@ -82,7 +84,8 @@ fn a_changed_file_is_damaged_unless_it_may_be_a_version_of_a_report() {
 
 #[test]
 fn recordings_wait_for_a_reboot_but_not_for_an_emptied_disk() {
-    let (entry, early) = (recording(&["a", "b"]), nodes(&["a", "c"], 299));
+    let entry = recording(&["a", "b"]);
+    let early = nodes(&["a", "c"], 299);
     assert_eq!((early.work(&entry, false), early.shortage(&entry)), (None, Some(Shortage::OneCopy)));
     assert_eq!(nodes(&["a", "c"], 300).work(&entry, false), Some(Work::Copy));
     assert_eq!(nodes(&["c"], 0).shortage(&entry), Some(Shortage::NoCopy));

@@ -37,7 +37,8 @@ impl Objects {
     pub(crate) async fn copy_all(&self, ids: Vec<String>, accepts_holders: bool) -> Vec<(Entry, MemberId)> {
         let failures = &Mutex::new(BTreeMap::<(MemberId, Kind), u32>::new());
         let copy = |id: String| async move {
-            let (entry, nodes) = (self.entry(&id).filter(|entry| entry.is_held_by(self.name()))?, self.nodes());
+            let entry = self.entry(&id).filter(|entry| entry.is_held_by(self.name()))?;
+            let nodes = self.nodes();
             if !accepts_holders && nodes.work(&entry, false) != Some(Work::Copy) {
                 return None;
             }
@@ -82,7 +83,8 @@ impl Objects {
         if self.nodes().older().any(|older| older == node) {
             return self.copy_to_older(entry, node).await;
         }
-        let (call, mut is_first) = (NodeCall::Storage { call: StorageCall::Keep { entry: to_json(entry) } }, true);
+        let call = NodeCall::Storage { call: StorageCall::Keep { entry: to_json(entry) } };
+        let mut is_first = true;
         loop {
             let started = clock::now();
             match call_node(&*self.cluster, node, &call, CALL_TIMEOUT_MAX).await {

@@ -70,12 +70,14 @@ impl Objects {
         entry: Entry,
         body: &mut (dyn Stream<Item = io::Result<Bytes>> + Send + Unpin),
     ) -> Result<Entry, PutError> {
-        let (store, failed) = (self.home(entry.kind())?, |error| failure("write", &entry.key, &error));
+        let store = self.home(entry.kind())?;
+        let failed = |error| failure("write", &entry.key, &error);
         if entry.bytes() > 0 && store.free_bytes() < entry.bytes().saturating_add(RESERVED_BYTES) {
             return Err(failure("write", &entry.key, &io::Error::from(io::ErrorKind::StorageFull)).into());
         }
-        let (mut upload, mut hasher, mut bytes) =
-            (store.upload(&entry.key).map_err(failed)?, crc32fast::Hasher::new(), 0);
+        let mut upload = store.upload(&entry.key).map_err(failed)?;
+        let mut hasher = crc32fast::Hasher::new();
+        let mut bytes = 0;
         while let Some(part) = body.next().await.transpose()? {
             hasher.update(&part);
             bytes += part.len() as u64;

@@ -204,10 +204,14 @@ impl HostSelector {
 /// The reason why no member can take the room. Clients receive it with HTTP status 503.
 fn refusal_reason(cluster: &Membership, able: usize, cost: Cost) -> String {
     if able > 0 {
-        let (egress, cpu) = (cost.egress_mbps.ceil(), cost.cpu_millicores.ceil());
+        let egress = cost.egress_mbps.ceil();
+        let cpu = cost.cpu_millicores.ceil();
         return format!("none of {able} nodes has {egress} Mbit/s and {cpu} millicores of its capacity left for it");
     }
-    let (mut draining, mut suspect, mut unfit, mut dead) = (0, 0, 0, 0);
+    let mut draining = 0;
+    let mut suspect = 0;
+    let mut unfit = 0;
+    let mut dead = 0;
     for member in cluster.members() {
         match member.state {
             MemberState::Dead => dead += 1,

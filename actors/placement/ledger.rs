@@ -55,9 +55,11 @@ impl Ledger {
         let remaining = self.remaining(host, now);
         let empty = Charge { cost: remaining, at: now, rooms: 0, rooms_since: now };
         let charge = self.charges.entry(host.clone()).or_insert(empty);
-        (charge.cost, charge.at) = (remaining.plus(cost), now);
+        charge.cost = remaining.plus(cost);
+        charge.at = now;
         if now >= charge.rooms_since + ROOM_GOSSIP {
-            (charge.rooms, charge.rooms_since) = (0, now);
+            charge.rooms = 0;
+            charge.rooms_since = now;
         }
         charge.rooms += 1;
     }
@@ -66,7 +68,8 @@ impl Ledger {
     pub(super) fn refund(&mut self, host: &MemberId, cost: Cost, now: Instant) {
         let remaining = self.remaining(host, now);
         if let Some(charge) = self.charges.get_mut(host) {
-            (charge.cost, charge.at) = (remaining.minus(cost), now);
+            charge.cost = remaining.minus(cost);
+            charge.at = now;
             charge.rooms = charge.rooms.saturating_sub(1);
         }
     }

@@ -217,7 +217,8 @@ impl Membership {
 
     /// The directory node of a room name, and the member that follows it when it leaves.
     pub(super) fn directory_and_successor(&self, room: &str) -> [Option<&MemberId>; 2] {
-        let (candidates, room) = (self.directory_nodes.candidates(room), RoomKey::in_directory(room));
+        let candidates = self.directory_nodes.candidates(room);
+        let room = RoomKey::in_directory(room);
         let mut best: [Option<(u64, &MemberId)>; 2] = [None, None];
         for (node, id) in candidates {
             let ranked = Some((weight(*node, room), id));

@@ -67,6 +67,7 @@ impl OrphanReports {
 }
 
 fn send_report(context: &mut Context<'_>, room: &str, orphan: &Orphan) {
-    let (epoch, host) = (orphan.epoch.clone(), orphan.host.clone());
+    let epoch = orphan.epoch.clone();
+    let host = orphan.host.clone();
     context.send_to_directory(room, Message::Orphaned { room: room.to_owned(), epoch, host });
 }

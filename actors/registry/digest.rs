@@ -94,11 +94,14 @@ mod tests {
 
     /// Syncs all nodes, which in each round compare at the same moment. Returns the number of entries that they send.
     fn sync(mut tables: Vec<Replica<Versions>>) -> usize {
-        let (nodes, now, mut sent) = (tables.len(), starling_runtime::clock::now(), 0);
+        let nodes = tables.len();
+        let now = starling_runtime::clock::now();
+        let mut sent = 0;
         let mut transfers: Vec<Transfer> = tables.iter().map(|_| Transfer::default()).collect();
         let mut unsynced: Vec<_> = (0..nodes).flat_map(|from| (0..nodes).map(move |to| (from, to))).collect();
         while !unsynced.is_empty() {
-            let (digests, mut batches) = (Vec::from_iter(tables.iter().map(|table| table.digest.clone())), Vec::new());
+            let digests = Vec::from_iter(tables.iter().map(|table| table.digest.clone()));
+            let mut batches = Vec::new();
             unsynced.retain(|&(from, to)| {
                 let parts = transfers[to].request(&member(from), &digests[from], &digests[to], now);
                 batches.extend(parts.as_ref().map(|parts| (from, to, entries_of(&*tables[from], parts))));
@@ -126,7 +129,8 @@ mod tests {
 
     #[test]
     fn sender_that_stops_delays_the_next_one_by_two_seconds() {
-        let (mut transfer, now) = (Transfer::default(), starling_runtime::clock::now());
+        let mut transfer = Transfer::default();
+        let now = starling_runtime::clock::now();
         let mut request = |from, now| transfer.request(&member(from), &[7], &[0], now);
         let answers = [request(1, now), request(2, now), request(2, now + TRANSFER_IDLE)];
         assert_eq!(answers, [Some(vec![0]), None, Some(vec![0])]);

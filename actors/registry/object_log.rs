@@ -45,7 +45,8 @@ impl<T: Table> ObjectLog<T> {
 
     /// Reads at least all that was appended before the call.
     pub(crate) async fn read(store: &Store) -> Result<Self, Unavailable> {
-        let (mut log, mut seen) = (Self::default(), BTreeSet::new());
+        let mut log = Self::default();
+        let mut seen = BTreeSet::new();
         for listing in 0..LISTINGS_MAX {
             let mut objects = Self::list(store).await?;
             objects.retain(|object| seen.insert(object.key.clone()));

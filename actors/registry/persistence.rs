@@ -88,20 +88,24 @@ impl<T: Table> Registry<T> {
     }
 
     pub(crate) async fn flush(&self) -> bool {
-        let (request, mut attempted) = (self.persistence.request(), self.persistence.attempted.subscribe());
+        let request = self.persistence.request();
+        let mut attempted = self.persistence.attempted.subscribe();
         attempted.wait_for(|(number, _)| *number >= request).await.is_ok_and(|attempt| attempt.1)
     }
 
     /// Changes that arrive during a write share the next one.
     pub(crate) async fn keep_written(&self) {
-        let (persistence, mut shared_request, mut writes) = (&self.persistence, 0, 0_u64);
+        let persistence = &self.persistence;
+        let mut shared_request = 0;
+        let mut writes = 0_u64;
         loop {
             let request = *persistence.requested.borrow();
             let is_saved = self.save().await.is_ok();
             persistence.is_saved.store(is_saved, Ordering::Relaxed);
             persistence.is_loaded.send_modify(|is_loaded| *is_loaded = is_loaded.or(Some(false)));
             if request > shared_request && self.share().await.is_ok() {
-                (shared_request, writes) = (request, writes + 1);
+                shared_request = request;
+                writes += 1;
                 if writes.is_multiple_of(WRITES_PER_COUNT) {
                     persistence.may_need_compaction.notify_one();
                 }
@@ -218,7 +222,8 @@ impl<T: Table> Registry<T> {
 
     /// Returns the files to import, and whether all could be read.
     async fn read_legacy_files(&self) -> Result<(Vec<LegacyFile<'_>>, bool), Unavailable> {
-        let (mut files, mut are_whole) = (Vec::new(), true);
+        let mut files = Vec::new();
+        let mut are_whole = true;
         if T::LEGACY_FILE.is_empty() {
             return Ok((files, true));
         }
@@ -253,7 +258,8 @@ impl<T: Table> Registry<T> {
 
     /// Returns the fingerprints of the entries.
     pub(crate) async fn merge_stored(&self, mut entries: Vec<T::Entry>) -> BTreeSet<u64> {
-        let (mut fingerprints, mut is_changed) = (BTreeSet::new(), false);
+        let mut fingerprints = BTreeSet::new();
+        let mut is_changed = false;
         while !entries.is_empty() {
             let chunk = entries.split_off(entries.len().saturating_sub(CHUNK));
             fingerprints.extend(chunk.iter().map(fingerprint::<T>));

@@ -76,7 +76,8 @@ impl Node {
     fn start(database: Option<&Database>, bucket: Option<&Store>) -> Self {
         let id = MemberId { node_id: "one".to_owned().try_into().unwrap(), boot_id: BootId::after(None, 1) };
         let mut persistence = Persistence::default();
-        (persistence.database, persistence.shared) = (database.cloned(), bucket.cloned());
+        persistence.database = database.cloned();
+        persistence.shared = bucket.cloned();
         persistence.legacy.extend(bucket.cloned());
         let registry = Arc::new(Registry::with(Arc::new(SingleNode::new(NodeMetadata::new(id))), persistence));
         let running = Arc::clone(&registry);
@@ -108,10 +109,13 @@ fn only_changed_entries_are_written_and_expired_ones_leave_the_digest() {
 #[tokio::test(start_paused = true)]
 async fn a_bucket_keeps_what_is_acknowledged_while_nodes_compact_and_crash() {
     for seed in 0..10 {
-        let (mut random, bucket) = (StdRng::seed_from_u64(seed), Store::in_memory());
-        let (mut nodes, mut acknowledged) = ([(); 3].map(|()| Node::start(None, Some(&bucket))), BTreeMap::new());
+        let mut random = StdRng::seed_from_u64(seed);
+        let bucket = Store::in_memory();
+        let mut nodes = [(); 3].map(|()| Node::start(None, Some(&bucket)));
+        let mut acknowledged = BTreeMap::new();
         for version in 0..400 {
-            let (node, id) = (&mut nodes[random.random_range(0..3)], random.random_range(0..200).to_string());
+            let node = &mut nodes[random.random_range(0..3)];
+            let id = random.random_range(0..200).to_string();
             node.write(&id, version).await;
             acknowledged.insert(id, version);
             if random.random_ratio(1, 40) {
@@ -129,7 +133,8 @@ async fn a_bucket_keeps_what_is_acknowledged_while_nodes_compact_and_crash() {
 async fn an_old_entry_from_another_node_replaces_no_row_and_rows_move_into_a_new_bucket() {
     let folder = std::env::temp_dir().join(format!("starling-registry-{}", std::process::id()));
     std::fs::create_dir_all(&folder).unwrap();
-    let (database, bucket) = (Database::new(&folder), Store::in_memory());
+    let database = Database::new(&folder);
+    let bucket = Store::in_memory();
     Node::start(Some(&database), None).write("a", 2).await;
     Node::start(Some(&database), None).write("a", 1).await;
     Node::start(Some(&database), Some(&bucket)).write("b", 3).await;

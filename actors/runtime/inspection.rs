@@ -27,7 +27,8 @@ impl InspectedActor {
         actor: &ActorRef<M>,
         request: fn(RpcReplyPort<T>) -> M,
     ) -> Self {
-        let (id, actor) = (actor.get_id(), actor.clone());
+        let id = actor.get_id();
+        let actor = actor.clone();
         let describe = move || -> BoxFuture<'static, Option<Value>> {
             let actor = actor.clone();
             Box::pin(async move {

@@ -192,7 +192,8 @@ mod tests {
     #[test]
     fn full_journal_drops_oldest_entries_and_continues_numbers() {
         let journal = journal(JOURNAL_ENTRIES_MAX + 5);
-        let (mut seen, mut after) = (Vec::new(), 1);
+        let mut seen = Vec::new();
+        let mut after = 1;
         loop {
             let page = journal.after(after, None);
             assert!(page.len() <= JOURNAL_PAGE_ENTRIES);

@@ -47,7 +47,8 @@ pub async fn call_all<'a, A, F: Future<Output = Option<A>>>(
     call: impl FnMut(&'a MemberId) -> F,
 ) -> Answers<A> {
     let calls: Vec<F> = nodes.iter().map(call).collect();
-    let (results, mut answers) = (join_all(calls).await, Answers { answered: Vec::new(), silent: Vec::new() });
+    let results = join_all(calls).await;
+    let mut answers = Answers { answered: Vec::new(), silent: Vec::new() };
     for (node, result) in nodes.iter().cloned().zip(results) {
         match result {
             Some(answer) => answers.answered.push((node, answer)),

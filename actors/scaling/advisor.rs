@@ -43,7 +43,8 @@ impl Advisor {
         let sum = |of: fn(&RecordingLoad) -> u32| {
             loads(&view).fold(0_u32, |sum, (_, load)| sum.saturating_add(of(&load.recordings)))
         };
-        let (unstarted, waiting) = (sum(|it| it.unstarted), sum(|it| it.waiting));
+        let unstarted = sum(|it| it.unstarted);
+        let waiting = sum(|it| it.waiting);
         let streams = sum(|it| it.waiting_stream_millicores);
         self.pools.retain(|name, _| policy.pools.contains_key(name));
         for (name, rules) in &policy.pools {
@@ -79,7 +80,9 @@ impl Advisor {
     /// The numbers of each pool, by its name.
     pub fn sizes(&self) -> impl Iterator<Item = (&str, PoolSize)> {
         self.pools.iter().map(|(name, pool)| {
-            let (wanted, running, needed) = (pool.wanted, pool.running, pool.needed);
+            let wanted = pool.wanted;
+            let running = pool.running;
+            let needed = pool.needed;
             (name.as_str(), PoolSize { wanted, running, needed, is_held: self.hold.is_some() })
         })
     }

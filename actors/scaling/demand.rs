@@ -84,7 +84,8 @@ impl Demand {
     pub(crate) fn need(&self, size: &NodeSize, policy: &PoolPolicy) -> Need {
         let expected = self.used.combine(self.growth, |used, growth| used + growth);
         let (cpu, egress) = expected.shares(size.resources.times(policy.target_load));
-        let (target_percent, spare) = (whole(policy.target_load * 100.0), policy.spare);
+        let target_percent = whole(policy.target_load * 100.0);
+        let spare = policy.spare;
         let (resource, is_trend) = if cpu >= egress {
             (Resource::Cpu { millicores: whole(expected.cpu_millicores) }, self.growth.cpu_millicores > 0.0)
         } else {
@@ -95,7 +96,8 @@ impl Demand {
             nodes: nodes.saturating_add(spare),
             cause: Cause::Load { resource, is_trend, nodes, target_percent, spare },
         };
-        let (recordings, free) = (self.recordings, policy.free_recording_slots);
+        let recordings = self.recordings;
+        let free = policy.free_recording_slots;
         let nodes = at_least(share(f64::from(recordings) + f64::from(free), size.capture_slots));
         // Compositions can wait for a lost node's replacement, so they get no spare one.
         let composers = at_least(share(self.compositions.into(), size.composition_slots));
@@ -135,11 +137,13 @@ impl fmt::Display for Cause {
                     Resource::Cpu { millicores } => format!("CPU load of {:.1} cores", f64::from(millicores) / 1_000.0),
                     Resource::Egress { kbps } => format!("egress of {:.1} Mbit/s", f64::from(kbps) / 1_000.0),
                 };
-                let (expected, nodes) = (if is_trend { "expected " } else { "" }, counted(nodes, "node"));
+                let expected = if is_trend { "expected " } else { "" };
+                let nodes = counted(nodes, "node");
                 write!(formatter, "{expected}{load}: {nodes} at {target_percent} %{}", plus(spare))
             }
             Self::Recordings { recordings, free, nodes, spare } => {
-                let (recordings, free) = (counted(recordings, "recording"), counted(free, "free slot"));
+                let recordings = counted(recordings, "recording");
+                let free = counted(free, "free slot");
                 write!(formatter, "{recordings} and {free}: {}{}", counted(nodes, "node"), plus(spare))
             }
             Self::Compositions(count) => write!(formatter, "{} to compose", counted(count, "recording")),

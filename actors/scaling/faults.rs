@@ -19,8 +19,10 @@ pub(crate) struct Faults {
 impl Faults {
     /// The reason not to shrink, if there is one.
     pub(crate) fn update(&mut self, view: &View, now: Instant) -> Option<Hold> {
-        let (fault, living) = (view.members.values().find_map(fault), view.living().count());
-        let (lost, before) = (self.healthy_members.saturating_sub(living), self.healthy_members);
+        let fault = view.members.values().find_map(fault);
+        let living = view.living().count();
+        let lost = self.healthy_members.saturating_sub(living);
+        let before = self.healthy_members;
         let are_many_lost = lost >= 2 && lost * 3 >= before;
         let since = self.partitioned_since.or(fault.is_some().then_some(now));
         self.partitioned_since = since.filter(|since| are_many_lost && now < *since + PARTITION_MAX);

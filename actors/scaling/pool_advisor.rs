@@ -59,7 +59,8 @@ pub(crate) struct PoolAdvisor {
 
 impl PoolAdvisor {
     pub(crate) fn update(&mut self, seen: &Observation<'_>, now: Instant) {
-        let (pool, policy) = (&seen.pool, seen.pool.policy);
+        let pool = &seen.pool;
+        let policy = seen.pool.policy;
         self.running = pool.running_count();
         let has_new_node = self.update_members(seen);
         self.update_demand(seen, now);
@@ -69,7 +70,8 @@ impl PoolAdvisor {
         let need = need.or_more(if has_new_node { self.running } else { 0 }, Cause::NewNode);
         let need = self.with_unserved_work(need, seen);
         let (peak_at, nodes, cause) = self.peaks.add(need.nodes, need.cause, policy.quiet_time, now);
-        let (peak, minimum) = (Need { nodes, cause }, minimum(seen));
+        let peak = Need { nodes, cause };
+        let minimum = minimum(seen);
         self.minimum = minimum.nodes;
         // An HPA ignores a change of less than a tenth.
         let step = self.running / 10 + 1;
@@ -118,7 +120,8 @@ impl PoolAdvisor {
     fn update_demand(&mut self, seen: &Observation<'_>, now: Instant) {
         let pool = &seen.pool;
         // The median of three samples ignores a burst of one second.
-        let (latest, [first, second]) = (Resources::used(pool.loads()), self.earlier_loads);
+        let latest = Resources::used(pool.loads());
+        let [first, second] = self.earlier_loads;
         let used = first
             .combine(second, f64::max)
             .combine(latest, f64::min)
@@ -160,7 +163,8 @@ impl PoolAdvisor {
     }
 
     fn record(&mut self, at_ms: i64) {
-        let (wanted, running) = (self.wanted, self.running);
+        let wanted = self.wanted;
+        let running = self.running;
         if self.history.back().is_none_or(|last| (last.wanted, last.running) != (wanted, running)) {
             self.history.push_back(SizeChange { at_ms, wanted, running });
         }

@@ -81,7 +81,8 @@ impl FromStr for TimeOfDay {
 
     fn from_str(text: &str) -> Result<Self, ScheduleError> {
         let minutes = text.split_once(':').filter(|(_, minutes)| minutes.len() == 2).and_then(|(hours, minutes)| {
-            let (hours, minutes) = (hours.parse::<u8>().ok()?, minutes.parse::<u8>().ok()?);
+            let hours = hours.parse::<u8>().ok()?;
+            let minutes = minutes.parse::<u8>().ok()?;
             (minutes < 60).then_some(u16::from(hours) * 60 + u16::from(minutes))
         });
         minutes.filter(|minutes| *minutes <= DAY_MINUTES).map(Self).ok_or_else(|| ScheduleError::Time(text.to_owned()))
@@ -109,7 +110,8 @@ pub struct Period {
 
 impl Period {
     pub(crate) fn contains(&self, zone: &TimeZone, unix_ms: i64) -> bool {
-        let ((day, time), Days(days)) = (zone.local(unix_ms), self.days);
+        let (day, time) = zone.local(unix_ms);
+        let Days(days) = self.days;
         if self.from < self.to {
             days[day] && (self.from..self.to).contains(&time)
         } else {

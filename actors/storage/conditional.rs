@@ -38,7 +38,8 @@ impl Store {
         key: &str,
         mut merge: impl FnMut(Option<&[u8]>) -> Option<Bytes> + Send,
     ) -> Result<bool, Error> {
-        let (mut previous, mut false_conflicts) = (None, 0);
+        let mut previous = None;
+        let mut false_conflicts = 0;
         for _ in 0..CONFLICTS_MAX {
             let stored = self.read_all(key).await?;
             let Some(merged) = merge(stored.as_ref().map(|(bytes, _)| bytes.as_ref())) else { return Ok(true) };
@@ -88,7 +89,8 @@ impl Store {
 
     /// May return false although it has written the object, if the answer to that was lost. Callers read the object then.
     async fn put_if(&self, key: &str, bytes: Bytes, mode: PutMode) -> Result<bool, Error> {
-        let (path, mut resends) = (Path::parse(key)?, 0);
+        let path = Path::parse(key)?;
+        let mut resends = 0;
         loop {
             let options = PutOptions { mode: mode.clone(), ..PutOptions::default() };
             match self.objects.put_opts(&path, bytes.clone().into(), options).await {

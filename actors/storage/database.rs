@@ -345,7 +345,8 @@ mod tests {
     async fn a_damaged_file_gives_all_rows_or_reports_their_loss() {
         let folder = std::env::temp_dir().join(format!("starling-database-{}", std::process::id()));
         fs::create_dir_all(&folder).unwrap();
-        let (database, rows) = (Database::new(&folder), [1, 2, 3].map(|byte| vec![byte; 3_000]));
+        let database = Database::new(&folder);
+        let rows = [1, 2, 3].map(|byte| vec![byte; 3_000]);
         for row in &rows {
             database.write("rows", vec![(row[0].to_string(), Some(row.clone()))]).await.unwrap();
         }

@@ -50,7 +50,8 @@ impl Storage {
 /// Deletes what a crashed process has left of its uploads. object_store calls such files `NAME#NUMBER`, and does not list them.
 fn delete_partial_files(folder: &Path, before: SystemTime) {
     for entry in std::fs::read_dir(folder).into_iter().flatten().flatten() {
-        let (path, name) = (entry.path(), entry.file_name());
+        let path = entry.path();
+        let name = entry.file_name();
         let is_partial =
             name.to_string_lossy().split_once('#').is_some_and(|(_, number)| number.parse::<u64>().is_ok());
         if entry.file_type().is_ok_and(|kind| kind.is_dir()) {

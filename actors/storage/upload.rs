@@ -169,7 +169,8 @@ impl Parts {
 }
 
 async fn send_parts(upload: &mut dyn MultipartUpload, first: PutPayload, parts: &mut Parts) -> Result<(), Error> {
-    let (mut sending, mut part) = (JoinSet::new(), first);
+    let mut sending = JoinSet::new();
+    let mut part = first;
     while part.content_length() > 0 {
         if sending.len() >= PARTS_MAX
             && let Some(sent) = sending.join_next().await
@@ -225,7 +226,8 @@ mod tests {
     #[tokio::test]
     async fn dropped_and_stopped_uploads_leave_no_object() {
         let store = Store::in_memory();
-        let (mut dropped, mut stopped) = (store.upload("a/dropped").unwrap(), store.upload("a/stopped").unwrap());
+        let mut dropped = store.upload("a/dropped").unwrap();
+        let mut stopped = store.upload("a/stopped").unwrap();
         dropped.write("half".into()).await.unwrap();
         drop(dropped);
         stopped.write(vec![0; PART_BYTES + 1].into()).await.unwrap();

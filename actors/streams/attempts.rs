@@ -27,14 +27,16 @@ impl Attempts {
     }
 
     pub(crate) fn connected(&mut self, now: Instant) {
-        (self.status.state, self.status.error) = (OutputState::Live, String::new());
+        self.status.state = OutputState::Live;
+        self.status.error = String::new();
         self.live_since.get_or_insert(now);
     }
 
     /// Returns the pause before the next attempt, if there is one.
     pub(crate) fn failed(&mut self, error: String, now: Instant) -> Option<Duration> {
         if self.live_since.take().is_some_and(|since| now - since >= STEADY) {
-            (self.patience, self.failing_since) = (PATIENCE, None);
+            self.patience = PATIENCE;
+            self.failing_since = None;
         }
         let outage = now - *self.failing_since.get_or_insert(now);
         let is_retried = outage < self.patience;
@@ -51,7 +53,8 @@ mod tests {
     /// Seconds from the first failure to the last, if each connection lasts for `live_s`.
     #[expect(clippy::disallowed_methods, reason = "only differences count")]
     fn outage(was_live: bool, live_s: u64) -> u64 {
-        let (mut attempts, start) = (Attempts::new(was_live), Instant::now());
+        let mut attempts = Attempts::new(was_live);
+        let start = Instant::now();
         let mut now = start;
         while let Some(pause) = attempts.failed("refused".into(), now).filter(|_| (now - start).as_secs() < 999) {
             attempts.connected(now + pause);

@@ -61,7 +61,8 @@ impl Cutter {
         start_ms: u64,
         mut take: impl FnMut(Segment) -> Result<(), String>,
     ) -> Result<(), String> {
-        let (mut splitter, format) = (TsSplitter::new(frames_min), format!("-output_ts_offset {start_ms}ms -f mpegts"));
+        let mut splitter = TsSplitter::new(frames_min);
+        let format = format!("-output_ts_offset {start_ms}ms -f mpegts");
         self.copy(&format, |bytes| splitter.push(bytes).into_iter().try_for_each(&mut take)).await?;
         splitter.finish().map_or(Ok(()), take)
     }
@@ -84,7 +85,8 @@ impl Cutter {
                 "{width}:{height}:force_original_aspect_ratio=decrease,format=yuvj444p,pad={width}:{height}:-1:-1"
             ),
         };
-        let (mut due_ms, mut pictures) = (FIRST_IMAGE_MS, Vec::new());
+        let mut due_ms = FIRST_IMAGE_MS;
+        let mut pictures = Vec::new();
         while let Some(tag) = next(&mut self.receiver).await? {
             if tag.is_key_frame() {
                 pictures.clear();
@@ -106,7 +108,8 @@ impl Cutter {
     }
 
     async fn image_of_last(&self, pictures: &[Tag], scale: &str) -> Result<Vec<u8>, String> {
-        let (mut writer, last) = (self.tags.writer(), pictures.len() - 1);
+        let mut writer = self.tags.writer();
+        let last = pictures.len() - 1;
         let file = pictures.iter().map(|tag| writer.write(tag)).collect::<Vec<_>>().concat();
         let arguments = format!(
             "-an -frames:v 1 -vf trim=start_frame={last},scale={scale} -threads 1 -c:v mjpeg -q:v 3 -f image2pipe"

@@ -100,7 +100,8 @@ mod tests {
     #[test]
     fn parts_are_found_bytewise_and_sound_alone_joins_the_next() {
         let init = [boxed("ftyp", b"isom"), boxed("moov", b"")].concat();
-        let (first, second) = (fragment(1, 0x65), [fragment(2, 0x65), fragment(1, 0x41)].concat());
+        let first = fragment(1, 0x65);
+        let second = [fragment(2, 0x65), fragment(1, 0x41)].concat();
         let mut splitter = Fmp4Splitter::default();
         let found: Vec<_> = [&init[..], &first, &second].concat().chunks(1).flat_map(|it| splitter.push(it)).collect();
         let part = |bytes, is_independent| Fragment::Part { bytes, frames: 15, is_independent };

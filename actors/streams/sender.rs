@@ -99,10 +99,12 @@ impl Sender {
         else {
             return Err("ffmpeg has no pipes".to_owned());
         };
-        let (mut progress, mut log) = (BufReader::new(progress).lines(), BufReader::new(log).lines());
+        let mut progress = BufReader::new(progress).lines();
+        let mut log = BufReader::new(log).lines();
         let status = self.status.clone();
         let mut writing = std::pin::pin!(write_tags(pipe, tags, &status));
-        let (mut first_message, mut is_written) = (None, false);
+        let mut first_message = None;
+        let mut is_written = false;
         loop {
             tokio::select! {
                 result = &mut writing, if !is_written => match result? {

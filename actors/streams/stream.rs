@@ -77,7 +77,8 @@ impl Stream {
     ) -> Result<Self, String> {
         let channel = Ok(broadcast::Sender::new(LAG_TAGS_MAX));
         let tags = Tags(Arc::new(Mutex::new(TagsState { headers: Vec::new(), channel })));
-        let (millicores, output) = (crate::millicores(&composition), tags.clone());
+        let millicores = crate::millicores(&composition);
+        let output = tags.clone();
         let engine = Engine::start(composition, encoder, folder, move |event| output.handle(event))?;
         Ok(Self { id: id.to_owned(), engine, tags, outputs: Vec::new(), millicores, fed_at: clock::now() })
     }
@@ -108,7 +109,9 @@ impl Stream {
         let (status, receiver) = watch::channel(OutputStatus::default());
         match String::from_utf8_lossy(&url.bytes()).parse() {
             Ok(url) => {
-                let (allowed, tags, attempts) = (allowed.clone(), self.tags.clone(), Attempts::new(was_live));
+                let allowed = allowed.clone();
+                let tags = self.tags.clone();
+                let attempts = Attempts::new(was_live);
                 tokio::spawn(Sender { id: self.id.clone(), url, allowed, tags, attempts, status }.run());
             }
             Err(error) => {

@@ -34,7 +34,8 @@ impl TsSplitter {
         self.buffer.extend_from_slice(bytes);
         let mut segments = Vec::new();
         while let Some(packet) = self.buffer[self.parsed..].first_chunk::<PACKET_BYTES>() {
-            let (pid, is_start) = (u16::from_be_bytes([packet[1] & 0x1f, packet[2]]), packet[1] & 0x40 != 0);
+            let pid = u16::from_be_bytes([packet[1] & 0x1f, packet[2]]);
+            let is_start = packet[1] & 0x40 != 0;
             let is_random_access = packet[3] & 0x20 != 0 && packet[4] > 0 && packet[5] & 0x40 != 0;
             if pid == 0 {
                 self.tables_at = Some(self.parsed);
@@ -42,7 +43,8 @@ impl TsSplitter {
                 if let Some(end) = self.tables_at.take().filter(|_| is_random_access && self.frames >= self.frames_min)
                 {
                     segments.push(Segment { bytes: self.buffer.drain(..end).collect(), frames: self.frames });
-                    (self.parsed, self.frames) = (self.parsed - end, 0);
+                    self.parsed -= end;
+                    self.frames = 0;
                 }
                 self.frames += 1;
             }
@@ -71,7 +73,8 @@ mod tests {
             };
             head.into_iter().chain([0; PACKET_BYTES - 6])
         };
-        let (mut splitter, bytes) = (TsSplitter::new(3), "tKptKtptKp".chars().flat_map(packet).collect::<Vec<u8>>());
+        let mut splitter = TsSplitter::new(3);
+        let bytes = "tKptKtptKp".chars().flat_map(packet).collect::<Vec<u8>>();
         let mut segments: Vec<_> = bytes.chunks(100).flat_map(|chunk| splitter.push(chunk)).collect();
         segments.extend(splitter.finish());
         let sizes: Vec<_> = segments.iter().map(|it| (it.bytes.len() / PACKET_BYTES, it.frames)).collect();

@@ -26,7 +26,8 @@ impl Telephone {
     /// # Errors
     /// [`TelephoneError`] for a wrong request, and for a call that fails before the request is answered.
     pub async fn dial(&self, mut request: lk::CreateSipParticipantRequest) -> Result<lk::SipParticipantInfo> {
-        let (settings, waits) = (&self.shared.routing.settings, request.wait_until_answered);
+        let settings = &self.shared.routing.settings;
+        let waits = request.wait_until_answered;
         let plan = match (request.trunk.take(), settings.providers.iter().find(|it| it.name == request.sip_trunk_id)) {
             (Some(config), _) => plan(inline_trunk(config), request)?,
             (None, Some(provider)) => plan_by_provider(provider, request)?,
@@ -36,7 +37,8 @@ impl Telephone {
             }
         };
         settings.check_server(&plan.next_hop, "the trunk")?;
-        let (limits, claims) = (settings.limits.get(), &plan.claims);
+        let limits = settings.limits.get();
+        let claims = &plan.claims;
         let names = limits
             .check_room_name(&claims.video.room)
             .and(limits.check_identity(&claims.sub))
@@ -67,16 +69,15 @@ impl Telephone {
             lk::CreateSipParticipantRequest { sip_call_to: number, room_name: room.into(), ..Default::default() },
         )?;
         plan.claims = plan.party.claims_of_guest(room.into());
-        (plan.claims.video.invited, plan.options.has_menu, plan.page_calls_max) =
-            (true, true, Some(provider.dial_calls_max));
+        plan.claims.video.invited = true;
+        plan.options.has_menu = true;
+        plan.page_calls_max = Some(provider.dial_calls_max);
         self.place(plan, true).await
     }
 
     async fn place(&self, plan: DialPlan, waits: bool) -> Result<lk::SipParticipantInfo> {
-        let (id, mut started) = (
-            plan.party.call_id.clone(),
-            Err(TelephoneError::NotReady("no node takes calls: set telephone.port".into())),
-        );
+        let id = plan.party.call_id.clone();
+        let mut started = Err(TelephoneError::NotReady("no node takes calls: set telephone.port".into()));
         // One node makes all calls of the page through one provider, so that their limit is exact.
         let (key, nodes_max) =
             if plan.page_calls_max.is_some() { (&plan.party.trunk_id, 1) } else { (&id, usize::MAX) };
@@ -151,7 +152,8 @@ impl Telephone {
         if !call.was_answered {
             return Err(TelephoneError::NotReady("the call has not been answered yet".into()));
         }
-        let (id, timeout) = (Ids::random().sid("STR_"), duration(request.ringing_timeout).unwrap_or(TRANSFER_TIME));
+        let id = Ids::random().sid("STR_");
+        let timeout = duration(request.ringing_timeout).unwrap_or(TRANSFER_TIME);
         let transfer = Transfer {
             id: id.clone(),
             uri,

@@ -162,7 +162,8 @@ pub(crate) fn plan(trunk: lk::SipOutboundTrunkInfo, request: lk::CreateSipPartic
     let are_keys = request.dtmf.len() <= TEXT_BYTES_MAX
         && request.dtmf.to_uppercase().chars().all(|key| key == 'W' || KEYS.contains(key));
     require(are_keys, "dtmf must have up to 256 of the keys 0-9, *, #, A-D, and w for a pause")?;
-    let (next_hop, transport) = (Uri::of_server(&trunk.address).unwrap_or_default(), transport_of(trunk.transport()));
+    let next_hop = Uri::of_server(&trunk.address).unwrap_or_default();
+    let transport = transport_of(trunk.transport());
     let invitation = invitation(&trunk, &request, &next_hop)?;
     let (policy, media_timeout) =
         media(&[(&trunk.media, trunk.media_encryption), (&request.media, request.media_encryption)])?;
@@ -178,7 +179,8 @@ pub(crate) fn plan(trunk: lk::SipOutboundTrunkInfo, request: lk::CreateSipPartic
     };
     let claims = party.claims(request.room_name, request.hide_phone_number);
     let or = |given: String, default| if given.is_empty() { default } else { given };
-    let (sub, name) = (or(request.participant_identity, claims.sub), or(request.participant_name, claims.name));
+    let sub = or(request.participant_identity, claims.sub);
+    let name = or(request.participant_name, claims.name);
     let options = Options {
         headers_to_attributes: trunk.headers_to_attributes,
         attributes_to_headers: trunk.attributes_to_headers,

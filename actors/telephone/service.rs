@@ -46,7 +46,8 @@ impl Telephone {
         inboxes: Inboxes,
         tasks: &mut JoinSet<()>,
     ) -> std::io::Result<Arc<Self>> {
-        let (context, me) = (Arc::clone(rooms.context()), rooms.view().borrow().me.clone());
+        let context = Arc::clone(rooms.context());
+        let me = rooms.view().borrow().me.clone();
         let routing = Routing { registry: Registry::new(Arc::clone(&context.cluster), &context.storage), settings };
         let calls = Registry::new(Arc::clone(&context.cluster), &context.storage);
         let shared =

@@ -126,7 +126,8 @@ impl Shared {
         for effect in guarded.state.update(now(), |node| view.alive(node).is_some(), generate) {
             match effect {
                 Effect::Open(node, open) => {
-                    let (trunk, keys) = (open.trunk, open.keys.clone());
+                    let trunk = open.trunk;
+                    let keys = open.keys.clone();
                     self.send(open.worker.into(), TrunkCommand::OpenIncoming { trunk, keys });
                     let shared = Arc::clone(self);
                     tokio::spawn(async move {

@@ -15,7 +15,8 @@ pub(crate) struct Sources {
 impl Sources {
     /// Replaces a room's list. Returns whether the node of a track has changed.
     pub(crate) fn set(&mut self, room: RoomKey, sources: BTreeMap<TrackKey, MemberId>) -> bool {
-        let (before, mut is_changed) = (self.by_room.remove(&room).unwrap_or_default(), false);
+        let before = self.by_room.remove(&room).unwrap_or_default();
+        let mut is_changed = false;
         let removed = before.keys().filter(|track| !sources.contains_key(track));
         for track in removed.chain(sources.keys()).filter(|track| before.get(track) != sources.get(track)) {
             let claims = self.by_track.entry(*track).or_default();

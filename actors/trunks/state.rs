@@ -174,7 +174,8 @@ impl TrunksState {
                 let before = end.snapshot.replace(*snapshot).map(|before| before.traffic).unwrap_or_default();
                 count(direction, &before, &snapshot.traffic);
                 if snapshot.is_up {
-                    (end.up_at, neighbour.heard_at) = (asked_at, asked_at);
+                    end.up_at = asked_at;
+                    neighbour.heard_at = asked_at;
                 }
             }
             if neighbour.incoming.as_ref().is_some_and(|end| end.snapshot.is_some_and(|snapshot| snapshot.is_up)) {

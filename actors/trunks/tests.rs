@@ -29,7 +29,8 @@ fn latest_change_names_the_node_of_a_track() {
 
 #[test]
 fn silent_or_lost_trunk_is_replaced_and_an_idle_one_closed() {
-    let (start, mut state) = (now(), TrunksState::new(member(0), 1));
+    let start = now();
+    let mut state = TrunksState::new(member(0), 1);
     let at = |seconds| start + Duration::from_secs(seconds);
     let update = |state: &mut TrunksState, seconds| -> String {
         let effects = state.update(at(seconds), |_| true, || (TrunkId(seconds as u32), TrunkKeys::random()));
@@ -77,7 +78,8 @@ impl ClusterHandle for Link {
         body: Bytes,
         _: Duration,
     ) -> BoxFuture<'a, Result<Bytes, CallError>> {
-        let (other, me) = (Trunks(self.other.get().unwrap().upgrade().unwrap()), self.view.borrow().me.clone());
+        let other = Trunks(self.other.get().unwrap().upgrade().unwrap());
+        let me = self.view.borrow().me.clone();
         Box::pin(async move { other.serve(&me, &body).map_err(|_| CallError::LinkLost(to.clone())) })
     }
 }
@@ -85,8 +87,10 @@ impl ClusterHandle for Link {
 #[tokio::test]
 async fn trunks_come_up_at_a_shared_port_and_at_a_port_for_each_worker() {
     let listed = |number| {
-        let (id, address, state, link) =
-            (member(number), ([127, 0, 0, 1], 0).into(), MemberState::Serving, LinkState::Up);
+        let id = member(number);
+        let address = ([127, 0, 0, 1], 0).into();
+        let state = MemberState::Serving;
+        let link = LinkState::Up;
         (id.node_id.clone(), Member { id, address, state, link, round_trip: Duration::ZERO, metadata: None })
     };
     let mut nodes = Vec::new();

@@ -264,7 +264,11 @@ mod tests {
             ("s3.example.org", false, "https://films.s3.example.org", "https://films.s3.example.org/a/b.ogg"),
             ("http://0x7f.1:9", false, "http://127.0.0.1:9/films", "http://127.0.0.1:9/films/a/b.ogg"),
         ] {
-            let bucket = s3(|s3| (s3.endpoint, s3.force_path_style) = (endpoint.into(), force_path_style)).unwrap();
+            let bucket = s3(|s3| {
+                s3.endpoint = endpoint.into();
+                s3.force_path_style = force_path_style;
+            })
+            .unwrap();
             assert_eq!([bucket.url(), bucket.location("a/b.ogg")], [url, location]);
         }
         let google = Bucket::new(Provider::Gcp(lk::GcpUpload { bucket: "films".into(), ..Default::default() }));

@@ -45,7 +45,8 @@ mod tests {
     #[test]
     fn clones_see_a_new_value_and_readers_keep_theirs() {
         let setting = LiveSetting::new(vec![1]);
-        let (clone, read) = (setting.clone(), setting.get());
+        let clone = setting.clone();
+        let read = setting.get();
         setting.change(|value| value.push(2));
         assert_eq!((&*read, &*clone.get()), (&vec![1], &vec![1, 2]));
         clone.set(vec![]);

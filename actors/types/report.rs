@@ -205,7 +205,8 @@ mod tests {
 
     fn person(identity: &str, sid: &str, left_ms: i64, spoke_ms: i64) -> Attendance {
         let tracks = [("camera".to_owned(), TrackUse { count: 1, on_ms: spoke_ms })].into();
-        let (identity, sid) = (identity.to_owned(), sid.to_owned());
+        let identity = identity.to_owned();
+        let sid = sid.to_owned();
         Attendance {
             identity,
             sid,

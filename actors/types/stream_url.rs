@@ -66,7 +66,8 @@ impl StreamUrl {
         if text.len() > URL_BYTES_MAX {
             return Err("it has more than 2,048 bytes");
         }
-        let (given, text) = (text, without_live_flag(text));
+        let given = text;
+        let text = without_live_flag(text);
         if text.contains(|letter: char| letter.is_whitespace() || letter.is_control()) {
             return Err("it contains white space");
         }
@@ -125,7 +126,8 @@ fn rtmp_target(server: &str, rest: &str, has_tls: bool) -> Result<Target, &'stat
     let path = if path.contains('/') || path.is_empty() { path } else { &rest[1..] };
     let parts = path.rsplit_once('/').filter(|(application, key)| !application.is_empty() && !key.is_empty());
     let (application, _) = parts.ok_or("expected rtmp://SERVER/APPLICATION/KEY")?;
-    let (server_url, key) = (format!("{server}/{application}"), rest[application.len() + 2..].to_owned());
+    let server_url = format!("{server}/{application}");
+    let key = rest[application.len() + 2..].to_owned();
     Ok(Target::Rtmp { has_tls, server_url, application: application.to_owned(), key })
 }
 

@@ -60,16 +60,19 @@ impl Webhooks {
         }
         // Without the whole table, a callback is sent twice rather than never.
         let _ = self.registry.complete().await;
-        let (now_ms, mut ids) = (clock::calendar().unix_ms, BTreeSet::new());
+        let now_ms = clock::calendar().unix_ms;
+        let mut ids = BTreeSet::new();
         callbacks.retain(|it| self.registry.table().entry(&it.id).is_none() && ids.insert(it.id.clone()));
         let mut bytes: usize = self.registry.table().waiting().map(|(_, waiting)| waiting.size()).sum();
-        let (mut events, mut entries) = (Vec::new(), Vec::new());
+        let mut events = Vec::new();
+        let mut entries = Vec::new();
         for (waiting, queued_us) in callbacks.into_iter().map(|it| it.waiting(now_ms)).zip(now_ms * 1_000..) {
             events.push(waiting.event.clone());
             bytes += waiting.size();
             // The sender warns about the others.
             if waiting.size() <= EVENT_BYTES_MAX && bytes <= TABLE_BYTES_MAX {
-                let (id, sender) = (waiting.event.id.clone(), self.me.clone());
+                let id = waiting.event.id.clone();
+                let sender = self.me.clone();
                 entries.push(Entry { id, version: 0, sender, queued_us, state: State::Waiting(Box::new(waiting)) });
             }
         }

@@ -72,7 +72,8 @@ impl Webhooks {
     /// Looks at the copies, then at the sender's queues: in the order in which events of a lost node pass through them.
     fn answer_order_query(&self, query: OrderQuery) -> impl Future<Output = OrderAnswer> + use<> {
         let before_ms = query.created_ms.saturating_add(i64::from(query.stage == RoomStage::Finished));
-        let (outbox, table) = (self.outbox(), self.registry.table());
+        let outbox = self.outbox();
+        let table = self.registry.table();
         let stored =
             table.waiting().filter(|(_, it)| it.room_name == query.room_name && it.event.room_created_ms < before_ms);
         let senders = stored.map(|(entry, _)| &entry.sender).chain(outbox.copies.senders(&query.room_name, before_ms));

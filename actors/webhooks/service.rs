@@ -103,7 +103,8 @@ impl Webhooks {
 
     async fn keep_reconciled(&self) {
         loop {
-            let (began, entries) = (clock::now(), self.reconcile());
+            let began = clock::now();
+            let entries = self.reconcile();
             if !entries.is_empty() {
                 // A silent node must not delay later changes.
                 let registry = Arc::clone(&self.registry);

@@ -134,7 +134,8 @@ fn a_node_that_was_thought_dead_yields_and_its_disk_brings_nothing_back() {
 
 #[test]
 fn an_event_beyond_the_limit_is_reported_once_and_written_when_there_is_space() {
-    let (mut cluster, large) = (Cluster::new(), PendingWebhook { event: vec![0; 690_000].into(), ..event("") });
+    let mut cluster = Cluster::new();
+    let large = PendingWebhook { event: vec![0; 690_000].into(), ..event("") };
     cluster.add(0, (0..98).map(|number| PendingWebhook { id: format!("{number:02}"), ..large.clone() }));
     cluster.nodes[0].room_closed(ROOM);
     let effects = cluster.nodes[0].reconcile(&cluster.table, &cluster.members, cluster.now);
@@ -146,7 +147,8 @@ fn an_event_beyond_the_limit_is_reported_once_and_written_when_there_is_space() 
 
 #[test]
 fn a_released_node_gets_copies_while_no_other_has_the_table() {
-    let (mut cluster, mut copies) = (Cluster::new(), Copies::default());
+    let mut cluster = Cluster::new();
+    let mut copies = Copies::default();
     cluster.members.released = vec![member(1)];
     assert_eq!(cluster.close(0).casts, []);
     cluster.set_living(&[0, 1]);
@@ -170,7 +172,8 @@ fn a_released_node_at_its_limit_can_update_its_copies_and_displaces_no_other() {
 
 #[test]
 fn a_process_that_was_frozen_pauses_once() {
-    let (mut outbox, start) = (Outbox::new(member(0)), starling_runtime::clock::now());
+    let mut outbox = Outbox::new(member(0));
+    let start = starling_runtime::clock::now();
     let at = |seconds| start + std::time::Duration::from_secs(seconds);
     let until = Some(at(20) + STALL_WAIT);
     assert_eq!([0, 1, 20, 22, 24, 25].map(|it| outbox.pause(at(it))), [None, None, until, until, until, None]);

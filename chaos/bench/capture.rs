@@ -81,8 +81,11 @@ pub(crate) fn run(arguments: &CaptureArguments) -> Result<(), Box<dyn Error>> {
     people.run_until("all rooms are being recorded", |_| recording_count(&recordings) == arguments.rooms)?;
     people.run_for(WARM_UP)?;
 
-    let (before, length) = (usage(node.pid()), Duration::from_secs(arguments.seconds));
-    let (packets, after, seconds) = (people.run_for(length)?.packets_sent, usage(node.pid()), length.as_secs_f64());
+    let before = usage(node.pid());
+    let length = Duration::from_secs(arguments.seconds);
+    let packets = people.run_for(length)?.packets_sent;
+    let after = usage(node.pid());
+    let seconds = length.as_secs_f64();
     let load_average = process_usage::load_average();
 
     people.leave();

@@ -57,9 +57,11 @@ impl Drop for Recording {
 /// Runs the benchmark and prints the results.
 pub(crate) fn run(arguments: &ComposeArguments) -> Result<(), Box<dyn Error>> {
     let recording = Recording::make(arguments.seconds)?;
-    let (start, before) = (Instant::now(), children_cpu());
+    let start = Instant::now();
+    let before = children_cpu();
     recording.compose().map_err(|error| error as Box<dyn Error>)?;
-    let (wall, cpu) = (start.elapsed().as_secs_f64(), (children_cpu() - before).as_secs_f64());
+    let wall = start.elapsed().as_secs_f64();
+    let cpu = (children_cpu() - before).as_secs_f64();
     let seconds = arguments.seconds as f64;
     let mut text = format!(
         "\nComposition of {PARTICIPANTS} cameras of 720p30 into one of 1280x720, {seconds} s: {:.2} x realtime per core ({cpu:.1} s of CPU, \
@@ -78,7 +80,8 @@ pub(crate) fn run(arguments: &ComposeArguments) -> Result<(), Box<dyn Error>> {
 
 /// Measures the live room alone and during a composition, in turn.
 fn measure_live_room(recording: &Recording, rounds: usize) -> Result<String, Box<dyn Error>> {
-    let (mut alone, mut with) = (Vec::new(), Vec::new());
+    let mut alone = Vec::new();
+    let mut with = Vec::new();
     for _ in 0..rounds {
         alone.extend(measure_window()?);
         let is_over = AtomicBool::new(false);

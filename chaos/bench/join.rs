@@ -92,7 +92,9 @@ pub(crate) fn run(arguments: &JoinArguments) -> Result<(), Box<dyn Error>> {
 }
 
 async fn join_all(arguments: &JoinArguments, url: &str) -> Result<Vec<Duration>, Failure> {
-    let (mut times, mut clients, mut participants) = (Vec::new(), Vec::new(), Vec::new());
+    let mut times = Vec::new();
+    let mut clients = Vec::new();
+    let mut participants = Vec::new();
     for index in 0..arguments.count {
         let claims = join_claims(&format!("bench-{index}"), "bench");
         let token = sign(&claims, &arguments.api_key, &Secret::new(&arguments.api_secret))?;

@@ -63,7 +63,9 @@ pub(crate) fn run(arguments: &KilledHostArguments) -> Result<(), Box<dyn Error>>
 }
 
 async fn measure(arguments: &KilledHostArguments, folder: &Path) -> Result<String, Box<dyn Error>> {
-    let (binary, folder, listeners) = (std::path::absolute(&arguments.starling)?, folder.into(), arguments.listeners);
+    let binary = std::path::absolute(&arguments.starling)?;
+    let folder = folder.into();
+    let listeners = arguments.listeners;
     let options =
         TestbedOptions { binary, folder, nodes: 3, has_network: false, has_clocks: false, settings: Vec::new() };
     let mut testbed = Testbed::open(options)?;

@@ -86,7 +86,8 @@ struct Measurement {
 
 /// Measures each server, and prints the table. A server that fails keeps its rows so far, and fails the run at the end.
 pub(crate) fn run(arguments: &ListenersArguments) -> Result<(), Box<dyn Error>> {
-    let (sizes, joins) = (arguments.sizes.as_slice(), usize::from(arguments.joins));
+    let sizes = arguments.sizes.as_slice();
+    let joins = usize::from(arguments.joins);
     let largest = sizes.iter().try_fold(0, |before, size| (*size >= before + joins).then_some(*size));
     let largest =
         largest.ok_or(format!("each of --sizes must exceed the one before it by at least {joins} (--joins)"))?;
@@ -118,7 +119,9 @@ pub(crate) fn run(arguments: &ListenersArguments) -> Result<(), Box<dyn Error>> 
             failures.extend(result.err().map(|error| format!("{server}{layout} failed: {error}. ")));
         }
     }
-    let (failures, machine, load) = (failures.concat(), process_usage::machine(), process_usage::load_average());
+    let failures = failures.concat();
+    let machine = process_usage::machine();
+    let load = process_usage::load_average();
     write!(
         table,
         "\n{failures}The last {joins} joins before each size, without idle CPU, whose variation gives the ±. {machine}; load average {load}."
@@ -178,10 +181,12 @@ struct Listeners {
 
 impl Listeners {
     async fn start(url: &str, pid: u32, room_size: usize) -> Result<Self, Failure> {
-        let (empty_kb, (sender, updates)) = (usage(pid).rss_kb, unbounded_channel());
+        let empty_kb = usage(pid).rss_kb;
+        let (sender, updates) = unbounded_channel();
         let signalling =
             timeout(JOIN_TIMEOUT, Dialer::default().join_with_two_peers(url, &token(0, room_size))).await??;
-        let (tasks, roster) = (vec![connect(signalling, Some(sender)).await?], BTreeSet::from([identity(0)]));
+        let tasks = vec![connect(signalling, Some(sender)).await?];
+        let roster = BTreeSet::from([identity(0)]);
         Ok(Self { url: url.into(), pid, room_size, empty_kb, tasks, updates, roster })
     }
 
@@ -189,12 +194,17 @@ impl Listeners {
         self.grow(size - joins, Duration::ZERO).await?;
         sleep(SETTLE).await;
         let idle_before = self.idle_cores().await;
-        let (start, before, first) = (Instant::now(), usage(self.pid), self.tasks.len());
+        let start = Instant::now();
+        let before = usage(self.pid);
+        let first = self.tasks.len();
         self.grow(size, pause).await?;
-        let (joins, took) = ((size - first) as f64, start.elapsed());
+        let joins = (size - first) as f64;
+        let took = start.elapsed();
         sleep_until(start + PERIOD.mul_f64((took + SETTLE).div_duration_f64(PERIOD).ceil())).await;
-        let (window, joined) = (start.elapsed(), usage(self.pid));
-        let (idle_after, idle) = (self.idle_cores().await, usage(self.pid));
+        let window = start.elapsed();
+        let joined = usage(self.pid);
+        let idle_after = self.idle_cores().await;
+        let idle = usage(self.pid);
         self.check().await?;
         let idle_before = idle_before + idle_after * joins / size as f64;
         let idle_cores = idle_before.midpoint(idle_after);
@@ -213,21 +223,24 @@ impl Listeners {
 
     /// CPU time per second over one [`PERIOD`].
     async fn idle_cores(&self) -> f64 {
-        let (start, before) = (Instant::now(), usage(self.pid));
+        let start = Instant::now();
+        let before = usage(self.pid);
         sleep(PERIOD).await;
         (usage(self.pid).cpu_ns as f64 - before.cpu_ns as f64) / start.elapsed().as_nanos() as f64
     }
 
     /// Adds listeners until there are `size`, and waits until they are connected.
     async fn grow(&mut self, size: usize, pause: Duration) -> Result<(), Failure> {
-        let (mut joins, mut due) = (JoinSet::new(), Instant::now());
+        let mut joins = JoinSet::new();
+        let mut due = Instant::now();
         for number in self.tasks.len()..size {
             if joins.len() >= JOINS_AT_ONCE {
                 self.tasks.extend(joins.join_next().await.transpose()?.transpose()?);
             }
             sleep_until(due).await;
             due += pause;
-            let (url, token) = (self.url.clone(), token(number, self.room_size));
+            let url = self.url.clone();
+            let token = token(number, self.room_size);
             joins.spawn(async move {
                 let dialer = Dialer { tls: None, rosters: Rosters::None };
                 let join = async { connect(dialer.join_with_two_peers(&url, &token).await?, None).await };
@@ -255,7 +268,8 @@ impl Listeners {
                 State::Joining | State::Joined => {}
             }
         }
-        let (known, expected) = (self.roster.len(), size.min(self.room_size));
+        let known = self.roster.len();
+        let expected = size.min(self.room_size);
         if known == expected {
             Ok(())
         } else {

@@ -205,7 +205,8 @@ impl Load {
             client.received = crate::load_client::Received::default();
         }
         pace.sent = 0;
-        let (sfu_start, load_start) = (usage(arguments.sfu_pid), usage(std::process::id()));
+        let sfu_start = usage(arguments.sfu_pid);
+        let load_start = usage(std::process::id());
         let start = Instant::now();
         self.send_for(Duration::from_secs_f64(arguments.seconds), &mut pace);
         let seconds = start.elapsed().as_secs_f64();

@@ -54,7 +54,8 @@ pub(crate) fn run(arguments: &OnePortArguments) -> Result<(), Box<dyn Error>> {
             );
         }
         // The steering of one datagram for each packet: a node receives about that many in `pairs`, and fewer otherwise.
-        let (one_us, range_us) = (one.cpu_us, range.cpu_us);
+        let one_us = one.cpu_us;
+        let range_us = range.cpu_us;
         let ratio = (one_us + steering_us) / range_us;
         println!("| run {run} | {one_us:.2} µs | {steering_us:.2} µs | {range_us:.2} µs | {ratio:.3} × | {lost} |");
         ratios.push(ratio);

@@ -70,7 +70,8 @@ impl People {
             client,
             behaviour,
         });
-        (self.count, self.next_join) = (self.count + 1, self.next_join + JOIN_PAUSE);
+        self.count += 1;
+        self.next_join += JOIN_PAUSE;
     }
 
     /// Has all people leave.

@@ -27,7 +27,9 @@ pub(crate) fn usage(pid: u32) -> Usage {
 /// Reads the CPU clock of a process. A sum over `/proc/PID/task` would lose the time of threads that end during a measurement.
 #[expect(unsafe_code, reason = "the CPU clock of another process has no safe wrapper")]
 fn cpu_ns(pid: u32) -> Option<u64> {
-    let (pid, mut clock, mut time) = (i32::try_from(pid).ok()?, 0, libc::timespec { tv_sec: 0, tv_nsec: 0 });
+    let pid = i32::try_from(pid).ok()?;
+    let mut clock = 0;
+    let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
     // SAFETY: both calls only write to the variables, which outlive them.
     let is_read = unsafe {
         libc::clock_getcpuclockid(pid, &raw mut clock) == 0 && libc::clock_gettime(clock, &raw mut time) == 0

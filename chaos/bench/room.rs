@@ -246,8 +246,11 @@ pub(crate) fn measure(
     }
     people.run_until_connected()?;
     people.run_for(WARM_UP)?;
-    let (before, counts, after) = (usage(pid), people.run_for(length)?, usage(pid));
-    let (sent, received) = (counts.packets_sent, counts.packets_received);
+    let before = usage(pid);
+    let counts = people.run_for(length)?;
+    let after = usage(pid);
+    let sent = counts.packets_sent;
+    let received = counts.packets_received;
     let expected = (sent * (scenario.members as u64 - 1)).max(1) as f64;
     Ok(Measurement {
         cpu_us: (after.cpu_ns - before.cpu_ns) as f64 / 1_000.0 / received.max(1) as f64,

@@ -86,7 +86,9 @@ fn send(mut sources: Vec<Source>, length: Duration) -> io::Result<f64> {
     let socket = UdpSocket::bind("127.0.0.1:0")?;
     enlarge_buffers(&socket);
     let mut batch = GsoBatch::new();
-    let (start, before, mut sent) = (Instant::now(), thread_cpu_ns()?, 0);
+    let start = Instant::now();
+    let before = thread_cpu_ns()?;
+    let mut sent = 0;
     while start.elapsed() < length {
         let now = Instant::now();
         sent += queue_due(&mut sources, now, &mut batch);
@@ -113,7 +115,8 @@ fn queue_due(sources: &mut [Source], now: Instant, batch: &mut GsoBatch<&'static
 }
 
 fn receive(sockets: &[UdpSocket], is_over: &AtomicBool) {
-    let (mut waiter, mut batch) = (Waiter::default(), ReceiveBatch::new());
+    let mut waiter = Waiter::default();
+    let mut batch = ReceiveBatch::new();
     sockets.iter().for_each(|socket| waiter.add(socket));
     while !is_over.load(Ordering::Relaxed) {
         waiter.wait(RECEIVE_WAIT);
@@ -140,7 +143,8 @@ mod tests {
     fn datagrams_for_one_receiver_share_a_message() {
         let webinar = &SCENARIOS[0];
         let addresses: Vec<SocketAddr> = (1..=60).map(|port| ([127, 0, 0, 1], port).into()).collect();
-        let (mut sources, mut batch) = (sources(webinar, &addresses), GsoBatch::new());
+        let mut sources = sources(webinar, &addresses);
+        let mut batch = GsoBatch::new();
         let datagrams = queue_due(&mut sources, Instant::now() + FRAME_INTERVAL, &mut batch);
         assert_eq!((datagrams, batch.runs().len()), (59 * (FRAME_PACKETS + 1), 59));
     }

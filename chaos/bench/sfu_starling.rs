@@ -44,7 +44,9 @@ pub(crate) fn run(has_trunk: bool, announce: impl FnOnce(SocketAddr)) -> io::Res
 
 /// Routes the track over a trunk, and returns the receiving plane.
 fn connect(sender: &MediaPlane, receiver: MediaPlane) -> io::Result<MediaPlane> {
-    let (trunk, keys, remote_worker) = (TrunkId(1), TrunkKeys::random(), WORKER as u8);
+    let trunk = TrunkId(1);
+    let keys = TrunkKeys::random();
+    let remote_worker = WORKER as u8;
     let addresses = sender.candidates(WORKER).iter().filter(|it| !it.tcp).map(|it| it.address).collect();
     let table = TrunkTable { open: [trunk].into(), routes: [(TRACK, TrunkRoute { worker: WORKER, trunk })].into() };
     for (plane, command) in [

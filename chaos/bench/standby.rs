@@ -67,7 +67,8 @@ struct Round {
 /// Runs all rounds and prints the results.
 pub(crate) fn run(arguments: &StandbyArguments) -> Result<(), Box<dyn Error>> {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
-    let (mut with, mut without) = (Vec::new(), Vec::new());
+    let mut with = Vec::new();
+    let mut without = Vec::new();
     for _ in 0..arguments.rounds.max(1) {
         with.push(runtime.block_on(round(arguments, true))?);
         without.push(runtime.block_on(round(arguments, false))?);
@@ -114,7 +115,8 @@ async fn measure(arguments: &StandbyArguments, takeover: bool, folder: &Path) ->
     })?;
     testbed.start_all(TIMEOUT).await?;
     for number in 0..arguments.participants {
-        let (identity, room) = (identity(number), format!("standby-{}", number / ROOM_PARTICIPANTS));
+        let identity = identity(number);
+        let room = format!("standby-{}", number / ROOM_PARTICIPANTS);
         testbed.bots.join(BotOptions {
             identity,
             room,
@@ -125,9 +127,11 @@ async fn measure(arguments: &StandbyArguments, takeover: bool, folder: &Path) ->
     }
     await_media(&testbed, arguments.participants).await?;
     sleep(WARM_UP).await;
-    let (before, start) = (read_counters(&testbed).await?, Instant::now());
+    let before = read_counters(&testbed).await?;
+    let start = Instant::now();
     sleep(Duration::from_secs(arguments.seconds)).await;
-    let (after, seconds) = (read_counters(&testbed).await?, start.elapsed().as_secs_f64());
+    let after = read_counters(&testbed).await?;
+    let seconds = start.elapsed().as_secs_f64();
     (0..arguments.participants).for_each(|number| testbed.bots.leave(&identity(number)));
     testbed.stop(TIMEOUT).await;
     Ok(Round {
@@ -146,7 +150,8 @@ fn identity(number: usize) -> String {
 async fn await_media(testbed: &Testbed, participants: usize) -> Result<(), Box<dyn Error>> {
     let start = Instant::now();
     loop {
-        let (now_ms, mut receiving) = (testbed.clock.now_ms(), 0);
+        let now_ms = testbed.clock.now_ms();
+        let mut receiving = 0;
         testbed
             .bots
             .for_each_log(|log| receiving += usize::from(log.recent_publishers(now_ms, RECENT_MS).next().is_some()));

@@ -55,9 +55,11 @@ fn measure(folder: &Path, loops: u64) -> Result<String, Box<dyn Error>> {
     let before = children_cpu();
     ffmpeg(folder, &((input("camera.ivf") + &input("sound.ogg")).repeat(CAMERAS.into()) + GRAPH))?;
     let floor = (children_cpu() - before).as_secs_f64() / seconds;
-    let (before, own_before) = (children_cpu(), own_cpu()?);
+    let before = children_cpu();
+    let own_before = own_cpu()?;
     let (tags, memory) = stream(folder, loops)?;
-    let (children, own) = ((children_cpu() - before).as_secs_f64() / seconds, (own_cpu()? - own_before) / seconds);
+    let children = (children_cpu() - before).as_secs_f64() / seconds;
+    let own = (own_cpu()? - own_before) / seconds;
     Ok(format!(
         "\nA live stream of {CAMERAS} cameras of 360p with sound in 720p30, {seconds} s: {:.2} cores ({own:.2} of them outside of ffmpeg), \
          {:.2} x one ffmpeg graph ({floor:.2} cores). {:.0} tags/s; memory after each loop {memory:?} MB. {}; load average {}.\n",
@@ -88,15 +90,20 @@ fn own_cpu() -> Result<f64, Box<dyn Error>> {
 
 /// Feeds the clips to an engine. Returns the number of its tags, and the megabytes of this process after each loop.
 fn stream(folder: &Path, loops: u64) -> Result<(usize, Vec<u64>), Box<dyn Error>> {
-    let (camera, sound) = (std::fs::read(folder.join("camera.ivf"))?, std::fs::read(folder.join("sound.opus"))?);
-    let (pictures, sounds) = (ivf_frames(&camera), Vec::from_iter(sound.chunks_exact(OPUS_BYTES)));
+    let camera = std::fs::read(folder.join("camera.ivf"))?;
+    let sound = std::fs::read(folder.join("sound.opus"))?;
+    let pictures = ivf_frames(&camera);
+    let sounds = Vec::from_iter(sound.chunks_exact(OPUS_BYTES));
     let (events, received) = std::sync::mpsc::channel();
     let on_event =
         move |event| drop(events.send(if let EngineEvent::Ended(result) = event { Some(result) } else { None }));
     let composition = Composition::new(Layout::Grid, Canvas::DEFAULT);
     let engine = Engine::start(composition, VideoEncoder::X264, folder.join("cards"), on_event)?;
-    let (start, mut records, mut memory) = (Instant::now(), room(), Vec::new());
-    let (mut picture, mut sequence) = (0, 0);
+    let start = Instant::now();
+    let mut records = room();
+    let mut memory = Vec::new();
+    let mut picture = 0;
+    let mut sequence = 0;
     for step in 0..(loops * CLIP_S * 50) as usize {
         std::thread::sleep((start + Duration::from_millis(20) * step as u32).saturating_duration_since(Instant::now()));
         records.extend(packets(CAMERAS, (step, step * 960, false), &[sounds[step % sounds.len()]]));
@@ -134,7 +141,8 @@ fn room() -> Vec<Record> {
             codec,
             source: Source::Unknown,
         };
-        let (participant, identity) = (name.clone(), name.clone());
+        let participant = name.clone();
+        let identity = name.clone();
         let joined = Event::Joined { participant, identity, name: name.clone(), is_agent: false, kind: 0 };
         [joined, publish(number, Codec::Vp8), publish(CAMERAS + number, Codec::Opus)]
     };
@@ -143,7 +151,8 @@ fn room() -> Vec<Record> {
 
 /// The same packet of each person.
 fn packets(first_track: u16, (sequence, timestamp, marker): (usize, usize, bool), payload: &[&[u8]]) -> Vec<Record> {
-    let (sequence, timestamp) = ((sequence as u16).to_be_bytes(), (timestamp as u32).to_be_bytes());
+    let sequence = (sequence as u16).to_be_bytes();
+    let timestamp = (timestamp as u32).to_be_bytes();
     let packet = [&[0x80, u8::from(marker) << 7][..], &sequence, &timestamp, &[0; 4], &payload.concat()].concat();
     (first_track..first_track + CAMERAS).map(|track| Record::Rtp { track, packet: packet.clone() }).collect()
 }

@@ -29,7 +29,10 @@ pub(crate) fn run(arguments: &TrunkArguments) -> io::Result<()> {
     println!("| packets/s | path | delay p50 | delay p99 | CPU per packet that a client receives | lost |");
     println!("|---|---|---|---|---|---|");
     for (path, window) in direct.iter().zip(&trunked).flat_map(|(one, other)| [("one node", one), ("trunk", other)]) {
-        let (rate, p50, p99, cpu) = (window.rate, window.delay_p50_us, window.delay_p99_us, window.cpu_us_per_packet);
+        let rate = window.rate;
+        let p50 = window.delay_p50_us;
+        let p99 = window.delay_p99_us;
+        let cpu = window.cpu_us_per_packet;
         println!("| {rate} | {path} | {p50:.0} µs | {p99:.0} µs | {cpu:.2} µs | {:.2} % |", window.loss * 100.0);
     }
     println!("\n{}; load average {}.", process_usage::machine(), process_usage::load_average());

@@ -169,7 +169,8 @@ impl<B: Deref<Target = [u8]>> GsoBatch<B> {
     pub(crate) fn runs(&mut self) -> Vec<Run> {
         self.queue.sort_by_key(|entry| entry.0);
         let mut runs: Vec<Run> = Vec::with_capacity(self.queue.len() / 2);
-        let (mut bytes, mut closed) = (0, true);
+        let mut bytes = 0;
+        let mut closed = true;
         for (index, (key, _, datagram)) in self.queue.iter().enumerate() {
             let length = datagram.len();
             if let Some(run) = runs.last_mut().filter(|run| {
@@ -184,7 +185,8 @@ impl<B: Deref<Target = [u8]>> GsoBatch<B> {
                 closed = length < usize::from(run.segment);
             } else {
                 runs.push(Run { start: index, count: 1, segment: u16::try_from(length).unwrap_or(u16::MAX) });
-                (bytes, closed) = (length, false);
+                bytes = length;
+                closed = false;
             }
         }
         runs

@@ -141,7 +141,9 @@ impl ReceivedTrack {
         self.packets += 1;
         self.delay_max_ms = self.delay_max_ms.max(now_ms.saturating_sub(sent_ms.into()));
         if self.packets == 1 {
-            (self.first_ms, self.last_ms, self.last_number) = (now_ms, now_ms, number);
+            self.first_ms = now_ms;
+            self.last_ms = now_ms;
+            self.last_number = number;
             return;
         }
         if number <= self.last_number {
@@ -152,7 +154,8 @@ impl ReceivedTrack {
         if now_ms.saturating_sub(self.last_ms) >= GAP_MS && self.gaps.len() < GAPS_MAX {
             self.gaps.push(Gap { from_ms: self.last_ms, to_ms: now_ms, missing });
         }
-        (self.last_ms, self.last_number) = (now_ms, number);
+        self.last_ms = now_ms;
+        self.last_number = number;
     }
 }
 

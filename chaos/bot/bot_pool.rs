@@ -74,7 +74,8 @@ impl BotPool {
     pub fn start(clock: Clock, load_balancer: Arc<LoadBalancer>) -> Result<Self, BotPoolError> {
         let identity = Arc::new(Certificate::generate().map_err(|error| BotPoolError::Certificate(error.to_string()))?);
         let runtime = Builder::new_current_thread().enable_all().build()?;
-        let (handle, stalls) = (runtime.handle().clone(), Arc::new(Mutex::new(Vec::new())));
+        let handle = runtime.handle().clone();
+        let stalls = Arc::new(Mutex::new(Vec::new()));
         let (end, ended) = oneshot::channel();
         let stall_measurement = measure_stalls(clock, Arc::clone(&stalls));
         let thread = std::thread::Builder::new().name("bots".into()).spawn(move || {
@@ -181,7 +182,8 @@ async fn measure_stalls(clock: Clock, stalls: Arc<Mutex<Vec<Stall>>>) {
     loop {
         tokio::time::sleep(STALL_CHECK_INTERVAL).await;
         let now = Instant::now();
-        let (from_ms, to_ms) = (clock.ms(last), clock.ms(now));
+        let from_ms = clock.ms(last);
+        let to_ms = clock.ms(now);
         if to_ms - from_ms > STALL_MS {
             let mut stalls = stalls.lock();
             if stalls.len() < STALLS_MAX {

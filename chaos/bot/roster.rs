@@ -27,7 +27,8 @@ impl Roster {
     }
 
     fn update(&mut self, participant: &ParticipantInfo, log: &mut BotLog, now_ms: u64) {
-        let (identity, sid) = (participant.identity.clone(), participant.sid.clone());
+        let identity = participant.identity.clone();
+        let sid = participant.sid.clone();
         if participant.state == State::Disconnected as i32 {
             if self.sids.remove(&sid) {
                 log.note(now_ms, BotEvent::ParticipantLeft { identity, sid });

@@ -158,9 +158,11 @@ impl Bot {
     }
 
     fn handle_events(&mut self, now: Instant) {
-        let (now_ms, millis) = (self.context.clock.ms(now), |took: Duration| took.as_millis() as u64);
+        let now_ms = self.context.clock.ms(now);
+        let millis = |took: Duration| took.as_millis() as u64;
         while let Some(event) = self.session.poll_event(now) {
-            let (mut log, node) = (self.log.lock(), self.node.clone());
+            let mut log = self.log.lock();
+            let node = self.node.clone();
             match event {
                 Event::Joined { .. } | Event::Resumed { .. } => log.is_joined = true,
                 Event::SignalLost(_) | Event::Reconnecting(_) => log.is_joined = false,
@@ -199,7 +201,8 @@ impl Bot {
 
     fn receive(&mut self, socket: &UdpSocket, buffer: &mut [u8]) {
         let now = Instant::now();
-        let (now_ms, mut log) = (self.context.clock.ms(now), self.log.lock());
+        let now_ms = self.context.clock.ms(now);
+        let mut log = self.log.lock();
         for _ in 0..DATAGRAMS_MAX {
             // Errors are ICMP messages about a closed port, which the client notices as silence.
             let Ok((length, from)) = socket.try_recv_from(buffer) else { return };
@@ -216,18 +219,23 @@ impl Bot {
     /// Runs the timers, and sends packets and chat. A packet that cannot be sent now is lost, like that of a microphone.
     fn tick(&mut self) {
         let now = Instant::now();
-        let (now_ms, mut log, client) = (self.context.clock.ms(now), self.log.lock(), &mut self.session.client);
+        let now_ms = self.context.clock.ms(now);
+        let mut log = self.log.lock();
+        let client = &mut self.session.client;
         client.handle_timeout(now);
         for index in 0..client.local_tracks().len() {
-            let (kind, ssrc) = (client.local_tracks()[index].kind, client.local_tracks()[index].ssrcs[0].0);
-            let ((number, due), interval) = (&mut self.next_packets[kind as usize], media::interval(kind));
+            let kind = client.local_tracks()[index].kind;
+            let ssrc = client.local_tracks()[index].ssrcs[0].0;
+            let (number, due) = &mut self.next_packets[kind as usize];
+            let interval = media::interval(kind);
             if now.saturating_duration_since(*due) > interval * CATCH_UP_MAX {
                 *due = now;
             }
             while *due <= now {
                 let packet = media::write_packet(kind, ssrc, *number, now_ms);
                 log.sent_packets += u64::from(client.send_media(&packet, &mut self.outbox));
-                (*number, *due) = (*number + 1, *due + interval);
+                *number += 1;
+                *due += interval;
             }
         }
         if now >= self.next_chat_at && !client.sid().is_empty() {

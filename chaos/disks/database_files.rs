@@ -101,9 +101,11 @@ impl StorageBackend for OpenFile {
 
 /// The pages that some bytes of a file touch, each with the range in the page and in the bytes.
 fn pieces(offset: u64, length: usize) -> impl Iterator<Item = (usize, Range<usize>, Range<usize>)> {
-    let (start, end) = (offset as usize, offset as usize + length);
+    let start = offset as usize;
+    let end = offset as usize + length;
     (start / PAGE..end.div_ceil(PAGE)).map(move |number| {
-        let (from, to) = (start.max(number * PAGE), end.min((number + 1) * PAGE));
+        let from = start.max(number * PAGE);
+        let to = end.min((number + 1) * PAGE);
         (number, from - number * PAGE..to - number * PAGE, from - start..to - start)
     })
 }

@@ -93,8 +93,10 @@ impl Disk {
     /// Cuts the power, and returns the disk with some sectors of the unsynced writes and some of the deleted files.
     pub(crate) fn crash(&self, random: &mut impl Rng) -> Self {
         let disk = self.snapshot();
-        let (mut before, mut after) = (self.state(), disk.state());
-        (before.writes_left, after.is_full) = (Some(0), before.is_full);
+        let mut before = self.state();
+        let mut after = disk.state();
+        before.writes_left = Some(0);
+        after.is_full = before.is_full;
         for (File { written, .. }, file) in before.files.iter().zip(&mut after.files) {
             if random.random() {
                 file.synced.length = written.length;

@@ -34,7 +34,9 @@ struct Arguments {
 
 fn main() -> ExitCode {
     let Arguments { from, seeds, bug } = Arguments::parse();
-    let (from, mut totals, mut failed) = (u64::from(from.unwrap_or_else(rand::random)), Counts::new(), 0);
+    let from = u64::from(from.unwrap_or_else(rand::random));
+    let mut totals = Counts::new();
+    let mut failed = 0;
     for seed in from..from.saturating_add(seeds) {
         match simulate(seed, bug, seeds == 1) {
             Ok(counts) => counts.into_iter().for_each(|(name, count)| *totals.entry(name).or_default() += count),

@@ -84,7 +84,8 @@ impl Network {
             .remove("Storage")?
             .remove("call")?;
         let is_ignored = matches!(call, StorageCall::Keep { .. }) && process.disk.state().bug == Some(Bug::NoCopies);
-        let (objects, reply) = (Arc::clone(&process.objects), message.reply.filter(|_| !is_ignored)?);
+        let objects = Arc::clone(&process.objects);
+        let reply = message.reply.filter(|_| !is_ignored)?;
         process.tasks.spawn(async move {
             drop(reply.send(Ok(encode(&objects.answer(&message.from, call).await).unwrap_or_default())))
         });

@@ -105,7 +105,8 @@ impl Promise {
     /// Checks one node's answer and all disks, after the faults have ended.
     pub(crate) async fn check(&self, objects: &Objects, disks: &[Disk], wanted_copies: usize) -> Result<(), String> {
         let id = self.entry().id;
-        let (entry, copies) = (objects.entry(&id).filter(|entry| !entry.is_deleted()), self.copies(disks));
+        let entry = objects.entry(&id).filter(|entry| !entry.is_deleted());
+        let copies = self.copies(disks);
         let is_served = match (self, &entry) {
             (Self::File(key), Some(entry)) => objects.read(entry, 0).await.is_ok_and(|part| part.bytes == *key),
             (Self::Attended(..) | Self::Erased(..), _) => self.is_in(objects.report(&id).await.ok().flatten()),

@@ -55,7 +55,8 @@ pub(crate) fn simulate(seed: u64, bug: Option<Bug>, is_verbose: bool) -> Result<
     let loss = if random.random() { 0.0 } else { 0.05 };
     let network =
         Network { processes: BTreeMap::new(), apart: BTreeSet::new(), loss, random: StdRng::from_rng(&mut random) };
-    let (network, (requested, acknowledged, excused, damaged)) = (Arc::new(Mutex::new(network)), Default::default());
+    let network = Arc::new(Mutex::new(network));
+    let (requested, acknowledged, excused, damaged) = Default::default();
     let world = World {
         random,
         network,
@@ -76,8 +77,8 @@ pub(crate) fn simulate(seed: u64, bug: Option<Bug>, is_verbose: bool) -> Result<
 impl World {
     async fn run(mut self, is_verbose: bool) -> Result<Counts, String> {
         simulation::begin(clock::now(), 1_800_000_000_000);
-        let (bucket_from, mut counts) =
-            (self.random.random_range(0..5 * STEPS).saturating_sub(STEPS / 2), Counts::new());
+        let bucket_from = self.random.random_range(0..5 * STEPS).saturating_sub(STEPS / 2);
+        let mut counts = Counts::new();
         for step in 0..STEPS {
             self.has_bucket = step >= bucket_from;
             let node = self.random.random_range(0..self.nodes.len());
@@ -133,8 +134,9 @@ impl World {
             (8.., _) => Promise::Row(format!("recordings/EG_{step:012}/result")),
             _ => Promise::File(format!("uploads/{:032}/FI_{step:020}/a.txt", 0)),
         };
-        let (mut network, disk, acknowledged) =
-            (self.network.lock(), self.disks[node].clone(), Arc::clone(&self.acknowledged));
+        let mut network = self.network.lock();
+        let disk = self.disks[node].clone();
+        let acknowledged = Arc::clone(&self.acknowledged);
         let Some(process) = network.processes.get_mut(&self.nodes[node]) else { return "nothing" };
         let objects = Arc::clone(&process.objects);
         self.requested.push(promise.clone());
@@ -255,7 +257,8 @@ impl World {
                 continue;
             }
             let disk = self.disks[node].clone();
-            (self.boots, disk.state().bug) = (self.boots + 1, self.bug);
+            self.boots += 1;
+            disk.state().bug = self.bug;
             if self.bug == Some(Bug::ForgottenDeletions) {
                 let deleted = stored_entries(&self.disks[node..=node]).await.into_iter().filter(Entry::is_deleted);
                 let _ =
@@ -275,12 +278,14 @@ impl World {
                 self.stop(node);
             }
             let mut state = self.disks[node].state();
-            (state.writes_left, state.is_full) = (None, false);
+            state.writes_left = None;
+            state.is_full = false;
         }
         self.start_nodes(1.0).await;
         {
             let mut network = self.network.lock();
-            (network.apart, network.loss) = (BTreeSet::new(), 0.0);
+            network.apart = BTreeSet::new();
+            network.loss = 0.0;
             network.update_views();
         }
         sleep(QUIET_TIME / 4).await;

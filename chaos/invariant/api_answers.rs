@@ -32,7 +32,9 @@ mod tests {
     use crate::invariant::sample::{assert_detected_by, fault, valid_history};
 
     fn miss_ada(history: &mut History) {
-        let (identity, from_ms, to_ms) = ("ada".into(), 20_100, 20_200);
+        let identity = "ada".into();
+        let from_ms = 20_100;
+        let to_ms = 20_200;
         history.api.missing.push(MissingAnswer { identity, from_ms, to_ms, ..MissingAnswer::default() });
     }
 

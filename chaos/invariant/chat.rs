@@ -18,7 +18,8 @@ pub(super) fn judge(history: &History) -> Vec<String> {
     for receiver in &history.bot_logs {
         for (sender, messages) in &receiver.received_chat {
             if let Some(pair) = messages.windows(2).find(|pair| pair[1].number <= pair[0].number) {
-                let (one, two) = (pair[0].number, pair[1].number);
+                let one = pair[0].number;
+                let two = pair[1].number;
                 let at_ms = pair[1].at_ms;
                 broken.push(format!(
                     "{} received message {two} of {sender} after {one} at {at_ms} ms",
@@ -31,7 +32,9 @@ pub(super) fn judge(history: &History) -> Vec<String> {
         for sender in others {
             let lost = lost(history, sender, receiver);
             if let Some((number, at_ms)) = lost.first() {
-                let (who, whom, count) = (&receiver.identity, &sender.identity, lost.len());
+                let who = &receiver.identity;
+                let whom = &sender.identity;
+                let count = lost.len();
                 let more: Vec<u32> = lost.iter().take(LISTED_MAX).map(|(number, _)| *number).collect();
                 broken.push(format!(
                     "{who} did not receive {count} messages of {whom}: {more:?}; {number} was sent at {at_ms} ms"

@@ -46,7 +46,9 @@ mod tests {
     fn a_running_node_reported_as_dead_is_detected() {
         assert_detected_by("membership", |history| {
             history.faults = vec![fault("loss", FaultClass::Load, "", 10_000, 20_000)];
-            let (kind, to, action) = ("member".into(), "n2".into(), "dead".into());
+            let kind = "member".into();
+            let to = "n2".into();
+            let action = "dead".into();
             history.node_events.push(NodeEvent { at_ms: 15_000, kind, to, action, ..NodeEvent::default() });
         });
     }
@@ -55,7 +57,9 @@ mod tests {
     fn a_node_replaced_by_its_duplicate_is_detected() {
         assert_detected_by("membership", |history| {
             history.faults = vec![fault("twin", FaultClass::Planned, "n2", 10_000, 20_000)];
-            let (kind, to, action) = ("member".into(), "n2".into(), "restarted".into());
+            let kind = "member".into();
+            let to = "n2".into();
+            let action = "restarted".into();
             history.node_events.push(NodeEvent { at_ms: 15_000, kind, to, action, ..NodeEvent::default() });
         });
     }

@@ -197,7 +197,8 @@ mod sample {
         let mut log = BotLog::new(who, "room");
         log.events = vec![(500, joined), (600, BotEvent::Connected)];
         log.received_chat = others.map(|(other, _)| (other.clone(), received.clone())).collect();
-        (log.sent_chat, log.is_joined) = (sent, true);
+        log.sent_chat = sent;
+        log.is_joined = true;
         log
     }
 

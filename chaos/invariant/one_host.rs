@@ -18,7 +18,8 @@ pub(super) fn judge(history: &History) -> Vec<String> {
                 history.faults_at(report.at_ms, report.at_ms).filter(|it| it.class == FaultClass::Network);
             let is_same_epoch = other.epoch == room.epoch && other.host != room.host && network.next().is_none();
             if is_same_epoch || report.at_ms > decided_ms {
-                let (one, two) = ((&other.host, other.epoch), (&room.host, room.epoch));
+                let one = (&other.host, other.epoch);
+                let two = (&room.host, room.epoch);
                 broken.push(format!(
                     "at {} ms {} reported two hosts of {}: {one:?} and {two:?}",
                     report.at_ms, report.reporter, room.name
@@ -59,7 +60,8 @@ mod tests {
     fn a_second_host_that_stays_is_detected() {
         assert_detected_by("one_host", |history| {
             let mut second = history.reports[1].rooms[0].clone();
-            (second.host, second.epoch) = ("n3".into(), 1);
+            second.host = "n3".into();
+            second.epoch = 1;
             history.reports[1].rooms.push(second);
         });
     }

@@ -20,7 +20,9 @@ pub(super) fn judge(history: &History) -> Vec<String> {
                 && !history.exceeds_single_failure(fault.from_ms, fault.to_ms)
         });
         if let Some(drain) = drains {
-            let (room, kind, to) = (&event.room, &event.kind, &event.to);
+            let room = &event.room;
+            let kind = &event.kind;
+            let to = &event.to;
             broken.push(format!(
                 "{room} was {kind} to {to} at {at_ms} ms, which was draining since {} ms",
                 drain.from_ms
@@ -39,7 +41,9 @@ mod tests {
     fn a_room_placed_on_a_draining_node_is_detected() {
         assert_detected_by("placement", |history| {
             history.faults = vec![fault("drain", FaultClass::Planned, "n3", 20_000, 25_000)];
-            let (kind, room, to) = ("placed".into(), "new".into(), "n3".into());
+            let kind = "placed".into();
+            let room = "new".into();
+            let to = "n3".into();
             history.node_events.push(NodeEvent { at_ms: 22_000, kind, room, to, ..NodeEvent::default() });
         });
     }

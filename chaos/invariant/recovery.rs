@@ -20,7 +20,8 @@ pub(super) fn judge(history: &History) -> Vec<String> {
         let promised = if fault.kind == "freeze" { PAUSE_MS } else { CRASH_MS };
         let limits = [(of_all, PAUSE_MS), (silence(history, fault, &stranded), promised)];
         if let Some((silence, _)) = limits.into_iter().find(|(silence, limit)| *silence > history.with_slack(*limit)) {
-            let (kind, nodes) = (&fault.kind, fault.nodes.join(" "));
+            let kind = &fault.kind;
+            let nodes = fault.nodes.join(" ");
             broken.push(format!("a {kind} of {nodes} at {} ms caused {silence} ms of silence", fault.from_ms));
         }
     }

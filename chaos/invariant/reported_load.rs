@@ -10,8 +10,10 @@ pub(super) fn judge(history: &History) -> Vec<String> {
             let (count, participants) = rooms
                 .fold((0, 0), |(count, participants), room| (count + 1, participants + room.participants.len() as u64));
             if (member.rooms, member.participants) != (count, participants) {
-                let (reporter, name, rooms, reported) =
-                    (&report.reporter, &member.name, member.rooms, member.participants);
+                let reporter = &report.reporter;
+                let name = &member.name;
+                let rooms = member.rooms;
+                let reported = member.participants;
                 broken.push(format!(
                     "{reporter} reports {rooms} rooms with {reported} participants on {name}, which has {count} with {participants}"
                 ));

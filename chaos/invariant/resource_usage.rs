@@ -18,7 +18,8 @@ pub(super) fn judge(history: &History) -> Vec<String> {
     let is_churn = history.bot_logs.len() > CHURN_PARTICIPANTS;
     let mut broken = Vec::new();
     for used in &history.resource_usage {
-        let (node, ResourceUsage { memory_kb, files, .. }) = (&used.node, used.before);
+        let node = &used.node;
+        let ResourceUsage { memory_kb, files, .. } = used.before;
         if used.after.memory_kb > memory_kb + memory_kb / 2 + MEMORY_KB {
             broken.push(format!("{node} used {memory_kb} kB at the baseline and uses {} kB", used.after.memory_kb));
         }

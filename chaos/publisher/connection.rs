@@ -66,7 +66,8 @@ impl Publisher {
     ) -> Result<Self, Failure> {
         let local = local_address(server)?;
         let socket = UdpSocket::bind(local).await?;
-        let (local, now) = (socket.local_addr()?, Instant::now());
+        let local = socket.local_addr()?;
+        let now = Instant::now();
         let config = codec_config(media.codec(), media.has_red);
         let mut rtc = config.enable_bwe(Some(Bitrate::from(FIRST_ESTIMATE))).build(now);
         rtc.add_local_candidate(Candidate::host(local, "udp")?);

@@ -44,11 +44,13 @@ pub(super) fn read_ivf(file: &[u8]) -> io::Result<VideoFile> {
     let header = file.get(..IVF_FILE_HEADER).filter(|header| header.starts_with(b"DKIF"));
     let header = header.ok_or_else(|| invalid("not an IVF file"))?;
     let codec = VideoCodec::from_code(&header[8..12]).ok_or_else(|| invalid("IVF file with an unknown codec"))?;
-    let (rate, scale) = (long(header, 16), long(header, 20));
+    let rate = long(header, 16);
+    let scale = long(header, 20);
     if rate == 0 || scale == 0 {
         return Err(invalid("IVF file without a frame rate"));
     }
-    let (mut frames, mut rest) = (Vec::new(), &file[IVF_FILE_HEADER..]);
+    let mut frames = Vec::new();
+    let mut rest = &file[IVF_FILE_HEADER..];
     while !rest.is_empty() {
         let end = rest.get(..IVF_FRAME_HEADER).map(|header| IVF_FRAME_HEADER + long(header, 0) as usize);
         let bytes = end.and_then(|end| rest.get(IVF_FRAME_HEADER..end)).filter(|bytes| !bytes.is_empty());
@@ -70,7 +72,9 @@ pub(super) fn read_ivf(file: &[u8]) -> io::Result<VideoFile> {
 
 /// Parses an Ogg file with Opus into its packets.
 pub(super) fn read_opus(file: &[u8]) -> io::Result<Vec<Vec<u8>>> {
-    let (mut packets, mut packet, mut rest) = (Vec::new(), Vec::new(), file);
+    let mut packets = Vec::new();
+    let mut packet = Vec::new();
+    let mut rest = file;
     while !rest.is_empty() {
         let header = rest.get(..OGG_PAGE_HEADER).filter(|header| header.starts_with(b"OggS"));
         let segments = header.and_then(|header| rest.get(OGG_PAGE_HEADER..)?.get(..usize::from(header[26])));

@@ -95,7 +95,8 @@ pub(crate) fn run(arguments: &Publish) -> Result<(), Failure> {
             } else {
                 &[TrackSource::Camera]
             };
-            let (server, media) = (arguments.server, Arc::clone(&media));
+            let server = arguments.server;
+            let media = Arc::clone(&media);
             publishers.spawn(async move {
                 let publisher = Publisher::join(server, &token, identity.clone(), media, sources).await;
                 let result = match publisher {

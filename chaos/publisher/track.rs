@@ -105,7 +105,8 @@ impl VideoTrack {
             }
             let frame = &layer.video.frames[layer.position];
             if frame.is_key {
-                (self.needs_key_frame, self.last_key_frame) = (false, due);
+                self.needs_key_frame = false;
+                self.last_key_frame = due;
             }
             layer.position = (layer.position + 1) % layer.video.frames.len();
             if index >= self.active_layers {
@@ -114,7 +115,8 @@ impl VideoTrack {
             let payloads = layer.packetizer.payloads(frame)?;
             let count = payloads.len();
             for (number, payload) in payloads.into_iter().enumerate() {
-                let (sequence, is_last_of_frame) = (layer.sequence, number + 1 == count);
+                let sequence = layer.sequence;
+                let is_last_of_frame = number + 1 == count;
                 packets.push(MediaPacket { layer: index, sequence, time, is_last_of_frame, payload });
                 layer.sequence += 1;
             }

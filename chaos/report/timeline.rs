@@ -21,7 +21,8 @@ impl Scale {
     }
 
     fn bar(&self, page: &mut String, (from_ms, to_ms): (u64, u64), y: usize, class: &str, title: &str) {
-        let (x, end) = (self.x(from_ms), self.x(to_ms));
+        let x = self.x(from_ms);
+        let end = self.x(to_ms);
         let (width, height) = ((end - x).max(1), LINE - 3);
         let title = escape(title);
         let _ =

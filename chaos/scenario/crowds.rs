@@ -7,7 +7,8 @@ const PARTICIPANTS: usize = 30;
 
 pub(super) fn draw(plan: &mut Plan) {
     while plan.has_time_left() {
-        let (duration_ms, burst) = (plan.random_ms(3_000, 8_000), plan.join_burst(PARTICIPANTS));
+        let duration_ms = plan.random_ms(3_000, 8_000);
+        let burst = plan.join_burst(PARTICIPANTS);
         plan.add(duration_ms, burst);
     }
 }

@@ -12,7 +12,8 @@ pub(super) fn draw(plan: &mut Plan) {
     ];
     while plan.has_time_left() {
         for fault in faults {
-            let (duration_ms, node) = (plan.random_ms(2_000, 10_000), plan.random_node());
+            let duration_ms = plan.random_ms(2_000, 10_000);
+            let node = plan.random_node();
             plan.add(duration_ms, fault(node));
         }
     }

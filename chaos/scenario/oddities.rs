@@ -10,7 +10,8 @@ const PARTICIPANTS: usize = 60;
 pub(super) fn draw(plan: &mut Plan) {
     let mut turn = plan.random_index(6);
     while plan.has_time_left() {
-        let (node, duration_ms) = (plan.random_node(), plan.random_ms(4_000, 10_000));
+        let node = plan.random_node();
+        let duration_ms = plan.random_ms(4_000, 10_000);
         match turn % 6 {
             0 => {
                 let duplicate = plan.duplicate_node(node);

@@ -9,7 +9,8 @@ pub(super) fn draw(plan: &mut Plan) {
         return;
     }
     while plan.has_time_left() {
-        let (node, duration_ms) = (plan.random_node(), plan.random_ms(2_000, 15_000));
+        let node = plan.random_node();
+        let duration_ms = plan.random_ms(2_000, 15_000);
         if plan.random_index(5) == 0 {
             plan.add(duration_ms, PacketLoss { percent: 10 });
         } else {

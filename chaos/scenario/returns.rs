@@ -8,7 +8,8 @@ pub(super) fn draw(plan: &mut Plan) {
     let mut to = plan.random_node();
     while plan.has_time_left() {
         let rooms = (0..plan.size.rooms).map(room_name).collect();
-        let (migration, crash) = (Migration { rooms, to }, Crash { node: to, restart: RestartMode::Intact });
+        let migration = Migration { rooms, to };
+        let crash = Crash { node: to, restart: RestartMode::Intact };
         plan.add_overlapping(vec![(0, 1_500, migration.into()), (1_500, 2_500, crash.into())]);
         to = (to + 1) % plan.size.nodes;
     }

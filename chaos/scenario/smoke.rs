@@ -4,7 +4,8 @@ use crate::fault::{Crash, Drain, Freeze, Partition, RestartMode};
 use crate::plan::Plan;
 
 pub(super) fn draw(plan: &mut Plan) {
-    let (first, count) = (plan.random_node(), plan.size.nodes);
+    let first = plan.random_node();
+    let count = plan.size.nodes;
     let node = |after: usize| (first + after) % count;
     plan.add(2_500, Crash { node: node(0), restart: RestartMode::Intact });
     plan.add(2_500, Drain { node: node(1) });

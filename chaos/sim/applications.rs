@@ -66,7 +66,8 @@ impl World {
     pub(crate) fn application_tick(&mut self, application: usize) {
         let pace = if self.has_subrooms() { LARGE_ROOM_PACE } else { 1 };
         self.schedule(self.now + CHECK_MS * pace, Event::ApplicationTick { application });
-        let (now, instant) = (self.now, self.instant());
+        let now = self.now;
+        let instant = self.instant();
         let Some(call) = &self.applications[application].call else { return self.start_call(application) };
         let node = call.node;
         if !self.nodes[node].runs(now) || self.nodes[node].boot != call.boot || instant >= call.route.deadline() {
@@ -92,7 +93,8 @@ impl World {
             return;
         }
         self.numbered += 1;
-        let (number, now) = (self.numbered, self.instant());
+        let number = self.numbered;
+        let now = self.instant();
         let call = if self.has_subrooms() {
             self.call_for_large_room(&self.applications[application].room.clone(), number)
         } else if self.random.random() {
@@ -115,7 +117,8 @@ impl World {
         let now = self.instant();
         let is_here = self.nodes[node].rooms.contains_key(&self.applications[application].room);
         let step = route.start(is_here.then(|| self.nodes[node].member()), now);
-        let (boot, started_at) = (self.nodes[node].boot, self.now);
+        let boot = self.nodes[node].boot;
+        let started_at = self.now;
         self.applications[application].call =
             Some(PendingCall { node, boot, number, started_at, call, attempt: None, route, request: 0, host: None });
         self.perform_step(application, step);
@@ -137,8 +140,11 @@ impl World {
         self.numbered += 1;
         let room = self.applications[application].room.clone();
         let Some(call) = &mut self.applications[application].call else { return };
-        (call.request, call.host) = (API_REQUESTS + self.numbered, None);
-        let (node, boot, request) = (call.node, call.boot, call.request);
+        call.request = API_REQUESTS + self.numbered;
+        call.host = None;
+        let node = call.node;
+        let boot = call.boot;
+        let request = call.request;
         match step {
             CallStep::Locate { pause, create, failed_host } => {
                 let input = Input::Locate { request, room, create, hints: RoomHints::default(), failed_host };
@@ -147,9 +153,11 @@ impl World {
             }
             CallStep::Send { host, mut attempt } => {
                 if self.plan.bug == Some(Bug::RepeatsChanges) {
-                    (attempt.id, attempt.repeats_after_ms) = (request.to_string(), None);
+                    attempt.id = request.to_string();
+                    attempt.repeats_after_ms = None;
                 }
-                (call.host, call.attempt) = (Some((host.clone(), None)), Some(attempt.clone()));
+                call.host = Some((host.clone(), None));
+                call.attempt = Some(attempt.clone());
                 let payload = Payload::Call { request, room, attempt, call: call.call.clone() };
                 let peer = self.nodes.iter().position(|peer| peer.node_id == host.node_id);
                 if !peer.is_some_and(|peer| self.relay(node, peer, host.boot_id.number(), payload)) {
@@ -237,7 +245,8 @@ impl World {
             self.judge_change(application, node);
         }
         if let Some(call) = &self.applications[application].call {
-            let (caller, boot) = (call.node, call.boot);
+            let caller = call.node;
+            let boot = call.boot;
             self.relay(node, caller, boot, Payload::CallReply { request, reply });
         }
     }

@@ -21,7 +21,8 @@ impl World {
     pub(crate) fn run_balanced(mut self) -> Result<Report, Violation> {
         self.calm = true;
         for _ in 0..self.plan.faults {
-            let (at, node) = (self.random.random_range(DEATHS_MS), self.random.random_range(0..self.nodes.len()));
+            let at = self.random.random_range(DEATHS_MS);
+            let node = self.random.random_range(0..self.nodes.len());
             self.schedule(at, Event::Crash { node });
         }
         // All clients start at the first node, before the others join.

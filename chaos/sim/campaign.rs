@@ -68,7 +68,8 @@ impl Campaign {
     /// Runs all seeds.
     #[must_use]
     pub fn run(&self) -> Outcome {
-        let (next, outcome) = (AtomicU64::new(0), Mutex::new(Outcome::default()));
+        let next = AtomicU64::new(0);
+        let outcome = Mutex::new(Outcome::default());
         std::thread::scope(|scope| {
             for _ in 0..self.threads.max(1) {
                 scope.spawn(|| self.work(&next, &outcome));

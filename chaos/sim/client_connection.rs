@@ -104,7 +104,8 @@ impl World {
         }
         let signal_node = open[self.random.random_range(0..open.len())];
         let one = &mut self.clients[client];
-        (one.signal_node, one.routing) = (signal_node, Routing::default());
+        one.signal_node = signal_node;
+        one.routing = Routing::default();
         self.locate_part(client);
     }
 
@@ -137,7 +138,8 @@ impl World {
         one.stage = Stage::Locating { request, until: self.now + TRY_MS };
         let is_new = |ticket: &Ticket| one.session.sid.is_none() && ticket.last_host.is_none();
         let create = one.routing.ticket.as_ref().is_none_or(is_new) || lost_host.is_some();
-        let (room, signal_node) = (one.part.clone(), one.signal_node);
+        let room = one.part.clone();
+        let signal_node = one.signal_node;
         let failed_host = lost_host.or_else(|| one.failed_hosts.get(&room).cloned());
         let max_participants = if self.plan.crowded { PARTICIPANTS } else { 0 };
         let hints = RoomHints { max_participants, ..RoomHints::default() };
@@ -160,7 +162,8 @@ impl World {
         let one = &mut self.clients[client];
         one.failed_hosts.remove(&one.part);
         let last_host = one.routing.ticket.as_ref().and_then(|ticket| ticket.last_host.clone());
-        let (part, is_join) = (one.part.clone(), one.session.sid.is_none());
+        let part = one.part.clone();
+        let is_join = one.session.sid.is_none();
         match result {
             Ok(Located { host, epoch }) => self.attach_client(client, &host, epoch),
             Err(LocateError::NoCapacity { .. }) if is_join => self.return_to_root(client),
@@ -235,7 +238,9 @@ impl World {
 
     /// Connects the client to its room; returns whether the room still has its session.
     pub(crate) fn connect_client(&mut self, client: usize, host: usize, sid: String) -> bool {
-        let (now, member, room) = (self.now, self.nodes[host].member(), self.clients[client].part.clone());
+        let now = self.now;
+        let member = self.nodes[host].member();
+        let room = self.clients[client].part.clone();
         let instant = self.instant();
         let Some(actor) = self.nodes[host].rooms.get_mut(&room).filter(|actor| actor.core.has_session(&sid)) else {
             self.clients[client].stage = Stage::Away { until: now + REST_MS };

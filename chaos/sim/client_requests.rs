@@ -29,12 +29,15 @@ impl World {
     /// Joins or resumes at the host that admitted the client.
     pub(crate) fn request_session(&mut self, client: usize, host: usize, number: u64) {
         let one = &self.clients[client];
-        let (identity, routing) = (identity(client), Box::new(one.routing.clone()));
+        let identity = identity(client);
+        let routing = Box::new(one.routing.clone());
         let request = match one.session.sid.clone() {
             Some(sid) => RoomRequest::Resume { identity, sid, tracks: one.session.tracks.clone(), routing, number },
             None => RoomRequest::Join { identity, routing, number },
         };
-        let (signal_node, boot, room) = (one.signal_node, self.nodes[host].boot, one.part.clone());
+        let signal_node = one.signal_node;
+        let boot = self.nodes[host].boot;
+        let room = one.part.clone();
         if !self.relay(signal_node, host, boot, Payload::Request { room, request }) {
             self.refuse_client(client, number);
         }
@@ -95,7 +98,8 @@ impl World {
         let has = last.map(|_| session.has.iter().map(|(sender, last)| (sender.clone(), *last)).collect());
         let is_new = session.channels.is_none();
         let repeated: Vec<u32> = last.map(|last| (last + 1..=session.sent).collect()).unwrap_or_default();
-        let (boot, room) = (self.nodes[host].boot, self.clients[client].part.clone());
+        let boot = self.nodes[host].boot;
+        let room = self.clients[client].part.clone();
         let at = self.now + self.random.random_range(30..80);
         let messages = repeated.into_iter().map(|sequence| RoomRequest::SendMessage { sid: sid.clone(), sequence });
         self.schedule(at, Event::DataChannelOpen { client, host: self.nodes[host].member() });
@@ -158,8 +162,9 @@ impl World {
             _ => return self.send_message(client, host, sid),
         };
         session.pending.insert(number, (now, pending));
-        let (signal_node, boot, room) =
-            (self.clients[client].signal_node, self.nodes[host].boot, self.clients[client].part.clone());
+        let signal_node = self.clients[client].signal_node;
+        let boot = self.nodes[host].boot;
+        let room = self.clients[client].part.clone();
         self.relay(signal_node, host, boot, Payload::Request { room, request });
     }
 }

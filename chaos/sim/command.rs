@@ -75,7 +75,9 @@ fn many(campaign: &Campaign) -> bool {
 
 #[expect(clippy::disallowed_methods, reason = "the start time does not matter")]
 fn connections(seeds: u64) -> bool {
-    let (mut text, start, mut failed) = (FencingReport::default(), Instant::now(), 0);
+    let mut text = FencingReport::default();
+    let start = Instant::now();
+    let mut failed = 0;
     for seed in 0..seeds {
         match simulate_fencing(seed, None, start) {
             Ok(report) => text.add(report),

@@ -12,7 +12,8 @@ impl World {
     /// A random call of an application to a room that may have subrooms.
     pub(crate) fn call_for_large_room(&mut self, room: &str, number: u64) -> RoomCall {
         let client = self.random.random_range(0..self.clients.len());
-        let (identity, is_there) = (identity(client), self.clients[client].room == room);
+        let identity = identity(client);
+        let is_there = self.clients[client].room == room;
         match self.random.random_range(0..40) {
             0 if is_there && self.now < self.plan.faults_ms => {
                 self.clients[client].removals_due += 1;
@@ -28,7 +29,8 @@ impl World {
     pub(crate) fn delegate(&mut self, node: usize, application: usize, request: u64, subroom: String) {
         let Some(outer) = &self.applications[application].call else { return };
         let Some(attempt) = &outer.attempt else { return };
-        let (call, route) = (outer.call.clone(), CallRoute::delegated(attempt, &outer.call, self.instant()));
+        let call = outer.call.clone();
+        let route = CallRoute::delegated(attempt, &outer.call, self.instant());
         self.report.subrooms.delegations += 1;
         let is_free = |it: &Application| it.delegated_for.is_some() && it.call.is_none();
         let delegate = self.applications.iter().position(is_free).unwrap_or_else(|| {

@@ -60,13 +60,21 @@ impl World {
         self.crashed_at = self.now;
         self.note_two_hosts(node);
         let dead = &mut self.nodes[node];
-        (dead.up, dead.refused, dead.core, dead.tick_at) = (false, refused, None, None);
+        dead.up = false;
+        dead.refused = refused;
+        dead.core = None;
+        dead.tick_at = None;
         dead.duplicate = None;
         dead.rooms.clear();
-        (dead.prepared, dead.frozen, dead.moves) = (BTreeMap::new(), BTreeMap::new(), BTreeSet::new());
-        (dead.replica_store, dead.replica_store_timer_at) = (ReplicaStore::default(), None);
-        (dead.starting, dead.retired) = (BTreeMap::new(), BTreeMap::new());
-        (dead.late_searches, dead.connections) = (BTreeMap::new(), BTreeMap::new());
+        dead.prepared = BTreeMap::new();
+        dead.frozen = BTreeMap::new();
+        dead.moves = BTreeSet::new();
+        dead.replica_store = ReplicaStore::default();
+        dead.replica_store_timer_at = None;
+        dead.starting = BTreeMap::new();
+        dead.retired = BTreeMap::new();
+        dead.late_searches = BTreeMap::new();
+        dead.connections = BTreeMap::new();
         let member = dead.member();
         for event in std::mem::take(&mut dead.held) {
             self.schedule(self.now, event);
@@ -74,7 +82,8 @@ impl World {
         for peer in (0..self.nodes.len()).filter(|peer| *peer != node) {
             self.network.break_link(node, peer, self.now);
             if refused && self.network.same_side(node, peer) && self.nodes[peer].up {
-                let (boot, at) = (self.nodes[peer].boot, self.now + self.random.random_range(1..20));
+                let boot = self.nodes[peer].boot;
+                let at = self.now + self.random.random_range(1..20);
                 self.schedule(at, Event::Lost { node: peer, boot, member: member.clone() });
             }
         }
@@ -95,9 +104,13 @@ impl World {
         let born = &mut self.nodes[node];
         born.boot = self.boots;
         born.up = true;
-        (born.paused_until, born.ready_at, born.draining) = (0, self.now + READY_MS, false);
+        born.paused_until = 0;
+        born.ready_at = self.now + READY_MS;
+        born.draining = false;
         born.peers = vec![Seen::default(); peers];
-        (born.rooms, born.served, born.tick_at) = (BTreeMap::new(), BTreeMap::new(), None);
+        born.rooms = BTreeMap::new();
+        born.served = BTreeMap::new();
+        born.tick_at = None;
         (born.heartbeats, born.datagrams) = Default::default();
         born.generation = 1;
         born.core = Some(PlacementCore::new(born.member(), settings, seed));
@@ -141,8 +154,8 @@ impl World {
     /// Cuts one node off from clients, but not from the others. It drains once it has noticed.
     fn cut_public_link(&mut self, node: usize) {
         self.report.faults[7] += 1;
-        let (noticed, until) =
-            (self.now + self.random.random_range(1_000..3_000), self.now + self.random.random_range(500..8_000));
+        let noticed = self.now + self.random.random_range(1_000..3_000);
+        let until = self.now + self.random.random_range(500..8_000);
         self.record_fault(until, true);
         self.narrate(format_args!("no client reaches node {node} until {until}"));
         self.network.private_until[node] = until;
@@ -200,7 +213,8 @@ impl World {
         self.narrate(format_args!("fault: link {node}-{peer} broken until {until}"));
         self.network.break_link(node, peer, until);
         for (one, other) in [(node, peer), (peer, node)] {
-            let (boot, member) = (self.nodes[one].boot, self.nodes[other].member());
+            let boot = self.nodes[one].boot;
+            let member = self.nodes[other].member();
             self.schedule(self.now, Event::Lost { node: one, boot, member });
         }
     }
@@ -235,7 +249,9 @@ impl World {
         for node in 0..self.nodes.len() {
             self.boot(node);
             let healed = &mut self.nodes[node];
-            (healed.paused_until, healed.draining, healed.duplicate) = (healed.paused_until.min(self.now), false, None);
+            healed.paused_until = healed.paused_until.min(self.now);
+            healed.draining = false;
+            healed.duplicate = None;
             self.schedule(self.now, Event::Resume { node });
         }
     }

@@ -144,7 +144,8 @@ impl History {
 
     /// Causes a random fault, or makes a node suspect one.
     fn inject_fault(&mut self) {
-        let (node, now) = (self.any(), self.now());
+        let node = self.any();
+        let now = self.now();
         let until = self.step + self.random.random_range(1..600);
         match self.random.random_range(0..400) {
             0..4 => self.nodes[node].frozen_until = until,
@@ -195,7 +196,8 @@ impl History {
             return Ok(());
         }
         let packets = self.random.random_range(0..PACKETS_MAX);
-        let (sends_checkpoint, is_lost) = (self.random.random_bool(0.05), self.random.random_bool(0.01));
+        let sends_checkpoint = self.random.random_bool(0.05);
+        let is_lost = self.random.random_bool(0.01);
         let sees_members = self.random.random_bool(0.02);
         if sees_members {
             let (standby, witness) = self.two_others(number);
@@ -276,7 +278,8 @@ mod tests {
 
     #[expect(clippy::disallowed_methods, reason = "the start time does not matter")]
     fn all(seeds: u64, bug: Option<FencingBug>) -> (FencingReport, Option<(u64, ReusedIndex)>) {
-        let (mut report, start) = (FencingReport::default(), Instant::now());
+        let mut report = FencingReport::default();
+        let start = Instant::now();
         for seed in 0..seeds {
             match simulate_fencing(seed, bug, start) {
                 Ok(encrypted) => report.add(encrypted),

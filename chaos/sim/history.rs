@@ -63,7 +63,9 @@ impl World {
 
     /// Schedules faults and moves, each with a number by which a plan can leave it out.
     pub(crate) fn schedule_faults(&mut self, come: u64) {
-        let (faults, moves, migration_faults) = (self.plan.faults, self.plan.moves, self.plan.migration_faults);
+        let faults = self.plan.faults;
+        let moves = self.plan.moves;
+        let migration_faults = self.plan.migration_faults;
         for number in 0..faults + moves + migration_faults {
             if self.plan.skipped.contains(&number) {
                 continue;

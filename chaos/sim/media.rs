@@ -95,7 +95,8 @@ impl World {
 
     /// Gives a host new keys if it has no usable connections, and follows its choice of a standby.
     fn maintain_connections(&mut self, node: usize, part: &str) {
-        let (this, now) = (&self.nodes[node], self.instant());
+        let this = &self.nodes[node];
+        let now = self.instant();
         let Some((actor, connections)) = this.rooms.get(part).zip(this.connections.get(part)) else { return };
         let reconnects = !connections.is_usable() && self.now >= actor.began + RECONNECT_MS;
         let keys = reconnects.then(|| self.used_indices.new_keys());
@@ -116,8 +117,10 @@ impl World {
     }
 
     fn encrypt(&mut self, node: usize, part: &str) {
-        let (count, is_lost) = (self.random.random_range(1..PACKETS_MAX), self.random.random_ratio(1, 5));
-        let (now, mut used) = (self.instant(), None);
+        let count = self.random.random_range(1..PACKETS_MAX);
+        let is_lost = self.random.random_ratio(1, 5);
+        let now = self.instant();
+        let mut used = None;
         self.with_connections(node, part, |connections| {
             connections.send_checkpoint(is_lost);
             used = connections.encrypt_many(count);

@@ -67,7 +67,9 @@ impl World {
         let silent_since = (!linked).then(|| seen.silent_since.unwrap_or(now));
         let silent = silent_since.is_some_and(|since| now >= since + SILENCE_MS);
         changed |= silent != seen.silent || linked != seen.linked;
-        (seen.silent_since, seen.silent, seen.linked) = (silent_since, silent, linked);
+        seen.silent_since = silent_since;
+        seen.silent = silent;
+        seen.linked = linked;
         if seen.boot == truth {
             seen.differs = None;
             return changed;

@@ -40,7 +40,8 @@ impl World {
             self.requested_moves += 1;
             let moves_part = self.has_subrooms() && self.random.random_ratio(2, 3);
             let one = &self.clients[client];
-            let (request, room) = (self.requested_moves, if moves_part { &one.part } else { &one.room }.clone());
+            let request = self.requested_moves;
+            let room = if moves_part { &one.part } else { &one.room }.clone();
             self.nodes[node].moves.insert(request);
             self.input(node, Input::Move { request, room, to });
         }
@@ -199,12 +200,15 @@ impl World {
     pub(crate) fn judge_drain(&mut self) -> Result<(), crate::Violation> {
         self.calm = true;
         let Some(node) = (0..self.nodes.len()).max_by_key(|node| self.hosted(*node)) else { return Ok(()) };
-        let (before, outages) = (self.report.moved, self.report.outages_ms.len());
-        (self.nodes[node].draining, self.nodes[node].reported_drained) = (true, false);
+        let before = self.report.moved;
+        let outages = self.report.outages_ms.len();
+        self.nodes[node].draining = true;
+        self.nodes[node].reported_drained = false;
         let began = self.now;
         while !self.nodes[node].reported_drained || self.inconsistency().is_some() {
             if self.now >= began + DRAINED_MS {
-                let (rooms, why) = (self.hosted(node), self.inconsistency());
+                let rooms = self.hosted(node);
+                let why = self.inconsistency();
                 self.report_violation(BrokenInvariant::NotDrained(format!("{rooms} rooms are left; {why:?}")));
             }
             self.run_until(self.now + 20)?;

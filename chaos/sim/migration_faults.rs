@@ -98,7 +98,8 @@ impl World {
         }
         let Some(source) = self.node_of(from).filter(|source| self.hosts(*source, room)) else { return };
         let ends = self.nodes[source].ends.get(room).copied().unwrap_or_default();
-        let (boot, since) = (self.nodes[source].boot, self.now);
+        let boot = self.nodes[source].boot;
+        let since = self.now;
         let room = room.to_owned();
         self.schedule(self.now + SERVES_AGAIN_MS, Event::JudgeAborted { source, boot, room, ends, since });
     }

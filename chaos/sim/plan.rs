@@ -201,7 +201,8 @@ impl Plan {
     pub fn with_subrooms(seed: u64) -> Self {
         let choice = |divisor: u64, count: u64| usize::try_from(seed / divisor % count).unwrap_or_default();
         let (faults, moves, migration_faults) = [(6, 4, 3), (2, 1, 0)][choice(5, 2)];
-        let (subroom_size, applications) = (2 + choice(10, 2), choice(1, 3) == 0);
+        let subroom_size = 2 + choice(10, 2);
+        let applications = choice(1, 3) == 0;
         let usual = Self { rooms: 1, clients: 9, faults_ms: 20_000, converge_ms: 6_000, ..Self::of_seed(seed) };
         let listed_max = if choice(20, 4) == 0 { 2 } else { usual.listed_max };
         Self { faults, moves, migration_faults, subroom_size, listed_max, applications, ..usual }

@@ -21,7 +21,8 @@ impl World {
     ) {
         debug_assert!(number < MERGE_CALLS, "the number of a client's request");
         let standby = self.nodes[node].rooms.get(room).and_then(|actor| actor.core.hosted().standby()).cloned();
-        let (at, boot) = (self.now + self.random.random_range(1..6), self.nodes[node].boot);
+        let at = self.now + self.random.random_range(1..6);
+        let boot = self.nodes[node].boot;
         let replica_store = standby.filter(|_| is_acknowledged);
         self.schedule(
             at,

@@ -29,7 +29,8 @@ impl World {
         if let Some(late) = self.nodes[node].late_searches.get_mut(room) {
             late.replicas.moved_to.get_or_insert_with(|| winner.clone());
         }
-        let (number, room) = (self.next_call(), room.to_owned());
+        let number = self.next_call();
+        let room = room.to_owned();
         let is_migration = actor.core.hosted().is_frozen();
         if let Some(counts) = self.report.subrooms.of(actor.core.hosted().room()) {
             *if is_migration { &mut counts.moves } else { &mut counts.conflicts } += 1;
@@ -55,8 +56,10 @@ impl World {
         epoch: &Epoch,
         replica: Replica,
     ) {
-        let (now, number) = (self.instant(), self.next_call());
-        let (epoch, document) = (epoch.clone(), (*replica.document).clone());
+        let now = self.instant();
+        let number = self.next_call();
+        let epoch = epoch.clone();
+        let document = (*replica.document).clone();
         let departed = DepartedRoom { room: room.into(), winner: winner.clone(), epoch, document, is_migrated: false };
         self.nodes[node].replica_store.keep_departed(departed, now);
         self.perform_replica_store(node);
@@ -76,7 +79,8 @@ impl World {
         act(&mut retired.actor.core, self.instant());
         let outputs = retired.actor.core.take_outputs();
         let deadline = retired.actor.core.next_deadline().map(|at| self.time_of(at));
-        let (room, boot) = (retired.room.clone(), self.nodes[node].boot);
+        let room = retired.room.clone();
+        let boot = self.nodes[node].boot;
         let mut goes_on = true;
         let now = self.instant();
         let participants: Vec<usize> = retired.actor.participants.keys().copied().collect();
@@ -92,7 +96,9 @@ impl World {
                 Output::Redirect { winner, epoch } => {
                     retired.is_transferred = true;
                     for client in &participants {
-                        let (room, winner, epoch) = (room.clone(), winner.clone(), epoch.clone());
+                        let room = room.clone();
+                        let winner = winner.clone();
+                        let epoch = epoch.clone();
                         let at = self.now + self.random.random_range(5..40);
                         self.schedule(at, Event::ClientRedirected { client: *client, room, host: node, winner, epoch });
                     }
@@ -128,7 +134,8 @@ impl World {
         self.report.merged += 1;
         // The loser served the room until now, a little longer than the conflict lasted.
         self.exempt_contested(room);
-        let (from, boot) = (self.nodes[node].member(), self.nodes[node].boot);
+        let from = self.nodes[node].member();
+        let boot = self.nodes[node].boot;
         let peer = self.nodes.iter().position(|peer| peer.node_id == winner.node_id);
         let payload = Payload::Merge { from, call: number, room: room.to_owned(), replica };
         let sent = peer.is_some_and(|peer| self.relay(node, peer, winner.boot_id.number(), payload));

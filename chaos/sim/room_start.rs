@@ -100,7 +100,8 @@ impl World {
     fn wait_for_replicas(&mut self, node: usize, room: &str, epoch: &Epoch, is_last: bool) {
         let awaits = self.nodes[node].starting.get(room).is_some_and(|starting| !starting.awaited.is_empty());
         let wait = if is_last { FETCH_MS - SEARCH_MS } else { SEARCH_MS };
-        let (at, boot) = (self.now + if awaits { wait } else { 0 }, self.nodes[node].boot);
+        let at = self.now + if awaits { wait } else { 0 };
+        let boot = self.nodes[node].boot;
         let payload = Payload::FetchEnds { room: room.to_owned(), epoch: epoch.clone(), is_last };
         self.schedule(at, Event::Local { node, boot, payload });
     }
@@ -155,7 +156,9 @@ impl World {
     }
 
     fn create_room(&mut self, node: usize, room: &str, epoch: Epoch, found: Option<Replica>, is_rescued: bool) {
-        let (now, me, seed) = (self.instant(), self.nodes[node].member(), self.random.random());
+        let now = self.instant();
+        let me = self.nodes[node].member();
+        let seed = self.random.random();
         self.report.restored += u64::from(found.is_some());
         self.judge_start(room, &epoch, found.as_ref());
         let is_restored = found.is_some();

@@ -109,7 +109,8 @@ impl World {
 
     /// One second of the advisors and of the autoscaler, which sometimes restarts.
     fn scale(&mut self, scaling: &mut Scaling) {
-        let (now, unix_ms) = (self.instant(), i64::try_from(self.now).unwrap_or(i64::MAX));
+        let now = self.instant();
+        let unix_ms = i64::try_from(self.now).unwrap_or(i64::MAX);
         for node in (0..self.nodes.len()).filter(|node| self.nodes[*node].runs(self.now)) {
             let advisor = scaling.advisors.entry(self.nodes[node].boot).or_default();
             advisor.update(Arc::clone(&scaling.policy), self.view(node), now, unix_ms);

@@ -30,7 +30,8 @@ impl World {
 
     /// Sends a message to a root or subroom. The sender receives the refusal of one that cannot leave.
     pub(crate) fn send_to_part(&mut self, node: usize, to: MemberId, message: Box<SubroomMessage>) {
-        let (from, refusal) = (self.nodes[node].member(), message.refusal());
+        let from = self.nodes[node].member();
+        let refusal = message.refusal();
         let is_congested = to != from && !self.calm && self.random.random_ratio(1, CONGESTED_ONE_IN);
         let peer = self.nodes.iter().position(|peer| peer.node_id == to.node_id).filter(|_| !is_congested);
         self.history.note(&[self.now, node as u64, to.boot_id.number()]);
@@ -57,7 +58,8 @@ impl World {
     pub(crate) fn locate_root(&mut self, node: usize, subroom: &str, failed_host: Option<MemberId>, create: bool) {
         let Some(began) = self.nodes[node].rooms.get(subroom).map(|actor| actor.began) else { return };
         self.numbered += 1;
-        let (request, room) = (ROOT_REQUESTS + self.numbered, public_name(subroom).to_owned());
+        let request = ROOT_REQUESTS + self.numbered;
+        let room = public_name(subroom).to_owned();
         self.root_searches.insert(request, RootSearch { subroom: subroom.to_owned(), began });
         let payload = Payload::Input(Input::Locate { request, room, create, hints: RoomHints::default(), failed_host });
         self.schedule(self.now, Event::Local { node, boot: self.nodes[node].boot, payload });

@@ -158,7 +158,8 @@ fn seeds_with_subrooms_that_once_broke_a_promise_keep_it() {
 fn cluster_follows_its_advice_through_faults_without_oscillating() {
     let outcome = Campaign { plan: Plan::scaled, twice_one_in: 0, ..Campaign::of(0, 2) }.run();
     assert_kept(&outcome);
-    let (started, removed) = (outcome.totals.machines_started, outcome.totals.machines_removed);
+    let started = outcome.totals.machines_started;
+    let removed = outcome.totals.machines_removed;
     assert!(started >= 2 * 3 && removed == started, "{started} started, {removed} removed");
 }
 
@@ -198,7 +199,8 @@ fn a_failing_seed_shrinks_to_a_shorter_story_of_the_same_failure() {
 #[test]
 fn one_seed_is_one_history() {
     for seed in [1, 2, 3] {
-        let (first, second) = (run(seed, &Plan::of_seed(seed)), run(seed, &Plan::of_seed(seed)));
+        let first = run(seed, &Plan::of_seed(seed));
+        let second = run(seed, &Plan::of_seed(seed));
         assert_eq!(first, second);
         assert!(first.is_ok());
     }

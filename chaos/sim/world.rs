@@ -120,7 +120,8 @@ pub(crate) struct World {
 
 impl World {
     pub(crate) fn new(seed: u64, plan: &Plan) -> Self {
-        let (mut random, start) = (SmallRng::seed_from_u64(seed), any_instant());
+        let mut random = SmallRng::seed_from_u64(seed);
+        let start = any_instant();
         let nodes: Vec<Node> = (0..plan.nodes).map(|_| Node::new(NodeId::random(&mut random), plan.nodes)).collect();
         Self {
             seed,

@@ -50,17 +50,22 @@ async fn poll(
     let mut requests = JoinSet::new();
     for (room, identity) in participants.iter().cycle() {
         for ((node, address), (method, has_name)) in nodes.iter().flat_map(|node| METHODS.map(|it| (node, it))) {
-            let (room, identity, node, address) = (room.clone(), identity.clone(), node.clone(), address.clone());
+            let room = room.clone();
+            let identity = identity.clone();
+            let node = node.clone();
+            let address = address.clone();
             let answers = Arc::clone(&answers);
             requests.spawn(async move {
                 let names = if has_name { vec![&room] } else { Vec::new() };
-                let (body, from_ms) = (json!({ "room": room, "identity": identity, "names": names }), clock.now_ms());
+                let body = json!({ "room": room, "identity": identity, "names": names });
+                let from_ms = clock.now_ms();
                 let response = call_room_service(&address, method, &body, TIMEOUT).await;
                 let mut answers = answers.lock();
                 match is_found(response, &room, &identity) {
                     Some(true) => answers.found += 1,
                     Some(false) => {
-                        let (method, to_ms) = (method.into(), clock.now_ms());
+                        let method = method.into();
+                        let to_ms = clock.now_ms();
                         answers.missing.push(MissingAnswer { method, node, room, identity, from_ms, to_ms });
                     }
                     None => answers.unavailable += 1,

@@ -38,8 +38,10 @@ impl FdStore {
         let path = folder.join("notify");
         // Socket of an earlier run.
         let _ = std::fs::remove_file(&path);
-        let (socket, stored) = (UnixDatagram::bind(&path)?, Stored::default());
-        let (receiver, descriptors) = (socket.try_clone()?, Arc::clone(&stored));
+        let socket = UnixDatagram::bind(&path)?;
+        let stored = Stored::default();
+        let receiver = socket.try_clone()?;
+        let descriptors = Arc::clone(&stored);
         std::thread::spawn(move || while handle_message(&receiver, &descriptors).is_ok_and(|bytes| bytes > 0) {});
         Ok(Self { path, socket, stored })
     }

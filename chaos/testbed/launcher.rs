@@ -29,7 +29,10 @@ impl Ports {
         // Outgoing connections get ports from 32768 on, and could take one before its node has opened it.
         let anywhere = || (0..100).map(|_| SocketAddr::from(([127, 0, 0, 1], rand::random_range(20_000..32_768))));
         let bind = || TcpListener::bind(&*anywhere().collect::<Vec<_>>());
-        let (http, cluster, tcp, udp) = (bind()?, bind()?, bind()?, UdpSocket::bind("127.0.0.1:0")?);
+        let http = bind()?;
+        let cluster = bind()?;
+        let tcp = bind()?;
+        let udp = UdpSocket::bind("127.0.0.1:0")?;
         let [http, cluster, tcp] = [http.local_addr()?, cluster.local_addr()?, tcp.local_addr()?].map(|at| at.port());
         Ok(Self { ip: "127.0.0.1".into(), http, cluster, udp: udp.local_addr()?.port(), tcp })
     }
@@ -91,7 +94,8 @@ impl Server {
     }
 
     fn start(command: &mut Command, ports: &Ports, is_ready: impl Fn() -> bool) -> io::Result<Self> {
-        let (mut process, start) = (Process(command.stdout(Stdio::null()).spawn()?), Instant::now());
+        let mut process = Process(command.stdout(Stdio::null()).spawn()?);
+        let start = Instant::now();
         let binary = command.get_program().display();
         while !is_ready() {
             if let Some(status) = process.0.try_wait()? {

@@ -97,7 +97,8 @@ impl Namespaces {
         ip(&format!("addr add {outside}/24 dev {BRIDGE}"))?;
         ip(&format!("link set {BRIDGE} up"))?;
         for node in 0..count {
-            let (name, link) = (namespace(node), cable(node));
+            let name = namespace(node);
+            let link = cable(node);
             ip(&format!("netns add {name}"))?;
             ip(&format!("link add {link} type veth peer name eth0 netns {name}"))?;
             ip(&format!("link set {link} master {BRIDGE} up"))?;
@@ -121,7 +122,8 @@ impl Namespaces {
     /// # Errors
     /// The error of `nft`.
     pub fn set_drop_rules(&self, node: usize, drop_rules: &[DropRule]) -> io::Result<()> {
-        let (mut rules, mut outgoing) = (String::new(), String::new());
+        let mut rules = String::new();
+        let mut outgoing = String::new();
         for rule in drop_rules {
             let _ = writeln!(rules, "{}", rule.rule());
             if matches!(rule, DropRule::Public | DropRule::Everything) {

@@ -73,7 +73,8 @@ impl Node {
         let settings = options.settings.clone();
         fs::create_dir_all(&folder)?;
         let fd_store = Some(FdStore::open(&folder)?);
-        let (child, is_stopping) = (None, false);
+        let child = None;
+        let is_stopping = false;
         let node = Self {
             name,
             number,
@@ -318,7 +319,9 @@ impl Drop for Node {
 
 impl Ports {
     fn in_namespace(node: usize, offset: u16) -> Self {
-        let (http, cluster, udp) = (HTTP_PORT + offset, CLUSTER_PORT + offset, MEDIA_PORT + offset);
+        let http = HTTP_PORT + offset;
+        let cluster = CLUSTER_PORT + offset;
+        let udp = MEDIA_PORT + offset;
         Self { ip: address(node), http, cluster, udp, tcp: udp - 1 }
     }
 }
@@ -326,7 +329,8 @@ impl Ports {
 /// Compiles the library that replaces the C library's `fsync`. Rust needs a C compiler for linking, so one is
 /// installed.
 fn slow_disk_library(folder: &Path) -> std::io::Result<PathBuf> {
-    let (source, library) = (folder.join("slow_disk.c"), folder.join("slow_disk.so"));
+    let source = folder.join("slow_disk.c");
+    let library = folder.join("slow_disk.so");
     if !library.exists() {
         fs::write(&source, SLOW_DISK)?;
         let mut compiler = Command::new("cc");

@@ -82,7 +82,8 @@ impl Testbed {
 
 async fn report(node: &Node, at_ms: u64) -> Result<ClusterReport, HttpError> {
     let http = node.http();
-    let (cluster, rooms) = (get_admin(&http, "cluster", TIMEOUT).await?, get_admin(&http, "rooms", TIMEOUT).await?);
+    let cluster = get_admin(&http, "cluster", TIMEOUT).await?;
+    let rooms = get_admin(&http, "rooms", TIMEOUT).await?;
     let rooms = rooms["rooms"].as_array().into_iter().flatten();
     Ok(ClusterReport {
         at_ms,

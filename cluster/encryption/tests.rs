@@ -132,7 +132,8 @@ fn a_datagram_older_than_the_replay_window_is_refused() {
 
 #[test]
 fn datagrams_of_two_processes_of_one_node_are_accepted() {
-    let (mut old, mut new) = (encryptor(1, 10), encryptor(1, 11));
+    let mut old = encryptor(1, 10);
+    let mut new = encryptor(1, 11);
     let mut decryptor = Decryptor::new(&keys(), NAME);
     assert!(decrypt(&mut decryptor, &encrypted(&mut old, b"a")).is_ok());
     let forged_process = {
@@ -203,7 +204,8 @@ fn refused_datagrams_are_counted_by_reason() {
 
 #[test]
 fn keys_are_rotated_without_an_interruption() {
-    let (old, new) = (key(1), key(2));
+    let old = key(1);
+    let new = key(2);
     let steps = [
         ClusterKeys::only(old.clone()),
         ClusterKeys { primary: old.clone(), secondary: Some(new.clone()) },

@@ -95,7 +95,8 @@ impl LinkEndpoint {
 
     pub(crate) fn cast(&self, topic: Topic, urgency: Urgency, body: Bytes) -> Result<(), CastError> {
         let mut inner = self.lock();
-        let (now, mut effects) = (clock::now(), Vec::new());
+        let now = clock::now();
+        let mut effects = Vec::new();
         let result = inner.state.cast(topic, urgency, body, now, &mut effects);
         self.perform(&mut inner, effects);
         result
@@ -106,7 +107,8 @@ impl LinkEndpoint {
         if inner.ended {
             return Err(CastError::NoLink(self.member.clone()));
         }
-        let (now, mut effects) = (clock::now(), Vec::new());
+        let now = clock::now();
+        let mut effects = Vec::new();
         let call = inner.state.call(topic, body, timeout, now, &mut effects);
         let answer = call.map(|call| {
             let (caller, answer) = oneshot::channel();
@@ -125,7 +127,8 @@ impl LinkEndpoint {
             if inner.ended {
                 return;
             }
-            let (now, mut effects) = (clock::now(), Vec::new());
+            let now = clock::now();
+            let mut effects = Vec::new();
             inner.state.receive(envelope, now, &mut effects);
             self.perform(&mut inner, effects)
         };
@@ -161,7 +164,8 @@ impl LinkEndpoint {
             let result = tokio::time::timeout(call.timeout, answer).await.ok().and_then(Result::ok);
             let mut inner = endpoint.lock();
             if !inner.ended {
-                let (now, mut effects) = (clock::now(), Vec::new());
+                let now = clock::now();
+                let mut effects = Vec::new();
                 inner.state.answer(call.call, result, now, &mut effects);
                 endpoint.perform(&mut inner, effects);
             }
@@ -317,8 +321,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn messages_sent_before_attaching_are_delivered() {
-        let ((left, left_handler, _statuses), (right, right_handler, _right_statuses)) =
-            (endpoint("ND_right"), endpoint("ND_left"));
+        let (left, left_handler, _statuses) = endpoint("ND_right");
+        let (right, right_handler, _right_statuses) = endpoint("ND_left");
         left.cast(TOPIC, Urgency::Needed, Bytes::from_static(b"early")).unwrap();
         let answer = left.call(TOPIC, Bytes::from_static(b"echo"), Duration::from_secs(1)).unwrap();
         connect(&left, &right);
@@ -330,7 +334,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn unanswered_calls_end_by_timeout_or_with_the_link() {
-        let ((left, handler, mut statuses), (right, _handler, _statuses)) = (endpoint("ND_right"), endpoint("ND_left"));
+        let (left, handler, mut statuses) = endpoint("ND_right");
+        let (right, _handler, _statuses) = endpoint("ND_left");
         connect(&left, &right);
         connect(&right, &left);
         let timeout = Duration::from_millis(70);

@@ -108,8 +108,9 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn envelopes_arrive_whole_and_in_order_over_idle_times() {
         let (near, far) = tokio::io::duplex(7);
-        let ((send, queue), (_open, far_queue), (deliver, mut arrived)) =
-            (unbounded_channel(), unbounded_channel(), unbounded_channel());
+        let (send, queue) = unbounded_channel();
+        let (_open, far_queue) = unbounded_channel();
+        let (deliver, mut arrived) = unbounded_channel();
         tokio::spawn(exchange(near, queue, drop));
         let far = tokio::spawn(exchange(far, far_queue, move |envelope| deliver.send(envelope).unwrap()));
         for _ in 0..2 {
@@ -126,7 +127,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_frame_above_the_limit_ends_the_link() {
-        let ((near, mut far), (_open, queue)) = (tokio::io::duplex(64), unbounded_channel());
+        let (near, mut far) = tokio::io::duplex(64);
+        let (_open, queue) = unbounded_channel();
         far.write_u32(FRAME_BYTES_MAX as u32 + 1).await.unwrap();
         assert_eq!(exchange(near, queue, drop).await.unwrap_err().kind(), io::ErrorKind::InvalidData);
     }

@@ -37,7 +37,8 @@ impl Reassembly {
             self.clear();
             self.total = total;
         }
-        let (expected, announced) = (self.bytes.len(), self.total);
+        let expected = self.bytes.len();
+        let announced = self.total;
         if offset != expected || total != announced || part.is_empty() || offset + part.len() > total {
             self.clear();
             return Err(PartError::Misplaced { offset, total, expected, announced });

@@ -84,7 +84,8 @@ impl Sessions {
 
     /// Opens a session over an authenticated connection.
     pub(crate) fn open(&self, stream: SessionStream) {
-        let (link, is_server) = (stream.link, stream.accepted);
+        let link = stream.link;
+        let is_server = stream.accepted;
         self.endpoints.insert(LinkEndpoint::open(
             stream.member.clone(),
             link,

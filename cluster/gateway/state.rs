@@ -260,7 +260,8 @@ impl EndpointState {
         }
         let is_unused = self.calls.is_empty() && self.window.is_empty();
         if self.may_rest && !self.is_watched && !self.silent && is_unused && !self.is_resting {
-            (self.is_resting, self.ping_at) = (true, now + limits::RESTING_PING_INTERVAL);
+            self.is_resting = true;
+            self.ping_at = now + limits::RESTING_PING_INTERVAL;
         }
         self.acknowledge_if_due(now, effects);
         if self.ping_at <= now {
@@ -288,7 +289,8 @@ impl EndpointState {
     /// Ends a rest. Silence counts from now.
     fn wake(&mut self, now: Instant) {
         if std::mem::take(&mut self.is_resting) {
-            (self.received_at, self.ping_at) = (now, now);
+            self.received_at = now;
+            self.ping_at = now;
         }
     }
 
@@ -440,6 +442,7 @@ impl EndpointState {
 }
 
 fn check_size(body: &Bytes) -> Result<(), CastError> {
-    let (bytes, limit) = (body.len(), limits::BODY_BYTES_MAX);
+    let bytes = body.len();
+    let limit = limits::BODY_BYTES_MAX;
     if bytes > limit { Err(CastError::TooLarge { bytes, limit }) } else { Ok(()) }
 }

@@ -309,7 +309,8 @@ fn small_messages_overtake_a_large_body() {
         .collect();
     assert_eq!(delivered, [(Topic(2), small.len()), (TOPIC, large.len())]);
     let too_large = vec![0; limits::BODY_BYTES_MAX + 1];
-    let (bytes, limit) = (too_large.len(), limits::BODY_BYTES_MAX);
+    let bytes = too_large.len();
+    let limit = limits::BODY_BYTES_MAX;
     assert_eq!(link.cast(Urgency::Needed, &too_large), Err(CastError::TooLarge { bytes, limit }));
 }
 

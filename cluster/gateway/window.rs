@@ -106,7 +106,9 @@ impl Window {
 
     fn part(&mut self, index: usize) -> Option<Frame> {
         let outgoing = self.waiting.get(index)?;
-        let (call, answer, total) = (outgoing.call, outgoing.answer, outgoing.content.len());
+        let call = outgoing.call;
+        let answer = outgoing.answer;
+        let total = outgoing.content.len();
         let end = (self.offset + limits::PART_BYTES).min(total);
         let bytes = outgoing.content.slice(self.offset..end);
         let length = bytes.len();
@@ -238,39 +240,43 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig::with_cases(48))]
-        #[test]
-        fn messages_of_a_topic_arrive_completely_and_in_order(
-            steps in proptest::collection::vec((0_u8..3, 0_usize..5, 0_u64..8), 1..24),
-        ) {
-            let (mut window, mut reassembly) = (Window::default(), Reassembly::default());
-            let (mut pushed, mut arrived, mut acknowledged) = (Vec::new(), Vec::new(), 0);
-            for (number, (topic, size, progress)) in (0_u8..).zip(steps) {
-                let bytes = if size < 3 { 2 } else { limits::PART_BYTES * (size - 2) + 1 };
-                // No MessagePack value begins with 0xc1, so a complete message cannot be mistaken for a part.
-                let mut content = vec![0xc1; bytes.max(4)];
-                (content[1], content[2]) = (topic, number);
-                let mut outgoing = outgoing(topic.into(), 0);
-                outgoing.content = content.into();
-                pushed.push(outgoing.content.clone());
-                window.push(outgoing);
-                arrived.extend(received(&frames(&mut window), &mut reassembly));
-                acknowledged = (acknowledged + progress).min(window.sent_seq);
-                prop_assert!(window.acknowledge(acknowledged).is_some());
+            #![proptest_config(ProptestConfig::with_cases(48))]
+            #[test]
+            fn messages_of_a_topic_arrive_completely_and_in_order(
+                steps in proptest::collection::vec((0_u8..3, 0_usize..5, 0_u64..8), 1..24),
+            ) {
+                let mut window = Window::default();
+    let mut reassembly = Reassembly::default();
+                let mut pushed = Vec::new();
+    let mut arrived = Vec::new();
+    let mut acknowledged = 0;
+                for (number, (topic, size, progress)) in (0_u8..).zip(steps) {
+                    let bytes = if size < 3 { 2 } else { limits::PART_BYTES * (size - 2) + 1 };
+                    // No MessagePack value begins with 0xc1, so a complete message cannot be mistaken for a part.
+                    let mut content = vec![0xc1; bytes.max(4)];
+                    content[1] = topic;
+    content[2] = number;
+                    let mut outgoing = outgoing(topic.into(), 0);
+                    outgoing.content = content.into();
+                    pushed.push(outgoing.content.clone());
+                    window.push(outgoing);
+                    arrived.extend(received(&frames(&mut window), &mut reassembly));
+                    acknowledged = (acknowledged + progress).min(window.sent_seq);
+                    prop_assert!(window.acknowledge(acknowledged).is_some());
+                }
+                while !window.waiting.is_empty() || !window.unacked.is_empty() {
+                    arrived.extend(received(&frames(&mut window), &mut reassembly));
+                    window.acknowledge(window.sent_seq);
+                }
+                for topic in 0..3 {
+                    let of = |all: &[Bytes]| -> Vec<u8> {
+                        all.iter().filter(|content| content[1] == topic).map(|content| content[2]).collect()
+                    };
+                    prop_assert_eq!(of(&pushed), of(&arrived));
+                }
+                prop_assert_eq!((window.messages, window.bytes, window.parts_in_flight), (0, 0, 0));
             }
-            while !window.waiting.is_empty() || !window.unacked.is_empty() {
-                arrived.extend(received(&frames(&mut window), &mut reassembly));
-                window.acknowledge(window.sent_seq);
-            }
-            for topic in 0..3 {
-                let of = |all: &[Bytes]| -> Vec<u8> {
-                    all.iter().filter(|content| content[1] == topic).map(|content| content[2]).collect()
-                };
-                prop_assert_eq!(of(&pushed), of(&arrived));
-            }
-            prop_assert_eq!((window.messages, window.bytes, window.parts_in_flight), (0, 0, 0));
         }
-    }
 
     #[test]
     fn an_acknowledgement_of_an_unsent_frame_is_an_error() {

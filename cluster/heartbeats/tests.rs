@@ -46,8 +46,11 @@ impl Cluster {
             let load = Load { participants: u32::from(number == 0), ..Load::default() };
             let mut metadata = NodeMetadata { load, ..NodeMetadata::new(id.clone()) };
             change(number, &mut metadata);
-            let (address, round_trip) = (([10, 0, 0, 1], 1).into(), Duration::from_millis(2 * self.delay_ms));
-            let (state, link, metadata) = (MemberState::Serving, LinkState::Up, Some(metadata));
+            let address = ([10, 0, 0, 1], 1).into();
+            let round_trip = Duration::from_millis(2 * self.delay_ms);
+            let state = MemberState::Serving;
+            let link = LinkState::Up;
+            let metadata = Some(metadata);
             (id.node_id.clone(), Member { id: id.clone(), address, state, link, round_trip, metadata })
         };
         let members: BTreeMap<_, _> = self.ids.iter().enumerate().map(member).collect();

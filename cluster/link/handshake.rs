@@ -91,7 +91,8 @@ pub(crate) async fn dial(
         let name = ServerName::try_from(NAME).expect("the constant is a valid server name");
         let began = clock::now();
         let connected = tls.connector.connect(name, stream).await.map_err(HandshakeError::Unreachable)?;
-        let (first_exchange, proved) = (since(began), clock::now());
+        let first_exchange = since(began);
+        let proved = clock::now();
         let (mut stream, secret, link) = export_secrets(TlsStream::Client(connected))?;
         // A node that closes the connection here has rejected the proof.
         let proof_rejected = |_| HandshakeError::WrongKey;
@@ -190,7 +191,8 @@ fn export_secrets(
         };
         done.map_err(|error| HandshakeError::Unreadable(error.to_string()))
     };
-    let (mut secret, mut number) = ([0; proof::EXPORTED_BYTES], [0; 8]);
+    let mut secret = [0; proof::EXPORTED_BYTES];
+    let mut number = [0; 8];
     export(proof::EXPORT_LABEL, &mut secret)?;
     export(proof::NUMBER_LABEL, &mut number)?;
     Ok((stream, secret, u64::from_be_bytes(number)))

@@ -235,7 +235,8 @@ impl LinkManager {
     }
 
     fn dial(&self, member: MemberId, address: SocketAddr) {
-        let (local, outcomes) = (Arc::clone(&self.local), self.outcomes.clone());
+        let local = Arc::clone(&self.local);
+        let outcomes = self.outcomes.clone();
         tokio::spawn(async move {
             let greeting = local.greeting(Purpose::Link);
             let dialled = handshake::dial(address, &local.tls, &local.keys, &greeting).await;
@@ -255,7 +256,8 @@ impl LinkManager {
 
     fn open(&mut self, link: u64) {
         let Some(Waiting { member, mut connection, accepted, protocol }) = self.waiting.remove(&link) else { return };
-        let (answer, sessions) = (self.link_answer(protocol), self.sessions.clone());
+        let answer = self.link_answer(protocol);
+        let sessions = self.sessions.clone();
         let (closer, closed) = closable::pair();
         self.open.insert(link, closer);
         tokio::spawn(async move {

@@ -264,7 +264,8 @@ impl LinkTable {
         match peer.phase {
             Phase::Idle { .. } => {
                 peer.phase = Phase::Attempting;
-                let (member, address) = (member.clone(), peer.address);
+                let member = member.clone();
+                let address = peer.address;
                 let effect = if dials { Effect::Dial { member, address } } else { Effect::Probe { member, address } };
                 self.effects.push_back(effect);
             }

@@ -32,7 +32,8 @@ mod tests {
             let id = member(&format!("n{number}"), 1);
             let load = Load { participants: u32::from(number == 0), ..Load::default() };
             let metadata = (number != 1).then(|| NodeMetadata { load, ..NodeMetadata::new(id.clone()) });
-            let (address, state) = (([10, 0, 0, 1], 7_946).into(), MemberState::Serving);
+            let address = ([10, 0, 0, 1], 7_946).into();
+            let state = MemberState::Serving;
             (
                 id.node_id.clone(),
                 Member { id, address, state, link: LinkState::Up, round_trip: std::time::Duration::ZERO, metadata },

@@ -124,7 +124,9 @@ impl PublishedMembers {
         let may_differ = |member: &&foca::Member<SwimIdentity>| {
             member.state() == State::Suspect || notified.binary_search(&member.id().address).is_ok()
         };
-        let (mut differs, mut gone, mut late_farewells) = (Vec::new(), Vec::new(), Vec::new());
+        let mut differs = Vec::new();
+        let mut gone = Vec::new();
+        let mut late_farewells = Vec::new();
         for member in table.filter(may_differ) {
             let identity = member.id();
             let published = self.by_address.get(&identity.address);

@@ -184,7 +184,8 @@ impl Membership {
     pub fn suspect(&mut self, address: SocketAddr, now: Instant) {
         let known = self.swim.iter_members().find(|known| known.id().address == address);
         let (Some(known), Some(token)) = (known, self.timers.token()) else { return };
-        let (member_id, incarnation) = (known.id().clone(), known.incarnation());
+        let member_id = known.id().clone();
+        let incarnation = known.incarnation();
         let suspect = foca::Member::new(member_id.clone(), incarnation, State::Suspect);
         self.timers
             .insert(now + suspicion(self.sized_for), Timer::ChangeSuspectToDown { member_id, incarnation, token });
@@ -414,7 +415,8 @@ impl Membership {
         all_left_on_purpose: bool,
         now: Instant,
     ) {
-        let (mut this_node_returned, mut another_returned) = (false, false);
+        let mut this_node_returned = false;
+        let mut another_returned = false;
         let mut renamed = None;
         for notification in notifications {
             match notification {

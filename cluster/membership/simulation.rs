@@ -184,7 +184,8 @@ impl Net {
 
     /// Runs until the condition holds and returns the elapsed time, or `None` after `time`.
     pub fn run_until(&mut self, time: Duration, done: impl Fn(&Self) -> bool) -> Option<Duration> {
-        let (begin, end) = (self.now, self.now + time);
+        let begin = self.now;
+        let end = self.now + time;
         // The caller may have changed any node.
         self.wakes.clear();
         for node in 0..self.nodes.len() {

@@ -366,7 +366,8 @@ impl Core {
                 }
             }
             Effect::AskEarlierProcess(address) => {
-                let (duplicate_id, links) = (self.duplicate_id.clone(), self.links.clone());
+                let duplicate_id = self.duplicate_id.clone();
+                let links = self.links.clone();
                 tokio::spawn(async move { duplicate_id.check_address(&links, address).await });
             }
             Effect::NodeIdTaken(address) => self.duplicate_id.set_holder(address),

@@ -17,7 +17,8 @@ const HANG_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Starts the task; returns its views. The thread ends with the task, or with the node's runtime.
 pub(super) async fn start(parts: Parts) -> Result<watch::Receiver<Arc<View>>, JoinError> {
-    let (listen, node) = (parts.address, Handle::current());
+    let listen = parts.address;
+    let node = Handle::current();
     let failed = move |error| JoinError::Port { listen, error };
     let (started, views) = oneshot::channel();
     let prepare = move |mut parts: Parts| {

@@ -62,14 +62,16 @@ impl ChitchatMetadata {
     pub async fn start(config: GossipConfig) -> Result<(Self, ChitchatPort), MetadataError> {
         let pairs = encode(&config.metadata)?;
         let me = config.metadata.member.clone();
-        let (members, slot) = (watch::Sender::new(Members::new()), StateSlot::default());
+        let members = watch::Sender::new(Members::new());
+        let slot = StateSlot::default();
         let (transport, port, outbound) = channel(me.clone(), members.subscribe(), Arc::clone(&slot));
         let initial = pairs.iter().map(|(key, value)| ((*key).to_owned(), value.clone())).collect();
         let handle = spawn_chitchat(chitchat_config(&config, &me), initial, &transport)
             .await
             .map_err(MetadataError::Chitchat)?;
         slot.get_or_init(|| handle.chitchat());
-        let (handle, changes) = (Arc::new(handle), Arc::new(Changes::default()));
+        let handle = Arc::new(handle);
+        let changes = Arc::new(Changes::default());
         let subscription = handle.with_chitchat(|chitchat| {
             let changes = Arc::clone(&changes);
             chitchat.subscribe_event("", move |event| {
@@ -239,10 +241,13 @@ impl ChitchatState {
 
     /// Decodes the metadata that has changed since the last call, and publishes the table if it differs.
     async fn read(&mut self) {
-        let (mut table, mut unreadable) = (Arc::clone(&self.others.borrow()), 0);
-        let (state, versions) = (self.chitchat.chitchat(), &mut self.versions);
+        let mut table = Arc::clone(&self.others.borrow());
+        let mut unreadable = 0;
+        let state = self.chitchat.chitchat();
+        let versions = &mut self.versions;
         let chitchat = state.lock().await;
-        let (nodes, me) = (chitchat.node_states(), &self.own.member);
+        let nodes = chitchat.node_states();
+        let me = &self.own.member;
         for (id, _) in versions.extract_if(.., |id, _| !nodes.contains_key(id)) {
             if let Some(member) = member_id(&id) {
                 Arc::make_mut(&mut table).remove(&(member, id.gossip_advertise_addr));

@@ -93,7 +93,8 @@ pub(super) fn retain_in_digest(message: Vec<u8>, keep: impl Fn(&str, u64) -> boo
     if !matches!(header[3], SYN | SYN_ACK) {
         return Ok(message);
     }
-    let (mut count, mut kept) = (0_u16, Vec::with_capacity(message.len()));
+    let mut count = 0_u16;
+    let mut kept = Vec::with_capacity(message.len());
     for _ in 0..reader.u16()? {
         let rest = reader.0;
         let (node_id, generation) = reader.node()?;
@@ -144,7 +145,8 @@ fn delta(reader: &mut Reader<'_>, me: &MemberId) -> Result<(), MessageError> {
 
 /// Checks the operations of a delta. The versions of a node's keys must increase, as chitchat asserts.
 fn operations(reader: &mut Reader<'_>, me: &MemberId) -> Result<(), MessageError> {
-    let (mut nodes, mut operations) = (0, 0);
+    let mut nodes = 0;
+    let mut operations = 0;
     // Highest version so far of the node whose operations are being read.
     let mut version: Option<u64> = None;
     while !reader.0.is_empty() {

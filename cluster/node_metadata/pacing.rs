@@ -33,7 +33,8 @@ pub(super) struct Pacing {
 
 impl Pacing {
     pub(super) fn new(now: Instant) -> Self {
-        let (push_at, repeats_push) = (None, false);
+        let push_at = None;
+        let repeats_push = false;
         Self { nodes: 1, push_at, repeats_push, pushed_at: now, exchanged_at: now, read_at: now, last_read_at: now }
     }
 
@@ -47,7 +48,8 @@ impl Pacing {
         let is_large = self.nodes as usize > SMALL_CLUSTER_MAX;
         let pushed = |load: Load| if is_large { Load { control_lag_ms: 0, media_lag_ms: 0, ..load } } else { load };
         if *before != (NodeMetadata { load: before.load, ..after.clone() }) {
-            (self.push_at, self.repeats_push) = (Some(now), true);
+            self.push_at = Some(now);
+            self.repeats_push = true;
         } else if (before.load.shedding == 0) != (after.load.shedding == 0) {
             self.push_at = Some(now);
         } else if pushed(before.load) != pushed(after.load) {
@@ -78,7 +80,8 @@ impl Pacing {
             self.pushed_at = now;
             Some(Task::Push)
         } else if self.read_at <= now {
-            (self.read_at, self.last_read_at) = (now + METADATA_POLL_INTERVAL, now);
+            self.read_at = now + METADATA_POLL_INTERVAL;
+            self.last_read_at = now;
             Some(Task::Read)
         } else if self.exchange_at().is_some_and(|at| at <= now) {
             self.exchanged_at = now;
@@ -102,8 +105,10 @@ mod tests {
 
     /// Milliseconds after the last push at which a change is pushed.
     fn pushes(nodes: usize, change: impl FnOnce(&mut NodeMetadata)) -> Vec<u64> {
-        let (start, before) = (crate::clock::now(), NodeMetadata::new(member("a", 1)));
-        let (mut pacing, mut after) = (Pacing::new(start), before.clone());
+        let start = crate::clock::now();
+        let before = NodeMetadata::new(member("a", 1));
+        let mut pacing = Pacing::new(start);
+        let mut after = before.clone();
         pacing.set_other_members(nodes - 1);
         change(&mut after);
         pacing.own_changed(&before, &after, start);

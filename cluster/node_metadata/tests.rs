@@ -324,7 +324,8 @@ fn set_members(nodes: &[(ChitchatMetadata, SocketAddr)], of: usize, members: imp
 
 #[tokio::test(start_paused = true)]
 async fn pushes_reach_all_members_before_any_exchange() {
-    let (nodes, start) = (nodes(20).await, crate::clock::now());
+    let nodes = nodes(20).await;
+    let start = crate::clock::now();
     (0..20).for_each(|of| set_members(&nodes, of, 0..20));
     for (listener, _) in &nodes {
         wait_for_metadata(listener, |others| others.values().flatten().count() == 19).await;

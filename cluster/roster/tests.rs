@@ -71,7 +71,8 @@ impl Fixture {
 #[test]
 fn a_restarted_node_is_a_new_member_without_old_state() {
     let mut fixture = fixture();
-    let (old, new) = (id("b", 10), id("b", 11));
+    let old = id("b", 10);
+    let new = id("b", 11);
     fixture.serve(&old, 2);
     let before = fixture.generation();
     fixture.input(Input::Membership(MembershipChange::Restarted {
@@ -93,7 +94,8 @@ fn a_restarted_node_is_a_new_member_without_old_state() {
 #[test]
 fn a_node_whose_address_was_taken_over_is_dead() {
     let mut fixture = fixture();
-    let (b, c) = (id("b", 10), id("c", 20));
+    let b = id("b", 10);
+    let c = id("c", 20);
     fixture.serve(&b, 2);
     fixture.input(Input::Membership(MembershipChange::Restarted {
         old: b.clone(),
@@ -174,7 +176,8 @@ fn a_member_takes_no_rooms_before_its_metadata_is_ready() {
 #[test]
 fn links_follow_living_members_and_survive_a_renewal() {
     let mut fixture = fixture();
-    let (b, c) = (id("b", 10), id("c", 20));
+    let b = id("b", 10);
+    let c = id("c", 20);
     fixture.up(&b, 2);
     fixture.up(&c, 3);
     assert!(fixture.effects.contains(&Effect::WantLinks(vec![(b.clone(), address(2)), (c.clone(), address(3))])));
@@ -306,7 +309,8 @@ fn a_member_that_left_is_listed_for_one_minute() {
 #[test]
 fn operators_can_remove_dead_members_only() {
     let mut fixture = fixture();
-    let (b, c) = (id("b", 10), id("c", 20));
+    let b = id("b", 10);
+    let c = id("c", 20);
     fixture.serve(&b, 2);
     fixture.up(&c, 3);
     fixture.input(Input::Membership(MembershipChange::Down { id: b.clone() }));
@@ -358,7 +362,8 @@ fn current_process(fixture: &Fixture) -> MemberId {
 #[test]
 fn a_duplicate_does_not_replace_a_linked_member() {
     let mut fixture = fixture();
-    let (original, duplicate) = (id("b", 10), id("b", 11));
+    let original = id("b", 10);
+    let duplicate = id("b", 11);
     fixture.serve(&original, 2);
     let before = fixture.generation();
     fixture.up(&duplicate, 3);
@@ -378,7 +383,8 @@ fn a_duplicate_does_not_replace_a_linked_member() {
 #[test]
 fn a_node_restarted_elsewhere_replaces_its_ended_process() {
     let mut fixture = fixture();
-    let (old, new) = (id("b", 10), id("b", 11));
+    let old = id("b", 10);
+    let new = id("b", 11);
     fixture.serve(&old, 2);
     fixture.input(Input::Link(LinkEvent::Lost(old.clone())));
     fixture.up(&new, 3);
@@ -391,7 +397,8 @@ fn a_node_restarted_elsewhere_replaces_its_ended_process() {
 #[test]
 fn an_original_is_the_member_again_when_its_duplicate_ends() {
     let mut fixture = fixture();
-    let (original, duplicate) = (id("b", 10), id("b", 11));
+    let original = id("b", 10);
+    let duplicate = id("b", 11);
     fixture.serve(&original, 2);
     fixture.input(Input::Membership(MembershipChange::Down { id: original.clone() }));
     fixture.input(Input::Link(LinkEvent::Lost(original.clone())));
@@ -406,7 +413,8 @@ fn an_original_is_the_member_again_when_its_duplicate_ends() {
 
 #[test]
 fn of_two_unlinked_processes_the_earlier_is_the_member() {
-    let (original, duplicate) = (id("b", 10), id("b", 11));
+    let original = id("b", 10);
+    let duplicate = id("b", 11);
     for order in [[(&original, 2), (&duplicate, 3)], [(&duplicate, 3), (&original, 2)]] {
         let mut fixture = fixture();
         for (process, at) in order {
@@ -447,7 +455,8 @@ fn restarted_and_original_processes_do_not_end() {
 
 #[test]
 fn a_dead_member_keeps_its_place_and_metadata_while_many_leave() {
-    let (mut fixture, dead) = (fixture(), id("b", 1));
+    let mut fixture = fixture();
+    let dead = id("b", 1);
     fixture.serve(&dead, 2);
     fixture.input(Input::Membership(MembershipChange::Down { id: dead.clone() }));
     fixture.set_metadata(&[]);

@@ -355,7 +355,8 @@ async fn greetings_report_why_they_fail(node: &Node, other: &Other) {
 }
 
 async fn a_killed_peer_is_lost_and_then_refused(node: &mut Node, other: &mut Other) {
-    let (links, to) = (node.links.clone(), other.id.clone());
+    let links = node.links.clone();
+    let to = other.id.clone();
     let mut pending = std::pin::pin!(links.call(&to, MUTE, Bytes::new(), TIMEOUT));
     // The call has been sent once a later one is answered.
     tokio::select! {
@@ -380,7 +381,8 @@ async fn a_frozen_peer_is_silent_and_uses_no_memory(node: &mut Node, other: &Oth
     other.signal("-STOP");
     let silent = expect(node, &LinkEvent::Silent(other.id.clone())).await;
     let before = resident_kib();
-    let (mut taken, mut droppable) = (0_u64, 0);
+    let mut taken = 0_u64;
+    let mut droppable = 0;
     for urgency in [Urgency::Droppable, Urgency::Needed] {
         // The kernel closes the link if this takes longer than `TCP_USER_TIMEOUT`.
         for _ in 0..5_000 {

@@ -34,8 +34,11 @@ struct Run {
 impl Run {
     fn add(&mut self, gap: i64, sending_gap: i64, size: u16) {
         if self.time > HALVING_TIME {
-            (self.time, self.longest_gap) = (self.time / 2, self.longest_gap / 2);
-            (self.sending_time, self.packets, self.bytes) = (self.sending_time / 2, self.packets / 2, self.bytes / 2);
+            self.time /= 2;
+            self.longest_gap /= 2;
+            self.sending_time /= 2;
+            self.packets /= 2;
+            self.bytes /= 2;
         }
         self.time += gap;
         self.sending_time += sending_gap;
@@ -76,7 +79,8 @@ impl BusyPath {
             *self = Self { last: self.last, ..Self::default() };
             return;
         }
-        let (gap, sending_gap) = ((arrival - before).max(0), (sent - sent_before).max(0));
+        let gap = (arrival - before).max(0);
+        let sending_gap = (sent - sent_before).max(0);
         if self.run.is_slower(gap, size) {
             self.slower.add(gap, sending_gap, size);
         } else {
@@ -97,7 +101,8 @@ impl BusyPath {
 
     /// Returns bits per second; `None` if too few packets have waited.
     pub(super) fn bps(&self) -> Option<f64> {
-        let (Run { packets, bytes, .. }, time) = (self.run, self.run.steady_time());
+        let Run { packets, bytes, .. } = self.run;
+        let time = self.run.steady_time();
         if (packets < PACKETS_MIN || time < TIME_MIN) && !self.is_filling() {
             return None;
         }
@@ -113,7 +118,8 @@ mod tests {
 
     /// Sends frames of `packets` packets every 50 ms over an idle path that carries one packet in `spacing` microseconds.
     fn run(packets: i64, spacing: i64, stall: i64) -> Option<f64> {
-        let (mut path, mut free) = (BusyPath::default(), stall);
+        let mut path = BusyPath::default();
+        let mut free = stall;
         for packet in 0..packets * 3 {
             let sent = packet / packets * 50_000;
             free = free.max(sent) + spacing;
@@ -132,7 +138,8 @@ mod tests {
 
     #[test]
     fn packets_of_a_burst_before_the_fall_do_not_count() {
-        let (mut path, mut arrival) = (BusyPath::default(), 0);
+        let mut path = BusyPath::default();
+        let mut arrival = 0;
         for gap in [[2_000; 12].as_slice(), &[16_000; 4]].concat() {
             arrival += gap;
             path.add(0, arrival, 1_200, 0);

@@ -182,8 +182,11 @@ impl Flight {
     /// packets, those that had enough time to arrive, and those missing in a second feedback. `round_trip` is in
     /// microseconds.
     pub(super) fn finish_feedback(&mut self, now: u32, round_trip: Option<u32>) {
-        let (arrivals, last_arrived) = (std::mem::take(&mut self.arrivals), self.last_arrived.take());
-        let (mask, ring, lost) = (self.place(u16::MAX), &mut self.ring, &mut self.lost);
+        let arrivals = std::mem::take(&mut self.arrivals);
+        let last_arrived = self.last_arrived.take();
+        let mask = self.place(u16::MAX);
+        let ring = &mut self.ring;
+        let lost = &mut self.lost;
         lost.clear();
         self.suspects.retain_mut(|suspect| {
             let sent = ring.get_mut(usize::from(suspect.sequence) & mask);

@@ -81,7 +81,8 @@ impl LossModel {
         let newest = std::mem::take(&mut self.current);
         self.intervals[self.count % INTERVALS] = newest;
         self.count += 1;
-        (self.since, self.bytes) = (now, 0);
+        self.since = now;
+        self.bytes = 0;
         if newest.loss() < LOSS_MIN { None } else { self.bandwidth(&newest) }
     }
 
@@ -109,7 +110,8 @@ mod tests {
     fn run(rates_bps: &[u64], random: f64, bandwidth: f64) -> Option<f64> {
         let mut now = crate::downtrack::testing::start();
         let mut model = LossModel::new(now);
-        let (mut due, mut result) = (0.0, None);
+        let mut due = 0.0;
+        let mut result = None;
         for rate in rates_bps {
             let loss = random + (1.0 - random) * (1.0 - bandwidth / *rate as f64).max(0.0);
             for _ in 0..20 {

@@ -121,7 +121,8 @@ mod tests {
 
     #[test]
     fn usual_frame_leaves_at_once_and_a_larger_one_waits() {
-        let (mut pacer, now) = (Pacer::default(), crate::downtrack::testing::start());
+        let mut pacer = Pacer::default();
+        let now = crate::downtrack::testing::start();
         let is_open_at = |pacer: &mut Pacer<u8>, millis| {
             pacer.refill(Some(800_000), now + Duration::from_millis(millis));
             pacer.is_open(true)

@@ -104,7 +104,8 @@ impl PathLimit {
         }
         let has_grown = self.congestion.is_some_and(|last| allocated > last.bandwidth * CHANGE_FACTOR);
         if has_grown && self.raised_at.is_some() && !self.is_raised(now) {
-            (self.congestion, self.failures) = (None, 0);
+            self.congestion = None;
+            self.failures = 0;
         }
     }
 }

@@ -78,7 +78,8 @@ struct Arrivals {
 impl Arrivals {
     fn add(&mut self, place: u16, packet: Arrival) {
         if self.count == 0 {
-            (self.shortest_delay, self.first_sent) = (packet.delay(), packet.sent);
+            self.shortest_delay = packet.delay();
+            self.first_sent = packet.sent;
         }
         self.count += 1;
         self.shortest_delay = self.shortest_delay.min(packet.delay());

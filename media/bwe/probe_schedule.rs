@@ -62,7 +62,8 @@ impl ProbeSchedule {
         match result {
             ProbeResult::Carried(_) => *self = Self::new(now),
             ProbeResult::Exceeded(_) | ProbeResult::Dropped(_) => {
-                (self.next_probe, self.unsent) = (now + self.pause, 0);
+                self.next_probe = now + self.pause;
+                self.unsent = 0;
                 self.pause = PROBE_BACKOFF.next(self.pause);
             }
             ProbeResult::NotSent(_) => {

@@ -122,8 +122,10 @@ impl Trendline {
     fn slope(&self) -> f64 {
         let count = GROUPS as f64;
         let mean = |pick: fn(&(f32, f32)) -> f32| self.points.iter().map(|it| f64::from(pick(it))).sum::<f64>() / count;
-        let (x_mean, y_mean) = (mean(|it| it.0), mean(|it| it.1));
-        let (mut above, mut below) = (0.0, 0.0);
+        let x_mean = mean(|it| it.0);
+        let y_mean = mean(|it| it.1);
+        let mut above = 0.0;
+        let mut below = 0.0;
         for (x, y) in &self.points {
             above += (f64::from(*x) - x_mean) * (f64::from(*y) - y_mean);
             below += (f64::from(*x) - x_mean).powi(2);
@@ -136,11 +138,13 @@ impl Trendline {
             self.over_for += sent_delta;
             self.over_count += 1;
             if self.over_for > OVERUSE_MILLIS && self.over_count > 1 && trend >= self.trend {
-                (self.over_for, self.over_count) = (0.0, 0);
+                self.over_for = 0.0;
+                self.over_count = 0;
                 self.usage = Usage::Over;
             }
         } else {
-            (self.over_for, self.over_count) = (0.0, 0);
+            self.over_for = 0.0;
+            self.over_count = 0;
             self.usage = if trend < -self.threshold { Usage::Under } else { Usage::Normal };
         }
         self.trend = trend;

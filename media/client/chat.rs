@@ -95,7 +95,8 @@ impl Chat {
 
     /// Decodes a message; `None` for duplicates, which SDKs hide too, and for other packets than those of users and keypads.
     pub(super) fn receive(&mut self, message: &[u8]) -> Option<Received> {
-        let (packet, mut skipped) = (proto::DataPacket::decode(message).ok()?, 0);
+        let packet = proto::DataPacket::decode(message).ok()?;
+        let mut skipped = 0;
         if packet.sequence > 0 {
             let last = self.last_received.entry(packet.participant_sid).or_insert(packet.sequence - 1);
             skipped = packet.sequence.checked_sub(*last)?.checked_sub(1)?;
@@ -133,7 +134,8 @@ mod tests {
 
     #[test]
     fn a_repeated_message_is_dropped() {
-        let (mut ada, mut bob) = (Chat::default(), Chat::default());
+        let mut ada = Chat::default();
+        let mut bob = Chat::default();
         let first = ada.create("ada", vec![7]).expect("the chat is not paused");
         assert_eq!(
             bob.receive(&first),
@@ -146,7 +148,8 @@ mod tests {
 
     #[test]
     fn only_messages_after_the_first_received_one_count_as_skipped() {
-        let (mut ada, mut bob) = (Chat::default(), Chat::default());
+        let mut ada = Chat::default();
+        let mut bob = Chat::default();
         let sent: Vec<_> = (0..6).filter_map(|number| ada.create("ada", vec![number])).collect();
         for (number, skipped) in [(2, 0), (5, 2)] {
             assert!(matches!(bob.receive(&sent[number]), Some(Received::Chat(it)) if it.skipped == skipped));

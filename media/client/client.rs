@@ -159,7 +159,8 @@ impl Client {
         let id = self.offer.id + 1;
         let sdp = self.sections.offer(self.transport.local(), id);
         self.offer = proto::SessionDescription { r#type: "offer".into(), sdp, id, ..Default::default() };
-        (self.awaits_answer, self.needs_offer) = (true, false);
+        self.awaits_answer = true;
+        self.needs_offer = false;
         self.offer.clone()
     }
 
@@ -260,7 +261,8 @@ impl Client {
             return;
         };
         answer.remote.candidates.append(&mut self.early_candidates);
-        (self.received, self.accepts_red) = (answer.tracks, answer.accepts_red);
+        self.received = answer.tracks;
+        self.accepts_red = answer.accepts_red;
         self.events.push_back(Event::Negotiated);
         self.accepted = answer.accepted;
         if self.transport.handle_answer(&answer.remote, now) {
@@ -358,7 +360,9 @@ impl Client {
     /// Drops the requests that the closed WebSocket has not sent.
     pub(super) fn signal_lost(&mut self) {
         self.requests.clear();
-        (self.last_response, self.last_ping, self.leave_action) = (None, None, None);
+        self.last_response = None;
+        self.last_ping = None;
+        self.leave_action = None;
         self.chat.pause();
     }
 

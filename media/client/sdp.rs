@@ -120,8 +120,10 @@ impl Sections {
              {transport}a=mid:0\r\na=sctp-port:5000\r\na=max-message-size:262144\r\n"
         );
         for &(mid, codec) in &self.all {
-            let (kind, track) = (codec.kind(), self.published.get(mid - 1));
-            let (name, payload_type) = (kind.name(), codec as u8);
+            let kind = codec.kind();
+            let track = self.published.get(mid - 1);
+            let name = kind.name();
+            let payload_type = codec as u8;
             let repair = match kind {
                 MediaKind::Audio => track.is_none_or(|track| !track.request.disable_red).then_some(RED),
                 MediaKind::Video => Some(RTX),
@@ -176,7 +178,8 @@ fn write_feedback(text: &mut String, codec: Codec, feedback: &[&str]) {
 
 /// Writes the feedback, the repair format and the header extensions that Chromium offers and servers use.
 fn write_like_browser(text: &mut String, codec: Codec, repair: Option<u8>, is_sent: bool) {
-    let (kind, media) = (codec.kind(), codec as u8);
+    let kind = codec.kind();
+    let media = codec as u8;
     let feedback: &[&str] = match kind {
         MediaKind::Audio if is_sent => &["transport-cc"],
         MediaKind::Audio => &["transport-cc", "nack"],
@@ -233,7 +236,11 @@ pub(super) struct Answer {
 pub(super) fn read_answer(text: &str, sid_of: impl Fn(&str) -> Option<String>) -> Option<Answer> {
     let mut answer = Answer::default();
     for section in text.split("\nm=") {
-        let (mut mid, mut ssrc, mut rtx_ssrc, mut direction, mut has_red) = ("", None, None, "", false);
+        let mut mid = "";
+        let mut ssrc = None;
+        let mut rtx_ssrc = None;
+        let mut direction = "";
+        let mut has_red = false;
         for line in section.lines().filter_map(|line| line.strip_prefix("a=")) {
             let (key, value) = line.trim_end().split_once(':').unwrap_or((line.trim_end(), ""));
             let number = |position| value.split(' ').nth(position)?.parse::<u32>().ok();
@@ -244,7 +251,10 @@ pub(super) fn read_answer(text: &str, sid_of: impl Fn(&str) -> Option<String>) -
                 "candidate" => answer.remote.candidates.extend(read_candidate(value)),
                 "mid" => mid = value,
                 "ssrc" => ssrc = ssrc.or(Some(number(0)?)),
-                "ssrc-group" if value.starts_with("FID ") => (ssrc, rtx_ssrc) = (number(1), number(2)),
+                "ssrc-group" if value.starts_with("FID ") => {
+                    ssrc = number(1);
+                    rtx_ssrc = number(2);
+                }
                 "rtpmap" => has_red |= number(0) == Some(RED.into()),
                 "recvonly" | "inactive" => direction = key,
                 _ => {}
@@ -263,7 +273,10 @@ pub(super) fn read_answer(text: &str, sid_of: impl Fn(&str) -> Option<String>) -
 /// Priority and address of a UDP candidate, with or without the `candidate:` prefix.
 pub(super) fn read_candidate(line: &str) -> Option<(u32, std::net::SocketAddr)> {
     let mut words = line.split_ascii_whitespace().skip(2);
-    let (transport, priority, ip, port) = (words.next()?, words.next()?, words.next()?, words.next()?);
+    let transport = words.next()?;
+    let priority = words.next()?;
+    let ip = words.next()?;
+    let port = words.next()?;
     let address = std::net::SocketAddr::new(ip.parse().ok()?, port.parse().ok()?);
     transport.eq_ignore_ascii_case("udp").then_some((priority.parse().ok()?, address))
 }
@@ -278,10 +291,12 @@ mod tests {
             codec,
             request: AddTrackRequest { layers: vec![Default::default(); layers], ..Default::default() },
         };
-        let (identity, tracks) = ("ada".into(), vec![track(Codec::Opus, 0), track(Codec::Vp8, 3)]);
+        let identity = "ada".into();
+        let tracks = vec![track(Codec::Opus, 0), track(Codec::Vp8, 3)];
         let options =
             ClientOptions { identity, tracks, subscribes: true, feedback: Feedback::Browser, is_migratable: true };
-        let (mut sections, ice) = (Sections::new(&options), IceCredentials { ufrag: "clnt".into(), pwd: "pwd".into() });
+        let mut sections = Sections::new(&options);
+        let ice = IceCredentials { ufrag: "clnt".into(), pwd: "pwd".into() };
         let first = sections.offer((&ice, "AB:CD".into()), 1);
         sections.add(2, 1);
         sections.publish(track(Codec::H264, 1));

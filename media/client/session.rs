@@ -89,7 +89,9 @@ impl Session {
         self.client = Client::new(self.client.options().clone(), Arc::clone(&self.identity));
         self.client.events = events;
         self.client.events.push_back(Event::Reconnecting(why));
-        (self.disconnected_at, self.attempts, self.dial_after) = (now, 0, Some(delay));
+        self.disconnected_at = now;
+        self.attempts = 0;
+        self.dial_after = Some(delay);
     }
 
     /// The next event.
@@ -100,7 +102,9 @@ impl Session {
             Some(LeaveAction::Resume(why)) => {
                 self.client.signal_lost();
                 self.client.events.push_back(Event::SignalLost(why));
-                (self.disconnected_at, self.attempts, self.dial_after) = (now, 0, Some(delay));
+                self.disconnected_at = now;
+                self.attempts = 0;
+                self.dial_after = Some(delay);
             }
             Some(LeaveAction::Reconnect(why)) => self.reconnect(why, delay, now),
             Some(LeaveAction::Disconnect(reason)) => {
@@ -125,7 +129,8 @@ mod tests {
 
     #[expect(clippy::disallowed_methods, reason = "a base for virtual time")]
     fn joined() -> (Session, Instant) {
-        let (identity, now) = ("ada".into(), Instant::now());
+        let identity = "ada".into();
+        let now = Instant::now();
         let options = ClientOptions {
             identity,
             tracks: Vec::new(),

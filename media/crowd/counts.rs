@@ -37,7 +37,8 @@ impl Histogram {
     /// Milliseconds that this share of the values does not exceed; `None` without values.
     #[must_use]
     pub fn percentile_ms(&self, share: f64) -> Option<f64> {
-        let (rank, mut seen) = (((self.0.iter().sum::<u64>() as f64 * share).ceil() as u64).max(1), 0);
+        let rank = ((self.0.iter().sum::<u64>() as f64 * share).ceil() as u64).max(1);
+        let mut seen = 0;
         let bucket = self.0.iter().position(|count| {
             seen += count;
             seen >= rank
@@ -180,7 +181,8 @@ mod tests {
         for micros in [0, 1, 15, 16, 31, 32, 33, 1_000, 123_456, u32::MAX] {
             let mut histogram = Histogram::default();
             histogram.record_us(micros);
-            let (found, exact) = (histogram.percentile_ms(0.5).unwrap(), f64::from(micros) / 1_000.0);
+            let found = histogram.percentile_ms(0.5).unwrap();
+            let exact = f64::from(micros) / 1_000.0;
             assert!(exact <= found && found <= exact * 1.0625, "{micros} µs became {found} ms");
         }
         assert_eq!(Histogram::default().percentile_ms(0.5), None);
@@ -188,8 +190,8 @@ mod tests {
 
     #[test]
     fn counts_of_two_threads_add_up() {
-        let (mut sum, mut other) =
-            (Counts { refused: 1, ..Counts::default() }, Counts { refused: 2, ..Counts::default() });
+        let mut sum = Counts { refused: 1, ..Counts::default() };
+        let mut other = Counts { refused: 2, ..Counts::default() };
         (0..19).for_each(|_| sum.delay.record_us(10));
         other.delay.record_us(30);
         (0..100).for_each(|number| other.add_reason(number.to_string(), 1));

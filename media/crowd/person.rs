@@ -153,7 +153,9 @@ impl Person {
     /// Handles the events of an input that arrived at `at_us`.
     fn handle_events(&mut self, at_us: i64, turn: &mut Turn) {
         while let Some(event) = self.session.poll_event(turn.now) {
-            let (counts, history, client) = (&mut turn.counts, &mut self.history, &self.session.client);
+            let counts = &mut turn.counts;
+            let history = &mut self.history;
+            let client = &self.session.client;
             match event {
                 Event::Joined { sid, .. } => {
                     if !history.sid.is_empty() && history.sid != sid {
@@ -173,7 +175,8 @@ impl Person {
                 Event::Reconnecting(why) => {
                     counts.dropped += once(&mut history.dropped);
                     counts.add_reason(format!("dropped: {why}"), 1);
-                    (self.sender, self.receiver) = (None, Receiver::new(self.behaviour.line_bps, turn.now_us));
+                    self.sender = None;
+                    self.receiver = Receiver::new(self.behaviour.line_bps, turn.now_us);
                 }
                 Event::Resumed { .. } => {
                     counts.resumed += 1;

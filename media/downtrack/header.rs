@@ -40,7 +40,9 @@ pub(super) struct Layout {
 impl Header<'_> {
     /// Measures the header.
     pub(super) fn layout(&self, ids: &ExtensionIds) -> Layout {
-        let (mut bytes, mut count, mut two_byte) = (0, 0, false);
+        let mut bytes = 0;
+        let mut count = 0;
+        let mut two_byte = false;
         self.elements(ids, |id, value| {
             bytes += value.len();
             count += 1;

@@ -30,7 +30,8 @@ impl Subscription {
         let elapsed = now.saturating_duration_since(self.last_at).as_secs_f64() * f64::from(codec.clock_rate());
         let timestamp = self.numbering.last_timestamp.wrapping_add(elapsed as u32);
         let index = self.numbering.take_index();
-        (self.numbering.last_timestamp, self.last_at) = (timestamp, now);
+        self.numbering.last_timestamp = timestamp;
+        self.last_at = now;
         let numbers = Numbers { index, timestamp, picture_id: None, tl0: None, frame_number: None, marker: false };
         let info = PayloadInfo::default();
         let source =
@@ -60,7 +61,8 @@ mod tests {
     #[test]
     fn padding_precedes_media_and_media_continue_its_numbers() {
         let mut now = start();
-        let (mut peer_sender, mut sink) = (peer_sender(now), RecordingSink::default());
+        let mut peer_sender = peer_sender(now);
+        let mut sink = RecordingSink::default();
         let mut subscription = Subscription::new(&section(Kind::Audio), now);
         for _ in 0..PACKETS_MAX + 3 {
             subscription.send_opening(now, Codec::Opus, &mut peer_sender, &mut sink);

@@ -29,7 +29,8 @@ pub(super) struct PayloadTable {
 impl PayloadTable {
     pub(super) fn new(section: &SendSection) -> Self {
         let transport_cc = section.payloads.iter().any(|payload| payload.transport_cc);
-        let (media, rtx) = ([NOT_NEGOTIATED; CODECS], [NOT_NEGOTIATED; CODECS]);
+        let media = [NOT_NEGOTIATED; CODECS];
+        let rtx = [NOT_NEGOTIATED; CODECS];
         let mut table = Self {
             media,
             rtx,
@@ -161,7 +162,8 @@ mod tests {
     #[test]
     fn trailer_is_removed_from_the_end_of_a_frame_on_request() {
         let sent = |payload: &'static [u8], marker, strips_trailers| {
-            let (codec, info) = (Codec::Vp8, crate::packet::PayloadInfo::default());
+            let codec = Codec::Vp8;
+            let info = crate::packet::PayloadInfo::default();
             let packet = SourcePacket { sequence: 1, timestamp: 1, marker, codec, info, payload, extension_bytes: &[] };
             body(&packet, codec, strips_trailers).unwrap()
         };

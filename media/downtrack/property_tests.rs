@@ -310,7 +310,8 @@ proptest! {
         prop_assert!(indices.windows(2).all(whole));
         let ids: Vec<(u64, (u16, u8))> = world.outputs.iter().map(|(index, it)| (*index, vp8_ids(&it.0))).collect();
         for pair in ids.windows(2) {
-            let ((before, (id, tl0)), (after, (next_id, next_tl0))) = (pair[0], pair[1]);
+            let (before, (id, tl0)) = pair[0];
+let (after, (next_id, next_tl0)) = pair[1];
             let step = next_id.wrapping_sub(id) & 0x7fff;
             // An import from a checkpoint skips ids; two in a row skip twice as many.
             prop_assert!(step <= 1 || after - before > 1, "picture id jumps by {step}");

@@ -89,7 +89,8 @@ impl SequenceWindow {
     pub(super) fn skip_ahead(&mut self, count: u64) {
         self.next_output += count;
         self.floor = self.newest + 1;
-        (self.low, self.high) = ([0; WORDS], [0; WORDS]);
+        self.low = [0; WORDS];
+        self.high = [0; WORDS];
     }
 
     pub(super) fn contains(&self, position: u64) -> bool {
@@ -148,7 +149,8 @@ impl SequenceWindow {
     }
 
     fn skipped_from(&self, position: u64) -> u64 {
-        let (mut at, mut count) = (position, 0);
+        let mut at = position;
+        let mut count = 0;
         while at <= self.newest {
             let (word, _) = word_and_bit(at);
             let bit = at & 63;

@@ -119,7 +119,8 @@ impl Subscription {
     /// Whether half of the reserved indices are used.
     #[must_use]
     pub fn needs_checkpoint(&self) -> bool {
-        let (next, rtx) = (self.numbering.next_output(), self.numbering.next_rtx);
+        let next = self.numbering.next_output();
+        let rtx = self.numbering.next_rtx;
         self.reserved.media.is_low(next, RESERVED / 2) || self.reserved.rtx.is_low(rtx, RESERVED / 2)
     }
 

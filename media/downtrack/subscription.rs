@@ -130,9 +130,11 @@ impl Subscription {
             self.numbering.next_rtx = u64::from(first_indices(section).1);
         }
         if section.ssrc != self.ssrc {
-            let (target, paused) = (self.target, self.paused);
+            let target = self.target;
+            let paused = self.paused;
             *self = Self::new(section, now);
-            (self.target, self.paused) = (target, paused);
+            self.target = target;
+            self.paused = paused;
             return;
         }
         if section.track != self.track {
@@ -311,7 +313,8 @@ impl Subscription {
         }
         let repairable = !padding && self.payloads.rtx(codec).is_some();
         // Both stay `None` for subscribers without losses.
-        let (mut redundancy, mut sent_audio) = (None, None);
+        let mut redundancy = None;
+        let mut sent_audio = None;
         let is_audio = self.kind == Kind::Audio && !padding;
         if is_audio {
             redundancy = self.take_redundancy(now, packet, &peer_sender.bwe);
@@ -337,7 +340,8 @@ impl Subscription {
             sent.set_transport_number(numbers.index, transport_number);
         }
         if is_audio {
-            (self.redundancy, self.sent_audio) = (redundancy, sent_audio);
+            self.redundancy = redundancy;
+            self.sent_audio = sent_audio;
         }
         self.counters.packets += 1;
         self.counters.octets += octets as u64;
@@ -439,7 +443,8 @@ impl Subscription {
                 let mapped = packet.timestamp.wrapping_add(last.timestamp_offset);
                 return Some(f64::from(mapped.wrapping_sub(newest).cast_signed()));
             }
-            let (old, new) = (self.reports.source(last.layer)?, self.reports.source(layer)?);
+            let old = self.reports.source(last.layer)?;
+            let new = self.reports.source(layer)?;
             let source_newest = newest.wrapping_sub(last.timestamp_offset);
             Some((new.ntp_of(packet.timestamp, rate) - old.ntp_of(source_newest, rate)) * f64::from(rate))
         });

@@ -10,7 +10,8 @@ use std::time::Duration;
 #[test]
 fn audio_starts_at_once_and_needs_rtx_for_retransmission() {
     let now = start();
-    let (mut peer_sender, mut sink) = (peer_sender(now), RecordingSink::default());
+    let mut peer_sender = peer_sender(now);
+    let mut sink = RecordingSink::default();
     let mut subscription = Subscription::new(&section(Kind::Audio), now);
     assert!(subscription.forward(now, 0, &audio(65_536, b"one"), &mut peer_sender, &mut sink).sent);
     assert_eq!(subscription.wants_key_frame(now), None);
@@ -28,7 +29,8 @@ fn audio_starts_at_once_and_needs_rtx_for_retransmission() {
 #[test]
 fn congested_path_carries_no_repairs_of_a_replaced_layer() {
     let now = start();
-    let (mut peer_sender, mut sink) = (peer_sender(now), RecordingSink::default());
+    let mut peer_sender = peer_sender(now);
+    let mut sink = RecordingSink::default();
     let mut subscription = Subscription::new(&section(Kind::Video), now);
     let info = PayloadInfo { key_frame: true, frame_start: true, frame_end: true, ..PayloadInfo::default() };
     let packet = || SourcePacket { codec: Codec::H264, info, ..audio(65_536, b"picture") };
@@ -47,7 +49,8 @@ fn congested_path_carries_no_repairs_of_a_replaced_layer() {
 #[test]
 fn red_is_unwrapped_for_a_receiver_without_red() {
     let now = start();
-    let (mut peer_sender, mut sink) = (peer_sender(now), RecordingSink::default());
+    let mut peer_sender = peer_sender(now);
+    let mut sink = RecordingSink::default();
     let mut subscription = Subscription::new(&section(Kind::Audio), now);
     let red = SourcePacket { codec: Codec::Red, ..audio(65_536, &[111 | 0x80, 0, 0, 2, 111, 1, 1, 9]) };
     assert!(subscription.forward(now, 0, &red, &mut peer_sender, &mut sink).sent);
@@ -59,7 +62,8 @@ fn red_is_unwrapped_for_a_receiver_without_red() {
 #[test]
 fn filtered_spatial_layer_moves_the_marker_and_returns_at_key_frame() {
     let now = start();
-    let (mut peer_sender, mut sink) = (peer_sender(now), RecordingSink::default());
+    let mut peer_sender = peer_sender(now);
+    let mut sink = RecordingSink::default();
     let mut subscription = Subscription::new(&section(Kind::Video), now);
     subscription.set_target(Some(LayerTarget::scalable(1, LayerTarget::ALL)));
     let mut sequence = 65_536;
@@ -106,7 +110,8 @@ fn filtered_spatial_layer_moves_the_marker_and_returns_at_key_frame() {
 #[test]
 fn subscription_follows_a_source_with_new_numbering() {
     let now = start();
-    let (mut peer_sender, mut sink) = (peer_sender(now), RecordingSink::default());
+    let mut peer_sender = peer_sender(now);
+    let mut sink = RecordingSink::default();
     let mut subscription = Subscription::new(&section(Kind::Audio), now);
     for sequence in 900_000..900_010 {
         subscription.forward(now, 0, &audio(sequence, b"a"), &mut peer_sender, &mut sink);
@@ -122,7 +127,8 @@ fn subscription_follows_a_source_with_new_numbering() {
 #[test]
 fn sender_reports_use_the_publishers_clock_and_measure_rtt() {
     let now = start();
-    let (mut peer_sender, mut sink) = (peer_sender(now), RecordingSink::default());
+    let mut peer_sender = peer_sender(now);
+    let mut sink = RecordingSink::default();
     let mut subscription = Subscription::new(&section(Kind::Audio), now);
     let mut report = Vec::new();
     subscription.sender_report(now, 1 << 40, &mut report);
@@ -156,7 +162,8 @@ fn import_of_another_streams_state_is_refused() {
 #[test]
 fn subscription_stops_before_the_indices_of_its_checkpoint() {
     let now = start();
-    let (mut peer_sender, mut sink) = (peer_sender(now), RecordingSink::default());
+    let mut peer_sender = peer_sender(now);
+    let mut sink = RecordingSink::default();
     let mut subscription = Subscription::new(&section(Kind::Audio), now);
     let send =
         |subscription: &mut Subscription, peer_sender: &mut TestPeerSender, sink: &mut RecordingSink, numbers| {
@@ -186,7 +193,8 @@ fn subscription_size_is_limited() {
 #[test]
 fn section_without_transport_feedback_gets_no_transport_numbers() {
     let now = start();
-    let (mut peer_sender, mut sink) = (peer_sender(now), RecordingSink::default());
+    let mut peer_sender = peer_sender(now);
+    let mut sink = RecordingSink::default();
     let mut section = section(Kind::Audio);
     let mut sent = |section: &crate::codec::SendSection| {
         Subscription::new(section, now).forward(now, 0, &audio(65_536, b"one"), &mut peer_sender, &mut sink);
@@ -207,7 +215,8 @@ fn vp9_frame(number: u64, key: bool, sent: impl FnOnce(&SourcePacket<'_>)) {
     let descriptor = (number as u16).to_be_bytes();
     let extension_bytes = [1, 3, 0xc0, descriptor[0], descriptor[1]];
     let mut info = crate::packet::vp9::info(&payload).unwrap();
-    (info.frame_end, info.frame_number) = (true, Some(number as u16));
+    info.frame_end = true;
+    info.frame_number = Some(number as u16);
     sent(&SourcePacket {
         codec: Codec::Vp9,
         info,
@@ -219,7 +228,8 @@ fn vp9_frame(number: u64, key: bool, sent: impl FnOnce(&SourcePacket<'_>)) {
 #[test]
 fn frame_numbers_continue_after_a_long_pause_and_keep_gaps() {
     let now = start();
-    let (mut peer_sender, mut sink) = (peer_sender(now), RecordingSink::default());
+    let mut peer_sender = peer_sender(now);
+    let mut sink = RecordingSink::default();
     peer_sender.extensions =
         crate::codec::ExtensionIds { dependency_descriptor: Some(12), ..crate::codec::ExtensionIds::default() };
     let mut subscription = Subscription::new(&section(Kind::Video), now);
@@ -261,7 +271,8 @@ fn frame_numbers_continue_after_a_long_pause_and_keep_gaps() {
 #[test]
 fn late_rtx_packets_and_the_media_after_them_have_the_mid() {
     let now = start();
-    let (mut peer_sender, mut sink) = (peer_sender(now), RecordingSink::default());
+    let mut peer_sender = peer_sender(now);
+    let mut sink = RecordingSink::default();
     let mut subscription = Subscription::new(&section(Kind::Video), now);
     subscription.set_target(Some(LayerTarget::WHOLE));
     let picture = |sequence| SourcePacket { codec: Codec::H264, ..audio(sequence, b"picture") };

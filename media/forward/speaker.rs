@@ -75,7 +75,9 @@ impl SpeakerMeter {
             0.0
         };
         self.smooth(linear);
-        (self.loudest, self.active_millis, self.observed_millis) = (SILENCE, 0, self.observed_millis - interval);
+        self.loudest = SILENCE;
+        self.active_millis = 0;
+        self.observed_millis -= interval;
     }
 
     /// Returns the smoothed level if the track is speaking.
@@ -88,7 +90,9 @@ impl SpeakerMeter {
     fn decay(&mut self, now: Instant) {
         if now.saturating_duration_since(self.observed_at) >= UPDATE_INTERVAL {
             self.smooth(0.0);
-            (self.loudest, self.active_millis, self.observed_millis) = (SILENCE, 0, 0);
+            self.loudest = SILENCE;
+            self.active_millis = 0;
+            self.observed_millis = 0;
         }
     }
 

@@ -185,7 +185,8 @@ mod tests {
         for index in 0..1500u16 {
             arrivals.record(i64::from(index) * 10, index, 9);
         }
-        let (mut named, mut rounds) = (0, 0);
+        let mut named = 0;
+        let mut rounds = 0;
         while arrivals.due_us().is_some() {
             named += feedback(&mut arrivals, 100_000).len();
             rounds += 1;

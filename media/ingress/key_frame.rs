@@ -32,7 +32,8 @@ impl KeyFrameRequests {
 
     /// Stops requesting: a key frame has started, or the stream has ended.
     pub(super) const fn arrived(&mut self) {
-        (self.until_us, self.is_silent) = (None, false);
+        self.until_us = None;
+        self.is_silent = false;
     }
 
     /// Returns the time of the next request.
@@ -52,7 +53,8 @@ impl KeyFrameRequests {
         if self.due_us(layer).is_none_or(|due| due > at_us) {
             return false;
         }
-        (self.last_us, self.is_silent) = (Some(at_us), true);
+        self.last_us = Some(at_us);
+        self.is_silent = true;
         true
     }
 }

@@ -149,7 +149,8 @@ mod tests {
 
     /// Returns the times of the NACKs for one packet on a path with a round trip of 1 ms, and the packets still missing.
     fn nack_times_ms(kind: Kind, until_ms: i64) -> (Vec<i64>, usize) {
-        let (mut missing, mut times_ms) = (Missing::default(), Vec::new());
+        let mut missing = Missing::default();
+        let mut times_ms = Vec::new();
         missing.add(0, 100..101);
         for at_ms in 0..until_ms {
             let round = missing.take_due(at_ms * 1_000, Some(1_000), (kind, 101), 10, &mut Vec::new());

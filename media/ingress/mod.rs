@@ -200,7 +200,8 @@ impl Ingress {
     }
 
     fn receive(&mut self, at_us: i64, wire: &ReceivedPacket<'_>, is_restored: bool) -> Option<Accepted> {
-        let (header, packet) = (wire.header, wire.packet);
+        let header = wire.header;
+        let packet = wire.packet;
         for decoder in &mut self.flexfec {
             if header.ssrc == decoder.streams.protected_ssrc {
                 decoder.add_media(&self.extensions, header, packet);
@@ -230,7 +231,8 @@ impl Ingress {
             }
             return None;
         };
-        let (codec, nack) = (table.codec, self.requests(table));
+        let codec = table.codec;
+        let nack = self.requests(table);
         let mut media = MediaPacket { sequence: header.sequence, payload, codec, nack, recovered: is_restored };
         if route.repair {
             let (original, _) = packet.get(media.payload.clone())?.split_first_chunk::<2>().or_else(|| {

@@ -180,7 +180,8 @@ mod tests {
 
     #[test]
     fn recovered_packets_count_as_lost_only_in_report_blocks() {
-        let (mut window, mut reception) = (ReceiveWindow::new(), Reception::default());
+        let mut window = ReceiveWindow::new();
+        let mut reception = Reception::default();
         reception.start_intervals(0);
         for wire in 0..8 {
             let recovered = wire == 3 || wire == 5;
@@ -200,7 +201,8 @@ mod tests {
 
     #[test]
     fn report_block_contains_the_sender_report_and_its_age() {
-        let (mut window, mut reception) = (ReceiveWindow::new(), Reception::default());
+        let mut window = ReceiveWindow::new();
+        let mut reception = Reception::default();
         window.insert(0, false);
         reception.count(1, false);
         reception.sender_report = Some(SenderReport { ntp: 0x1234_5678_9abc_def0, rtp: 0, at_us: 0 });

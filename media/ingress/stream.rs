@@ -163,11 +163,14 @@ impl Stream {
 
     /// Keeps the binding and the publisher's clock, and drops the rest of the reception state.
     pub(super) fn reset_reception(&mut self) {
-        (self.announced, self.last_timestamp, self.window) = (false, None, ReceiveWindow::new());
+        self.announced = false;
+        self.last_timestamp = None;
+        self.window = ReceiveWindow::new();
         let sender_report = self.reception.sender_report;
         self.reception = Reception::default();
         self.reception.sender_report = sender_report;
-        (self.missing, self.key_frames) = (Missing::default(), KeyFrameRequests::default());
+        self.missing = Missing::default();
+        self.key_frames = KeyFrameRequests::default();
     }
 
     /// Counts the sequence number of a packet that cannot be used, so that it is not requested again.

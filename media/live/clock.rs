@@ -32,11 +32,14 @@ impl TrackClock {
         self.late_since_us = is_late.then(|| self.late_since_us.unwrap_or(self.last_arrival_us));
         self.last_arrival_us = now_us;
         if self.late_since_us.take_if(|since| now_us - *since > LATE_US).is_some() {
-            (self.fastest_us, self.reported_us) = (None, None);
+            self.fastest_us = None;
+            self.reported_us = None;
         }
         let [previous, present] = self.fastest_us.get_or_insert([offset; 2]);
         if now_us >= self.window_ends_us {
-            (*previous, *present, self.window_ends_us) = (*present, offset, now_us + WINDOW_US);
+            *previous = *present;
+            *present = offset;
+            self.window_ends_us = now_us + WINDOW_US;
         }
         *present = offset.min(*present);
     }
@@ -87,7 +90,9 @@ mod tests {
         let mut clock = TrackClock::default();
         let offsets: Vec<i64> = (0..30_000)
             .map(|number| {
-                let (timestamp, jitter, drift) = (number * 20 * MS, number * 7 % 80 * MS, number * 2);
+                let timestamp = number * 20 * MS;
+                let jitter = number * 7 % 80 * MS;
+                let drift = number * 2;
                 clock.packet(timestamp, timestamp + 100 * MS + jitter + drift);
                 clock.sound_at_us(timestamp) - timestamp
             })
@@ -106,7 +111,8 @@ mod tests {
 
     #[test]
     fn slower_video_is_shown_with_its_sound_unless_its_reports_are_absurd() {
-        let (mut audio, mut video) = (TrackClock::default(), TrackClock::default());
+        let mut audio = TrackClock::default();
+        let mut video = TrackClock::default();
         audio.packet(0, 30 * MS);
         audio.report(5 << 32, 0);
         audio.sound_at_us(0);

@@ -163,7 +163,8 @@ impl Composer {
             return;
         }
         if feed.epoch > self.epoch {
-            (self.epoch, self.grace_ends_us) = (feed.epoch, Some(now_us + EPOCH_GRACE_US));
+            self.epoch = feed.epoch;
+            self.grace_ends_us = Some(now_us + EPOCH_GRACE_US);
             self.room.begin_epoch(feed.epoch);
         }
         for record in feed.records {
@@ -220,7 +221,8 @@ impl Composer {
             for frame in
                 receiver.take_frames(now_us, transit.is_some()).into_iter().filter(|_| self.wanted.contains_key(sid))
             {
-                let (timestamp_us, clock) = (receiver.to_us(frame.timestamp), &mut receiver.clock);
+                let timestamp_us = receiver.to_us(frame.timestamp);
+                let clock = &mut receiver.clock;
                 let is_video = receiver.codec.is_video();
                 let at_us =
                     if is_video { clock.picture_at_us(timestamp_us, transit) } else { clock.sound_at_us(timestamp_us) };
@@ -254,7 +256,8 @@ impl Composer {
             let Some(parameters) = may_start.then(parameters).flatten() else { return };
             self.decoders_started += 1;
             let decoder = self.decoders_started;
-            (track.decoder, track.may_restart_at_us) = (Some(decoder), now_us + RESTART_US_MIN);
+            track.decoder = Some(decoder);
+            track.may_restart_at_us = now_us + RESTART_US_MIN;
             self.decoders.insert(decoder, (Decoding::new(sid.to_owned(), codec, size), track.channel));
             let header = encoded_header(codec, parameters.as_ref());
             self.effects.push_back(Effect::StartDecoder { decoder, size, header });

@@ -70,15 +70,18 @@ impl Engine {
         let start = || {
             let (mut encoder, log) = ffmpeg::encoder(&composition, video_encoder)?;
             let (frames, waiting) = sync_channel(FRAMES_MAX);
-            let (pipe, header) =
-                (encoder.stdin.take(), raw_header(composition.canvas, composition.encoding.frame_rate()));
+            let pipe = encoder.stdin.take();
+            let header = raw_header(composition.canvas, composition.encoding.frame_rate());
             spawn(move || pipe.map(|pipe| write_frames(pipe, &header, &waiting)))?;
             spawn(move || read_tags(encoder, &log, on_event))?;
-            let ((inputs, received), (cards, undrawn)) = (sync_channel(INPUTS_MAX), sync_channel(QUEUE_MAX));
-            let (canvas, drawn) = (composition.canvas, inputs.clone());
+            let (inputs, received) = sync_channel(INPUTS_MAX);
+            let (cards, undrawn) = sync_channel(QUEUE_MAX);
+            let canvas = composition.canvas;
+            let drawn = inputs.clone();
             spawn(move || draw_cards(&folder, canvas, undrawn, &drawn))?;
             let engine = Self { inputs: inputs.clone(), shared: Arc::default() };
-            let (shared, composer) = (Arc::clone(&engine.shared), Composer::new(composition));
+            let shared = Arc::clone(&engine.shared);
+            let composer = Composer::new(composition);
             spawn(move || {
                 Shell { inputs, frames, cards, decoders: BTreeMap::new() }.run(composer, &received, &shared)
             })?;
@@ -117,7 +120,8 @@ struct Shell {
 
 impl Shell {
     fn run(mut self, mut composer: Composer, inputs: &Receiver<Input>, shared: &Shared) {
-        let (started, mut ends_us) = (Instant::now(), i64::MAX);
+        let started = Instant::now();
+        let mut ends_us = i64::MAX;
         let now_us = || started.elapsed().as_micros() as i64;
         while composer.deadline_us() < ends_us {
             let wait = u64::try_from(composer.deadline_us() - now_us()).ok().map(Duration::from_micros);
@@ -175,9 +179,11 @@ fn decode(
 ) -> io::Result<()> {
     let (mut child, log) = ffmpeg::decoder(size)?;
     let (Some(mut pipe), Some(output)) = (child.stdin.take(), child.stdout.take()) else { return Ok(()) };
-    let ((is_read, read), inputs) = (sync_channel::<()>(0), inputs.clone());
+    let (is_read, read) = sync_channel::<()>(0);
+    let inputs = inputs.clone();
     let started = spawn(move || -> io::Result<()> {
-        let (_is_read, mut reader) = (is_read, NutReader::new(BufReader::new(output))?);
+        let _is_read = is_read;
+        let mut reader = NutReader::new(BufReader::new(output))?;
         loop {
             let (at_us, bytes) = reader.frame()?;
             inputs.send(Input::Decoded { decoder, at_us, bytes }).map_err(|_| io::ErrorKind::BrokenPipe)?;

@@ -98,8 +98,10 @@ pub(crate) fn encoder(composition: &Composition, encoder: VideoEncoder) -> io::R
     let pixels = f64::from(canvas.width() * canvas.height()) / (1280.0 * 720.0) * f64::from(rate) / 30.0;
     let kbps = encoding.video_kbps_max.unwrap_or((DEFAULT_KBPS * pixels.sqrt()).min(DEFAULT_KBPS_MAX) as u32);
     let key_frames = (encoding.key_frame_ms.unwrap_or(2_000) * rate / 1_000).max(1);
-    let (profile, threads) = (encoding.profile.unwrap_or("main"), pixels.ceil());
-    let (audio_kbps, audio_hz) = (encoding.audio_kbps.unwrap_or(128), encoding.audio_hz.unwrap_or(48_000));
+    let profile = encoding.profile.unwrap_or("main");
+    let threads = pixels.ceil();
+    let audio_kbps = encoding.audio_kbps.unwrap_or(128);
+    let audio_hz = encoding.audio_hz.unwrap_or(48_000);
     start(&format!(
         "{INPUT} -f matroska -i - -fps_mode cfr -r {rate} -af aresample=async=1 {} -threads {threads} -profile:v {profile} -bf 0 -g {key_frames} \
          -b:v {kbps}k -minrate {kbps}k -maxrate {kbps}k -bufsize {kbps}k -c:a aac -aac_coder fast -b:a {audio_kbps}k -ar {audio_hz} \

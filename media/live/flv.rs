@@ -63,7 +63,8 @@ impl Tag {
     }
 
     fn append(&self, at_ms: u32, out: &mut Vec<u8>) {
-        let (start, [extended, high, middle, low]) = (out.len(), at_ms.to_be_bytes());
+        let start = out.len();
+        let [extended, high, middle, low] = at_ms.to_be_bytes();
         out.extend_from_slice(&self.0);
         out[start + 4..start + 8].copy_from_slice(&[high, middle, low, extended]);
     }
@@ -112,9 +113,12 @@ mod tests {
 
     #[test]
     fn new_file_starts_with_the_headers_and_a_key_frame_at_zero() {
-        let (start, headers) = (20_000_000, [tag(VIDEO, 0, [0x17, 0]), tag(AUDIO, 0, [0xaf, 0])]);
+        let start = 20_000_000;
+        let headers = [tag(VIDEO, 0, [0x17, 0]), tag(AUDIO, 0, [0xaf, 0])];
         let mut writer = FlvWriter::new(headers[..1].to_vec());
-        let (key, delta, sound) = ([0x17, 1], [0x27, 1], [0xaf, 1]);
+        let key = [0x17, 1];
+        let delta = [0x27, 1];
+        let sound = [0xaf, 1];
         let tags =
             [headers[1].clone(), tag(VIDEO, start - 33, delta), tag(VIDEO, start, key), tag(AUDIO, start + 9, sound)];
         let written: Vec<u8> = tags.iter().flat_map(|tag| writer.write(tag)).collect();

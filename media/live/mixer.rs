@@ -22,7 +22,8 @@ impl Mixer {
     pub(crate) fn add(&mut self, from: i64, pcm: &[u8], channel: Channel) {
         let samples = (from - self.position..).zip(pcm.as_chunks::<4>().0);
         for (index, [a, b, c, d]) in samples.filter(|(index, _)| (0..AHEAD_MAX).contains(index)) {
-            let (left, right) = (i32::from(i16::from_le_bytes([*a, *b])), i32::from(i16::from_le_bytes([*c, *d])));
+            let left = i32::from(i16::from_le_bytes([*a, *b]));
+            let right = i32::from(i16::from_le_bytes([*c, *d]));
             let [left, right] = match channel {
                 Channel::Both => [left, right],
                 Channel::Left => [i32::midpoint(left, right), 0],
@@ -49,7 +50,8 @@ impl Mixer {
 #[inline]
 #[must_use]
 pub fn limit(sum: i32) -> i16 {
-    let (level, headroom) = (i64::from(sum).abs(), i64::from(i32::from(i16::MAX) - KNEE));
+    let level = i64::from(sum).abs();
+    let headroom = i64::from(i32::from(i16::MAX) - KNEE);
     let excess = (level - i64::from(KNEE)).max(0);
     ((level - excess + excess * headroom / (excess + headroom)) * i64::from(sum.signum())) as i16
 }

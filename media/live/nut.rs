@@ -66,7 +66,8 @@ impl<R: Read> NutReader<R> {
         let flags = code.flags ^ if code.flags & flag::CODED == 0 { 0 } else { unsigned(input)? };
         let mut field = |flag: u64| (flags & flag != 0).then(|| unsigned(input)).transpose();
         field(flag::STREAM_ID)?;
-        let (pts, size_msb) = (field(flag::CODED_PTS)?, field(flag::SIZE_MSB)?);
+        let pts = field(flag::CODED_PTS)?;
+        let size_msb = field(flag::SIZE_MSB)?;
         field(flag::MATCH_TIME)?;
         let elided = field(flag::HEADER_INDEX)?.unwrap_or(code.elided);
         for _ in 0..field(flag::RESERVED)?.unwrap_or(code.reserved) {
@@ -92,7 +93,8 @@ impl<R: Read> NutReader<R> {
     }
 
     fn packet(&mut self) -> io::Result<()> {
-        let (start_code, length) = (bytes(&mut self.input, 7)?, unsigned(&mut self.input)?);
+        let start_code = bytes(&mut self.input, 7)?;
+        let length = unsigned(&mut self.input)?;
         bytes(&mut self.input, if length > SHORT_BYTES_MAX { 4 } else { 0 })?;
         let body = bytes(&mut self.input, length)?;
         let body = &mut body.as_slice();

@@ -59,7 +59,8 @@ impl Picture {
     pub(crate) fn draw(&mut self, other: &Self, area: TileRect) {
         let opacity = other.bytes.get(other.size.pixels() / 2 * 3..).unwrap_or_default();
         for plane in 0..3 {
-            let ((to_start, divisor), (from_start, _)) = (self.size.plane(plane), other.size.plane(plane));
+            let (to_start, divisor) = self.size.plane(plane);
+            let (from_start, _) = other.size.plane(plane);
             let side = |pixels: u32| pixels as usize / divisor;
             let (width, height) = (side(area.width), side(area.height));
             let (from_width, from_height) = (side(other.size.width), side(other.size.height));

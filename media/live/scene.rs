@@ -59,7 +59,9 @@ pub(crate) struct Room {
 
 impl Room {
     pub(crate) fn new(layout: Layout) -> Self {
-        let (people, tracks, numbers) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
+        let people = Vec::new();
+        let tracks = BTreeMap::new();
+        let numbers = BTreeMap::new();
         Self { layout, people, tracks, numbers, epoch: 0, loudest: None, leading: None }
     }
 
@@ -91,9 +93,13 @@ impl Room {
         let epoch = self.epoch;
         match event {
             Event::Joined { participant: sid, identity, name, is_agent, kind } => match self.person_mut(&sid) {
-                Some(person) => (person.name, person.epoch) = (name, epoch),
+                Some(person) => {
+                    person.name = name;
+                    person.epoch = epoch;
+                }
                 None => {
-                    let (has_sent, spoke_at_us) = (false, None);
+                    let has_sent = false;
+                    let spoke_at_us = None;
                     self.people.push(Person { sid, identity, kind, is_agent, name, has_sent, spoke_at_us, epoch });
                 }
             },
@@ -104,7 +110,8 @@ impl Room {
             }
             Event::Published { track, sid, participant, codec, source } => {
                 self.person_mut(&participant).into_iter().for_each(|person| person.has_sent = true);
-                let (is_video, is_screen) = (codec.is_video(), source == Source::ScreenShare);
+                let is_video = codec.is_video();
+                let is_screen = source == Source::ScreenShare;
                 self.numbers.insert(track, sid.clone());
                 self.tracks.insert(sid, Published { participant, is_video, is_screen, is_muted: false, epoch });
             }

@@ -144,8 +144,8 @@ impl Api {
     }
 
     async fn request_any(&self, path: &str, body: Option<&[u8]>) -> Result<Vec<u8>, Failure> {
-        let (first, mut result) =
-            (self.current.load(Ordering::Relaxed), Err(Failure { status: None, text: "no --url".into() }));
+        let first = self.current.load(Ordering::Relaxed);
+        let mut result = Err(Failure { status: None, text: "no --url".into() });
         for (index, url) in self.access.entrances.in_turn(first).iter().enumerate() {
             result = self.request(url, path, body).await;
             if !result.as_ref().is_err_and(|failure| failure.status.is_none_or(|status| status.is_server_error())) {
@@ -175,7 +175,8 @@ async fn send(url: &str, request: RequestBuilder) -> Result<Vec<u8>, Failure> {
         let cause = std::iter::successors(Some(&error as &dyn std::error::Error), |error| error.source()).last();
         Failure { status: None, text: format!("no answer from {url}: {}", cause.unwrap_or(&error)) }
     };
-    let (mut response, mut body) = (request.send().await.map_err(failed)?, Vec::new());
+    let mut response = request.send().await.map_err(failed)?;
+    let mut body = Vec::new();
     while let Some(chunk) = response.chunk().await.map_err(failed)? {
         body.extend_from_slice(&chunk);
         if body.len() > RESPONSE_BYTES_MAX {

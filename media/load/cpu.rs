@@ -74,7 +74,8 @@ pub(crate) async fn watch_cpu(
     let no_members = api.members().await.err();
     let note = no_members.as_ref().filter(|_| sources.is_empty());
     let note = note.map(|error| format!("The servers' CPU is unknown without --metrics-url or --server-pid: {error}"));
-    let (has_members, (sender, receiver)) = (no_members.is_none(), watch::channel(Vec::new()));
+    let has_members = no_members.is_none();
+    let (sender, receiver) = watch::channel(Vec::new());
     tokio::spawn(async move {
         let mut ticks = interval(Duration::from_secs(1));
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);

@@ -199,7 +199,8 @@ pub(crate) struct Figures {
 impl Figures {
     /// Joins and losses of sessions are those of `whole`, which includes the time before the measurement.
     pub(crate) fn new(plan: &Plan, people: usize, period: &Period, whole: &Counts) -> Self {
-        let (counts, seconds) = (&period.counts, period.length.as_secs_f64());
+        let counts = &period.counts;
+        let seconds = period.length.as_secs_f64();
         let rate = |count: u64| ratio(count as f64, seconds).unwrap_or(0.0);
         let node = |(name, cores): (&String, &Series)| {
             Some(NodeFigures { name: name.clone(), cores: cores.mean()?, peak_cores: cores.peak })
@@ -265,7 +266,8 @@ impl Figures {
 
     /// Figures of media and chat that are beyond their limits.
     pub(crate) fn quality_faults(&self, plan: &Plan) -> Vec<String> {
-        let (max_loss, max_delay) = (plan.max_loss, plan.max_delay.as_secs_f64() * 1e3);
+        let max_loss = plan.max_loss;
+        let max_delay = plan.max_delay.as_secs_f64() * 1e3;
         let tracks = self.tracks_percent.filter(|share| *share < TRACKS_MIN);
         let frames = self.frames_percent.filter(|share| *share < FRAMES_MIN);
         let loss = self.loss_percent.filter(|loss| *loss > max_loss);

@@ -52,7 +52,8 @@ impl Generator {
 
     /// Has people join at the plan's rate, or the last ones leave, until the test has so many.
     pub(crate) fn resize(&mut self, people: usize) -> Result<(), Error> {
-        let (people, now) = (people.min(self.plan.people), Instant::now());
+        let people = people.min(self.plan.people);
+        let now = Instant::now();
         let before = std::mem::replace(&mut self.people, people);
         self.crowd.remove_from(people);
         let valid = self.plan.join_time(people) + self.plan.duration + TOKEN_MARGIN;

@@ -97,9 +97,11 @@ fn mark_distance(highest: f64) -> f64 {
 /// `None` without any value.
 fn plot(title: &str, lines: &[Line], timeline: &[Point]) -> Option<String> {
     let highest = lines.iter().flat_map(|(_, value)| timeline.iter().filter_map(value)).reduce(f64::max)?.max(0.05);
-    let (end, distance) = (timeline.last()?.second.max(5.0), mark_distance(highest));
+    let end = timeline.last()?.second.max(5.0);
+    let distance = mark_distance(highest);
     let marks = (highest / distance).ceil();
-    let (x, y) = (|second: f64| LEFT + WIDTH * second / end, |value: f64| BOTTOM - HEIGHT * value / (marks * distance));
+    let x = |second: f64| LEFT + WIDTH * second / end;
+    let y = |value: f64| BOTTOM - HEIGHT * value / (marks * distance);
     let mut text = format!("<figure><figcaption><b>{title}</b>");
     for (index, (name, _)) in lines.iter().enumerate() {
         let _ = write!(text, "<span><i class=\"series-{index}\"></i>{name}</span>");
@@ -107,7 +109,9 @@ fn plot(title: &str, lines: &[Line], timeline: &[Point]) -> Option<String> {
     let _ = write!(text, "</figcaption><svg viewBox=\"0 0 520 200\" role=\"img\" aria-label=\"{title}\">");
     let digits = (-distance.log10().floor()).max(0.0) as usize;
     for value in (0..=marks as u32).map(|mark| f64::from(mark) * distance) {
-        let (at, right, label) = (y(value), LEFT + WIDTH, LEFT - 6.0);
+        let at = y(value);
+        let right = LEFT + WIDTH;
+        let label = LEFT - 6.0;
         let _ = write!(
             text,
             "<line x1=\"{LEFT}\" x2=\"{right}\" y1=\"{at:.1}\" y2=\"{at:.1}\"/>\
@@ -118,7 +122,8 @@ fn plot(title: &str, lines: &[Line], timeline: &[Point]) -> Option<String> {
         let _ = write!(text, "<text x=\"{:.1}\" y=\"195\" text-anchor=\"middle\">{second:.0} s</text>", x(second));
     }
     for (index, (_, value)) in lines.iter().enumerate() {
-        let (mut path, mut is_drawing) = (String::new(), false);
+        let mut path = String::new();
+        let mut is_drawing = false;
         for points in timeline.chunks(timeline.len().div_ceil(POINTS_MAX)) {
             let value = points.iter().filter_map(value).reduce(f64::max);
             if let Some(value) = value {

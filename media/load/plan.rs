@@ -140,7 +140,8 @@ impl Plan {
     /// Room, tracks and behaviour of a person.
     pub(crate) fn person(&self, number: usize) -> (String, Equipment, Behaviour) {
         let room = self.room_of(number);
-        let (seat, size) = (number - self.first_of(room), self.first_of(room + 1) - self.first_of(room));
+        let seat = number - self.first_of(room);
+        let size = self.first_of(room + 1) - self.first_of(room);
         let publishes = seat < self.publishers;
         let client = Equipment {
             identity: format!("person-{}", number + 1),

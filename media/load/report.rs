@@ -48,8 +48,8 @@ impl Point {
 
 impl Display for Point {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (loss, delay) =
-            (number(self.loss_percent, 2, " %"), number(self.delay_ms.map(|delay| delay.p95), 0, " ms"));
+        let loss = number(self.loss_percent, 2, " %");
+        let delay = number(self.delay_ms.map(|delay| delay.p95), 0, " ms");
         write!(
             out,
             "{} connected, {:.1} Mbit/s, loss {loss}, delay {delay}, cores: servers {}, generator {:.2}",
@@ -122,7 +122,8 @@ impl Report {
         notes.extend(overload.map(|signs| {
             format!("The generator was at its limit: {signs}. The servers may carry more; give it more cores, or add --generators.")
         }));
-        let (passed, steps) = (failures.is_empty(), if plan.until_limit { schedule.steps.clone() } else { Vec::new() });
+        let passed = failures.is_empty();
+        let steps = if plan.until_limit { schedule.steps.clone() } else { Vec::new() };
         Self {
             passed,
             failures,
@@ -288,7 +289,8 @@ mod tests {
             (sample.counts.socket_drops, sample.counts.packets_lost) = if people > 120 { (1, 9) } else { (0, 0) };
         });
         let report = Report::new(&search(), &schedule, Log::default());
-        let (text, page) = (report.to_string(), crate::page(&report));
+        let text = report.to_string();
+        let page = crate::page(&report);
         assert!(
             text.ends_with(
                 "Passed: 120 people in 6 rooms, 0.0 Mbit/s, 1000 people per core. The limit was the generator.\n"

@@ -60,7 +60,8 @@ pub async fn run(
     stop: impl Future<Output = ()>,
     mut progress: impl FnMut(&str),
 ) -> Result<Report, Error> {
-    let (api, mut stop) = (Arc::new(Api::new(access.clone())?), std::pin::pin!(stop));
+    let api = Arc::new(Api::new(access.clone())?);
+    let mut stop = std::pin::pin!(stop);
     let mut test = tokio::select! {
         test = Test::prepare(access, plan, options, &api, &mut progress) => test?,
         () = &mut stop => return Err(Error::Stopped),
@@ -100,10 +101,12 @@ impl Test {
     }
 
     async fn resize(&mut self, people: usize, progress: &mut impl FnMut(&str)) -> Result<(), Error> {
-        let (first, rooms) = (self.plan.room_name(0), self.plan.rooms_of(people));
+        let first = self.plan.room_name(0);
+        let rooms = self.plan.rooms_of(people);
         let further = if rooms > 1 { format!(" to {}", self.plan.room_name(rooms - 1)) } else { String::new() };
         progress(&format!("{people} people in {first}{further}"));
-        let (order, generator) = (Order::Resize(people), &mut self.generator);
+        let order = Order::Resize(people);
+        let generator = &mut self.generator;
         let (others, own) = tokio::join!(ask_all(&mut self.followers, &order), async { generator.resize(people) });
         others.and(own)
     }
@@ -114,13 +117,16 @@ impl Test {
         mut stop: impl Future<Output = ()> + Unpin,
         progress: &mut impl FnMut(&str),
     ) -> Result<(), Error> {
-        let (start, mut before, mut ticks) = (Instant::now(), Duration::ZERO, interval(Duration::from_secs(1)));
+        let start = Instant::now();
+        let mut before = Duration::ZERO;
+        let mut ticks = interval(Duration::from_secs(1));
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         ticks.reset();
         self.resize(self.schedule.people(), progress).await?;
         loop {
             ticks.tick().await;
-            let (now, order) = (start.elapsed(), Order::Sample(self.access.entrances.named()));
+            let now = start.elapsed();
+            let order = Order::Sample(self.access.entrances.named());
             let (own, others) = tokio::join!(self.generator.sample(), ask_all(&mut self.followers, &order));
             let mut sample = own?;
             sample.add(&others?);
@@ -135,7 +141,8 @@ impl Test {
             let effect = self.schedule.handle(&tick, now);
             if self.log.timeline.len().is_multiple_of(PROGRESS_TICKS) || phase != self.schedule.phase_name() {
                 let refused = NonZero::new(self.schedule.refused()).map(|people| format!("; {people} refused"));
-                let (second, phase) = (point.second, self.schedule.phase_name());
+                let second = point.second;
+                let phase = self.schedule.phase_name();
                 progress(&format!("{second:4.0} s  {phase:9}  {point}{}", refused.unwrap_or_default()));
             }
             match effect {
@@ -150,7 +157,8 @@ impl Test {
 
 /// Refuses a cluster in use, and one of which no URL answers. Returns a note for each URL that does not.
 async fn check_cluster(api: &Api, urls: &[String], plan: &Plan, allow_busy: bool) -> Result<Vec<String>, Error> {
-    let (mut errors, mut has_answer) = (Vec::new(), false);
+    let mut errors = Vec::new();
+    let mut has_answer = false;
     for listed in futures_util::future::join_all(urls.iter().map(|url| api.rooms(Some(url)))).await {
         let Ok(rooms) = listed.map_err(|error| errors.push(error.to_string())) else { continue };
         has_answer = true;

@@ -116,7 +116,8 @@ impl Schedule {
                 }
             }
             Phase::Settling { since } => {
-                let (waited, period) = (now.saturating_sub(*since) + SLACK, Period::of(tick));
+                let waited = now.saturating_sub(*since) + SLACK;
+                let period = Period::of(tick);
                 let figures = Figures::new(&self.plan, self.people, &period, &period.counts);
                 let has_settled = figures.quality_faults(&self.plan).is_empty();
                 let is_decided = has_settled || !figures.session_faults().is_empty();
@@ -128,7 +129,8 @@ impl Schedule {
             Phase::Measuring { period, may_repeat } => {
                 period.add(tick);
                 if period.length + SLACK >= length {
-                    let (may_repeat, step) = (*may_repeat, self.current_step());
+                    let may_repeat = *may_repeat;
+                    let step = self.current_step();
                     let is_clean = step.faults.is_empty() && step.figures.generator_overload.is_none();
                     if !may_repeat || is_clean || !step.figures.session_faults().is_empty() {
                         self.steps.push(step);
@@ -192,7 +194,9 @@ impl Schedule {
             return self.finish(Limit::Time);
         }
         let until = now + self.plan.join_time(people.saturating_sub(self.people)) + JOIN_PATIENCE;
-        (self.people, self.phase, self.whole) = (people, Phase::Joining { until }, Period::default());
+        self.people = people;
+        self.phase = Phase::Joining { until };
+        self.whole = Period::default();
         Effect::Resize(people)
     }
 
@@ -206,7 +210,8 @@ impl Schedule {
 
 /// Factor to the number of people that would load the servers or the generator to the target.
 fn growth(figures: &Figures) -> f64 {
-    let (server, generator) = (figures.server_load(), figures.generator_busy_percent / 100.0);
+    let server = figures.server_load();
+    let generator = figures.generator_busy_percent / 100.0;
     let most = if server.is_some() { GROWTH_MAX } else { GROWTH_BLIND };
     (TARGET_LOAD / generator.max(server.unwrap_or(0.0))).clamp(GROWTH_MIN, most)
 }
@@ -223,7 +228,8 @@ pub(crate) mod tests {
     pub(crate) fn play(plan: &Plan, change: impl Fn(usize, u64, &mut Sample)) -> (Schedule, u64) {
         let mut schedule = Schedule::new(plan.clone());
         for second in 1.. {
-            let (people, counts) = (schedule.people(), Counts { packets_received: 100, ..Counts::default() });
+            let people = schedule.people();
+            let counts = Counts { packets_received: 100, ..Counts::default() };
             let mut sample = Sample {
                 counts,
                 connected: people as u64,
@@ -265,7 +271,10 @@ pub(crate) mod tests {
     fn an_overloaded_generator_is_named_whether_or_not_quality_falls() {
         let signs: [fn(&mut Sample); 3] = [
             |sample| sample.busy_permille = 990,
-            |sample| (sample.counts.socket_drops, sample.counts.packets_lost) = (9, 9),
+            |sample| {
+                sample.counts.socket_drops = 9;
+                sample.counts.packets_lost = 9;
+            },
             |sample| {
                 sample.counts.lateness.record_us(300_000);
                 sample.tracks /= 2;
@@ -314,8 +323,10 @@ pub(crate) mod tests {
 
     #[test]
     fn a_test_ends_when_everybody_was_refused() {
-        let (schedule, seconds) =
-            play(&plan(Preset::Call, 10), |_, _, sample| (sample.connected, sample.counts.refused) = (0, 5));
+        let (schedule, seconds) = play(&plan(Preset::Call, 10), |_, _, sample| {
+            sample.connected = 0;
+            sample.counts.refused = 5;
+        });
         let faults = &schedule.steps[0].faults;
         assert!(seconds == 2 && faults.contains(&"10 of 10 people refused".to_owned()), "{seconds}: {faults:?}");
     }

@@ -109,7 +109,8 @@ pub(crate) async fn gather(
     progress: &mut impl FnMut(&str),
 ) -> Result<Vec<Link>, Error> {
     let failed = |error| Error::Sharing(format!("cannot listen on {address}: {error}"));
-    let (listener, mut followers) = (TcpListener::bind(address).await.map_err(failed)?, Vec::new());
+    let listener = TcpListener::bind(address).await.map_err(failed)?;
+    let mut followers = Vec::new();
     progress(&format!("waiting for the other generators on {}", listener.local_addr().map_err(failed)?));
     let all = async {
         while followers.len() + 1 < count.get() {
@@ -183,7 +184,8 @@ async fn obey(
     }
     loop {
         let order = link.receive(if generator.is_some() { 2 * ANSWER_TIME } else { 2 * GATHER_TIME }).await?;
-        let (is_last, done) = (matches!(order, Order::Leave), |()| Sample::default());
+        let is_last = matches!(order, Order::Leave);
+        let done = |()| Sample::default();
         let result = match (order, generator.as_mut()) {
             (Order::Start(plan, share), None) => Generator::start(access.clone(), plan, share, threads)
                 .map(|started| *generator = Some(started))

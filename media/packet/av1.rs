@@ -13,7 +13,9 @@ const LEB128_MAX: u32 = 8;
 pub fn info(payload: &[u8]) -> Result<PayloadInfo, PayloadError> {
     let mut cursor = Cursor::new(payload);
     let header = cursor.byte()?;
-    let (continues, announced, starts) = (header & 0x80 != 0, usize::from(header >> 4 & 0x03), header & 0x08 != 0);
+    let continues = header & 0x80 != 0;
+    let announced = usize::from(header >> 4 & 0x03);
+    let starts = header & 0x08 != 0;
     if continues && starts {
         return Err(PayloadError::Malformed("an av1 packet that both continues and starts a sequence"));
     }

@@ -150,7 +150,8 @@ fn read_structure(bits: &mut Bits<'_>) -> Result<Structure, DependencyError> {
     let offset = bits.byte(6)?;
     let target_count = usize::from(bits.byte(5)?) + 1;
     let mut templates = Vec::new();
-    let (mut spatial, mut temporal) = (0, 0);
+    let mut spatial = 0;
+    let mut temporal = 0;
     loop {
         if templates.len() == TEMPLATES_MAX {
             return Err(DependencyError::TooMany("templates"));
@@ -159,7 +160,10 @@ fn read_structure(bits: &mut Bits<'_>) -> Result<Structure, DependencyError> {
         match bits.read(2)? {
             0 => {}
             1 => temporal += 1,
-            2 => (spatial, temporal) = (spatial + 1, 0),
+            2 => {
+                spatial += 1;
+                temporal = 0;
+            }
             _ => break,
         }
         if spatial > SPATIAL_MAX || temporal > TEMPORAL_MAX {
@@ -208,7 +212,8 @@ fn read_structure(bits: &mut Bits<'_>) -> Result<Structure, DependencyError> {
 
 /// Parses the indication of each decode target: 0 not present, 1 discardable, 2 switch, 3 required.
 fn read_indications(bits: &mut Bits<'_>, targets: usize) -> Result<(u32, u32), DependencyError> {
-    let (mut present, mut switch) = (0, 0);
+    let mut present = 0;
+    let mut switch = 0;
     for target in 0..targets.min(32) {
         let indication = bits.read(2)?;
         present |= u32::from(indication != 0) << target;

@@ -30,7 +30,8 @@ impl<'a> Repair<'a> {
         if head[0] & 0xc0 != 0 || streams != 1 {
             return None;
         }
-        let (mut mask, mut offset) = (0, 0);
+        let mut mask = 0;
+        let mut offset = 0;
         for length in MASK_PARTS {
             let (part, rest) = body.split_at_checked(length)?;
             body = rest;
@@ -41,7 +42,8 @@ impl<'a> Repair<'a> {
                 offset += 1;
             }
             if is_last {
-                let (ssrc, base) = (u32::from_be_bytes([s0, s1, s2, s3]), u16::from_be_bytes([b0, b1]));
+                let ssrc = u32::from_be_bytes([s0, s1, s2, s3]);
+                let base = u16::from_be_bytes([b0, b1]);
                 return Some(Self { ssrc, base, mask, head, body });
             }
         }
@@ -55,7 +57,8 @@ impl<'a> Repair<'a> {
 
     /// Restores the packet `lost` from all other protected packets, which `received` returns by their sequence numbers.
     pub fn restore<'b>(&self, lost: u16, received: impl Fn(u16) -> Option<&'b [u8]>) -> Option<Vec<u8>> {
-        let (mut head, mut body) = (self.head, self.body.to_vec());
+        let mut head = self.head;
+        let mut body = self.body.to_vec();
         for sequence in self.protected().filter(|sequence| *sequence != lost) {
             let (&[first, second, _, _, t0, t1, t2, t3, ..], rest) =
                 received(sequence)?.split_first_chunk::<FIXED_HEADER_LENGTH>()?;

@@ -17,7 +17,8 @@ const FRAGMENTATION: u8 = 49;
 /// Parses the NAL unit types. `key_frame` is true where a parameter set or an IRAP picture starts.
 pub fn info(payload: &[u8]) -> Result<PayloadInfo, PayloadError> {
     let mut cursor = Cursor::new(payload);
-    let (first, second) = (cursor.byte()?, cursor.byte()?);
+    let first = cursor.byte()?;
+    let second = cursor.byte()?;
     let mut info = PayloadInfo { temporal: (second & 0x07).saturating_sub(1), ..PayloadInfo::default() };
     match first >> 1 & 0x3f {
         AGGREGATION => {

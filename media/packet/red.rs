@@ -90,7 +90,8 @@ pub fn redundant(payload: &[u8]) -> impl Iterator<Item = Redundant> {
     let mut distance = blocks.clone().map_or(0, |blocks| blocks.count() as u64);
     blocks.into_iter().flatten().filter_map(move |block| {
         let range = start..start + block.payload.len();
-        (start, distance) = (range.end, distance.saturating_sub(1));
+        start = range.end;
+        distance = distance.saturating_sub(1);
         let timestamp_offset = block.timestamp_offset;
         (distance > 0 && !range.is_empty()).then_some(Redundant { distance, timestamp_offset, range })
     })

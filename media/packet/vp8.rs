@@ -102,15 +102,16 @@ mod tests {
     }
 
     proptest! {
-        #[test]
-        fn rewritten_descriptor_round_trips(bytes in proptest::collection::vec(any::<u8>(), 0..12), id in 0u16..0x8000, tl0: u8) {
-            let mut copy = bytes.clone();
-            if rewrite(&mut copy, Some(id), Some(tl0)).is_ok() {
-                let (before, after) = (info(&bytes).unwrap(), info(&copy).unwrap());
-                prop_assert_eq!(after.tl0_picture_index, before.tl0_picture_index.map(|_| tl0));
-                prop_assert_eq!(after.picture_id, before.picture_id.map(|(_, width)| (if width == 7 { id & 0x7f } else { id }, width)));
-                prop_assert_eq!(after.key_frame, before.key_frame);
+            #[test]
+            fn rewritten_descriptor_round_trips(bytes in proptest::collection::vec(any::<u8>(), 0..12), id in 0u16..0x8000, tl0: u8) {
+                let mut copy = bytes.clone();
+                if rewrite(&mut copy, Some(id), Some(tl0)).is_ok() {
+                    let before = info(&bytes).unwrap();
+    let after = info(&copy).unwrap();
+                    prop_assert_eq!(after.tl0_picture_index, before.tl0_picture_index.map(|_| tl0));
+                    prop_assert_eq!(after.picture_id, before.picture_id.map(|(_, width)| (if width == 7 { id & 0x7f } else { id }, width)));
+                    prop_assert_eq!(after.key_frame, before.key_frame);
+                }
             }
         }
-    }
 }

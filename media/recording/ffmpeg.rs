@@ -67,7 +67,8 @@ impl Log {
     /// # Errors
     /// If there is no pipe or thread left.
     pub fn of(command: &mut Command) -> io::Result<Self> {
-        let ((mut reader, writer), log) = (io::pipe()?, Self::default());
+        let (mut reader, writer) = io::pipe()?;
+        let log = Self::default();
         command.stderr(writer);
         let shared = Arc::clone(&log.0);
         std::thread::Builder::new().name("ffmpeg log".to_owned()).spawn(move || {
@@ -103,7 +104,8 @@ mod tests {
             command().unwrap().args("-v error -f lavfi -i anullsrc -t 60 -f s16le -".split(' ')).spawn().unwrap();
         child.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
         let read = |name| std::fs::read_to_string(format!("/proc/{}/{name}", child.id())).unwrap();
-        let (limits, stat) = (read("limits"), read("stat"));
+        let limits = read("limits");
+        let stat = read("stat");
         child.kill().and_then(|()| child.wait()).unwrap();
         let niceness =
             |stat: &str| stat.rsplit(") ").next().unwrap().split(' ').nth(16).unwrap().parse::<i32>().unwrap();

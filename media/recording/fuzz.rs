@@ -36,7 +36,9 @@ pub fn fuzz_log(bytes: &[u8]) {
 pub fn fuzz_depacketize(bytes: &[u8]) {
     let Some((&first, rest)) = bytes.split_first() else { return };
     let codec = Codec::ALL[usize::from(first) % Codec::ALL.len()];
-    let (mut depacketizer, mut frames, mut timestamp) = (Depacketizer::new(codec), Vec::new(), 0);
+    let mut depacketizer = Depacketizer::new(codec);
+    let mut frames = Vec::new();
+    let mut timestamp = 0;
     for (flags, payload) in chunks(rest) {
         timestamp += i64::from(flags >> 4) * 960;
         if flags & 1 != 0 {
@@ -55,7 +57,9 @@ pub fn fuzz_remux(bytes: &[u8]) {
     let mut scan = LogScan::default();
     scan.segment(&SegmentHeader { name: SegmentName { epoch: 1, number: 0 }, started_unix_us: 0, salt: 0 }, 0);
     for (track, codec) in (0..).zip(Codec::ALL) {
-        let (sid, participant, source) = (String::new(), String::new(), Source::Unknown);
+        let sid = String::new();
+        let participant = String::new();
+        let source = Source::Unknown;
         let content = Content::Event(Event::Published { track, sid, participant, codec, source });
         scan.record(&Record { elapsed: Duration::ZERO, track: 0, content });
     }
@@ -78,7 +82,8 @@ pub fn fuzz_remux(bytes: &[u8]) {
     records.iter().for_each(|record| scan.record(record));
     let Some(scan) = scan.finish() else { return };
     for ((_, number), (track, clock)) in scan.tracks {
-        let (mut writer, mut written) = (TrackWriter::new(track.codec, clock), 0);
+        let mut writer = TrackWriter::new(track.codec, clock);
+        let mut written = 0;
         for record in records.iter().filter(|record| record.track == number) {
             if let Content::Rtp(bytes) = record.content
                 && let Ok(packet) = RtpPacket::parse(bytes)

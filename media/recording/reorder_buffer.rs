@@ -63,7 +63,8 @@ impl ReorderBuffer {
     pub fn packet(&mut self, sequence: i64, timestamp: i64, packet: &RtpPacket<'_>, arrival_us: i64) {
         self.newest_us = self.newest_us.max(arrival_us);
         if self.next.is_none_or(|next| sequence >= next) {
-            let (marker, payload) = (packet.marker, packet.payload.to_vec());
+            let marker = packet.marker;
+            let payload = packet.payload.to_vec();
             self.waiting.entry(sequence).or_insert(BufferedPacket { timestamp, marker, payload, arrival_us });
         }
     }
@@ -98,7 +99,8 @@ mod tests {
     use super::*;
 
     fn run(packets: &[(i64, i64)]) -> Vec<String> {
-        let (mut buffer, mut out) = (ReorderBuffer::new(2_000_000), Vec::new());
+        let mut buffer = ReorderBuffer::new(2_000_000);
+        let mut out = Vec::new();
         let mut drain = |buffer: &mut ReorderBuffer| {
             while let Some(next) = buffer.pop() {
                 out.push(match next {

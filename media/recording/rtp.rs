@@ -99,7 +99,8 @@ impl Unwrapper {
             }
         };
         let Self { last, .. } = self;
-        let (sequence, timestamp) = (packet.sequence, packet.timestamp);
+        let sequence = packet.sequence;
+        let timestamp = packet.timestamp;
         *last = Some(Last { sequence, timestamp, extended_sequence, extended_timestamp, arrival_us });
         (extended_sequence, extended_timestamp)
     }

@@ -62,7 +62,8 @@ impl ChunkReader {
             let missing = header.length.checked_sub(body.len()).ok_or(RtmpError::Malformed("a message has shrunk"))?;
             let Some(payload) = take(&mut rest, missing.min(self.chunk_bytes)) else { return Ok(None) };
             body.extend_from_slice(payload);
-            (*known, *input) = (header, rest);
+            *known = header;
+            *input = rest;
             if body.len() == header.length {
                 return Ok(Some(Message { kind: header.kind, at_ms: header.at_ms, body: std::mem::take(body) }));
             }
@@ -84,7 +85,8 @@ impl ChunkReader {
             header.is_extended = header.delta_ms == EXTENDED;
         }
         if format <= 1 {
-            (header.length, header.kind) = (take_number(bytes, 3)? as usize, take_number(bytes, 1)? as u8);
+            header.length = take_number(bytes, 3)? as usize;
+            header.kind = take_number(bytes, 1)? as u8;
         }
         if format == 0 {
             take(bytes, 4)?;
@@ -94,7 +96,8 @@ impl ChunkReader {
             let mut rest = *bytes;
             let extended = take_number(&mut rest, 4)?;
             if format < 3 || is_first || extended == header.delta_ms {
-                (header.delta_ms, *bytes) = (extended, rest);
+                header.delta_ms = extended;
+                *bytes = rest;
             }
         }
         if is_first {

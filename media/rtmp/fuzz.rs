@@ -10,7 +10,8 @@ use crate::{Event, Session};
 /// If a payload is too large for a datagram.
 pub fn fuzz_session(data: &[u8]) {
     let Some((size, bytes)) = data.split_first() else { return };
-    let (mut session, mut packetizer) = (Session::default(), Packetizer::default());
+    let mut session = Session::default();
+    let mut packetizer = Packetizer::default();
     session.receive(&[3; 1 + 2 * HANDSHAKE_BYTES]);
     for piece in bytes.chunks(usize::from(*size) + 1) {
         session.receive(piece);

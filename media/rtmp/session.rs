@@ -57,7 +57,8 @@ impl Media {
     /// The FLV tag, at another time.
     #[must_use]
     pub fn flv_tag(&self, at_ms: u32) -> Vec<u8> {
-        let (length, [extended, high, middle, low]) = (self.body.len() as u32, at_ms.to_be_bytes());
+        let length = self.body.len() as u32;
+        let [extended, high, middle, low] = at_ms.to_be_bytes();
         let time = [high, middle, low, extended, 0, 0, 0];
         [&[self.kind as u8][..], &length.to_be_bytes()[1..], &time, &self.body, &(length + 11).to_be_bytes()].concat()
     }

@@ -20,7 +20,8 @@ fn publish(key: &str) -> Vec<u8> {
 }
 
 fn play(bytes: &[u8], piece: usize) -> Result<Vec<Event>, RtmpError> {
-    let (mut session, mut events) = (Session::default(), Vec::new());
+    let mut session = Session::default();
+    let mut events = Vec::new();
     for piece in [&[3; 1 + 2 * HANDSHAKE_BYTES], bytes].concat().chunks(piece) {
         session.receive(piece);
         while let Some(event) = session.poll_event()? {

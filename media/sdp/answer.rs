@@ -239,7 +239,8 @@ impl Answerer {
     fn sender(&self, section: &AnsweredSection) -> Option<SendSection> {
         let subscription = self.subscriptions.iter().find(|s| s.mid.as_ref() == Some(&section.mid))?;
         let SubscribedTrack { track, kind, ssrc, rtx_ssrc, may_build_red, .. } = subscription.track;
-        let (mid, payloads) = (section.mid.clone(), section.sent_payloads(&subscription.track));
+        let mid = section.mid.clone();
+        let payloads = section.sent_payloads(&subscription.track);
         Some(SendSection {
             mid,
             track,
@@ -348,13 +349,15 @@ impl Answerer {
                 |s: &&AnsweredSection| s.receiving.available && s.kind == Some(kind) && !before.contains_key(&s.mid);
             u32::try_from(self.sections.iter().filter(fresh).count()).unwrap_or(u32::MAX)
         };
-        let (audios, videos) = (new(Kind::Audio), new(Kind::Video));
+        let audios = new(Kind::Audio);
+        let videos = new(Kind::Video);
         self.offer_requested = false;
         self.requested = (self.requested.0.saturating_sub(audios), self.requested.1.saturating_sub(videos));
         self.offers_without_sections =
             if audios + videos > 0 || self.requested == (0, 0) { 0 } else { self.offers_without_sections + 1 };
         if self.offers_without_sections >= MAX_OFFERS_WITHOUT_SECTIONS {
-            (self.requested, self.offers_without_sections) = ((0, 0), 0);
+            self.requested = (0, 0);
+            self.offers_without_sections = 0;
         }
     }
 

@@ -51,7 +51,8 @@ fn priority(candidate: &Candidate, index: u16, local_preference: u16) -> u32 {
 /// Returns the value of a candidate attribute: the text after `a=`, and LiveKit's trickled `candidate` field.
 #[must_use]
 pub fn candidate_line(candidate: &Candidate, index: u16, local_preference: u16) -> String {
-    let (ip, port) = (candidate.address.ip(), candidate.address.port());
+    let ip = candidate.address.ip();
+    let port = candidate.address.port();
     let transport = if candidate.tcp { "tcp" } else { "udp" };
     let priority = priority(candidate, index, local_preference);
     let mut line = format!("candidate:{} 1 {transport} {priority} {ip} {port} typ ", index + 1);
@@ -120,7 +121,8 @@ mod tests {
 
     #[test]
     fn candidate_priorities_rise_with_each_generation() {
-        let (old, new) = (next_local_preference(None), next_local_preference(Some(next_local_preference(None))));
+        let old = next_local_preference(None);
+        let new = next_local_preference(Some(next_local_preference(None)));
         for tcp in [false, true] {
             for (before, after) in [(false, false), (false, true), (true, false), (true, true)] {
                 let [before, after] = [before, after].map(|reflexive| candidate(tcp, "192.0.2.1:1", reflexive));

@@ -131,7 +131,8 @@ fn mismatch(wanted: &str, offered: &Payload) -> Option<u8> {
     if offered.codec != Codec::H264 || wanted.is_empty() {
         return Some(0);
     }
-    let ((want, want_mode), (have, have_mode)) = (h264(wanted), h264(&offered.fmtp));
+    let (want, want_mode) = h264(wanted);
+    let (have, have_mode) = h264(&offered.fmtp);
     let mode = if want_mode == have_mode { 0 } else { 1 };
     // Decoders of a higher profile also decode the lower ones. Chromium's decoders accept all of them, whatever profile
     // they name.

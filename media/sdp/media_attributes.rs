@@ -24,7 +24,8 @@ pub(super) fn rtpmap(section: &mut Section, value: &str, line: usize) -> Result<
     // Ignore payload types that the `m=` line does not list.
     let Some(format) = format_of(section, pt) else { return Ok(()) };
     let mut parts = encoding.trim().split('/');
-    let (name, clock_rate) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default().parse());
+    let name = parts.next().unwrap_or_default();
+    let clock_rate = parts.next().unwrap_or_default().parse();
     let (true, Ok(clock_rate)) = (is_token(name), clock_rate) else {
         return Err(SdpError::Malformed { line, reason: "a=rtpmap needs a name and a clock rate" });
     };

@@ -111,7 +111,8 @@ impl Offerer {
         let sections = read.into_iter().enumerate();
         self.sections =
             sections.map(|(index, (old, track))| OfferedSection::resumed(index, &old, track, &self.policy)).collect();
-        (self.resumed, self.changed) = (true, true);
+        self.resumed = true;
+        self.changed = true;
         Ok(())
     }
 
@@ -209,7 +210,8 @@ impl Offerer {
             self.assign(track);
         }
         let sections: Vec<LocalSection> = self.sections.iter_mut().map(|s| s.compose(&self.policy)).collect();
-        (self.resumed, self.changed) = (false, false);
+        self.resumed = false;
+        self.changed = false;
         self.outstanding = true;
         self.version += 1;
         let head = SessionHeader {
@@ -296,7 +298,8 @@ impl Offerer {
     }
 
     fn apply_section(&mut self, answer: &Description, index: usize) {
-        let (theirs, ours) = (&answer.sections[index], &mut self.sections[index]);
+        let theirs = &answer.sections[index];
+        let ours = &mut self.sections[index];
         let refused = theirs.rejected || (theirs.media.kind().is_some() && !answer.bundled(index));
         ours.needs_inactive = ours.offered_sending;
         ours.rejected |= refused;

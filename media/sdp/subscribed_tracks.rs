@@ -105,7 +105,8 @@ pub(super) fn missing_sections(
         let unused = free().filter(|section| section.kind == Some(kind)).count();
         (u32::try_from(waiting.saturating_sub(unused)).unwrap_or(u32::MAX), waiting > 0 && unused > 0)
     };
-    let ((audios, audio_offer), (videos, video_offer)) = (of(Kind::Audio), of(Kind::Video));
+    let (audios, audio_offer) = of(Kind::Audio);
+    let (videos, video_offer) = of(Kind::Video);
     let leaving = sections.iter().any(|section| section.receiving.needs_inactive && !taken.contains(&section.mid));
     let has_new_codecs = subscriptions.iter().any(|subscription| subscription.has_new_codecs);
     MissingSections { audios, videos, offer: audio_offer || video_offer || leaving || has_new_codecs }

@@ -114,7 +114,9 @@ impl CheckedSection<'_> {
 
 fn parse_media(value: &str) -> Option<CheckedSection<'_>> {
     let mut words = value.split(' ');
-    let (media, port, protocol) = (words.next()?, words.next()?.parse::<u16>().ok()?, words.next()?);
+    let media = words.next()?;
+    let port = words.next()?.parse::<u16>().ok()?;
+    let protocol = words.next()?;
     let formats: Vec<&str> = words.collect();
     // A rejected section repeats the protocol of its offer (RFC 3264 §6), which may have no slash, for example `udp`
     // (RFC 8866 §5.14).

@@ -225,7 +225,9 @@ pub(crate) fn unquoted(text: &str) -> String {
 
 /// Splits at separators outside quotes and angle brackets.
 pub(crate) fn split_unquoted(text: &str, separator: char) -> impl Iterator<Item = &str> {
-    let (mut is_quoted, mut is_escaped, mut is_in_uri) = (false, false, false);
+    let mut is_quoted = false;
+    let mut is_escaped = false;
+    let mut is_in_uri = false;
     let is_separator = move |it: char| {
         match it {
             _ if is_escaped => is_escaped = false,

@@ -34,7 +34,8 @@ impl Credentials {
             _ => return None,
         };
         let secret = hash(format!("{}:{}:{}", self.username, field(header, "realm")?, self.password));
-        let (nonce, request) = (field(header, "nonce")?, hash(format!("{method}:{}", field(header, "uri")?)));
+        let nonce = field(header, "nonce")?;
+        let request = hash(format!("{method}:{}", field(header, "uri")?));
         Some(hash(match field(header, "qop") {
             Some(qop) => {
                 format!("{secret}:{nonce}:{}:{}:{qop}:{request}", field(header, "nc")?, field(header, "cnonce")?)

@@ -10,7 +10,8 @@ use std::time::Instant;
 pub(crate) fn dialog(port: u16, peer_port: u16) -> Dialog {
     let [address, peer] = [port, peer_port].map(|port| SocketAddr::from(([192, 0, 2, 1], port)));
     let policy = MediaPolicy { codecs: Codec::ALL.into(), encryption: Encryption::Allow };
-    let (local, peer) = (Local { transport: Transport::Udp, address }, Peer::new(Transport::Udp, peer));
+    let local = Local { transport: Transport::Udp, address };
+    let peer = Peer::new(Transport::Udp, peer);
     let credentials = Credentials { username: "user".into(), password: "secret".into() };
     Dialog::idle(port.to_string(), local, peer, credentials, Negotiation::new(address, policy))
 }

@@ -129,7 +129,8 @@ impl Message {
         let Some(end) = bytes.windows(4).take(MESSAGE_BYTES_MAX).position(|it| it == b"\r\n\r\n") else {
             return Err(if bytes.len() < MESSAGE_BYTES_MAX { ParseError::Incomplete } else { ParseError::TooLarge });
         };
-        let (mut message, start) = (Self::parse_head(&text(&bytes[..end])).ok_or(ParseError::Malformed)?, end + 4);
+        let mut message = Self::parse_head(&text(&bytes[..end])).ok_or(ParseError::Malformed)?;
+        let start = end + 4;
         let end = match message.header("Content-Length") {
             Some(length) => start.saturating_add(length.parse().map_err(|_| ParseError::Malformed)?),
             None if is_datagram => bytes.len(),
@@ -144,7 +145,8 @@ impl Message {
     }
 
     fn parse_head(head: &str) -> Option<Self> {
-        let (mut lines, mut message) = (head.trim_start().split("\r\n"), Self::default());
+        let mut lines = head.trim_start().split("\r\n");
+        let mut message = Self::default();
         let first = lines.next()?;
         for line in lines {
             if line.starts_with([' ', '\t']) {
@@ -157,7 +159,9 @@ impl Message {
             message = message.with(long.map_or(name.trim_end(), |(_, long)| long), value.trim());
         }
         let (sequence, method) = message.header("CSeq")?.split_once([' ', '\t'])?;
-        (message.sequence, message.method) = (sequence.parse().ok()?, method.trim().to_owned());
+        let sequence = sequence.parse().ok()?;
+        message.method = method.trim().to_owned();
+        message.sequence = sequence;
         message.remove("CSeq");
         message.status = Status::parse(first);
         if message.status.is_none() {

@@ -117,7 +117,8 @@ impl Negotiation {
         let reject =
             |it: &Section<'_>| format!("m={} 0 {} {}\r\n", it.kind, it.protocol, it.formats.first().unwrap_or(&"0"));
         self.rejected = (sections[..at].iter().map(reject).collect(), sections[at + 1..].iter().map(reject).collect());
-        (self.agreement, self.is_savp) = (Some(agreement), sections[at].protocol == "RTP/SAVP");
+        self.agreement = Some(agreement);
+        self.is_savp = sections[at].protocol == "RTP/SAVP";
         self.crypto_tag = sections[at].crypto.map_or(1, |(tag, _)| tag);
         Some(self.describe(match sections[at].direction {
             "sendonly" => "recvonly",
@@ -159,8 +160,11 @@ impl Negotiation {
     }
 
     fn describe(&mut self, direction: &str) -> String {
-        let (formats, family) = (self.formats(), if self.local.is_ipv4() { "IP4" } else { "IP6" });
-        let (ip, port, protocol) = (self.local.ip(), self.local.port(), if self.is_savp { "SAVP" } else { "AVP" });
+        let formats = self.formats();
+        let family = if self.local.is_ipv4() { "IP4" } else { "IP6" };
+        let ip = self.local.ip();
+        let port = self.local.port();
+        let protocol = if self.is_savp { "SAVP" } else { "AVP" };
         let mut text =
             format!("s=-\r\nc=IN {family} {ip}\r\nt=0 0\r\n{}m=audio {port} RTP/{protocol}", self.rejected.0);
         text.extend(formats.iter().map(|(number, ..)| format!(" {number}")));

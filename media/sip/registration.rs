@@ -40,7 +40,8 @@ impl Registration {
     /// Starts to add or renew the binding, or to remove it.
     pub fn start(&mut self, registrar: Peer, is_wanted: bool, now: Instant) {
         self.sequence += 1;
-        let (to, domain) = (format!("<{}>", self.account), self.account.with_user("").to_string());
+        let to = format!("<{}>", self.account);
+        let domain = self.account.with_user("").to_string();
         let message = request(
             "REGISTER",
             &domain,

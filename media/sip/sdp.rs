@@ -81,12 +81,14 @@ impl Section<'_> {
 }
 
 pub(crate) fn parse(text: &str) -> Option<Vec<Section<'_>>> {
-    let (mut session, mut sections) = (Section::default(), Vec::new());
+    let mut session = Section::default();
+    let mut sections = Vec::new();
     for line in text.lines().map(str::trim) {
         if let Some(media) = line.strip_prefix("m=") {
             let mut words = media.split_whitespace();
             let kind = words.next().filter(|_| sections.len() < SECTIONS_MAX)?;
-            let (port, protocol) = (words.next()?.split('/').next()?.parse().ok()?, words.next()?);
+            let port = words.next()?.split('/').next()?.parse().ok()?;
+            let protocol = words.next()?;
             sections.push(Section { kind, port, protocol, formats: words.collect(), ..session.clone() });
         }
         let section = sections.last_mut().unwrap_or(&mut session);

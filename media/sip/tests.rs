@@ -17,7 +17,8 @@ struct Pair {
 impl Pair {
     #[expect(clippy::disallowed_methods, reason = "a base for virtual time")]
     fn calling(headers: &[(&str, &str)]) -> Self {
-        let (mut caller, now) = (dialog(1, 2), Instant::now());
+        let mut caller = dialog(1, 2);
+        let now = Instant::now();
         let address = NameAddr { name: "A \"<b>\"".into(), uri: "sip:a@example.org".into() };
         let headers = headers.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect();
         caller.invite(Invitation { uri: address.uri.clone(), from: address.clone(), to: address, headers }, now);
@@ -45,8 +46,8 @@ impl Pair {
                 );
             }
             for (to, bytes) in flying {
-                let (mut message, peer) =
-                    (Message::parse(&bytes, true).unwrap().0, self.sides[to].state().peer.clone());
+                let mut message = Message::parse(&bytes, true).unwrap().0;
+                let peer = self.sides[to].state().peer.clone();
                 self.sent.push(message.clone());
                 match passes(&mut message).then(|| std::mem::replace(&mut self.rings, true)) {
                     Some(true) => self.sides[to].handle(&peer, &message, self.now),
@@ -69,12 +70,14 @@ impl Pair {
 #[test]
 fn call_is_set_up_moved_and_ended_although_messages_are_lost() {
     for seed in 0..50 {
-        let (mut pair, mut random) = (Pair::calling(&[]), StdRng::seed_from_u64(seed));
+        let mut pair = Pair::calling(&[]);
+        let mut random = StdRng::seed_from_u64(seed);
         let mut network = |_: &mut Message| random.random_bool(0.8);
         pair.run(30, &mut network);
         pair.sides[1].answer(Headers::new(), pair.now);
         pair.run(40, &mut network);
-        let (keys, address) = (pair.sides[0].agreement().unwrap().keys.unwrap(), "192.0.2.9:9".parse().unwrap());
+        let keys = pair.sides[0].agreement().unwrap().keys.unwrap();
+        let address = "192.0.2.9:9".parse().unwrap();
         pair.sides[1] = Dialog::take_over(
             pair.sides[1].state().clone(),
             Local { transport: Transport::Udp, address },
@@ -108,7 +111,8 @@ fn answer_that_crosses_a_cancel_is_hung_up() {
 #[test]
 fn offer_succeeds_after_another_node_has_used_higher_numbers() {
     let mut pair = Pair::established(&[]);
-    let (stale, address) = (pair.sides[0].state().clone(), "192.0.2.9:9".parse().unwrap());
+    let stale = pair.sides[0].state().clone();
+    let address = "192.0.2.9:9".parse().unwrap();
     pair.sides[0].take_back(pair.now);
     pair.run(1, |_| true);
     pair.sides[0] = Dialog::take_over(stale, Local { transport: Transport::Udp, address }, address, pair.now);
@@ -143,7 +147,8 @@ fn session_timer_keeps_a_call_and_ends_one_whose_peer_is_gone() {
 
 #[test]
 fn invite_without_an_offer_takes_the_answer_from_the_ack() {
-    let (mut pair, mut held) = (Pair::calling(&[]), String::new());
+    let mut pair = Pair::calling(&[]);
+    let mut held = String::new();
     let mut delay = |message: &mut Message| {
         if message.status.is_none() {
             std::mem::swap(&mut message.body, &mut held);
@@ -206,7 +211,8 @@ fn peer_on_the_internet_cannot_name_private_addresses() {
 #[test]
 fn call_tries_the_next_address_until_it_has_rung() {
     let peer = |port| Peer::new(Transport::Udp, ([192, 0, 2, 1], port).into());
-    let (mut call, now) = (dialog(1, 2).with_fallbacks((3..7).map(peer).collect()), Pair::calling(&[]).now);
+    let mut call = dialog(1, 2).with_fallbacks((3..7).map(peer).collect());
+    let now = Pair::calling(&[]).now;
     let later = now + Duration::from_secs(4);
     let expect = |call: &mut Dialog, method: &str, port| {
         let (to, message) = call.poll_transmit(later).unwrap();
@@ -237,7 +243,8 @@ fn call_tries_the_next_address_until_it_has_rung() {
 #[test]
 fn cancel_to_a_slow_address_is_repeated_until_it_is_answered() {
     let [slow, next] = [2, 3].map(|port| Peer::new(Transport::Udp, ([192, 0, 2, 1], port).into()));
-    let (mut call, began) = (dialog(1, 2).with_fallbacks(vec![next]), Pair::calling(&[]).now);
+    let mut call = dialog(1, 2).with_fallbacks(vec![next]);
+    let began = Pair::calling(&[]).now;
     let at = |seconds| began + Duration::from_secs(seconds);
     let sent = |call: &mut Dialog, seconds| {
         call.handle_timeout(at(seconds));

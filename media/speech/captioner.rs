@@ -76,7 +76,8 @@ impl Captioner {
     /// The track and the samples of the next request. [`Self::answered`] has to follow.
     pub fn poll_request(&mut self) -> Option<(String, Vec<i16>)> {
         let next = self.waiting.iter().find(|it| !self.requested.contains(&it.track));
-        let (track, mut length) = (next.filter(|_| self.requested.len() < REQUESTS_MAX)?.track.clone(), 0);
+        let track = next.filter(|_| self.requested.len() < REQUESTS_MAX)?.track.clone();
+        let mut length = 0;
         let joined = self.waiting.extract_if(.., |it| {
             length += if it.track == track { it.samples.len() } else { 0 };
             it.track == track && length <= PIECE_MS_MAX * SAMPLES_PER_MS

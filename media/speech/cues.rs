@@ -14,8 +14,10 @@ const SENTENCE_LETTERS_MIN: i64 = 16;
 
 /// The cues of a text that was spoken in these utterances.
 pub(crate) fn cues(text: &str, utterances: &[Interval]) -> Vec<(Interval, String)> {
-    let (words, mut cues) = (words(text), Vec::new());
-    let (mut rest, mut rest_ms) = (&words[..], utterances.iter().map(|it| it.length_ms()).sum::<i64>());
+    let words = words(text);
+    let mut cues = Vec::new();
+    let mut rest = &words[..];
+    let mut rest_ms = utterances.iter().map(|it| it.length_ms()).sum::<i64>();
     for utterance in utterances {
         let own;
         (own, rest) = rest.split_at(words_within(rest, utterance.length_ms(), rest_ms));
@@ -58,7 +60,8 @@ fn words_within(words: &[&str], first_ms: i64, total_ms: i64) -> usize {
     if first_ms >= total_ms {
         return words.len();
     }
-    let (total, mut passed) = (letters(words).max(1), 0);
+    let total = letters(words).max(1);
+    let mut passed = 0;
     let costs = words.iter().zip(1..).map(|(word, count)| {
         passed += letters(&[word]);
         ((total_ms * passed / total - first_ms).abs() - pull_ms(word), count)

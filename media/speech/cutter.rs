@@ -69,7 +69,8 @@ impl std::fmt::Debug for Cutter {
 impl Cutter {
     /// A cutter whose utterances have at most this length.
     pub(crate) fn new(length_ms_max: usize) -> Self {
-        let (detector, frames_max) = (earshot::Detector::default_boxed(), (length_ms_max / FRAME_MS).max(2 * PAUSE));
+        let detector = earshot::Detector::default_boxed();
+        let frames_max = (length_ms_max / FRAME_MS).max(2 * PAUSE);
         Self { detector, frames_max, passed: 0, frames: Vec::new(), samples: Vec::new() }
     }
 
@@ -107,7 +108,8 @@ impl Cutter {
 
     /// Removes the first frames, and returns them if they have enough speech.
     fn cut(&mut self, count: usize) -> Option<Utterance> {
-        let (frames, samples) = (self.frames.drain(..count), self.samples.drain(..count * FRAME));
+        let frames = self.frames.drain(..count);
+        let samples = self.samples.drain(..count * FRAME);
         let speech = Vec::from_iter((self.passed..).zip(frames).filter(|it| it.1.is_speech).map(|it| it.0));
         self.passed += count;
         let to_ms = |frame: usize| (frame * FRAME_MS) as i64;

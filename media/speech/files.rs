@@ -43,7 +43,8 @@ impl Transcript {
 }
 
 fn json_item((time, Speaker { identity, name }, text): &Line<'_>) -> serde_json::Value {
-    let (start, end) = (time.start_ms as f64 / 1e3, time.end_ms as f64 / 1e3);
+    let start = time.start_ms as f64 / 1e3;
+    let end = time.end_ms as f64 / 1e3;
     let (key, value) = text.as_ref().map_or_else(|reason| ("reason", json!(reason)), |text| ("text", json!(text)));
     json!({ "identity": identity, "name": name, "start": start, "end": end, key: value })
 }

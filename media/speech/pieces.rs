@@ -53,7 +53,8 @@ pub fn pieces(mut spoken: Vec<Spoken>) -> Vec<Piece> {
                 && last.samples.len() + samples.len() <= PIECE_MS_MAX * SAMPLES_PER_MS
         };
         if let Some(last) = pieces.last_mut().filter(continues) {
-            (last.time.end_ms, last.samples.end) = (time.end_ms, samples.end);
+            last.time.end_ms = time.end_ms;
+            last.samples.end = samples.end;
             last.utterances.push(time);
         } else {
             pieces.push(Piece { speaker, time, samples, utterances: vec![time] });

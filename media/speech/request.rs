@@ -25,7 +25,8 @@ pub fn body(boundary: &str, model: &str, language: &str, samples: &[i16]) -> Vec
 }
 
 fn wav_header(bytes: u32) -> Vec<u8> {
-    let (rate, number) = (1_000 * SAMPLES_PER_MS as u32, u32::to_le_bytes);
+    let rate = 1_000 * SAMPLES_PER_MS as u32;
+    let number = u32::to_le_bytes;
     // PCM with one channel; samples per second; bytes per second; two bytes and 16 bits per sample.
     let format = [[1, 0, 1, 0], number(rate), number(2 * rate), [2, 0, 16, 0]].concat();
     [&b"RIFF"[..], &number(36 + bytes), b"WAVEfmt ", &number(16), &format, b"data", &number(bytes)].concat()

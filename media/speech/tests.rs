@@ -27,7 +27,8 @@ fn random() -> impl FnMut() -> usize {
 }
 
 fn packet(track: &str, number: usize, payload: &[u8]) -> Packet {
-    let (sequence, timestamp) = ((number as u16).to_be_bytes(), (number as u32 * 960).to_be_bytes());
+    let sequence = (number as u16).to_be_bytes();
+    let timestamp = (number as u32 * 960).to_be_bytes();
     let bytes = [&[0x80, 111][..], &sequence, &timestamp, &[0; 4], payload].concat();
     Packet { track: track.into(), ssrc: 1, codec: Codec::Opus, bytes }
 }
@@ -56,7 +57,8 @@ fn spoken(all: &[(&str, usize, usize)]) -> Vec<Spoken> {
 
 #[test]
 fn speech_is_found_at_its_time_and_noise_is_not() {
-    let (mut random, mut cutter) = (random(), Cutter::new(PIECE_MS_MAX));
+    let mut random = random();
+    let mut cutter = Cutter::new(PIECE_MS_MAX);
     let noise = Vec::from_iter((0..160_000).map(|_| (random() % 2_000) as i16 - 1_000));
     let sound = [noise, vec![0; 160_000], sentence(), vec![0; 32_000]].concat();
     let found = Vec::from_iter(sound.chunks(333).flat_map(|chunk| cutter.push(chunk)).map(|it| it.time));
@@ -66,7 +68,8 @@ fn speech_is_found_at_its_time_and_noise_is_not() {
 
 #[test]
 fn a_track_file_with_gaps_has_its_utterances_at_their_times() {
-    let (mut muxer, mut starts) = (starling_recording::matroska::Muxer::new(Codec::Opus, None), Vec::new());
+    let mut muxer = starling_recording::matroska::Muxer::new(Codec::Opus, None);
+    let mut starts = Vec::new();
     for start_ms in [0, 600_000] {
         payloads().iter().zip(0..).for_each(|(payload, number)| muxer.frame(start_ms + 20 * number, true, payload));
     }
@@ -80,7 +83,8 @@ fn a_track_file_with_gaps_has_its_utterances_at_their_times() {
 
 #[test]
 fn endless_speech_is_cut_without_losing_samples() {
-    let (sound, mut cutter) = (sentence()[4_096..40_960].repeat(10), Cutter::new(8_000));
+    let sound = sentence()[4_096..40_960].repeat(10);
+    let mut cutter = Cutter::new(8_000);
     let found = Vec::from_iter(cutter.push(&sound).into_iter().chain(cutter.flush()).map(|it| it.samples));
     assert!(found.iter().all(|samples| samples.len() <= 8 * 16_000));
     assert!(found.concat() == sound);
@@ -88,10 +92,13 @@ fn endless_speech_is_cut_without_losing_samples() {
 
 #[test]
 fn damaged_packets_leave_the_decoder_usable() {
-    let (mut random, mut decoder) = (random(), Decoder::default());
+    let mut random = random();
+    let mut decoder = Decoder::default();
     for mut payload in payloads().into_iter().cycle().take(10_000) {
-        let (at, length) = (random() % payload.len(), random() % (2 * payload.len()));
-        (payload[0], payload[at]) = (random() as u8, random() as u8);
+        let at = random() % payload.len();
+        let length = random() % (2 * payload.len());
+        payload[0] = random() as u8;
+        payload[at] = random() as u8;
         payload.truncate(length);
         assert!(decoder.decode(Codec::Opus, &payload).len() <= 1_920);
     }
@@ -100,7 +107,8 @@ fn damaged_packets_leave_the_decoder_usable() {
 
 #[test]
 fn discontinuous_transmission_after_speech_is_silent() {
-    let (mut decoder, payloads) = (Decoder::default(), payloads());
+    let mut decoder = Decoder::default();
+    let payloads = payloads();
     payloads[..50].iter().for_each(|payload| drop(decoder.decode(Codec::Opus, payload)));
     assert!(decoder.decode(Codec::Opus, &payloads[50][..1]).is_empty());
 }
@@ -165,7 +173,8 @@ fn sentences_keep_their_utterances_at_any_pace() {
 
 #[test]
 fn a_repetition_requests_only_gaps_and_never_loses_text() {
-    let (mut transcript, all) = (Transcript::default(), spoken(&[("<a>", 0, 2), ("b", 3, 5)]));
+    let mut transcript = Transcript::default();
+    let all = spoken(&[("<a>", 0, 2), ("b", 3, 5)]);
     let first = transcript.plan(all.clone(), Vec::new()).remove(0);
     transcript.answered(first, Ok("x --> <b>&".into()));
     transcript.abandon(Failure::Timeout);

@@ -24,10 +24,14 @@ pub fn read_utterances(
     mut add: &mut dyn FnMut(Utterance) -> io::Result<()>,
 ) -> io::Result<()> {
     let codec = if codec == Codec::Red { Codec::Opus } else { codec };
-    let (mut decoder, mut cutter) = (Decoder::default(), Cutter::new(PIECE_MS_MAX));
-    let (mut cluster_ms, mut pushed, mut body) = (0_i64, 0, Vec::new());
+    let mut decoder = Decoder::default();
+    let mut cutter = Cutter::new(PIECE_MS_MAX);
+    let mut cluster_ms = 0_i64;
+    let mut pushed = 0;
+    let mut body = Vec::new();
     while !file.fill_buf()?.is_empty() {
-        let (id, size) = (variable_integer(file)?, variable_integer(file)?);
+        let id = variable_integer(file)?;
+        let size = variable_integer(file)?;
         if matches!(id, SEGMENT | CLUSTER) {
             continue;
         }

@@ -53,7 +53,8 @@ impl Transcript {
     /// Begins an attempt with the speech that was found and the sound that could not be read. Returns the pieces that need a request.
     pub fn plan(&mut self, mut spoken: Vec<Spoken>, unread: Vec<Missing>) -> Vec<Piece> {
         spoken.retain(|it| !self.has_answer(it));
-        let (pieces, is_first) = (crate::pieces::pieces(spoken), *self == Self::default());
+        let pieces = crate::pieces::pieces(spoken);
+        let is_first = *self == Self::default();
         let earlier = std::mem::take(&mut self.missing);
         // Sound that has gone since an earlier attempt matters only where that attempt left a gap.
         let gaps = earlier.iter().flat_map(|gap| unread.iter().filter_map(|it| it.within(gap)));
@@ -95,7 +96,8 @@ impl Transcript {
 impl Missing {
     /// The share of this part that lies in another one.
     fn within(&self, other: &Self) -> Option<Self> {
-        let (start_ms, end_ms) = (self.time.start_ms.max(other.time.start_ms), self.time.end_ms.min(other.time.end_ms));
+        let start_ms = self.time.start_ms.max(other.time.start_ms);
+        let end_ms = self.time.end_ms.min(other.time.end_ms);
         let speaker = if self.speaker.identity.is_empty() { &other.speaker } else { &self.speaker };
         let is_shared = start_ms < end_ms && (other.speaker.identity.is_empty() || other.speaker == *speaker);
         is_shared.then(|| Self { speaker: speaker.clone(), time: Interval { start_ms, end_ms }, reason: self.reason })

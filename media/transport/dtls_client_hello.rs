@@ -57,7 +57,9 @@ impl ClientHelloReader {
         let (header, body) = fragment.split_at_checked(FRAGMENT_HEADER)?;
         let number =
             |at: usize| usize::from(header[at]) << 16 | usize::from(header[at + 1]) << 8 | usize::from(header[at + 2]);
-        let (total, offset, length) = (number(1), number(6), number(9));
+        let total = number(1);
+        let offset = number(6);
+        let length = number(9);
         let sane = header[0] == CLIENT_HELLO && total <= limits::MAX_CLIENT_HELLO && body.len() == length;
         if !sane || offset + length > total || self.received.len() >= limits::MAX_HELLO_FRAGMENTS {
             return None;
@@ -90,7 +92,8 @@ fn offered_profiles(message: &[u8]) -> Option<Vec<u16>> {
     let end = at + 2 + short(at)?;
     at += 2;
     while at + 4 <= end {
-        let (kind, length) = (short(at)?, short(at + 2)?);
+        let kind = short(at)?;
+        let length = short(at + 2)?;
         if kind == USE_SRTP {
             let count = (short(at + 4)? / 2).min(MAX_PROFILES);
             return (0..count).map(|index| short(at + 6 + 2 * index).map(|profile| profile as u16)).collect();
@@ -129,7 +132,8 @@ mod tests {
     #[test]
     fn client_hello_fragments_are_joined_in_any_order() {
         let body = client_hello();
-        let (first, second) = (fragment(body.len(), 0, &body[..30]), fragment(body.len(), 30, &body[30..]));
+        let first = fragment(body.len(), 0, &body[..30]);
+        let second = fragment(body.len(), 30, &body[30..]);
         for order in [[&first, &second], [&second, &first]] {
             let mut peek = ClientHelloReader::default();
             assert!(peek.feed(order[0]).is_none());

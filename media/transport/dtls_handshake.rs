@@ -111,7 +111,8 @@ impl Handshake {
     /// one.
     pub(super) fn set_remote(&mut self, fingerprint: &str, is_client: bool) {
         if self.endpoint.is_none() {
-            (self.fingerprint, self.is_client) = (Some(fingerprint.to_uppercase()), is_client);
+            self.fingerprint = Some(fingerprint.to_uppercase());
+            self.is_client = is_client;
         }
     }
 
@@ -360,7 +361,9 @@ fn secrets(state: &State) -> Option<(Secrets, u64)> {
     let state = rkyv::from_bytes::<SerializedState, rkyv::rancor::Error>(&aligned).ok()?;
     let sound = state.local_epoch == 1
         && state.cipher_suite_id == CipherSuiteId::Tls_Ecdhe_Ecdsa_With_Aes_128_Gcm_Sha256 as u16;
-    let (local, remote, is_client) = (state.local_random, state.remote_random, state.is_client);
+    let local = state.local_random;
+    let remote = state.remote_random;
+    let is_client = state.is_client;
     let (client_random, server_random) = if is_client { (local, remote) } else { (remote, local) };
     let secrets = Secrets { master: state.master_secret, client_random, server_random, is_client };
     sound.then_some((secrets, state.sequence_number))

@@ -139,8 +139,8 @@ impl RecordLayer {
     /// Derives the server's keys (RFC 5246 §6.3).
     pub(super) fn new(secrets: &Secrets, next_sequence: u64, window: ReplayWindow) -> Self {
         let block = secrets.pseudo_random("key expansion", &secrets.server_random, &secrets.client_random, 40);
-        let (client, server) =
-            (Direction::new(&block[..16], &block[32..36]), Direction::new(&block[16..32], &block[36..]));
+        let client = Direction::new(&block[..16], &block[32..36]);
+        let server = Direction::new(&block[16..32], &block[36..]);
         let (inbound, outbound) = if secrets.is_client { (server, client) } else { (client, server) };
         Self { inbound, outbound, next_sequence, reserved: Reservation::default(), window }
     }

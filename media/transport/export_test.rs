@@ -102,7 +102,8 @@ fn incomplete_and_reordered_messages_survive_an_import() {
     }
     let mut sent = std::mem::take(&mut net.client.out);
     assert!(sent.len() >= 4, "{} datagrams", sent.len());
-    let (first, last) = (sent.remove(0), sent.pop().unwrap());
+    let first = sent.remove(0);
+    let last = sent.pop().unwrap();
     let mut received = Vec::new();
     let mut deliver = |server: &mut Transport, datagram: &[u8]| {
         server.handle_dtls(net.now, path(), datagram);

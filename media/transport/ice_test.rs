@@ -315,12 +315,14 @@ proptest! {
     fn nominations_exceed_those_of_earlier_generations(
         generations in prop::collection::vec((1u16..64, prop::collection::vec(0u8..7, 1..80)), 1..6)
     ) {
-        let (mut preference, mut highest) = (1_024, 0);
+        let mut preference = 1_024;
+let mut highest = 0;
         for (rise, steps) in generations {
             preference += rise;
             let (mut ice, mut now) = server();
             ice.set_generation(preference);
-            let (mut of_this, mut last) = (Vec::new(), None::<(Path, Vec<u8>)>);
+            let mut of_this = Vec::new();
+let mut last = None::<(Path, Vec<u8>)>;
             for (number, step) in (0..).zip(steps) {
                 match step {
                     0 | 1 => ice.handle(now, path(step.into()), &controlled("client", number)),

@@ -119,7 +119,8 @@ impl PreviousAssociation {
     pub(super) fn export(&self) -> Self {
         let mut exported = self.clone();
         let mut next = std::mem::take(&mut exported.next_sequence);
-        let (mut parts, mut before) = (Vec::new(), 0);
+        let mut parts = Vec::new();
+        let mut before = 0;
         for (ahead, chunk) in &self.out_of_order {
             if chunk.flags & BEGINS != 0 || *ahead != before + 1 {
                 parts.clear();
@@ -243,13 +244,15 @@ impl PreviousAssociation {
 
     /// Delivers the first `count` stored chunks.
     fn deliver(&mut self, count: usize, messages: &mut Vec<Message>) {
-        let (mut passed, mut before) = (0, 0);
+        let mut passed = 0;
+        let mut before = 0;
         for _ in 0..count {
             let Some((ahead, chunk)) = self.out_of_order.pop_first() else { break };
             if ahead != before + 1 {
                 self.partial = None;
             }
-            (passed, before) = (ahead, ahead);
+            passed = ahead;
+            before = ahead;
             messages.extend(self.reassemble(chunk));
         }
         self.advance(passed);
@@ -302,7 +305,8 @@ impl PreviousAssociation {
 impl Chunk {
     fn read(chunk: &[u8], flags: u8) -> Option<(u32, Self)> {
         let payload = chunk.get(DATA_HEADER..).filter(|payload| !payload.is_empty())?.to_vec();
-        let (place, protocol) = (word(chunk, 8)?, word(chunk, 12)?);
+        let place = word(chunk, 8)?;
+        let protocol = word(chunk, 12)?;
         let message = Message { stream: (place >> 16) as u16, protocol, payload };
         Some((word(chunk, 4)?, Self { flags, sequence: place as u16, is_delivered: false, message }))
     }
@@ -428,29 +432,30 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig::with_cases(300))]
+            #![proptest_config(ProptestConfig::with_cases(300))]
 
-        #[test]
-        fn random_packets_never_panic(bytes in prop::collection::vec(any::<u8>(), 0..120)) {
-            let mut before = PreviousAssociation::new(0, 0);
-            prop_assert!(before.receive(&bytes).len() <= limits::MAX_CHUNKS);
-        }
+            #[test]
+            fn random_packets_never_panic(bytes in prop::collection::vec(any::<u8>(), 0..120)) {
+                let mut before = PreviousAssociation::new(0, 0);
+                prop_assert!(before.receive(&bytes).len() <= limits::MAX_CHUNKS);
+            }
 
-        #[test]
-        fn each_message_is_delivered_once_in_any_order_of_arrival(order in Just((1..30_u32).collect::<Vec<_>>()).prop_shuffle(), settled in 0..30_usize) {
-            let (mut before, mut delivered) = (PreviousAssociation::new(7, 0), Vec::new());
-            for (place, tsn) in order.iter().enumerate() {
-                if place == settled {
-                    delivered.extend(payloads(before.finish()));
+            #[test]
+            fn each_message_is_delivered_once_in_any_order_of_arrival(order in Just((1..30_u32).collect::<Vec<_>>()).prop_shuffle(), settled in 0..30_usize) {
+                let mut before = PreviousAssociation::new(7, 0);
+    let mut delivered = Vec::new();
+                for (place, tsn) in order.iter().enumerate() {
+                    if place == settled {
+                        delivered.extend(payloads(before.finish()));
+                    }
+                    delivered.extend(payloads(before.receive(&packet(7, &[(*tsn, WHOLE, &tsn.to_be_bytes())]))));
                 }
-                delivered.extend(payloads(before.receive(&packet(7, &[(*tsn, WHOLE, &tsn.to_be_bytes())]))));
+                delivered.extend(payloads(before.finish()));
+                if settled >= order.len() {
+                    prop_assert!(delivered.is_sorted());
+                }
+                delivered.sort();
+                prop_assert_eq!(delivered, (1..30_u32).map(|tsn| tsn.to_be_bytes().to_vec()).collect::<Vec<_>>());
             }
-            delivered.extend(payloads(before.finish()));
-            if settled >= order.len() {
-                prop_assert!(delivered.is_sorted());
-            }
-            delivered.sort();
-            prop_assert_eq!(delivered, (1..30_u32).map(|tsn| tsn.to_be_bytes().to_vec()).collect::<Vec<_>>());
         }
-    }
 }

@@ -116,7 +116,8 @@ fn srtp_flows(net: &mut Net, profile: SrtpProfile) {
     let context = |key: usize, at: usize| {
         Context::new(&material[key..key + 16], &material[at..at + salt], theirs, None, None, provider.crypto()).unwrap()
     };
-    let (mut local, mut remote) = (context(0, 32), context(16, 32 + salt));
+    let mut local = context(0, 32);
+    let mut remote = context(16, 32 + salt);
     let packet = [&[0x80, 96, 0, 1, 0, 0, 0, 0, 0, 0, 0, 9][..], b"payload"].concat();
     let mut inbound = local.encrypt_rtp(&packet).unwrap().to_vec();
     let length = net.server.decrypt_rtp(&mut inbound, 12).unwrap();
@@ -159,7 +160,8 @@ fn changed_fingerprint_or_passive_client_ends_the_transport() {
     net.server.set_remote(remote.clone());
     assert_eq!(net.server.poll_event(), Some(TransportEvent::Closed(PeerEnd::HandshakeFailed)));
     let mut net = Net::with(&[GCM], 1_200, false, true);
-    (remote.setup, remote.sctp_port) = (Setup::Passive, Some(5_000));
+    remote.setup = Setup::Passive;
+    remote.sctp_port = Some(5_000);
     net.server.set_remote(remote);
     net.step();
     assert!(net.has(&TransportEvent::Closed(PeerEnd::HandshakeFailed)));
@@ -277,7 +279,8 @@ fn custom_channels_carry_data_and_excess_channels_are_ignored() {
 #[test]
 fn send_errors_name_the_limit() {
     let mut net = with_channels();
-    let (now, server) = (net.now, &mut net.server);
+    let now = net.now;
+    let server = &mut net.server;
     assert_eq!(server.send_data(now, Channel::DataTrack, b"x"), Err(SendDataError::NotOpen(Channel::DataTrack)));
     let large = vec![0; limits::MAX_MESSAGE + 1];
     assert_eq!(

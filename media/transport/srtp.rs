@@ -286,7 +286,8 @@ fn ssrc_at(packet: &[u8], offset: usize) -> Option<u32> {
 /// Estimates the packet index from the highest one received (RFC 3711 appendix A). `None` if it would be negative.
 fn estimate_index(highest: Option<u64>, sequence: u16) -> Option<u64> {
     let Some(highest) = highest else { return Some(u64::from(sequence)) };
-    let (rollover, last) = (highest >> 16, i32::from(highest as u16));
+    let rollover = highest >> 16;
+    let last = i32::from(highest as u16);
     let distance = i32::from(sequence) - last;
     let rollover = match distance {
         i32::MIN..-0x8000 => rollover + 1,

@@ -76,7 +76,8 @@ impl Cipher {
                 Self::Gcm { key: LessSafeKey::new(key), salt: session_salt }
             }
             SrtpProfile::Aes128CmSha1_80 => {
-                let (mut session_salt, mut authentication) = ([0; 14], [0; 20]);
+                let mut session_salt = [0; 14];
+                let mut authentication = [0; 20];
                 derive_key(&master, salt, label + 1, &mut authentication);
                 derive_key(&master, salt, label + 2, &mut session_salt);
                 let authentication = HmacSha1::new_from_slice(&authentication).expect("HMAC takes keys of any length");

@@ -92,7 +92,8 @@ fn srtp_packets_round_trip_with_rtc_srtp() {
 #[test]
 fn late_packets_are_decrypted_across_the_sequence_wrap() {
     for (profile, _) in PROFILES {
-        let (mut ours, theirs) = (server(profile), client(profile));
+        let mut ours = server(profile);
+        let theirs = client(profile);
         // 65,537 and 131,073 come after a wrap of the sequence number; the packets that follow them are late.
         for index in [65_530u64, 65_535, 65_537, 65_534, 65_536, 95_000, 125_000, 131_000, 131_073, 131_071] {
             let packet = rtp(index as u16, 5, b"x");
@@ -104,7 +105,8 @@ fn late_packets_are_decrypted_across_the_sequence_wrap() {
 
 #[test]
 fn packet_before_index_zero_is_refused_without_underflow() {
-    let (mut ours, theirs) = (server(SrtpProfile::AeadAes128Gcm), client(SrtpProfile::AeadAes128Gcm));
+    let mut ours = server(SrtpProfile::AeadAes128Gcm);
+    let theirs = client(SrtpProfile::AeadAes128Gcm);
     ours.decrypt_rtp(&mut encrypted(&theirs, &rtp(3, 5, b"x"), 3), HEADER).unwrap();
     let mut early = encrypted(&theirs, &rtp(65_535, 5, b"x"), 65_535);
     assert_eq!(ours.decrypt_rtp(&mut early, HEADER), Err(SrtpError::Replayed));
@@ -113,7 +115,8 @@ fn packet_before_index_zero_is_refused_without_underflow() {
 #[test]
 fn replayed_packets_are_refused() {
     for (profile, _) in PROFILES {
-        let (mut ours, mut theirs) = (server(profile), client(profile));
+        let mut ours = server(profile);
+        let mut theirs = client(profile);
         let bytes = encrypted(&theirs, &rtp(9, 5, b"x"), 9);
         assert!(ours.decrypt_rtp(&mut bytes.clone(), HEADER).is_ok());
         assert_eq!(ours.decrypt_rtp(&mut bytes.clone(), HEADER), Err(SrtpError::Replayed));
@@ -127,7 +130,8 @@ fn replayed_packets_are_refused() {
 #[test]
 fn a_wrong_header_length_or_tag_fails_authentication() {
     for (profile, _) in PROFILES {
-        let (mut ours, theirs) = (server(profile), client(profile));
+        let mut ours = server(profile);
+        let theirs = client(profile);
         let bytes = encrypted(&theirs, &rtp(9, 5, b"payload"), 9);
         let gcm = profile == SrtpProfile::AeadAes128Gcm;
         if gcm {
@@ -146,7 +150,8 @@ fn a_wrong_header_length_or_tag_fails_authentication() {
 #[test]
 fn srtcp_without_encryption_is_refused() {
     for (profile, _) in PROFILES {
-        let (mut ours, mut theirs) = (server(profile), client(profile));
+        let mut ours = server(profile);
+        let mut theirs = client(profile);
         let mut control = rtcp(5);
         theirs.encrypt_rtcp(&mut control).unwrap();
         let at = theirs.outbound_rtcp.rtcp_trailer_offset(control.len());
@@ -157,7 +162,8 @@ fn srtcp_without_encryption_is_refused() {
 
 #[test]
 fn forged_sources_are_not_stored_and_others_are_limited() {
-    let (mut ours, theirs) = (server(SrtpProfile::AeadAes128Gcm), client(SrtpProfile::AeadAes128Gcm));
+    let mut ours = server(SrtpProfile::AeadAes128Gcm);
+    let theirs = client(SrtpProfile::AeadAes128Gcm);
     for ssrc in 0..1_000 {
         let mut forged = rtp(1, ssrc, &[0; 40]);
         assert_eq!(ours.decrypt_rtp(&mut forged, HEADER), Err(SrtpError::Unauthenticated));

@@ -85,7 +85,8 @@ impl Transport {
     /// nothing more, unless [`Self::reserve_for_checkpoint`] turns the state into a checkpoint.
     #[must_use]
     pub fn export(&self, now: Instant) -> Option<TransportState> {
-        let (session, srtp) = (self.dtls.session()?, self.srtp.as_ref()?);
+        let session = self.dtls.session()?;
+        let srtp = self.srtp.as_ref()?;
         Some(TransportState {
             version: STATE_VERSION,
             ice: self.ice.export(),
@@ -163,7 +164,8 @@ impl Transport {
         let mut srtp = Srtp::new(keys);
         srtp.rtp_sources = state.rtp_sources;
         srtp.rtcp_sources = state.rtcp_sources;
-        (srtp.next_rtcp_index, srtp.reserved) = (state.next_rtcp_index, state.reserved);
+        srtp.next_rtcp_index = state.next_rtcp_index;
+        srtp.reserved = state.reserved;
         let session = Session::new(state.secrets, state.profile, state.fingerprint, record);
         let channels = if state.opens_channels { Channels::OpenedByServer } else { Channels::OpenedByClient };
         let sctp = match state.channels {

@@ -146,7 +146,8 @@ impl<'a> Message<'a> {
             #[cfg(test)]
             NOMINATION => self.nomination = Some(u32::from_be_bytes(value.try_into().ok()?)),
             ERROR_CODE => {
-                let (class, number) = (*value.get(2)?, *value.get(3)?);
+                let class = *value.get(2)?;
+                let number = *value.get(3)?;
                 self.error_code = Some(u16::from(class & 7) * 100 + u16::from(number));
             }
             MESSAGE_INTEGRITY if value.len() == INTEGRITY_BYTES => self.integrity = Some(offset),

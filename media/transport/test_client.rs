@@ -146,7 +146,10 @@ impl Client {
     /// Starts a new DTLS session under the same association, because another server has replaced the first one.
     pub(super) fn restart_dtls(&mut self, now: Instant) {
         let fresh = Self::new(now, &[GCM], 1_200);
-        (self.dtls, self.out, self.flight, self.repeat_at) = (fresh.dtls, fresh.out, fresh.flight, fresh.repeat_at);
+        self.dtls = fresh.dtls;
+        self.out = fresh.out;
+        self.flight = fresh.flight;
+        self.repeat_at = fresh.repeat_at;
         self.complete = false;
     }
 

@@ -160,7 +160,8 @@ mod tests {
 
     #[test]
     fn datagram_opens_once_and_only_unchanged() {
-        let (datagram, mut opener) = (sealed(&mut Sealer::new(&[1; 16])), Opener::new(&[1; 16]));
+        let datagram = sealed(&mut Sealer::new(&[1; 16]));
+        let mut opener = Opener::new(&[1; 16]);
         assert_eq!(Address::parse(&datagram), Some(TO));
         for place in 0..datagram.len() {
             let mut changed = datagram.clone();
@@ -174,10 +175,12 @@ mod tests {
 
     #[test]
     fn keys_change_without_losing_reordered_datagrams() {
-        let (mut sealer, mut opener) = (Sealer::new(&[1; 16]), Opener::new(&[1; 16]));
+        let mut sealer = Sealer::new(&[1; 16]);
+        let mut opener = Opener::new(&[1; 16]);
         for epoch in 1..6 {
             sealer.next = (epoch << EPOCH_SHIFT) - 1;
-            let (mut last, mut first) = (sealed(&mut sealer), sealed(&mut sealer));
+            let mut last = sealed(&mut sealer);
+            let mut first = sealed(&mut sealer);
             let (header, body) = first.split_at(HEADER_BYTES);
             let former = key_of(&sealer.secret, epoch - 1);
             assert!(former.open_in_place(nonce(epoch << EPOCH_SHIFT), Aad::from(header), &mut body.to_vec()).is_err());

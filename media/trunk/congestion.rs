@@ -96,7 +96,8 @@ impl Congestion {
         let loss = if lost < LOST_MIN { 0.0 } else { lost as f64 / expected as f64 };
         let lowest_us = self.lowest_queue_us.map_or(queue_us, |lowest| lowest.min(queue_us));
         self.lowest_queue_us = Some(lowest_us);
-        let (is_full, is_lossy) = (queue_us > QUEUE_MAX_US, loss > HEAVY_LOSS);
+        let is_full = queue_us > QUEUE_MAX_US;
+        let is_lossy = loss > HEAVY_LOSS;
         let stays_lossy = std::mem::replace(&mut self.had_heavy_loss, is_lossy) && is_lossy;
         if stays_lossy || is_full && (queue_us - lowest_us > QUEUE_RISE_US || loss > OVERFLOW_LOSS) {
             self.reduce(now, round_trip);
@@ -120,12 +121,14 @@ impl Congestion {
             self.wait = WAITS.next(self.wait);
         }
         self.settled_at = now + round_trip + WINDOW * 2;
-        (self.calm_since, self.lowest_queue_us) = (now, None);
+        self.calm_since = now;
+        self.lowest_queue_us = None;
     }
 
     fn queue_us(&mut self, now: Instant, delay_us: i64) -> i64 {
         if now >= self.base_since + BASE_PERIOD {
-            (self.base_us, self.base_since) = ([i64::MAX, self.base_us[0]], now);
+            self.base_us = [i64::MAX, self.base_us[0]];
+            self.base_since = now;
         }
         self.base_us[0] = self.base_us[0].min(delay_us);
         delay_us.saturating_sub(self.base_us[0].min(self.base_us[1]))

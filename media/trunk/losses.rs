@@ -46,7 +46,8 @@ impl Losses {
         let excess = self.missing.len().saturating_sub(MISSING_MAX);
         self.missing.drain(..excess);
         self.unrepaired = self.unrepaired.saturating_add(first - self.next + excess as u64);
-        (self.next, self.has_new_gap) = (next, true);
+        self.next = next;
+        self.has_new_gap = true;
     }
 
     /// Whether a later packet is known to be sent.
@@ -100,7 +101,8 @@ pub(crate) struct LossRate {
 impl LossRate {
     pub(crate) fn update(&mut self, expected: u64, received: u64) {
         let before = std::mem::replace(&mut self.totals, (expected, received));
-        let (expected, received) = ((expected - before.0) as f64, (received - before.1) as f64);
+        let expected = (expected - before.0) as f64;
+        let received = (received - before.1) as f64;
         let span = LOSS_DATAGRAMS.max(expected);
         self.share += (expected - received - self.share * expected) / span;
     }
@@ -116,7 +118,8 @@ mod tests {
 
     #[test]
     fn gap_is_requested_in_pairs_until_it_is_too_late() {
-        let (start, mut losses) = (crate::downtrack::testing::start(), Losses::default());
+        let start = crate::downtrack::testing::start();
+        let mut losses = Losses::default();
         assert!(losses.receive(start, 0, false) && losses.receive(start, 3, false));
         assert!(losses.receive(start, 1, true) && !losses.receive(start, 1, false));
         let mut is_requested =
@@ -127,7 +130,8 @@ mod tests {
 
     #[test]
     fn huge_gap_stays_within_the_limit() {
-        let (start, mut losses) = (crate::downtrack::testing::start(), Losses::default());
+        let start = crate::downtrack::testing::start();
+        let mut losses = Losses::default();
         losses.expect(start, 10);
         losses.expect(start, 1 << 40);
         assert_eq!((losses.missing.len(), losses.unrepaired), (MISSING_MAX, (1 << 40) - MISSING_MAX as u64));

@@ -77,7 +77,8 @@ impl MediaHeader {
             (info.frame_number.unwrap_or(0).into(), 2),
             (packet.payload.len() as u64, 2),
         ];
-        let (mut bytes, mut place) = ([0; MEDIA_HEADER_BYTES], 0);
+        let mut bytes = [0; MEDIA_HEADER_BYTES];
+        let mut place = 0;
         for (value, length) in fields {
             bytes[place..place + length].copy_from_slice(&value.to_be_bytes()[8 - length..]);
             place += length;
@@ -117,7 +118,8 @@ impl ParsedMedia {
             key_index: flag(10).then_some(key_index as u8),
             frame_number: flag(11).then_some(frame_number as u16),
         };
-        let (codec, timestamp) = (*CODECS.get(stream as usize >> 4)?, timestamp as u32);
+        let codec = *CODECS.get(stream as usize >> 4)?;
+        let timestamp = timestamp as u32;
         let packet =
             SourcePacket { sequence, timestamp, marker: flag(1), codec, info, payload: &[], extension_bytes: &[] };
         Some((Self { header, packet, payload_length: length as usize }, rest))
@@ -202,7 +204,8 @@ mod tests {
         };
         let short = PayloadInfo { frame_start: true, picture_id: Some((100, 7)), ..PayloadInfo::default() };
         for (codec, info) in CODECS.into_iter().zip([full, short, PayloadInfo::default()].into_iter().cycle()) {
-            let (payload, extension_bytes) = (&b"payload"[..], &[0, 1, 30][..]);
+            let payload = &b"payload"[..];
+            let extension_bytes = &[0, 1, 30][..];
             let sent =
                 SourcePacket { sequence: 1 << 33, timestamp: !5, marker: true, codec, info, payload, extension_bytes };
             let content = [&HEADER.write(&sent)[..], payload, extension_bytes].concat();
@@ -214,7 +217,8 @@ mod tests {
 
     #[test]
     fn parts_join_in_either_order_and_only_with_their_own_packet() {
-        let (mut reassembly, mut joined) = (Reassembly::default(), Vec::new());
+        let mut reassembly = Reassembly::default();
+        let mut joined = Vec::new();
         let mut add = |number, part, bytes: &[u8]| {
             reassembly.add(&MediaHeader { number, part, ..HEADER }, bytes, &mut joined).map(<[u8]>::to_vec)
         };

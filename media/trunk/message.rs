@@ -156,10 +156,12 @@ mod tests {
             supply: Supply::Available,
             report: Some((!0, !0, !0)),
         };
-        let (track, sources) = (TrackKey(!0), vec![source; SOURCES_PER_MESSAGE]);
+        let track = TrackKey(!0);
+        let sources = vec![source; SOURCES_PER_MESSAGE];
         let state = TrackState { track, at_ms: !0, muted: true, speech_ms: Some((i64::MIN, i64::MIN)), sources };
         let notices = vec![Notice::Track(state); 3];
-        let (contents, resend) = (encode(&notices), Request::Resend(track, vec![(!0, !0); PACKETS_PER_MESSAGE]));
+        let contents = encode(&notices);
+        let resend = Request::Resend(track, vec![(!0, !0); PACKETS_PER_MESSAGE]);
         assert!(contents.iter().chain(&encode(&[resend])).all(|content| content.len() <= CONTENT_BYTES_MAX));
         assert_eq!(contents.iter().flat_map(|content| decode(content)).collect::<Vec<Notice>>(), notices);
     }

@@ -94,7 +94,10 @@ impl<'a> Parity<'a> {
     pub(crate) fn parse(content: &'a [u8]) -> Option<Self> {
         let (header, shard) = content.split_first_chunk::<HEADER_BYTES>()?;
         let number = |bytes: &[u8]| bytes.iter().fold(0, |sum, byte| sum << 8 | u64::from(*byte));
-        let (first, members, count, index) = (number(&header[1..7]), number(&header[7..15]), header[15], header[16]);
+        let first = number(&header[1..7]);
+        let members = number(&header[7..15]);
+        let count = header[15];
+        let index = header[16];
         (header[0] == FIRST_BYTE && index < count).then_some(Self { first, members, count, index, shard })
     }
 }
@@ -122,7 +125,8 @@ impl ParityDecoder {
     pub(crate) fn restore(&mut self, counter: u64, parity: &Parity<'_>) -> Vec<(u64, Vec<u8>)> {
         let newest = *self.newest.insert(self.newest.unwrap_or(0).max(counter));
         let oldest = newest.saturating_sub(KEPT_COUNTERS);
-        (self.shards, self.parities) = (self.shards.split_off(&oldest), self.parities.split_off(&(oldest, 0)));
+        self.shards = self.shards.split_off(&oldest);
+        self.parities = self.parities.split_off(&(oldest, 0));
         let Parity { first, members, count, index, shard } = *parity;
         let counters: Vec<u64> = (0..64).filter(|bit| members >> bit & 1 == 1).map(|bit| first + bit).collect();
         let missing = counters.iter().filter(|counter| !self.shards.contains_key(counter)).count();

@@ -49,7 +49,8 @@ impl Video {
 
 /// Returns the steps that save at least `excess_bps`, or all video.
 pub(crate) fn shed(videos: &mut [Video], excess_bps: u64) -> Vec<Step> {
-    let (mut steps, mut saved) = (Vec::new(), 0);
+    let mut steps = Vec::new();
+    let mut saved = 0;
     while saved < excess_bps {
         let candidates = videos.iter_mut().filter_map(|video| Some((video.next_step()?, video)));
         let Some(((_, to), video)) = candidates.max_by_key(|((rank, _), _)| *rank) else { break };

@@ -105,7 +105,9 @@ impl Clients {
     /// Handles a message of a client without an allocation.
     async fn handle_unknown(&mut self, path: ClientPath, datagram: &[u8], now: Now) {
         let Shared { credentials, peers, crypto, .. } = &*self.server;
-        let (credentials, peers, crypto) = (credentials.clone(), Arc::clone(peers), Arc::clone(crypto));
+        let credentials = credentials.clone();
+        let peers = Arc::clone(peers);
+        let crypto = Arc::clone(crypto);
         let nonce = self.nonce(path, now.unix_s);
         let mut session = Session::new(credentials, peers, crypto, path.remote, nonce, now.instant);
         match session.handle(datagram, now) {
@@ -143,7 +145,8 @@ impl Clients {
 
 /// Sends the datagrams of a relay to its client until the allocation expires.
 async fn relay_to_client(client: Arc<Client>, path: ClientPath, send: SendToClient) -> ClientPath {
-    let (mut message, mut datagram) = (Vec::new(), vec![0; DATAGRAM_BYTES_MAX]);
+    let mut message = Vec::new();
+    let mut datagram = vec![0; DATAGRAM_BYTES_MAX];
     loop {
         let deadline = client.session.lock().deadline();
         tokio::select! {

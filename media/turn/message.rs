@@ -102,7 +102,8 @@ pub(crate) fn response(request: &Message, class: MessageClass) -> Message {
 }
 
 pub(crate) fn add_error(message: &mut Message, code: u16, reason: &str) {
-    let (class, number) = ((code / 100) as u8, (code % 100) as u8);
+    let class = (code / 100) as u8;
+    let number = (code % 100) as u8;
     message.add(ATTR_ERROR_CODE, &[&[0, 0, class, number], reason.as_bytes()].concat());
 }
 

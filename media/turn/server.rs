@@ -166,7 +166,8 @@ impl TurnServer {
         mut queue: mpsc::Receiver<Outgoing>,
     ) -> Option<()> {
         let mut relay: Option<Arc<Relay>> = None;
-        let (mut batch, mut datagram) = (Vec::new(), vec![0; DATAGRAM_BYTES_MAX]);
+        let mut batch = Vec::new();
+        let mut datagram = vec![0; DATAGRAM_BYTES_MAX];
         loop {
             batch.clear();
             tokio::select! {
@@ -304,7 +305,8 @@ pub(crate) mod tests {
         for (kind, value) in [(ATTR_USERNAME, USERNAME), (ATTR_REALM, "starling"), (ATTR_NONCE, nonce)] {
             message.add(kind, value.as_bytes());
         }
-        let (crypto, password) = (server.crypto.crypto(), server.credentials.password(USERNAME, 1).unwrap());
+        let crypto = server.crypto.crypto();
+        let password = server.credentials.password(USERNAME, 1).unwrap();
         let key = MessageIntegrity::long_term_integrity_key(USERNAME.into(), "starling".into(), password, crypto);
         crate::message::finish(message, Some(&key.unwrap()), crypto)
     }

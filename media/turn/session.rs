@@ -198,7 +198,8 @@ impl Session {
             return Err(UNAUTHENTICATED);
         }
         let [username, realm, nonce] = [ATTR_USERNAME, ATTR_REALM, ATTR_NONCE].map(|kind| text(message, kind));
-        let (username, realm) = (username.ok_or(BAD_REQUEST)?, realm.ok_or(BAD_REQUEST)?);
+        let username = username.ok_or(BAD_REQUEST)?;
+        let realm = realm.ok_or(BAD_REQUEST)?;
         if nonce.ok_or(BAD_REQUEST)? != self.nonce {
             return Err(STALE_NONCE);
         }
@@ -250,7 +251,9 @@ impl Session {
         add_address(&mut success, ATTR_XORMAPPED_ADDRESS, self.client);
         success.add(ATTR_LIFETIME, &seconds(lifetime));
         let success = finish(success, Some(&key), self.crypto.crypto());
-        let (permissions, channels, expires) = (BTreeMap::new(), BTreeMap::new(), now + lifetime);
+        let permissions = BTreeMap::new();
+        let channels = BTreeMap::new();
+        let expires = now + lifetime;
         self.allocation = Some(Allocation { username, key, relayed, expires, permissions, channels });
         success
     }

@@ -47,10 +47,12 @@ impl Encoder {
         let opus = || {
             let mut opus = Box::new(OpusEncoder::new(RATE as i32, 1, Application::Voip).ok()?);
             // From complexity 2 on, a slower quantiser takes over a third of the time. The bit rate makes up for the simple one.
-            (opus.bitrate_bps, opus.complexity) = (28_000, 1);
+            opus.bitrate_bps = 28_000;
+            opus.complexity = 1;
             Some(opus)
         };
-        let (opus, itu) = ((codec == Codec::Opus).then(opus).flatten(), itu(codec).map(audio_codec::create_encoder));
+        let opus = (codec == Codec::Opus).then(opus).flatten();
+        let itu = itu(codec).map(audio_codec::create_encoder);
         Self { codec, opus, itu, resampler: resampler(codec, RATE, RATE / 2) }
     }
 

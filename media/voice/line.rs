@@ -70,7 +70,9 @@ impl Line {
             self.encoder = Encoder::new(agreement.codec.1);
         }
         self.source.take_if(|_| agreement.remote != self.agreement.remote);
-        (self.agreement, self.peer, self.silent_frames) = (agreement, peer, 0);
+        self.agreement = agreement;
+        self.peer = peer;
+        self.silent_frames = 0;
     }
 
     /// The phone's SSRC with its SRTP index.
@@ -101,7 +103,8 @@ impl Line {
             None => datagram.len(),
         };
         let payload = &datagram[header.payload(&datagram[..length]).ok().filter(|range| !range.is_empty())?];
-        (self.source, self.silent_frames) = (Some(from), 0);
+        self.source = Some(from);
+        self.silent_frames = 0;
         if let Some(codec) = codec {
             self.playout.take_if(|playout| playout.ssrc != header.ssrc || playout.decoder.codec != codec);
             self.playout.get_or_insert_with(|| Playout::new(header.ssrc, codec)).push(header.timestamp, payload);
@@ -142,7 +145,8 @@ impl Line {
             Some((press, (number, _))) => (press.age == 0, number, self.timestamp.wrapping_sub(press.age * ticks)),
             None => (!self.has_sent, self.agreement.codec.0, self.timestamp),
         };
-        (self.index, self.has_sent) = (self.index + 1, true);
+        self.index += 1;
+        self.has_sent = true;
         packet.clear();
         packet.extend([0x80, u8::from(is_first) << 7 | number]);
         packet.extend(

@@ -69,7 +69,8 @@ impl Playout {
                 return;
             }
             self.packets.clear();
-            (self.next, self.stalled) = (at - STEP, 0);
+            self.next = at - STEP;
+            self.stalled = 0;
         }
         self.late = 0;
         if self.packets.len() >= PACKETS_MAX {
@@ -118,13 +119,15 @@ impl Playout {
                 self.conceal(STEP);
                 continue;
             };
-            let (at, gap) = (*first.key(), first.key() - self.next - std::mem::take(&mut self.stalled));
+            let at = *first.key();
+            let gap = first.key() - self.next - std::mem::take(&mut self.stalled);
             if (STEP / 4..=DELAY_MAX).contains(&gap) {
                 self.next = at - gap + gap.min(STEP);
                 self.conceal(gap.min(STEP));
             } else {
                 let samples = self.decoder.decode(&first.remove());
-                (self.next, self.concealed) = (at + samples.len() as i64, 0);
+                self.next = at + samples.len() as i64;
+                self.concealed = 0;
                 self.samples.extend(samples);
             }
         }

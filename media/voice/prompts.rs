@@ -53,11 +53,13 @@ impl Prompts {
             names.iter().position(|own| *own == name).ok_or_else(|| format!("the prompts are {}", names.join(", ")))?;
         let unreadable = |error: hound::Error| format!("not a WAV file with PCM samples ({error})");
         let mut reader = WavReader::new(wav).map_err(unreadable)?;
-        let (spec, rate) = (reader.spec(), reader.spec().sample_rate as usize);
+        let spec = reader.spec();
+        let rate = reader.spec().sample_rate as usize;
         if !(8_000..=192_000).contains(&rate) {
             return Err(format!("the sample rate is {rate} Hz, and must be from 8 to 192 kHz"));
         }
-        let (channels, scale) = (usize::from(spec.channels), 2_f32.powi(16 - i32::from(spec.bits_per_sample)));
+        let channels = usize::from(spec.channels);
+        let scale = 2_f32.powi(16 - i32::from(spec.bits_per_sample));
         if reader.duration() as usize > SECONDS_MAX * rate {
             return Err(format!("a prompt may last {SECONDS_MAX} s at most"));
         }

@@ -23,8 +23,10 @@ fn amplitude(frame: &Frame, hertz: u16) -> f64 {
 #[test]
 fn tone_and_keys_cross_a_line_in_each_codec() {
     for codec in Codec::ALL {
-        let (mut one, mut other, mut packet, mut keys) =
-            (line(codec, None, None), line(codec, None, None), Vec::new(), String::new());
+        let mut one = line(codec, None, None);
+        let mut other = line(codec, None, None);
+        let mut packet = Vec::new();
+        let mut keys = String::new();
         one.press("11w#");
         for number in 0..400 {
             one.send(&tone([500; 2], 4_000.0, number), &mut packet);
@@ -39,7 +41,8 @@ fn tone_and_keys_cross_a_line_in_each_codec() {
 
 #[test]
 fn phone_behind_a_nat_is_answered_at_its_first_address() {
-    let (mut node, mut packet) = (line(Codec::Pcma, None, None), Vec::new());
+    let mut node = line(Codec::Pcma, None, None);
+    let mut packet = Vec::new();
     node.agreement.remote = "10.0.0.1:4000".parse().unwrap();
     assert_eq!(node.send(&[0; FRAME], &mut packet), None);
     line(Codec::Pcma, None, None).send(&[0; FRAME], &mut packet);
@@ -54,7 +57,9 @@ fn phone_behind_a_nat_is_answered_at_its_first_address() {
 #[test]
 fn successor_decrypts_after_the_sequence_numbers_have_rolled_over() {
     let secure = |index| line(Codec::Pcma, Some([7; 30]), index);
-    let (mut phone, mut node, mut packet) = (secure(None), secure(None), Vec::new());
+    let mut phone = secure(None);
+    let mut node = secure(None);
+    let mut packet = Vec::new();
     for number in 0..70_000 {
         phone.send(&[0; FRAME], &mut packet);
         if number % 3_000 == 0 {
@@ -73,12 +78,14 @@ fn successor_decrypts_after_the_sequence_numbers_have_rolled_over() {
 fn delay_stays_bounded_for_20_minutes_of_jitter_loss_and_drift() {
     let payload = encoded(&mut Encoder::new(Codec::Pcma), &tone([500; 2], 4_000.0, 0));
     for (seed, interval_us) in [(1, 19_990), (2, 20_010)] {
-        let (mut random, mut playout) = (StdRng::seed_from_u64(seed), Playout::new(1, Codec::Pcma));
+        let mut random = StdRng::seed_from_u64(seed);
+        let mut playout = Playout::new(1, Codec::Pcma);
         let arrival = |number: u32| {
             random.random_bool(0.98).then(|| (number * interval_us + random.random_range(0..60_000), number))
         };
         let mut flying: std::collections::BTreeSet<_> = (0..61_000).filter_map(arrival).collect();
-        let (mut longest, mut gaps) = (0, 0);
+        let mut longest = 0;
+        let mut gaps = 0;
         for tick in 0..60_000 {
             while flying.first().is_some_and(|(at_us, _)| *at_us <= tick * 20_000) {
                 playout.push((flying.pop_first().unwrap().1 * 160).wrapping_sub(1_000_000), &payload);
@@ -109,7 +116,8 @@ fn sound_goes_on_after_pauses_bursts_and_jumps_of_the_clock() {
 
 #[test]
 fn mixer_plays_the_three_loudest_tracks() {
-    let (mut mixer, mut mixed) = (Mixer::default(), [0; FRAME]);
+    let mut mixer = Mixer::default();
+    let mut mixed = [0; FRAME];
     let mut tracks =
         [(300, 60), (600, 20), (900, 50), (1_200, 25), (1_500, 30)].map(|it| (it, Encoder::new(Codec::Opus)));
     for number in 0..30 {

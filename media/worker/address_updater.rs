@@ -179,7 +179,8 @@ mod tests {
         let (turn, mut requests) = tokio::sync::mpsc::channel(16);
         let config = MediaConfig { udp_ports, workers: 2, turn_requests: Some(turn), ..MediaConfig::default() };
         let (plane, mut updater, _events) = start(config).await.unwrap();
-        let (first, node) = (addresses(&plane, false), NodeAddresses::default());
+        let first = addresses(&plane, false);
+        let node = NodeAddresses::default();
         for host in 2..=12 {
             assert!(updater.update(&[loopback(1), loopback(host)], &node).await);
             let expected = first.iter().flat_map(|own| [*own, SocketAddr::new(loopback(host), own.port())]);

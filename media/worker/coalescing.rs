@@ -56,7 +56,8 @@ mod tests {
 
     /// Returns the pause after 100 turns in this interval.
     fn pause(interval_us: u64, datagrams_in: u64, packets_forwarded: u64) -> Option<Duration> {
-        let (start, mut coalescing) = (crate::downtrack::testing::start(), Coalescing::default());
+        let start = crate::downtrack::testing::start();
+        let mut coalescing = Coalescing::default();
         let turns = (0..100).map(|turn| start + Duration::from_micros(turn * interval_us));
         let pauses =
             turns.map(|at| Some(coalescing.finish_turn(at, TurnTraffic { datagrams_in, packets_forwarded })? - at));

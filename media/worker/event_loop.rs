@@ -73,7 +73,9 @@ impl EventLoop {
         let mut buffers = ReceiveBuffers::new();
         let mut descriptors = self.descriptors();
         let mut stopped = false;
-        let (mut began, mut coalescing, mut feedback) = (None, Coalescing::default(), FeedbackWait::default());
+        let mut began = None;
+        let mut coalescing = Coalescing::default();
+        let mut feedback = FeedbackWait::default();
         while !stopped {
             began = Some(self.await_turn(began, &mut coalescing, feedback.deadline(), &mut descriptors));
             self.is_idle.store(false, Ordering::Relaxed);

@@ -39,7 +39,8 @@ mod tests {
 
     /// Waits for `count` datagrams, and returns them.
     fn receive(socket: &BatchSocket, inbox: Inbox, count: usize) -> Vec<Vec<u8>> {
-        let (mut buffers, mut received) = (ReceiveBuffers::new(), Vec::new());
+        let mut buffers = ReceiveBuffers::new();
+        let mut received = Vec::new();
         while received.len() < count {
             wait_readable(&mut [readable(socket.descriptor_of(inbox))], Duration::from_secs(5));
             let batch = socket.receive(inbox, &mut buffers);
@@ -55,7 +56,10 @@ mod tests {
     fn only_transport_wide_feedback_arrives_at_the_feedback_socket() {
         let socket = BatchSocket::bind("127.0.0.1:0".parse().unwrap()).unwrap().with_feedback_socket();
         let feedback: [&[u8]; 2] = [&[0x8f, 205, 0], &[0xaf, 205, 1]];
-        let (nack, remb, rtp, stun) = (&[0x81, 205], &[0x8f, 206], &[0x90, 96], &[0, 1]);
+        let nack = &[0x81, 205];
+        let remb = &[0x8f, 206];
+        let rtp = &[0x90, 96];
+        let stun = &[0, 1];
         let others: [&[u8]; 6] = [nack, remb, rtp, stun, &[0x8f], &[]];
         for datagram in others.iter().chain(&feedback) {
             // Without the program, the kernel would choose a socket by the sender's port.

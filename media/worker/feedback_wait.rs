@@ -61,7 +61,8 @@ mod tests {
 
     #[test]
     fn feedback_waits_only_on_a_busy_worker() {
-        let (mut now, mut wait) = (crate::downtrack::testing::start(), FeedbackWait::default());
+        let mut now = crate::downtrack::testing::start();
+        let mut wait = FeedbackWait::default();
         let mut run = |wait: &mut FeedbackWait, turn_ms, datagrams| {
             for _ in 0..1_000 / turn_ms {
                 now += Duration::from_millis(turn_ms);

@@ -32,21 +32,24 @@ impl MediaPlane {
         if to >= self.worker_count() {
             return Err(SendCommandError::Ended { worker: to });
         }
-        let (mut exports, mut commands) = (Vec::new(), Vec::new());
+        let mut exports = Vec::new();
+        let mut commands = Vec::new();
         for peer in peers {
             let (reply, state) = oneshot::channel();
             commands.push(MediaCommand::ExportPeer { peer: *peer, reply });
             exports.push((*peer, state));
         }
         self.send(from, MediaCommand::Batch(commands))?;
-        let (mut states, mut relocation) = (Vec::new(), Relocation::default());
+        let mut states = Vec::new();
+        let mut relocation = Relocation::default();
         for (peer, state) in exports {
             match state.await.ok().flatten() {
                 Some(state) => states.push((peer, state)),
                 None => relocation.lost.push(peer),
             }
         }
-        let (mut imports, mut commands) = (Vec::new(), Vec::new());
+        let mut imports = Vec::new();
+        let mut commands = Vec::new();
         for (peer, state) in states {
             let (reply, done) = oneshot::channel();
             commands.push(MediaCommand::ImportPeer { peer, room, state, context: None, reply });

@@ -75,7 +75,8 @@ impl RouteTable {
     pub(crate) fn new(workers: usize, shared_ports: Vec<u16>, now: Instant) -> Self {
         let count = if workers > 1 { workers * SLOTS_PER_WORKER + WINDOW } else { 0 };
         let slots = std::iter::repeat_with(AtomicU64::default).take(count).collect();
-        let (hasher, seed) = (RandomState::new(), rand::random());
+        let hasher = RandomState::new();
+        let seed = rand::random();
         Self { slots, workers, shared_ports, hasher, seed, started: now, was_full: AtomicBool::new(false) }
     }
 
@@ -304,7 +305,8 @@ mod tests {
         let key = |port: usize| table.path_key(([10, 0, 0, 1], 7882).into(), ([192, 0, 2, 1], port as u16).into());
         std::thread::scope(|scope| {
             for worker in 0..4 {
-                let (table, key) = (&table, &key);
+                let table = &table;
+                let key = &key;
                 scope.spawn(move || {
                     for port in (worker..20_000).step_by(4) {
                         table.claim(now, key(port), route(worker, None));

@@ -100,7 +100,8 @@ mod tests {
 
     #[test]
     fn messages_leave_in_order_and_a_full_socket_delays_no_other() {
-        let (mut backlog, now) = (SendBacklog::default(), start());
+        let mut backlog = SendBacklog::default();
+        let now = start();
         for (socket, length) in [(0, 1_200), (1, 900), (0, 100)] {
             push(&mut backlog, socket, length, now);
         }
@@ -111,7 +112,8 @@ mod tests {
 
     #[test]
     fn link_that_stays_full_costs_video_and_no_sound() {
-        let (mut backlog, now) = (SendBacklog::default(), start());
+        let mut backlog = SendBacklog::default();
+        let now = start();
         (0..20_000).for_each(|_| push(&mut backlog, 0, 1_200, now));
         assert!(backlog.bytes <= VIDEO_BYTES_MAX);
         push(&mut backlog, 0, 300, now);

@@ -135,7 +135,8 @@ impl ReceiveBuffers {
     /// Prepares the headers that the last call has used. Only their slots were borrowed since.
     fn reset(&mut self) {
         for (index, header) in self.headers.iter_mut().enumerate().take(std::mem::take(&mut self.used)) {
-            let (header, slot) = (&mut header.msg_hdr, self.slots.as_mut_ptr().wrapping_add(index));
+            let header = &mut header.msg_hdr;
+            let slot = self.slots.as_mut_ptr().wrapping_add(index);
             // SAFETY: there is a slot for each header.
             unsafe {
                 (*slot).vector = libc::iovec { iov_base: (&raw mut (*slot).bytes).cast(), iov_len: DATAGRAM_BYTES_MAX };
@@ -334,7 +335,8 @@ impl BatchSocket {
     /// Reads a batch. Returns the number of datagrams.
     pub(crate) fn receive(&self, inbox: Inbox, buffers: &mut ReceiveBuffers) -> usize {
         buffers.reset();
-        let (headers, count) = (buffers.headers.as_mut_ptr(), RECEIVE_BATCH as u32);
+        let headers = buffers.headers.as_mut_ptr();
+        let count = RECEIVE_BATCH as u32;
         // SAFETY: the headers point into `buffers`, which outlives the call, and have the lengths of the pointed-to arrays.
         let count = unsafe {
             libc::recvmmsg(self.descriptor_of(inbox), headers, count, libc::MSG_DONTWAIT, std::ptr::null_mut())

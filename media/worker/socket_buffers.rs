@@ -12,7 +12,8 @@ const SUFFICIENT_BYTES: usize = 4 << 20;
 /// Requests large buffers.
 pub(super) fn enlarge(socket: &Socket) {
     for option in [libc::SO_RCVBUF, libc::SO_RCVBUFFORCE, libc::SO_SNDBUF, libc::SO_SNDBUFFORCE] {
-        let (value, length) = ((&raw const REQUESTED_BYTES).cast(), size_of::<i32>() as u32);
+        let value = (&raw const REQUESTED_BYTES).cast();
+        let length = size_of::<i32>() as u32;
         // SAFETY: the option value is a four-byte integer, as all options demand. Failure of a forced form (no CAP_NET_ADMIN)
         // leaves the capped size of the plain form.
         unsafe { libc::setsockopt(socket.as_raw_fd(), libc::SOL_SOCKET, option, value, length) };
@@ -58,7 +59,8 @@ mod tests {
     #[test]
     fn datagrams_beyond_the_receive_buffer_are_counted() {
         let [sender, receiver] = [(); 2].map(|()| UdpSocket::bind("127.0.0.1:0").unwrap());
-        let (address, receiver) = (receiver.local_addr().unwrap(), Socket::from(receiver));
+        let address = receiver.local_addr().unwrap();
+        let receiver = Socket::from(receiver);
         receiver.set_recv_buffer_size(1).unwrap();
         assert_eq!(receive_drops(&receiver), 0);
         for _ in 0..100 {

@@ -73,7 +73,9 @@ pub async fn start(
             }
         }
     }
-    let (mut handles, mut sinks, mut queues) = (Vec::new(), Vec::new(), Vec::new());
+    let mut handles = Vec::new();
+    let mut sinks = Vec::new();
+    let mut queues = Vec::new();
     for addresses in &addresses {
         let (handle, sink, worker_queues) = worker_queues(addresses, &config.addresses)?;
         handles.push(handle);

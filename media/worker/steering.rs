@@ -58,7 +58,8 @@ impl Steering {
 
     /// Steers the datagrams of the group to which this socket belongs.
     pub(crate) fn add_group(&self, socket: &BatchSocket) {
-        let (local, socket) = (socket.local(), socket.downgrade());
+        let local = socket.local();
+        let socket = socket.downgrade();
         let group = Group { socket, local, attached: None, limit: None, has_warned: false };
         self.groups.lock().unwrap_or_else(PoisonError::into_inner).push(group);
         self.update();
@@ -73,7 +74,8 @@ impl Steering {
 
 fn run(changes: &Receiver<()>, table: &RouteTable, groups: &Mutex<Vec<Group>>) {
     while changes.recv().is_ok() {
-        let (began, [ipv4, ipv6]) = (Instant::now(), table.steered_routes());
+        let began = Instant::now();
+        let [ipv4, ipv6] = table.steered_routes();
         groups.lock().unwrap_or_else(PoisonError::into_inner).retain_mut(|group| {
             let Some(socket) = group.socket.upgrade() else { return false };
             let is_ipv4 = group.local.is_ipv4();
@@ -219,7 +221,8 @@ mod tests {
 
     #[test]
     fn turn_client_keeps_its_worker_when_routes_change() {
-        let (mut port, client) = (Port::new("127.0.0.1:0", 5), UdpSocket::bind("127.0.0.1:0").unwrap());
+        let mut port = Port::new("127.0.0.1:0", 5);
+        let client = UdpSocket::bind("127.0.0.1:0").unwrap();
         let receivers = [0, 50, 100, 200, 400, 800].map(|count| {
             port.attach(&routes((0..count).map(|number| ([192, 0, 2, 1], number).into()), 5));
             assert_eq!(port.deliver(&client, RTP).1, Inbox::Media, "an unknown client");
@@ -232,7 +235,8 @@ mod tests {
     fn program_shrinks_to_the_kernels_limit_and_grows_later() {
         let local = "127.0.0.1:1".parse().unwrap();
         let mut group = Group { socket: Weak::new(), local, attached: None, limit: None, has_warned: false };
-        let (routes, start) = (routes((0..3_000).map(|number| ([192, 0, 2, 1], number).into()), 4), Instant::now());
+        let routes = routes((0..3_000).map(|number| ([192, 0, 2, 1], number).into()), 4);
+        let start = Instant::now();
         let mut attempts = |now, length_max| {
             let mut lengths = Vec::new();
             group.update(now, &routes, 4, |program| {

@@ -107,7 +107,9 @@ impl SteeringProgram {
         }
         routes.sort_unstable_by_key(|route| (route.key, Reverse(route.rank)));
         routes.dedup_by_key(|route| route.key);
-        let (mut buckets, mut equations, mut first_key) = (Vec::new(), Equations::default(), 0);
+        let mut buckets = Vec::new();
+        let mut equations = Equations::default();
+        let mut first_key = 0;
         for route in routes {
             if !equations.add(mix(route.key), route.worker) {
                 buckets.push(std::mem::take(&mut equations).solve(first_key));
@@ -171,7 +173,8 @@ impl Equations {
                 *row = (fingerprint, worker);
                 return true;
             }
-            (fingerprint, worker) = (fingerprint ^ row.0, worker ^ row.1);
+            fingerprint ^= row.0;
+            worker ^= row.1;
         }
         worker == 0
     }

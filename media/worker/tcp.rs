@@ -165,7 +165,8 @@ impl ConnectionServer {
             return;
         };
         let connection = ConnectionId(NEXT.fetch_add(1, Ordering::Relaxed));
-        let (workers, routes) = (self.workers.clone(), self.routes.clone());
+        let workers = self.workers.clone();
+        let routes = self.routes.clone();
         tokio::spawn(async move {
             serve(stream, remote, connection, (&workers, &routes), FIRST_ANSWER_TIMEOUT).await;
             drop((place, address_slot));
@@ -327,7 +328,9 @@ mod tests {
     #[tokio::test]
     async fn connection_of_a_migrated_peer_finds_its_present_worker() {
         let (mut client, server, remote) = pair().await;
-        let ((named, mut at_named), (present, mut at_present), routes) = (worker(), worker(), routes(2));
+        let (named, mut at_named) = worker();
+        let (present, mut at_present) = worker();
+        let routes = routes(2);
         let route = Route { worker: 1, rank: Rank::Spare, protected_until: None };
         routes.claim(crate::downtrack::testing::start(), routes.ufrag_key(b"0xyz"), route);
         client.write_all(&check()).await.unwrap();

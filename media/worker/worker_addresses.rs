@@ -89,8 +89,8 @@ mod tests {
 
     fn list(worker: &WorkerAddresses, node: &NodeAddresses) -> Vec<String> {
         let text = |candidate: Candidate| {
-            let (protocol, kind) =
-                (if candidate.tcp { "tcp" } else { "udp" }, if candidate.reflexive { " srflx" } else { "" });
+            let protocol = if candidate.tcp { "tcp" } else { "udp" };
+            let kind = if candidate.reflexive { " srflx" } else { "" };
             format!("{protocol} {}{kind}", candidate.address)
         };
         worker.candidates(node).into_iter().map(text).collect()

@@ -118,7 +118,8 @@ pub(crate) fn connect_cores(cores: &mut [WorkerCore]) {
     }
     for one in 0..cores.len() {
         for other in one + 1..cores.len() {
-            let ((up, up_end), (down, down_end)) = (packet_ring(), packet_ring());
+            let (up, up_end) = packet_ring();
+            let (down, down_end) = packet_ring();
             cores[one].connect(one, other, up, down_end);
             cores[other].connect(other, one, down, up_end);
         }

@@ -54,7 +54,8 @@ pub fn contains(block: &str, address: IpAddr) -> bool {
         IpAddr::V4(v4) => (u128::from(v4.to_bits()) << 96, 32),
         IpAddr::V6(v6) => (v6.to_bits(), 128),
     };
-    let ((network_bits, full), (address_bits, _)) = (bits(network), bits(address));
+    let (network_bits, full) = bits(network);
+    let (address_bits, _) = bits(address);
     let length: u32 = if length.is_empty() { full } else { length.parse().unwrap_or(full).min(full) };
     let mask = u128::MAX.checked_shl(128 - length).unwrap_or(0);
     network.is_ipv4() == address.is_ipv4() && network_bits & mask == address_bits & mask

@@ -171,7 +171,8 @@ impl<'a> Reader<'a> {
     /// Skips the rest of the present file.
     pub async fn advance(&mut self) -> io::Result<Item> {
         while self.part().await?.is_some() {}
-        let (mut block, skipped) = (BytesMut::new(), padding(self.position));
+        let mut block = BytesMut::new();
+        let skipped = padding(self.position);
         while (block.len() as u64) < skipped + BLOCK {
             block.extend_from_slice(&self.take(skipped + BLOCK - block.len() as u64).await?);
         }
@@ -182,7 +183,8 @@ impl<'a> Reader<'a> {
             self.hasher.update(name.as_bytes());
             return Ok(Item::File(name));
         }
-        let (checksum, ending) = (self.hasher.clone().finalize(), self.json::<Ending>().await?);
+        let checksum = self.hasher.clone().finalize();
+        let ending = self.json::<Ending>().await?;
         while self.input.next().await.transpose()?.is_some() {}
         if ending.checksum == checksum { Ok(Item::End(ending)) } else { Err(damaged()) }
     }

@@ -75,7 +75,8 @@ async fn add_object(writer: &mut Writer, rooms: &Rooms, id: &str, ending: &mut E
         .extend((entry.content.is_none() && entry.egress().is_some_and(lacks_file)).then(|| id.to_owned()));
     writer.file(&format!("entries/{id}.json"), serde_json::to_vec(&entry.clone().without_copies())?).await?;
     writer.begin(&format!("objects/{id}"), entry.bytes()).await?;
-    let (mut hasher, mut written) = (crc32fast::Hasher::new(), 0);
+    let mut hasher = crc32fast::Hasher::new();
+    let mut written = 0;
     loop {
         hasher.update(&part);
         written += part.len() as u64;

@@ -57,7 +57,8 @@ pub(crate) async fn import(
 
 async fn add_object(objects: &Objects, reader: &mut Reader<'_>, result: &mut Restored) -> Result<(), PutError> {
     let entry: Entry = reader.json().await?;
-    let (id, kind) = (entry.id.clone(), entry.kind());
+    let id = entry.id.clone();
+    let kind = entry.kind();
     if !entry.is_valid() || !matches!(reader.advance().await?, Item::File(name) if name == format!("objects/{id}")) {
         return Err(damaged().into());
     }

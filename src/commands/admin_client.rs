@@ -122,7 +122,8 @@ impl AdminClient {
             request = request.bearer_auth(token.reveal());
         }
         let response = Response::from(request.send().await.map_err(failed)?);
-        let (status, body) = (response.status(), Body::new(response.into_body()));
+        let status = response.status();
+        let body = Body::new(response.into_body());
         if status.is_success() {
             return Ok(body);
         }

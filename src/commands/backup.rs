@@ -82,7 +82,8 @@ async fn download(client: &AdminClient, mut output: &File, name: &Path) -> Resul
         let part = timeout(SILENCE_MAX, body.next()).await.map_err(|_| broken())?.transpose().map_err(|_| broken())?;
         Ok::<_, io::Error>(part.map(|part| (part, body)))
     });
-    let (total, mut progress) = (AtomicU64::new(0), Progress::new("written"));
+    let total = AtomicU64::new(0);
+    let mut progress = Progress::new("written");
     let saved = parts.map(|part| {
         let part = part?;
         output.write_all(&part).map_err(at(name))?;

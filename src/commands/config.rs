@@ -55,7 +55,8 @@ fn load_sources(arguments: &Serve) -> Result<Loaded, AnyError> {
     let environment = std::env::vars_os()
         .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
         .collect();
-    let (flags, keys) = (arguments.settings()?, arguments.keys.clone());
+    let flags = arguments.settings()?;
+    let keys = arguments.keys.clone();
     let allow_unknown_keys = arguments.disable_strict_config;
     let mut loaded = load(&Sources { environment, yaml, flags, keys, allow_unknown_keys });
     loaded.config.test_switches = arguments.test_switches;

@@ -34,7 +34,8 @@ pub(crate) fn print(flags: IntegrationFlags) -> Result<(), AnyError> {
     let url = url.unwrap_or_else(|| format!("http://localhost:{}{}", config.port, config.path_prefix));
     let url = url.trim_end_matches('/');
     let (_, domain) = url.split_once("://").ok_or("--url must start with https:// or http://")?;
-    let (bigbluebutton, jitsi) = (&config.integrations.bigbluebutton, &config.integrations.jitsi);
+    let bigbluebutton = &config.integrations.bigbluebutton;
+    let jitsi = &config.integrations.jitsi;
     for (name, secret) in bigbluebutton.iter() {
         println!(
             "BigBlueButton, for {name}\n  URL:         {url}/bigbluebutton/\n  Secret:      {}\n",

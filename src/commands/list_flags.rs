@@ -72,7 +72,8 @@ pub(crate) fn all_pages(
     filter: &str,
     limit: usize,
 ) -> Result<Vec<Value>, AnyError> {
-    let (mut items, mut next) = (Vec::new(), Some(String::new()));
+    let mut items = Vec::new();
+    let mut next = Some(String::new());
     while let Some(after) = next.filter(|_| items.len() < limit) {
         let page =
             get(flags, now_s, &format!("/admin/api/v1/{name}?limit={}&after={after}{filter}", limit.min(1_000)))?;

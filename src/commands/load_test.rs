@@ -137,7 +137,8 @@ impl TestFlags {
 
 /// Runs the test. The result is an error unless the test has passed.
 pub(crate) fn run(arguments: &LoadTest) -> Result<(), Box<dyn Error + Send + Sync>> {
-    let (LoadTest { test, threads, .. }, (key, secret)) = (arguments, arguments.key.pair()?.ok_or(NoKey)?);
+    let LoadTest { test, threads, .. } = arguments;
+    let (key, secret) = arguments.key.pair()?.ok_or(NoKey)?;
     let access = Access::new(&arguments.url, key, secret)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let stop = runtime.block_on(async { stop_signal() })?;
@@ -181,7 +182,8 @@ fn stop_signal() -> std::io::Result<impl Future<Output = ()>> {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let ignored = status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
     let third = if ignored.is_some_and(|mask| mask & 1 == 0) { SignalKind::hangup() } else { SignalKind::terminate() };
-    let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+    let mut interrupt = signal(SignalKind::interrupt())?;
+    let mut terminate = signal(SignalKind::terminate())?;
     let mut hangup = signal(third)?;
     Ok(async move {
         tokio::select! {

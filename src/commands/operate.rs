@@ -85,7 +85,8 @@ pub(crate) fn participant(command: &ParticipantCommand, now_s: fn() -> i64) -> R
     match command {
         ParticipantCommand::List { room, flags } => query::participants(room.as_deref(), flags, now_s),
         ParticipantCommand::Remove { room, identity, flags } => {
-            let (room, participant) = (encode_segment(room), encode_segment(identity));
+            let room = encode_segment(room);
+            let participant = encode_segment(identity);
             let path = format!("/admin/api/v1/rooms/{room}/participants/{participant}/remove");
             post(flags, now_s, &path, |_| format!("{identity} was removed"))
         }
@@ -161,7 +162,8 @@ fn left(progress: &Value) -> Option<String> {
     }
     let rooms = list(&progress["rooms"]).iter();
     let rooms = rooms.map(|left| format!("\n  {}: {}", text(&left["room"]), text(&left["why"])));
-    let (count, stage) = (text(&progress["rooms_left"]), text(&progress["stage"]));
+    let count = text(&progress["rooms_left"]);
+    let stage = text(&progress["stage"]);
     let rooms = (progress["rooms_left"] != 0)
         .then(|| format!("{count} rooms did not move (drain is {stage}):{}", rooms.collect::<String>()));
     let data = progress["data_why"].as_str().map(|_| text(&progress["data_why"]));

@@ -111,7 +111,8 @@ fn routes(names: &mut Names) {
     let (media, _commands) = MediaPlane::without_workers(1);
     let (state, _) = HttpState::new(&config, media, None);
     let text = format!("{:?}", router(state));
-    let (mut paths, mut methods) = (BTreeMap::new(), BTreeMap::new());
+    let mut paths = BTreeMap::new();
+    let mut methods = BTreeMap::new();
     for part in text.split("fallback_router").next().unwrap_or_default().split("RouteId(").skip(1) {
         let (id, route) = part.split_once("): ").expect("a route's number");
         match route.strip_prefix('"') {

@@ -206,7 +206,8 @@ mod tests {
     #[test]
     fn late_events_are_printed_exactly_once() {
         let event = |node: &str, number: u64, at_ms: i64| json!({"node": node, "number": number, "at_ms": at_ms});
-        let (first, late) = (event("a", 1, 100_000), event("b", 1, 99_000));
+        let first = event("a", 1, 100_000);
+        let late = event("b", 1, 99_000);
         let same_time = event("a", 2, 100_000);
         let mut followed = PrintedEvents::default();
         assert_eq!(followed.after_ms(), None);

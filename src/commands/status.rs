@@ -61,7 +61,8 @@ pub(crate) fn run(arguments: &ApiFlags, now_s: fn() -> i64) -> Result<(), Box<dy
 pub(crate) fn members_table(cluster: &Value) -> String {
     let heads = ["NODE", "STATE", "ADDRESS", "REGION", "ROLES", "CPU", "EGRESS", "ROOMS", "PARTICIPANTS", "VERSION"];
     let rows = list(&cluster["members"]).iter().map(|member| {
-        let (capacity, load) = (&member["capacity"], &member["load"]);
+        let capacity = &member["capacity"];
+        let load = &member["load"];
         let roles: Vec<&str> = list(&member["roles"]).iter().filter_map(Value::as_str).collect();
         let own = if member["node_id"] == cluster["node_id"] { " *" } else { "" };
         vec![

@@ -76,7 +76,8 @@ fn start(Start { room, destinations, hls, layout, flags }: &Start, now_s: fn() -
 
 /// The URLs of the watch page and the playlist, from an answer with a `watch_path`.
 fn hls_urls(flags: &ApiFlags, answer: &Value) -> Option<(String, String)> {
-    let (node, link) = (flags.access.url.trim_end_matches('/'), answer["watch_path"].as_str()?.strip_prefix("/w/")?);
+    let node = flags.access.url.trim_end_matches('/');
+    let link = answer["watch_path"].as_str()?.strip_prefix("/w/")?;
     Some((format!("{node}/w/{link}"), format!("{node}/hls/{link}/index.m3u8")))
 }
 

@@ -106,7 +106,8 @@ impl Cluster {
         if !self.key.is_empty() && !self.key_file.is_empty() {
             errors.push(ConfigError::TwoClusterKeys);
         }
-        let (bind, advertise) = (&self.bind, &self.advertise);
+        let bind = &self.bind;
+        let advertise = &self.advertise;
         let is_advertisable = advertise.is_empty() || is_host_and_port(advertise) || is_host(advertise);
         let quoted = |text: &String| format!("{text:?}");
         let time = |time: Duration| format!("{time:?}");

@@ -115,7 +115,8 @@ impl Egress {
 
     pub(super) fn add_errors(&self, errors: &mut Vec<ConfigError>) {
         errors.extend(cidr_errors("egress.allowed_networks", &self.allowed_networks));
-        let (providers, prefix) = (self.storage.providers(), &self.storage.prefix);
+        let providers = self.storage.providers();
+        let prefix = &self.storage.prefix;
         let mut refuse = |problem: String| errors.push(ConfigError::EgressStorage(problem));
         if providers.len() > 1 {
             refuse("only one of s3, gcp and azure can have settings".into());

@@ -27,7 +27,8 @@ const COMPARED: [&str; 16] = [
 
 /// A hash for the name of each such setting.
 pub(crate) fn fingerprints(config: &Config) -> BTreeMap<String, String> {
-    let (all, mut values) = (serde_json::to_value(config).unwrap_or_default(), BTreeMap::new());
+    let all = serde_json::to_value(config).unwrap_or_default();
+    let mut values = BTreeMap::new();
     for name in COMPARED {
         match name.split('.').fold(&all, |section, key| &section[key]) {
             Value::Object(section) => {

@@ -111,7 +111,8 @@ impl KeyCheck {
             }
             let Some(expected) = known.get(name) else {
                 let beside = known.keys().map(|key| join(path, key));
-                let (place, nearest) = (node.place.clone(), nearest(&full, beside, all));
+                let place = node.place.clone();
+                let nearest = nearest(&full, beside, all);
                 self.errors.push(KeyError::Unknown { place, path: shown_key(&full).to_owned(), nearest });
                 return false;
             };

@@ -226,7 +226,8 @@ mod tests {
     use super::*;
 
     fn errors(change: impl FnOnce(&mut Meetings)) -> Vec<String> {
-        let (mut meetings, mut errors) = (Meetings::default(), Vec::new());
+        let mut meetings = Meetings::default();
+        let mut errors = Vec::new();
         change(&mut meetings);
         meetings.add_errors(&mut errors);
         errors.iter().map(ToString::to_string).collect()
@@ -241,7 +242,8 @@ mod tests {
             let issuer = issuer.to_owned();
             errors(|meetings| {
                 meetings.access = MeetingAccess::Login;
-                (meetings.openid.issuer, meetings.openid.client_id) = (issuer, "starling".into());
+                meetings.openid.issuer = issuer;
+                meetings.openid.client_id = "starling".into();
             })
         };
         assert!(
@@ -258,7 +260,8 @@ mod tests {
             let openid = OpenId { issuer: issuer.into(), domains: vec![domain.into()], ..OpenId::default() };
             Meetings { access, openid, ..Meetings::default() }.openid_problems().len()
         };
-        let (login, issuer) = (MeetingAccess::Login, "https://login.example.org");
+        let login = MeetingAccess::Login;
+        let issuer = "https://login.example.org";
         assert_eq!((count(login, issuer, "example.org"), count(MeetingAccess::Off, issuer, "example.org")), (0, 1));
         for domain in ["@example.org", "*.example.org", ".example.org", "https://example.org"] {
             assert_eq!(count(login, issuer, domain), 1, "{domain}");

@@ -327,7 +327,8 @@ impl Config {
         if cluster != 0 && (media.first..=media.last).contains(&cluster) {
             errors.push(ConfigError::SamePort { first: "rtc.udp_port", second: "cluster.port", port: cluster });
         }
-        let (turn_udp, turn_tls) = (self.turn_udp_port().unwrap_or(0), self.turn_tls_port().unwrap_or(0));
+        let turn_udp = self.turn_udp_port().unwrap_or(0);
+        let turn_tls = self.turn_tls_port().unwrap_or(0);
         let pairs = [
             ("port", self.port, "cluster.port", cluster),
             ("rtc.tcp_port", rtc.tcp_port, "cluster.port", cluster),
@@ -413,7 +414,10 @@ mod tests {
             (broken(&|config| config.rtc.tcp_port = 7880), "port and rtc.tcp_port both use port 7880"),
             (broken(&|config| config.prometheus_port = 7881), "rtc.tcp_port and prometheus_port both use port 7881"),
             (
-                broken(&|config| (config.rtc.port_range_start, config.rtc.port_range_end) = (60_000, 50_000)),
+                broken(&|config| {
+                    config.rtc.port_range_start = 60_000;
+                    config.rtc.port_range_end = 50_000;
+                }),
                 "rtc.port_range_start: the port range 60000-50000 must be ascending and start above 0",
             ),
             (
@@ -443,11 +447,17 @@ mod tests {
                 "rtc.node_ip is \"192.0.2.1,192.0.2.2\", but must be an IP address, or an IPv4 and an IPv6 address with a comma",
             ),
             (
-                broken(&|config| (config.cluster.port, config.cluster.key) = (7880, Secret::new("k"))),
+                broken(&|config| {
+                    config.cluster.port = 7880;
+                    config.cluster.key = Secret::new("k");
+                }),
                 "port and cluster.port both use port 7880",
             ),
             (
-                broken(&|config| (config.cluster.port, config.cluster.key) = (7882, Secret::new("k"))),
+                broken(&|config| {
+                    config.cluster.port = 7882;
+                    config.cluster.key = Secret::new("k");
+                }),
                 "rtc.udp_port and cluster.port both use port 7882",
             ),
         ];
@@ -460,7 +470,8 @@ mod tests {
     fn port_range_overrides_the_single_port() {
         let mut rtc = Rtc::default();
         assert_eq!(rtc.udp_ports(), PortRange { first: 7882, last: 7882 });
-        (rtc.port_range_start, rtc.port_range_end) = (50_000, 60_000);
+        rtc.port_range_start = 50_000;
+        rtc.port_range_end = 60_000;
         assert_eq!(rtc.udp_ports(), PortRange { first: 50_000, last: 60_000 });
     }
 

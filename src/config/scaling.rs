@@ -64,7 +64,8 @@ impl Default for Pool {
         let roles = cluster::every_role();
         let PoolPolicy { target_load, free_recording_slots, quiet_time, boot_time, .. } =
             PoolPolicy::new(roles.iter().copied().collect(), 0);
-        let (keep, schedule) = (Vec::new(), Vec::new());
+        let keep = Vec::new();
+        let schedule = Vec::new();
         Self {
             roles,
             min: None,
@@ -188,7 +189,8 @@ impl Pool {
         }
         let max = self.max.filter(is_max).unwrap_or(NODES_MAX);
         let defaults = PoolPolicy::new(self.roles.iter().copied().collect(), max);
-        let (min, spare) = (self.min.unwrap_or(defaults.min), self.spare.unwrap_or(defaults.spare));
+        let min = self.min.unwrap_or(defaults.min);
+        let spare = self.spare.unwrap_or(defaults.spare);
         let Self { target_load, free_recording_slots, quiet_time, boot_time, .. } = *self;
         check.require(!self.roles.is_empty(), ".roles", &self.roles, "at least one of room, record and transcode");
         check.require((1..=max).contains(&min), ".min", min, &format!("from 1 to max, which is {max}"));
@@ -239,7 +241,8 @@ impl ScheduleEntry {
             None => check.refuse(".min", "is missing".to_owned()),
         }
         let days = check.parse(".days", &self.days.join(","));
-        let (from, to) = (check.parse(".from", &self.from), check.parse(".to", &self.to));
+        let from = check.parse(".from", &self.from);
+        let to = check.parse(".to", &self.to);
         check.require(from.is_none() || from != to, ".to", &self.to, "another time than from");
         Some(Period { days: days?, from: from?, to: to?, min: self.min? })
     }

@@ -54,7 +54,8 @@ impl Telephone {
 
     /// The built-in prompts, with those of the folder in their place.
     pub(crate) fn read_prompts(&self) -> Result<Prompts, ConfigError> {
-        let (mut prompts, folder) = (Prompts::default(), Path::new(&self.prompts));
+        let mut prompts = Prompts::default();
+        let folder = Path::new(&self.prompts);
         let wrong = |path: &Path, problem: &dyn std::fmt::Display| {
             ConfigError::Telephone(format!("prompts: {}: {problem}", path.display()))
         };

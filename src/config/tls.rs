@@ -63,7 +63,8 @@ impl Tls {
     /// Files with the certificate, unless the nodes order it.
     #[must_use]
     pub fn files(&self) -> Option<CertificateFiles> {
-        let (certificate, key) = (self.cert_file.clone().into(), self.key_file.clone().into());
+        let certificate = self.cert_file.clone().into();
+        let key = self.key_file.clone().into();
         (!self.cert_file.is_empty()).then_some(CertificateFiles { certificate, key })
     }
 
@@ -75,7 +76,8 @@ impl Tls {
 
     /// The invalid setting of external account binding, with its value and its rule.
     fn wrong_external_account(&self) -> Option<(&'static str, String, &'static str)> {
-        let (has_key, has_file) = (!self.eab_hmac_key.is_empty(), !self.eab_hmac_key_file.is_empty());
+        let has_key = !self.eab_hmac_key.is_empty();
+        let has_file = !self.eab_hmac_key_file.is_empty();
         match (!self.eab_key_id.trim().is_empty(), has_key, has_file) {
             (_, true, true) => {
                 Some(("tls.eab_hmac_key_file", format!("{:?}", self.eab_hmac_key_file), "empty if eab_hmac_key is set"))
@@ -145,7 +147,8 @@ mod tests {
     #[test]
     fn certificate_comes_from_files_or_by_acme() {
         let errors = |change: &dyn Fn(&mut Tls)| {
-            let (mut tls, mut errors) = (Tls::default(), Vec::new());
+            let mut tls = Tls::default();
+            let mut errors = Vec::new();
             change(&mut tls);
             tls.add_errors(&mut errors);
             errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n")
@@ -156,7 +159,9 @@ mod tests {
         assert_eq!(errors(&|tls| tls.cert_file = "cert.pem".into()), expected);
         let expected = "tls.domain and tls.cert_file are both set; give one of them";
         let both = |tls: &mut Tls| {
-            (tls.domain, tls.cert_file, tls.key_file) = (vec!["a.example".into()], "c".into(), "k".into());
+            tls.domain = vec!["a.example".into()];
+            tls.cert_file = "c".into();
+            tls.key_file = "k".into();
         };
         assert_eq!(errors(&both), expected);
         for name in
@@ -183,7 +188,9 @@ mod tests {
                 "tls.eab_hmac_key is malformed, but must be base64url, as the certificate authority shows it",
             ),
         ] {
-            let (eab_key_id, eab_hmac_key, eab_hmac_key_file) = (id.to_owned(), Secret::new(key), file.to_owned());
+            let eab_key_id = id.to_owned();
+            let eab_hmac_key = Secret::new(key);
+            let eab_hmac_key_file = file.to_owned();
             let mut errors = Vec::new();
             Tls { eab_key_id, eab_hmac_key, eab_hmac_key_file, ..Tls::default() }.add_errors(&mut errors);
             assert_eq!(errors.iter().map(ToString::to_string).collect::<String>(), expected);

@@ -59,7 +59,8 @@ impl Config {
     /// Files with the certificate of that port, unless a proxy ends TLS.
     #[must_use]
     pub fn turn_certificate_files(&self) -> Option<CertificateFiles> {
-        let (certificate, key) = (self.turn.cert_file.clone().into(), self.turn.key_file.clone().into());
+        let certificate = self.turn.cert_file.clone().into();
+        let key = self.turn.key_file.clone().into();
         (self.turn_tls_port().is_some() && !self.turn.external_tls).then_some(CertificateFiles { certificate, key })
     }
 }

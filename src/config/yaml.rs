@@ -189,7 +189,8 @@ impl<'a> Reader<'a> {
     }
 
     fn section(&mut self, depth: usize) -> Result<Section, SyntaxError> {
-        let (mut section, mut merged) = (Section::new(), Vec::new());
+        let mut section = Section::new();
+        let mut merged = Vec::new();
         loop {
             let (event, span) = self.next()?;
             if matches!(event, Event::MappingEnd) {

@@ -40,7 +40,8 @@ impl Isolation {
         if self.is_isolated {
             self.is_isolated = peers.sending <= peers.stopped || self.released_at.is_some_and(|at| at <= now);
         } else if peers.stopped > peers.sending.max(1) {
-            (self.is_isolated, self.released_at) = (true, Some(now + BALANCER_NOTICE));
+            self.is_isolated = true;
+            self.released_at = Some(now + BALANCER_NOTICE);
         }
     }
 }

@@ -42,7 +42,8 @@ const LAG_MAX_MS: u32 = 128;
 
 /// Checks this node, and probes others for them, until the task is aborted. Without `may_leave_service`, faults are only reported.
 pub(crate) async fn run(cluster: Cluster, media: MediaPlane, rooms: Rooms, calls: Calls, may_leave_service: bool) {
-    let (is_reached, (found, remote_fault)) = (AtomicBool::new(false), watch::channel(None));
+    let is_reached = AtomicBool::new(false);
+    let (found, remote_fault) = watch::channel(None);
     tokio::join!(
         prober::serve(calls, cluster.view(), &is_reached),
         RemoteChecks::default().run(&cluster, &media, &rooms, found, &is_reached),
@@ -57,11 +58,14 @@ async fn publish(
     may_leave_service: bool,
 ) {
     let mut local = LocalChecks { workers: vec![(0, 0); media.worker_count()], ticks_without_descriptors: 0 };
-    let (mut verdict, mut published, mut ticks) = (Verdict::default(), Health::default(), interval(TICK));
+    let mut verdict = Verdict::default();
+    let mut published = Health::default();
+    let mut ticks = interval(TICK);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     export(published);
     loop {
-        let (now, view) = (clock::now(), Arc::clone(&cluster.view().borrow()));
+        let now = clock::now();
+        let view = Arc::clone(&cluster.view().borrow());
         let mut health = verdict.update(local.fault().or(*remote_fault.borrow_and_update()), &view, now);
         health.is_out_of_service &= may_leave_service;
         health.fault = health.fault.filter(|fault| may_leave_service || *fault != Fault::Isolated);
@@ -149,7 +153,8 @@ impl RemoteChecks {
         found: watch::Sender<Option<Fault>>,
         is_reached: &AtomicBool,
     ) {
-        let (mut ticks, mut skipped) = (interval(TICK), IDLE_TICKS_LARGE);
+        let mut ticks = interval(TICK);
+        let mut skipped = IDLE_TICKS_LARGE;
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             ticks.tick().await;
@@ -202,7 +207,8 @@ impl RemoteChecks {
         let limit = (PROBE_TIMEOUT + view.longest_round_trip()) * 3;
         let began = clock::calendar();
         let answers = join_all(probers.iter().map(|prober| cluster.call(&prober.id, TOPIC, body.clone(), limit))).await;
-        let (own, mut reports) = (clock::calendar(), Vec::new());
+        let own = clock::calendar();
+        let mut reports = Vec::new();
         // Reports from before a pause of this process are outdated.
         if own.unix_ms.saturating_sub(began.unix_ms) > clock::millis(limit * 2) {
             return false;
@@ -235,7 +241,8 @@ fn load(member: &Member) -> Load {
 
 /// The peers of all workers; `None` if one of them is slow.
 async fn count_peers(media: &MediaPlane) -> Option<PeerActivity> {
-    let (began, limit) = (clock::now(), Duration::from_millis(LAG_MAX_MS.into()));
+    let began = clock::now();
+    let limit = Duration::from_millis(LAG_MAX_MS.into());
     let asked = (0..media.worker_count()).map(|worker| async move {
         let (reply, answer) = oneshot::channel();
         media.send(worker, MediaCommand::CountPeers { reply }).ok()?;

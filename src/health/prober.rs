@@ -55,7 +55,8 @@ async fn report(view: &View, caller: &MemberId, request: &Request, is_reached: &
     }
     let lost = try_join_all(request.addresses.iter().map(|to| probe(*to, view.round_trip(caller)))).await.ok()?;
     let control_lost = if lost.iter().any(|lost| *lost > 0) { control(view, caller).await } else { Some(0) };
-    let (is_reached, unix_ms) = (is_reached.load(Ordering::Relaxed), clock::calendar().unix_ms);
+    let is_reached = is_reached.load(Ordering::Relaxed);
+    let unix_ms = clock::calendar().unix_ms;
     Some(Report { lost, control_lost, is_reached, unix_ms })
 }
 
@@ -86,7 +87,9 @@ async fn probe(to: SocketAddr, round_trip: Duration) -> io::Result<u32> {
         IpAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
     };
     let socket = UdpSocket::bind((local, 0)).await?;
-    let (mut open, mut lost, mut response) = (Vec::new(), PROBES, [0; 64]);
+    let mut open = Vec::new();
+    let mut lost = PROBES;
+    let mut response = [0; 64];
     let exchange = async {
         for _ in 0..PROBES {
             let (request, transaction) = binding_request();

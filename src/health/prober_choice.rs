@@ -20,7 +20,8 @@ impl ProberChoice {
         self.failed.retain(|id, _| view.alive(id).is_some());
         self.unable.retain(|id| view.alive(id).is_some());
         let is_able = |member: &&Member| member.link == LinkState::Up && !self.unable.contains(&member.id);
-        let (mut probers, region) = (view.living().filter(is_able).collect::<Vec<_>>(), view.region_of(&view.me));
+        let mut probers = view.living().filter(is_able).collect::<Vec<_>>();
+        let region = view.region_of(&view.me);
         probers.sort_by_cached_key(|it| {
             (it.health().fault.is_some(), self.failed.get(&it.id), it.region() != region, it.id < view.me)
         });

@@ -96,7 +96,8 @@ impl Reachability {
 
     pub(super) fn judge(&mut self, round: &Round<'_>) {
         if round.asked == 0 {
-            (self.fault, self.is_doubted) = (None, false);
+            self.fault = None;
+            self.is_doubted = false;
         }
         let Some(peers) = round.peers.filter(|_| !round.reports.is_empty() && !self.addresses.is_empty()) else {
             return;
@@ -106,7 +107,10 @@ impl Reachability {
         if round.reports.iter().all(|report| self.lost(report) == PROBES) {
             return self.judge_silence(round, peers);
         }
-        (self.has_answered, self.is_doubted, self.silent_rounds, self.filtered_rounds) = (true, false, 0, 0);
+        self.has_answered = true;
+        self.is_doubted = false;
+        self.silent_rounds = 0;
+        self.filtered_rounds = 0;
         self.fault = self.fault.filter(|fault| *fault == Fault::PacketLoss);
         if round.is_overloaded {
             self.losses.clear();
@@ -125,7 +129,8 @@ impl Reachability {
                 if self.has_answered { self.filtered_rounds.saturating_add(1) } else { FILTERED_ROUNDS };
         }
         if self.filtered_rounds >= FILTERED_ROUNDS {
-            (self.fault, self.is_doubted) = (None, false);
+            self.fault = None;
+            self.is_doubted = false;
             return;
         }
         let has_working_link = |report: &&Report| match report.control_lost {

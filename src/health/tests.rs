@@ -35,7 +35,9 @@ fn view(me: usize, nodes: usize, change: impl Fn(usize, &mut NodeMetadata)) -> V
         let mut metadata = NodeMetadata::new(id(number));
         change(number, &mut metadata);
         let link = if number == me { LinkState::Own } else { LinkState::Up };
-        let (address, state, metadata) = (at("10.0.0.1"), MemberState::Serving, Some(metadata));
+        let address = at("10.0.0.1");
+        let state = MemberState::Serving;
+        let metadata = Some(metadata);
         (id(number).node_id, Member { id: id(number), address, state, link, round_trip: Duration::ZERO, metadata })
     });
     View { me: id(me), generation: 0, members: members.collect() }
@@ -140,7 +142,8 @@ fn loss_is_a_fault_only_if_it_is_heavy_and_this_node_s_own() {
 fn clock_is_wrong_against_a_majority_or_after_its_own_jump() {
     const HOUR: i64 = 3_600_000;
     let is_wrong = |own: i64, others: &[i64]| {
-        let (mut check, at) = (ClockCheck::default(), clock::now());
+        let mut check = ClockCheck::default();
+        let at = clock::now();
         check.compare(&[0], Calendar { at, unix_ms: 0 });
         check.compare(others, Calendar { at, unix_ms: own });
         check.is_wrong
@@ -152,13 +155,15 @@ fn clock_is_wrong_against_a_majority_or_after_its_own_jump() {
 
 #[test]
 fn at_most_half_of_the_nodes_go_out_of_service() {
-    let (start, fault) = (clock::now(), Some(Fault::StuckMedia));
+    let start = clock::now();
+    let fault = Some(Fault::StuckMedia);
     for (nodes, faulty, expected) in [(1, 1, 0), (2, 1, 1), (2, 2, 0), (3, 2, 1), (3, 3, 0), (9, 8, 4), (9, 3, 3)] {
         // The second case is that of nodes which all left before they received each other's faults.
         for is_out_of_service in [false, true] {
             let health = |number| if number < faulty { Health { fault, is_out_of_service } } else { Health::default() };
             let is_out = |me: &usize| {
-                let (mut verdict, view) = (Verdict::default(), view(*me, nodes, |n, it| it.set_health(health(n))));
+                let mut verdict = Verdict::default();
+                let view = view(*me, nodes, |n, it| it.set_health(health(n)));
                 assert!(!verdict.update(fault, &view, start).is_out_of_service);
                 verdict.update(fault, &view, start + Duration::from_secs(1)).is_out_of_service
             };
@@ -176,7 +181,9 @@ fn node_stays_in_service_if_no_other_takes_rooms() {
                 change(it);
             }
         });
-        let (mut verdict, start, fault) = (Verdict::default(), clock::now(), Some(Fault::WrongClock));
+        let mut verdict = Verdict::default();
+        let start = clock::now();
+        let fault = Some(Fault::WrongClock);
         verdict.update(fault, &view, start);
         assert_eq!(
             verdict.update(fault, &view, start + Duration::from_secs(1)),
@@ -187,7 +194,9 @@ fn node_stays_in_service_if_no_other_takes_rooms() {
 
 #[test]
 fn probation_doubles_with_each_relapse() {
-    let (mut verdict, view, mut now) = (Verdict::default(), view(0, 3, |_, _| {}), clock::now());
+    let mut verdict = Verdict::default();
+    let view = view(0, 3, |_, _| {});
+    let mut now = clock::now();
     let probations = [0, 5, 5, 700].map(|working_s| {
         now += Duration::from_secs(working_s);
         verdict.update(Some(Fault::Unreachable), &view, now);
@@ -214,7 +223,8 @@ fn public_addresses_are_probed_rather_than_private_or_shared_ones() {
 
 #[test]
 fn probers_change_until_one_finds_nothing_wrong() {
-    let (mut choice, view) = (ProberChoice::default(), view(2, 5, |_, _| {}));
+    let mut choice = ProberChoice::default();
+    let view = view(2, 5, |_, _| {});
     choice.record_unable(&id(4));
     let asked = [false, false, false, true, true].map(|is_clean| {
         let prober = choice.choose(&view, 1)[0].id.clone();
@@ -227,9 +237,14 @@ fn probers_change_until_one_finds_nothing_wrong() {
 #[test]
 fn node_is_isolated_if_links_and_clients_fall_silent_together() {
     let is_isolated = |link, peers, seconds: &[u64]| {
-        let (mut isolation, mut view, start) = (Isolation::default(), view(0, 3, |_, _| {}), clock::now());
+        let mut isolation = Isolation::default();
+        let mut view = view(0, 3, |_, _| {});
+        let start = clock::now();
         assert!(!isolation.update(&view, start));
-        view.members.values_mut().skip(1).for_each(|it| (it.state, it.link) = (MemberState::Suspect, link));
+        view.members.values_mut().skip(1).for_each(|it| {
+            it.state = MemberState::Suspect;
+            it.link = link;
+        });
         for second in seconds {
             if isolation.update(&view, start + Duration::from_secs(*second)) {
                 isolation.judge(peers, start);
@@ -255,7 +270,8 @@ fn sessions_wait_from_the_first_silent_round_on_but_not_behind_a_firewall() {
 #[test]
 fn clients_that_resume_at_an_isolated_node_do_not_make_it_ready() {
     let stays_isolated = [1, 3].map(|second| {
-        let (mut isolation, start) = (Isolation::default(), clock::now());
+        let mut isolation = Isolation::default();
+        let start = clock::now();
         isolation.judge(GONE, start);
         isolation.judge(TALKING, start + Duration::from_secs(second));
         isolation.is_isolated

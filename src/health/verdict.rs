@@ -38,7 +38,8 @@ impl Verdict {
                 self.outage = Some(Outage { fault, began: now, last_seen: now });
             }
             (None, Some(outage)) if now >= outage.last_seen + self.probation => {
-                (self.outage, self.returned_at) = (None, Some(now));
+                self.outage = None;
+                self.returned_at = Some(now);
             }
             (None, _) => {}
         }

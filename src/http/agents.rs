@@ -68,7 +68,8 @@ impl WorkerSocket {
         let worker_id = session.worker_id.clone();
         let response = lk::RegisterWorkerResponse { worker_id, server_info: Some(server_info), ..Default::default() };
         let response = lk::ServerMessage { message: Some(server_message::Message::Register(response)) };
-        let (mut ping, mut heard_at) = (interval(PING_INTERVAL), now());
+        let mut ping = interval(PING_INTERVAL);
+        let mut heard_at = now();
         let mut is_open = self.send(&response).await;
         while is_open {
             is_open = tokio::select! {

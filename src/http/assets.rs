@@ -65,7 +65,8 @@ pub(super) fn landing(state: &HttpState) -> Response {
     const HEAD: &str = "<!doctype html><html lang=\"en\"><meta charset=\"utf-8\">\
         <meta name=\"viewport\" content=\"width=device-width\">\
         <style>:root{color-scheme:light dark}body{font:1rem system-ui;margin:4rem auto;max-width:30rem;padding:0 1rem}</style>";
-    let (prefix, name) = (&state.path_prefix, escaped(&state.meetings.config.name));
+    let prefix = &state.path_prefix;
+    let name = escaped(&state.meetings.config.name);
     let links = format!(
         "<ul><li><a href=\"{prefix}/meet\">Join a meeting</a></li><li><a href=\"{prefix}/admin\">Administration</a></li></ul></html>"
     );

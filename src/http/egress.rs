@@ -49,7 +49,8 @@ async fn download(
     let name = info.file_results.first().map(|file| file.filename.clone()).unwrap_or_default();
     let file = Download { name: &name, length, content_type: content_type(&bytes), is_shown: true };
     Ok(file.answer(&method, &headers, move |at| {
-        let (rooms, id) = (Arc::clone(&rooms), id.clone());
+        let rooms = Arc::clone(&rooms);
+        let id = id.clone();
         async move { rooms.read_recording(&id, length, at).await }
     }))
 }

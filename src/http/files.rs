@@ -77,7 +77,8 @@ async fn take(
 ) -> Result<Response, Refusal> {
     let claims = &caller.claims;
     check_access(state, caller, &claims.video.room, None).await?;
-    let (room, identity) = (claims.video.room.clone(), claims.identity().to_owned());
+    let room = claims.video.room.clone();
+    let identity = claims.identity().to_owned();
     let name = access::query(uri).remove("name").unwrap_or_default();
     let length = headers.get(header::CONTENT_LENGTH).and_then(|value| value.to_str().ok()?.parse().ok());
     let person = claims.person().to_owned();
@@ -112,7 +113,8 @@ async fn download(
     let download = Download { name: &file.name, length: file.bytes, content_type, is_shown: false };
     let reader = Arc::clone(&file);
     let mut response = download.answer(&method, &headers, move |at| {
-        let (rooms, file) = (Arc::clone(&rooms), Arc::clone(&reader));
+        let rooms = Arc::clone(&rooms);
+        let file = Arc::clone(&reader);
         let first = (at == 0).then(|| first.clone());
         async move { if first.is_some() { first } else { rooms.read_file(&file, at).await } }
     });
@@ -143,7 +145,8 @@ async fn find(state: &HttpState, caller: &Caller, id: &str) -> Result<ChatFile, 
 /// A picture on the whiteboard of a former breakout room, whose work the token's holder may save.
 async fn find_picture(state: &HttpState, caller: &Caller, id: &str) -> Result<Option<ChatFile>, Refusal> {
     let claims = &caller.claims;
-    let (rooms, room) = (&state.services()?.rooms, claims.video.room.as_str());
+    let rooms = &state.services()?.rooms;
+    let room = claims.video.room.as_str();
     let main = main_room(room).map_or(room, |(main, _)| main);
     let is_host = caller.is_host() && room == main;
     let from = starling_meeting::Caller { identity: claims.identity().to_owned(), is_host, ..Default::default() };

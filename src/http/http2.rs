@@ -33,7 +33,8 @@ pub(super) async fn serve(
         .keep_alive_interval(request_time)
         .max_concurrent_streams(STREAMS_MAX)
         .max_header_list_size(HEAD_BYTES_MAX);
-    let (routes, (requested, mut requests)) = (TowerToHyperService::new(routes), watch::channel(false));
+    let routes = TowerToHyperService::new(routes);
+    let (requested, mut requests) = watch::channel(false);
     let service = service_fn(move |mut request: Request<Incoming>| {
         requested.send_replace(true);
         request.extensions_mut().insert(ConnectInfo(remote));

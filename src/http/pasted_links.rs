@@ -47,7 +47,8 @@ struct Clean {
 
 /// `None` if the path is clean, or not that of a page. A proxy may leave the prefix in the path, or remove it.
 fn clean_below(prefix: &str, path: &str) -> Option<Clean> {
-    let (segments, prefix_segments) = (segments(path), segments(prefix));
+    let prefix_segments = segments(prefix);
+    let segments = segments(path);
     let below = segments.strip_prefix(&prefix_segments[..]).unwrap_or(&segments);
     let clean = clean(below)?;
     let is_same = |known: &str| path == known || path.strip_prefix(prefix) == Some(known);

@@ -155,7 +155,8 @@ mod tests {
         let four = [203, 0, 113, 5, 10, 0, 0, 1, 0x12, 0x67, 1, 187];
         let mut six = [0; 36];
         six[..4].copy_from_slice(&[0x20, 1, 0xd, 0xb8]);
-        (six[15], six[33]) = (5, 7);
+        six[15] = 5;
+        six[33] = 7;
         let extended = [&four[..], &[4, 0, 2, 9, 9]].concat();
         let cases: [(Vec<u8>, &str); 9] = [
             (b"PROXY TCP4 203.0.113.5 10.0.0.1 4711 443\r\n".to_vec(), "203.0.113.5:4711"),

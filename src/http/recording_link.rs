@@ -44,7 +44,8 @@ mod tests {
 
     #[test]
     fn link_is_valid_for_its_recording_until_it_expires() {
-        let (keys, secret) = (KeyRing::single("one", "secret"), Secret::new("secret"));
+        let keys = KeyRing::single("one", "secret");
+        let secret = Secret::new("secret");
         let link = encode("EG_a", 1_000, &secret);
         assert_eq!(link.len(), 22);
         assert!(is_valid(&link, "EG_a", &keys, 999));

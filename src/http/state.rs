@@ -184,7 +184,9 @@ impl HttpState {
         inboxes: bigbluebutton::Inboxes,
         tasks: &mut JoinSet<()>,
     ) {
-        let (secrets, keys, limits) = (self.integrations.bigbluebutton.clone(), self.keys.clone(), self.limits.clone());
+        let secrets = self.integrations.bigbluebutton.clone();
+        let keys = self.keys.clone();
+        let limits = self.limits.clone();
         let options = bigbluebutton::Options {
             secrets,
             keys,

@@ -46,7 +46,9 @@ fn link_speed() -> Option<u32> {
 fn default_interface(routes: &str) -> Option<&str> {
     let defaults = routes.lines().skip(1).filter_map(|line| {
         let fields: Vec<&str> = line.split_whitespace().collect();
-        let (interface, destination, mask) = (*fields.first()?, *fields.get(1)?, *fields.get(7)?);
+        let interface = *fields.first()?;
+        let destination = *fields.get(1)?;
+        let mask = *fields.get(7)?;
         let metric: u32 = fields.get(6)?.parse().ok()?;
         (destination == "00000000" && mask == "00000000").then_some((metric, interface))
     });

@@ -4,10 +4,12 @@ use std::path::Path;
 
 /// The lowest limit of the process's group and its ancestors, thousandths of a core. `read` returns the text of a file.
 pub(crate) fn cpu_limit(read: impl Fn(&Path) -> Option<String>) -> Option<u32> {
-    let (root, groups) = (Path::new("/sys/fs/cgroup"), read(Path::new("/proc/self/cgroup"))?);
+    let root = Path::new("/sys/fs/cgroup");
+    let groups = read(Path::new("/proc/self/cgroup"))?;
     let of_group = |line: &str| {
         let mut fields = line.splitn(3, ':').skip(1);
-        let (controllers, path) = (fields.next()?, Path::new(fields.next()?.trim_start_matches('/')));
+        let controllers = fields.next()?;
+        let path = Path::new(fields.next()?.trim_start_matches('/'));
         // In a container the path may not exist, and the root has the limit.
         let limits = path.ancestors().filter_map(|group| match controllers {
             "" => millicores(&read(&root.join(group).join("cpu.max"))?),
@@ -25,7 +27,8 @@ pub(crate) fn cpu_limit(read: impl Fn(&Path) -> Option<String>) -> Option<u32> {
 /// Converts `QUOTA PERIOD`. Without a limit the quota is `max`, or -1 in version 1.
 fn millicores(text: &str) -> Option<u32> {
     let mut numbers = text.split_whitespace().map(|number| number.parse::<u64>().ok());
-    let (quota, period) = (numbers.next()??, numbers.next()??);
+    let quota = numbers.next()??;
+    let period = numbers.next()??;
     u32::try_from(quota.saturating_mul(1_000).checked_div(period)?.max(1)).ok()
 }
 

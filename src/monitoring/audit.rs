@@ -223,7 +223,8 @@ mod tests {
     #[test]
     fn every_check_finds_differences_in_both_directions() {
         let of = |change: &dyn Fn(&mut Observation)| {
-            let (mut audit, mut observation) = (Audit::default(), agreeing(3, 0));
+            let mut audit = Audit::default();
+            let mut observation = agreeing(3, 0);
             change(&mut observation);
             audit.compare(&observation);
             let mut found = found(&mut audit, &observation);

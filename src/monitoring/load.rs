@@ -237,7 +237,8 @@ mod tests {
 
     #[test]
     fn child_that_is_missing_from_one_measurement_counts_once() {
-        let (start, counters) = (Instant::now(), |children_cpu_ms| Counters { children_cpu_ms, ..Counters::default() });
+        let start = Instant::now();
+        let counters = |children_cpu_ms| Counters { children_cpu_ms, ..Counters::default() };
         let mut meter = LoadMeter::new(counters(60_000), start);
         let measured = [(1, 61_500), (2, 0), (3, 62_000)].map(|(second, children_cpu_ms)| {
             meter.measure(counters(children_cpu_ms), start + Duration::from_secs(second));

@@ -17,7 +17,8 @@ pub(crate) async fn watch(mut view: watch::Receiver<Arc<View>>, rooms: Rooms) {
     loop {
         let current_states = current_states(&view.borrow_and_update());
         for (node, what) in changes(&states, &current_states) {
-            let (to, action) = (Some(node), Some(what.to_owned()));
+            let to = Some(node);
+            let action = Some(what.to_owned());
             rooms.journal().record(EventKind::Member, EventFacts { to, action, ..EventFacts::default() });
         }
         states = current_states;

@@ -47,7 +47,8 @@ impl ScalingState {
     }
 
     fn sample(&self, view: Arc<View>) {
-        let (policy, now) = (Arc::clone(&self.policy.borrow()), clock::calendar());
+        let policy = Arc::clone(&self.policy.borrow());
+        let now = clock::calendar();
         let mut advisor = self.advisor.lock();
         advisor.update(policy, view, now.at, now.unix_ms);
         for (pool, size) in advisor.sizes() {

@@ -76,8 +76,10 @@ pub(crate) struct HttpPorts {
 impl HttpPorts {
     /// Opens all configured ports, with the inherited sockets if there are any.
     pub(crate) async fn open(config: &Config, inherited: &mut Vec<std::net::TcpListener>) -> Result<Self, ListenError> {
-        let (tls, metrics) = (&config.tls, config.metrics_port());
-        let (addresses, mut ports) = (config.http_listen_addresses(), Self::default());
+        let tls = &config.tls;
+        let metrics = config.metrics_port();
+        let addresses = config.http_listen_addresses();
+        let mut ports = Self::default();
         ports.http = bind(&addresses, "port", config.port, inherited).await?;
         if tls.is_on() {
             ports.https = bind(&addresses, "tls.port", tls.port, inherited).await?;
@@ -187,7 +189,9 @@ impl HttpServers {
             metrics_servers: Vec::new(),
         };
         let routes = router(Arc::clone(state));
-        let (phase, tasks, proxies) = (&servers.clients, &mut servers.client_servers, &state.trusted_proxies);
+        let phase = &servers.clients;
+        let tasks = &mut servers.client_servers;
+        let proxies = &state.trusted_proxies;
         servers.http_addresses = start(ports.http, &Service::http(routes.clone()).behind(proxies), phase, tasks);
         let tls = Arc::new(certificates.server_config());
         if let Some(turn) = turn {

@@ -23,7 +23,8 @@ impl HttpsCertificate {
     /// # Errors
     /// [`FileError`] if the configured files cannot be used.
     pub(crate) fn load(config: &Config, node_id: &NodeId) -> Result<Self, FileError> {
-        let (certificates, mut files) = (Certificates::default(), config.tls.files());
+        let certificates = Certificates::default();
+        let mut files = config.tls.files();
         if let Some(files) = &files {
             certificates.set(files.load()?);
         } else if let Some(of_turn) = config.turn_certificate_files()

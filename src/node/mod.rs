@@ -183,8 +183,8 @@ impl Node {
         let mut rooms_config = rooms_config(&config, state.keys.clone(), &metadata)?;
         rooms_config.issuer = certificate.issuer.clone();
         state.has_handoff.store(inherited_websockets.len() > 0, Ordering::Release);
-        let (certificates, turn_server) =
-            (&certificate.certificates, turn.as_ref().map(|turn| turn.built_in.server.clone()));
+        let certificates = &certificate.certificates;
+        let turn_server = turn.as_ref().map(|turn| turn.built_in.server.clone());
         let turn_on_https = turn_server.clone().filter(|_| config.has_turn_on_https());
         let tcp_media = turn_on_https.map(|turn| TcpMedia { ice: media.plane.clone(), turn });
         let http_servers = HttpServers::start(&state, ports, certificates, tcp_media, turn_server, store.is_some());
@@ -194,7 +194,8 @@ impl Node {
             let https = http_servers.https_addresses.first().map(|https| (https.port(), media.plane.common_udp_port()));
             turn.serve(&cluster, &media.plane, urls_by_name(&config, certificates, https), &mut rooms_config)
         });
-        let (handle, mut meeting_tasks) = (Arc::clone(&connection.cluster), JoinSet::new());
+        let handle = Arc::clone(&connection.cluster);
+        let mut meeting_tasks = JoinSet::new();
         let start_tables = |storage: &Arc<starling_storage::Storage>| {
             meeting_tasks = state.start_meetings(&handle, storage, calls.meetings);
             state.start_logins(&handle, storage, calls.logins, &mut meeting_tasks);
@@ -204,7 +205,8 @@ impl Node {
             Rooms::start_with_tables(rooms_config, media.plane.clone(), media.events, connection, start_tables).await?;
         state.read_logins().await;
         rooms.settings.send_replace(fingerprints(&config));
-        let (context, webhooks) = (Arc::clone(rooms.context()), Arc::clone(&rooms.context().webhooks));
+        let context = Arc::clone(rooms.context());
+        let webhooks = Arc::clone(&rooms.context().webhooks);
         let report = Box::new(move |room, id: &str, url: &str| context.webhook_delivered(room, id, url));
         let client = GuardedClient::new(state.allowed_addresses.clone());
         let preset_urls = crate::rooms::preset_webhook_urls(&config);
@@ -418,7 +420,8 @@ impl WaitingTurn {
 
 /// Starts the media plane, and opens the ports of TURN if it is on.
 async fn start_media(config: &Config, ports: &HttpPorts) -> Result<(Media, Option<WaitingTurn>), StartError> {
-    let (port, (sender, requests)) = (TurnPort::open(config).await?, mpsc::channel(TURN_REQUESTS_MAX));
+    let port = TurnPort::open(config).await?;
+    let (sender, requests) = mpsc::channel(TURN_REQUESTS_MAX);
     let turn = config.has_turn().then(|| WaitingTurn { built_in: BuiltInTurn::new(config), port, requests });
     let has_turn_on_https = config.has_turn_on_https();
     let media_config = MediaConfig {
@@ -517,7 +520,8 @@ fn url_for_browsers(config: &Config, http_servers: &HttpServers, advertised: Opt
 
 /// The drain before the node stops.
 fn drain_plan(config: &Config, keeps_websockets: bool) -> DrainPlan {
-    let (deadline, notice) = (config.cluster.drain_deadline, Some(config.cluster.drain_notice));
+    let deadline = config.cluster.drain_deadline;
+    let notice = Some(config.cluster.drain_notice);
     DrainPlan { deadline, notice, keeps_websockets, is_scale_in: false }
 }
 

@@ -38,7 +38,8 @@ pub(super) fn open(
     let public_ip = public_ip.ok_or_else(|| {
         ConfigError::Telephone("address is needed, because media have no address of this IP version".into())
     })?;
-    let (plain, secure) = (SocketAddr::new(ip, section.port), SocketAddr::new(ip, section.tls_port));
+    let plain = SocketAddr::new(ip, section.port);
+    let secure = SocketAddr::new(ip, section.tls_port);
     let failed = |error| ListenError::new("telephone.port", plain, error);
     let tls = (section.tls_port != 0).then(|| TcpListener::bind(secure)).transpose();
     Ok(Some(Sockets {

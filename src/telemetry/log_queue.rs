@@ -75,7 +75,8 @@ fn push(line: &[u8], limit: usize) {
         let _ = io::stderr().write_all(line);
         return;
     }
-    let (line, mut queue) = (line.to_vec(), queue());
+    let line = line.to_vec();
+    let mut queue = queue();
     if queue.bytes + line.len() > limit {
         drop(queue);
         return count_dropped();
@@ -117,7 +118,8 @@ fn report_dropped() {
 }
 
 fn report_panic(panic: &PanicHookInfo<'_>) {
-    let (thread, backtrace) = (std::thread::current(), Backtrace::capture());
+    let thread = std::thread::current();
+    let backtrace = Backtrace::capture();
     let frames = if backtrace.status() == BacktraceStatus::Captured { backtrace.to_string() } else { String::new() };
     let is_flowing = queue().bytes == 0;
     write_error(&format!("thread '{}' {panic}\n{frames}", thread.name().unwrap_or("<unnamed>")));

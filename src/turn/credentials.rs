@@ -81,7 +81,8 @@ mod tests {
     fn own_servers_get_the_participant_in_the_user_name() {
         let credentials = TurnCredentials::PerParticipant { secret: Secret::new("north"), ttl_s: 86_400 };
         let server = TurnServer { url: "turns:t:443?transport=tcp".into(), credentials };
-        let (ada, bob) = (server.for_participant("PA_ada", 1_000_000), server.for_participant("PA_bob", 1_000_000));
+        let ada = server.for_participant("PA_ada", 1_000_000);
+        let bob = server.for_participant("PA_bob", 1_000_000);
         assert_eq!(ada.username, "1086400:PA_ada");
         assert_ne!(ada.credential, bob.credential);
     }

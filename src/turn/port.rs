@@ -27,7 +27,8 @@ impl TurnPort {
     /// Opens the port on its addresses.
     pub(crate) async fn open(config: &Config) -> Result<Self, ListenError> {
         let Some(port) = config.turn_udp_port() else { return Ok(Self(Vec::new())) };
-        let (addresses, mut sockets) = (config.turn_listen_addresses(), Vec::new());
+        let addresses = config.turn_listen_addresses();
+        let mut sockets = Vec::new();
         for address in addresses.ips.iter().map(|ip| SocketAddr::new(*ip, port)) {
             match UdpSocket::bind(address).await {
                 Ok(socket) => {

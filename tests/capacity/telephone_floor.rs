@@ -11,7 +11,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let [_, calls, seconds, file] = &Vec::from_iter(std::env::args())[..] else {
         return Err("usage: floor CALLS SECONDS FILE".into());
     };
-    let (speech, mut lines) = (std::fs::read(file)?, Vec::new());
+    let speech = std::fs::read(file)?;
+    let mut lines = Vec::new();
     for number in 0..calls.parse::<usize>()? {
         let socket = UdpSocket::bind("127.0.0.1:0")?;
         socket.connect(socket.local_addr()?)?;
@@ -19,7 +20,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
             .map(|(from, to)| (Decoder::new(from), Encoder::new(to)));
         lines.push((socket, stages, speech.chunks_exact(FRAME / 2).cycle().skip(7 * number)));
     }
-    let (began, mut packet) = (Instant::now(), Vec::new());
+    let began = Instant::now();
+    let mut packet = Vec::new();
     for tick in 1..=50 * seconds.parse::<u32>()? {
         for (socket, stages, speech) in &mut lines {
             speech.next().ok_or("the file is empty")?.clone_into(&mut packet);

@@ -66,8 +66,8 @@ impl Released for lk::UpdateParticipantRequest {
 
     fn from_form(form: UpdateParticipant) -> Result<Self, prost::DecodeError> {
         let [name, metadata] = [form.name, form.metadata].map(Option::unwrap_or_default);
-        let (attributes, permission) =
-            (form.attributes.into_iter().collect(), form.permission.map(|it| it.read()).transpose()?);
+        let attributes = form.attributes.into_iter().collect();
+        let permission = form.permission.map(|it| it.read()).transpose()?;
         Ok(Self { room: String::new(), identity: form.identity, metadata, permission, name, attributes })
     }
 }

@@ -174,7 +174,8 @@ impl CallRoute {
     fn send(&mut self, host: MemberId, epoch: Option<Epoch>, now: Instant) -> CallStep {
         let since = |at: Instant| u32::try_from(now.saturating_duration_since(at).as_millis()).unwrap_or(u32::MAX);
         let repeats_after_ms = self.uncertain_since.map(since);
-        (self.sent, self.epoch) = (Some((host.clone(), now)), epoch.clone());
+        self.sent = Some((host.clone(), now));
+        self.epoch = epoch.clone();
         CallStep::Send { host, attempt: Attempt { id: self.id.clone(), epoch, repeats_after_ms } }
     }
 

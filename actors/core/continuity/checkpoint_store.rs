@@ -124,7 +124,8 @@ impl<T> CheckpointStore<T> {
             _ => self.forget_room(room),
         }
         let held = self.rooms.entry(room.to_owned()).or_insert_with(|| {
-            let (host, sessions) = (host.clone(), BTreeMap::new());
+            let host = host.clone();
+            let sessions = BTreeMap::new();
             Held {
                 host,
                 term,
@@ -250,7 +251,8 @@ mod tests {
 
     #[test]
     fn the_latest_checkpoint_of_each_session_is_claimed_once() {
-        let (mut store, now) = (CheckpointStore::default(), crate::tests::now());
+        let mut store = CheckpointStore::default();
+        let now = crate::tests::now();
         for (sid, checkpoint) in [("a", 1), ("b", 2), ("a", 3), ("c", 4)] {
             keep(&mut store, 1, sid, checkpoint, now).unwrap();
         }
@@ -266,7 +268,8 @@ mod tests {
 
     #[test]
     fn an_overtaken_checkpoint_is_ignored_even_after_its_session() {
-        let (mut store, now) = (CheckpointStore::default(), crate::tests::now());
+        let mut store = CheckpointStore::default();
+        let now = crate::tests::now();
         keep(&mut store, 1, "a", 2, now).unwrap();
         keep(&mut store, 1, "b", 2, now).unwrap();
         store.forget(&member("ND_h"), "room", 1, "b");
@@ -302,7 +305,8 @@ mod tests {
 
     #[test]
     fn checkpoints_of_discarded_or_earlier_terms_are_refused() {
-        let (mut store, now) = (CheckpointStore::default(), crate::tests::now());
+        let mut store = CheckpointStore::default();
+        let now = crate::tests::now();
         keep(&mut store, 1, "a", 1, now).unwrap();
         assert!(store.discard_term(&member("ND_h"), "room", 1, now));
         assert_eq!(keep(&mut store, 1, "a", 1, now), Err(CheckpointRefusal::Over(1)));
@@ -313,7 +317,8 @@ mod tests {
 
     #[test]
     fn a_checkpoint_beyond_the_limit_removes_the_previous_one() {
-        let (mut store, now) = (CheckpointStore::default(), crate::tests::now());
+        let mut store = CheckpointStore::default();
+        let now = crate::tests::now();
         keep(&mut store, 1, "a", 1, now).unwrap();
         keep(&mut store, 1, "b", 2, now).unwrap();
         let large = store.keep((&member("ND_h"), term(1)), ("room", "b".into(), 4), (4, CHECKPOINTS_BYTES_MAX), now);

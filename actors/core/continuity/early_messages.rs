@@ -71,7 +71,8 @@ mod tests {
 
     #[test]
     fn early_messages_wait_in_order_for_their_room() {
-        let (mut early, now) = (EarlyMessages::default(), crate::tests::now());
+        let mut early = EarlyMessages::default();
+        let now = crate::tests::now();
         for (room, message) in [("a", 1), ("b", 2), ("a", 3)] {
             early.keep(room, message, now).unwrap();
         }
@@ -82,7 +83,8 @@ mod tests {
 
     #[test]
     fn early_messages_of_a_room_that_never_starts_are_dropped() {
-        let (mut early, now) = (EarlyMessages::default(), crate::tests::now());
+        let mut early = EarlyMessages::default();
+        let now = crate::tests::now();
         early.keep("a", 1, now).unwrap();
         early.keep("a", 2, now + EARLY_WAIT - Duration::from_millis(1)).unwrap();
         assert_eq!(early.tick(now + EARLY_WAIT - Duration::from_millis(1)), 0);
@@ -93,7 +95,8 @@ mod tests {
 
     #[test]
     fn delivered_early_messages_make_room_for_others() {
-        let (mut early, now) = (EarlyMessages::default(), crate::tests::now());
+        let mut early = EarlyMessages::default();
+        let now = crate::tests::now();
         for number in 0..EARLY_KEPT_MAX {
             early.keep(if number % 2 == 0 { "a" } else { "b" }, number, now).unwrap();
         }

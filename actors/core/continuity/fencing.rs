@@ -171,7 +171,8 @@ mod tests {
 
     #[test]
     fn a_fencing_term_is_revoked_before_the_next_begins() {
-        let (mut fencing, now) = (Fencing::default(), crate::tests::now());
+        let mut fencing = Fencing::default();
+        let now = crate::tests::now();
         assert_eq!(fencing.set_candidates(None, 1, now), None);
         assert!(
             matches!(fencing.set_candidates(two("ND_b", "ND_c"), 1, now), Some(FencingEffect::Begin(term)) if term.number == 1)
@@ -197,7 +198,8 @@ mod tests {
 
     #[test]
     fn no_term_begins_after_the_standby_has_taken_over() {
-        let (mut fencing, now) = (Fencing::default(), crate::tests::now());
+        let mut fencing = Fencing::default();
+        let now = crate::tests::now();
         fencing.set_candidates(two("ND_b", "ND_c"), 1, now);
         fencing.set_candidates(None, 2, now);
         assert_eq!(fencing.revoke_finished(1, RevokeOutcome::TakenOver), Some(FencingEffect::TakenOver));

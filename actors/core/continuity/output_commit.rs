@@ -96,7 +96,8 @@ mod tests {
 
     #[test]
     fn outputs_wait_in_order_for_the_acknowledgement_of_their_record() {
-        let (mut gate, now) = (OutputCommit::default(), crate::tests::now());
+        let mut gate = OutputCommit::default();
+        let now = crate::tests::now();
         assert_eq!(gate.push('a'), ['a'], "no record is unacknowledged");
         gate.wait_for(1, now);
         assert!(gate.push('b').is_empty());
@@ -111,7 +112,8 @@ mod tests {
 
     #[test]
     fn an_acknowledgement_covers_earlier_records_and_no_later_ones() {
-        let (mut gate, now) = (OutputCommit::default(), crate::tests::now());
+        let mut gate = OutputCommit::default();
+        let now = crate::tests::now();
         gate.wait_for(1, now);
         gate.push('a');
         gate.wait_for(2, now);
@@ -122,7 +124,8 @@ mod tests {
 
     #[test]
     fn outputs_are_sent_after_the_limit_and_counted() {
-        let (mut gate, now) = (OutputCommit::default(), crate::tests::now());
+        let mut gate = OutputCommit::default();
+        let now = crate::tests::now();
         gate.wait_for(1, now);
         gate.push('a');
         let later = now + Duration::from_millis(100);
@@ -137,7 +140,8 @@ mod tests {
 
     #[test]
     fn outputs_beyond_the_limit_release_all_held_ones() {
-        let (mut gate, now) = (OutputCommit::default(), crate::tests::now());
+        let mut gate = OutputCommit::default();
+        let now = crate::tests::now();
         gate.wait_for(1, now);
         let released: Vec<usize> = (0..=HELD_OUTPUTS_MAX).flat_map(|output| gate.push(output)).collect();
         assert_eq!(released, (0..=HELD_OUTPUTS_MAX).collect::<Vec<_>>());

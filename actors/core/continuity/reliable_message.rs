@@ -140,7 +140,9 @@ mod tests {
             sequence: u32,
             payload: Blob,
         }
-        let (sender, sequence, payload) = ("PA_a", 7, Blob::from(vec![1, 2]));
+        let sender = "PA_a";
+        let sequence = 7;
+        let payload = Blob::from(vec![1, 2]);
         let words = ReliableMessageBody {
             sender: sender.into(),
             sequence,
@@ -148,7 +150,8 @@ mod tests {
             ..ReliableMessageBody::default()
         };
         let message = ReliableMessage::from(words);
-        let (named, short) = (encode(&Named { sender, sequence, payload }).unwrap(), encode(&message).unwrap());
+        let named = encode(&Named { sender, sequence, payload }).unwrap();
+        let short = encode(&message).unwrap();
         assert_eq!((decode(&named).as_ref(), decode(&short).as_ref()), (Ok(&message), Ok(&message)));
         assert!(short.len() < named.len(), "{} bytes, and {} with names", short.len(), named.len());
     }

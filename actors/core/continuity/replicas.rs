@@ -236,12 +236,14 @@ impl Replicas {
             if copy.host != *from {
                 // The other host may have dropped this replica without this node noticing. Asking it removes a replica that
                 // would block the room from moving here.
-                let (host, room) = (copy.host.clone(), room.to_owned());
+                let host = copy.host.clone();
+                let room = room.to_owned();
                 self.send(&host, Message::KeepOnlyAsStandby { room, epoch: known.clone() });
             }
             return Err(ReplicaRefusal::Older { known });
         }
-        let (bytes, freed) = (document.estimated_bytes(), old.map_or(0, |copy| copy.bytes));
+        let bytes = document.estimated_bytes();
+        let freed = old.map_or(0, |copy| copy.bytes);
         let refusal = if bytes > REPLICA_BYTES_MAX {
             Some(ReplicaRefusal::TooLarge { bytes })
         } else if old.is_none() && self.replicas.len() >= REPLICAS_MAX {
@@ -256,7 +258,8 @@ impl Replicas {
             }
             return Err(refusal);
         }
-        let (host, epoch) = (from.clone(), epoch.clone());
+        let host = from.clone();
+        let epoch = epoch.clone();
         self.bytes = self.bytes - freed + bytes;
         let copy = Copy {
             host,
@@ -309,7 +312,9 @@ impl Replicas {
         }
         let grown: usize = changes.iter().map(estimated_change_bytes).sum();
         changes.into_iter().for_each(|change| copy.document.apply(change));
-        (copy.document.version, copy.heard_at, copy.orphaned_at) = (version, now, None);
+        copy.document.version = version;
+        copy.heard_at = now;
+        copy.orphaned_at = None;
         copy.epoch = epoch.clone();
         let mut bytes = copy.bytes + grown;
         // Counts replaced values as well. The exact size is computed only near the limit.
@@ -397,7 +402,8 @@ impl Replicas {
         if is_dropped {
             self.forget(room);
         }
-        let (room, epoch) = (room.to_owned(), epoch.clone());
+        let room = room.to_owned();
+        let epoch = epoch.clone();
         if failed && !is_there {
             self.effects.push(ReplicaEffect::PrepareFailed { room, epoch });
         } else {
@@ -444,7 +450,9 @@ impl Replicas {
                 copy.orphaned_at = Some(now);
                 // The standby reports the loss. The document of a departed room is older than its replica.
                 if !copy.is_left {
-                    let (room, epoch, host) = (room.clone(), copy.epoch.clone(), copy.host.clone());
+                    let room = room.clone();
+                    let epoch = copy.epoch.clone();
+                    let host = copy.host.clone();
                     self.effects.push(ReplicaEffect::Orphaned { room, epoch, host });
                 }
             }

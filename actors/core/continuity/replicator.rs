@@ -192,7 +192,8 @@ impl Replicator {
                 self.begin_copy(standby.clone(), now);
             }
             if let Some(follower) = self.followers.get_mut(&standby) {
-                (follower.is_standby, follower.leaves) = (true, false);
+                follower.is_standby = true;
+                follower.leaves = false;
             }
         }
         self.confirm();
@@ -245,13 +246,14 @@ impl Replicator {
 
     /// Makes the next version, and sends its changes to all nodes that receive each change.
     fn advance(&mut self, changes: &[Change], now: Instant) {
-        let (after, weight) =
-            (self.version, changes.iter().map(crate::continuity::estimated_size::estimated_change_bytes).sum());
+        let after = self.version;
+        let weight = changes.iter().map(crate::continuity::estimated_size::estimated_change_bytes).sum();
         self.version += 1;
         self.pending.push_back((self.version, now));
         for (member, follower) in &mut self.followers {
             if follower.takes(self.version, (changes, weight), now) {
-                let (to, changes) = (member.clone(), changes.to_vec());
+                let to = member.clone();
+                let changes = changes.to_vec();
                 self.outs.push_back(ReplicatorEffect::Changes { to, after, version: self.version, changes });
             }
         }
@@ -391,7 +393,8 @@ impl Replicator {
     fn release(&mut self, now: Instant) {
         let had = self.acknowledged_version();
         let nobody = !self.followers.values().any(|it| (it.is_standby || it.leaves) && it.holds());
-        let (mut version, mut unreplicated) = (self.released, 0);
+        let mut version = self.released;
+        let mut unreplicated = 0;
         while let Some((pending, since)) = self.pending.front() {
             let is_there = *pending <= had;
             let is_late = now >= *since + REPLICA_LAG_MAX || self.pending.len() > REPLICA_PENDING_MAX;

@@ -52,7 +52,8 @@ mod tests {
 
     #[test]
     fn the_witness_decides_once_for_the_node_that_asks_first() {
-        let (mut witness, now) = (Witness::default(), crate::tests::now());
+        let mut witness = Witness::default();
+        let now = crate::tests::now();
         let host = || crate::tests::node_metadata("ND_a").member;
         for (term, first, second) in [(1, Side::Standby, Side::Host), (2, Side::Host, Side::Standby)] {
             for side in [first, second, first] {
@@ -63,7 +64,8 @@ mod tests {
 
     #[test]
     fn a_full_witness_makes_no_new_decision() {
-        let (mut witness, now) = (Witness::default(), crate::tests::now());
+        let mut witness = Witness::default();
+        let now = crate::tests::now();
         let host = || crate::tests::node_metadata("ND_a").member;
         for term in 0..VERDICTS_MAX as u64 {
             assert!(witness.decide(host(), term, Side::Host, now).is_some());

@@ -147,7 +147,9 @@ impl Session {
 
     /// The client is connected by this WebSocket.
     pub(crate) fn attach(&mut self, websocket: &WebSocket) {
-        (self.websocket, self.signal_node) = (websocket.number, Some(websocket.signal_node.clone()));
-        (self.awaits_resume, self.is_websocket_closed) = (false, false);
+        self.websocket = websocket.number;
+        self.signal_node = Some(websocket.signal_node.clone());
+        self.awaits_resume = false;
+        self.is_websocket_closed = false;
     }
 }

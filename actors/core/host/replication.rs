@@ -150,7 +150,8 @@ impl HostedRoom {
     }
 
     fn apply_replicator_effect(&mut self, effect: ReplicatorEffect) {
-        let (room, epoch) = (self.room.name().to_owned(), self.epoch().clone());
+        let room = self.room.name().to_owned();
+        let epoch = self.epoch().clone();
         let (to, message) = match effect {
             ReplicatorEffect::Snapshot { to, version } => {
                 (to, Message::Snapshot { room, epoch, version, document: Box::new(self.room.document()) })

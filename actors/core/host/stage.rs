@@ -234,7 +234,8 @@ impl HostedRoom {
         self.replicator.end_migration();
         self.room.stop_webhooks();
         self.stage = Stage::Leaving { winner: winner.clone(), epoch: epoch.clone(), is_exporting: false, queued };
-        let (room, document) = (self.room.name().to_owned(), self.room.document());
+        let room = self.room.name().to_owned();
+        let document = self.room.document();
         let departed =
             DepartedRoom { room, winner: winner.clone(), epoch: epoch.clone(), document, is_migrated: target_has_all };
         let next = match target_has_all {
@@ -290,7 +291,8 @@ impl HostedRoom {
 
     fn send_late(&mut self, late: &[LateMessage]) {
         let Stage::Gone { winner, epoch, .. } = &self.stage else { return };
-        let (to, epoch) = (winner.clone(), epoch.clone());
+        let to = winner.clone();
+        let epoch = epoch.clone();
         for messages in late.chunks(LATE_MESSAGES_MAX) {
             let message =
                 Message::LateData { room: self.room.name().into(), epoch: epoch.clone(), messages: messages.to_vec() };

@@ -163,8 +163,8 @@ impl SegmentOutput {
             has_timestamps: suffix.map_err(|_| PlanError::Unsupported("this filename_suffix"))?
                 == lk::SegmentedFileSuffix::Timestamp,
         };
-        let (names, (live_folder, _)) =
-            (this.names_with(str::to_owned, "{room_name}-{time}"), split(&this.live_playlist));
+        let names = this.names_with(str::to_owned, "{room_name}-{time}");
+        let (live_folder, _) = split(&this.live_playlist);
         if !live_folder.is_empty() && live_folder != names.folder {
             return Err(PlanError::Conflict("live_playlist_name must be in the folder of playlist_name"));
         }
@@ -187,7 +187,8 @@ impl SegmentOutput {
 
     fn names_with(&self, fill: impl Fn(&str) -> String, default: &str) -> SegmentNames {
         let [prefix, playlist, live] = self.templates().map(|template| fill(template));
-        let ((prefix_folder, prefix), (folder, playlist)) = (split(&prefix), split(&playlist));
+        let (prefix_folder, prefix) = split(&prefix);
+        let (folder, playlist) = split(&playlist);
         let (folder, subfolder) =
             if folder.is_empty() || folder == prefix_folder { (prefix_folder, "") } else { (folder, prefix_folder) };
         let playlist = [stem(playlist), prefix].into_iter().find(|name| !name.is_empty()).unwrap_or(default);

@@ -178,7 +178,8 @@ const fn source_name(source: Source) -> &'static str {
 
 /// Replaces placeholders. Braces in their values, such as those of a room's name, stay as they are.
 fn fill(template: &str, placeholders: &[Placeholder]) -> String {
-    let (mut filled, mut rest) = (String::new(), template);
+    let mut filled = String::new();
+    let mut rest = template;
     while let Some(brace) = rest.find('{') {
         let (before, from) = rest.split_at(brace);
         let known = placeholders.iter().find(|(placeholder, _)| from.starts_with(placeholder));
@@ -240,10 +241,12 @@ impl Time {
     /// `unix_ns`: nanoseconds since 1970.
     fn of(unix_ns: i64) -> Self {
         let unix_s = unix_ns.div_euclid(1_000_000_000);
-        let (days, second) = (unix_s.div_euclid(86_400), unix_s.rem_euclid(86_400));
+        let days = unix_s.div_euclid(86_400);
+        let second = unix_s.rem_euclid(86_400);
         // Howard Hinnant's civil_from_days: years of 400-year eras that begin in March.
         let shifted = days + 719_468;
-        let (era, day_of_era) = (shifted.div_euclid(146_097), shifted.rem_euclid(146_097));
+        let era = shifted.div_euclid(146_097);
+        let day_of_era = shifted.rem_euclid(146_097);
         let year_of_era = (day_of_era - day_of_era / 1_460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
         let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
         let month_from_march = (5 * day_of_year + 2) / 153;
@@ -259,13 +262,15 @@ impl Time {
 
     /// Such as `2026-12-17T181500`.
     fn readable(&self) -> String {
-        let ((year, month, day), (hour, minute, second)) = (self.date, self.clock);
+        let (year, month, day) = self.date;
+        let (hour, minute, second) = self.clock;
         format!("{year:04}-{month:02}-{day:02}T{hour:02}{minute:02}{second:02}")
     }
 
     /// Such as `20261217181500250`, with milliseconds.
     fn digits(&self) -> String {
-        let ((year, month, day), (hour, minute, second)) = (self.date, self.clock);
+        let (year, month, day) = self.date;
+        let (hour, minute, second) = self.clock;
         format!("{year:04}{month:02}{day:02}{hour:02}{minute:02}{second:02}{:03}", self.ms)
     }
 }
@@ -293,7 +298,8 @@ mod tests {
 
     fn name(request: Request, template: &str, ending: &str) -> String {
         let started_at = 1_797_527_701_250_000_000;
-        let (room_name, room_id) = ("s.v".to_owned(), "RM_1".to_owned());
+        let room_name = "s.v".to_owned();
+        let room_id = "RM_1".to_owned();
         let egress = lk::EgressInfo { started_at, room_name, room_id, request: Some(request), ..Default::default() };
         composed(0, template, &egress, &manifest(), ending)
     }
@@ -307,7 +313,8 @@ mod tests {
     }
 
     fn tracks(audio: &str, video: &str) -> Request {
-        let (audio_track_id, video_track_id) = (audio.to_owned(), video.to_owned());
+        let audio_track_id = audio.to_owned();
+        let video_track_id = video.to_owned();
         Request::TrackComposite(lk::TrackCompositeEgressRequest {
             audio_track_id,
             video_track_id,

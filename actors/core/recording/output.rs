@@ -49,7 +49,8 @@ impl From<&lk::EncodedFileOutput> for RequestedFile {
 
 impl From<&lk::DirectFileOutput> for RequestedFile {
     fn from(output: &lk::DirectFileOutput) -> Self {
-        let (filepath, disable_manifest) = (output.filepath.clone(), output.disable_manifest);
+        let filepath = output.filepath.clone();
+        let disable_manifest = output.disable_manifest;
         let file = lk::FileOutput { filepath, disable_manifest, ..Default::default() };
         Self { file, provider: provider_of!(output.output, direct_file_output) }
     }
@@ -127,7 +128,8 @@ impl Outputs {
                 _ => Ok(()),
             }
             .map_err(PlanError::Conflict)?;
-            let (filepath, has_manifest) = (requested.file.filepath.clone(), !requested.file.disable_manifest);
+            let filepath = requested.file.filepath.clone();
+            let has_manifest = !requested.file.disable_manifest;
             Ok(FileOutput { filepath, file_type, bucket, has_manifest })
         };
         let files = self.files.iter().enumerate().map(file).collect::<Result<Vec<_>, PlanError>>()?;

@@ -394,7 +394,8 @@ mod tests {
 
     #[test]
     fn outputs_and_sources_that_do_not_fit_are_refused() {
-        let (file, ogg) = (json!({"file": {}}), json!({"file": {"fileType": "OGG"}}));
+        let file = json!({"file": {}});
+        let ogg = json!({"file": {"fileType": "OGG"}});
         let uploaded = json!({"file": {"fileType": "OGG"}, "storage": {"s3": {"bucket": "b"}}});
         for (mut request, cause) in [
             (json!({"outputs": [file]}), "template or media is missing"),
@@ -427,7 +428,8 @@ mod tests {
         let plan = |options: lk::EncodingOptions, filepath: &str| {
             let options = Some(lk::participant_egress_request::Options::Advanced(options));
             let file_outputs = vec![lk::EncodedFileOutput { filepath: filepath.into(), ..Default::default() }];
-            let (room_name, identity) = ("room".into(), "ada".into());
+            let room_name = "room".into();
+            let identity = "ada".into();
             let request =
                 lk::ParticipantEgressRequest { room_name, identity, options, file_outputs, ..Default::default() };
             Plan::of_request(Some(&Request::Participant(request))).expect("a plan")

@@ -57,7 +57,8 @@ pub(super) fn outputs_mut(request: Option<&mut Request>) -> Vec<&mut lk::StreamO
 
 /// The destinations of a request, each once; `None` if it has no stream output.
 pub(super) fn destinations(request: &Request) -> Result<Option<Vec<StreamUrl>>, StreamError> {
-    let (mut request, mut urls) = (request.clone(), Vec::new());
+    let mut request = request.clone();
+    let mut urls = Vec::new();
     let outputs = outputs_mut(Some(&mut request));
     for (output, text) in outputs.iter().flat_map(|output| output.urls.iter().map(move |text| (output, text))) {
         let url: StreamUrl = text.parse()?;
@@ -104,7 +105,8 @@ pub fn end_stream(info: &mut lk::EgressInfo, url: &StreamUrl, error: Option<Stri
 /// Sets the status and the times of a result that ends.
 pub fn finish_result(result: &mut lk::StreamInfo, error: Option<String>, now_ns: i64) {
     result.set_status(if error.is_some() { Status::Failed } else { Status::Finished });
-    (result.error, result.ended_at) = (error.unwrap_or_default(), now_ns);
+    result.error = error.unwrap_or_default();
+    result.ended_at = now_ns;
     result.duration = if result.started_at > 0 { now_ns - result.started_at } else { 0 };
 }
 
@@ -131,7 +133,8 @@ pub fn update_streams(
         }
     }
     for text in add {
-        let (url, present) = (text.parse()?, urls(&changed)?);
+        let url = text.parse()?;
+        let present = urls(&changed)?;
         if present.contains(&url) {
             return Err(StreamError::Conflict("the egress streams to this URL already"));
         }
@@ -140,8 +143,8 @@ pub fn update_streams(
         }
         // The protocol has only described the first URLs.
         for output in outputs_mut(changed.request.as_mut()) {
-            (output.protocol, output.urls) =
-                (0, present.iter().chain([&url]).map(|it| it.reveal().to_owned()).collect());
+            output.protocol = 0;
+            output.urls = present.iter().chain([&url]).map(|it| it.reveal().to_owned()).collect();
         }
         let ended = changed.stream_results.iter().position(|result| result.status() != Status::Active);
         if let Some(oldest) = ended.filter(|_| changed.stream_results.len() >= RESULTS_MAX) {

@@ -44,7 +44,8 @@ impl RoomState {
     }
 
     fn recorded_report(&self) -> Report {
-        let (participants, started_ms) = (self.attendances.participants(), self.room.creation_time_ms);
+        let participants = self.attendances.participants();
+        let started_ms = self.room.creation_time_ms;
         Report {
             sid: self.room.sid.clone(),
             room: self.room.public_name().into(),

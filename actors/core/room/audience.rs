@@ -21,7 +21,8 @@ impl RoomState {
     /// Adapts a member's listing to its role and visibility. The caller announces the change.
     pub(super) fn revise_listing(&mut self, sid: &str) {
         let Some(member) = self.members.get(sid) else { return };
-        let (before, is_visible) = (member.listing, member.visible());
+        let before = member.listing;
+        let is_visible = member.visible();
         let listing = match before {
             _ if member.has_role() => Listing::Role,
             _ if !is_visible => Listing::Unlisted,
@@ -98,7 +99,8 @@ impl RoomState {
 
     pub(super) fn set_listing(&mut self, sid: &str, listing: Listing, active_at: Option<Instant>) {
         if let Some(member) = self.members.get_mut(sid) {
-            (member.listing, member.active_at) = (listing, active_at);
+            member.listing = listing;
+            member.active_at = active_at;
         }
     }
 

@@ -55,7 +55,8 @@ impl RoomState {
 
     /// Replaces the settings for which there is a new value. Returns the agents to dispatch.
     fn apply_settings(&mut self, mut settings: RoomSettings, source: TagSource) -> Vec<lk::RoomAgentDispatch> {
-        let (agents, tags) = (std::mem::take(&mut settings.agents), std::mem::take(&mut settings.tags));
+        let agents = std::mem::take(&mut settings.agents);
+        let tags = std::mem::take(&mut settings.tags);
         if let Some(delay) = &mut settings.media.playout_delay {
             delay.max_ms = delay.max_ms.max(delay.min_ms);
         }

@@ -147,7 +147,8 @@ impl RoomState {
             false => Err(DropReason::Repeated),
         });
         let destinations = destinations.and_then(|to| {
-            let (message, receivers) = ((&kind, &*packet.participant_identity), (&*to.identities, &*to.sids));
+            let message = (&kind, &*packet.participant_identity);
+            let receivers = (&*to.identities, &*to.sids);
             let is_allowed = rules::allows_message(&self.members, &self.meeting, sid, message, receivers);
             if is_allowed { Ok(to) } else { Err(DropReason::Locked) }
         });
@@ -171,7 +172,8 @@ impl RoomState {
 
     /// Delivers metrics of a client to the participants that may receive them.
     fn forward_metrics(&mut self, sid: &str, channel: Channel, packet: &lk::DataPacket) {
-        let (sender, payload) = (sid.to_owned(), Blob::from(packet.encode_to_vec()));
+        let sender = sid.to_owned();
+        let payload = Blob::from(packet.encode_to_vec());
         let message = ReliableMessage::from(ReliableMessageBody { sender, payload, ..ReliableMessageBody::default() });
         self.deliver(&message, channel, |member| member.permission.can_subscribe_metrics);
         self.share_message(&message, channel, true);
@@ -219,7 +221,8 @@ impl RoomState {
         if let Some(position) = position.filter(|_| is_from_api) {
             number_packet(&mut packet, position);
         }
-        let (sender, payload) = (sender.to_owned(), Blob::of(&packet));
+        let sender = sender.to_owned();
+        let payload = Blob::of(&packet);
         // The parts of a large room recognize a repeated message by its sequence number or its nonce.
         let needs_nonce = self.is_large() && channel == Channel::Reliable && sequence == 0 && nonce.is_empty();
         let nonce = if needs_nonce { self.ids.bytes(16).into() } else { nonce };

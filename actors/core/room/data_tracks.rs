@@ -203,7 +203,8 @@ impl RoomState {
         let handle = |track_sid: &String| {
             let (publisher, handle) = self.data_track(track_sid)?;
             let lk::ParticipantInfo { identity, sid, .. } = &publisher.info;
-            let (publisher_identity, publisher_sid) = (identity.clone(), sid.clone());
+            let publisher_identity = identity.clone();
+            let publisher_sid = sid.clone();
             let track = PublishedDataTrack { publisher_identity, publisher_sid, track_sid: track_sid.clone() };
             Some((handle.into(), track))
         };
@@ -305,7 +306,8 @@ fn check_blob(
     stored_bytes: usize,
     config: &RoomsConfig,
 ) -> Result<(), (Reason, &'static str)> {
-    let (limits, key) = (config.limits.get(), blob.key.as_ref().and_then(|key| key.key.as_ref()));
+    let limits = config.limits.get();
+    let key = blob.key.as_ref().and_then(|key| key.key.as_ref());
     let (key_bytes, encoding_bytes) = match key {
         Some(lk::data_blob_key::Key::Generic(name)) => (name.len(), 0),
         Some(lk::data_blob_key::Key::SchemaId(schema)) => (schema.name.len(), schema_encoding_bytes(schema)),

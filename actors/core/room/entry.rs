@@ -33,7 +33,8 @@ fn may_wait(claims: &Claims) -> bool {
 
 /// The holder of a token as the meeting sees it.
 pub(super) fn caller(claims: &Claims) -> Caller {
-    let (identity, name) = (claims.sub.clone(), claims.name.clone());
+    let identity = claims.sub.clone();
+    let name = claims.name.clone();
     Caller { identity, name, is_host: claims.video.room_admin, token: TokenFacts::of(claims), ..Caller::default() }
 }
 

@@ -138,7 +138,8 @@ impl RoomState {
         if is_new {
             self.end_reservation(&info.identity);
             let mut member = Member::new(info, Endpoint::Forwarded { source, node });
-            (member.dependent, member.auto_subscribe) = (true, false);
+            member.dependent = true;
+            member.auto_subscribe = false;
             self.members.insert(member);
         } else if let Some(member) = self.members.get_mut(&sid) {
             member.endpoint = Endpoint::Forwarded { source, node };

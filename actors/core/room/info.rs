@@ -124,7 +124,8 @@ pub(crate) fn participant(
 /// Metadata and attributes of a new participant: those of the token, overridden by the client's if the token permits
 /// it. An empty value of the client deletes nothing.
 pub fn initial_metadata(join: &Join) -> (String, HashMap<String, String>) {
-    let (claims, told) = (&join.claims, &join.parameters);
+    let claims = &join.claims;
+    let told = &join.parameters;
     let mut attributes: HashMap<String, String> = claims.attributes.clone().into_iter().collect();
     let mut metadata = claims.metadata.clone();
     if claims.video.can_update_own_metadata == Some(true) {
@@ -277,7 +278,8 @@ impl RoomState {
         member.info.attributes.extend(attributes);
         member.info.attributes.retain(|_, value| !value.is_empty());
         rules::mark_role(&self.meeting, member);
-        let (was_visible, was_listed) = (member.visible(), member.is_listed());
+        let was_visible = member.visible();
+        let was_listed = member.is_listed();
         if let Some(permission) = permission {
             self.set_permission(&sid, permission, now);
         }
@@ -374,8 +376,8 @@ mod tests {
 
     #[test]
     fn mobile_clients_ping_less_often() {
-        let (computer, phone) =
-            (lk::ClientInfo::default(), lk::ClientInfo { os: "Android".into(), ..Default::default() });
+        let computer = lk::ClientInfo::default();
+        let phone = lk::ClientInfo { os: "Android".into(), ..Default::default() };
         assert_eq!((ping_times((2, 5), &computer), ping_times((2, 5), &phone)), ((2, 5), (5, 15)));
         assert_eq!(ping_times((10, 30), &phone), (10, 30), "the setting counts if it is longer");
     }

@@ -101,7 +101,9 @@ impl RoomState {
         session.attach(websocket);
         let subscriber_primary = session.record.subscriber_primary;
         let member = self.new_member(&sid, join, session, now)?;
-        let (info, waits, lists_all) = (member.info.clone(), member.waits, has_whole_list(&member));
+        let info = member.info.clone();
+        let waits = member.waits;
+        let lists_all = has_whole_list(&member);
         self.order_events_of(&sid, join);
         self.members.insert(member);
         self.start_session(&sid, SessionOrigin::Joined { websocket: websocket.number, rejoins: join.rejoins });
@@ -113,7 +115,8 @@ impl RoomState {
             self.entered(&sid, now);
         }
         self.apply_meeting_effects(now);
-        let (add_tracks, offer) = (join.parameters.add_tracks.clone(), join.parameters.publisher_offer.clone());
+        let add_tracks = join.parameters.add_tracks.clone();
+        let offer = join.parameters.publisher_offer.clone();
         if !add_tracks.is_empty() || offer.is_some() {
             self.to(&sid, ToEndpoint::Bundled { add_tracks, offer });
         }
@@ -225,7 +228,8 @@ impl RoomState {
         }
         self.mark_waiting(&mut info, waits);
         let mut member = Member::new(info, Endpoint::Session(Box::new(session)));
-        (member.waits, member.dependent) = (waits, permission::is_dependent(&join.claims));
+        member.waits = waits;
+        member.dependent = permission::is_dependent(&join.claims);
         // A viewer gets its place when it is announced. Clients may still list a rebuilt session from its former host.
         if !member.has_role() {
             let keeps_place = member.awaits_resume() && self.has_viewer_place();
@@ -292,7 +296,8 @@ pub fn refused_resume() -> EncodedResponse {
 /// The first record of a joining client's actor.
 #[must_use]
 pub fn first_record(join: &Join, config: &RoomsConfig, media: MediaSettings) -> ParticipantRecord {
-    let (client, is_dual) = (&join.parameters.client, join.parameters.dialect == Dialect::DualPeer);
+    let client = &join.parameters.client;
+    let is_dual = join.parameters.dialect == Dialect::DualPeer;
     ParticipantRecord {
         media,
         negotiates_channels: info::negotiates_channels(&join.parameters),

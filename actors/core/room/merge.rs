@@ -163,7 +163,8 @@ impl RoomState {
         let Some(member) = self.members.get_mut(sid) else { return };
         member.info.permission = Some(permission);
         // The clients of this host have received this listing.
-        (member.listing, member.known_at) = (old.listing, old.known_at);
+        member.listing = old.listing;
+        member.known_at = old.known_at;
         member.info.version = member.info.version.max(old.info.version);
         member.reliable_sequence = member.reliable_sequence.max(old.reliable_sequence);
         if let Some((session, old)) = member.session_mut().zip(old.session()) {
@@ -224,7 +225,8 @@ impl RoomState {
 
 /// The permission that both sides grant.
 fn stricter(ours: &lk::ParticipantPermission, theirs: &lk::ParticipantPermission) -> lk::ParticipantPermission {
-    let (few, more) = (&ours.can_publish_sources, &theirs.can_publish_sources);
+    let few = &ours.can_publish_sources;
+    let more = &theirs.can_publish_sources;
     // An empty list of sources permits all of them.
     let sources: Vec<i32> = match (few.is_empty(), more.is_empty()) {
         (true, _) => more.clone(),

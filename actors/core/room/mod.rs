@@ -138,7 +138,8 @@ impl RoomState {
         calendar: Calendar,
         seed: u64,
     ) -> Self {
-        let (now, mut ids) = (calendar.at, Ids::from_seed(seed));
+        let now = calendar.at;
+        let mut ids = Ids::from_seed(seed);
         let room = RoomData {
             sid: ids.sid("RM_"),
             name: name.into(),

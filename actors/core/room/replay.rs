@@ -72,7 +72,8 @@ impl RoomState {
     /// Sends a client what it lacks of the log, if it is ready. Until then new messages wait too, because SDKs drop a message that
     /// arrives after its successor.
     pub(super) fn replay(&mut self, sid: &str, now: Instant) {
-        let (channel, now_ms) = (Channel::Reliable, self.calendar.unix_ms(now));
+        let channel = Channel::Reliable;
+        let now_ms = self.calendar.unix_ms(now);
         let Some(member) = self.members.get(sid) else { return };
         let Some((session, peer)) = member.session().zip(member.data_peer(channel)) else { return };
         let is_ready = !session.inbox.awaits_report();

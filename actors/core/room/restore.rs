@@ -34,7 +34,8 @@ impl RoomState {
     #[must_use]
     pub fn restore(mut self, mut document: Document) -> Self {
         self.log.adopt(&mut document);
-        let (now, now_ms) = (self.calendar.at, self.calendar.unix_ms);
+        let now = self.calendar.at;
+        let now_ms = self.calendar.unix_ms;
         let Document { room, mut sessions, reliable_messages, attendances, meeting, calls, version: _ } = document;
         self.log.restore(reliable_messages, calls.restored(room.logs_calls, now_ms), now_ms);
         if let Some(room) = RoomData::restore(&self.room.name, room, now) {
@@ -160,7 +161,8 @@ impl RoomState {
             return;
         }
         let Some(member) = self.members.get_mut(sid) else { return };
-        let (unreported, publisher) = (std::mem::take(&mut member.unreported_tracks), member.info.clone());
+        let unreported = std::mem::take(&mut member.unreported_tracks);
+        let publisher = member.info.clone();
         for track in publisher.tracks.iter().filter(|track| unreported.contains(&track.sid)) {
             self.report_track("track_published", &publisher, track.clone(), now);
             self.start_auto_egress(sid, &track.sid, true, now);
@@ -172,7 +174,8 @@ impl RoomState {
         self.repeat_updates(imported.iter().filter(|it| it.is_rescued).map(|it| it.sid.clone()).collect(), now);
         for ImportedSession { sid, data_peer, open_channels, is_rescued } in imported {
             let Some(session) = self.members.session_mut(&sid) else { continue };
-            (session.awaits_resume, session.is_websocket_closed) = (false, false);
+            session.awaits_resume = false;
+            session.is_websocket_closed = false;
             let channels = open_channels.into_iter().filter_map(|number| CHANNELS.get(usize::from(number)));
             session.channels = channels.map(|channel| (*channel, data_peer)).collect();
             let since_ms = session.inbox.behind_since_ms.unwrap_or(self.calendar.unix_ms);

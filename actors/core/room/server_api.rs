@@ -202,8 +202,8 @@ impl RoomState {
             }
             RoomCall::Delete | RoomCall::Close => self.close(DisconnectReason::RoomDeleted, Action::Disconnect, now),
             RoomCall::SendData { packet, channel } => {
-                let (packet, channel) =
-                    (read(&packet)?, *CHANNELS.get(usize::from(channel)).ok_or(CallRefusal::Unreadable)?);
+                let packet = read(&packet)?;
+                let channel = *CHANNELS.get(usize::from(channel)).ok_or(CallRefusal::Unreadable)?;
                 self.observe_server_message(&packet, channel, now);
                 self.send_data_once(id, &packet, channel, now);
             }

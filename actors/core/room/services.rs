@@ -137,7 +137,8 @@ impl RoomState {
         let mut speakers: Vec<String> = levels.keys().cloned().collect();
         speakers.sort_by(|one, other| levels[other].total_cmp(&levels[one]));
         let Some(recorder) = self.recorder() else { return };
-        let (needs_roster, is_news) = (std::mem::take(&mut recorder.needs_roster), recorder.speakers != speakers);
+        let needs_roster = std::mem::take(&mut recorder.needs_roster);
+        let is_news = recorder.speakers != speakers;
         recorder.speakers.clone_from(&speakers);
         if needs_roster && !self.closed {
             let participants = roster(&self.members, self.meeting.locks_for_everybody());

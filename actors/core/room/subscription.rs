@@ -230,7 +230,8 @@ fn wants(member: &Member, track_sid: &str, is_idle: bool) -> bool {
 
 /// Whether a publisher lets a participant subscribe to one of its tracks or data tracks. As in LiveKit, recorders always may.
 pub(super) fn is_allowed(publisher: &Member, subscriber: &Member, track_sid: &str) -> bool {
-    let (audience, lk::ParticipantInfo { sid, identity, .. }) = (&publisher.audience, &subscriber.info);
+    let audience = &publisher.audience;
+    let lk::ParticipantInfo { sid, identity, .. } = &subscriber.info;
     audience.all_participants
         || legacy::is_recorder(&subscriber.permission)
         || audience.track_permissions.iter().any(|permission| {

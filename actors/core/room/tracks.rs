@@ -121,7 +121,8 @@ impl RoomState {
         if !is_microphone(track) {
             return;
         }
-        let (track_sid, decides) = (&track.info.sid, self.part.decides());
+        let track_sid = &track.info.sid;
+        let decides = self.part.decides();
         self.microphones.opened(track_sid, now);
         if is_new && !self.free_microphone_place(track_sid, decides && !track.info.muted, now) {
             self.room.idle_microphones.insert(track_sid.clone());

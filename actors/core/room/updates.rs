@@ -32,8 +32,10 @@ impl RoomState {
             member.info.version += 1;
         }
         member.list_tracks();
-        let (identity, info) = (member.info.identity.clone(), member.encoded_info().clone());
-        let (was_listed, is_urgent) = (member.is_listed(), had_tracks || member.info.is_publisher);
+        let identity = member.info.identity.clone();
+        let info = member.encoded_info().clone();
+        let was_listed = member.is_listed();
+        let is_urgent = had_tracks || member.info.is_publisher;
         let takes_role = !is_join && member.listing == Listing::Unlisted && member.has_role();
         self.revise_listing(sid);
         if !is_join {
@@ -103,7 +105,8 @@ impl RoomState {
         if self.updates.roster_due.take_if(|at| *at <= now).is_none() {
             return;
         }
-        let (roster, (count, pause)) = (self.roster_updates(), ROSTER_PACE);
+        let roster = self.roster_updates();
+        let (count, pause) = ROSTER_PACE;
         let lacking = &mut self.updates.lacking_roster;
         let sids: Vec<String> = lacking.drain(..count.min(lacking.len())).collect();
         self.updates.roster_due = (!lacking.is_empty()).then_some(now + pause);
@@ -124,11 +127,13 @@ impl RoomState {
     /// Sends the batch. Participants receive no updates about their own identity: their own changes were sent at once,
     /// and clients would mistake the end of an earlier session for their own.
     pub(super) fn send_batch(&mut self, now: Instant) {
-        (self.updates.due, self.updates.sent_at) = (None, Some(now));
+        self.updates.due = None;
+        self.updates.sent_at = Some(now);
         let batch = std::mem::take(&mut self.updates.waiting);
         let except =
             |identity: &str| signal::updates(batch.iter().filter(|it| it.identity != identity).map(|it| &it.info));
-        let (shared, identities) = (except(""), batch.iter().map(|update| &update.identity).collect::<BTreeSet<_>>());
+        let shared = except("");
+        let identities = batch.iter().map(|update| &update.identity).collect::<BTreeSet<_>>();
         for sid in self.members.select(has_whole_list) {
             let own = self.members.get(&sid).map(|member| &member.info.identity).filter(|own| identities.contains(own));
             for message in own.map_or_else(|| shared.clone(), |own| except(own)) {

@@ -68,7 +68,8 @@ impl Inbox {
 
     /// Ends the wait for a report: sent messages up to this age may not have arrived.
     pub(crate) fn doubt(&mut self, age: Duration) {
-        (self.in_doubt, self.deadline) = (Some(age), None);
+        self.in_doubt = Some(age);
+        self.deadline = None;
     }
 
     pub(crate) fn awaits_report(&self) -> bool {

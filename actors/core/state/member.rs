@@ -164,7 +164,8 @@ impl Member {
             remote: _,
         } = record;
         let mut inbox = Inbox::restored(admitted, held.unwrap_or_default());
-        (inbox.admitted_ms, inbox.behind_since_ms) = (admitted_ms, behind_since_ms);
+        inbox.admitted_ms = admitted_ms;
+        inbox.behind_since_ms = behind_since_ms;
         let session = Session { record: own, protocol, signal_node, awaits_resume: true, inbox, ..Session::default() };
         Some(Self {
             permission: permission.read().ok()?,

@@ -287,7 +287,8 @@ impl Members {
 
     /// Adds a track to a member, or replaces its track with the same sid.
     pub(crate) fn insert_track(&mut self, sid: &str, track: RoomTrack) {
-        let (key, track_sid) = (track.facts.key, track.facts.info.sid.clone());
+        let key = track.facts.key;
+        let track_sid = track.facts.info.sid.clone();
         if let Some(member) = self.get_mut(sid) {
             member.tracks.insert(track_sid.clone(), track);
             self.track_publishers.insert(track_sid.clone(), sid.into());
@@ -344,7 +345,8 @@ impl Members {
     /// Sids and encoded infos of [`Members::listed`].
     pub(crate) fn listed_infos(&self) -> impl Iterator<Item = (&String, &Blob)> {
         let lent = self.lent().filter(|member| member.is_listed()).map(|it| (&it.info.sid, it.encoded_info()));
-        let (infos, split) = (self.index.listings.listed(), lent.map(|(sid, _)| sid.clone()).unwrap_or_default());
+        let infos = self.index.listings.listed();
+        let split = lent.map(|(sid, _)| sid.clone()).unwrap_or_default();
         infos.range(..split.clone()).chain(lent).chain(infos.range(split..))
     }
 
@@ -417,7 +419,8 @@ impl Members {
     /// Whether the counters and indexes equal the result of a scan.
     #[cfg(test)]
     pub(crate) fn is_consistent(&mut self) -> bool {
-        let (counts, deadline) = (self.counts(), self.next_deadline());
+        let counts = self.counts();
+        let deadline = self.next_deadline();
         self.take_back();
         let mut scanned = Index::default();
         let all = || self.members.values().chain(self.remote.values());

@@ -91,7 +91,9 @@ impl MessageLog {
         }
         let bytes = messages.iter().map(|message| message.payload.len()).sum();
         let dropped_ms = messages.back().map_or(0, |newest| newest.at_ms - millis(RELIABLE_TAIL_AGE) - 1);
-        let (last, adopted, restored) = (self.last, self.adopted, end_of(&messages));
+        let last = self.last;
+        let adopted = self.adopted;
+        let restored = end_of(&messages);
         *self =
             Self { messages, bytes, last, adopted, restored, dropped_ms, calls, is_rewritten: true, ..Self::default() };
     }
@@ -157,7 +159,8 @@ impl MessageLog {
     /// Adds a call that changed the room.
     pub(crate) fn log_call(&mut self, call: LoggedCall) {
         self.calls.push(call.clone());
-        let (bytes, call) = (call.answer.len(), Some(Box::new(call)));
+        let bytes = call.answer.len();
+        let call = Some(Box::new(call));
         self.record(bytes, Change::SequenceUsed { sid: String::new(), sequence: 0, nonce: Blob::default(), call });
     }
 

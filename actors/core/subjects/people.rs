@@ -50,7 +50,8 @@ fn find_people(members: &mut Members, meeting: &Meeting, caller: &Caller, body: 
     }
     let audience = members.with_listing(Listing::Unlisted).0;
     let visible: Vec<&Member> = if caller.is_host { members.everybody().collect() } else { members.listed().collect() };
-    let (text, locks) = (folded(text.trim()), meeting.locks_of(caller));
+    let text = folded(text.trim());
+    let locks = meeting.locks_of(caller);
     let mut matches: Vec<(String, &Member)> = visible
         .into_iter()
         .filter(|member| member.visible() && !member.waits && !(only_audience && member.is_listed()))

@@ -14,7 +14,8 @@ pub(crate) fn changes(members: &mut Members) -> Outgoing {
     let mut changes = Vec::new();
     for member in members.all() {
         let Some(session) = member.session() else { continue };
-        let (sid, sent) = (&member.info.sid, &member.sent.qualities);
+        let sid = &member.info.sid;
+        let sent = &member.sent.qualities;
         let about: BTreeSet<&String> = member.subscribed.values().map(|track| &track.publisher).chain([sid]).collect();
         let updates = about.into_iter().filter_map(|other| {
             let (quality, score) = members.get(other)?.quality;
@@ -33,7 +34,8 @@ pub(crate) fn changes(members: &mut Members) -> Outgoing {
             changes.push((sid.clone(), qualities, Message::ConnectionQuality(lk::ConnectionQualityUpdate { updates })));
         }
     }
-    let (mut shared, mut outgoing) = (SharedEncoding::default(), Vec::new());
+    let mut shared = SharedEncoding::default();
+    let mut outgoing = Vec::new();
     for (sid, qualities, message) in changes {
         members.update_sent(&sid, |sent| sent.qualities = qualities);
         outgoing.push((sid, ToEndpoint::Encoded(shared.encode(message))));

@@ -48,7 +48,8 @@ impl Recordings {
 
     pub(crate) fn write(&self, record: &mut RoomRecord) {
         record.recordings = self.running.iter().map(|(id, info)| (id.clone(), Blob::of(info))).collect();
-        (record.paused, record.recorder_epoch) = (self.paused.clone(), self.epoch);
+        record.paused = self.paused.clone();
+        record.recorder_epoch = self.epoch;
     }
 
     pub(crate) fn running(&self) -> &BTreeMap<String, lk::EgressInfo> {
@@ -187,7 +188,8 @@ impl Recordings {
     /// Continues the recordings of a restored room.
     pub(crate) fn resume(&mut self, cx: &mut Context<'_>) {
         for (id, info) in &self.running {
-            let (is_paused, last_epoch) = (self.paused.contains(id), self.epoch.unwrap_or(0));
+            let is_paused = self.paused.contains(id);
+            let last_epoch = self.epoch.unwrap_or(0);
             cx.effects.push_back(RoomEffect::Record { info: Box::new(info.clone()), is_paused, last_epoch });
         }
         self.needs.roster = true;

@@ -87,7 +87,8 @@ impl ServerCalls {
             self.finish(log, RpcFailure::SendFailed.response(&id), now);
             return None;
         }
-        let (at_ms, awaits) = (self.calendar.unix_ms(now), Some((sid.clone(), response_timeout_ms)));
+        let at_ms = self.calendar.unix_ms(now);
+        let awaits = Some((sid.clone(), response_timeout_ms));
         log.log_call(LoggedCall { id: call.into(), at_ms, answer: Blob::default(), awaits, is_merged: false });
         let request = lk::RpcRequest {
             id: id.clone(),

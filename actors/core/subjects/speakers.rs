@@ -98,8 +98,8 @@ impl Speakers {
                 **speaker == member.info.sid || tracks.any(|track| member.subscribed.contains_key(track))
             };
             let audible = speaking.iter().filter(|(speaker, _)| is_audible(speaker));
-            let (audible, sent): (BTreeMap<_, _>, _) =
-                (audible.map(|(sid, level)| (sid.clone(), *level)).collect(), &member.sent.speakers);
+            let audible: BTreeMap<_, _> = audible.map(|(sid, level)| (sid.clone(), *level)).collect();
+            let sent = &member.sent.speakers;
             let changed = audible.iter().filter(|(speaker, level)| sent.get(*speaker) != Some(level));
             let changed = changed.map(|(sid, level)| lk::SpeakerInfo { sid: sid.clone(), level: *level, active: true });
             let silent = sent.keys().filter(|speaker| !audible.contains_key(*speaker));
@@ -113,7 +113,8 @@ impl Speakers {
                 ));
             }
         }
-        let (mut shared, mut outgoing) = (SharedEncoding::default(), Vec::new());
+        let mut shared = SharedEncoding::default();
+        let mut outgoing = Vec::new();
         for (sid, audible, message) in updates {
             members.update_sent(&sid, |sent| sent.speakers = audible);
             outgoing.push((sid, ToEndpoint::Encoded(shared.encode(message))));

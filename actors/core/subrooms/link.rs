@@ -75,7 +75,8 @@ impl Link {
     /// Counts a received message. Returns `false` after a gap or a silence. A node that was paused would take old messages for new ones.
     pub(crate) fn accept(&mut self, number: u64, now: Instant) -> bool {
         let was_silent = self.is_silent(now);
-        (self.heard_at, self.received) = (now, self.received + 1);
+        self.heard_at = now;
+        self.received += 1;
         number + 1 == self.received && !was_silent
     }
 
@@ -136,7 +137,8 @@ impl Link {
         let mut outbox = std::mem::take(&mut self.outbox).into_iter().peekable();
         let mut last_with_data = 0;
         loop {
-            let (mut items, mut bytes) = (Vec::new(), 0);
+            let mut items = Vec::new();
+            let mut bytes = 0;
             while let Some((item, is_reliable)) =
                 outbox.next_if(|(item, _)| items.is_empty() || bytes + item.len() <= MESSAGE_BYTES)
             {

@@ -59,7 +59,8 @@ impl SubroomMessage {
 /// A summary for traces, without the contents of data messages.
 impl std::fmt::Display for SubroomMessage {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let (direction, number) = (if self.is_for_root { "from" } else { "to" }, self.number);
+        let direction = if self.is_for_root { "from" } else { "to" };
+        let number = self.number;
         write!(formatter, "{direction} {} in attachment {:x}: ", self.subroom, self.attachment)?;
         if self.detaches {
             return write!(formatter, "detach");

@@ -87,7 +87,8 @@ mod tests {
             starts_ns: [0, 30_001_000_000],
             durations_ms: vec![1_500],
         };
-        let (all, live) = (playlist.text(false, true), playlist.text(true, false));
+        let all = playlist.text(false, true);
+        let live = playlist.text(true, false);
         assert!(
             all.ends_with("_00005.ts\n#EXT-X-DISCONTINUITY\n#EXT-X-PROGRAM-DATE-TIME:1970-01-01T00:00:30.001Z\n#EXTINF:1.500,\n%23b_00006.ts\n#EXT-X-ENDLIST\n"),
             "{all}"

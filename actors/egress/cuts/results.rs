@@ -25,7 +25,8 @@ pub(crate) fn apply_status(egress: &mut lk::EgressInfo, cuts: &CutsStatus, now_n
     if let (Some(result), Some(status)) =
         (egress.segment_results.first_mut(), cuts.segments.as_ref().or(cuts.served.as_ref()))
     {
-        (result.segment_count, result.size) = (signed(status.count), signed(status.bytes));
+        result.segment_count = signed(status.count);
+        result.size = signed(status.bytes);
         result.duration = signed(status.duration_ms).saturating_mul(1_000_000);
         start(&mut result.started_at, cuts.segments.iter().chain(&cuts.served).any(is_live));
         keep_or_replace(&mut result.playlist_location, &status.location);

@@ -56,7 +56,8 @@ impl RunningCuts {
         delivery: &DeliveryConfig,
         cutter: impl Fn() -> Option<Cutter>,
     ) -> Self {
-        let (frame_rate, so_far) = (encoding.frame_rate(), egress.segment_results.first().cloned().unwrap_or_default());
+        let frame_rate = encoding.frame_rate();
+        let so_far = egress.segment_results.first().cloned().unwrap_or_default();
         let key_frames = (encoding.key_frame_ms.unwrap_or(2_000) * frame_rate / 1_000).max(1);
         let segment_ms = |seconds: u32| (seconds * frame_rate).next_multiple_of(key_frames) * 1_000 / frame_rate;
         let [count, bytes, duration_ms] =
@@ -87,7 +88,8 @@ impl RunningCuts {
             Some((cutter()?, uploader(output.bucket.as_ref(), sums)?, output.clone()))
         });
         let images: Vec<_> = images.collect();
-        let (finished_at, manifest_location) = (watch::Sender::new(None), watch::Sender::default());
+        let finished_at = watch::Sender::new(None);
+        let manifest_location = watch::Sender::default();
         Self {
             window: served.as_ref().map(|(_, window, _)| window.subscribe()),
             served: served.as_ref().map(|(.., status)| status.subscribe()),
@@ -142,7 +144,8 @@ impl Drop for RunningCuts {
 impl Work {
     async fn run(self) {
         let Self { egress, frame_rate, served, segments, images, manifest_location, finished_at } = self;
-        let (egress, id) = (&egress, &egress.egress_id);
+        let egress = &egress;
+        let id = &egress.egress_id;
         // A stream also ends when its encoder fails, and then another one continues it.
         let finished = || {
             let mut finished_at = finished_at.clone();
@@ -190,7 +193,10 @@ impl Work {
 fn checked<T>(id: &str, status: &watch::Sender<CutStatus>, result: Result<T, String>) -> Option<T> {
     let fail = |error: String| {
         tracing::warn!(egress = id, %error, "segment or image output has failed");
-        status.send_modify(|status| (status.state, status.error) = (OutputState::Failed, error));
+        status.send_modify(|status| {
+            status.state = OutputState::Failed;
+            status.error = error;
+        });
     };
     result.map_err(fail).ok()
 }

@@ -61,7 +61,8 @@ impl Uploader {
     /// A function that queues an object of some bytes, and the other end.
     #[expect(clippy::type_complexity, reason = "an alias cannot name a closure")]
     fn queue<T>(&self) -> (impl Fn(usize, T) -> Result<(), String>, mpsc::Receiver<Queued<T>>) {
-        let ((sender, receiver), space) = (mpsc::channel(QUEUE_OBJECTS), Arc::new(Semaphore::new(QUEUE_BYTES)));
+        let (sender, receiver) = mpsc::channel(QUEUE_OBJECTS);
+        let space = Arc::new(Semaphore::new(QUEUE_BYTES));
         let push = move |bytes: usize, object| {
             let share = Arc::clone(&space).try_acquire_many_owned(bytes.try_into().unwrap_or(u32::MAX)).ok();
             share.and_then(|share| sender.try_send((object, share)).ok()).ok_or_else(|| {
@@ -80,16 +81,18 @@ impl Uploader {
         playlist: &mut BucketPlaylist,
     ) -> Result<(), String> {
         let (push, mut queue) = self.queue::<Segment>();
-        let (frames, start_ms) =
-            ((playlist.segment_ms * frame_rate).div_ceil(1_000), playlist.earlier * u64::from(playlist.segment_ms));
+        let frames = (playlist.segment_ms * frame_rate).div_ceil(1_000);
+        let start_ms = playlist.earlier * u64::from(playlist.segment_ms);
         let cutting = cutter.segments(frames, start_ms, move |segment| push(segment.bytes.len(), segment));
         let uploading = async {
             while let Some((Segment { bytes, frames }, _share)) = queue.recv().await {
-                let (size, duration_ms) = (bytes.len() as u64, frames * 1_000 / frame_rate);
+                let size = bytes.len() as u64;
+                let duration_ms = frames * 1_000 / frame_rate;
                 self.put(&playlist.path(playlist.count()), bytes.into(), "video/mp2t").await?;
                 playlist.durations_ms.push(duration_ms);
                 self.status.send_modify(|status| {
-                    (status.count, status.bytes) = (playlist.count(), status.bytes + size);
+                    status.count = playlist.count();
+                    status.bytes += size;
                     status.duration_ms += u64::from(duration_ms);
                 });
                 self.playlists(playlist, false).await?;
@@ -102,7 +105,8 @@ impl Uploader {
     pub(super) async fn playlists(&self, playlist: &BucketPlaylist, is_ended: bool) -> Result<(), String> {
         let names = &playlist.names;
         for (name, is_live) in names.live_playlist.iter().map(|name| (name, true)).chain([(&names.playlist, false)]) {
-            let (path, text) = (format!("{}{name}", names.folder), playlist.text(is_live, is_ended));
+            let path = format!("{}{name}", names.folder);
+            let text = playlist.text(is_live, is_ended);
             let location = self.put(&path, text.into(), PLAYLIST_TYPE).await?;
             self.status.send_modify(|status| {
                 *(if is_live { &mut status.live_location } else { &mut status.location }) = location

@@ -13,11 +13,14 @@ const LOW_LATENCY: &str =
 
 /// `None` before the first whole segment, since players refuse a playlist without one.
 pub(super) fn playlist(window: &Window) -> Option<String> {
-    let (run, segments) = (&window.run, window.segments());
+    let run = &window.run;
+    let segments = window.segments();
     let segments = &segments[segments.len().saturating_sub(SEGMENTS_LISTED)..];
     let first = segments.first().filter(|(_, is_whole)| *is_whole)?.0[0].sequence;
     let starts_run = first == run.first_sequence && run.discontinuities > 0;
-    let (id, target_s, earlier) = (run.id, run.segment_ms.div_ceil(1_000), run.discontinuities - u32::from(starts_run));
+    let id = run.id;
+    let target_s = run.segment_ms.div_ceil(1_000);
+    let earlier = run.discontinuities - u32::from(starts_run);
     let mut text = format!(
         "#EXTM3U\n#EXT-X-VERSION:6\n#EXT-X-TARGETDURATION:{target_s}\n{LOW_LATENCY}\n#EXT-X-MEDIA-SEQUENCE:{first}\n\
          #EXT-X-DISCONTINUITY-SEQUENCE:{earlier}\n{}#EXT-X-MAP:URI=\"init-{id}-0.mp4\"\n",
@@ -27,7 +30,8 @@ pub(super) fn playlist(window: &Window) -> Option<String> {
         let start_ns = (id * 1_000).saturating_add_unsigned(parts[0].start_us).saturating_mul(1_000);
         let _ = writeln!(text, "#EXT-X-PROGRAM-DATE-TIME:{}", rfc_3339(start_ns));
         for part in parts.iter().filter(|_| position + SEGMENTS_WITH_PARTS >= segments.len()) {
-            let (length, flag) = (seconds(part.duration_us), if part.is_independent { ",INDEPENDENT=YES" } else { "" });
+            let length = seconds(part.duration_us);
+            let flag = if part.is_independent { ",INDEPENDENT=YES" } else { "" };
             let _ = writeln!(text, "#EXT-X-PART:DURATION={length},URI=\"part-{id}-{}.m4s\"{flag}", part.number);
         }
         if *is_whole {

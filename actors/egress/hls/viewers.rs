@@ -61,7 +61,9 @@ impl Egress {
         if followed.len() >= FOLLOWED_MAX {
             return None;
         }
-        let ((sender, window), egress, id) = (watch::channel(Window::default()), self.clone(), id.to_owned());
+        let (sender, window) = watch::channel(Window::default());
+        let egress = self.clone();
+        let id = id.to_owned();
         followed.insert(id.clone(), (window.clone(), clock::now()));
         tokio::spawn(async move {
             egress.follow(&id, &sender).await;
@@ -72,7 +74,8 @@ impl Egress {
 
     /// Copies parts while the stream has viewers here. Returns at once if no node has ever had it.
     async fn follow(&self, id: &str, window: &watch::Sender<Window>) {
-        let (mut source, mut was_found) = (None, false);
+        let mut source = None;
+        let mut was_found = false;
         while self.followed.is_watched(id) {
             if window.borrow().is_ended {
                 return tokio::time::sleep(UNWATCHED_MAX).await;
@@ -82,7 +85,8 @@ impl Egress {
                     tokio::time::sleep(SEARCH_INTERVAL).await;
                 }
             } else if let Some(node) = self.find_source(id).await {
-                (source, was_found) = (Some(node), true);
+                source = Some(node);
+                was_found = true;
             } else if !was_found {
                 return;
             } else if self.is_over(id).await {

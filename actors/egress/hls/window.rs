@@ -27,7 +27,8 @@ impl Window {
 
     /// Appends a part from the encoder. A key frame starts a new segment once the last one is long enough.
     pub(crate) fn append(&mut self, bytes: Vec<u8>, frames: u32, is_independent: bool, frame_rate: u32) {
-        let (us, (of_run, of_segment)) = (|frames: u64| frames * 1_000_000 / u64::from(frame_rate), self.frames);
+        let us = |frames: u64| frames * 1_000_000 / u64::from(frame_rate);
+        let (of_run, of_segment) = self.frames;
         let is_full = is_independent && us(of_segment) / 1_000 >= self.run.segment_ms.into();
         let (sequence, index) = match self.parts.back() {
             None => (self.run.first_sequence, 0),
@@ -35,7 +36,9 @@ impl Window {
             Some(last) => (last.sequence, last.index + 1),
         };
         self.frames = (of_run + u64::from(frames), u64::from(frames) + if index == 0 { 0 } else { of_segment });
-        let (number, start_us, duration_us) = (self.next_number(), us(of_run), us(self.frames.0) - us(of_run));
+        let number = self.next_number();
+        let start_us = us(of_run);
+        let duration_us = us(self.frames.0) - us(of_run);
         self.push(HlsPart { number, sequence, index, start_us, duration_us, is_independent, bytes: bytes.into() });
     }
 
@@ -61,7 +64,8 @@ impl Window {
     /// The next parts for such a node.
     pub(crate) fn update(&self, run: i64, from: u64) -> HlsUpdate {
         let mut missing = self.parts.iter().filter(|part| run != self.run.id || part.number >= from).peekable();
-        let (mut parts, mut bytes) = (Vec::new(), 0);
+        let mut parts = Vec::new();
+        let mut bytes = 0;
         while let Some(part) = missing.next_if(|_| bytes < UPDATE_BYTES) {
             bytes += part.bytes.len();
             parts.push(part.clone());

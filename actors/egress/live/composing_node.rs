@@ -88,7 +88,8 @@ impl Composer {
         if cuts.has_odd_interval() {
             composition.encoding.key_frame_ms.get_or_insert(1_000);
         }
-        let (encoding, is_new) = (composition.encoding, self.streams.find(id) == StreamAnswer::Unknown);
+        let encoding = composition.encoding;
+        let is_new = self.streams.find(id) == StreamAnswer::Unknown;
         let answer = self.streams.start(id, composition, free).await;
         if answer == StreamAnswer::Running && is_new && !cuts.is_empty() {
             let cuts = RunningCuts::start(egress, cuts, &encoding, &self.delivery, || self.streams.cutter(id));

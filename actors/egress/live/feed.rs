@@ -26,8 +26,10 @@ impl FeedBuffer {
 
     /// Starts an epoch with the events that describe the room.
     pub(super) fn open(&mut self, epoch: u64) {
-        let (epoch, records) = (epoch.max(self.feed.epoch + 1), self.room.events().map(Record::Event).collect());
-        (self.feed, self.is_open) = (Feed { epoch, records }, true);
+        let epoch = epoch.max(self.feed.epoch + 1);
+        let records = self.room.events().map(Record::Event).collect();
+        self.feed = Feed { epoch, records };
+        self.is_open = true;
     }
 
     pub(super) fn close(&mut self) {

@@ -100,7 +100,8 @@ impl Link {
         let running = answers.answered.iter().filter(|(_, answer)| *answer == StreamAnswer::Running);
         let running: Vec<&MemberId> = running.map(|(node, _)| node).collect();
         let answering = answers.answered.iter().map(|(node, _)| node);
-        let (mut found, mut refusal) = (running.iter().copied().find(|node| self.can_compose(node)), None);
+        let mut found = running.iter().copied().find(|node| self.can_compose(node));
+        let mut refusal = None;
         let egress = Blob::of(&*self.egress.borrow());
         for node in answering.filter(|node| self.can_compose(node)) {
             if found.is_some() {
@@ -136,9 +137,12 @@ impl Link {
 
     /// Feeds a node until it has lost the stream, or should.
     async fn feed(&mut self, node: &MemberId, records: &Mutex<FeedBuffer>, recorder: &ActorRef<RecorderMessage>) {
-        let (mut ticks, began) = (tokio::time::interval(FEED_INTERVAL), clock::now());
+        let mut ticks = tokio::time::interval(FEED_INTERVAL);
+        let began = clock::now();
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-        let (mut urls, mut reported, mut demanded) = (Vec::new(), Vec::new(), Demand::default());
+        let mut urls = Vec::new();
+        let mut reported = Vec::new();
+        let mut demanded = Demand::default();
         let mut reported_cuts = None;
         self.egress.mark_changed();
         while clock::now() < began + 10 * SEARCH_INTERVAL || !self.is_replaceable(node) {
@@ -197,7 +201,9 @@ pub(crate) async fn stop_everywhere(shared: Arc<NodeContext>, composer: Arc<Comp
 
 /// Ends a stream with segments or images, and waits for their last uploads. Returns their status, if a node has them.
 pub(crate) async fn finish_everywhere(shared: &NodeContext, composer: &Composer, id: &str) -> Option<Box<CutsStatus>> {
-    let (mut nodes, mut status, deadline) = (transcoders(shared, id), None, clock::now() + FINISH_MAX);
+    let mut nodes = transcoders(shared, id);
+    let mut status = None;
+    let deadline = clock::now() + FINISH_MAX;
     while !nodes.is_empty() && clock::now() < deadline {
         let answers = call_all(&nodes, |node| call_node(shared, composer, node, id, StreamCall::Finish)).await;
         nodes = answers.silent;
@@ -226,8 +232,8 @@ pub(crate) async fn call_node(
     if *node == shared.me {
         return Some(composer.answer(shared, id, call).await);
     }
-    let (call, mut view) =
-        (NodeCall::Archive { call: EgressCall::Stream { id: id.to_owned(), call } }, shared.cluster.view());
+    let call = NodeCall::Archive { call: EgressCall::Stream { id: id.to_owned(), call } };
+    let mut view = shared.cluster.view();
     tokio::select! {
         answer = node_calls::call_node(&*shared.cluster, node, &call, CALL_TIMEOUT) => match answer {
             Some(EgressAnswer::Stream(answer)) => Some(answer),

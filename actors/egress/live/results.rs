@@ -74,7 +74,8 @@ impl EgressState {
             return self.cuts_finished(id, cuts.as_deref(), now_ns);
         }
         let Some(recording) = self.recordings.get_mut(id).filter(|recording| recording.room.is_some()) else { return };
-        let (before, egress) = (recording.egress.clone(), &mut recording.egress);
+        let before = recording.egress.clone();
+        let egress = &mut recording.egress;
         match update {
             StreamUpdate::Waiting(why) => egress.details = format!("{WAITING}: {why}"),
             StreamUpdate::Started => {
@@ -86,7 +87,8 @@ impl EgressState {
                 let was_live =
                     |result: &&mut lk::StreamInfo| result.status() == Status::Active && result.started_at > 0;
                 for result in egress.stream_results.iter_mut().filter(was_live) {
-                    (result.retries, result.last_retry_at) = (result.retries.saturating_add(1), now_ns);
+                    result.retries = result.retries.saturating_add(1);
+                    result.last_retry_at = now_ns;
                     result.error = "the stream continues on another node".into();
                     egress.retry_count = before.retry_count.saturating_add(1);
                 }
@@ -194,7 +196,8 @@ impl EgressState {
 fn output_updated(egress: &mut lk::EgressInfo, url: &StreamUrl, status: &OutputStatus, retries: u32, now_ns: i64) {
     let Some(result) = stream_result(egress, url) else { return };
     if retries > 0 {
-        (result.retries, result.last_retry_at) = (result.retries.saturating_add(retries), now_ns);
+        result.retries = result.retries.saturating_add(retries);
+        result.last_retry_at = now_ns;
     }
     match status.state {
         OutputState::Failed => end_stream(egress, url, Some(status.error.clone()), now_ns),
@@ -250,8 +253,10 @@ mod tests {
 
     #[test]
     fn update_is_applied_although_a_url_to_remove_has_just_failed() {
-        let ([a, b, c], mut state) =
-            (["rtmp://a/live/k", "rtmp://b/live/k", "rtmp://c/live/k"], EgressState::default());
+        let a = "rtmp://a/live/k";
+        let b = "rtmp://b/live/k";
+        let c = "rtmp://c/live/k";
+        let mut state = EgressState::default();
         state.record(ROOM, 0, live(&[a, b]), false, 0, S);
         end_stream(&mut state.recordings.get_mut("a").unwrap().egress, &a.parse().unwrap(), Some("refused".into()), S);
         drive(&mut state, S);

@@ -80,10 +80,12 @@ impl Actor for RecorderActor {
         let started_unix_us = u64::try_from(calendar.unix_ms).unwrap_or(0).saturating_mul(1_000);
         let epoch = Epoch { number: epoch, started_unix_us, salt: rand::random() };
         let log = target.map(|target| Log::begin(target, epoch, &id, &shared)).transpose()?;
-        let (peer, started) = (Peer::open(shared, worker, room, calendar.at)?, calendar.at);
+        let peer = Peer::open(shared, worker, room, calendar.at)?;
+        let started = calendar.at;
         let interval = if link.is_some() { LIVE_FLUSH_INTERVAL } else { FLUSH_INTERVAL };
         myself.send_interval(interval, || RecorderMessage::Flush);
-        let (state, link) = (RecorderState::new(selection, log.is_some()), link.map(|link| link.start(myself)));
+        let state = RecorderState::new(selection, log.is_some());
+        let link = link.map(|link| link.start(myself));
         let mut recorder = RunningRecorder { service, id, state, peer, log, link, started, language: String::new() };
         recorder.log_event(&Event::LayoutChanged { layout });
         Ok(recorder)
@@ -155,7 +157,8 @@ impl RunningRecorder {
         self.drain_capture();
         changes.events.iter().for_each(|event| self.log_event(event));
         if let Some(sections) = changes.sections {
-            let (peer, extensions) = (self.peer.id, ExtensionIds::default());
+            let peer = self.peer.id;
+            let extensions = ExtensionIds::default();
             // `send` counts a refused command. Each change sends the complete table, so the next one repairs it.
             let _ = self.peer.shared.send(self.peer.worker, MediaCommand::SetSenders { peer, extensions, sections });
             self.send_preferences();
@@ -164,7 +167,8 @@ impl RunningRecorder {
 
     fn send_preferences(&self) {
         for (track, spatial_max) in self.state.wanted_layers() {
-            let (peer, preference) = (self.peer.id, Preference { spatial_max, ..Preference::default() });
+            let peer = self.peer.id;
+            let preference = Preference { spatial_max, ..Preference::default() };
             let _ = self.peer.shared.send(self.peer.worker, MediaCommand::SetPreference { peer, track, preference });
         }
     }

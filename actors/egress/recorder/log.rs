@@ -56,7 +56,9 @@ impl Log {
         Ok(match target {
             LogTarget::Local(folder) => Self::Local(LogFolder::create(&folder, epoch)?),
             LogTarget::Remote(to) => {
-                let (shared, id, writer) = (Arc::clone(shared), id.to_owned(), LogWriter::new(epoch));
+                let shared = Arc::clone(shared);
+                let id = id.to_owned();
+                let writer = LogWriter::new(epoch);
                 Self::Remote(Box::new(RemoteLog { shared, to, id, writer, segment: None }))
             }
         })
@@ -86,7 +88,9 @@ impl RemoteLog {
                 (Step::Open(name), segment) => *segment = Some((name, 0)),
                 (Step::Write(bytes), Some((name, length))) => {
                     for part in bytes.chunks(PART_BYTES_MAX) {
-                        let (id, name, from) = (self.id.clone(), name.to_string(), *length);
+                        let id = self.id.clone();
+                        let name = name.to_string();
+                        let from = *length;
                         let append = EgressCall::AppendFile { id, name, from, bytes: part.to_vec().into() };
                         if call_node(&self.shared, &self.to, append).await != EgressAnswer::Done {
                             return Err(LogError::Refused(self.to.clone()));

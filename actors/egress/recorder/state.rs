@@ -83,7 +83,9 @@ pub(crate) struct Changes {
 
 impl RecorderState {
     pub(crate) fn new(selection: Selection, has_file: bool) -> Self {
-        let (participants, tracks, by_ssrc) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
+        let participants = Vec::new();
+        let tracks = BTreeMap::new();
+        let by_ssrc = BTreeMap::new();
         let encrypted = BTreeMap::new();
         Self {
             selection,
@@ -125,9 +127,11 @@ impl RecorderState {
         for RosterParticipant { sid, identity, name, kind, .. } in present {
             if !self.participants.contains(sid) {
                 self.participants.push(sid.clone());
-                let (participant, identity, name) = (sid.clone(), identity.clone(), name.clone());
-                let (is_agent, kind) =
-                    (*kind == starling_protocol::livekit::participant_info::Kind::Agent as i32, *kind);
+                let participant = sid.clone();
+                let identity = identity.clone();
+                let name = name.clone();
+                let is_agent = *kind == starling_protocol::livekit::participant_info::Kind::Agent as i32;
+                let kind = *kind;
                 changes.events.push(Event::Joined { participant, identity, name, is_agent, kind });
             }
         }
@@ -200,7 +204,9 @@ impl RecorderState {
         self.numbers = number.checked_add(1)?;
         let before = track.number.replace((number, codec));
         let ended = before.map(|(track, _)| Event::Unpublished { track });
-        let (sid, participant, source) = (sid.clone(), track.participant.clone(), track.source);
+        let sid = sid.clone();
+        let participant = track.participant.clone();
+        let source = track.source;
         let published = Event::Published { track: number, sid, participant, codec, source };
         let muted = track.is_muted.then_some(Event::Muted { track: number });
         Some((number, ended.into_iter().chain([published]).chain(muted).collect()))

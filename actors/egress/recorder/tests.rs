@@ -31,7 +31,8 @@ fn track_is_logged_from_its_first_packet_until_its_participant_leaves() {
     let changes = state.update_roster(&roster(vec![person("ada", vec![track(1, Kind::Audio, true)])]));
     assert!(matches!(&changes.events[..], [Event::Joined { identity, .. }] if identity == "ada"));
     let sections = changes.sections.expect("a new track");
-    let (ssrc, pt) = (sections[0].ssrc, sections[0].payloads[0].pt);
+    let ssrc = sections[0].ssrc;
+    let pt = sections[0].payloads[0].pt;
     assert_eq!(state.on_packet(ssrc + 9, pt, 1, Duration::ZERO), None);
     let (number, events) = state.on_packet(ssrc, pt, 1, Duration::ZERO).expect("known");
     assert!(matches!(events[..], [Event::Published { track: 0, .. }, Event::Muted { track: 0 }]), "{events:?}");

@@ -73,7 +73,8 @@ impl Endpoint {
 
     /// The text of some speech. While the endpoint is unavailable, the request is repeated within `limit` and the configured timeout.
     pub(crate) async fn transcribe(&self, samples: &[i16], language: &str, limit: Duration) -> Result<String, Failure> {
-        let (deadline, mut failures) = (clock::now() + limit.min(self.config.timeout), 0);
+        let deadline = clock::now() + limit.min(self.config.timeout);
+        let mut failures = 0;
         let language = if language.is_empty() { &self.config.language } else { language };
         loop {
             let result = tokio::time::timeout_at(deadline.into(), self.post(samples, language)).await;
@@ -90,7 +91,8 @@ impl Endpoint {
     }
 
     async fn post(&self, samples: &[i16], language: &str) -> Result<String, Setback> {
-        let (_slot, boundary) = (self.slots.acquire().await, format!("{:032x}", rand::random::<u128>()));
+        let _slot = self.slots.acquire().await;
+        let boundary = format!("{:032x}", rand::random::<u128>());
         let TranscriptionConfig { url, api_key, model, .. } = &self.config;
         let post = self.client.post(url.clone()).body(request::body(&boundary, model, language, samples));
         let post = post.header(CONTENT_TYPE, format!("multipart/form-data; boundary={boundary}"));

@@ -60,10 +60,14 @@ impl Job<'_> {
         // The other half of the requests is left for captions.
         let parallel = (self.endpoint.config.requests_max / 2).max(1);
         let mut answers = stream::iter(pieces).map(|piece| self.request(piece, &languages)).buffer_unordered(parallel);
-        let (mut saves, mut saved_at, mut timeouts, mut is_saved) = (0, clock::now(), 0, true);
+        let mut saves = 0;
+        let mut saved_at = clock::now();
+        let mut timeouts = 0;
+        let mut is_saved = true;
         while let Some((piece, result)) = answers.next().await {
             let timeout = result.clone().err().filter(|it| matches!(it, Failure::Timeout | Failure::Unavailable));
-            (timeouts, is_saved) = (timeout.map_or(0, |_| timeouts + 1), false);
+            timeouts = timeout.map_or(0, |_| timeouts + 1);
+            is_saved = false;
             transcript.answered(piece, result);
             if let Some(reason) = timeout.filter(|_| timeouts >= TIMEOUTS_MAX) {
                 transcript.abandon(reason);
@@ -72,7 +76,9 @@ impl Job<'_> {
             // The save of a deleted recording fails, which ends the job.
             if clock::now() >= saved_at + SAVES.pause(saves) || self.shared.objects.catalog().is_deleted(id) {
                 self.save(&transcript).await?;
-                (saves, saved_at, is_saved) = (saves + 1, clock::now(), true);
+                saves += 1;
+                saved_at = clock::now();
+                is_saved = true;
             }
         }
         drop(answers);
@@ -83,7 +89,8 @@ impl Job<'_> {
     }
 
     async fn read_sound(&self) -> io::Result<Sound> {
-        let (own, linked) = (self.recording.join(SEGMENTS_FOLDER), self.folder.join(SEGMENTS_FOLDER));
+        let own = self.recording.join(SEGMENTS_FOLDER);
+        let linked = self.folder.join(SEGMENTS_FOLDER);
         let link = move || {
             std::fs::create_dir_all(&linked)?;
             let files = segment_files(&own).unwrap_or_default();
@@ -99,12 +106,14 @@ impl Job<'_> {
         {
             tracing::warn!(recording = self.info.egress_id, %error, "segments for a transcript not fetched");
         }
-        let (folder, info) = (self.folder.to_owned(), self.info.clone());
+        let folder = self.folder.to_owned();
+        let info = self.info.clone();
         spawn_blocking(move || Sound::read(&folder, &info)).await?
     }
 
     async fn request(&self, piece: Piece, languages: &BTreeMap<i64, String>) -> (Piece, Result<String, Failure>) {
-        let (folder, range) = (self.folder.to_owned(), piece.samples.clone());
+        let folder = self.folder.to_owned();
+        let range = piece.samples.clone();
         let Ok(Ok(samples)) = spawn_blocking(move || spooled(&folder, range)).await else {
             return (piece, Err(Failure::NoSound));
         };

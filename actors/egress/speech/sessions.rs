@@ -64,7 +64,8 @@ impl CaptionSessions {
     /// `None` if this node has too many rooms.
     pub(crate) fn feed(&self, CaptionFeed { session: id, language, packets }: CaptionFeed) -> Option<CaptionResults> {
         // The session leaves the table while it decodes, so that rooms do not wait for each other.
-        let (now, known) = (clock::now(), self.sessions.lock().remove(&id));
+        let now = clock::now();
+        let known = self.sessions.lock().remove(&id);
         let mut session = match known {
             Some((_, session)) => session,
             None if self.sessions.lock().len() >= SESSIONS_MAX => return None,
@@ -72,17 +73,20 @@ impl CaptionSessions {
                 Session { started: now, captioner: Captioner::default(), requests: JoinSet::new(), is_failing: false }
             }
         };
-        let (mut texts, mut lost) = (Vec::new(), session.captioner.feed(packets, millis(now - session.started)));
+        let mut texts = Vec::new();
+        let mut lost = session.captioner.feed(packets, millis(now - session.started));
         session.is_failing |= lost > 0;
         while let Some(joined) = session.requests.try_join_next() {
             // After a panic, the next feed starts a new session.
             let (track, result) = joined.ok()?;
             session.captioner.answered(&track);
-            (session.is_failing, lost) = (result.is_err(), lost + usize::from(result.is_err()));
+            session.is_failing = result.is_err();
+            lost += usize::from(result.is_err());
             texts.extend(result.ok().filter(|text| !text.is_empty()).map(|text| (track, text)));
         }
         while let Some((track, samples)) = session.captioner.poll_request() {
-            let (endpoint, language) = (Arc::clone(&self.endpoint), language.clone());
+            let endpoint = Arc::clone(&self.endpoint);
+            let language = language.clone();
             session
                 .requests
                 .spawn(async move { (track, endpoint.transcribe(&samples, &language, REQUEST_LIMIT).await) });

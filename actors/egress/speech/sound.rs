@@ -34,7 +34,8 @@ pub(super) struct Sound {
 impl Sound {
     /// The sound of a recording whose log cannot be read.
     pub(super) fn lost(info: &lk::EgressInfo) -> Self {
-        let (mut sound, to_us) = (Self::default(), info.file_results.first().map_or(0, |file| file.duration / 1_000));
+        let mut sound = Self::default();
+        let to_us = info.file_results.first().map_or(0, |file| file.duration / 1_000);
         sound.add_unread(Speaker::default(), Span { from_us: 0, to_us });
         sound
     }
@@ -42,7 +43,8 @@ impl Sound {
     /// Reads the microphones in a folder with the recording's segments.
     pub(super) fn read(folder: &Path, info: &lk::EgressInfo) -> io::Result<Self> {
         let manifest = remux_audio(folder).map_err(io::Error::other)?;
-        let (mut sound, spool) = (Self::aligned(&manifest, info), File::create(folder.join(SPOOL_FILE))?);
+        let mut sound = Self::aligned(&manifest, info);
+        let spool = File::create(folder.join(SPOOL_FILE))?;
         sound.languages = manifest.languages.iter().map(|(at_us, it)| (sound.to_ms(*at_us), it.clone())).collect();
         for track in manifest.tracks.iter().filter(|track| track.source != Source::ScreenShareAudio) {
             let publisher = manifest.participants.iter().find(|it| it.sid == track.participant);
@@ -61,7 +63,8 @@ impl Sound {
 
     /// Compares the log with the video. A node that was lost since the composition may have had the only copy of some segments.
     fn aligned(manifest: &Manifest, info: &lk::EgressInfo) -> Self {
-        let (mut sound, file) = (Self::default(), info.file_results.first().cloned().unwrap_or_default());
+        let mut sound = Self::default();
+        let file = info.file_results.first().cloned().unwrap_or_default();
         let lacking_us = file.duration / 1_000 - manifest.duration_us;
         if Plan::of_request(info.request.as_ref()).is_ok_and(|plan| plan.composition.is_none()) {
             sound.origin_us = manifest.tracks.first().map_or(0, |track| track.span.from_us);
@@ -92,7 +95,8 @@ impl Sound {
     }
 
     fn add(&mut self, mut spool: &File, speaker: &Speaker, track: &Track, utterance: &Utterance) -> io::Result<()> {
-        let (Utterance { time, samples }, from) = (utterance, (spool.metadata()?.len() / 2) as usize);
+        let Utterance { time, samples } = utterance;
+        let from = (spool.metadata()?.len() / 2) as usize;
         spool.write_all(&to_bytes(samples))?;
         let [start_ms, end_ms] = [time.start_ms, time.end_ms].map(|ms| self.to_ms(track.span.from_us + ms * 1_000));
         let time = Interval { start_ms, end_ms };

@@ -56,7 +56,9 @@ impl Tap {
     async fn run(&self, wanted: &mut watch::Receiver<Wanted>) -> Option<()> {
         let mut peer = Peer::open(Arc::clone(&self.shared), self.worker, self.room, clock::now()).ok()?;
         let mut state = RecorderState::new(Selection::Room { audio: true, video: false }, false);
-        let (session, mut node, mut was_failing) = (rand::random(), None, None);
+        let session = rand::random();
+        let mut node = None;
+        let mut was_failing = None;
         wanted.mark_changed();
         while let Ok(has_changed) = wanted.has_changed() {
             if has_changed && let Some(sections) = state.update_roster(&wanted.borrow_and_update().selected()).sections

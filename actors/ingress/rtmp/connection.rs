@@ -25,7 +25,8 @@ const READ_BYTES: usize = 16 << 10;
 impl Ingress {
     /// Accepts senders until the future is dropped, which disconnects them.
     pub async fn serve_rtmp(self: Arc<Self>, listener: TcpListener) {
-        let (strangers, mut connections) = (Arc::new(Semaphore::new(STRANGERS_MAX)), JoinSet::new());
+        let strangers = Arc::new(Semaphore::new(STRANGERS_MAX));
+        let mut connections = JoinSet::new();
         while let Ok(place) = Arc::clone(&strangers).acquire_owned().await {
             match listener.accept().await {
                 Ok((socket, remote)) => drop(connections.spawn(Arc::clone(&self).serve_sender(socket, remote, place))),

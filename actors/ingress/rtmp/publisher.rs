@@ -107,7 +107,8 @@ impl Feed {
 
 /// Runs until the inputs end, or the stream cannot continue.
 pub(super) async fn run(running: &mut Running, inputs: mpsc::Receiver<Input>, remote: SocketAddr) -> End {
-    let (mut feed, mut attempts) = (Feed { inputs, source: Source::default(), waiting: VecDeque::new() }, 0);
+    let mut feed = Feed { inputs, source: Source::default(), waiting: VecDeque::new() };
+    let mut attempts = 0;
     loop {
         let began = clock::now();
         let exit = match Publisher::join(running, &mut feed, remote).await {
@@ -182,7 +183,8 @@ impl Publisher {
 
     async fn run(mut self, running: &mut Running, feed: &mut Feed) -> Exit {
         let mut datagram = vec![0; 2_048];
-        let (mut ticks, mut count) = (tokio::time::interval(TICK), 0_u32);
+        let mut ticks = tokio::time::interval(TICK);
+        let mut count = 0_u32;
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
             let step = tokio::select! {
@@ -273,7 +275,8 @@ impl Publisher {
         let request = self.session.poll_dial().map(|dial| *dial.request).unwrap_or_default();
         let first = self.signalling.resume(running.claims(), request).await;
         let first = first.ok_or_else(|| Exit::Lost("a node that carried the stream has stopped".into()))?;
-        (self.has_channel, self.began) = (true, clock::now());
+        self.has_channel = true;
+        self.began = clock::now();
         self.session.handle_signal(&first, self.began);
         Ok(())
     }

@@ -101,7 +101,8 @@ impl Source {
         // The first seconds say little about the average.
         let length_ms = Some(self.timeline.length_ms()).filter(|ms| *ms >= 3_000).unwrap_or(0);
         let [audio_bps, video_bps] = self.bytes.map(|bytes| (bytes * 8_000).checked_div(length_ms).unwrap_or(0) as u32);
-        let ((width, height), framerate) = (self.size(), self.metadata.frame_rate);
+        let (width, height) = self.size();
+        let framerate = self.metadata.frame_rate;
         state.video = self.shape.has_video.then(|| lk::InputVideoState {
             mime_type: "video/H264".into(),
             average_bitrate: video_bps,

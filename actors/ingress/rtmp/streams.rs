@@ -32,8 +32,10 @@ impl Stream {
 
     /// `extension` is an element in the one-byte form of RFC 8285.
     fn packet(&mut self, second_byte: u8, timestamp: u32, extension: [u8; 2], payload: &[u8]) -> &[u8] {
-        let (sequence, ssrc) = ((self.packets as u16).to_be_bytes(), self.ssrc.to_be_bytes());
-        (self.packets, self.octets) = (self.packets.wrapping_add(1), self.octets.wrapping_add(payload.len() as u32));
+        let sequence = (self.packets as u16).to_be_bytes();
+        let ssrc = self.ssrc.to_be_bytes();
+        self.packets = self.packets.wrapping_add(1);
+        self.octets = self.octets.wrapping_add(payload.len() as u32);
         self.history.truncate(HISTORY_MAX - 1);
         self.history.push_front(
             [
@@ -136,7 +138,9 @@ mod tests {
 
     #[test]
     fn a_nack_is_answered_across_the_rollover_with_the_packets_that_are_kept() {
-        let (mut streams, mut nack, mut resent) = (Streams::new(), Vec::new(), Vec::new());
+        let mut streams = Streams::new();
+        let mut nack = Vec::new();
+        let mut resent = Vec::new();
         streams.audio = Some(Stream { ssrc: 7, ..Stream::default() });
         (0..65_540).for_each(|number| streams.opus(number * 20, &[1], |_| {}));
         rtcp::nack(&mut nack, 1, 7, &[60_000, 65_535, 3, 4]);

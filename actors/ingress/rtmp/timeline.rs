@@ -32,7 +32,8 @@ pub(super) struct Timeline {
 impl Timeline {
     /// Returns the time of a tag, and the moment at which it is due.
     pub(super) fn place(&mut self, kind: MediaKind, timestamp: u32, now: Instant) -> (u32, Instant) {
-        let (index, timestamp) = (usize::from(kind == MediaKind::Video), i64::from(timestamp));
+        let index = usize::from(kind == MediaKind::Video);
+        let timestamp = i64::from(timestamp);
         let clock_ms = now.saturating_duration_since(*self.began.get_or_insert(now)).as_millis() as i64;
         let (newest_ms, seen_ms) = self.newest.unwrap_or_default();
         let expected_ms = newest_ms + (clock_ms - seen_ms).max(1);
@@ -98,7 +99,8 @@ mod tests {
 
     #[test]
     fn a_sender_ahead_of_the_clock_waits() {
-        let (mut timeline, now) = (Timeline::default(), clock::now());
+        let mut timeline = Timeline::default();
+        let now = clock::now();
         let waits =
             [7_000, 7_299, 7_399].map(|at_ms| (timeline.place(MediaKind::Video, at_ms, now).1 - now).as_millis());
         assert_eq!(waits, [0, 0, 100]);
@@ -107,14 +109,21 @@ mod tests {
     #[test]
     fn times_rise_and_follow_the_clock_whatever_the_timestamps_do() {
         for seed in 0..300 {
-            let (mut random, mut timeline, start) = (StdRng::seed_from_u64(seed), Timeline::default(), clock::now());
-            let (mut bases, mut last, mut is_stuck) = ([u32::MAX - 5_000; 2], [0; 2], false);
+            let mut random = StdRng::seed_from_u64(seed);
+            let mut timeline = Timeline::default();
+            let start = clock::now();
+            let mut bases = [u32::MAX - 5_000; 2];
+            let mut last = [0; 2];
+            let mut is_stuck = false;
             for clock_ms in (0..60_000).step_by(20) {
                 match random.random_range(0..1_000) {
                     0 => bases = [0_u32.wrapping_sub(clock_ms); 2],
                     1 => bases = bases.map(|base| base.wrapping_add(1_800_000)),
                     2 => bases[random.random_range(0..2)] = random.random(),
-                    3 => (is_stuck, bases) = (!is_stuck, [random.random(); 2]),
+                    3 => {
+                        is_stuck = !is_stuck;
+                        bases = [random.random(); 2];
+                    }
                     _ => {}
                 }
                 for (index, kind) in [MediaKind::Audio, MediaKind::Video].into_iter().enumerate() {
@@ -134,7 +143,8 @@ mod tests {
 
     #[test]
     fn ffmpeg_sees_half_a_second_of_a_gap_of_half_an_hour() {
-        let (mut time, times) = (GaplessTime::new(9_000), [9_000, 9_020, 1_809_000, 1_809_020]);
+        let mut time = GaplessTime::new(9_000);
+        let times = [9_000, 9_020, 1_809_000, 1_809_020];
         let shortened = times.map(|at_ms| time.shorten(at_ms));
         assert_eq!((shortened, shortened.map(|it| time.restore(it))), ([0, 20, 520, 540], times));
     }

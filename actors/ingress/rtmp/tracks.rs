@@ -45,7 +45,8 @@ impl Tracks {
 
     /// Adopts the shape of the stream, and publishes new tracks. Returns whether there are any.
     pub(super) fn follow(&mut self, source: &Source, running: &Running, client: &mut Client) -> Result<bool, String> {
-        let (before, shape) = (std::mem::replace(&mut self.shape, source.shape), source.shape);
+        let before = std::mem::replace(&mut self.shape, source.shape);
+        let shape = source.shape;
         let like_source = || shape.needs_transcoding.then(|| VideoEncoding::like_source(source.metadata.frame_rate));
         let video = self.requested_video.clone().or_else(like_source).filter(|_| shape.has_video);
         self.video = video.map(|video| video.fitted(source.size()));

@@ -63,12 +63,14 @@ impl Transcoder {
             packet_bytes * 400
         );
         let (this, mut pipes) = Self::start(MediaKind::Audio, &arguments, 2, start_ms)?;
-        let (mut count, mut samples) = (0_u32, [0; LEVEL_BYTES]);
+        let mut count = 0_u32;
+        let mut samples = [0; LEVEL_BYTES];
         read_all(pipes.pop(), MediaKind::Audio, &this, move |pipe| {
             pipe.read_exact(&mut samples).map(|()| Encoded::Level(level(&samples)))
         })?;
         read_all(pipes.pop(), MediaKind::Audio, &this, move |pipe| {
-            let (mut packet, at_ms) = (vec![0; packet_bytes as usize], count.wrapping_mul(20));
+            let mut packet = vec![0; packet_bytes as usize];
+            let at_ms = count.wrapping_mul(20);
             count = count.wrapping_add(1);
             pipe.read_exact(&mut packet).map(|()| Encoded::Opus { at_ms, packet })
         })?;
@@ -123,7 +125,8 @@ impl Transcoder {
             .fd_mappings(mappings.collect())
             .map_err(io::Error::other)?;
         let mut child = command.stdout(Stdio::null()).spawn()?;
-        let (pipe, (tags, waiting)) = (child.stdin.take(), sync_channel::<Vec<u8>>(WAITING_MAX));
+        let pipe = child.stdin.take();
+        let (tags, waiting) = sync_channel::<Vec<u8>>(WAITING_MAX);
         let (output, encoded) = mpsc::channel(ENCODED_MAX);
         let this =
             Self { tags, child: Some(child), log, time: GaplessTime::new(start_ms), delay_ms: 0, output, encoded };
@@ -173,7 +176,8 @@ fn read_all(
     Transcoder { output, log, .. }: &Transcoder,
     mut read: impl FnMut(&mut BufReader<PipeReader>) -> io::Result<Encoded> + Send + 'static,
 ) -> io::Result<()> {
-    let (mut pipe, output) = (BufReader::new(pipe.ok_or(io::ErrorKind::BrokenPipe)?), output.clone());
+    let mut pipe = BufReader::new(pipe.ok_or(io::ErrorKind::BrokenPipe)?);
+    let output = output.clone();
     let failure = match kind {
         MediaKind::Audio => "ffmpeg cannot turn the sound into Opus; send AAC",
         MediaKind::Video => "ffmpeg cannot transcode the pictures",

@@ -43,7 +43,8 @@ pub(super) fn analytics(meeting: &Meeting, reports: &[Report], secret: &Secret, 
     let mut people = Vec::from_iter(people(reports));
     // Moodle needs a number as the id, which its guests lack.
     people.sort_by_key(|(id, _)| id.parse::<u64>().is_err());
-    let (start_ms, end_ms) = (meeting.start_ms(), meeting.ended_ms.unwrap_or(now_ms));
+    let start_ms = meeting.start_ms();
+    let end_ms = meeting.ended_ms.unwrap_or(now_ms);
     let metadata = meeting.metadata().into_iter().chain([("meeting_name", &*meeting.origin.name)]);
     let data = json!({
         "metadata": BTreeMap::from_iter(metadata.map(|(name, value)| (name.replace('-', "_"), value))),

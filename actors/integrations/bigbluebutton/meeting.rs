@@ -179,7 +179,8 @@ impl Meeting {
 
     pub(super) fn merge(&mut self, other: Self) {
         let earlier = |one: Option<i64>, other: Option<i64>| one.into_iter().chain(other).min();
-        (self.stage, self.used_ms) = (self.stage.max(other.stage), self.used_ms.max(other.used_ms));
+        self.stage = self.stage.max(other.stage);
+        self.used_ms = self.used_ms.max(other.used_ms);
         if self.stage == Stage::Deleted {
             *self = Self { id: other.id, stage: self.stage, used_ms: self.used_ms, ..Self::default() };
             return;
@@ -190,8 +191,8 @@ impl Meeting {
         keep_greater(&mut self.is_unpublished, other.is_unpublished);
         keep_greater(&mut self.participants, other.participants);
         keep_greater(&mut self.parts, other.parts);
-        (self.started_ms, self.ended_ms) =
-            (earlier(self.started_ms, other.started_ms), earlier(self.ended_ms, other.ended_ms));
+        self.started_ms = earlier(self.started_ms, other.started_ms);
+        self.ended_ms = earlier(self.ended_ms, other.ended_ms);
         for (name, value) in other.metadata {
             keep_greater(self.metadata.entry(name).or_default(), value);
         }

@@ -33,7 +33,8 @@ impl Request {
         let wrong = || Failure::new("checksumError", "the checksum does not match any shared secret of this server");
         let (checksums, signed): (Vec<_>, Vec<_>) = query.split('&').partition(|pair| pair.starts_with("checksum="));
         let [checksum] = checksums[..] else { return Err(wrong()) };
-        let (checksum, signed) = (checksum["checksum=".len()..].to_ascii_lowercase(), signed.join("&"));
+        let checksum = checksum["checksum=".len()..].to_ascii_lowercase();
+        let signed = signed.join("&");
         let algorithms = [&SHA1_FOR_LEGACY_USE_ONLY, &SHA256, &SHA384, &SHA512];
         let algorithm = algorithms.into_iter().find(|it| it.output_len() * 2 == checksum.len()).ok_or_else(wrong)?;
         // Browsers and Node.js encode an apostrophe after the client has signed it.

@@ -122,7 +122,8 @@ fn locks(request: &Request, has_locks: bool) -> Result<Locks, Failure> {
 
 /// Pairs of a feature of the room and a part of the page; either may be empty.
 fn disabled_features(request: &Request) -> Result<Vec<(&'static str, &'static str)>, Failure> {
-    let (mut names, excluded) = (request.list("disabledFeatures"), request.list("disabledFeaturesExclude"));
+    let mut names = request.list("disabledFeatures");
+    let excluded = request.list("disabledFeaturesExclude");
     names.retain(|name| !excluded.contains(name) && !ABSENT_FEATURES.split(' ').any(|absent| absent == *name));
     let mut features = Vec::new();
     for name in names {

@@ -132,7 +132,8 @@ impl BigBlueButton {
         path: &str,
         body: &Value,
     ) -> Result<Option<T>, Unavailable> {
-        let (from, body) = (Caller { is_host: true, ..Caller::default() }, body.to_string().into_bytes().into());
+        let from = Caller { is_host: true, ..Caller::default() };
+        let body = body.to_string().into_bytes().into();
         let answer = self.rooms.call(&meeting.room(), RoomCall::Meeting { from, path: path.into(), body }).await?;
         let RoomAnswer::Meeting(reply) = answer else { return Ok(None) };
         let refused = |_| Unavailable::new(format!("{path}: {}", String::from_utf8_lossy(reply.body.as_ref())));

@@ -224,7 +224,8 @@ impl BigBlueButton {
             Call::Fetch { meeting, document } => {
                 let is_able =
                     |it: &Meeting| it.documents.contains_key(&document) && self.rooms.objects().has_room_for_file();
-                let (this, meeting) = (Arc::clone(self), self.get(&meeting).filter(is_able)?);
+                let this = Arc::clone(self);
+                let meeting = self.get(&meeting).filter(is_able)?;
                 downloads.spawn(async move { this.fetch_here(meeting, document).await });
                 Some(None)
             }

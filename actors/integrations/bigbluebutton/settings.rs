@@ -54,7 +54,8 @@ impl Settings {
             let minutes = request.number(name)?.unwrap_or(default);
             Ok::<_, Failure>(if minutes == 0 { EMPTY_MINUTES_MAX } else { minutes.min(EMPTY_MINUTES_MAX) })
         };
-        let (may_record, delay) = (request.is_on("record")?, request.number("endWhenNoModeratorDelayInMinutes")?);
+        let may_record = request.is_on("record")?;
+        let delay = request.number("endWhenNoModeratorDelayInMinutes")?;
         let settings = Self {
             base_url: request.base_url.clone(),
             viewer_password: password("attendeePW"),
@@ -106,7 +107,8 @@ fn addresses(request: &Request, names: &[&str]) -> Result<Vec<String>, Failure> 
 /// The text of some HTML, with its line breaks and the addresses of its links. Pages show the result as text.
 pub(super) fn plain_text(html: &str) -> String {
     let mut parts = html.split('<');
-    let (mut text, mut link) = (parts.next().unwrap_or_default().to_owned(), None);
+    let mut text = parts.next().unwrap_or_default().to_owned();
+    let mut link = None;
     for part in parts {
         let is_tag = part.starts_with(|first: char| first.is_ascii_alphabetic() || "/!".contains(first));
         let Some((tag, rest)) = part.split_once('>').filter(|_| is_tag) else {

@@ -60,7 +60,8 @@ struct Supervisor {
 impl BigBlueButton {
     /// Runs a task for each meeting of this node, and never returns.
     pub(super) async fn supervise_all(self: Arc<Self>) {
-        let (mut tasks, mut running) = (JoinSet::new(), BTreeMap::<String, AbortHandle>::new());
+        let mut tasks = JoinSet::new();
+        let mut running = BTreeMap::<String, AbortHandle>::new();
         for round in (0..DORMANT_ROUNDS).cycle() {
             sleep(ASSIGN_INTERVAL).await;
             while tasks.try_join_next().is_some() {}
@@ -100,7 +101,8 @@ impl BigBlueButton {
         };
         let mut has_warned = false;
         while let Some(meeting) = self.get(&id).filter(|it| it.stage < Stage::Closed && self.supervises(it)) {
-            let (stage, age_ms) = (meeting.stage, meeting.ended_ms.map_or(0, |ended_ms| now_ms() - ended_ms));
+            let stage = meeting.stage;
+            let age_ms = meeting.ended_ms.map_or(0, |ended_ms| now_ms() - ended_ms);
             let result = supervisor.step(meeting, age_ms).await;
             if let Some(error) = result.as_ref().err().filter(|_| !has_warned) {
                 tracing::warn!(meeting = id, ?stage, %error, "a step of a meeting failed and will be repeated");
@@ -126,7 +128,8 @@ impl BigBlueButton {
 
     /// The reports of the main room and the breakout rooms.
     async fn reports(&self, meeting: &Meeting) -> Result<Vec<Report>, Unavailable> {
-        let (objects, mut sids) = (self.rooms.objects(), Vec::new());
+        let objects = self.rooms.objects();
+        let mut sids = Vec::new();
         objects.complete().await?;
         for room in (0..=ROOMS_MAX).map(|number| room_name(&meeting.room(), number)) {
             sids.extend(
@@ -155,7 +158,8 @@ impl BigBlueButton {
             let is_over = meeting.ended_ms.is_some_and(|ended_ms| ended_ms < now_ms() - REPAIR_WAIT_MS);
             return is_over.then_some(()).ok_or_else(|| Unavailable::new(reason));
         };
-        let (hooks, mut all) = (self.hooks(meeting), callbacks(secret));
+        let hooks = self.hooks(meeting);
+        let mut all = callbacks(secret);
         for event in events {
             all.extend(hooks.iter().filter_map(|hook| event.for_hook(meeting, hook, secret)));
         }
@@ -189,7 +193,9 @@ impl Supervisor {
         for id in meeting.documents.keys() {
             if !self.documents.contains_key(id) {
                 self.documents.insert(id.clone(), String::new());
-                let (service, meeting, id) = (Arc::clone(&self.service), meeting.id.clone(), id.clone());
+                let service = Arc::clone(&self.service);
+                let meeting = meeting.id.clone();
+                let id = id.clone();
                 self.downloads.spawn(async move { service.fetch_document(&meeting, id).await });
             }
         }
@@ -334,7 +340,8 @@ impl Supervisor {
 
     /// Waits for a finished recording without asking other nodes: most meetings that may be recorded are not.
     async fn await_catalog(&self, meeting: &Meeting) {
-        let (room, until_ms) = (meeting.room(), meeting.ended_ms.unwrap_or_default() + REPAIR_WAIT_MS);
+        let room = meeting.room();
+        let until_ms = meeting.ended_ms.unwrap_or_default() + REPAIR_WAIT_MS;
         let has_file = || {
             self.service
                 .rooms

@@ -89,7 +89,8 @@ fn meeting_ends_at_the_first_of_its_limits() {
         ("endWhenNoModerator=true&endWhenNoModeratorDelayInMinutes=3", Some(0), Presence::OnlyViewers, Some(3)),
         ("duration=45", Some(0), Presence::Moderated, Some(45)),
     ] {
-        let (meeting, mut lifetime) = (Meeting { started_ms, ..create(parameters).unwrap() }, Lifetime::new(0));
+        let meeting = Meeting { started_ms, ..create(parameters).unwrap() };
+        let mut lifetime = Lifetime::new(0);
         assert_eq!(
             (0..99).find(|at| lifetime.observe(&meeting, presence, at * 60_000 + 1).is_some()),
             minute,
@@ -100,7 +101,8 @@ fn meeting_ends_at_the_first_of_its_limits() {
 
 #[test]
 fn copies_are_equal_after_the_same_changes_in_any_order() {
-    let (first, mut random) = (create("meta_name=a").unwrap(), StdRng::seed_from_u64(1));
+    let first = create("meta_name=a").unwrap();
+    let mut random = StdRng::seed_from_u64(1);
     for _ in 0..200 {
         let change = |_| Meeting {
             stage: *[Stage::Open, Stage::Ended, Stage::Reported, Stage::Closed, Stage::Deleted]
@@ -151,10 +153,8 @@ fn attendance_counts_time_on_two_devices_once_and_none_after_the_end() {
 
 #[test]
 fn visits_between_two_reads_are_reported_once() {
-    let (report, mut visits) = (
-        Report { participants: vec![Attendance { sessions: 2, ..stay("a", 1, 2) }], ..Report::default() },
-        Visits::default(),
-    );
+    let report = Report { participants: vec![Attendance { sessions: 2, ..stay("a", 1, 2) }], ..Report::default() };
+    let mut visits = Visits::default();
     let mut names = |present: Option<String>| {
         Vec::from_iter(visits.update(&report, &present.into_iter().collect()).iter().map(|it| it.name))
     };

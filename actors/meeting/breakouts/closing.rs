@@ -12,7 +12,8 @@ const RECALL_MS: i64 = 20_000;
 
 impl Meeting {
     pub(super) fn set_breakout_timer(&mut self, minutes: Option<usize>, now_ms: i64) -> Result<(), MeetingError> {
-        let (has_timer, ends_at_ms) = (minutes.is_some(), end_ms(minutes, now_ms)?);
+        let has_timer = minutes.is_some();
+        let ends_at_ms = end_ms(minutes, now_ms)?;
         self.records.put(PLAN, &Plan { has_timer, ends_at_ms, ..self.open_plan()? }, now_ms)?;
         self.announce_breakouts(now_ms);
         Ok(())

@@ -200,7 +200,9 @@ proptest! {
     fn packets_in_any_order_never_show_a_private_message_to_others(packets in prop::collection::vec(packet(), 1..200)) {
         let mut meeting = Meeting::default();
         for (from, to, kind, id, index) in packets {
-            let (from, to, id) = (PEOPLE[from], to.map(|to| PEOPLE[to]), id.to_string());
+            let from = PEOPLE[from];
+let to = to.map(|to| PEOPLE[to]);
+let id = id.to_string();
             let text = format!("[{from}>{}]", to.unwrap_or("all"));
             let value = match kind {
                 0 => Value::StreamHeader(header(&id)),

@@ -89,7 +89,9 @@ fn events(meeting: &mut Meeting) -> Vec<Value> {
 
 #[test]
 fn an_update_reaches_the_other_pages_and_those_who_join_late() {
-    let (mut meeting, ada, bob) = (Meeting::default(), Page::new(1), Page::new(2));
+    let mut meeting = Meeting::default();
+    let ada = Page::new(1);
+    let bob = Page::new(2);
     let update = ada.write(0, 0, "Agenda 🙂");
     assert_eq!(json_of(&ada.send(&mut meeting, "notes", &update)), json!({ "complete": true }));
     let expected = json!({ "document": "notes", "update": BASE64_STANDARD.encode(&update), "from": "page 1" });
@@ -102,7 +104,9 @@ fn an_update_reaches_the_other_pages_and_those_who_join_late() {
 
 #[test]
 fn a_new_host_receives_the_changes_that_died_with_the_old_one() {
-    let (mut meeting, ada, bob) = (Meeting::default(), Page::new(1), Page::new(2));
+    let mut meeting = Meeting::default();
+    let ada = Page::new(1);
+    let bob = Page::new(2);
     json_of(&ada.send(&mut meeting, "notes", &ada.write(0, 0, "one ")));
     let replica = meeting.records().clone();
     json_of(&ada.send(&mut meeting, "notes", &ada.write(4, 0, "two ")));
@@ -123,7 +127,8 @@ fn a_new_host_receives_the_changes_that_died_with_the_old_one() {
 
 #[test]
 fn a_full_document_accepts_deletions_only_and_names_its_limit() {
-    let (mut meeting, ada) = (Meeting::default(), Page::new(1));
+    let mut meeting = Meeting::default();
+    let ada = Page::new(1);
     json_of(&ada.send(&mut meeting, "notes", &ada.write(0, 0, &"x".repeat(200_000))));
     let refused = Page::new(2);
     let reply = refused.send(&mut meeting, "notes", &refused.write(0, 0, &"y".repeat(100_000)));
@@ -135,7 +140,9 @@ fn a_full_document_accepts_deletions_only_and_names_its_limit() {
 
 #[test]
 fn replaced_values_leave_the_records() {
-    let (mut meeting, ada, bob) = (Meeting::default(), Page::new(1), Page::new(2));
+    let mut meeting = Meeting::default();
+    let ada = Page::new(1);
+    let bob = Page::new(2);
     for round in 0..2000 {
         let stroke = format!("{round} {}", "stroke ".repeat(100));
         json_of(&ada.send(&mut meeting, "whiteboard", &ada.draw("one", &stroke)));
@@ -182,7 +189,9 @@ const GAP: &str =
 
 #[test]
 fn updates_of_browsers_are_accepted() {
-    let (mut meeting, ada, page) = (Meeting::default(), caller("ada"), Page::new(1));
+    let mut meeting = Meeting::default();
+    let ada = caller("ada");
+    let page = Page::new(1);
     let gap = post(&mut meeting, &ada, "update", &json!({ "document": "notes", "update": GAP }));
     assert_eq!(json_of(&gap), json!({ "complete": false }));
     let merged = post(&mut meeting, &ada, "update", &json!({ "document": "notes", "update": MERGED }));
@@ -261,7 +270,8 @@ proptest! {
 
     #[test]
     fn damaged_updates_never_panic(steps in vec((0..40_u32, 0..4_u32, "[a-c🙂]{0,6}"), 1..8), damage in vec((any::<prop::sample::Index>(), any::<u8>()), 1..4)) {
-        let (mut meeting, page) = (Meeting::default(), Page::new(1));
+        let mut meeting = Meeting::default();
+let page = Page::new(1);
         for (at, deleted, text) in steps {
             let mut update = page.write(at, deleted, &text);
             json_of(&page.send(&mut meeting, "notes", &update));
@@ -284,7 +294,8 @@ fn versions(meeting: &mut Meeting, document: &str) -> Vec<Page> {
     let list = as_host(meeting, "versions", &json!({ "document": document }));
     let open = |version: &Value| {
         let reply = as_host(meeting, "version", &json!({ "document": document, "id": version["id"] }));
-        let (page, update) = (Page::new(99), BASE64_STANDARD.decode(reply["update"].as_str().unwrap()).unwrap());
+        let page = Page::new(99);
+        let update = BASE64_STANDARD.decode(reply["update"].as_str().unwrap()).unwrap();
         page.doc.transact_mut().apply_update(Update::decode_v1(&update).unwrap()).unwrap();
         page
     };
@@ -298,7 +309,9 @@ fn noise(seed: usize, bytes: usize) -> String {
 
 #[test]
 fn version_before_a_wipe_outlives_further_changes_and_the_host() {
-    let (mut meeting, teacher, pupil) = (Meeting::default(), Page::new(1), Page::new(2));
+    let mut meeting = Meeting::default();
+    let teacher = Page::new(1);
+    let pupil = Page::new(2);
     json_of(&teacher.send(&mut meeting, "notes", &teacher.write(0, 0, "Homework: page 12")));
     pupil.sync(&mut meeting, "notes");
     json_of(&pupil.send(&mut meeting, "notes", &pupil.write(0, u32::MAX, "lol")));
@@ -318,7 +331,9 @@ fn version_before_a_wipe_outlives_further_changes_and_the_host() {
 
 #[test]
 fn deleting_letter_by_letter_keeps_the_text_before_the_first_one() {
-    let (mut meeting, teacher, pupil) = (Meeting::default(), Page::new(1), Page::new(2));
+    let mut meeting = Meeting::default();
+    let teacher = Page::new(1);
+    let pupil = Page::new(2);
     let text = noise(0, 640);
     json_of(&teacher.send(&mut meeting, "notes", &teacher.write(0, 0, &text)));
     pupil.sync(&mut meeting, "notes");
@@ -330,7 +345,9 @@ fn deleting_letter_by_letter_keeps_the_text_before_the_first_one() {
 
 #[test]
 fn cleared_board_has_a_version_even_in_a_full_meeting() {
-    let (mut meeting, teacher, pupil) = (Meeting::default(), Page::new(1), Page::new(2));
+    let mut meeting = Meeting::default();
+    let teacher = Page::new(1);
+    let pupil = Page::new(2);
     for step in 0..20 {
         json_of(&teacher.send(&mut meeting, "whiteboard", &teacher.draw("circle", &format!("at {step}"))));
     }

@@ -33,7 +33,8 @@ fn say(room: &mut Meeting, text: &str, to: &[&str]) {
 
 /// A main room whose breakout rooms have closed, and the one that Ana has just left.
 fn closed() -> (Meeting, Meeting) {
-    let (mut main, mut room) = (Meeting::default(), Meeting::default());
+    let mut main = Meeting::default();
+    let mut room = Meeting::default();
     ask(&mut main, "host", "breakouts/open", &json!({ "id": "1", "rooms": ["Red"] }));
     ask(&mut room, "", INHERIT_RULES, &ask(&mut main, "", READ_RULES, &json!({})));
     room.enter(&person("ana"), 1_000).unwrap();

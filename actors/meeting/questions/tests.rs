@@ -5,7 +5,8 @@ use crate::{Caller, Meeting, Reply};
 use serde_json::{Value, json};
 
 fn request(meeting: &mut Meeting, identity: &str, path: &str, body: &Value) -> Reply {
-    let (is_host, may_write) = (identity == "host", identity != "reader");
+    let is_host = identity == "host";
+    let may_write = identity != "reader";
     let from = Caller { identity: identity.into(), is_host, may_write, ..Caller::default() };
     meeting.handle_request(&from, path, body.to_string().as_bytes(), 10_000)
 }
@@ -53,7 +54,8 @@ fn votes_count_once_sort_the_list_and_outlive_the_host() {
 fn only_hosts_answer_and_delete_and_deleted_questions_stay_away() {
     let mut meeting = webinar();
     vote(&mut meeting, "bob", "a", true);
-    let (answered, deleted) = (json!({ "id": "a", "answered": true }), json!({ "id": "a" }));
+    let answered = json!({ "id": "a", "answered": true });
+    let deleted = json!({ "id": "a" });
     for (identity, status) in [("ada", 403), ("host", 200)] {
         assert_eq!(request(&mut meeting, identity, "questions/answer", &answered).status, status);
     }
@@ -84,7 +86,8 @@ fn changes_cause_one_event_each_second_and_repetitions_none() {
 #[test]
 fn invalid_questions_are_refused() {
     assert_eq!(ask(&mut Meeting::default(), "ada", "a", "Why?"), 409);
-    let (mut meeting, long) = (webinar(), "x".repeat(TEXT_MAX + 1));
+    let mut meeting = webinar();
+    let long = "x".repeat(TEXT_MAX + 1);
     let refusals = [
         ("bob", "a", "Why?", 409),
         ("bob", "c/d", "Why?", 400),

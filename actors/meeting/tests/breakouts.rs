@@ -212,7 +212,8 @@ fn nobody_stays_behind_whatever_happens() {
         let people = ["host", "ana", "ben", "cem"];
         let mut rooms = Rooms::new(&people);
         for step in 0..40 {
-            let (who, room) = (people[dice.roll(people.len())], dice.roll(3));
+            let who = people[dice.roll(people.len())];
+            let room = dice.roll(3);
             match dice.roll(8) {
                 0 => drop(rooms.ask(
                     "host",

@@ -42,7 +42,8 @@ impl Room {
         self.now_ms += 1;
         let present = self.present.iter().map(|identity| (identity.clone(), person(identity, false))).collect();
         self.meeting.set_people(People { present, free_places: self.free_places, ..People::default() });
-        let (path, body) = (format!("entry/{method}"), body.to_string());
+        let path = format!("entry/{method}");
+        let body = body.to_string();
         let reply = self.meeting.handle_request(&person("host", is_host), &path, body.as_bytes(), self.now_ms);
         self.apply();
         let text = String::from_utf8(reply.body.bytes().to_vec()).expect("text");
@@ -146,7 +147,8 @@ impl Dice {
 #[test]
 fn nobody_enters_a_closed_room_unasked_whatever_happens() {
     for seed in 1..=300 {
-        let (mut dice, mut room) = (Dice(seed), Room::default());
+        let mut dice = Dice(seed);
+        let mut room = Room::default();
         // Guests that a host has let in since the room was closed, or that were in it then.
         let mut known: BTreeMap<String, bool> = BTreeMap::new();
         for _ in 0..60 {

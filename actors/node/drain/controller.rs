@@ -98,7 +98,8 @@ impl Rooms {
     /// passed, or no other node accepts rooms. The ports of the node should close then: [`DRAIN_CHECK_INTERVAL`] later, its
     /// clients start to resume at other nodes.
     pub async fn drained(&self) {
-        let (mut stage, mut view) = (self.drain_controller.stage.subscribe(), self.view());
+        let mut stage = self.drain_controller.stage.subscribe();
+        let mut view = self.view();
         loop {
             let is_over = !matches!(*stage.borrow_and_update(), DrainStage::Moving | DrainStage::Drained);
             view.mark_unchanged();

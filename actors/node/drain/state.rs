@@ -68,7 +68,8 @@ impl Drain {
     pub(crate) fn restart(&mut self, plan: DrainPlan, now: Instant) {
         // A drain that an operator has started or repeated is the operator's.
         let is_scale_in = plan.is_scale_in && self.plan.is_scale_in;
-        (self.began, self.plan) = (now, DrainPlan { notice: plan.notice.or(self.plan.notice), is_scale_in, ..plan });
+        self.began = now;
+        self.plan = DrainPlan { notice: plan.notice.or(self.plan.notice), is_scale_in, ..plan };
         if self.stage == DrainStage::Late {
             self.stage = DrainStage::Moving;
         }
@@ -146,7 +147,8 @@ mod tests {
     fn data_delays_a_drain_and_only_a_stopping_node_goes_on_without_it() {
         let start = starling_runtime::clock::now();
         let left = |lacks_target| Some(DataLeft { objects: 1, recordings: 0, lacks_target });
-        let (stopping, operators) = (plan(60, 2), DrainPlan { notice: None, ..plan(60, 0) });
+        let stopping = plan(60, 2);
+        let operators = DrainPlan { notice: None, ..plan(60, 0) };
         for (plan, data, seconds, expected) in [
             (stopping, None, 60, DrainStage::Moving),
             (stopping, left(false), 59, DrainStage::Moving),

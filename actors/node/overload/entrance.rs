@@ -37,7 +37,8 @@ impl Drop for Charge<'_> {
 impl Rooms {
     /// Waits until this node has the capacity for a join.
     pub(crate) async fn admit(&self, join: &Join) -> Result<Charge<'_>, JoinError> {
-        let (is_return, (reply, answer)) = (self.is_return(join), oneshot::channel());
+        let is_return = self.is_return(join);
+        let (reply, answer) = oneshot::channel();
         if join.parameters.reconnect {
             // If its session is gone, the client joins again, perhaps through another signal node.
             self.expect_join(&join.claims.video.room, &join.claims.sub);
@@ -144,7 +145,8 @@ impl Rooms {
         if self.overload.admission().is_none_or(|admission| admission.admits_at_once()) {
             return false;
         }
-        let (person, now) = ((join.claims.video.room.clone(), join.claims.sub.clone()), clock::now());
+        let person = (join.claims.video.room.clone(), join.claims.sub.clone());
+        let now = clock::now();
         if self.overload.expected().was_added(&person, PENDING_TIMEOUT, now)
             || self.overload.departed().was_added(&person, SEAT_KEPT, now)
         {

@@ -182,7 +182,8 @@ impl Governor {
         let expected = self.utilisation * (1.0 + people / participants as f64);
         if people > 0.0 && participants >= PARTICIPANTS_MIN && expected >= RETURN_MAX {
             self.shedding = self.shedding.max(Shedding::NONE.more(TAKEOVER_LEVEL * Shedding::LEVEL_STEPS));
-            (self.overload, self.shed_at) = (Some((Shortage::Cpu, now)), Some(now));
+            self.overload = Some((Shortage::Cpu, now));
+            self.shed_at = Some(now);
         }
     }
 

@@ -57,18 +57,23 @@ impl Rooms {
     }
 
     async fn watch_load(&self, read_cpu_limit: fn() -> u32) {
-        let (context, mut governor, mut relief) = (self.context(), Governor::default(), Relief::default());
+        let context = self.context();
+        let mut governor = Governor::default();
+        let mut relief = Relief::default();
         let mut applied = vec![Shedding::NONE; context.media.worker_count()];
-        let (mut refuses_rooms, mut seen) = (false, Arc::clone(&self.view().borrow()));
+        let mut refuses_rooms = false;
+        let mut seen = Arc::clone(&self.view().borrow());
         let mut before = (clock::now(), process_cpu_time());
-        let (mut cpu_limit_millicores, mut limit_read_at) = (read_cpu_limit(), clock::now());
+        let mut cpu_limit_millicores = read_cpu_limit();
+        let mut limit_read_at = clock::now();
         loop {
             let was_overloaded = governor.is_overloaded();
             // The interval ends this wait.
             let _ = timeout(INTERVAL, self.prepare_takeovers(&mut seen, &mut governor, &mut applied)).await;
             let control_lag = clock::now().saturating_duration_since(before.0 + INTERVAL);
             let pressure = measure(&context.media).await;
-            let (now, cpu) = (clock::now(), process_cpu_time());
+            let now = clock::now();
+            let cpu = process_cpu_time();
             let length = now.saturating_duration_since(before.0);
             let cpu_millicores = 1_000.0 * cpu.saturating_sub(before.1).div_duration_f64(length);
             let media_millicores = 1_000.0 * pressure.cpu.div_duration_f64(length);
@@ -93,7 +98,8 @@ impl Rooms {
             apply(&context.media, governor.shedding(), &mut applied);
             self.overload.level.store(governor.shedding().level(), Ordering::Relaxed);
 
-            let (participants, is_overloaded) = (sample.participants, governor.is_overloaded());
+            let participants = sample.participants;
+            let is_overloaded = governor.is_overloaded();
             if let Some(mut admission) = self.overload.admission() {
                 let egress_mbps = sample.egress_mbps();
                 let usage = Usage { cpu_millicores, media_millicores, egress_mbps, participants, is_overloaded };
@@ -115,7 +121,8 @@ impl Rooms {
 
     /// Reduces video as soon as a host is lost whose people will not fit here. Never returns.
     async fn prepare_takeovers(&self, seen: &mut Arc<View>, governor: &mut Governor, applied: &mut [Shedding]) {
-        let (context, mut views) = (self.context(), self.view());
+        let context = self.context();
+        let mut views = self.view();
         while let Ok(view) = views.wait_for(|view| !Arc::ptr_eq(view, seen)).await.map(|view| Arc::clone(&view)) {
             governor.expect(expected_people(seen, &view), context.participants.len(), clock::now());
             apply(&context.media, governor.shedding(), applied);

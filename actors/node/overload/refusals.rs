@@ -50,7 +50,8 @@ mod tests {
 
     #[test]
     fn only_repeated_refusals_of_a_crowd_wait() {
-        let (mut refusals, now) = (Refusals::default(), starling_runtime::clock::now());
+        let mut refusals = Refusals::default();
+        let now = starling_runtime::clock::now();
         let mut delayed = |clients: std::ops::Range<u64>, at| {
             clients.filter(|client| refusals.delay(*client, at, at) == DELAY).count()
         };

@@ -63,7 +63,9 @@ impl Relief {
         };
         rooms.retain(|room| self.moves.iter().all(|earlier| earlier.room != room.name));
         rooms.sort_by_key(|room| (room.is_noticed, Reverse(room.participants)));
-        let (first, mut moved, mut too_large) = (self.moves.len(), 0.0, usize::MAX);
+        let first = self.moves.len();
+        let mut moved = 0.0;
+        let mut too_large = usize::MAX;
         for room in rooms {
             if moved >= ROUND_SHARE || self.moves.len() - first >= ROUND_ROOMS_MAX || room.participants >= too_large {
                 continue;

@@ -107,7 +107,9 @@ mod tests {
     #[test]
     fn pages_contain_every_room_once() {
         let rooms: Vec<_> = (0..450).map(|number| room(format!("{number:04}"))).collect();
-        let (mut collected, mut after, mut pages) = (Vec::new(), None, 0);
+        let mut collected = Vec::new();
+        let mut after = None;
+        let mut pages = 0;
         loop {
             let page = page(rooms.clone(), after.as_deref());
             assert!(page.rooms.len() <= PAGE_ROOMS_MAX);

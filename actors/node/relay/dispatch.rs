@@ -27,7 +27,8 @@ pub(crate) const SILENT_HOST_ROOMS_MAX: usize = 1_024;
 /// Runs until the cluster closes the inbox. Never waits for an actor, since that would delay all other messages.
 pub(crate) async fn run(rooms: Rooms, mut inbox: InboxReceiver) {
     let dispatcher = Dispatcher::new(rooms.actors.clone());
-    let (mut silent_hosts, mut view) = (SilentHosts::default(), rooms.view());
+    let mut silent_hosts = SilentHosts::default();
+    let mut view = rooms.view();
     silent_hosts.update(&view.borrow_and_update(), clock::now());
     let prompt = || rooms.context().replace_all_connections();
     let mut isolation = std::pin::pin!(isolation::release_clients(rooms.view(), prompt).fuse());
@@ -70,7 +71,8 @@ fn report_silent_hosts(rooms: &Rooms, silent: Vec<MemberId>) {
         let names = rooms.relay.rooms_at_host(&host);
         tracing::info!(%host, rooms = names.len(), "a host is silent, other hosts are sought for its rooms");
         for room in names.into_iter().take(SILENT_HOST_ROOMS_MAX) {
-            let (rooms, host) = (rooms.clone(), host.clone());
+            let rooms = rooms.clone();
+            let host = host.clone();
             tokio::spawn(async move {
                 if rooms.locate_without(&room, &host).await.is_some_and(|located| located.host != host) {
                     host_failover::fail_over(

@@ -96,7 +96,8 @@ mod tests {
 
     #[test]
     fn frame_numbers_continue_across_batches() {
-        let (mut batcher, now) = (FrameBatcher::default(), starling_runtime::clock::now());
+        let mut batcher = FrameBatcher::default();
+        let now = starling_runtime::clock::now();
         batcher.push(vec![1].into());
         batcher.push(vec![2].into());
         assert_eq!(batcher.batch().0, 0);
@@ -109,7 +110,8 @@ mod tests {
 
     #[test]
     fn full_window_is_retried_until_the_timeout() {
-        let (mut batcher, start) = (FrameBatcher::default(), starling_runtime::clock::now());
+        let mut batcher = FrameBatcher::default();
+        let start = starling_runtime::clock::now();
         batcher.push(vec![1].into());
         let mut now = start;
         while let SendOutcome::RetryAt(at) = batcher.record_result(congested(), now) {
@@ -122,7 +124,8 @@ mod tests {
 
     #[test]
     fn retry_timeout_restarts_after_a_success() {
-        let (mut batcher, now) = (FrameBatcher::default(), starling_runtime::clock::now());
+        let mut batcher = FrameBatcher::default();
+        let now = starling_runtime::clock::now();
         batcher.push(vec![1].into());
         assert!(matches!(batcher.record_result(congested(), now), SendOutcome::RetryAt(_)));
         assert_eq!(batcher.record_result(Ok(()), now), SendOutcome::Sent);

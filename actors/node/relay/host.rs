@@ -105,9 +105,11 @@ fn admit(relay: &Arc<Relay>, key: HostKey, session: Session) -> OpenAnswer {
         drop(input);
         return OpenAnswer::NotHere;
     }
-    let (task_relay, task_key) = (Arc::clone(relay), key.clone());
+    let task_relay = Arc::clone(relay);
+    let task_key = key.clone();
     let pump = tokio::spawn(async move {
-        let (relay, (entry, session)) = (task_relay, &task_key);
+        let relay = task_relay;
+        let (entry, session) = &task_key;
         let session = *session;
         let cast = |first, frames| Cast::Responses { session, first, frames };
         let read = |output| match output {

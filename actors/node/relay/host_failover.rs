@@ -23,7 +23,8 @@ pub(super) fn fail_over(rooms: &Rooms, lost: &MemberId, clients: Vec<Client>, re
         by_room.entry(client.room.clone()).or_default().push(client);
     }
     for clients in by_room.into_values() {
-        let (rooms, lost) = (rooms.clone(), lost.clone());
+        let rooms = rooms.clone();
+        let lost = lost.clone();
         tokio::spawn(async move {
             let deadline = clock::now() + SUCCESSOR_TIMEOUT;
             // One client asks for all until the room runs again. Many would slow down the node that restores it.
@@ -32,7 +33,9 @@ pub(super) fn fail_over(rooms: &Rooms, lost: &MemberId, clients: Vec<Client>, re
                 await_session(&rooms, &lost, first, &mut host, deadline).await;
             }
             for client in clients {
-                let (rooms, lost, mut host) = (rooms.clone(), lost.clone(), host.clone());
+                let rooms = rooms.clone();
+                let lost = lost.clone();
+                let mut host = host.clone();
                 tokio::spawn(async move {
                     let answer = await_session(&rooms, &lost, &client, &mut host, deadline).await;
                     continue_client(&client, answer, reason);
@@ -70,7 +73,8 @@ async fn await_session(
         if host.is_none() {
             *host = rooms.locate_without(&client.room, lost).await.map(|located| located.host);
         }
-        let (room, sid) = (client.room.clone(), client.sid.clone());
+        let room = client.room.clone();
+        let sid = client.sid.clone();
         let answer = match host {
             None => SuccessorAnswer::Wait,
             // Only the link is lost; the host still has the room.

@@ -37,7 +37,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn clients_are_prompted_three_times_in_each_isolation_and_not_after_it() {
         let (views, receiver) = watch::channel(Arc::new(view(&[])));
-        let (start, prompts) = (now(), std::cell::RefCell::new(Vec::new()));
+        let start = now();
+        let prompts = std::cell::RefCell::new(Vec::new());
         let history = async move {
             for (is_isolated, seconds) in [(true, 1), (false, 9), (true, 90), (false, 100), (true, 5), (false, 99)] {
                 let mut view = view(&[]);

@@ -215,7 +215,8 @@ impl Relay {
     /// Closes all sessions that crossed the lost link. Returns the clients whose sessions may continue at another host;
     /// the others resume.
     fn link_lost(&self, member: &MemberId) -> Vec<Client> {
-        let (mut gone, mut sent) = (Vec::new(), Vec::new());
+        let mut gone = Vec::new();
+        let mut sent = Vec::new();
         let mut tables = self.tables();
         for session in tables.signal_sessions.remove_member(member) {
             sent.extend(tables.clients.remove(&session));
@@ -247,7 +248,8 @@ impl Relay {
     /// Closes the sessions of a room that has moved away from a silent host, which is not informed because the link is blocked.
     /// Returns the clients whose sessions may continue at the new host; the others resume.
     fn room_moved(&self, room: &str, host: &MemberId) -> Vec<Client> {
-        let (mut tables, mut gone) = (self.tables(), Vec::new());
+        let mut tables = self.tables();
+        let mut gone = Vec::new();
         let at_host: Vec<u64> = tables.signal_sessions.of_member(host).copied().collect();
         for session in at_host {
             if tables.clients.get(&session).is_some_and(|client| client.room == room) {

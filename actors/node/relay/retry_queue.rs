@@ -61,7 +61,8 @@ mod tests {
 
     #[test]
     fn queued_message_is_retried_unless_its_link_is_lost() {
-        let (mut retries, now) = (RetryQueue::default(), starling_runtime::clock::now());
+        let mut retries = RetryQueue::default();
+        let now = starling_runtime::clock::now();
         let cast = |session| Cast::WebSocketClosed { session };
         retries.push(member("ND_a"), cast(1), now);
         retries.push(member("ND_b"), cast(2), now);
@@ -74,7 +75,8 @@ mod tests {
 
     #[test]
     fn full_retry_queue_drops_the_oldest_message() {
-        let (mut retries, now) = (RetryQueue::default(), starling_runtime::clock::now());
+        let mut retries = RetryQueue::default();
+        let now = starling_runtime::clock::now();
         for session in 0..=RELAY_RETRIES_MAX as u64 {
             retries.push(member("ND_a"), Cast::WebSocketClosed { session }, now);
         }

@@ -27,7 +27,8 @@ pub(crate) async fn send_attempt(
     (room, call): (&str, RoomCall),
     attempt: Attempt,
 ) -> Result<CallEvent, String> {
-    let (room, limit) = (room.to_owned(), REQUEST_WAIT_MAX + call.duration());
+    let room = room.to_owned();
+    let limit = REQUEST_WAIT_MAX + call.duration();
     let call = match attempt.repeats_after_ms {
         Some(_) if !call.is_idempotent() => Call::RepeatRoom { room, call, attempt },
         _ => Call::Room { room, call, attempt: Some(attempt) },

@@ -80,7 +80,8 @@ pub(crate) async fn attach_remote(relay: &Arc<Relay>, successor: &Successor) -> 
     let (output, responses) = mpsc::channel(SESSION_RESPONSES_MAX);
     let session = relay.next_session();
     // Only clients that support migration have a session to attach to.
-    let (room_name, own_sid) = (room.clone(), sid.clone());
+    let room_name = room.clone();
+    let own_sid = sid.clone();
     let client = Client {
         room: room_name,
         sid: own_sid,

@@ -55,7 +55,8 @@ mod tests {
     use std::net::{Ipv4Addr, SocketAddr};
 
     fn view(link: LinkState, state: MemberState) -> View {
-        let (me, facts) = (crate::tests::node_metadata("ND_a").member, crate::tests::node_metadata("ND_b"));
+        let me = crate::tests::node_metadata("ND_a").member;
+        let facts = crate::tests::node_metadata("ND_b");
         let address = SocketAddr::new(Ipv4Addr::LOCALHOST.into(), 0);
         let member = Member {
             id: facts.member.clone(),
@@ -70,14 +71,16 @@ mod tests {
 
     #[test]
     fn unresponsive_host_is_reported_at_once() {
-        let (mut silent_hosts, now) = (SilentHosts::default(), starling_runtime::clock::now());
+        let mut silent_hosts = SilentHosts::default();
+        let now = starling_runtime::clock::now();
         silent_hosts.update(&view(LinkState::Unresponsive, MemberState::Suspect), now);
         assert_eq!(silent_hosts.due(now).len(), 1);
     }
 
     #[test]
     fn silent_host_is_reported_until_it_answers_or_is_dead() {
-        let (mut silent_hosts, now) = (SilentHosts::default(), starling_runtime::clock::now());
+        let mut silent_hosts = SilentHosts::default();
+        let now = starling_runtime::clock::now();
         silent_hosts.update(&view(LinkState::Silent, MemberState::Suspect), now);
         assert!(silent_hosts.due(now).is_empty());
         let late = now + SILENCE_REPORT_DELAY;

@@ -103,7 +103,8 @@ impl RoomLog {
     pub(super) fn connections(&self) -> Option<(String, Report)> {
         let ended_ms =
             self.sessions.values().filter(|log| !log.samples.is_empty()).map(ConnectionLog::ended_ms).max()?;
-        let (connections, participants) = (self.sessions.values().cloned().collect(), Vec::new());
+        let connections = self.sessions.values().cloned().collect();
+        let participants = Vec::new();
         Some((
             format!("{}-{}", self.report.sid, self.id),
             Report { ended_ms, connections, participants, content: None, ..self.report.clone() },

@@ -50,7 +50,8 @@ impl RoomLogs {
     }
 
     async fn sample(&self, context: &NodeContext) {
-        let (mut logs, mut notes) = (self.logs.lock().await, BTreeMap::<_, Vec<_>>::new());
+        let mut logs = self.logs.lock().await;
+        let mut notes = BTreeMap::<_, Vec<_>>::new();
         for note in context.join_notes.take() {
             notes.entry((note.room, note.identity.clone())).or_default().push(note);
         }
@@ -60,17 +61,16 @@ impl RoomLogs {
         if context.participants.is_empty() {
             return;
         }
-        let (measured, now_ms) = (context.link_samples().await, clock::calendar().unix_ms);
+        let measured = context.link_samples().await;
+        let now_ms = clock::calendar().unix_ms;
         let view = context.cluster.view().borrow().clone();
         for participant in &context.participants {
             let Some(log) = logs.get_mut(&participant.room) else { continue };
             let links: Vec<LinkSample> =
                 participant.peers.iter().filter_map(|peer| measured.get(peer).copied()).collect();
             let notes = notes.remove(&(participant.room, participant.identity.clone())).unwrap_or_default();
-            let (node, transport) = (
-                context.me.node_id.as_str(),
-                links.first().map(|link| transport(link, &view, !context.config.ice_servers.is_empty())),
-            );
+            let node = context.me.node_id.as_str();
+            let transport = links.first().map(|link| transport(link, &view, !context.config.ice_servers.is_empty()));
             log.observe(
                 Observed { node, sid: &participant.sid, identity: &participant.identity, links, transport, notes },
                 now_ms,
@@ -79,7 +79,8 @@ impl RoomLogs {
     }
 
     async fn store(&self, context: &NodeContext) {
-        let (mut logs, now_ms) = (self.logs.lock().await, clock::calendar().unix_ms);
+        let mut logs = self.logs.lock().await;
+        let now_ms = clock::calendar().unix_ms;
         let mut rows = Vec::new();
         for (key, log) in logs.iter_mut() {
             let Some(actor) = context.rooms.get(key).filter(|_| log.is_due(now_ms)).map(|room| room.actor.clone())
@@ -87,9 +88,12 @@ impl RoomLogs {
                 continue;
             };
             let Some((room, report)) = ask(&actor, |reply| RoomMessage::ReportSoFar { reply }).await else { continue };
-            (log.room, log.report, log.others) = (room.as_ref().map(Blob::of), report, other_nodes(&*context.cluster));
+            log.room = room.as_ref().map(Blob::of);
+            log.report = report;
+            log.others = other_nodes(&*context.cluster);
             let row = serde_json::to_vec(log).unwrap_or_default();
-            (log.stored, log.has_news) = ((now_ms, row.len()), false);
+            log.stored = (now_ms, row.len());
+            log.has_news = false;
             rows.push((log.id.clone(), Some(row)));
         }
         if let Some(database) = context.storage.database() {
@@ -112,7 +116,8 @@ impl RoomLogs {
 
     /// Stores the connections of the rooms that have ended or moved away.
     pub(crate) async fn finish(&self, context: &NodeContext) {
-        let (mut logs, served) = (self.logs.lock().await, served(context));
+        let mut logs = self.logs.lock().await;
+        let served = served(context);
         let ended: Vec<_> = logs.iter().filter(|(key, _)| !served.contains(key)).collect();
         let attempts: Vec<_> =
             ended.into_iter().map(|(key, log)| async { (*key, close(context, log).await) }).collect();

@@ -80,7 +80,8 @@ async fn end_if_lost(
     }
     if !context.config.webhook_urls.get().is_empty() {
         // Two former hosts send the same id.
-        let (id, room_created_ms) = (room.sid.replace("RM_", "EV_"), room.creation_time_ms);
+        let id = room.sid.replace("RM_", "EV_");
+        let room_created_ms = room.creation_time_ms;
         let room = Some(lk::Room { num_participants: 0, num_publishers: 0, ..room });
         let event = lk::WebhookEvent {
             event: "room_finished".into(),

@@ -225,7 +225,8 @@ impl Cluster {
                 let mut changed = View::clone(view);
                 changed.generation += 1;
                 let member = changed.members.get_mut(&self.nodes[node].id.node_id).unwrap();
-                (member.state, member.link) = (MemberState::Dead, LinkState::Down);
+                member.state = MemberState::Dead;
+                member.link = LinkState::Down;
                 *view = Arc::new(changed);
             });
         }
@@ -239,7 +240,8 @@ impl Cluster {
             self.nodes[other].peers.view.send_modify(|view| {
                 let mut changed = View::clone(view);
                 let member = changed.members.get_mut(&self.nodes[node].id.node_id).unwrap();
-                (member.state, member.link) = (MemberState::Suspect, LinkState::Silent);
+                member.state = MemberState::Suspect;
+                member.link = LinkState::Silent;
                 *view = Arc::new(changed);
             });
         }

@@ -52,7 +52,8 @@ async fn one_of_two_concurrent_resumes_gets_the_session() {
         node.rooms.join(resuming_join("alice", &alice_sid)),
         node.rooms.join(resuming_join("alice", &alice_sid))
     );
-    let (mut one, mut other) = (one.unwrap(), other.unwrap());
+    let mut one = one.unwrap();
+    let mut other = other.unwrap();
     settle().await;
     let pongs = async |session: &mut Session| {
         let sent = session.requests.send(request(Request::Ping(1)));

@@ -245,7 +245,8 @@ fn send_assign(context: &mut Context<'_>, room: &str, assignment: &mut Assignmen
 
 fn send_messages(context: &mut Context<'_>, room: &str, assignment: &Assignment) {
     let Assignment { epoch, participants, replica_at, .. } = assignment;
-    let (room, epoch) = (room.to_owned(), epoch.clone());
+    let room = room.to_owned();
+    let epoch = epoch.clone();
     let replaced = assignment.replaces.clone().filter(|host| *host != assignment.host);
     let notice = replaced.map(|host| Message::Replaces { room: room.clone(), epoch: epoch.clone(), host });
     let needed = context.is_needed(&room).then(|| Message::Needed { room: room.clone() });
@@ -273,7 +274,9 @@ fn report_placed(
     epoch: &Epoch,
     took: Duration,
 ) {
-    let (room, host, epoch) = (room.to_owned(), host.clone(), epoch.clone());
+    let room = room.to_owned();
+    let host = host.clone();
+    let epoch = epoch.clone();
     context.event(match before {
         Some(from) if from != host => PlacementEvent::Replaced { room, from, host, epoch, took },
         _ => PlacementEvent::Placed { room, host, epoch, took },

@@ -44,9 +44,11 @@ impl Directory {
         match self.entries.get_mut(&room) {
             Some(entry) if entry.host == *from => {
                 entry.registered_at = context.now;
-                (entry.participants, entry.standby) = (participants, standby);
+                entry.participants = participants;
+                entry.standby = standby;
                 if epoch > entry.epoch {
-                    (entry.epoch, entry.since) = (epoch, context.now);
+                    entry.epoch = epoch;
+                    entry.since = context.now;
                 } else if epoch < entry.epoch && entry.epoch.decider == *context.me {
                     send_decision(context, from, &room, entry);
                 }
@@ -104,14 +106,19 @@ impl Directory {
         let wins = claims > holds;
         let loser = if wins { entry.host.clone() } else { from.clone() };
         if wins {
-            (entry.host, entry.participants, entry.standby) = (from.clone(), participants, standby);
+            entry.host = from.clone();
+            entry.participants = participants;
+            entry.standby = standby;
         }
         entry.epoch = next_epoch(context, &room);
-        (entry.previous_host, entry.since) = (None, context.now);
-        (entry.registered_at, entry.decided_at) = (context.now, Some(context.now));
+        entry.previous_host = None;
+        entry.since = context.now;
+        entry.registered_at = context.now;
+        entry.decided_at = Some(context.now);
         send_decision(context, &loser, &room, entry);
         send_decision(context, &entry.host, &room, entry);
-        let (winner, epoch) = (entry.host.clone(), entry.epoch.clone());
+        let winner = entry.host.clone();
+        let epoch = entry.epoch.clone();
         self.abort_contested_migration(context, &room);
         context.event(PlacementEvent::Conflict { room, winner, loser, epoch });
     }
@@ -124,6 +131,7 @@ impl Directory {
 
 /// Sends the decision that the entry represents.
 pub(super) fn send_decision(context: &mut Context<'_>, to: &MemberId, room: &str, entry: &Entry) {
-    let (winner, epoch): (MemberId, Epoch) = (entry.host.clone(), entry.epoch.clone());
+    let winner: MemberId = entry.host.clone();
+    let epoch: Epoch = entry.epoch.clone();
     context.send(to, Message::Decision { room: room.to_owned(), winner, epoch });
 }

@@ -43,7 +43,8 @@ impl Directory {
         }
         let known = self.entries.get(&locate.room);
         if let Some(entry) = known.filter(|entry| self.is_active(context, &entry.host)) {
-            let (host, epoch) = (entry.host.clone(), entry.epoch.clone());
+            let host = entry.host.clone();
+            let epoch = entry.epoch.clone();
             if locate.failed_host.as_ref() == Some(&host) && host != *context.me {
                 self.probe(context, host, epoch, locate);
             } else {
@@ -65,7 +66,8 @@ impl Directory {
         } else if !locate.create && !existed {
             answer(context, locate, Err(DirectoryRefusal::Final(LocateError::NotFound)));
         } else {
-            let (room, hints) = (locate.room.clone(), locate.hints.clone());
+            let room = locate.room.clone();
+            let hints = locate.hints.clone();
             let waiters = Waiters::from([((locate.asker.clone(), locate.request), locate)]);
             self.assign(context, &room, hints, waiters);
         }

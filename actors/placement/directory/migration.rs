@@ -78,7 +78,8 @@ impl Directory {
             self.check_target(context, wanted)?;
         }
         let has_subrooms = self.has_subrooms(room);
-        let (failed, without_migration) = (&self.failed, &self.without_migration);
+        let failed = &self.failed;
+        let without_migration = &self.without_migration;
         let excluded = |member: &MemberId| {
             let is_meant = *member != from && wanted.is_none_or(|wanted| wanted == member);
             !is_meant
@@ -144,8 +145,9 @@ impl Directory {
         if let Some(migration) = self.migrations.get_mut(&room).filter(is_due) {
             // This node asks the source, which asks the target. That takes no longer than by way of this node.
             let network = 2 * context.cluster.round_trip(&migration.from) + context.cluster.round_trip(&migration.to);
-            (migration.stage, migration.ends_at, migration.frozen_at) =
-                (Stage::Freezing, context.now + COMMIT_TIMEOUT + network, context.now);
+            migration.stage = Stage::Freezing;
+            migration.ends_at = context.now + COMMIT_TIMEOUT + network;
+            migration.frozen_at = context.now;
             context.send(&migration.from, Message::Freeze { room, epoch, to: migration.to.clone() });
             return;
         }
@@ -210,7 +212,8 @@ impl Directory {
             return;
         }
         if !context.cluster.takes_rooms(&migration.to) {
-            let (target, why) = (migration.to.clone(), "it no longer accepts rooms".to_owned());
+            let target = migration.to.clone();
+            let why = "it no longer accepts rooms".to_owned();
             self.abort_migrations(context, &MoveRefusal::TargetNotAble { target, why }, |of, _| of == room);
             return;
         }
@@ -222,16 +225,21 @@ impl Directory {
         };
         let Some(migration) = self.migrations.remove(room) else { return };
         let Migration { from, to, epoch, asker, cause, began, frozen_at, .. } = migration;
-        (entry.host, entry.epoch, entry.registered_at) = (to.clone(), epoch.clone(), context.now);
-        (entry.standby, entry.since) = (standby, context.now);
-        (entry.decided_at, entry.previous_host) = (Some(context.now), Some(from.clone()));
-        (entry.failed_moves, entry.next_move_at) = (0, None);
+        entry.host = to.clone();
+        entry.epoch = epoch.clone();
+        entry.registered_at = context.now;
+        entry.standby = standby;
+        entry.since = context.now;
+        entry.decided_at = Some(context.now);
+        entry.previous_host = Some(from.clone());
+        entry.failed_moves = 0;
+        entry.next_move_at = None;
         // Inform the target first, so that clients sent there find the room.
         send_decision(context, &to, room, entry);
         send_decision(context, &from, room, entry);
         let located = Located { host: to.clone(), epoch: epoch.clone() };
-        let (copied, frozen) =
-            (frozen_at.saturating_duration_since(began), context.now.saturating_duration_since(frozen_at));
+        let copied = frozen_at.saturating_duration_since(began);
+        let frozen = context.now.saturating_duration_since(frozen_at);
         context.event(PlacementEvent::Moved { room: room.to_owned(), from, host: to, epoch, cause, copied, frozen });
         if let Some(asker) = asker {
             answer(context, room, asker, Ok(located));
@@ -281,7 +289,8 @@ impl Directory {
 
     /// Members joined, left or drain, or names belong to other directory nodes.
     pub(super) fn migrations_cluster_changed(&mut self, context: &mut Context<'_>) {
-        let (cluster, me) = (context.cluster, context.me);
+        let cluster = context.cluster;
+        let me = context.me;
         self.without_migration.retain(|member| cluster.is_alive(member));
         let is_lost = |migration: &Migration| !cluster.is_alive(&migration.from) || !cluster.is_alive(&migration.to);
         self.abort_migrations(context, &aborted("the source or the target is lost"), |_, migration| is_lost(migration));
@@ -347,7 +356,8 @@ impl Directory {
 }
 
 fn send_prepare(context: &mut Context<'_>, room: &str, migration: &Migration) {
-    let (epoch, from) = (migration.epoch.clone(), migration.from.clone());
+    let epoch = migration.epoch.clone();
+    let from = migration.from.clone();
     context.send(&migration.to, Message::Prepare { room: room.to_owned(), epoch, from });
 }
 

@@ -105,7 +105,8 @@ impl Directory {
             let member = context.cluster.members().find(|member| member.id == *id)?;
             member.metadata.as_ref().map(|metadata| metadata.capacity)
         };
-        let (from, to) = (capacity(&extremes.source)?, capacity(&extremes.target)?);
+        let from = capacity(&extremes.source)?;
+        let to = capacity(&extremes.target)?;
         let rested = self.entries.iter().filter(|(room, entry)| {
             entry.host == extremes.source
                 && context.now >= entry.since + REBALANCE_COOLDOWN
@@ -139,7 +140,8 @@ fn extremes(selector: &HostSelector, context: &Context<'_>, fits: fn(&Member) ->
     }
     let of_regions = regions.into_values().filter_map(|mut shares| {
         shares.sort_by(|(one, _), (other, _)| one.total_cmp(other));
-        let ((low, target), (high, source)) = (*shares.first()?, *shares.last()?);
+        let (low, target) = *shares.first()?;
+        let (high, source) = *shares.last()?;
         Some(Extremes { source: source.clone(), target: target.clone(), spread: high - low })
     });
     of_regions.max_by(|one, other| one.spread.total_cmp(&other.spread))

@@ -139,7 +139,8 @@ impl Host {
     /// Repeats [`Message::Migrated`] to the sources of arrived rooms: the directory node may have died before its
     /// decision reached them.
     pub(super) fn notify_sources(&mut self, context: &mut Context<'_>) {
-        let (now, rooms) = (context.now, &self.rooms);
+        let now = context.now;
+        let rooms = &self.rooms;
         self.arrivals.retain(|room, arrival| now < arrival.until && rooms.contains_key(room));
         for (room, Arrival { source, epoch, .. }) in &self.arrivals {
             context.send(source, Message::Migrated { room: room.clone(), epoch: epoch.clone() });

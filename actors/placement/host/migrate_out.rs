@@ -80,7 +80,8 @@ impl Host {
     /// Keeps a room with subrooms from a target that cannot run them. A draining host then names a target itself, because a
     /// directory node of an earlier version could select the wrong ones for ever.
     fn refuse_target(&self, context: &mut Context<'_>, directory_node: &MemberId, room: String, epoch: Epoch) {
-        let (cluster, me) = (context.cluster, context.me);
+        let cluster = context.cluster;
+        let me = context.me;
         let is_readable = cluster.runs_subrooms(directory_node);
         let why = if is_readable { FreezeRefusal::NeedsSubrooms } else { FreezeRefusal::UnknownTarget };
         // Each attempt has another epoch, and so draws again.

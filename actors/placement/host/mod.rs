@@ -89,9 +89,12 @@ struct StartOptions {
 
 impl Host {
     pub(super) fn new(rooms_max: usize) -> Self {
-        let (redirects, served) = (Redirects::default(), LruMap::new(FLOORS_MAX));
-        let (rooms, outgoing, prepared, arrivals) =
-            (BTreeMap::new(), BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
+        let redirects = Redirects::default();
+        let served = LruMap::new(FLOORS_MAX);
+        let rooms = BTreeMap::new();
+        let outgoing = BTreeMap::new();
+        let prepared = BTreeMap::new();
+        let arrivals = BTreeMap::new();
         let ledger = Ledger::default();
         Self {
             rooms,

@@ -67,7 +67,9 @@ fn three_hundred_rooms_spread_by_capacity_within_15_percent() {
 fn place_on_busy(seed: u64, idle: u32, wavers: u32, per_join: u32) -> [u32; 3] {
     let mut owners: Vec<HostSelector> = (0..3).map(|directory| HostSelector::new(seed * 3 + directory)).collect();
     let mut random = SmallRng::seed_from_u64(seed);
-    let (nodes, start, rooms) = (three(), start(), 300_u32);
+    let nodes = three();
+    let start = start();
+    let rooms = 300_u32;
     let me = member("ND_a", 1);
     let mut placed: Vec<(Instant, usize)> = Vec::new();
     let mut seen = [Load::default(); 3];
@@ -121,7 +123,8 @@ fn a_hundred_rooms_in_one_second_do_not_herd() {
 fn rooms_above_the_declared_capacity_are_refused_with_the_reason() {
     let cluster = gossip([0, 0, 0]);
     let hints = RoomHints { max_participants: 100, region: String::new() };
-    let (mut selector, now) = (HostSelector::new(1), start());
+    let mut selector = HostSelector::new(1);
+    let now = start();
     // Each room costs 540 Mbit/s: three fit on each small node, seven on the large one.
     for number in 0..13 {
         assert!(selector.choose(&format!("r{number}"), &hints, |_| false, &cluster, now).is_ok(), "{number}");
@@ -144,7 +147,8 @@ fn only_a_serving_ready_node_of_the_region_is_preferred() {
         let mut near = serving(&me, &member("ND_b", 1), 1_000, Load::default());
         near.state = state;
         let metadata = near.metadata.as_mut().unwrap();
-        (metadata.region, metadata.ready) = ("eu".to_owned(), ready);
+        metadata.region = "eu".to_owned();
+        metadata.ready = ready;
         let far = serving(&me, &member("ND_c", 1), 8_000, Load::default());
         let mut cluster = Membership::default();
         cluster.update(view_of(&me, vec![near, far]));

@@ -73,7 +73,9 @@ fn decisions(effects: &[Effect]) -> Vec<MemberId> {
 }
 
 fn host_named(directory: &mut TestNode, asker: &MemberId, room: &str) -> Option<MemberId> {
-    let (asker, room, hints) = (asker.clone(), room.to_owned(), RoomHints::default());
+    let asker = asker.clone();
+    let room = room.to_owned();
+    let hints = RoomHints::default();
     let locate = Locate { asker: asker.clone(), request: 9, room, create: true, hints, failed_host: None, hops: 0 };
     let effects = directory.receive(&asker, Message::Locate(locate));
     sent(&effects).into_iter().find_map(|(_, message)| match message {
@@ -269,7 +271,8 @@ fn rule_11_any_node_forwards_an_operators_move() {
     let [(to, Message::Move(asked))] = &sent(&effects)[..] else { panic!("{effects:?}") };
     assert_eq!(*to, &b);
     let mut far = asked.clone();
-    (far.asker, far.hops) = (c.clone(), 3);
+    far.asker = c.clone();
+    far.hops = 3;
     let effects = node.receive(&c, Message::Move(far));
     assert!(matches!(sent(&effects)[..], [(_, Message::MoveAnswer { result: Err(MoveRefusal::Aborted { .. }), .. })]));
     let answer = Message::MoveAnswer { request: 1, room: room.clone(), result: Err(MoveRefusal::NoSuchRoom) };

@@ -104,7 +104,9 @@ impl TestNode {
     }
 
     pub(super) fn locate(&mut self, request: u64, room: &str, failed_host: Option<&MemberId>) -> Vec<Effect> {
-        let (room, hints, failed_host) = (room.to_owned(), RoomHints::default(), failed_host.cloned());
+        let room = room.to_owned();
+        let hints = RoomHints::default();
+        let failed_host = failed_host.cloned();
         self.input(Input::Locate { request, room, create: true, hints, failed_host })
     }
 

@@ -14,7 +14,9 @@ fn epoch(counter: u64, decider: &MemberId) -> Epoch {
 }
 
 fn registered(room: &str, epoch: &Epoch, standby: &MemberId) -> Message {
-    let (room, epoch, standby) = (room.to_owned(), epoch.clone(), Some(standby.clone()));
+    let room = room.to_owned();
+    let epoch = epoch.clone();
+    let standby = Some(standby.clone());
     Message::Register { rooms: vec![Registration { room, epoch, participants: 2, standby }] }
 }
 
@@ -23,7 +25,9 @@ fn orphaned(room: &str, epoch: &Epoch, host: &MemberId) -> Message {
 }
 
 fn asked(asker: &MemberId, room: &str, create: bool) -> Message {
-    let (asker, room, hints) = (asker.clone(), room.to_owned(), RoomHints::default());
+    let asker = asker.clone();
+    let room = room.to_owned();
+    let hints = RoomHints::default();
     Message::Locate(Locate { asker, request: 1, room, create, hints, failed_host: None, hops: 0 })
 }
 
@@ -374,7 +378,8 @@ fn a_returning_host_retires_and_the_takeover_counts_as_needless() {
     let room = room_of(&b, &[&a, &b, &c, &d]);
     let assign =
         |counter| Message::Assign { room: room.clone(), epoch: epoch(counter, &a), participants: 2, replica_at: None };
-    let (mut former, mut standby) = (TestNode::settled(&b, &[&a, &c, &d]), TestNode::settled(&c, &[&a, &b, &d]));
+    let mut former = TestNode::settled(&b, &[&a, &c, &d]);
+    let mut standby = TestNode::settled(&c, &[&a, &b, &d]);
     former.receive(&a, assign(3));
     former.input(Input::RoomLoad { room: room.clone(), participants: 9, is_pinned: false });
     former.advance(1_100);
@@ -395,7 +400,8 @@ fn a_returning_host_retires_and_the_takeover_counts_as_needless() {
 fn a_room_continues_at_its_standby_when_all_survivors_are_full() {
     let [a, b, c, d] = four_nodes();
     let room = room_of(&a, &[&a, &b, &c, &d]);
-    let (mut directory, mut standby) = (TestNode::settled(&a, &[&b, &c, &d]), TestNode::settled(&c, &[&a, &b, &d]));
+    let mut directory = TestNode::settled(&a, &[&b, &c, &d]);
+    let mut standby = TestNode::settled(&c, &[&a, &b, &d]);
     for node in [&mut directory, &mut standby] {
         see(node, |member| {
             member.metadata.as_mut().unwrap().load.cpu_millicores = 1_200;
@@ -437,7 +443,8 @@ fn a_full_node_takes_a_new_room_only_while_people_need_it() {
     let [a, b, c, d] = four_nodes();
     let room = room_of(&a, &[&a, &b, &c, &d]);
     let hosts = |needed_ms_ago: Option<u64>| {
-        let (mut directory, mut host) = (TestNode::settled(&a, &[&b, &c, &d]), TestNode::settled(&d, &[&a, &b, &c]));
+        let mut directory = TestNode::settled(&a, &[&b, &c, &d]);
+        let mut host = TestNode::settled(&d, &[&a, &b, &c]);
         see(&mut directory, |member| member.metadata.as_mut().unwrap().load.cpu_millicores = 1_200);
         host.input(Input::RefusesNewRooms(true));
         if let Some(ms) = needed_ms_ago {
@@ -456,7 +463,8 @@ fn a_full_node_takes_a_new_room_only_while_people_need_it() {
 fn a_silent_standby_is_asked_again_under_the_same_epoch() {
     let [a, b, c, d] = four_nodes();
     let room = room_of(&a, &[&a, &b, &c, &d]);
-    let (mut directory, mut standby) = (TestNode::settled(&a, &[&b, &c, &d]), TestNode::settled(&c, &[&a, &b, &d]));
+    let mut directory = TestNode::settled(&a, &[&b, &c, &d]);
+    let mut standby = TestNode::settled(&c, &[&a, &b, &d]);
     see(&mut directory, unresponsive(&b));
     directory.receive(&c, orphaned(&room, &epoch(3, &a), &b));
     for (_, message) in sent(&directory.advance(900)).into_iter().filter(|(to, _)| **to == c) {

@@ -109,7 +109,8 @@ impl Floor {
             Effect::Event(PlacementEvent::Moved { room, host, epoch, .. }) => {
                 let at = self.ids.iter().position(|id| *id == host).unwrap();
                 let entry = self.rooms.get_mut(&room).unwrap();
-                (entry.0, entry.1) = (at, epoch);
+                entry.0 = at;
+                entry.1 = epoch;
                 self.moved.entry(room).or_default().push(self.now_ms);
                 Vec::new()
             }
@@ -156,8 +157,10 @@ fn other_rooms_move_instead_of_a_pinned_one() {
 
 #[test]
 fn host_pins_a_room_each_minute_while_a_move_would_end_a_session() {
-    let (directory, me) = (member("ND_a", 1), member("ND_b", 1));
-    let (room, epoch) = (room_of(&directory, &[&directory, &me]), Epoch { counter: 1, decider: directory.clone() });
+    let directory = member("ND_a", 1);
+    let me = member("ND_b", 1);
+    let room = room_of(&directory, &[&directory, &me]);
+    let epoch = Epoch { counter: 1, decider: directory.clone() };
     let mut host = TestNode::settled(&me, &[&directory]);
     host.receive(&directory, Message::Assign { room: room.clone(), epoch, participants: 1, replica_at: None });
     let pins = [false, true, false].map(|is_pinned| {

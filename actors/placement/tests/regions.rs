@@ -23,7 +23,8 @@ fn regions(nodes: &[&str]) -> Arc<View> {
 
 /// The standbys of many rooms of the first node, which the room and placement have to agree on.
 fn standbys(nodes: &[&str]) -> Vec<String> {
-    let (view, mut membership) = (regions(nodes), Membership::default());
+    let view = regions(nodes);
+    let mut membership = Membership::default();
     membership.update(Arc::clone(&view));
     let chosen = (0..200).map(|number| {
         let room = format!("room-{number}");
@@ -47,7 +48,8 @@ fn set_round_trip(node: &mut TestNode, all: &[MemberId], milliseconds: u64) {
 /// The directory node `a` of a room at `b`.
 fn directory(round_trip_ms: u64) -> (TestNode, [MemberId; 3], String) {
     let all @ [a, b, c] = &three_nodes();
-    let (room, mut directory) = (room_of(a, &[a, b, c]), TestNode::settled(a, &[b, c]));
+    let room = room_of(a, &[a, b, c]);
+    let mut directory = TestNode::settled(a, &[b, c]);
     set_round_trip(&mut directory, all, round_trip_ms);
     let registration = Registration { room: room.clone(), epoch: epoch(3, b), participants: 5, standby: None };
     directory.receive(b, Message::Register { rooms: vec![registration] });
@@ -103,7 +105,8 @@ fn a_move_has_time_for_the_round_trips_to_its_source_and_target() {
 #[test]
 fn a_source_stays_frozen_until_a_distant_commit_can_have_arrived() {
     let all @ [a, b, c] = &three_nodes();
-    let (room, mut source) = (|| "r".to_owned(), TestNode::settled(a, &[b, c]));
+    let room = || "r".to_owned();
+    let mut source = TestNode::settled(a, &[b, c]);
     set_round_trip(&mut source, all, 150);
     source.receive(b, Message::Assign { room: room(), epoch: epoch(1, b), participants: 0, replica_at: None });
     source.input(Input::RoomStarted { room: room(), epoch: epoch(1, b) });

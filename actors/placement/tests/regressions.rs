@@ -68,7 +68,8 @@ fn tries(within_ms: u64) -> Vec<u64> {
         directory.advance(50);
         if let Some(moving) = directory.moving().first() {
             begun.push(at);
-            let (to, epoch) = (moving.to.clone(), moving.epoch.clone());
+            let to = moving.to.clone();
+            let epoch = moving.epoch.clone();
             directory.receive(&to, Message::Prepared { room: room.clone(), epoch: epoch.clone() });
             directory.receive(&b, Message::FreezeFailed { room: room.clone(), epoch, why: FreezeRefusal::Failed });
         }
@@ -157,7 +158,8 @@ fn a_host_that_filled_up_gets_no_second_assignment() {
 
 #[test]
 fn a_refusal_does_not_affect_other_rooms_under_an_equal_epoch() {
-    let [a, b] = [member("ND_a", 1), member("ND_b", 1)];
+    let a = member("ND_a", 1);
+    let b = member("ND_b", 1);
     let names = (0..100).map(|number| format!("room-{number}"));
     let mut directory = TestNode::settled(&a, &[&b]);
     let asked: Vec<_> = names

@@ -21,7 +21,9 @@ fn register(room: &str, epoch: &Epoch, participants: u32) -> Message {
 }
 
 fn asked(asker: &MemberId, request: u64, room: &str, hops: u8) -> Locate {
-    let (asker, room, hints) = (asker.clone(), room.to_owned(), RoomHints::default());
+    let asker = asker.clone();
+    let room = room.to_owned();
+    let hints = RoomHints::default();
     Locate { asker, request, room, create: true, hints, failed_host: None, hops }
 }
 

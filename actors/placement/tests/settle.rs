@@ -11,19 +11,24 @@ fn waits(node: &mut TestNode, room: &str) -> bool {
 
 /// A name whose directory node is `me` in both groups.
 fn kept(me: &MemberId, before: &[&MemberId], after: &[&MemberId]) -> String {
-    let (before, after): ([String; 40], [String; 40]) = (rooms_of(me, before), rooms_of(me, after));
+    let before: [String; 40] = rooms_of(me, before);
+    let after: [String; 40] = rooms_of(me, after);
     before.into_iter().find(|room| after.contains(room)).expect("most names stay")
 }
 
 #[test]
 fn a_new_or_lost_member_does_not_delay_the_names_that_stay() {
-    let (a, b, c, new) = (member("ND_a", 5), member("ND_b", 5), member("ND_c", 5), member("ND_d", 6));
+    let a = member("ND_a", 5);
+    let b = member("ND_b", 5);
+    let c = member("ND_c", 5);
+    let new = member("ND_d", 6);
     let room = kept(&a, &[&a, &b, &c], &[&a, &b, &c, &new]);
     for members in [&[&b, &c, &new][..], &[&b]] {
         let mut node = TestNode::settled(&a, &[&b, &c]);
         node.set_members(members);
         assert!(node.locate(2, &room, Some(&c)).is_empty(), "a room that has lost its host waits");
-        let (name, hints) = (room.clone(), crate::RoomHints::default());
+        let name = room.clone();
+        let hints = crate::RoomHints::default();
         let looked_up = node.input(Input::Locate { request: 3, room: name, create: false, hints, failed_host: None });
         assert_eq!(looked_up.is_empty(), !members.contains(&&c), "a look-up waits only after a loss");
         assert!(!waits(&mut node, &room));
@@ -32,8 +37,12 @@ fn a_new_or_lost_member_does_not_delay_the_names_that_stay() {
 
 #[test]
 fn a_name_that_has_come_waits_through_later_changes() {
-    let (a, b, c, new) = (member("ND_a", 5), member("ND_b", 5), member("ND_c", 5), member("ND_d", 6));
-    let (lost, gained): ([String; 40], [String; 100]) = (rooms_of(&c, &[&a, &b, &c]), rooms_of(&a, &[&a, &b, &new]));
+    let a = member("ND_a", 5);
+    let b = member("ND_b", 5);
+    let c = member("ND_c", 5);
+    let new = member("ND_d", 6);
+    let lost: [String; 40] = rooms_of(&c, &[&a, &b, &c]);
+    let gained: [String; 100] = rooms_of(&a, &[&a, &b, &new]);
     let room = lost.iter().find(|room| gained.contains(room)).expect("names spread over all members");
     let mut node = TestNode::settled(&a, &[&b, &c]);
     node.set_members(&[&b]);
@@ -46,8 +55,10 @@ fn a_name_that_has_come_waits_through_later_changes() {
 
 #[test]
 fn a_member_that_may_bring_rooms_delays_all_names() {
-    let (a, b) = (member("ND_a", 5), member("ND_b", 5));
-    let (older, returning) = (member("ND_c", 4), member("ND_c", 6));
+    let a = member("ND_a", 5);
+    let b = member("ND_b", 5);
+    let older = member("ND_c", 4);
+    let returning = member("ND_c", 6);
     let room = kept(&a, &[&a, &b], &[&a, &b, &older]);
 
     let mut node = TestNode::settled(&a, &[&b]);

@@ -16,7 +16,8 @@ fn epoch(counter: u64, decider: &MemberId) -> Epoch {
 fn host_of(room: &str, directory: &MemberId) -> TestNode {
     let [a, b, c] = three_nodes();
     let mut host = TestNode::settled(&a, &[&b, &c]);
-    let (room, epoch) = (room.to_owned(), epoch(1, directory));
+    let room = room.to_owned();
+    let epoch = epoch(1, directory);
     host.receive(
         directory,
         Message::Assign { room: room.clone(), epoch: epoch.clone(), participants: 0, replica_at: None },
@@ -55,7 +56,8 @@ fn a_session_at_a_stalled_host_is_redirected_to_the_new_host() {
     let effects = host.input(Input::Attach { request: 7, room: room.clone(), epoch: Some(epoch(1, &b)) });
     assert!(attached(&effects).is_empty(), "the session waits");
     assert_eq!(counted(&effects), [0, 0], "participants may have resumed elsewhere: {effects:?}");
-    let (winner, epoch) = (c, epoch(2, &b));
+    let winner = c;
+    let epoch = epoch(2, &b);
     let effects = host.receive(&b, Message::Decision { room, winner: winner.clone(), epoch: epoch.clone() });
     assert_eq!(attached(&effects), [&Err(AttachRefusal::Moved { winner, epoch })]);
 }

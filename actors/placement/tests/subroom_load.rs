@@ -17,7 +17,8 @@ fn measure(cluster: &mut Cluster) {
         let rooms = cluster.rooms(node);
         let load = &mut cluster.metadata(node).load;
         load.participants = rooms.iter().map(|hosted| hosted.participants).sum();
-        (load.rooms, load.egress_mbps) = (u32::try_from(rooms.len()).unwrap(), load.participants * 19 / 10);
+        load.rooms = u32::try_from(rooms.len()).unwrap();
+        load.egress_mbps = load.participants * 19 / 10;
     }
     cluster.gossip();
 }
@@ -62,7 +63,8 @@ fn the_first_subroom_avoids_the_busier_node_of_its_root() {
 fn a_subroom_needs_capacity_for_25_and_prefers_its_region() {
     let mut cluster = Cluster::new("nn", 1_000);
     cluster.metadata(1).region = "eu".into();
-    (cluster.metadata(0).load.egress_mbps, cluster.metadata(1).load.egress_mbps) = (920, 950);
+    cluster.metadata(0).load.egress_mbps = 920;
+    cluster.metadata(1).load.egress_mbps = 950;
     cluster.gossip();
     let hints = RoomHints { max_participants: 0, region: "eu".into() };
     let hosts = [1, 2, 3].map(|number| cluster.locate(0, &subroom_of("hall", number), hints.clone()));
@@ -109,7 +111,8 @@ fn small_subrooms_gather_once_and_within_their_region() {
     cluster.run(RESTED_MS / 2);
     assert_eq!(moves_for_balance(&cluster), 0, "subrooms rest first");
     cluster.run(RESTED_MS);
-    let (gathered, moves) = (cluster.subrooms(), moves_for_balance(&cluster));
+    let gathered = cluster.subrooms();
+    let moves = moves_for_balance(&cluster);
     assert_eq!((gathered[1], gathered[2], gathered[4], moves), (0, 0, 1, 2));
     assert_eq!(cluster.hosts(&subroom_of("hall", 3)), [3]);
     cluster.run(RESTED_MS);

@@ -23,7 +23,8 @@ fn no_message_about_a_subroom_reaches_a_released_node() {
         let mut cluster = Cluster::new(&versions, CAPACITY);
         let names: Vec<_> = (0..12).map(|number| subroom_of(&format!("hall-{}", number % 4), number)).collect();
         for _ in 0..40 {
-            let (room, node) = (names.choose(&mut random).unwrap(), *cluster.living().choose(&mut random).unwrap());
+            let room = names.choose(&mut random).unwrap();
+            let node = *cluster.living().choose(&mut random).unwrap();
             let asker = if cluster.members[node].runs_subrooms() { node } else { 0 };
             match random.random_range(0..12) {
                 0 if node > 0 => {
@@ -62,7 +63,8 @@ fn no_message_about_a_subroom_reaches_a_released_node() {
 #[test]
 fn replicas_of_a_subroom_stay_on_nodes_that_run_subrooms() {
     let cluster = Cluster::new("nnnrrr", CAPACITY);
-    let (view, host) = (cluster.view(0), cluster.id(0));
+    let view = cluster.view(0);
+    let host = cluster.id(0);
     let mut membership = crate::membership::Membership::default();
     membership.update(view.clone());
     for number in 0..50 {
@@ -93,7 +95,8 @@ fn arriving_metadata_delays_subrooms_but_no_other_rooms() {
     cluster.gossip();
     cluster.nodes[0].locate(1, &subroom_of(&root, 1), None);
     assert!(cluster.subrooms() == [0, 0] && cluster.nodes[0].snapshot().waiting == 1);
-    let (room, epoch) = (subroom_of(&root, 1), Epoch { counter: 4, decider: cluster.id(1) });
+    let room = subroom_of(&root, 1);
+    let epoch = Epoch { counter: 4, decider: cluster.id(1) };
     let rooms = vec![Registration { room: room.clone(), epoch, participants: 9, standby: None }];
     let other = cluster.id(1);
     cluster.nodes[0].receive(&other, Message::Register { rooms });
@@ -106,7 +109,8 @@ fn arriving_metadata_delays_subrooms_but_no_other_rooms() {
 #[test]
 fn a_released_nodes_room_cannot_replace_a_subroom() {
     let mut cluster = Cluster::new("nr", CAPACITY);
-    let (room, released) = (subroom_of("hall", 1), cluster.id(1));
+    let room = subroom_of("hall", 1);
+    let released = cluster.id(1);
     cluster.put(0, &room, 1, false);
     let epoch = Epoch { counter: 9, decider: released.clone() };
     let rooms = vec![Registration { room: room.clone(), epoch: epoch.clone(), participants: 50, standby: None }];

@@ -84,7 +84,8 @@ impl Actor for ParticipantActor {
         arguments: ParticipantArguments,
     ) -> Result<RunningParticipant, ActorProcessingErr> {
         let ParticipantArguments { context, room, room_key, worker, start, certificate, websocket } = arguments;
-        let (sid, identity) = (start.info.sid.clone(), start.info.identity.clone());
+        let sid = start.info.sid.clone();
+        let identity = start.info.identity.clone();
         let is_joining = matches!(start.origin, SessionOrigin::Joined { .. });
         let room_name = context.rooms.get(&room_key).map(|room| room.name.clone()).unwrap_or_default();
         let span = span::participant(&room_name, &identity);
@@ -295,7 +296,8 @@ impl RunningParticipant {
     }
 
     fn set_alarm(&mut self, myself: &ActorRef<ParticipantMessage>) {
-        let (state, packing) = (self.state.poll_timeout(), self.checkpoints.poll_timeout());
+        let state = self.state.poll_timeout();
+        let packing = self.checkpoints.poll_timeout();
         let next = [state, packing, self.output_commit.poll_timeout(), self.migration.poll_timeout()]
             .into_iter()
             .flatten()

@@ -40,7 +40,9 @@ pub(crate) struct CheckpointSchedule {
 impl CheckpointSchedule {
     /// Sets the fencing term. `None`: no checkpoints are needed.
     fn set_term(&mut self, term: Option<u64>, now: Instant) {
-        (self.term, self.ack_by, self.rests_until) = (term, None, None);
+        self.term = term;
+        self.ack_by = None;
+        self.rests_until = None;
         self.mark_stale(now);
     }
 
@@ -65,7 +67,8 @@ impl CheckpointSchedule {
 
     fn begin(&mut self, serial: u64, now: Instant) -> u64 {
         self.serial = serial;
-        (self.due_at, self.ack_by) = (None, Some(now + CHECKPOINT_ACK_TIMEOUT));
+        self.due_at = None;
+        self.ack_by = Some(now + CHECKPOINT_ACK_TIMEOUT);
         self.serial
     }
 
@@ -150,7 +153,8 @@ mod tests {
 
     #[test]
     fn a_checkpoint_follows_each_negotiation_and_the_last_acknowledgement() {
-        let (mut schedule, now) = (CheckpointSchedule::default(), starling_runtime::clock::now());
+        let mut schedule = CheckpointSchedule::default();
+        let now = starling_runtime::clock::now();
         schedule.note_negotiations(1, now);
         assert_eq!(schedule.poll_timeout(), None, "there is no fencing term");
         schedule.set_term(Some(1), now);

@@ -41,7 +41,8 @@ impl ParticipantState {
     pub(crate) fn hold_offer<'a>(&mut self, offer: &'a lk::SessionDescription) -> Option<&'a lk::SessionDescription> {
         let Some(client_return) = &mut self.client_return else { return Some(offer) };
         // A newer offer replaces the queued one.
-        (client_return.offer, client_return.offer_by) = (None, None);
+        client_return.offer = None;
+        client_return.offer_by = None;
         if client_return.is_synced {
             return Some(offer);
         }
@@ -60,7 +61,8 @@ impl ParticipantState {
             return;
         };
         if current.is_some() && ufrag_of(&offer.sdp).as_deref() == current {
-            (client_return.offer, client_return.offer_by) = (Some(offer), Some(now + RESTART_OFFER_WAIT));
+            client_return.offer = Some(offer);
+            client_return.offer_by = Some(now + RESTART_OFFER_WAIT);
         } else {
             self.client_offered(&offer, now);
         }

@@ -115,7 +115,8 @@ impl ParticipantState {
                 }
                 self.negotiations = self.negotiations.wrapping_add(1);
                 subscriber.offered_at = Some(now);
-                let (id, r#type) = (subscriber.offer_id, "offer".to_owned());
+                let id = subscriber.offer_id;
+                let r#type = "offer".to_owned();
                 // Browsers keep the old track id of a section that carries a new track, so clients need this map.
                 let mid_to_track_id = subscriber.offerer.mid_to_track_id().into_iter().collect();
                 Message::Offer(lk::SessionDescription { r#type, sdp, id, mid_to_track_id })
@@ -144,7 +145,9 @@ impl ParticipantState {
         offerer.forget_unanswered_offer();
         offerer.request_offer();
         *offered_at = None;
-        let (peer, local, generation) = (transport.peer, transport.local.ice.clone(), transport.local.local_preference);
+        let peer = transport.peer;
+        let local = transport.local.ice.clone();
+        let generation = transport.local.local_preference;
         self.media(MediaCommand::RestartIce { peer, local, generation });
         self.negotiated_at = None;
         self.negotiate_at = None;

@@ -86,7 +86,8 @@ impl ParticipantState {
         let info = track_info(&sid, &request);
         let published = published_track(key, kind, &request, &info);
         self.answerer.publish(published.clone());
-        let (sections, layers) = (BTreeMap::new(), BTreeMap::new());
+        let sections = BTreeMap::new();
+        let layers = BTreeMap::new();
         let cid = request.cid.clone();
         let track = OwnTrack {
             key,
@@ -141,7 +142,8 @@ impl ParticipantState {
                 track.published.codec_cids.push((parsed, codec.cid.clone()));
             }
         }
-        let (published, info) = (track.published.clone(), track.info.clone());
+        let published = track.published.clone();
+        let info = track.info.clone();
         self.answerer.publish(published);
         self.send(Message::TrackPublished(lk::TrackPublishedResponse { cid: request.cid.clone(), track: Some(info) }));
         self.announce_track(&request.sid, now);
@@ -247,7 +249,8 @@ impl ParticipantState {
     /// The first packet of a layer has arrived.
     pub(crate) fn layer_started(&mut self, key: TrackKey, codec: Codec, layer: u8, ssrc: u32, now: Instant) {
         let Some((sid, track)) = self.tracks.iter_mut().find(|(_, track)| track.key == key) else { return };
-        let (mime, before) = (codec.mime(), track.announced.then(|| track.info.clone()));
+        let mime = codec.mime();
+        let before = track.announced.then(|| track.info.clone());
         record_codec(track, codec);
         track.layers.insert(layer, ssrc);
         track.announced = true;
@@ -258,7 +261,8 @@ impl ParticipantState {
         if track.info.mime_type == mime {
             set_ssrc(legacy::layers_mut(&mut track.info), layer, ssrc);
         }
-        let (sid, has_changed) = (sid.clone(), before.as_ref() != Some(&track.info));
+        let sid = sid.clone();
+        let has_changed = before.as_ref() != Some(&track.info);
         if self.must_stay_muted(&sid) {
             // Clients ignore the request until they have finished publishing the track.
             self.mute_by_server(&sid, true, now);

@@ -60,7 +60,8 @@ impl ParticipantState {
             published.codec_cids.extend(Codec::parse(&codec.mime_type).map(|known| (known, codec.sdp_cid.clone())));
         }
         self.answerer.publish(published.clone());
-        let (sections, layers) = (BTreeMap::new(), BTreeMap::new());
+        let sections = BTreeMap::new();
+        let layers = BTreeMap::new();
         let sid = info.sid.clone();
         self.tracks.insert(sid, OwnTrack { key, request, published, info, sections, announced, layers, codecs });
     }
@@ -116,7 +117,8 @@ impl ParticipantState {
             self.open_publisher(Channels::Existing(publisher));
             return;
         }
-        (client_return.is_synced, client_return.sync_by) = (true, None);
+        client_return.is_synced = true;
+        client_return.sync_by = None;
         let is_rebuilt = client_return.is_rebuilt;
         let ours = if is_dual { &sync.offer } else { &sync.answer };
         let ours = ours.as_ref().map(|description| description.sdp.as_str()).filter(|sdp| !sdp.is_empty());
@@ -159,7 +161,9 @@ impl ParticipantState {
         let Some(client_return) = self.client_return.as_mut().filter(|client_return| !client_return.is_synced) else {
             return;
         };
-        (client_return.is_synced, client_return.is_late, client_return.sync_by) = (true, true, None);
+        client_return.is_synced = true;
+        client_return.is_late = true;
+        client_return.sync_by = None;
         metrics::counter!("starling_actors_sync_states_missed_total").increment(1);
         if client_return.is_rebuilt {
             self.room(FromEndpoint::Rebuilt { tracks: Vec::new() });
@@ -228,7 +232,8 @@ impl ParticipantState {
         if self.publisher.ufrag_prefix.is_some() {
             next_generation(&mut self.publisher, || ids.sid(""));
         }
-        let (peer, local) = (self.publisher.peer, self.publisher.local.clone());
+        let peer = self.publisher.peer;
+        let local = self.publisher.local.clone();
         self.open(peer, local, channels);
     }
 
@@ -245,13 +250,17 @@ impl ParticipantState {
         if subscriber.transport.ufrag_prefix.is_some() {
             next_generation(&mut subscriber.transport, || ids.sid(""));
         }
-        let (peer, local) = (subscriber.transport.peer, subscriber.transport.local.clone());
+        let peer = subscriber.transport.peer;
+        let local = subscriber.transport.local.clone();
         self.open(peer, local, channels);
     }
 
     fn open(&mut self, peer: starling_media::id::PeerId, local: LocalTransport, channels: Channels) {
-        let (room, allow_pause) = (self.room_key, self.allow_pause);
-        let (local, generation, certificate) = (local.ice, local.local_preference, Arc::clone(&self.certificate));
+        let room = self.room_key;
+        let allow_pause = self.allow_pause;
+        let generation = local.local_preference;
+        let local = local.ice;
+        let certificate = Arc::clone(&self.certificate);
         self.media(MediaCommand::OpenPeer { peer, room, local, generation, certificate, channels, allow_pause });
     }
 

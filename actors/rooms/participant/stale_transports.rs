@@ -84,12 +84,15 @@ impl ParticipantState {
             next_generation(transport, || ids.sid(""));
             // A transport from another node has that node's certificate.
             transport.local.fingerprint = certificate.fingerprint();
-            (transport.connected, transport.closed_at, transport.quality) = (false, None, (Quality::Excellent, 5.0));
+            transport.connected = false;
+            transport.closed_at = None;
+            transport.quality = (Quality::Excellent, 5.0);
         }
         self.remote_ufrag = None;
         self.senders.clear();
         self.sections = (ExtensionIds::default(), Vec::new());
-        (self.negotiate_at, self.negotiated_at) = (None, None);
+        self.negotiate_at = None;
+        self.negotiated_at = None;
         let policy = codec_policy(&self.disabled_codecs, &self.config.codecs);
         self.answerer = Answerer::new(policy.clone(), self.subscriber.is_none()).avoid_section_reuse(self.is_safari);
         for track in self.tracks.values_mut() {
@@ -102,9 +105,11 @@ impl ParticipantState {
             subscriber.offerer = new_offerer(policy, self.is_safari, self.sdk);
             subscriber.offered_at = None;
         }
-        let (mut wanted, syncs_streams) = (Vec::new(), self.syncs_streams());
+        let mut wanted = Vec::new();
+        let syncs_streams = self.syncs_streams();
         for subscription in self.subscriptions.values_mut() {
-            (subscription.has_section, subscription.is_unsupported) = (false, false);
+            subscription.has_section = false;
+            subscription.is_unsupported = false;
             let (ssrc, rtx_ssrc) = subscription.ssrcs;
             wanted.push(subscribed_track(&subscription.facts, ssrc, rtx_ssrc, syncs_streams));
         }

@@ -14,7 +14,8 @@ impl ParticipantState {
     /// The room subscribes the participant to a track.
     pub(crate) fn subscribe(&mut self, facts: TrackFacts, now: Instant) {
         let track_sid = facts.info.sid.clone();
-        let (ssrc, rtx_ssrc) = (self.ids.ssrc(), self.ids.ssrc());
+        let ssrc = self.ids.ssrc();
+        let rtx_ssrc = self.ids.ssrc();
         let track = subscribed_track(&facts, ssrc, rtx_ssrc, self.syncs_streams());
         self.add_to_sdp(track);
         let subscription = Subscription {
@@ -35,7 +36,8 @@ impl ParticipantState {
     /// Layers or codecs of a subscribed track have changed.
     pub(crate) fn subscribed_track_changed(&mut self, facts: TrackFacts, now: Instant) {
         let track_sid = facts.info.sid.clone();
-        let (preference, syncs_streams) = (self.preference(&facts), self.syncs_streams());
+        let preference = self.preference(&facts);
+        let syncs_streams = self.syncs_streams();
         let Some(subscription) = self.subscriptions.get_mut(&track_sid) else {
             self.update_deferred(facts);
             return;
@@ -244,7 +246,8 @@ impl ParticipantState {
 }
 
 pub(crate) fn subscribed_track(facts: &TrackFacts, ssrc: u32, rtx_ssrc: u32, sync_streams: bool) -> SubscribedTrack {
-    let (stereo, codecs) = (legacy::is_stereo(&facts.info), facts.sent_codecs());
+    let stereo = legacy::is_stereo(&facts.info);
+    let codecs = facts.sent_codecs();
     let is_other = |other: &Codec| facts.kind == Kind::Video && codecs.iter().all(|(codec, _)| codec != other);
     let other_codecs =
         [Codec::Vp8, Codec::H264, Codec::Vp9, Codec::Av1, Codec::H265].into_iter().filter(is_other).collect();

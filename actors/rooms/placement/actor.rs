@@ -129,7 +129,8 @@ impl Placement {
             },
             PlacementMessage::Input(input) => self.handle_input(input, now),
             PlacementMessage::Bind { supervisor, replica_store } => {
-                (self.supervisor, self.replica_store) = (Some(supervisor), Some(replica_store));
+                self.supervisor = Some(supervisor);
+                self.replica_store = Some(replica_store);
             }
 
             PlacementMessage::Received { from, message, admission } => {

@@ -9,31 +9,41 @@ pub(crate) fn of_placement(event: &PlacementEvent) -> Option<(EventKind, EventFa
     let none = EventFacts::default();
     Some(match event {
         PlacementEvent::Placed { room, host, epoch, took } => {
-            let (room, to, epoch) = (Some(room.clone()), Some(host.node_id.clone()), Some(epoch.counter));
+            let room = Some(room.clone());
+            let to = Some(host.node_id.clone());
+            let epoch = Some(epoch.counter);
             (EventKind::Placed, EventFacts { room, to, epoch, took_ms: ms(*took), ..none })
         }
         PlacementEvent::Replaced { room, from, host, epoch, took } => {
-            let (from, to) = (Some(from.node_id.clone()), Some(host.node_id.clone()));
-            let (epoch, took_ms) = (Some(epoch.counter), ms(*took));
+            let from = Some(from.node_id.clone());
+            let to = Some(host.node_id.clone());
+            let epoch = Some(epoch.counter);
+            let took_ms = ms(*took);
             (EventKind::Replaced, EventFacts { room: Some(room.clone()), from, to, epoch, took_ms, ..none })
         }
         PlacementEvent::Moved { room, from, host, epoch, cause, copied, frozen } => {
-            let (from, to) = (Some(from.node_id.clone()), Some(host.node_id.clone()));
-            let (epoch, took_ms) = (Some(epoch.counter), ms(*copied + *frozen));
+            let from = Some(from.node_id.clone());
+            let to = Some(host.node_id.clone());
+            let epoch = Some(epoch.counter);
+            let took_ms = ms(*copied + *frozen);
             let phases = format!("copied in {} ms, frozen for {} ms", copied.as_millis(), frozen.as_millis());
             let why = Some(format!("{cause}; {phases}"));
             (EventKind::Moved, EventFacts { room: Some(room.clone()), from, to, epoch, why, took_ms, ..none })
         }
         PlacementEvent::Conflict { room, winner, loser, epoch } => {
-            let (from, to) = (Some(loser.node_id.clone()), Some(winner.node_id.clone()));
+            let from = Some(loser.node_id.clone());
+            let to = Some(winner.node_id.clone());
             (EventKind::Merged, EventFacts { room: Some(room.clone()), from, to, epoch: Some(epoch.counter), ..none })
         }
         PlacementEvent::MoveAborted { room, from, to, why } => {
-            let (from, to, why) = (Some(from.node_id.clone()), Some(to.node_id.clone()), Some(why.to_string()));
+            let from = Some(from.node_id.clone());
+            let to = Some(to.node_id.clone());
+            let why = Some(why.to_string());
             (EventKind::MoveRefused, EventFacts { room: Some(room.clone()), from, to, why, ..none })
         }
         PlacementEvent::Rescued { room, host, replica_at, waited } => {
-            let (to, took_ms) = (Some(host.node_id.clone()), ms(*waited));
+            let to = Some(host.node_id.clone());
+            let took_ms = ms(*waited);
             let why = Some(format!("from the copy at {}", replica_at.node_id));
             (EventKind::Rescued, EventFacts { room: Some(room.clone()), to, why, took_ms, ..none })
         }

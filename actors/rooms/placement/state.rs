@@ -52,7 +52,8 @@ mod tests {
     #[test]
     fn callers_are_limited_and_each_is_taken_once() {
         let mut callers = Callers::new(2);
-        let (one, two) = (callers.add("one").unwrap(), callers.add("two").unwrap());
+        let one = callers.add("one").unwrap();
+        let two = callers.add("two").unwrap();
         assert_eq!(callers.add("three"), Err("three"));
         assert_eq!((callers.take(one), callers.take(one)), (Some("one"), None));
         let three = callers.add("three").unwrap();

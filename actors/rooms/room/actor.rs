@@ -72,7 +72,8 @@ impl Actor for RoomActor {
             document,
             is_rescued,
         } = arguments;
-        let (config, numbers) = (Arc::clone(&context.config), context.numbers.clone());
+        let config = Arc::clone(&context.config);
+        let numbers = context.numbers.clone();
         let mut state = RoomState::new(config, key, &name, numbers, clock::calendar(), Ids::random().seed());
         let awaited = match document.is_some() && !is_rescued {
             true => AwaitedConnections::from_source(clock::now()),
@@ -81,7 +82,8 @@ impl Actor for RoomActor {
         if let Some(document) = document {
             state = if is_rescued { state.restore(*document) } else { state.arrive(*document) };
         }
-        let (span, actor) = (span::room(&name), myself.clone());
+        let span = span::room(&name);
+        let actor = myself.clone();
         let entry = RoomEntry {
             name,
             actor,
@@ -92,7 +94,8 @@ impl Actor for RoomActor {
             replicates: Arc::default(),
         };
         context.rooms.insert(key, entry.clone());
-        let (view, kinds) = (Arc::clone(&context.cluster.view().borrow()), Arc::clone(&context.agent_kinds.borrow()));
+        let view = Arc::clone(&context.cluster.view().borrow());
+        let kinds = Arc::clone(&context.agent_kinds.borrow());
         let mut room = RunningRoom {
             core: HostedRoom::new(state, context.me.clone(), epoch),
             myself,

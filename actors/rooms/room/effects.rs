@@ -47,7 +47,8 @@ impl RunningRoom {
 
     // Placement, the replica store and the receivers of broadcasts live as long as the rooms.
     fn perform(&mut self, effect: RoomEffect) {
-        let (context, room) = (&self.context, self.key());
+        let context = &self.context;
+        let room = self.key();
         match effect {
             RoomEffect::StartSession(_) => {}
             RoomEffect::ResumeSession { sid, websocket, resume } => self.resume_session(&sid, websocket, resume),
@@ -141,7 +142,8 @@ impl RunningRoom {
 
     fn await_session(&mut self, sid: &str, request: RequestId, id: String, answer: RoomAnswer) {
         let Some(Caller::Call(reply)) = self.callers.remove(&request) else { return };
-        let (actor, myself) = (self.participants.get(sid).cloned(), self.myself.clone());
+        let actor = self.participants.get(sid).cloned();
+        let myself = self.myself.clone();
         tokio::spawn(async move {
             // Without an answer the reply is dropped, and the caller repeats the call.
             if let Some(actor) = actor
@@ -166,7 +168,9 @@ impl RunningRoom {
     }
 
     fn merge_into(&self, winner: MemberId, epoch: Epoch, document: Box<Document>) {
-        let (context, room, myself) = (Arc::clone(&self.context), self.name(), self.myself.clone());
+        let context = Arc::clone(&self.context);
+        let room = self.name();
+        let myself = self.myself.clone();
         tokio::spawn(async move {
             merge_into(&context, &winner, room, epoch, document, MergeSource::LosingHost).await;
             let _ = myself.cast(RoomMessage::Input(RoomInput::Depart { transferred: BTreeSet::new() }));
@@ -175,7 +179,8 @@ impl RunningRoom {
 
     /// The actor ends after the messages that have arrived so far.
     fn close(&self, is_elsewhere: bool, report: Option<Report>) {
-        let (context, room) = (&self.context, self.key());
+        let context = &self.context;
+        let room = self.key();
         if !is_elsewhere {
             context.webhooks.queue.push(WebhookMessage::RoomClosed(room));
         }
@@ -191,7 +196,8 @@ impl RunningRoom {
     fn answer_after_drop(&mut self, standby: Option<MemberId>, answers: Vec<(RequestId, RoomAnswer)>) {
         let answers: Vec<_> =
             answers.into_iter().map(|(request, answer)| (self.callers.remove(&request), answer)).collect();
-        let (context, room) = (Arc::clone(&self.context), self.name());
+        let context = Arc::clone(&self.context);
+        let room = self.name();
         tokio::spawn(async move {
             if let Some(standby) = standby {
                 await_drop(&context, &standby, &room).await;

@@ -22,7 +22,8 @@ impl RunningRoom {
             // A participant that does not answer has ended or is stuck.
             ask(participant, |reply| ParticipantMessage::HoldMediaCommands { reply }).await;
         }
-        let (mut relocation, mut failed) = (Relocation::default(), None);
+        let mut relocation = Relocation::default();
+        let mut failed = None;
         for (from, peers) in worker_assignment::peers_by_worker(&self.context, room) {
             if from == worker {
                 continue;

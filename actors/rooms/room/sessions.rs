@@ -19,7 +19,9 @@ impl RunningRoom {
         let sid = start.info.sid.clone();
         let websocket = if let SessionOrigin::Joined { websocket, .. } = start.origin { Some(websocket) } else { None };
         let output = websocket.and_then(|websocket| self.take_output(websocket));
-        let (context, room, worker) = (Arc::clone(&self.context), self.myself.clone(), self.next_worker());
+        let context = Arc::clone(&self.context);
+        let room = self.myself.clone();
+        let worker = self.next_worker();
         let arguments = ParticipantArguments {
             context,
             room,
@@ -48,7 +50,8 @@ impl RunningRoom {
 
     /// Passes a new WebSocket to a session. If its actor has ended, the client has to join again.
     pub(super) fn resume_session(&mut self, sid: &str, websocket: u64, resume: Box<Resume>) {
-        let (actor, output) = (self.participants.get(sid).cloned(), self.take_output(websocket));
+        let actor = self.participants.get(sid).cloned();
+        let output = self.take_output(websocket);
         let resumed = output.map(|output| ParticipantMessage::Resumed { websocket, output, resume });
         if let Some((actor, resumed)) = actor.zip(resumed)
             && actor.cast(resumed).is_ok()
@@ -72,7 +75,9 @@ impl RunningRoom {
 
     /// The media worker for the next participant's peers. A worker other than the home worker receives the room's home.
     fn next_worker(&self) -> usize {
-        let (home, room, peers) = (self.worker, self.key(), &self.context.peers);
+        let home = self.worker;
+        let room = self.key();
+        let peers = &self.context.peers;
         let of_node = peers.by_worker(self.context.media.worker_count());
         let worker =
             worker_assignment::choose_worker(home, self.context.config.spread_peers, peers.count(room, home), &of_node);

@@ -67,11 +67,14 @@ impl RunningRoom {
     }
 
     pub(super) fn locate_root(&self, failed_host: Option<MemberId>, create: bool) {
-        let (context, placement, myself) = (Arc::clone(&self.context), self.placement.clone(), self.myself.clone());
-        let (root, by) = (public_name(&self.entry.name).to_owned(), self.key());
+        let context = Arc::clone(&self.context);
+        let placement = self.placement.clone();
+        let myself = self.myself.clone();
+        let root = public_name(&self.entry.name).to_owned();
+        let by = self.key();
         tokio::spawn(async move {
-            let (room, hints) =
-                (root.clone(), RoomHints { max_participants: 0, region: context.config.node.region.clone() });
+            let room = root.clone();
+            let hints = RoomHints { max_participants: 0, region: context.config.node.region.clone() };
             let locate = |reply| PlacementMessage::Locate { room, create, hints, failed_host, reply };
             let located = ask_within(&placement, PLACEMENT_TIMEOUT, locate).await.and_then(Result::ok);
             let mut host = located.map(|located| located.host);

@@ -142,7 +142,9 @@ impl Supervisor {
         if waiting.len() > 1 {
             return;
         }
-        let (context, replica_store, myself) = (Arc::clone(&self.context), self.replica_store.clone(), myself.clone());
+        let context = Arc::clone(&self.context);
+        let replica_store = self.replica_store.clone();
+        let myself = myself.clone();
         tokio::spawn(async move {
             let found = find_document(&context, &replica_store, &name, &epoch, source).await;
             // The supervisor ends with the process.
@@ -187,12 +189,15 @@ impl Supervisor {
     fn forward_document(&mut self, name: String, (winner, epoch): (MemberId, Epoch), document: Box<Document>) {
         let running = self.running(&name);
         if running.is_none() {
-            let (room, winner, document) = (name.clone(), winner.clone(), (*document).clone());
+            let room = name.clone();
+            let winner = winner.clone();
+            let document = (*document).clone();
             let departed = DepartedRoom { room, winner, epoch: epoch.clone(), document, is_migrated: false };
             // The replica store lives as long as the rooms.
             let _ = self.replica_store.cast(ReplicaStoreMessage::KeepDeparted(Box::new(departed)));
         }
-        let (context, source) = (Arc::clone(&self.context), MergeSource::LosingHost);
+        let context = Arc::clone(&self.context);
+        let source = MergeSource::LosingHost;
         tokio::spawn(async move {
             match running {
                 // The room has moved back to this node.
@@ -323,7 +328,8 @@ impl Supervisor {
         count.fetch_add(1, Ordering::Relaxed);
         metrics::counter!("starling_actors_failures_total", "kind" => kind).increment(1);
         tracing::error!(kind, room, %failure, "actor failed");
-        let (to, why) = (Some(context.me.node_id.clone()), Some(failure.to_owned()));
+        let to = Some(context.me.node_id.clone());
+        let why = Some(failure.to_owned());
         let facts = EventFacts { room, to, action: Some(kind.to_owned()), why, ..EventFacts::default() };
         context.journal.record(EventKind::Failed, facts);
     }

@@ -27,7 +27,8 @@ pub(super) async fn find_document(
     epoch: &Epoch,
     source: Source,
 ) -> FoundDocument {
-    let (name, is_migration) = (room.to_owned(), source == Source::Migration);
+    let name = room.to_owned();
+    let is_migration = source == Source::Migration;
     let replica_at = if let Source::Replicas { at } = source { at } else { None };
     let is_rescued = replica_at.as_ref() == Some(&context.me);
     let own =
@@ -43,7 +44,8 @@ pub(super) async fn find_document(
         None => (own, None),
     };
     let document = replica.map(|(of, document)| {
-        let (sessions, replica_at) = (document.sessions.len(), replica_at.map(tracing::field::display));
+        let sessions = document.sessions.len();
+        let replica_at = replica_at.map(tracing::field::display);
         tracing::info!(%room, %epoch, %of, sessions, replica_at, is_migration, "room restored from its replica");
         metrics::counter!("starling_rooms_restored_total").increment(1);
         Box::new(document)

@@ -35,14 +35,16 @@ impl Growth {
         output: &mut Output,
         now: Instant,
     ) {
-        let (name, topic) = (&pool.name, format!("growth {}", pool.name));
+        let name = &pool.name;
+        let topic = format!("growth {}", pool.name);
         let absent = pool.nodes.iter().filter(|node| !node.state.is_running()).map(|node| &node.node_id);
         let (back, absent): (Vec<&NodeId>, Vec<&NodeId>) = absent.partition(|node| returning.contains(*node));
         let since = |node: &NodeId| self.absent_since.get(node).copied().unwrap_or(now);
         self.absent_since = absent.into_iter().map(|node| (node.clone(), since(node))).collect();
         let missing = pool.wanted.saturating_sub(pool.running).saturating_sub(count(back.len()));
         if missing == 0 {
-            (self.last_call, self.awaited_since) = (None, None);
+            self.last_call = None;
+            self.awaited_since = None;
             return output.clear(&topic);
         }
         let replaced = self.absent_since.values().filter(|since| **since + options.interval * REPLACE_INTERVALS <= now);
@@ -54,7 +56,8 @@ impl Growth {
         match self.awaited_since {
             Some((running, _)) if pool.running > running => self.awaited_since = Some((pool.running, now)),
             Some((_, since)) if since + options.join_timeout <= now => {
-                let (missing, waited) = (counted(missing, "machine"), options.join_timeout.as_secs());
+                let missing = counted(missing, "machine");
+                let waited = options.join_timeout.as_secs();
                 let advice = "check the seeds, cluster key and roles of new machines";
                 output.problem_once(&topic, format!("{name}: {missing} did not join within {waited} s: {advice}"));
             }
@@ -65,7 +68,8 @@ impl Growth {
             if self.last_call.is_none_or(|(last, _)| last != count) {
                 output.note(format!("calling: {call}"));
             }
-            (self.is_calling, self.last_call) = (true, Some((count, now)));
+            self.is_calling = true;
+            self.last_call = Some((count, now));
             self.awaited_since.get_or_insert((pool.running, now));
             output.push(Effect::Call(call));
         }

@@ -46,7 +46,8 @@ impl Autoscaler {
 
     /// Handles one input.
     pub fn handle(&mut self, input: Input, now: Instant) -> Vec<Effect> {
-        let (options, output) = (&self.options, &mut self.output);
+        let options = &self.options;
+        let output = &mut self.output;
         match input {
             Input::Advice(answers) => self.advise(answers, now),
             Input::Drain { node, result } => self.removals.drain_answered(&node, result, options, output, now),

@@ -38,7 +38,8 @@ struct Removal {
 
 impl Removal {
     fn new(pool: &PoolAdvice, node: &PoolNode) -> Self {
-        let (roles, address) = (pool.roles.clone(), node.address.clone());
+        let roles = pool.roles.clone();
+        let address = node.address.clone();
         let call = Call::Remove { pool: pool.name.clone(), roles, node: node.node_id.clone(), address };
         Self { node: node.node_id.clone(), started_ms: node.started_ms, call, step: Step::Draining }
     }
@@ -105,7 +106,8 @@ impl Removals {
                 output.note_once(&topic, format!("{}: no node can go now: {why}", pool.name));
                 continue;
             };
-            let (id, removal) = (&node.node_id, Removal::new(pool, node));
+            let id = &node.node_id;
+            let removal = Removal::new(pool, node);
             if options.is_dry_run {
                 output.note_once(&topic, format!("would drain {id}, and then call: {}", removal.call));
                 continue;

@@ -44,7 +44,8 @@ impl Round {
                 self.disputed_pools.insert(other.name);
             }
             if other.wanted > pool.wanted {
-                (pool.wanted, pool.reason) = (other.wanted, other.reason);
+                pool.wanted = other.wanted;
+                pool.reason = other.reason;
             }
             pool.max = pool.max.max(other.max);
             pool.removal_order.retain(|node| other.removal_order.contains(node));

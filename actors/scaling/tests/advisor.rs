@@ -146,7 +146,8 @@ fn drain_stops_a_further_fall_and_its_load_still_counts() {
 fn cheapest_node_goes_first() {
     let mut cluster = Cluster::new(7, |pool| pool.keep.extend([id("n6")]));
     cluster.load("n1").recordings.capturing = 1;
-    (cluster.load("n2").participants, cluster.load("n2").noticing_participants) = (2, 1);
+    cluster.load("n2").participants = 2;
+    cluster.load("n2").noticing_participants = 1;
     cluster.load("n7").participants = 50;
     cluster.load("n5").participants = 3;
     assert_eq!(order(&cluster.run(1)), ["n4", "n3", "n5", "n7", "n2", "n1"]);
@@ -162,7 +163,8 @@ fn large_node_stays_if_the_small_ones_would_have_to_grow() {
 
 #[test]
 fn recorders_grow_apart_from_rooms() {
-    let (mut cluster, roles) = (Cluster::new(3, |_| ()), [Role::Record, Role::Transcode]);
+    let mut cluster = Cluster::new(3, |_| ());
+    let roles = [Role::Record, Role::Transcode];
     cluster
         .policy
         .pools
@@ -203,8 +205,10 @@ fn refused_rooms_add_one_node_unless_one_is_empty() {
 fn schedule_starts_early_by_the_boot_time() {
     let period =
         Period { days: "mon".parse().unwrap(), from: "00:05".parse().unwrap(), to: "00:10".parse().unwrap(), min: 6 };
-    let mut cluster =
-        Cluster::new(3, |pool| (pool.schedule, pool.boot_time) = (vec![period], Duration::from_secs(120)));
+    let mut cluster = Cluster::new(3, |pool| {
+        pool.schedule = vec![period];
+        pool.boot_time = Duration::from_secs(120);
+    });
     assert_eq!((cluster.run(118).wanted, &*cluster.run(1).reason), (3, "the schedule's minimum until 00:10"));
     assert_eq!((cluster.run(419).wanted, cluster.run(1).wanted), (6, 3));
 }
@@ -216,7 +220,8 @@ fn rising_load_is_extended_by_the_boot_time_but_a_returning_nodes_load_is_not() 
     assert_eq!(cluster.run(2).reason, "expected egress of 240.0 Mbit/s: 4 nodes at 60 %, plus 1 spare");
     assert_eq!(cluster.run(31).needed, 3);
     cluster.join("n4", &ALL);
-    (cluster.load("n4").participants, cluster.load("n4").egress_mbps) = (10, 60);
+    cluster.load("n4").participants = 10;
+    cluster.load("n4").egress_mbps = 60;
     assert_eq!((cluster.run(2).needed, cluster.run(2).needed), (4, 4));
 }
 
@@ -236,7 +241,8 @@ proptest! {
 
     #[test]
     fn advice_is_the_peak_of_the_formula_within_its_bounds(loads in prop::collection::vec((0..3_000_u32, 3..50_u32), 1..20)) {
-        let (mut cluster, mut needs) = (Cluster::new(3, |_| ()), vec![1; 60]);
+        let mut cluster = Cluster::new(3, |_| ());
+let mut needs = vec![1; 60];
         for (mbps, seconds) in loads {
             cluster.send(mbps);
             let before = needs[needs.len() - 1];

@@ -62,7 +62,8 @@ impl Cluster {
         metadata.roles = BTreeSet::from_iter(roles.iter().copied());
         metadata.capacity = Capacity { cpu_millicores: 1_000, egress_mbps: 100 };
         metadata.load.recordings.slots = roles.contains(&Role::Transcode).into();
-        let (address, metadata) = ("10.0.0.1:7946".parse().unwrap(), Some(metadata));
+        let address = "10.0.0.1:7946".parse().unwrap();
+        let metadata = Some(metadata);
         let member = Member {
             round_trip: std::time::Duration::ZERO,
             id: member,
@@ -92,7 +93,8 @@ impl Cluster {
     }
 
     fn run(&mut self, seconds: u32) -> PoolAdvice {
-        let (policy, view) = (Arc::new(self.policy.clone()), Arc::new(self.view.clone()));
+        let policy = Arc::new(self.policy.clone());
+        let view = Arc::new(self.view.clone());
         for _ in 0..seconds {
             self.seconds += 1;
             self.advisor.update(Arc::clone(&policy), Arc::clone(&view), self.now(), self.unix_ms());

@@ -117,8 +117,8 @@ impl CallActor {
         let CallSummary { id, trunk, room, reason, is_outgoing, was_answered, .. } = self.call.summary;
         (self.call.custody != Custody::Gone).then(|| {
             tracing::info!(call = id, trunk, room, reason, "telephone call ended");
-            let (direction, result) =
-                (if is_outgoing { "out" } else { "in" }, if was_answered { "answered" } else { "unanswered" });
+            let direction = if is_outgoing { "out" } else { "in" };
+            let result = if was_answered { "answered" } else { "unanswered" };
             metrics::counter!("starling_telephone_calls_total", "direction" => direction, "result" => result)
                 .increment(1);
             // Without a channel to leave by, the participant would stay for its grace period.
@@ -152,7 +152,9 @@ impl CallActor {
     }
 
     fn receive(&mut self, now: Instant) -> bool {
-        let (mut datagram, mut has_key, call) = ([0; 1_500], false, &mut self.call);
+        let mut datagram = [0; 1_500];
+        let mut has_key = false;
+        let call = &mut self.call;
         for _ in 0..DATAGRAMS_MAX {
             let Ok((length, from)) = self.sockets.phone.recv_from(&mut datagram) else { break };
             if let Some(key) = call.line.as_mut().and_then(|line| line.handle(from, &mut datagram[..length])) {
@@ -190,7 +192,8 @@ impl CallActor {
         }
         self.store(now);
         self.gateway.transmit(&mut self.call.dialog, now);
-        let (may_join, remote) = (self.call.may_join(), self.call.dialog.state().peer.source);
+        let may_join = self.call.may_join();
+        let remote = self.call.dialog.state().peer.source;
         if let Some(seat) = &mut self.call.seat {
             self.link.send_requests(seat);
             if may_join {
@@ -201,7 +204,8 @@ impl CallActor {
     }
 
     fn perform(&mut self, effect: Effect) {
-        let (gateway, control) = (Arc::clone(&self.gateway), &self.gateway.shared.control);
+        let gateway = Arc::clone(&self.gateway);
+        let control = &self.gateway.shared.control;
         match effect {
             Effect::CheckPin(pin) => {
                 let party = self.call.party.clone();
@@ -209,7 +213,8 @@ impl CallActor {
             }
             Effect::Renew => {
                 let listed = gateway.shared.calls.table().entry(&self.call.summary.id).map(|entry| entry.version);
-                (self.version, self.renew_at) = (self.version.max(listed.unwrap_or_default()), gateway.started);
+                self.version = self.version.max(listed.unwrap_or_default());
+                self.renew_at = gateway.started;
             }
             Effect::Offer(successor) => {
                 let request = Request::Adopt(self.entry().into());
@@ -255,7 +260,8 @@ impl CallActor {
                 "the drain waits for a telephone call"
             );
         }
-        (self.version, self.renew_at) = (next_version(self.version), now + RENEWAL);
+        self.version = next_version(self.version);
+        self.renew_at = now + RENEWAL;
         let entry = self.entry();
         self.stored = (entry.summary.clone(), entry.record.clone());
         self.gateway.shared.publish(entry);

@@ -46,8 +46,9 @@ mod tests {
             ("1123##", "riirri", "123#"),
             ("12222222222222221", "rrrrrrrrrrrrrrrri", "12222222222222221"),
         ] {
-            let (mut filter, mut now, mut sources) =
-                (KeyFilter::default(), starling_runtime::clock::now(), sources.chars());
+            let mut filter = KeyFilter::default();
+            let mut now = starling_runtime::clock::now();
+            let mut sources = sources.chars();
             let admitted = keys.chars().filter(|key| {
                 now += Duration::from_millis(200);
                 filter.admit(*key, if sources.next() == Some('r') { KeySource::Rtp } else { KeySource::Info }, now)

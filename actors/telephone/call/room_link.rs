@@ -79,8 +79,8 @@ impl RoomLink {
         let Some(dial) = seat.session.poll_dial() else { return };
         let at = self.opened_at.map_or(now, |last| last + JOIN_PAUSE).max(now + dial.delay);
         *self = Self { opened_at: Some(at), ..Self::default() };
-        let (meetings, join) =
-            (Arc::clone(&gateway.meetings), LocalSession::join_of(seat.record.claims.clone(), remote, *dial.request));
+        let meetings = Arc::clone(&gateway.meetings);
+        let join = LocalSession::join_of(seat.record.claims.clone(), remote, *dial.request);
         let open = async move {
             tokio::time::sleep_until(at.into()).await;
             meetings.join(join).await

@@ -92,7 +92,8 @@ impl Seat {
             Response::Mute(mute) => self.record.is_muted = mute.muted,
             // A caller who may speak again must not be heard before choosing to.
             Response::TrackUnpublished(_) => {
-                (self.record.cid, self.record.is_muted) = (None, self.record.announced.has_entered)
+                self.record.cid = None;
+                self.record.is_muted = self.record.announced.has_entered;
             }
             Response::RefreshToken(token) => {
                 self.record.claims = claims_in(token).unwrap_or_else(|| self.record.claims.clone())
@@ -107,7 +108,8 @@ impl Seat {
         }
         let Some(own) = all.iter().find(|it| it.sid == self.record.sid) else { return };
         self.unconfirmed.retain(|key, value| own.attributes.get(key).map_or("", String::as_str) != value);
-        (self.own, self.record.track) = (Some(own.clone()), own.tracks.first().cloned());
+        self.own = Some(own.clone());
+        self.record.track = own.tracks.first().cloned();
         if !self.may_publish() {
             self.record.is_muted |= self.record.announced.has_entered;
         } else if self.record.cid.is_none() {
@@ -278,8 +280,10 @@ impl Seat {
                     return Some(SeatEvent::Ended(format!("the room has ended the call: {reason}")));
                 }
                 Event::Reconnecting(_) => {
-                    (self.record.is_muted, self.record.sid, self.record.cid, self.own) =
-                        (self.is_muted(), String::new(), None, None);
+                    self.record.is_muted = self.is_muted();
+                    self.record.sid = String::new();
+                    self.record.cid = None;
+                    self.own = None;
                     self.session = session(&self.record, &self.certificate, now);
                 }
                 _ => {}
@@ -297,8 +301,8 @@ fn microphone(muted: bool) -> Publication {
 }
 
 fn session(record: &SeatRecord, certificate: &Arc<Certificate>, now: Instant) -> Session {
-    let (identity, tracks) =
-        (record.claims.sub.clone(), record.cid.iter().map(|_| microphone(record.is_muted)).collect());
+    let identity = record.claims.sub.clone();
+    let tracks = record.cid.iter().map(|_| microphone(record.is_muted)).collect();
     let options = ClientOptions { identity, tracks, subscribes: false, feedback: Feedback::Nack, is_migratable: true };
     let mut session = Session::new(options, Arc::clone(certificate), now);
     if !record.sid.is_empty() {

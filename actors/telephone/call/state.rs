@@ -118,7 +118,9 @@ impl Call {
     /// Answers, and asks for a PIN.
     pub(crate) fn ask_for_pin(&mut self, now: Instant) {
         self.dialog.answer(self.options.headers.clone(), now);
-        (self.pin, self.options.has_menu, self.summary.stage) = (Some(PinEntry::new(now)), true, CallStage::Pin);
+        self.pin = Some(PinEntry::new(now));
+        self.options.has_menu = true;
+        self.summary.stage = CallStage::Pin;
         self.say(Prompt::EnterPin);
     }
 
@@ -129,13 +131,16 @@ impl Call {
             Arc::clone(&self.equipment.certificate),
             now,
         ));
-        (self.pin, self.summary.stage) = (None, stage);
+        self.pin = None;
+        self.summary.stage = stage;
     }
 
     pub(crate) fn dial(&mut self, mut claims: Claims, invitation: Invitation, keys: String, now: Instant) {
         claims.attributes.insert("sip.callIDFull".into(), self.dialog.state().call_id.clone());
-        (self.summary.is_outgoing, self.summary.is_from_page) = (true, claims.video.meeting_page);
-        (self.invitation, self.first_keys) = (Some(invitation), keys);
+        self.summary.is_outgoing = true;
+        self.summary.is_from_page = claims.video.meeting_page;
+        self.invitation = Some(invitation);
+        self.first_keys = keys;
         self.enter(claims, CallStage::Dialing, now);
     }
 
@@ -147,7 +152,8 @@ impl Call {
         received: Option<(u32, u64)>,
         now: Instant,
     ) {
-        (self.summary, self.received) = (CallSummary { reason: String::new(), ..summary }, received);
+        self.summary = CallSummary { reason: String::new(), ..summary };
+        self.received = received;
         self.seat = seat.map(|record| Seat::new(record, Arc::clone(&self.equipment.certificate), now));
         if self.seat.is_none() {
             self.ask_for_pin(now);
@@ -157,7 +163,9 @@ impl Call {
     /// The state for a successor, without the SRTP index, which changes with every packet.
     pub(super) fn record(&self) -> Option<Box<Record>> {
         (self.dialog.is_established() && self.farewell.is_none()).then(|| {
-            let (party, options, dialog) = (self.party.clone(), self.options.clone(), self.dialog.state().clone());
+            let party = self.party.clone();
+            let options = self.options.clone();
+            let dialog = self.dialog.state().clone();
             Box::new(Record {
                 party,
                 options,
@@ -222,7 +230,8 @@ impl Call {
                     [self.headers_from_attributes(), transfer.headers.clone()].concat(),
                     now,
                 );
-                (self.transfer, self.frames) = (Some((transfer, now)), 0);
+                self.transfer = Some((transfer, now));
+                self.frames = 0;
             }
             Input::HandOver(successor) if self.can_move() && now >= self.offer_at => {
                 self.custody = Custody::Offered;
@@ -230,10 +239,14 @@ impl Call {
             }
             Input::HandOver(_) => {}
             Input::ListedAsEnded => self.effects.push_back(Effect::Renew),
-            Input::Stay => (self.offer_at, self.summary.reason) = (now, String::new()),
+            Input::Stay => {
+                self.offer_at = now;
+                self.summary.reason = String::new();
+            }
             Input::HandedOver(Ok(())) | Input::Superseded => self.custody = Custody::Gone,
             Input::HandedOver(Err(reason)) => {
-                (self.custody, self.offer_at) = (Custody::Own, now + OFFER_PAUSE);
+                self.custody = Custody::Own;
+                self.offer_at = now + OFFER_PAUSE;
                 self.summary.reason = format!("the call cannot move to another node: {reason}");
                 self.dialog.take_back(now);
             }
@@ -266,7 +279,8 @@ impl Call {
 
     fn part(&mut self, prompt: Prompt, reason: String) {
         if self.farewell.is_none() {
-            (self.pin, self.farewell) = (None, Some(reason));
+            self.pin = None;
+            self.farewell = Some(reason);
             self.say(prompt);
         }
     }
@@ -280,7 +294,8 @@ impl Call {
             self.dialog.hang_up(code, self.headers_from_attributes(), now);
             self.set_stage(CallStage::Hangup);
             self.seat.iter_mut().for_each(|seat| seat.leave(for_room));
-            (self.summary.reason, self.summary.identity) = (self.farewell.take().unwrap_or(reason), String::new());
+            self.summary.reason = self.farewell.take().unwrap_or(reason);
+            self.summary.identity = String::new();
         }
     }
 
@@ -316,7 +331,8 @@ impl Call {
         };
         let mut spoken = if self.line.is_some() || self.pin.is_none() { self.mixer.pull() } else { [0; FRAME] };
         if self.transfer.as_ref().is_some_and(|(transfer, _)| transfer.plays_ringback) {
-            (heard, spoken) = ([0; FRAME], ringback(self.frames));
+            heard = [0; FRAME];
+            spoken = ringback(self.frames);
         }
         self.seat.iter_mut().for_each(|seat| seat.send(&heard, due, packet));
         // The room is not played to a phone that nobody has picked up.

@@ -23,7 +23,9 @@ pub(crate) struct MediaSockets {
 impl Gateway {
     /// Fails with the reason if the node takes no further call.
     pub(super) fn check_capacity(&self) -> Result<(), String> {
-        let (view, calls, limit) = (self.shared.view(), self.call_count(), self.shared.routing.settings.calls_max);
+        let view = self.shared.view();
+        let calls = self.call_count();
+        let limit = self.shared.routing.settings.calls_max;
         let own = view
             .alive(&view.me)
             .and_then(|me| me.metadata.as_ref())

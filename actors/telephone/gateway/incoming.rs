@@ -55,7 +55,8 @@ impl Gateway {
                 message.call_id()
             ))
         };
-        let (is_new, tag) = (own.is_none(), own.map_or_else(derive, String::from));
+        let is_new = own.is_none();
+        let tag = own.map_or_else(derive, String::from);
         if let Some(route) = self.routes.lock().get(&tag) {
             let _ = route.inputs.try_send(Input::Sip(from, message.into()));
             return true;
@@ -81,8 +82,9 @@ impl Gateway {
     }
 
     fn party_of(&self, invite: &Message) -> Option<Party> {
-        let (from, to, target) =
-            (invite.address("From")?.parts(), invite.address("To")?.parts(), Uri::parse(&invite.uri)?);
+        let from = invite.address("From")?.parts();
+        let to = invite.address("To")?.parts();
+        let target = Uri::parse(&invite.uri)?;
         // `To` has the first number of a forwarded call, and the request URI has the account of a registered one.
         let is_listed = self.shared.routing.registry.table().inbound().any(|trunk| lists(&trunk.numbers, &target.user));
         let called = if is_listed || to.user.is_empty() { target.user } else { to.user };
@@ -129,7 +131,8 @@ impl Gateway {
                 return Err(Refusal::Status(403, format!("wrong user name or password for {}", trunk.sip_trunk_id)));
             }
         }
-        (party.trunk_id, party.may_enter_meetings) = (trunk.sip_trunk_id.clone(), provider.is_some());
+        party.trunk_id = trunk.sip_trunk_id.clone();
+        party.may_enter_meetings = provider.is_some();
         Ok((trunk, provider.map_or(credentials, |provider| provider.credentials())))
     }
 
@@ -166,8 +169,8 @@ impl Gateway {
         };
         party.attributes = options.attributes(&invite.headers);
         party.attributes.insert("sip.callIDFull".into(), invite.call_id().into());
-        let (claims, now) =
-            (rule.filter(|rule| room_and_pin(rule).1.is_empty()).map(|rule| party.claims_by_rule(&rule)), clock::now());
+        let claims = rule.filter(|rule| room_and_pin(rule).1.is_empty()).map(|rule| party.claims_by_rule(&rule));
+        let now = clock::now();
         let mut dialog = Dialog::idle(
             tag.into(),
             self.local(from.transport),

@@ -139,7 +139,8 @@ mod tests {
 
     #[test]
     fn targets_follow_their_priority_and_then_their_weight() {
-        let (mut answer, mut random) = (Packet::new_reply(1), StdRng::seed_from_u64(1));
+        let mut answer = Packet::new_reply(1);
+        let mut random = StdRng::seed_from_u64(1);
         for (host, priority, weight) in [("spare", 20, 900), ("small", 10, 25), ("large", 10, 75)] {
             let srv = SRV { priority, weight, port: 5_060, target: Name::new_unchecked(host) };
             answer.answers.push(ResourceRecord::new(Name::new_unchecked("test"), CLASS::IN, 60, RData::SRV(srv)));
@@ -151,7 +152,8 @@ mod tests {
 
     #[test]
     fn last_answer_outlasts_an_outage_which_is_reported_once() {
-        let (mut answers, one) = (SrvAnswers::default(), vec![("up.test".to_owned(), 5_060)]);
+        let mut answers = SrvAnswers::default();
+        let one = vec![("up.test".to_owned(), 5_060)];
         let outcomes = [Some(one), None, None, Some(Vec::new()), None].map(|found| {
             let (targets, error) = answers.update("test", found.ok_or(io::ErrorKind::TimedOut.into()));
             (targets.len(), error.is_some())

@@ -47,7 +47,8 @@ mod tests {
             (&[5, 6, 9, NEVER, NEVER], true),
         ];
         for (silent_from_s, is_cut_off) in cases {
-            let (mut reach, start) = (Reach::new(), starling_runtime::clock::now());
+            let mut reach = Reach::new();
+            let start = starling_runtime::clock::now();
             for second in 0..600 {
                 reach.update(
                     silent_from_s.iter().map(|from| second < *from).enumerate(),

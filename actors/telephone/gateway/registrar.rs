@@ -69,9 +69,11 @@ impl Gateway {
         let mut registration = Registration::new(account, provider.credentials(), self.local(provider.transport));
         let mut inbox = self.open_inbox(&registration.tag, None);
         let is_ours = || provider.register && self.rank(&provider).first() == Some(&self.shared.me);
-        let (mut registrar, mut failures) = (None::<Peer>, 0);
+        let mut registrar = None::<Peer>;
+        let mut failures = 0;
         loop {
-            let (was_ours, servers) = (is_ours(), self.resolve(&next_hop, provider.transport).await);
+            let was_ours = is_ours();
+            let servers = self.resolve(&next_hop, provider.transport).await;
             if let Ok(servers) = &servers {
                 self.accounts.lock().entry(provider.name.clone()).or_default().servers =
                     [servers, registrar.as_slice()].concat();

@@ -50,9 +50,12 @@ const fn is_reached(member: &Member) -> bool {
 
 impl Gateway {
     pub(super) async fn watch_cluster(self: Arc<Self>) {
-        let (mut views, mut changes) = (self.shared.rooms.view(), self.shared.calls.changes());
-        let (mut served_at, mut hosted_at) = (self.started, self.started);
-        let (mut tried, mut reach) = (BTreeSet::new(), Reach::new());
+        let mut views = self.shared.rooms.view();
+        let mut changes = self.shared.calls.changes();
+        let mut served_at = self.started;
+        let mut hosted_at = self.started;
+        let mut tried = BTreeSet::new();
+        let mut reach = Reach::new();
         loop {
             let view = Arc::clone(&views.borrow_and_update());
             self.note_majority(&view);
@@ -92,8 +95,8 @@ impl Gateway {
     }
 
     fn release_calls(&self, view: &View, offers: bool) {
-        let (table, share) =
-            (self.shared.calls.table(), OFFERS_AT_ONCE as f64 / self.call_count().max(OFFERS_AT_ONCE) as f64);
+        let table = self.shared.calls.table();
+        let share = OFFERS_AT_ONCE as f64 / self.call_count().max(OFFERS_AT_ONCE) as f64;
         self.send_to_calls(|id, epoch| {
             let entry = table.entry(id)?;
             if (entry.epoch, &entry.node) > (epoch, &view.me) {
@@ -164,7 +167,9 @@ impl Gateway {
 
     async fn continue_call(self: &Arc<Self>, entry: CallEntry, cause: Cause) -> Result<(), String> {
         let Record { party, options, dialog, seat, received } = *entry.record.ok_or("the call was not established")?;
-        let (sockets, local, now) = (self.open_media()?, self.local(dialog.peer.transport), clock::now());
+        let sockets = self.open_media()?;
+        let local = self.local(dialog.peer.transport);
+        let now = clock::now();
         let (label, time) = if cause == Cause::Drain { ("drain", TRIAL_TIME) } else { ("failure", FAILURE_TRIAL_TIME) };
         tracing::info!(call = entry.summary.id, from = %entry.node, cause = label, "taking a telephone call over");
         metrics::counter!("starling_telephone_takeovers_total", "cause" => label).increment(1);
@@ -172,8 +177,10 @@ impl Gateway {
         let mut call = Call::new(dialog, party, options, Arc::clone(&self.equipment), clock::calendar());
         call.restore(entry.summary, seat, received, now);
         call.custody = Custody::Trial { until: now + time, is_last: cause == Cause::Death };
-        let ((reply, result), mut actor) = (oneshot::channel(), CallActor::new(self, call, sockets));
-        (actor.epoch, actor.adoption) = (entry.epoch + 1, Some(reply));
+        let (reply, result) = oneshot::channel();
+        let mut actor = CallActor::new(self, call, sockets);
+        actor.epoch = entry.epoch + 1;
+        actor.adoption = Some(reply);
         actor.spawn();
         result.await.map_err(|_| "the other node has stopped")?
     }

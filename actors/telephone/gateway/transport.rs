@@ -82,7 +82,8 @@ impl Gateway {
         } else if message.status.is_none() {
             let (sender, outgoing) = mpsc::channel(WAITING_MESSAGES_MAX);
             let _ = open.entry((to.transport, to.address)).or_insert(sender).try_send(message.clone());
-            let (gateway, peer) = (Arc::clone(self), Peer { source: to.address, ..to.clone() });
+            let gateway = Arc::clone(self);
+            let peer = Peer { source: to.address, ..to.clone() };
             self.threads
                 .sip
                 .spawn(async move { gateway.run_connection(&peer, gateway.connect(&peer), outgoing, None).await });
@@ -126,8 +127,9 @@ impl Gateway {
                 continue;
             }
             let peer = Peer::new(if tls.is_some() { Transport::Tls } else { Transport::Tcp }, source);
-            let ((sender, outgoing), gateway, tls) =
-                (mpsc::channel(WAITING_MESSAGES_MAX), Arc::clone(&self), tls.clone());
+            let (sender, outgoing) = mpsc::channel(WAITING_MESSAGES_MAX);
+            let gateway = Arc::clone(&self);
+            let tls = tls.clone();
             open.insert((peer.transport, source), sender);
             let handshake = async move {
                 stream.set_nodelay(true)?;
@@ -167,7 +169,9 @@ impl Gateway {
         outgoing: &mut mpsc::Receiver<Message>,
         mut stranger: Option<Arc<()>>,
     ) -> io::Result<std::convert::Infallible> {
-        let (mut received, mut chunk, opened) = (Vec::new(), vec![0; 4_096], clock::now());
+        let mut received = Vec::new();
+        let mut chunk = vec![0; 4_096];
+        let opened = clock::now();
         loop {
             let bytes = tokio::select! {
                 biased;

@@ -41,7 +41,8 @@ mod tests {
 
     #[test]
     fn one_number_locks_only_itself_out() {
-        let (mut pins, now) = (WrongPins::default(), clock::now());
+        let mut pins = WrongPins::default();
+        let now = clock::now();
         assert_eq!((0..100).filter(|_| pins.attempt("a", "1", true, now).is_ok()).count(), 15);
         assert!(pins.attempt("a", "1", false, now).unwrap_err().contains("this number"));
         assert_eq!(pins.attempt("a", "2", false, now), Ok(()));
@@ -50,7 +51,8 @@ mod tests {
 
     #[test]
     fn changing_numbers_lock_only_their_trunk() {
-        let (mut pins, now) = (WrongPins::default(), clock::now());
+        let mut pins = WrongPins::default();
+        let now = clock::now();
         assert_eq!((0..100).filter(|number| pins.attempt("a", &number.to_string(), true, now).is_ok()).count(), 30);
         assert!(pins.attempt("a", "100", false, now).unwrap_err().contains("the trunk"));
         assert_eq!(pins.attempt("b", "100", false, now), Ok(()));

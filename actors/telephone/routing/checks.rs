@@ -74,7 +74,8 @@ impl RoutingTable {
 
     fn check_rule(&self, rule: &lk::SipDispatchRuleInfo, settings: &Settings) -> Result<()> {
         let kind = rule.rule.as_ref().and_then(|it| it.rule.as_ref()).ok_or_else(|| invalid("rule is missing"))?;
-        let ((room, pin), limits) = (room_and_pin(rule), settings.limits.get());
+        let (room, pin) = room_and_pin(rule);
+        let limits = settings.limits.get();
         require(!room.is_empty() || !matches!(kind, Rule::DispatchRuleDirect(_)), "room_name is missing")?;
         require(
             pin.len() <= PIN_DIGITS_MAX && pin.bytes().all(|it| it.is_ascii_digit()),

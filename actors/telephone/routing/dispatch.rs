@@ -96,7 +96,8 @@ pub(crate) fn room_and_pin(rule: &lk::SipDispatchRuleInfo) -> (&str, &str) {
 impl Party {
     /// The participant as LiveKit names it.
     pub(crate) fn claims(&self, room: String, hides_number: bool) -> Claims {
-        let (mut attributes, now_s) = (self.attributes.clone(), clock::calendar().unix_ms / 1_000);
+        let mut attributes = self.attributes.clone();
+        let now_s = clock::calendar().unix_ms / 1_000;
         let known = [
             ("callID", &self.call_id),
             ("trunkID", &self.trunk_id),

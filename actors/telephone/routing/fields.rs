@@ -35,7 +35,8 @@ pub(crate) fn check_headers(
 
 /// The policy and the media timeout. Each layer is a configuration with the deprecated field for encryption, and overrides those before it.
 pub(crate) fn media(layers: &[(&Option<lk::SipMediaConfig>, i32)]) -> Result<(MediaPolicy, Option<Duration>)> {
-    let (mut policy, mut timeout) = (MediaPolicy { codecs: Codec::ALL.into(), encryption: Encryption::Disable }, None);
+    let mut policy = MediaPolicy { codecs: Codec::ALL.into(), encryption: Encryption::Disable };
+    let mut timeout = None;
     for &(config, deprecated) in layers {
         let config = config.clone().unwrap_or_default();
         policy.encryption =

@@ -94,8 +94,9 @@ impl Routing {
     /// `CreateSIPInboundTrunk`.
     pub async fn create_inbound(&self, request: lk::CreateSipInboundTrunkRequest) -> Result<lk::SipInboundTrunkInfo> {
         let mut trunk = request.trunk.ok_or_else(|| invalid("trunk is missing"))?;
-        (trunk.sip_trunk_id, trunk.created_at, trunk.updated_at) =
-            (new_id(&trunk.sip_trunk_id, TRUNK_PREFIX)?, now(), now());
+        trunk.sip_trunk_id = new_id(&trunk.sip_trunk_id, TRUNK_PREFIX)?;
+        trunk.created_at = now();
+        trunk.updated_at = now();
         self.store(&trunk.sip_trunk_id, Some(Item::Inbound(trunk.clone().into()))).await.map(|()| trunk)
     }
 
@@ -105,8 +106,9 @@ impl Routing {
         request: lk::CreateSipOutboundTrunkRequest,
     ) -> Result<lk::SipOutboundTrunkInfo> {
         let mut trunk = request.trunk.ok_or_else(|| invalid("trunk is missing"))?;
-        (trunk.sip_trunk_id, trunk.created_at, trunk.updated_at) =
-            (new_id(&trunk.sip_trunk_id, TRUNK_PREFIX)?, now(), now());
+        trunk.sip_trunk_id = new_id(&trunk.sip_trunk_id, TRUNK_PREFIX)?;
+        trunk.created_at = now();
+        trunk.updated_at = now();
         self.store(&trunk.sip_trunk_id, Some(Item::Outbound(trunk.clone().into()))).await.map(|()| trunk)
     }
 
@@ -124,8 +126,9 @@ impl Routing {
             room_config: request.room_config,
             ..Default::default()
         });
-        (rule.sip_dispatch_rule_id, rule.created_at, rule.updated_at) =
-            (new_id(&rule.sip_dispatch_rule_id, "SDR_")?, now(), now());
+        rule.sip_dispatch_rule_id = new_id(&rule.sip_dispatch_rule_id, "SDR_")?;
+        rule.created_at = now();
+        rule.updated_at = now();
         self.store(&rule.sip_dispatch_rule_id, Some(Item::Rule(rule.clone().into()))).await.map(|()| rule)
     }
 

@@ -77,7 +77,8 @@ impl WebhookSender {
         webhooks: Arc<Webhooks>,
         report_to_room: ReportToRoom,
     ) -> Arc<Self> {
-        let (config, messages) = (LiveSetting::new(config), webhooks.queue.take_receiver());
+        let config = LiveSetting::new(config);
+        let messages = webhooks.queue.take_receiver();
         let sender = Arc::new(Self {
             client: DeliveryClient::new(config.clone(), keys.clone(), guarded),
             config,
@@ -230,7 +231,8 @@ impl WebhookSender {
         };
         let dropped = self.queues.lock().entry(key.clone()).or_insert_with(start).push(entry);
         for entry in dropped {
-            let (url, room) = (loggable(&key.receiver.url), &key.room_name);
+            let url = loggable(&key.receiver.url);
+            let room = &key.room_name;
             tracing::warn!(url, room, id = entry.event.id, "a webhook is dropped: too many wait for the receiver");
             metrics::counter!("starling_webhooks_dropped_total").increment(1);
             self.report_done(&entry, &key.receiver.url);

@@ -239,7 +239,8 @@ impl Queue {
         let entry = self.entries.remove(at)?;
         self.bytes -= entry.event.body.len();
         if at == 0 {
-            (self.retry_at, self.stuck_at) = (None, None);
+            self.retry_at = None;
+            self.stuck_at = None;
         }
         Some(entry)
     }
@@ -262,7 +263,8 @@ mod tests {
 
     /// Sends events to a receiver that fails by id and second. Returns each event's end with its second; `!` = set aside.
     fn play(ids: &[&str], receiver: impl Fn(&str, u64) -> Option<Failure>) -> Vec<String> {
-        let ((mut queue, start), mut ends) = (queue(ids), Vec::new());
+        let (mut queue, start) = queue(ids);
+        let mut ends = Vec::new();
         let mut now = start;
         while let Some(step) = queue.next(now) {
             let second = (now - start).as_secs();

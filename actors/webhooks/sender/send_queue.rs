@@ -15,14 +15,16 @@ const AGE_MAX_S: i64 = 3_600;
 impl WebhookSender {
     /// Sends a queue until it is empty.
     pub(super) async fn send_queue(self: Arc<Self>, key: QueueKey) {
-        let (url, mut awaited_nodes) = (loggable(&key.receiver.url), Vec::new());
+        let url = loggable(&key.receiver.url);
+        let mut awaited_nodes = Vec::new();
         while let Some(step) = self.next(&key) {
             let pause = self.webhooks.outbox().pause(clock::now());
             match pause.map_or(step, Step::WaitUntil) {
                 Step::WaitUntil(at) => tokio::time::sleep_until(at.into()).await,
                 Step::Send(entry) => {
                     if self.is_in_order(&key, &entry, &mut awaited_nodes).await {
-                        let (event, id) = (&entry.event.name, &entry.event.id);
+                        let event = &entry.event.name;
+                        let id = &entry.event.id;
                         let span = tracing::warn_span!("webhook", url, room = key.room_name, event, id);
                         self.send(&key, &entry).instrument(span).await;
                     }
@@ -50,7 +52,8 @@ impl WebhookSender {
         if !entry.awaits_other_nodes {
             return true;
         }
-        let (room_name, url) = (key.room_name.clone(), key.receiver.url.clone());
+        let room_name = key.room_name.clone();
+        let url = key.receiver.url.clone();
         let (created_ms, stage) = entry.event.rank();
         let query = OrderQuery { room_name, url, created_ms, stage, at_ms: entry.event.at_ms };
         let earlier = match self.is_expired(entry) {
@@ -62,7 +65,8 @@ impl WebhookSender {
     }
 
     async fn send(self: &Arc<Self>, key: &QueueKey, entry: &Entry) {
-        let (id, url) = (&entry.event.id, &key.receiver.url);
+        let id = &entry.event.id;
+        let url = &key.receiver.url;
         let done = if entry.event.urls.contains(url) {
             match self.client.attempt(&key.receiver, &entry.event).await {
                 Attempt::Accepted => {

@@ -73,16 +73,20 @@ impl Cluster {
 
     pub(super) fn measure(&mut self) -> Result<Column, String> {
         self.run(70 * SECOND);
-        let (datagrams, bytes, cpu) = (self.net.datagrams, self.net.bytes, cpu_time(std::process::id()));
+        let datagrams = self.net.datagrams;
+        let bytes = self.net.bytes;
+        let cpu = cpu_time(std::process::id());
         self.run(IDLE);
         let rate = |amount: f64| amount / IDLE.as_secs_f64() / self.net.living().count() as f64;
         let cpu = 100.0 * rate((cpu_time(std::process::id()) - cpu).as_secs_f64());
-        let (datagrams, bytes) = (rate((self.net.datagrams - datagrams) as f64), rate((self.net.bytes - bytes) as f64));
+        let datagrams = rate((self.net.datagrams - datagrams) as f64);
+        let bytes = rate((self.net.bytes - bytes) as f64);
         let ended = self.net.living().map(|node| self.net.nodes[node].membership.ended_members()).max().unwrap_or(0);
         let view = self.roster.view();
         let dead = view.members.values().filter(|member| member.state == MemberState::Dead).count();
         let listed = format!("{} living, {dead} dead, {} in all", view.living().count(), view.members.len());
-        let (killed, lost) = (self.lose(true)?, self.lose(false)?);
+        let killed = self.lose(true)?;
+        let lost = self.lose(false)?;
         Ok(vec![
             ("membership of an idle node", format!("{datagrams:.1} datagrams/s, {bytes:.0} B/s, {cpu:.3} % of a core")),
             ("ended members in foca's table, at most", ended.to_string()),
@@ -95,7 +99,8 @@ impl Cluster {
 
     /// Adds one node.
     pub(super) fn join(&mut self) -> Result<Join, String> {
-        let (at, node) = (self.net.now, self.net.add());
+        let at = self.net.now;
+        let node = self.net.add();
         let member = self.net.nodes[node].membership.me().clone();
         self.net.run(5 * SECOND);
         let is_join = |change: &MembershipChange| matches!(change, MembershipChange::Up { id, .. } if *id == member);
@@ -110,7 +115,8 @@ impl Cluster {
     fn lose(&mut self, is_refused: bool) -> Result<Vec<Duration>, String> {
         let mut times = Vec::new();
         for node in self.net.living().skip(SEEDS).take(LOSSES).collect::<Vec<_>>() {
-            let (id, began) = (self.net.nodes[node].membership.me().clone(), self.net.now);
+            let id = self.net.nodes[node].membership.me().clone();
+            let began = self.net.now;
             self.net.kill(node);
             if is_refused {
                 self.net.at(0, |membership, now| membership.down_hint(&id, now));

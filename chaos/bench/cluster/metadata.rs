@@ -52,7 +52,9 @@ pub(super) async fn measure(nodes: usize) -> Result<Column, Box<dyn Error>> {
     let key = (member(0, 0), address(0));
     let arrived = await_all(&gossips[1..], |table| table.get(&key).and_then(Option::as_ref) == Some(&changed)).await?;
 
-    let (bytes, cpu, began) = (wires.bytes.load(Relaxed), cpu_time(std::process::id()), Instant::now());
+    let bytes = wires.bytes.load(Relaxed);
+    let cpu = cpu_time(std::process::id());
+    let began = Instant::now();
     sleep(METADATA_GOSSIP_INTERVAL).await;
     let rate = |amount: f64| amount / began.elapsed().as_secs_f64() / nodes as f64;
     let cpu = 100.0 * rate((cpu_time(std::process::id()) - cpu).as_secs_f64());

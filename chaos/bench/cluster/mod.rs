@@ -58,7 +58,8 @@ pub(crate) fn run(arguments: &ClusterArguments) -> Result<(), Box<dyn Error>> {
 
 /// Runs the simulation and prints the results.
 pub(crate) fn simulate(arguments: &SimulationArguments) -> Result<(), Box<dyn Error>> {
-    let (nodes, replaced) = (usize::from(arguments.nodes), usize::from(arguments.replaced));
+    let nodes = usize::from(arguments.nodes);
+    let replaced = usize::from(arguments.replaced);
     if arguments.metadata {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         print_table(&[(

@@ -33,7 +33,8 @@ impl Queue {
 
 /// Creates rooms from the moment at which all nodes have the new member, and again three seconds later.
 pub(super) fn measure(join: &Join) -> Result<Column, String> {
-    let (mut queue, before): (_, Vec<&MemberId>) = (Queue::default(), join.seen_at.keys().collect());
+    let mut queue = Queue::default();
+    let before: Vec<&MemberId> = join.seen_at.keys().collect();
     let after: Vec<&MemberId> = before.iter().copied().chain([&join.member]).collect();
     for (id, at) in &join.seen_at {
         queue.push(join.at - 2 * SETTLE_WINDOW, id, Input::View(view(id, &before)));
@@ -44,8 +45,10 @@ pub(super) fn measure(join: &Join) -> Result<Column, String> {
     let mut began = Vec::new();
     for start in [seen_at, seen_at + Duration::from_secs(3)] {
         for (number, asker) in (0..ROOMS).zip(before.iter().cycle()) {
-            let (request, at) = (began.len() as u64, start + SETTLE_WINDOW / 2 * number / ROOMS);
-            let (room, hints) = (format!("room-{request}"), RoomHints::default());
+            let request = began.len() as u64;
+            let at = start + SETTLE_WINDOW / 2 * number / ROOMS;
+            let room = format!("room-{request}");
+            let hints = RoomHints::default();
             queue.push(at, asker, Input::Locate { request, room, create: true, hints, failed_host: None });
             began.push(at);
         }
@@ -62,7 +65,8 @@ pub(super) fn measure(join: &Join) -> Result<Column, String> {
 /// Runs until all requests are answered, and returns their durations.
 fn run(mut queue: Queue, began: &[Instant], end: Instant) -> Result<Vec<Duration>, String> {
     let mut cores: BTreeMap<MemberId, (PlacementCore, Option<Instant>)> = BTreeMap::new();
-    let (mut times, mut effects) = (BTreeMap::new(), Vec::new());
+    let mut times = BTreeMap::new();
+    let mut effects = Vec::new();
     while times.len() < began.len() {
         let next = queue.inputs.pop_first().filter(|((now, _), _)| *now < end);
         let ((now, seed), (id, input)) = next.ok_or("a room was not placed")?;

@@ -29,20 +29,23 @@ pub(super) async fn measure(binary: &Path, folder: &Path, nodes: usize) -> Resul
     let mut testbed = start(binary, folder, nodes).await?;
     sleep(SETTLE).await;
     let pids: Vec<u32> = testbed.nodes.iter().filter_map(Node::pid).collect();
-    let (before, began): (Vec<Duration>, _) = (pids.iter().copied().map(cpu_time).collect(), Instant::now());
+    let before: Vec<Duration> = pids.iter().copied().map(cpu_time).collect();
+    let began = Instant::now();
     sleep(IDLE).await;
     let percent = |(pid, before): (&u32, &Duration)| {
         100.0 * cpu_time(*pid).saturating_sub(*before).div_duration_f64(began.elapsed())
     };
     let cpu: Vec<f64> = pids.iter().zip(&before).map(percent).collect();
-    let (mean, most) = (cpu.iter().sum::<f64>() / nodes as f64, cpu.iter().copied().fold(0.0, f64::max));
+    let mean = cpu.iter().sum::<f64>() / nodes as f64;
+    let most = cpu.iter().copied().fold(0.0, f64::max);
     let memory_mb = pids.iter().map(|pid| usage(*pid).rss_kb).sum::<u64>() / nodes as u64 / 1_024;
     testbed.await_agreement(TIMEOUT).await?;
     let killed = lose_last(&mut testbed, Signal::Kill).await?;
     let frozen = lose_last(&mut testbed, Signal::Pause).await?;
     let mut created = Vec::new();
     for (number, node) in testbed.nodes.iter().cycle().take(ROOMS).enumerate() {
-        let (body, began) = (json!({ "name": format!("room-{number}") }), Instant::now());
+        let body = json!({ "name": format!("room-{number}") });
+        let began = Instant::now();
         call_room_service(&node.http(), "CreateRoom", &body, TIMEOUT).await?;
         created.push(began.elapsed());
     }
@@ -56,7 +59,8 @@ pub(super) async fn measure(binary: &Path, folder: &Path, nodes: usize) -> Resul
 }
 
 async fn start(binary: &Path, folder: &Path, nodes: usize) -> Result<Testbed, Box<dyn Error>> {
-    let (binary, folder) = (std::path::absolute(binary)?, folder.into());
+    let binary = std::path::absolute(binary)?;
+    let folder = folder.into();
     let options =
         TestbedOptions { binary, folder, nodes: 0, has_network: false, has_clocks: false, settings: Vec::new() };
     let mut testbed = Testbed::open(options.clone())?;
@@ -78,7 +82,8 @@ async fn lose_last(testbed: &mut Testbed, signal: Signal) -> Result<Vec<Duration
     let lost_ms = testbed.clock.now_ms();
     lost.signal(signal);
     sleep(DETECTION).await;
-    let (query, mut times) = (format!("events?kind=member&node={}", lost.name), Vec::new());
+    let query = format!("events?kind=member&node={}", lost.name);
+    let mut times = Vec::new();
     for node in testbed.nodes.iter().step_by(testbed.nodes.len().div_ceil(WITNESSES)) {
         let journal = get_admin(&node.http(), &query, TIMEOUT).await?;
         let death = journal["events"].as_array().into_iter().flatten().rfind(|event| event["action"] == "dead");

@@ -27,8 +27,8 @@ pub(crate) fn room_sid(answer: RoomAnswer) -> Option<String> {
 
 fn packet(number: u64, to: &[&str]) -> Blob {
     let user = lk::UserPacket { payload: number.to_be_bytes().to_vec(), ..Default::default() };
-    let (value, destination_identities) =
-        (Some(lk::data_packet::Value::User(user)), to.iter().map(|to| (*to).to_owned()).collect());
+    let value = Some(lk::data_packet::Value::User(user));
+    let destination_identities = to.iter().map(|to| (*to).to_owned()).collect();
     Blob::of(&lk::DataPacket { value, destination_identities, ..Default::default() })
 }
 

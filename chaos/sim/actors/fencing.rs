@@ -91,7 +91,8 @@ impl Connections {
     /// A node without connections.
     #[must_use]
     pub(crate) fn new(me: MemberId, bug: Option<FencingBug>) -> Self {
-        let (store, witness) = (CheckpointStore::default(), Witness::default());
+        let store = CheckpointStore::default();
+        let witness = Witness::default();
         Self { me, bug, numbers: 0, store, witness, hosting: None, takeover: None, messages: Vec::new() }
     }
 
@@ -140,7 +141,8 @@ impl Connections {
 
     /// The room has ended at this node.
     pub(crate) fn close(&mut self) {
-        (self.hosting, self.takeover) = (None, None);
+        self.hosting = None;
+        self.takeover = None;
     }
 
     /// Sets the standby and the witness that this node's view suggests.
@@ -172,7 +174,8 @@ impl Connections {
         }
         hosting.serial += 1;
         hosting.awaits_ack = true;
-        let (serial, standby) = (hosting.serial, term.standby.clone());
+        let serial = hosting.serial;
+        let standby = term.standby.clone();
         self.send(standby, Content::Store { term, serial, first_index });
     }
 
@@ -187,7 +190,9 @@ impl Connections {
             self.host(first_index);
             return;
         }
-        let (host, term, side) = (claimed.host, claimed.term.number, Side::Standby);
+        let host = claimed.host;
+        let term = claimed.term.number;
+        let side = Side::Standby;
         self.takeover = Some((host.clone(), term, first_index));
         self.send(claimed.term.witness, Content::Decide { host, term, side });
     }
@@ -296,7 +301,9 @@ impl Connections {
                 if self.bug == Some(FencingBug::ReusesReserve) {
                     hosting.reserved.clear();
                 }
-                let (number, host, side) = (term.number, self.me.clone(), Side::Host);
+                let number = term.number;
+                let host = self.me.clone();
+                let side = Side::Host;
                 self.send(term.standby, Content::Discard { term: number });
                 self.send(term.witness, Content::Decide { host, term: number, side });
             }

@@ -162,7 +162,8 @@ impl Room {
     pub(crate) fn client_connected(&mut self, sid: &str, now: Instant) {
         let websocket = self.websocket(self.numbers.next());
         if let Some(session) = self.sessions.get_mut(sid) {
-            (session.lost_at, session.websocket) = (None, websocket.number);
+            session.lost_at = None;
+            session.websocket = websocket.number;
             self.input(RoomInput::WebSocketAttached { sid: sid.into(), websocket }, now);
         }
     }
@@ -174,8 +175,8 @@ impl Room {
     }
 
     fn join(&mut self, identity: &str, resumes: Option<&str>, routing: Routing, caller: Caller, now: Instant) {
-        let (join, number) =
-            (Box::new(join(public_name(self.core.room().name()), identity, resumes, routing)), self.register(caller));
+        let join = Box::new(join(public_name(self.core.room().name()), identity, resumes, routing));
+        let number = self.register(caller);
         self.core.handle(RoomInput::Join { join, websocket: self.websocket(number) }, now);
     }
 
@@ -239,7 +240,8 @@ impl Room {
         session.record.tracks.extend(tracks.iter().map(track_record));
         session.published.extend(tracks.iter().map(|track| (track.info.sid.clone(), track.key)));
         session.record_number += 1;
-        let (number, record) = (session.record_number, Box::new(session.record.clone()));
+        let number = session.record_number;
+        let record = Box::new(session.record.clone());
         if self.core.replicates() {
             session.output_commit.wait_for(number, now);
         }

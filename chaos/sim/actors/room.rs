@@ -49,8 +49,10 @@ impl RoomKind {
     pub(crate) fn new(start: Instant, grace_s: u32, empty_s: u32, plan: &Plan) -> Self {
         let mut config = RoomsConfig::new(Arc::new(NoSigner));
         config.reconnect_grace_s = grace_s;
-        (config.room.subroom_size, config.room.listed_max) = (plan.subroom_size, plan.listed_max);
-        (config.room.defaults.empty_timeout_s, config.room.defaults.departure_timeout_s) = (empty_s, empty_s);
+        config.room.subroom_size = plan.subroom_size;
+        config.room.listed_max = plan.listed_max;
+        config.room.defaults.empty_timeout_s = empty_s;
+        config.room.defaults.departure_timeout_s = empty_s;
         Self { config: Arc::new(config), start }
     }
 
@@ -281,7 +283,8 @@ impl Room {
                 *is_rebuilt |= *sid == start.info.sid;
             }
         }
-        let (output_commit, peer) = (OutputCommit::default(), self.numbers.peer());
+        let output_commit = OutputCommit::default();
+        let peer = self.numbers.peer();
         if lost_at.is_none() {
             // Before the end of the session that this one replaces.
             self.outputs.insert(0, Output::Started { sid: start.info.sid.clone(), identity: start.info.identity });
@@ -304,7 +307,8 @@ impl Room {
         let Some(session) = self.sessions.get_mut(sid) else { return };
         match message {
             ToEndpoint::ReplaceRecord(start) if session.lost_at.is_some() => {
-                (session.record, session.published) = (start.record, start.tracks)
+                session.record = start.record;
+                session.published = start.tracks;
             }
             ToEndpoint::Leave { reason, action } => session.leave = Some((reason, action)),
             message if self.kind.config.room.subroom_size > 0 => session.roster.receive(message),
@@ -314,7 +318,8 @@ impl Room {
 
     fn resume_session(&mut self, sid: &str, websocket: u64, resume: Resume, now: Instant) {
         if let Some(session) = self.sessions.get_mut(sid) {
-            (session.lost_at, session.websocket) = (None, websocket);
+            session.lost_at = None;
+            session.websocket = websocket;
             session.roster.received = resume.updates;
         }
         if let Some(Caller::Resume { tracks, is_rebuilt, .. }) = self.callers.get(&websocket) {

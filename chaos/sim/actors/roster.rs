@@ -30,7 +30,8 @@ impl Roster {
 
     /// The room and its participants by identity. Like LiveKit's SDKs, this ignores an update with a lower version.
     pub(crate) fn decoded(&self) -> (lk::Room, BTreeMap<String, lk::ParticipantInfo>) {
-        let (mut room, mut participants) = (None, BTreeMap::<String, lk::ParticipantInfo>::new());
+        let mut room = None;
+        let mut participants = BTreeMap::<String, lk::ParticipantInfo>::new();
         for message in self.received.iter().filter_map(EncodedResponse::message) {
             let (new_room, infos) = match message {
                 signal::Message::Join(join) => (join.room, join.other_participants),

@@ -68,7 +68,9 @@ impl World {
 
     /// A node crashes: its acknowledged changes have to exist at another node.
     pub(crate) fn judge_death(&mut self, node: usize) {
-        let (now, member, is_split) = (self.now, self.nodes[node].member(), self.was_split_since(self.now));
+        let now = self.now;
+        let member = self.nodes[node].member();
+        let is_split = self.was_split_since(self.now);
         let rooms: BTreeSet<String> = self.acknowledged.iter().map(|change| change.room.clone()).collect();
         let mut lost = None;
         for room in rooms {
@@ -157,7 +159,8 @@ impl World {
             return;
         };
         let of_it = self.acknowledged.iter().filter(|change| change.room == room && frozen.has(&change.fact));
-        let (mut missing, mut judged) = (None, 0);
+        let mut missing = None;
+        let mut judged = 0;
         for change in of_it {
             judged += 1;
             if !found.has(&change.fact) {
@@ -172,7 +175,8 @@ impl World {
 
     /// At the end every acknowledged change has to be in its room.
     pub(crate) fn judge_acknowledged(&mut self) {
-        let (mut missing, mut documents) = (None, BTreeMap::new());
+        let mut missing = None;
+        let mut documents = BTreeMap::new();
         for change in self.acknowledged.iter().filter(|change| change.is_acknowledged && !change.is_exempt) {
             let host = || self.nodes.iter().find_map(|node| node.rooms.get(&change.room));
             let document = documents.entry(&change.room).or_insert_with(|| host().map(|actor| actor.core.document()));

@@ -18,7 +18,8 @@ impl World {
     pub(crate) fn judge_answer(&mut self, application: usize, answer: RoomAnswer) {
         self.report.calls_answered += 1;
         let Some(call) = &self.applications[application].call else { return };
-        let (caller, room) = (call.node, self.applications[application].room.clone());
+        let caller = call.node;
+        let room = self.applications[application].room.clone();
         if answer == RoomAnswer::Nothing {
             self.narrate(format_args!("node {caller} answers that {room} does not exist"));
             if self.could_find(caller, &room) {
@@ -77,7 +78,8 @@ impl World {
         if !matches!(call.call, RoomCall::SendData { .. }) {
             return;
         }
-        let (room, number) = (&known.room, call.number);
+        let room = &known.room;
+        let number = call.number;
         // Two hosts of one room may both apply a call.
         let had_two_hosts = self.conflicts_at.get(room).is_some_and(|at| *at >= call.started_at);
         let times = actor.core.document().count_message(number);

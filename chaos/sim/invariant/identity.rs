@@ -16,7 +16,8 @@ impl World {
     pub(crate) fn judge_refused(&mut self, client: usize, host: usize) {
         let one = &self.clients[client];
         let Some(sid) = one.session.sid.clone() else { return };
-        let (room, root) = (one.session.part.clone(), one.room.clone());
+        let room = one.session.part.clone();
+        let root = one.room.clone();
         self.report.lost_sessions += 1;
         let knows = |node: &usize| {
             let documents = self.documents_at(*node, &room);
@@ -37,7 +38,8 @@ impl World {
         }
         let holder = (0..self.nodes.len()).filter(within_reach).find(knows);
         if let Some(holder) = holder {
-            let (at, holder) = (self.nodes[host].member(), self.nodes[holder].member());
+            let at = self.nodes[host].member();
+            let holder = self.nodes[holder].member();
             self.report_violation(BrokenInvariant::SidChanged(format!(
                 "{room} at {at} has no session {sid}, {holder} has it"
             )));

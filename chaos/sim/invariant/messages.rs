@@ -13,7 +13,8 @@ const DELIVERY_MS: u64 = 1_000;
 impl World {
     /// A client sends its next message: everybody else in the room is owed it.
     pub(crate) fn owe_message(&mut self, client: usize, sid: &str) {
-        let (room, sequence) = (self.clients[client].room.clone(), self.clients[client].session.sent);
+        let room = self.clients[client].room.clone();
+        let sequence = self.clients[client].session.sent;
         self.trace(format_args!("client {client} sends {sequence} of {sid}"));
         let sessions = self.clients.iter_mut().filter(|other| other.room == room).map(|other| &mut other.session);
         for session in sessions.filter(|session| session.sid.as_ref().is_some_and(|own| own != sid)) {

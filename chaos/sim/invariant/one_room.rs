@@ -45,7 +45,8 @@ impl World {
         let differs = |why: String| BrokenInvariant::PartsDiffer(format!("{room}: {why}"));
         let parts = || self.nodes.iter().flat_map(|node| &node.rooms);
         let (_, root) = parts().find(|(name, _)| *name == room).ok_or_else(|| differs("no root".into()))?;
-        let (root, people) = (root.core.document(), self.people(room));
+        let root = root.core.document();
+        let people = self.people(room);
         let own_infos = people.iter().filter_map(|person| person.part.document().participant(person.sid));
         let everybody: BTreeMap<String, Summary> = own_infos.map(summary).collect();
         let at_root: BTreeMap<String, Summary> = root.participants().map(summary).collect();
@@ -70,7 +71,8 @@ impl World {
         let clients = self.clients.iter().enumerate().filter(|(_, client)| client.room == room);
         let people = clients.filter_map(|(number, client)| {
             let node = &self.nodes[self.connected_node(number)?];
-            let (sid, part) = (client.session.sid.as_deref()?, &node.rooms.get(&client.part)?.core);
+            let sid = client.session.sid.as_deref()?;
+            let part = &node.rooms.get(&client.part)?.core;
             Some(Person { identity: identity(number), sid, client, host: node.member(), part })
         });
         people.collect()
@@ -86,7 +88,8 @@ impl Person<'_> {
             return Err(format!("{} in {} has {}", self.identity, self.client.part, difference(&seen, everybody)));
         }
         let essence = |room: &lk::Room| (room.sid.clone(), room.metadata.clone(), room.num_participants);
-        let (own, expected) = (essence(&own_room), (room.sid.clone(), room.metadata.clone(), everybody.len() as u32));
+        let own = essence(&own_room);
+        let expected = (room.sid.clone(), room.metadata.clone(), everybody.len() as u32);
         if own != expected {
             return Err(format!(
                 "{} in {} has the room {own:?} instead of {expected:?}",
@@ -98,10 +101,12 @@ impl Person<'_> {
 
     /// Returns the number of tracks of other parts.
     fn check_tracks(&self, people: &[Person<'_>]) -> Result<u64, String> {
-        let (mut expected, mut remote_tracks) = (BTreeMap::new(), 0);
+        let mut expected = BTreeMap::new();
+        let mut remote_tracks = 0;
         for other in people.iter().filter(|other| other.sid != self.sid) {
             for (track, key) in other.part.published(other.sid) {
-                let (source, is_remote) = (self.part.source(*key), other.client.part != self.client.part);
+                let source = self.part.source(*key);
+                let is_remote = other.client.part != self.client.part;
                 if source.map_or(is_remote, |source| *source != other.host) {
                     return Err(format!(
                         "{} takes {track} from {source:?} instead of {}",

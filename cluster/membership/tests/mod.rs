@@ -334,8 +334,8 @@ fn idle_nodes_send_few_datagrams() {
         let before = (net.datagrams, net.bytes);
         net.run(20 * SECOND);
         let per_node_and_second = |count: u64| count as f64 / 20.0 / nodes as f64;
-        let (datagrams, bytes) =
-            (per_node_and_second(net.datagrams - before.0), per_node_and_second(net.bytes - before.1));
+        let datagrams = per_node_and_second(net.datagrams - before.0);
+        let bytes = per_node_and_second(net.bytes - before.1);
         println!(
             "{nodes} idle nodes: {datagrams:.1} datagrams and {bytes:.0} B per second and node, encrypted, with IP and UDP headers"
         );

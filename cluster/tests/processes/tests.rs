@@ -240,7 +240,8 @@ fn gossip_bytes_per_second_of_idle_nodes() {
         for node in &mut nodes {
             node.wait_for_view("all", |view| members_taking_rooms(view) == size);
         }
-        let (quiet, measured) = (Duration::from_secs(5), Duration::from_secs(20));
+        let quiet = Duration::from_secs(5);
+        let measured = Duration::from_secs(20);
         pause(quiet);
         let before = counts(&mut nodes);
         pause(measured);

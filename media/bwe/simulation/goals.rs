@@ -63,7 +63,8 @@ fn line_of_2_mbit_is_calm() {
 fn lines_of_any_rate_have_at_most_one_switch_in_a_minute() {
     let mut missed = Missed::default();
     for seed in 0..12 {
-        let (people, rate) = (2 + seed as usize % 3, 6e5 * 1.2_f64.powi(seed as i32));
+        let people = 2 + seed as usize % 3;
+        let rate = 6e5 * 1.2_f64.powi(seed as i32);
         let mut meeting = Meeting::new(people, 2, Line::shaped(vec![(0, rate)], seed), seed);
         meeting.run(70);
         let report = meeting.report(10, 70);
@@ -169,7 +170,8 @@ fn line_that_falls_to_600_kbit_and_recovers() {
         meeting.run(29);
         let before = meeting.report(10, 29);
         meeting.run(61);
-        let (down, up) = (meeting.report(30, 60), meeting.report(68, 90));
+        let down = meeting.report(30, 60);
+        let up = meeting.report(68, 90);
         missed.check(&format!("falls-before-{people}-{seed}"), &meeting, &before, before.switches == 0);
         // The key frames of several videos have to pass the thin line one after the other.
         let freeze_max = if people == 2 { 400 } else { 600 };

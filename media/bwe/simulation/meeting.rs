@@ -367,7 +367,8 @@ impl Meeting {
             track.temporal = target.map_or(LayerTarget::ALL, |target| target.temporal);
             let choice = target.map(|target| usize::from(target.layer));
             if track.target != choice {
-                (track.target, track.key_requested) = (choice, 0);
+                track.target = choice;
+                track.key_requested = 0;
             }
             if is_overloaded && track.current > track.target {
                 track.before = track.current.take();
@@ -382,7 +383,8 @@ impl Meeting {
 
     /// Reports what happened between two times in seconds.
     pub(super) fn report(&self, from: u64, to: u64) -> Report {
-        let (from, to) = (from * 1_000, to * 1_000);
+        let from = from * 1_000;
+        let to = to * 1_000;
         let within = |at: &u64| (from..to).contains(at);
         let mut frozen: Vec<u64> = Vec::new();
         for track in &self.tracks {

@@ -81,7 +81,8 @@ impl Screen {
         let mut asked = Vec::new();
         for (number, (due, count)) in &mut self.missing {
             if *due <= now && *count < NACKS_MAX {
-                (*due, *count) = (now + NACK_REPEAT, *count + 1);
+                *due = now + NACK_REPEAT;
+                *count += 1;
                 asked.push(*number);
             }
         }

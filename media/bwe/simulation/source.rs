@@ -90,7 +90,8 @@ impl Source {
             let mean = layer.bps / 8_000.0 * FRAME_INTERVAL as f64;
             let mut size = mean * if temporal == 0 { 1.6 } else { 0.8 } * random.random_range(0.7..1.3);
             if key {
-                (layer.key_at, layer.last_key) = (None, now);
+                layer.key_at = None;
+                layer.last_key = now;
                 size = mean * random.random_range(5.0..10.0);
                 layer.debt += size - mean;
             } else {

@@ -184,7 +184,8 @@ mod tests {
 
     #[test]
     fn fragments_around_a_ping_form_one_message_and_leave_no_buffer() {
-        let (mut frames, mut messages) = (Frames::default(), Vec::new());
+        let mut frames = Frames::default();
+        let mut messages = Vec::new();
         for byte in [0x02, 2, 1, 2, 0x89, 1, 9, 0x80, 1, 3] {
             frames.incoming.push(byte);
             messages.extend(frames.next().unwrap());

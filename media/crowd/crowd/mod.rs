@@ -53,7 +53,8 @@ impl Crowd {
             let runtime =
                 tokio::runtime::Builder::new_current_thread().event_interval(TASKS_PER_TURN).enable_all().build()?;
             let (commands, receiver) = mpsc::unbounded_channel();
-            let (identity, entrances) = (Arc::clone(&identity), Arc::clone(entrances));
+            let identity = Arc::clone(&identity);
+            let entrances = Arc::clone(entrances);
             let run = move || runtime.block_on(Worker::new(identity, entrances).run(receiver));
             std::thread::Builder::new().name(format!("people-{number}")).spawn(run)?;
             workers.push(commands);

@@ -45,7 +45,8 @@ impl SignalTask {
     }
 
     async fn serve(&mut self, dial: Dial) -> Result<(), SignalError> {
-        let (entrances, token) = (&self.entrances, &self.token);
+        let entrances = &self.entrances;
+        let token = &self.token;
         // Boxed, so that the task does not keep the memory of the handshake.
         let opening = Box::pin(async move {
             sleep(dial.delay).await;

@@ -48,10 +48,12 @@ impl Inbox {
         for (slot, header) in self.slots.iter_mut().zip(&mut self.headers).take(self.used) {
             slot.vector = libc::iovec { iov_base: slot.bytes.as_mut_ptr().cast(), iov_len: DATAGRAM_BYTES };
             let header = &mut header.msg_hdr;
-            (header.msg_iov, header.msg_iovlen) = (&raw mut slot.vector, 1);
-            (header.msg_name, header.msg_namelen) = ((&raw mut slot.name).cast(), size_of_val(&slot.name) as _);
-            (header.msg_control, header.msg_controllen) =
-                (slot.control.as_mut_ptr().cast(), size_of_val(&slot.control) as _);
+            header.msg_iov = &raw mut slot.vector;
+            header.msg_iovlen = 1;
+            header.msg_name = (&raw mut slot.name).cast();
+            header.msg_namelen = size_of_val(&slot.name) as _;
+            header.msg_control = slot.control.as_mut_ptr().cast();
+            header.msg_controllen = size_of_val(&slot.control) as _;
         }
     }
 }
@@ -79,7 +81,8 @@ impl Socket {
     pub(super) fn open() -> io::Result<Self> {
         let open = |domain| socket2::Socket::new(domain, Type::DGRAM.nonblocking(), None);
         let dual = open(Domain::IPV6).and_then(|socket| socket.set_only_v6(false).map(|()| socket));
-        let (is_dual, socket) = (dual.is_ok(), dual.or_else(|_| open(Domain::IPV4))?);
+        let is_dual = dual.is_ok();
+        let socket = dual.or_else(|_| open(Domain::IPV4))?;
         socket.set_recv_buffer_size(BUFFER_BYTES)?;
         socket.set_send_buffer_size(BUFFER_BYTES)?;
         for option in [libc::SO_TIMESTAMP, libc::SO_RXQ_OVFL] {
@@ -202,15 +205,19 @@ impl Socket {
             for (((message, vector), header), control) in
                 messages.iter().zip(&mut vectors).zip(&mut headers).zip(&mut controls)
             {
-                let (bytes, header) = (&bytes[message.bytes.clone()], &mut header.write(zeroed()).msg_hdr);
+                let bytes = &bytes[message.bytes.clone()];
+                let header = &mut header.write(zeroed()).msg_hdr;
                 header.msg_iov =
                     vector.write(libc::iovec { iov_base: bytes.as_ptr().cast_mut().cast(), iov_len: bytes.len() });
                 header.msg_iovlen = 1;
-                (header.msg_name, header.msg_namelen) = (message.to.as_ptr().cast_mut().cast(), message.to.len());
+                header.msg_name = message.to.as_ptr().cast_mut().cast();
+                header.msg_namelen = message.to.len();
                 if message.datagrams > 1 {
                     let control: *mut libc::cmsghdr = control.as_mut_ptr().cast();
-                    (header.msg_control, header.msg_controllen) = (control.cast(), libc::CMSG_SPACE(2) as _);
-                    ((*control).cmsg_level, (*control).cmsg_type) = (libc::SOL_UDP, libc::UDP_SEGMENT);
+                    header.msg_control = control.cast();
+                    header.msg_controllen = libc::CMSG_SPACE(2) as _;
+                    (*control).cmsg_level = libc::SOL_UDP;
+                    (*control).cmsg_type = libc::UDP_SEGMENT;
                     (*control).cmsg_len = libc::CMSG_LEN(2) as _;
                     libc::CMSG_DATA(control).cast::<u16>().write_unaligned(message.segment as u16);
                 }
@@ -229,13 +236,16 @@ mod tests {
     fn datagrams_of_any_lengths_make_the_round_trip_in_order() {
         let server = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
         server.set_read_timeout(Some(std::time::Duration::from_secs(30))).unwrap();
-        let (address, mut socket, mut outbox) =
-            (server.local_addr().unwrap(), Socket::open().unwrap(), Outbox::default());
+        let address = server.local_addr().unwrap();
+        let mut socket = Socket::open().unwrap();
+        let mut outbox = Outbox::default();
         let lengths = [100; 45].into_iter().chain([60, 60, 90]).chain(1..20);
         let sent: Vec<Vec<u8>> = lengths.zip(0..).map(|(length, number)| vec![number; length]).collect();
         sent.iter().for_each(|datagram| outbox.push(address, datagram));
         socket.send(&outbox);
-        let (mut buffer, mut inbox, mut received) = ([0; 200], Inbox::new(), Vec::new());
+        let mut buffer = [0; 200];
+        let mut inbox = Inbox::new();
+        let mut received = Vec::new();
         for _ in &sent {
             let (length, from) = server.recv_from(&mut buffer).unwrap();
             server.send_to(&buffer[..length], from).unwrap();

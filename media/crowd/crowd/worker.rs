@@ -115,7 +115,8 @@ impl Worker {
     }
 
     pub(super) async fn run(mut self, mut commands: UnboundedReceiver<Command>) {
-        let (mut due, mut number) = (Instant::now(), 0);
+        let mut due = Instant::now();
+        let mut number = 0;
         let done = loop {
             sleep_until(due.into()).await;
             // A sleep that is over does not yield, and the WebSockets would starve.
@@ -124,7 +125,8 @@ impl Worker {
             let turns = 1 + (late.as_micros() / TURN.as_micros()) as usize;
             (0..turns.min(1_000)).for_each(|turn| self.turn.counts.lateness.record(late - TURN * turn as u32));
             self.run_turns(number, turns);
-            (due, number) = (due + TURN * turns as u32, number + turns);
+            due += TURN * turns as u32;
+            number += turns;
             if let Err(done) = self.handle_commands(&mut commands) {
                 break done;
             }
@@ -245,7 +247,8 @@ impl Worker {
     /// Gives a member its datagrams and the time, and sends what it has to send.
     fn visit(&mut self, position: usize) {
         self.read_clock();
-        let (member, turn) = (&mut self.members[position], &mut self.turn);
+        let member = &mut self.members[position];
+        let turn = &mut self.turn;
         let received = turn.counts.bytes_received;
         for _ in 0..BATCHES_MAX {
             let is_full = member.socket.receive(&mut self.inbox, |from, datagram, at_us| {
@@ -272,8 +275,9 @@ impl Worker {
             let (sender, requests) = unbounded_channel();
             self.websockets += 1;
             member.signal = Some((self.websockets, sender));
-            let (entrances, token, events) =
-                (Arc::clone(&self.entrances), Arc::clone(&member.token), self.events.0.clone());
+            let entrances = Arc::clone(&self.entrances);
+            let token = Arc::clone(&member.token);
+            let events = self.events.0.clone();
             tokio::spawn(SignalTask { to: (position, self.websockets), entrances, token, requests, events }.run(dial));
         }
     }

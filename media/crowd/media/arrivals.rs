@@ -48,7 +48,8 @@ impl Arrivals {
         let mut offset = number.wrapping_sub(*self.first.get_or_insert(number)).cast_signed();
         if offset.unsigned_abs() >= WINDOW {
             self.times_us.clear();
-            (self.first, offset) = (Some(number), 0);
+            self.first = Some(number);
+            offset = 0;
         }
         let Ok(offset) = usize::try_from(offset) else { return };
         if self.times_us.len() <= offset {
@@ -80,7 +81,8 @@ mod tests {
     use super::*;
 
     fn reported(arrivals: &mut Arrivals, now_us: i64) -> Vec<(u16, Option<i64>)> {
-        let (mut packet, mut statuses) = (Vec::new(), Vec::new());
+        let mut packet = Vec::new();
+        let mut statuses = Vec::new();
         arrivals.write((1, 2), now_us, &mut packet);
         let read = rtcp::visit(&packet, |item| {
             if let rtcp::RtcpItem::TransportFeedback(feedback) = item {

@@ -99,7 +99,8 @@ impl CameraLayer {
         send: &mut impl FnMut(&[u8]),
     ) -> Option<bool> {
         if !self.is_active {
-            (self.due_us, self.needs_key_frame) = (now_us, true);
+            self.due_us = now_us;
+            self.needs_key_frame = true;
         }
         if !self.is_active || self.due_us > now_us {
             return None;
@@ -108,7 +109,9 @@ impl CameraLayer {
         self.due_us = at_us + 1_000_000 / i64::from(self.layer.fps);
         let is_key = self.needs_key_frame && at_us - self.last_key_frame_us >= KEY_FRAME_INTERVAL_US;
         if is_key {
-            (self.needs_key_frame, self.last_key_frame_us, self.since_key_frame) = (false, at_us, 0);
+            self.needs_key_frame = false;
+            self.last_key_frame_us = at_us;
+            self.since_key_frame = 0;
         }
         let mut descriptor = self.next_descriptor(is_key);
         let frame_bytes = self.layer.bitrate / 8 / self.layer.fps * if is_key { KEY_FRAME_FACTOR } else { 1 };
@@ -125,7 +128,8 @@ impl CameraLayer {
             };
             // Only the first packet starts a partition.
             descriptor[0] &= !0x10;
-            let (header, rid) = (packet.header(MediaKind::Video.payload_type()), self.rid.map(|rid| (RID, rid)));
+            let header = packet.header(MediaKind::Video.payload_type());
+            let rid = self.rid.map(|rid| (RID, rid));
             send(writer.write(&mut self.source, header, rid, |out| packet.write(&self.layer, out)));
             if self.history.len() >= HISTORY {
                 self.history.pop_front();
@@ -142,7 +146,8 @@ impl CameraLayer {
         self.since_key_frame += 1;
         self.picture_id = (self.picture_id + 1) & 0x7fff;
         self.base_frames = self.base_frames.wrapping_add(u8::from(temporal == 0));
-        let ([high, low], is_unreferenced) = ((0x8000 | self.picture_id).to_be_bytes(), u8::from(temporal == 2));
+        let [high, low] = (0x8000 | self.picture_id).to_be_bytes();
+        let is_unreferenced = u8::from(temporal == 2);
         [
             0x90 | is_unreferenced << 5,
             0xe0,

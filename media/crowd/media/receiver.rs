@@ -125,7 +125,8 @@ impl Receiver {
         }
         let Some(position) = self.position(header.ssrc) else { return };
         let payload = header.payload(packet).ok().and_then(|range| packet.get(range)).unwrap_or_default();
-        let (stream, stamp) = (&mut self.streams[position], Stamp::read(payload));
+        let stream = &mut self.streams[position];
+        let stamp = Stamp::read(payload);
         if header.ssrc == stream.track.ssrc {
             self.needs_tiles |= stream.seat().is_none() && stamp.is_some();
             stream.receive(header, stamp, at_us, counts);

@@ -31,7 +31,8 @@ impl Source {
 
     /// Appends a sender report.
     pub(super) fn report(&self, kind: MediaKind, now_us: i64, out: &mut Vec<u8>) {
-        let (seconds, micros) = (now_us.cast_unsigned() / 1_000_000, now_us.cast_unsigned() % 1_000_000);
+        let seconds = now_us.cast_unsigned() / 1_000_000;
+        let micros = now_us.cast_unsigned() % 1_000_000;
         let ntp = (seconds + NTP_OFFSET) << 32 | ((micros << 32) / 1_000_000);
         rtcp::sender_report(out, self.ssrc, ntp, timestamp(kind, now_us), (self.packets, self.octets), Some("client"));
     }
@@ -52,7 +53,8 @@ impl RtpWriter {
         payload: impl FnOnce(&mut Vec<u8>),
     ) -> &[u8] {
         self.transport_sequence = self.transport_sequence.wrapping_add(1);
-        let ([high, low], (id, value)) = (self.transport_sequence.to_be_bytes(), extension.unwrap_or_default());
+        let [high, low] = self.transport_sequence.to_be_bytes();
+        let (id, value) = extension.unwrap_or_default();
         let packet = &mut self.packet;
         packet.clear();
         packet.extend_from_slice(&[0x90, second_byte]);

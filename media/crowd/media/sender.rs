@@ -59,8 +59,8 @@ impl Sender {
             }
         }
         let is_due = |at_us: &mut i64, interval_us| (*at_us <= now_us).then(|| *at_us = now_us + interval_us).is_some();
-        let (video, audio) =
-            (is_due(&mut self.video_report_us, VIDEO_REPORT_US), is_due(&mut self.audio_report_us, AUDIO_REPORT_US));
+        let video = is_due(&mut self.video_report_us, VIDEO_REPORT_US);
+        let audio = is_due(&mut self.audio_report_us, AUDIO_REPORT_US);
         let layers =
             self.camera.iter().filter(|layer| video && layer.is_active).map(|layer| (MediaKind::Video, &layer.source));
         for (kind, source) in

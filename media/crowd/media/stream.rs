@@ -82,7 +82,8 @@ impl Stream {
 
     /// Accepts any sequence number next: another server numbers the packets.
     pub(super) fn restart(&mut self) {
-        (self.highest, self.transit) = (None, None);
+        self.highest = None;
+        self.transit = None;
     }
 
     /// Seat of the publisher, once a packet has arrived.
@@ -112,7 +113,8 @@ impl Stream {
         self.highest =
             Some(number.filter(|_| gap.is_some()).map_or(sequence::first(header.sequence), |(_, number)| number));
         let missed = gap.unwrap_or(0);
-        (self.expected, self.missed) = (self.expected + missed + 1, self.missed + missed);
+        self.expected = self.expected + missed + 1;
+        self.missed += missed;
         for behind in (1..=missed as u16).rev() {
             if self.missing.len() < MISSING_MAX {
                 self.missing.push(Missing {
@@ -204,7 +206,8 @@ impl Stream {
 
     /// Returns the report block since the previous one; `None` without packets.
     pub(super) fn report(&mut self, now_us: i64) -> Option<ReportBlock> {
-        let (expected, missed) = (std::mem::take(&mut self.expected), std::mem::take(&mut self.missed));
+        let expected = std::mem::take(&mut self.expected);
+        let missed = std::mem::take(&mut self.missed);
         self.missed_in_all += missed;
         let since = |at_us: i64| ((now_us - at_us).max(0) * 65_536 / 1_000_000) as u32;
         let (last_sr, delay) = self.sender_report.map_or((0, 0), |(ntp, at_us)| (ntp, since(at_us)));

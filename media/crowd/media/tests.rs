@@ -23,11 +23,13 @@ struct Pair {
 
 impl Pair {
     fn new(speaks: bool) -> Self {
-        let (microphone, now_us) = (Some(Microphone { bitrate: 48_000, has_red: true, speaks }), 1_800_000_000_000_000);
+        let microphone = Some(Microphone { bitrate: 48_000, has_red: true, speaks });
+        let now_us = 1_800_000_000_000_000;
         let options = Equipment { identity: "ada".into(), microphone, camera: SIMULCAST };
         let tracks: Vec<_> =
             options.client().tracks.into_iter().zip(1..).map(|(track, mid)| LocalTrack::new(track, mid)).collect();
-        let ((audio, _), (video, rtx)) = (tracks[0].ssrcs[0], tracks[1].ssrcs[2]);
+        let (audio, _) = tracks[0].ssrcs[0];
+        let (video, rtx) = tracks[1].ssrcs[2];
         let mut receiver = Receiver::new(None, now_us);
         receiver.set_tracks(
             &[
@@ -49,7 +51,8 @@ impl Pair {
     /// Runs for some seconds. `path` may change each RTP packet, and returns false to lose it.
     fn run(&mut self, seconds: i64, mut path: impl FnMut(&rtp::RtpHeader, &mut [u8]) -> bool) {
         for _ in 0..seconds * 1_000_000 / TURN_US {
-            let (mut packets, mut feedback) = (Vec::new(), Vec::new());
+            let mut packets = Vec::new();
+            let mut feedback = Vec::new();
             self.receiver.poll(self.now_us, &mut self.counts, &mut Vec::new(), |packet| feedback.push(packet.to_vec()));
             for compound in feedback {
                 let handle =
@@ -70,7 +73,8 @@ impl Pair {
 
 #[test]
 fn layers_have_the_rates_of_the_sdk_and_the_delay_is_measured() {
-    let (mut pair, mut bytes) = (Pair::new(true), std::collections::BTreeMap::<u32, usize>::new());
+    let mut pair = Pair::new(true);
+    let mut bytes = std::collections::BTreeMap::<u32, usize>::new();
     pair.run(10, |header, packet| {
         *bytes.entry(header.ssrc).or_default() += packet.len() - header.length;
         packet.len() + 16 <= 1_200
@@ -86,7 +90,8 @@ fn layers_have_the_rates_of_the_sdk_and_the_delay_is_measured() {
 
 #[test]
 fn a_silent_microphone_flows_until_its_packets_stop() {
-    let (mut pair, mut packets) = (Pair::new(false), 0);
+    let mut pair = Pair::new(false);
+    let mut packets = 0;
     let audio = pair.audio;
     pair.run(4, |header, _| {
         packets += u32::from(header.ssrc == audio);
@@ -127,7 +132,8 @@ fn renumbered_audio_loses_only_what_was_not_delivered() {
 
 #[test]
 fn the_tile_of_a_seat_is_requested_after_its_first_packet() {
-    let (mut pair, mut heights) = (Pair::new(true), Vec::new());
+    let mut pair = Pair::new(true);
+    let mut heights = Vec::new();
     let tiles = [720, 180].map(|height| Tile { width: height, height }).into();
     let behaviour = Behaviour { seat: 3, tiles, layers: SIMULCAST, ..Behaviour::default() };
     for _ in 0..3 {

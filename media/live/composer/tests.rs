@@ -46,7 +46,8 @@ impl Studio {
             match effect {
                 Effect::StartDecoder { decoder, size, .. } => _ = self.decoders.insert(decoder, (size, 0)),
                 Effect::Decode { decoder, bytes } => {
-                    let ((size, count), value) = (self.decoders.get_mut(&decoder).unwrap(), bytes[bytes.len() - 1]);
+                    let (size, count) = self.decoders.get_mut(&decoder).unwrap();
+                    let value = bytes[bytes.len() - 1];
                     let at_us = *count * if size.is_some() { 1_000 * MS } else { 20 * MS };
                     let picture = |size: Size| vec![value; (size.width * size.height * 3 / 2) as usize];
                     let bytes = size.map_or_else(|| [value, 0].repeat(1_920), picture);
@@ -72,9 +73,12 @@ impl Studio {
     }
 
     fn publish(&mut self, who: &str, track: u16, codec: Codec) {
-        let (participant, identity, name) = (who.to_owned(), who.to_owned(), String::new());
+        let participant = who.to_owned();
+        let identity = who.to_owned();
+        let name = String::new();
         self.send(Record::Event(Event::Joined { participant, identity, name, is_agent: false, kind: 0 }));
-        let (sid, participant) = (format!("{who}-{codec:?}"), who.to_owned());
+        let sid = format!("{who}-{codec:?}");
+        let participant = who.to_owned();
         self.send(Record::Event(Event::Published { track, sid, participant, codec, source: Source::Camera }));
     }
 
@@ -162,7 +166,8 @@ fn picture_stays_while_the_room_moves_and_who_has_left_meanwhile_disappears() {
     studio.publish("ada", 0, Codec::Vp8);
     studio.publish("bob", 1, Codec::Vp8);
     studio.run(1_000, &[(0, 50), (1, 70)]);
-    (studio.epoch, studio.first_timestamp) = (2, 1_000_000);
+    studio.epoch = 2;
+    studio.first_timestamp = 1_000_000;
     studio.publish("ada", 7, Codec::Vp8);
     studio.run(4_000, &[(7, 55)]);
     studio.epoch = 1;
@@ -181,7 +186,8 @@ fn late_sound_stays_with_its_picture_until_the_new_host_sends_reports() {
         studio.run(500, &[(0, 50), (100, 50)]);
         studio.clap([0, 100], 51);
         studio.run(860, &[]);
-        (studio.epoch, studio.first_timestamp) = (2, first_timestamp);
+        studio.epoch = 2;
+        studio.first_timestamp = first_timestamp;
         studio.publish("ada", 7, Codec::Vp8);
         studio.publish("ada", 107, Codec::Opus);
         studio.clap([7, 107], 52);

@@ -275,7 +275,8 @@ fn visit_packet<'a>(
         (PAYLOAD_FEEDBACK, FORMAT_APPLICATION) if body.get(8..12) == Some(b"REMB") => {
             need(16)?;
             let value = word(body, 12);
-            let (exponent, mantissa) = (value >> 18 & 0x3f, u64::from(value & 0x3_ffff));
+            let exponent = value >> 18 & 0x3f;
+            let mantissa = u64::from(value & 0x3_ffff);
             let bitrate_bps = if mantissa.leading_zeros() >= exponent { mantissa << exponent } else { u64::MAX };
             f(RtcpItem::Remb { bitrate_bps });
         }

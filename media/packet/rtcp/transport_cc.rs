@@ -35,11 +35,13 @@ impl<'a> TransportFeedback<'a> {
     pub(super) fn read(body: &'a [u8]) -> Result<Self, RtcpError> {
         let truncated = |needed| RtcpError::Truncated { packet_type: TRANSPORT_FEEDBACK, length: body.len(), needed };
         let rest = body.get(16..).ok_or(truncated(16))?;
-        let (base, count) = ((word(body, 8) >> 16) as u16, word(body, 8) as u16);
+        let base = (word(body, 8) >> 16) as u16;
+        let count = word(body, 8) as u16;
         if count > READ_MAX {
             return Err(RtcpError::TooManyStatuses(count));
         }
-        let (mut named, mut length) = (0, 0);
+        let mut named = 0;
+        let mut length = 0;
         while named < usize::from(count) {
             let Some(&[high, low]) = rest.get(length..length + 2) else { return Err(truncated(16 + length + 2)) };
             named += Chunk::read(u16::from_be_bytes([high, low])).length();
@@ -178,7 +180,9 @@ pub fn transport_feedback(
     let reference = first.div_euclid(REFERENCE_US);
     let mut symbols = [0u8; WRITE_MAX];
     let mut deltas = [0i16; WRITE_MAX];
-    let (mut statuses, mut bytes, mut time) = (0, 24, reference * REFERENCE_US);
+    let mut statuses = 0;
+    let mut bytes = 24;
+    let mut time = reference * REFERENCE_US;
     for ((arrival, symbol), slot) in arrivals.iter().zip(&mut symbols).zip(&mut deltas) {
         let mut size = 0;
         if let Some(arrival) = arrival {

@@ -211,7 +211,8 @@ fn track_clock(track: &TrackTimings, difference: &PiecewiseLinear, delay_us: i64
                 reported + difference.at(to_us(timestamp, rate) + reported)
             };
             let packets = run.fastest.iter().map(|&(timestamp, arrival)| {
-                let (offset, latest) = (offset(timestamp), arrival - to_us(timestamp, rate));
+                let offset = offset(timestamp);
+                let latest = arrival - to_us(timestamp, rate);
                 // A packet cannot arrive before it was captured, so the device has stalled since.
                 (timestamp, if offset > latest + REPORT_ERROR_US { latest } else { offset } - delay_us)
             });

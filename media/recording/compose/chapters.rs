@@ -42,7 +42,8 @@ pub(super) fn chapters(manifest: &Manifest) -> Vec<Chapter> {
     for (speakers, to_us) in manifest.speakers.iter().zip(ends) {
         let speaker = speakers.participants.first().and_then(|sid| participants.get(sid.as_str()));
         let Some(speaker) = speaker else { continue };
-        let (mut from_us, to_us) = (speakers.from_us.max(0), to_us.min(manifest.duration_us));
+        let mut from_us = speakers.from_us.max(0);
+        let to_us = to_us.min(manifest.duration_us);
         while from_us < to_us {
             let block = from_us / block_us;
             let until_us = to_us.min((block + 1) * block_us);

@@ -154,7 +154,8 @@ impl SceneNames {
 
 /// The canvas before the videos. Plates are drawn once: libass needs longer for a picture than the encoder.
 fn background(composition: &Composition, plates: Option<&(String, String)>) -> String {
-    let (canvas, rate) = (composition.canvas, frame_rate(composition));
+    let canvas = composition.canvas;
+    let rate = frame_rate(composition);
     // In ffmpeg 7, setpts drops the frame rate. Without fps, the last picture has no duration, and the scene is a frame too short.
     let still =
         plates.map(|(path, _)| format!(",trim=end_frame=1,ass={path},loop=-1:1:0,setpts=N/{rate}/TB,fps={rate}"));

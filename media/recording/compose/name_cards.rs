@@ -110,7 +110,8 @@ fn plate(identity: &str, display_name: &str, tile: TileRect) -> Vec<String> {
 fn circle(radius: f32) -> String {
     /// Distance of the control points from the ends of a curve, relative to the radius.
     const CONTROL: f32 = 0.5523;
-    let (r, c) = (radius.round() as i32, (radius * CONTROL).round() as i32);
+    let r = radius.round() as i32;
+    let c = (radius * CONTROL).round() as i32;
     let quarters = [[c, -r, r, -c, r, 0], [r, c, c, r, 0, r], [-c, r, -r, c, -r, 0], [-r, -c, -c, -r, 0, -r]];
     let points: Vec<String> = quarters.as_flattened().iter().map(i32::to_string).collect();
     format!("m 0 {} b {}", -r, points.join(" "))

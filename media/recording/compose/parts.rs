@@ -50,7 +50,8 @@ impl<'a, P: FnMut(Progress<'_>)> PartEncoder<'a, P> {
 
     /// Encodes a scene. If ffmpeg fails, the videos are tested one by one; those that fail are replaced by a plate.
     pub(super) fn scene(&mut self, manifest: &Manifest, scene: &Scene) -> Result<String, ComposeError> {
-        let (composition, parts_folder) = (self.composition, self.parts_folder);
+        let composition = self.composition;
+        let parts_folder = self.parts_folder;
         let encode = |scene: &Scene| ffmpeg_task::encode_scene(manifest, scene, composition, parts_folder);
         let task = encode(scene);
         let length_us = task.length_us.min(self.duration_us) as f64;
@@ -98,7 +99,8 @@ impl<'a, P: FnMut(Progress<'_>)> PartEncoder<'a, P> {
         if inputs.is_empty() {
             return Ok(None);
         }
-        let (duration_us, composition) = (self.duration_us, self.composition);
+        let duration_us = self.duration_us;
+        let composition = self.composition;
         let task = |inputs: &[AudioInput]| match is_last {
             true => ffmpeg_task::encode_mix(inputs, duration_us, composition),
             false => ffmpeg_task::mix_group(inputs, duration_us),

@@ -138,7 +138,8 @@ mod tests {
             let span = Span { from_us: from * S, to_us: to * S };
             if manifest.participants.iter().all(|known| known.sid != participant) {
                 let sid = participant.to_owned();
-                let (identity, name) = (sid.clone(), sid.clone());
+                let identity = sid.clone();
+                let name = sid.clone();
                 manifest.participants.push(Participant { sid, identity, name, is_agent: false, kind: 0, span });
             }
             manifest.tracks.push(Track {

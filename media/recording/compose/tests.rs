@@ -28,7 +28,8 @@ pub(super) fn beeps(seconds: i64, phase_ms: i64) -> Vec<Encoded> {
 
 /// Times in microseconds at which a signal exceeds its threshold after at least 200 ms below it.
 fn onsets(loud: impl Iterator<Item = bool>, step_us: f64) -> Vec<i64> {
-    let (mut onsets, mut quiet) = (Vec::new(), i64::MAX);
+    let mut onsets = Vec::new();
+    let mut quiet = i64::MAX;
     for (index, is_loud) in loud.enumerate() {
         if is_loud && quiet as f64 * step_us > 200_000.0 {
             onsets.push((index as f64 * step_us) as i64);
@@ -148,7 +149,8 @@ fn composition_survives_a_new_recorder_a_resize_and_a_crash() {
         })
     }));
     assert!(killed.is_err() && !first.is_empty());
-    let (mut reused, mut shares) = (Vec::new(), Vec::new());
+    let mut reused = Vec::new();
+    let mut shares = Vec::new();
     let composed = compose(folder.path(), &manifest, &speaker, |part| {
         reused.extend(part.is_reused.then(|| part.title.to_owned()));
         shares.push(part.share);
@@ -196,7 +198,8 @@ fn picture_has_names_and_a_plate_instead_of_a_camera() {
     let folder = TemporaryFolder::new();
     let mut meeting = Meeting::default();
     for (participant, name) in [("ada", r"Ada {\an7}\N'];[in]%"), ("bob", "محمد"), ("eve", "🦊")] {
-        let [participant, identity] = [participant.to_owned(), participant.to_owned()];
+        let identity = participant.to_owned();
+        let participant = participant.to_owned();
         meeting.event(0, Event::Joined { participant, identity, name: name.to_owned(), is_agent: false, kind: 0 });
     }
     let dark = encode(Codec::Vp8, "color=c=0x303030:s=160x90:r=30:d=2");
@@ -207,7 +210,9 @@ fn picture_has_names_and_a_plate_instead_of_a_camera() {
 
     // Ada's camera is on the left, Bob's plate on the right. Eve has sent nothing.
     let video = compose_quietly(folder.path(), &manifest, Layout::Grid, "640x180");
-    let [name, plate_name, initials] = ["160:30:0:150", "160:30:320:150", "80:80:440:50"];
+    let name = "160:30:0:150";
+    let plate_name = "160:30:320:150";
+    let initials = "80:80:440:50";
     for area in [name, plate_name, initials] {
         // At this size, the strokes of a light font such as Noto Sans cover no whole pixel.
         assert!(brightest(&video, area) > 120, "text in {area}");
@@ -242,7 +247,8 @@ fn participants_are_heard_on_the_channels_of_the_audio_mixing() {
         let samples: Vec<i16> = samples.chunks_exact(2).map(|pair| i16::from_le_bytes([pair[0], pair[1]])).collect();
         onsets(samples.chunks(16).map(|part| part.iter().any(|sample| sample.unsigned_abs() > 3000)), 2000.0)
     };
-    let (ada, bob) = ([300 * MS, 1300 * MS], [700 * MS, 1700 * MS]);
+    let ada = [300 * MS, 1300 * MS];
+    let bob = [700 * MS, 1700 * MS];
     assert_in_time(&heard(AudioMixing::Alternate, 0), &ada);
     assert_in_time(&heard(AudioMixing::Alternate, 1), &bob);
     assert_in_time(&heard(AudioMixing::AgentsLeft, 0), &bob);
@@ -295,7 +301,8 @@ fn track_files_of_every_codec_decode_without_warnings() {
 #[test]
 fn g711_keeps_its_samples_and_has_silence_for_a_lost_packet() {
     for (codec, format, silence) in [(Codec::Pcmu, "mulaw", 0xff), (Codec::Pcma, "alaw", 0xd5)] {
-        let (folder, mut meeting) = (TemporaryFolder::new(), Meeting::default());
+        let folder = TemporaryFolder::new();
+        let mut meeting = Meeting::default();
         let mut frames = encode(codec, "sine=frequency=440:duration=1");
         meeting.join(0, "ada", Network::default().delay_us);
         meeting.publish(0, "ada", 1, codec, &frames, Network { loses: |number| number == 20, ..Network::default() });

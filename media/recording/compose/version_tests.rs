@@ -71,7 +71,8 @@ fn chapters_have_names_with_any_syntax() {
     meeting.record(folder.path(), 1, 0, S);
     let mut manifest = remux(folder.path()).unwrap();
     for (index, (name, _)) in (0..).zip(names) {
-        let (sid, span) = (index.to_string(), Span { from_us: 0, to_us: S });
+        let sid = index.to_string();
+        let span = Span { from_us: 0, to_us: S };
         manifest.speakers.push(SpeakerChange { from_us: index * 20 * S, participants: vec![sid.clone()] });
         manifest.participants.push(Participant {
             identity: sid.clone(),

@@ -61,7 +61,9 @@ mod tests {
         manifest.duration_us = 3_700_000_000;
         let span = Span { from_us: 0, to_us: 1 };
         for (sid, name) in [("PA_1", "Ada\0\n\n<b>--> & co"), ("PA_2", "")] {
-            let (sid, identity, name) = (sid.to_owned(), "bob".to_owned(), name.to_owned());
+            let sid = sid.to_owned();
+            let identity = "bob".to_owned();
+            let name = name.to_owned();
             manifest.participants.push(Participant { sid, identity, name, is_agent: false, kind: 0, span });
         }
         for (from_us, sids) in

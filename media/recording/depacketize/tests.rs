@@ -32,7 +32,8 @@ fn frame(codec: Codec, is_key: bool, bytes: &[u8]) -> Vec<u8> {
 }
 
 fn unpack(codec: Codec, packets: &[(i64, bool, Vec<u8>)], lost: Option<usize>) -> Vec<Frame> {
-    let (mut depacketizer, mut frames) = (Depacketizer::new(codec), Vec::new());
+    let mut depacketizer = Depacketizer::new(codec);
+    let mut frames = Vec::new();
     for (index, (timestamp, marker, payload)) in packets.iter().enumerate() {
         if lost == Some(index) {
             depacketizer.lost();
@@ -74,7 +75,8 @@ proptest! {
 
     #[test]
     fn arbitrary_payloads_do_not_panic(codec in proptest::sample::select(&Codec::ALL[..]), payloads in proptest::collection::vec(proptest::collection::vec(any::<u8>(), 0..30), 0..20)) {
-        let (mut depacketizer, mut frames) = (Depacketizer::new(codec), Vec::new());
+        let mut depacketizer = Depacketizer::new(codec);
+let mut frames = Vec::new();
         for (index, payload) in payloads.iter().enumerate() {
             let _ = depacketizer.packet(index as i64 / 4, index % 4 == 3, payload, &mut frames);
         }
@@ -113,7 +115,8 @@ fn malformed_payloads_are_refused() {
 #[test]
 fn endless_frame_is_dropped_at_the_size_limit() {
     for (codec, first, next) in [(Codec::H264, [0x7c, 0x85], [0x7c, 0x05]), (Codec::Av1, [0x50, 0x30], [0xd0, 0x30])] {
-        let (mut depacketizer, mut frames) = (Depacketizer::new(codec), Vec::new());
+        let mut depacketizer = Depacketizer::new(codec);
+        let mut frames = Vec::new();
         let part = |head: [u8; 2]| [&head[..], &[0; 60_000]].concat();
         depacketizer.packet(1, false, &part(first), &mut frames).unwrap();
         let results: Vec<_> = (0..300).map(|_| depacketizer.packet(1, false, &part(next), &mut frames)).collect();
@@ -124,7 +127,8 @@ fn endless_frame_is_dropped_at_the_size_limit() {
 
 #[test]
 fn vp9_layers_of_a_picture_become_a_superframe() {
-    let (mut depacketizer, mut frames) = (Depacketizer::new(Codec::Vp9), Vec::new());
+    let mut depacketizer = Depacketizer::new(Codec::Vp9);
+    let mut frames = Vec::new();
     // Descriptor with layer indices (L) in flexible mode (F), without references because it is a key picture.
     depacketizer.packet(1, false, &[0x3c, 0x00, 1, 2], &mut frames).unwrap();
     depacketizer.packet(1, true, &[0x3c, 0x03, 3, 4, 5], &mut frames).unwrap();
@@ -136,7 +140,8 @@ fn vp9_layers_of_a_picture_become_a_superframe() {
 
 #[test]
 fn redundant_blocks_replace_only_lost_packets() {
-    let (mut depacketizer, mut frames) = (Depacketizer::new(Codec::Red), Vec::new());
+    let mut depacketizer = Depacketizer::new(Codec::Red);
+    let mut frames = Vec::new();
     // Blocks of 20 ms each: a packet without redundancy, then one with its two predecessors.
     let alone = [0x6f, 0xf8, 1];
     let redundant = [0xef, 0x1e, 0, 2, 0xef, 0x0f, 0, 2, 0x6f, 0xf8, 1, 0xf8, 2, 0xf8, 3];

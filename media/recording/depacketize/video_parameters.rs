@@ -52,7 +52,8 @@ fn vp9(frame: &[u8]) -> Result<VideoParameters, PayloadError> {
     let marker = reader.read(2)?;
     let profile = reader.read(1)? | reader.read(1)? << 1;
     let reserved = profile == 3 && reader.flag()?;
-    let [shows_existing, is_inter] = [reader.flag()?, reader.flag()?];
+    let shows_existing = reader.flag()?;
+    let is_inter = reader.flag()?;
     reader.read(2)?;
     if marker != 2 || reserved || shows_existing || is_inter || reader.read(24)? != 0x49_83_42 {
         return Err(PayloadError::Malformed("VP9 key frame has no start code"));
@@ -71,7 +72,8 @@ fn vp9(frame: &[u8]) -> Result<VideoParameters, PayloadError> {
 /// H.264 sequence and picture parameter sets, from which `avcC` is built (ISO/IEC 14496-15 §5.3.3).
 fn h264(frame: &[u8]) -> Result<VideoParameters, PayloadError> {
     let of_type = |wanted| find_unit(frame, |unit| unit.first().is_some_and(|header| header & 0x1f == wanted));
-    let (sequence, picture) = (of_type(7)?, of_type(8)?);
+    let sequence = of_type(7)?;
+    let picture = of_type(8)?;
     let &[_, profile, constraints, level, ..] = sequence else { return Err(PayloadError::Truncated) };
     let (width, height) = h264_size(sequence)?;
     let mut codec_private = vec![1, profile, constraints, level, 0xff, 0xe1];
@@ -122,7 +124,8 @@ pub fn h264_size(sequence: &[u8]) -> Result<(u32, u32), PayloadError> {
     }
     reader.exp_golomb()?;
     reader.read(1)?;
-    let [columns, rows] = [reader.exp_golomb()? + 1, reader.exp_golomb()? + 1];
+    let columns = reader.exp_golomb()? + 1;
+    let rows = reader.exp_golomb()? + 1;
     let fields = if reader.flag()? { 1 } else { 2 };
     if fields == 2 {
         reader.read(1)?;
@@ -143,11 +146,13 @@ pub fn h264_size(sequence: &[u8]) -> Result<(u32, u32), PayloadError> {
 /// Browsers send no scaling lists (ITU-T H.264 §7.3.2.1.1.1), but hardware encoders do.
 fn skip_scaling_lists(reader: &mut BitReader<'_>, count: usize) -> Result<(), PayloadError> {
     for list in 0..count {
-        let (mut scale, mut left) = (8_u8, if reader.flag()? { if list < 6 { 16 } else { 64 } } else { 0 });
+        let mut scale = 8_u8;
+        let mut left = if reader.flag()? { if list < 6 { 16 } else { 64 } } else { 0 };
         while left > 0 && scale != 0 {
             let code = reader.exp_golomb()?;
             let step = code.div_ceil(2) as u8;
-            (scale, left) = (if code % 2 == 1 { scale.wrapping_add(step) } else { scale.wrapping_sub(step) }, left - 1);
+            scale = if code % 2 == 1 { scale.wrapping_add(step) } else { scale.wrapping_sub(step) };
+            left -= 1;
         }
     }
     Ok(())
@@ -158,13 +163,15 @@ fn h265(frame: &[u8]) -> Result<VideoParameters, PayloadError> {
     let sets = [0, 1, 2].map(|offset| find_unit(frame, |unit| unit_type(unit) == VIDEO_PARAMETERS + offset));
     let plain = unescaped(sets[1]?);
     let ([_, _, layers, profile @ ..], rest) = plain.split_first_chunk::<15>().ok_or(PayloadError::Truncated)?;
-    let (mut reader, sub_layers) = (BitReader::new(rest), layers >> 1 & 7);
+    let mut reader = BitReader::new(rest);
+    let sub_layers = layers >> 1 & 7;
     let present = if sub_layers > 0 { reader.read(16)? } else { 0 };
     // Each sub-layer may have a profile of eleven bytes, and a level of one.
     for _ in 0..(present & 0xaaaa).count_ones() * 11 + (present & 0x5555).count_ones() {
         reader.read(8)?;
     }
-    let [_id, chroma] = [reader.exp_golomb()?, reader.exp_golomb()?];
+    let _id = reader.exp_golomb()?;
+    let chroma = reader.exp_golomb()?;
     reader.read(u32::from(chroma == 3))?;
     let mut size = [reader.exp_golomb()?, reader.exp_golomb()?];
     if reader.flag()? {
@@ -232,6 +239,7 @@ fn av1_sequence(payload: &[u8]) -> Result<(u32, u32, u32, u32), PayloadError> {
             }
         }
     }
-    let [width_bits, height_bits] = [reader.read(4)? + 1, reader.read(4)? + 1];
+    let width_bits = reader.read(4)? + 1;
+    let height_bits = reader.read(4)? + 1;
     Ok((reader.read(width_bits)? + 1, reader.read(height_bits)? + 1, profile, level))
 }

@@ -155,7 +155,8 @@ mod tests {
 
     /// The packets of a segment, and the start and end of each damaged range.
     fn packets(bytes: &[u8]) -> (Vec<Vec<u8>>, Vec<(usize, usize)>) {
-        let (mut packets, mut damaged) = (Vec::new(), Vec::new());
+        let mut packets = Vec::new();
+        let mut damaged = Vec::new();
         for item in SegmentReader::new(bytes).unwrap() {
             match item {
                 Item::Record(Record { content: Content::Rtp(packet), track: 7, .. }) => packets.push(packet.to_vec()),
@@ -187,26 +188,27 @@ mod tests {
     }
 
     proptest! {
-        #[test]
-        fn damage_loses_only_the_records_that_it_hits(
-            sent in proptest::collection::vec(proptest::collection::vec(any::<u8>(), 0..60), 1..30),
-            flip in any::<proptest::sample::Index>(),
-            cut in any::<proptest::sample::Index>(),
-        ) {
-            let whole = segment(&sent);
-            prop_assert_eq!(packets(&whole), (sent.clone(), vec![]));
+            #[test]
+            fn damage_loses_only_the_records_that_it_hits(
+                sent in proptest::collection::vec(proptest::collection::vec(any::<u8>(), 0..60), 1..30),
+                flip in any::<proptest::sample::Index>(),
+                cut in any::<proptest::sample::Index>(),
+            ) {
+                let whole = segment(&sent);
+                prop_assert_eq!(packets(&whole), (sent.clone(), vec![]));
 
-            let (first, mut flipped) = (40, whole.clone());
-            let at = first + flip.index(whole.len() - first);
-            flipped[at] ^= 0x10;
-            let (read, damaged) = packets(&flipped);
-            prop_assert_eq!(read.len(), sent.len() - 1);
-            prop_assert!(damaged.len() == 1 && (damaged[0].0..damaged[0].1).contains(&at));
+                let first = 40;
+    let mut flipped = whole.clone();
+                let at = first + flip.index(whole.len() - first);
+                flipped[at] ^= 0x10;
+                let (read, damaged) = packets(&flipped);
+                prop_assert_eq!(read.len(), sent.len() - 1);
+                prop_assert!(damaged.len() == 1 && (damaged[0].0..damaged[0].1).contains(&at));
 
-            let end = first + cut.index(whole.len() - first);
-            let (read, damaged) = packets(&whole[..end]);
-            prop_assert_eq!(&read[..], &sent[..read.len()]);
-            prop_assert!(damaged.iter().all(|(_, to)| *to == end));
+                let end = first + cut.index(whole.len() - first);
+                let (read, damaged) = packets(&whole[..end]);
+                prop_assert_eq!(&read[..], &sent[..read.len()]);
+                prop_assert!(damaged.iter().all(|(_, to)| *to == end));
+            }
         }
-    }
 }

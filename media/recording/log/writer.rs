@@ -291,7 +291,8 @@ mod tests {
 
     #[test]
     fn record_is_written_after_250_ms_and_synced_after_1_s() {
-        let (mut writer, mut files) = (writer(), Vec::new());
+        let mut writer = writer();
+        let mut files = Vec::new();
         assert_eq!(writer.deadline(), None);
         writer.rtp(1, &[0; 100], 5 * MS).unwrap();
         assert_eq!(drive(&mut writer, 5 * MS, &mut files), ["open seg-2-0.rlog"]);
@@ -310,7 +311,8 @@ mod tests {
 
     #[test]
     fn full_buffer_is_written_at_once() {
-        let (mut writer, mut files) = (writer(), Vec::new());
+        let mut writer = writer();
+        let mut files = Vec::new();
         for _ in 0..9 {
             writer.rtp(1, &[0; PAYLOAD_BYTES_MAX], MS).unwrap();
         }
@@ -320,7 +322,8 @@ mod tests {
 
     #[test]
     fn new_segment_repeats_events_that_still_apply() {
-        let (mut writer, mut files) = (writer(), Vec::new());
+        let mut writer = writer();
+        let mut files = Vec::new();
         let joined = |name: &str| Event::Joined {
             participant: name.into(),
             identity: name.into(),
@@ -350,7 +353,8 @@ mod tests {
 
     #[test]
     fn failed_step_loses_buffered_records_and_reports_their_number() {
-        let (mut writer, mut files) = (writer(), Vec::new());
+        let mut writer = writer();
+        let mut files = Vec::new();
         writer.rtp(1, &[1; 10], MS).unwrap();
         drive(&mut writer, MS, &mut files);
         writer.failed(2 * MS);

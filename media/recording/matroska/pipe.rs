@@ -46,7 +46,8 @@ pub fn raw_header(canvas: Canvas, frame_rate: u32) -> Vec<u8> {
 }
 
 fn header(tracks: &[u8]) -> Vec<u8> {
-    let (mut out, mut info) = (Vec::new(), Vec::new());
+    let mut out = Vec::new();
+    let mut info = Vec::new();
     element(&mut out, id::EBML, &ebml_header(Codec::H264));
     append_id(&mut out, id::SEGMENT);
     append_long_size(&mut out, UNKNOWN_SIZE);
@@ -59,7 +60,8 @@ fn header(tracks: &[u8]) -> Vec<u8> {
 /// The bytes that precede a frame of `length` bytes.
 #[must_use]
 pub fn frame_header(track: u8, time_ms: u64, is_key: bool, length: usize) -> Vec<u8> {
-    let (mut body, mut out) = (Vec::new(), Vec::new());
+    let mut body = Vec::new();
+    let mut out = Vec::new();
     unsigned(&mut body, 0xe7, time_ms);
     append_id(&mut body, id::SIMPLE_BLOCK);
     append_long_size(&mut body, length as u64 + 4);

@@ -82,7 +82,8 @@ impl LogScan {
     pub(crate) fn segment(&mut self, header: &SegmentHeader, bytes: u64) {
         let manifest = self.manifest.get_or_insert_with(|| Manifest::new(header.started_unix_us));
         self.segment_us = self.pauses.segment_us(header, manifest.started_unix_us);
-        let (epoch, number) = (header.name.epoch, header.name.number);
+        let epoch = header.name.epoch;
+        let number = header.name.number;
         let reason = match manifest.segments.last() {
             Some(last) if last.epoch != epoch && self.is_paused => {
                 let length_us = (self.segment_us - self.last_us).max(0);
@@ -105,7 +106,8 @@ impl LogScan {
             let present = self.present.values_mut().filter(|participant| participant.epoch == self.epoch);
             present.for_each(|participant| participant.until_us = self.last_us);
         }
-        (self.epoch, self.is_paused) = (epoch, false);
+        self.epoch = epoch;
+        self.is_paused = false;
         manifest.segments.push(Segment { epoch, number, bytes, damaged: Vec::new() });
     }
 
@@ -189,9 +191,12 @@ impl LogScan {
         match event {
             Event::Joined { participant, identity, name, is_agent, kind } => {
                 let present = self.present.entry(participant.clone()).or_insert_with(|| {
-                    let (identity, name) = (identity.clone(), name.clone());
+                    let identity = identity.clone();
+                    let name = name.clone();
                     let span = Span { from_us: now_us, to_us: now_us };
-                    let (sid, is_agent, kind) = (participant.clone(), *is_agent, *kind);
+                    let sid = participant.clone();
+                    let is_agent = *is_agent;
+                    let kind = *kind;
                     manifest.participants.push(Participant { sid, identity, name, is_agent, kind, span });
                     PresentParticipant { index: manifest.participants.len() - 1, epoch: self.epoch, until_us: now_us }
                 });
@@ -297,11 +302,15 @@ mod tests {
         let mut log = LogFolder::create(&folder.path().join(SEGMENTS_FOLDER), epoch).unwrap();
         let mut write_event = |event: &Event, now| log.writer().event(event, now).unwrap();
         for name in participants {
-            let [participant, identity, name] = [(*name).to_owned(), (*name).to_owned(), (*name).to_owned()];
+            let participant = (*name).to_owned();
+            let identity = (*name).to_owned();
+            let name = (*name).to_owned();
             write_event(&Event::Joined { participant, identity, name, is_agent: false, kind: 0 }, Duration::ZERO);
         }
-        let (sid, participant) = ("TR_1".to_owned(), participants[0].to_owned());
-        let (codec, source) = (Codec::Opus, Source::Microphone);
+        let sid = "TR_1".to_owned();
+        let participant = participants[0].to_owned();
+        let codec = Codec::Opus;
+        let source = Source::Microphone;
         write_event(
             &Event::Published { track: 0, sid, participant: participant.clone(), codec, source },
             Duration::ZERO,

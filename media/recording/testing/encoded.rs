@@ -63,7 +63,8 @@ pub(crate) fn encode(codec: Codec, source: &str) -> Vec<Encoded> {
 }
 
 fn ivf(codec: Codec, bytes: &[u8]) -> Vec<Encoded> {
-    let (mut rest, mut frames) = (&bytes[32..], Vec::new());
+    let mut rest = &bytes[32..];
+    let mut frames = Vec::new();
     while let Some((header, after)) = rest.split_first_chunk::<12>() {
         let (data, after) = after.split_at(u32::from_le_bytes(*header.first_chunk().unwrap()) as usize);
         let is_key = match codec {
@@ -83,7 +84,8 @@ fn ivf(codec: Codec, bytes: &[u8]) -> Vec<Encoded> {
 fn annex_b(codec: Codec, bytes: &[u8]) -> Vec<Encoded> {
     let starts: Vec<usize> = (3..bytes.len()).filter(|&at| bytes[at - 3..at] == [0, 0, 1]).collect();
     let ends = starts.iter().skip(1).map(|next| next - 3).chain([bytes.len()]);
-    let (mut frames, mut data) = (Vec::new(), Vec::new());
+    let mut frames = Vec::new();
+    let mut data = Vec::new();
     for (&start, end) in starts.iter().zip(ends) {
         let mut unit = &bytes[start..end];
         while let Some(shorter) = unit.strip_suffix(&[0]) {
@@ -105,7 +107,9 @@ fn annex_b(codec: Codec, bytes: &[u8]) -> Vec<Encoded> {
 }
 
 fn ogg(bytes: &[u8]) -> Vec<Encoded> {
-    let (mut rest, mut packets, mut packet) = (bytes, Vec::new(), Vec::new());
+    let mut rest = bytes;
+    let mut packets = Vec::new();
+    let mut packet = Vec::new();
     while !rest.is_empty() {
         let (sizes, mut data) = rest[27..].split_at(usize::from(rest[26]));
         for &size in sizes {

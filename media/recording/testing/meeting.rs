@@ -43,7 +43,8 @@ impl Meeting {
 
     /// Adds a participant whose shortest network delay is `delay_us`.
     pub(crate) fn join(&mut self, at_us: i64, name: &str, delay_us: i64) {
-        let [participant, identity] = [name.to_owned(), name.to_owned()];
+        let participant = name.to_owned();
+        let identity = name.to_owned();
         let event = Event::Joined { participant, identity, name: name.to_owned(), is_agent: false, kind: 0 };
         self.event(at_us, event);
         self.event(at_us, Event::RoundTrip { participant: name.to_owned(), us: 2 * delay_us as u32 });
@@ -59,7 +60,8 @@ impl Meeting {
         frames: &[Encoded],
         network: Network,
     ) {
-        let (sid, source) = (format!("TR_{track}"), if codec.is_video() { Source::Camera } else { Source::Microphone });
+        let sid = format!("TR_{track}");
+        let source = if codec.is_video() { Source::Camera } else { Source::Microphone };
         self.event(at_us, Event::Published { track, sid, participant: participant.to_owned(), codec, source });
         let rate = i64::from(codec.clock_rate());
         let mut count: usize = 0;
@@ -85,7 +87,8 @@ impl Meeting {
             }
             if index % 50 == 25 {
                 let participant_us = sent_us + network.clock_error_us;
-                let (seconds, us) = (participant_us / 1_000_000 + 3_000_000_000, participant_us % 1_000_000);
+                let seconds = participant_us / 1_000_000 + 3_000_000_000;
+                let us = participant_us % 1_000_000;
                 let ntp = ((seconds as u64) << 32) + ((us as u64) << 32) / 1_000_000;
                 self.0.push((sent_us + network.delay_us + 3000, Input::Report(track, ntp, timestamp)));
             }

@@ -26,7 +26,9 @@ fn described(frame: &[u8], size: usize, descriptor: impl Fn(bool, bool) -> u8) -
 
 /// Short NAL units before the first long one share an aggregation packet.
 fn nal_units(frame: &[u8], size: usize, aggregation: &[u8]) -> Vec<Vec<u8>> {
-    let (mut rest, mut short, mut payloads) = (frame, aggregation.to_vec(), Vec::new());
+    let mut rest = frame;
+    let mut short = aggregation.to_vec();
+    let mut payloads = Vec::new();
     while let Some((length, units)) = rest.split_first_chunk::<4>() {
         let (unit, after) = units.split_at(u32::from_be_bytes(*length) as usize);
         rest = after;
@@ -60,10 +62,12 @@ fn nal_units(frame: &[u8], size: usize, aggregation: &[u8]) -> Vec<Vec<u8>> {
 
 /// Each packet has one OBU element without a length field.
 fn av1(frame: &[u8], size: usize) -> Vec<Vec<u8>> {
-    let (mut rest, mut payloads) = (frame, Vec::new());
+    let mut rest = frame;
+    let mut payloads = Vec::new();
     while !rest.is_empty() {
         let head = 1 + usize::from(rest[0] & 4 != 0);
-        let (mut length, mut at) = (0, head);
+        let mut length = 0;
+        let mut at = head;
         loop {
             length |= usize::from(rest[at] & 0x7f) << (7 * (at - head));
             at += 1;

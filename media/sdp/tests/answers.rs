@@ -81,7 +81,9 @@ fn opus_parameters_and_red_follow_the_track() {
     let mut a = answerer(false);
     a.publish(published(1, Kind::Audio, "mic"));
     let mut other = published(2, Kind::Audio, "music");
-    (other.dtx, other.stereo, other.red) = (false, true, false);
+    other.dtx = false;
+    other.stereo = true;
+    other.red = false;
     a.publish(other);
     let mic = part("audio", 0, "sendonly").with("a=msid:- mic");
     let music = part("audio", 1, "sendonly").with("a=msid:- music");

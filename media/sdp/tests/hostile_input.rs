@@ -122,7 +122,8 @@ proptest! {
         parts.push(Part::camera(7, "cam"));
         let mut all: Vec<String> = offer(&parts).split("\r\n").map(str::to_owned).collect();
         for (what, at, other, letter) in edits {
-            let (i, j) = (usize::from(at) % all.len(), usize::from(other) % all.len());
+            let i = usize::from(at) % all.len();
+let j = usize::from(other) % all.len();
             match what {
                 0 if all.len() > 2 => { all.remove(i); }
                 1 => { let line = all[j].clone(); all.insert(i, line); }

@@ -162,7 +162,8 @@ fn resume_requires_a_new_state_and_an_own_description() {
     a.apply_offer(&local(), &offer(&parts)).unwrap();
     assert!(matches!(a.resume(&last, &tracks_without(&[])), Err(SdpError::Mismatch { .. })));
 
-    let (mut o, last) = (Offerer::new(policy()), offered().1);
+    let mut o = Offerer::new(policy());
+    let last = offered().1;
     for bad in [last.replace("a=mid:1", "a=mid:x"), last.replace("m=application", "m=other"), offer(&first_v1())] {
         assert!(matches!(o.resume(&bad, &tracks_without(&[])), Err(SdpError::Mismatch { .. })), "{bad}");
     }
@@ -281,7 +282,8 @@ proptest! {
         for (is_answer, last) in [(true, answer), (false, offered().1)] {
             let mut all: Vec<String> = last.split("\r\n").map(str::to_owned).collect();
             for (what, at, other, letter) in &edits {
-                let (i, j) = (usize::from(*at) % all.len(), usize::from(*other) % all.len());
+                let i = usize::from(*at) % all.len();
+let j = usize::from(*other) % all.len();
                 match what {
                     0 if all.len() > 2 => { all.remove(i); }
                     1 => { let line = all[j].clone(); all.insert(i, line); }

@@ -110,7 +110,8 @@ impl Single {
             Step::Unpublish(n) if self.published.remove(&n) => {
                 let cid = format!("a=msid:- cid{n}\r\n");
                 for part in self.browser.parts.iter_mut().filter(|part| part.extra == cid) {
-                    (part.direction, part.extra) = ("inactive", String::new());
+                    part.direction = "inactive";
+                    part.extra = String::new();
                 }
                 self.exchange();
                 self.server.unpublish(TrackKey(100 + u64::from(n)));
@@ -170,7 +171,8 @@ proptest! {
 
     #[test]
     fn subscriber_connection_has_one_section_per_subscription(list in steps()) {
-        let (mut server, mut browser) = (Offerer::new(policy()), Browser::default());
+        let mut server = Offerer::new(policy());
+let mut browser = Browser::default();
         let mut wanted = BTreeSet::new();
         let mut open: Option<String> = None;
         server.request_offer();

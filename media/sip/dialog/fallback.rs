@@ -23,7 +23,9 @@ impl Dialog {
     }
 
     pub(super) fn fall_back(&mut self, peer: Peer, invite: &Transaction, now: Instant) {
-        (self.state.peer, self.state.sequence, self.is_proceeding) = (peer, self.state.sequence + 1, false);
+        self.state.peer = peer;
+        self.state.sequence += 1;
+        self.is_proceeding = false;
         let mut again = invite.renewed(self.local, self.state.sequence);
         again.remove("Authorization");
         again.remove("Proxy-Authorization");

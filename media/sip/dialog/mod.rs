@@ -194,7 +194,9 @@ impl Dialog {
     /// Starts an outgoing call.
     pub fn invite(&mut self, invitation: Invitation, now: Instant) {
         self.state.from = format!("{};tag={}", invitation.from, self.state.tag);
-        (self.state.to, self.state.target, self.stage) = (invitation.to.to_string(), invitation.uri, Stage::Calling);
+        self.state.to = invitation.to.to_string();
+        self.state.target = invitation.uri;
+        self.stage = Stage::Calling;
         self.send_offer(invitation.headers, now);
         self.limit_wait(now);
     }

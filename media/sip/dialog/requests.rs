@@ -10,19 +10,22 @@ use std::time::Instant;
 impl Dialog {
     /// Starts an incoming call, which rings until [`Self::answer`], or refuses an INVITE that cannot be served.
     pub fn ring(&mut self, invite: Message, now: Instant) {
-        let (peer, state) = (self.state.peer.clone(), &mut self.state);
+        let peer = self.state.peer.clone();
+        let state = &mut self.state;
         state.from = format!("{};tag={}", invite.header("To").unwrap_or_default(), state.tag);
-        (state.to, state.call_id) = (invite.header("From").unwrap_or_default().into(), invite.call_id().into());
+        state.to = invite.header("From").unwrap_or_default().into();
+        state.call_id = invite.call_id().into();
         state.target = invite.address("From").unwrap_or_default().uri;
-        (state.routes, state.remote_sequence) =
-            (invite.list("Record-Route").map(String::from).collect(), Some(invite.sequence));
+        state.routes = invite.list("Record-Route").map(String::from).collect();
+        state.remote_sequence = Some(invite.sequence);
         state.follow_contact(&invite);
         if let Some(refusal) = self.refusal_of(&invite) {
             self.end(if refusal.code() == 488 { End::NoMedia } else { End::Failed(Status::of(refusal.code())) });
             return self.respond(&peer, refusal, now);
         }
         self.respond(&peer, self.with_contact(invite.response(180, &self.state.tag)), now);
-        (self.stage, self.awaits_first_ack) = (Stage::Offered(peer, Box::new(invite)), true);
+        self.stage = Stage::Offered(peer, Box::new(invite));
+        self.awaits_first_ack = true;
     }
 
     /// Answers an incoming call, if it rings.
@@ -51,9 +54,11 @@ impl Dialog {
             response = response.with_sdp(answer);
             self.events.push_back(DialogEvent::Negotiated);
         } else if request.method == "INVITE" {
-            (response, self.awaits_answer) = (response.with_sdp(self.state.negotiation.offer()), true);
+            response = response.with_sdp(self.state.negotiation.offer());
+            self.awaits_answer = true;
         }
-        let (timer, has_timers) = (session_timer(request), request.list("Supported").any(|name| name == "timer"));
+        let timer = session_timer(request);
+        let has_timers = request.list("Supported").any(|name| name == "timer");
         let refreshes = !has_timers || matches!(timer, Some((_, Some("uas"))));
         if let Some((seconds, _)) = timer {
             response = response

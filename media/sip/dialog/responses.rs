@@ -9,7 +9,8 @@ use std::time::{Duration, Instant};
 
 impl Dialog {
     pub(super) fn handle_response(&mut self, response: &Message, now: Instant) {
-        let (is_invite, code) = (response.method == "INVITE", response.code());
+        let is_invite = response.method == "INVITE";
+        let code = response.code();
         let Some(at) = self.requests.iter().position(|request| request.is_answered_by(response)) else {
             if !self.dismiss_late_response(response, now) && is_invite && code >= 200 {
                 self.handle_further_answer(self.state.peer.clone(), response, now);
@@ -54,7 +55,8 @@ impl Dialog {
     }
 
     fn handle_progress(&mut self, at: usize, response: &Message, now: Instant) {
-        (self.requests[at].send_at, self.is_proceeding) = (None, true);
+        self.requests[at].send_at = None;
+        self.is_proceeding = true;
         if matches!(self.stage, Stage::Calling) {
             // The call's owner limits the ringing.
             self.requests[at].deadline = None;

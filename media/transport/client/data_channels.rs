@@ -128,7 +128,8 @@ impl DataChannels {
     /// Handles a new association. Only the first one announces the channels to the server; after a restart by another
     /// server they are still open.
     fn open_channels(&mut self, now: Instant) {
-        (self.is_up, self.has_opened) = (true, true);
+        self.is_up = true;
+        self.has_opened = true;
         let is_first = !std::mem::replace(&mut self.was_opened, true);
         let Some((_, association)) = &mut self.association else { return };
         for ((id, label), reliability) in CHANNELS.into_iter().zip([Reliability::RELIABLE, Reliability::LOSSY]) {

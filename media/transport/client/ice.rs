@@ -124,7 +124,8 @@ impl Ice {
     pub(super) fn add(&mut self, address: SocketAddr, priority: u32, now: Instant) {
         if let Some(candidate) = self.candidates.iter_mut().find(|candidate| candidate.address == address) {
             if priority > candidate.priority {
-                (candidate.priority, candidate.last_check) = (priority, None);
+                candidate.priority = priority;
+                candidate.last_check = None;
             }
             return;
         }
@@ -187,7 +188,8 @@ impl Ice {
             return false;
         }
         let moved = self.selected() != Some(from);
-        (self.selected, self.last_received) = (Some((from, priority)), Some(now));
+        self.selected = Some((from, priority));
+        self.last_received = Some(now);
         self.send_check(from, now);
         moved
     }

@@ -229,7 +229,8 @@ impl ClientTransport {
             media.srtp.encrypt_rtcp(&mut compound).ok()?;
             out.append(&mut compound);
         } else {
-            let (header, start) = (rtp::parse(packet).ok()?, out.len());
+            let header = rtp::parse(packet).ok()?;
+            let start = out.len();
             let highest = media.indices.entry(header.ssrc).or_insert(header.sequence.into());
             let index = sequence::unwrap(*highest, header.sequence);
             *highest = index.max(*highest);

@@ -7,8 +7,11 @@ use crate::transport::{Transport, TransportConfig};
 
 /// Connects to a new server, whose priority is its port.
 fn connect(client: &mut ClientTransport, port: u16, now: Instant) -> (Transport, SocketAddr) {
-    let (certificate, address) = (Arc::new(Certificate::generate().unwrap()), ([127, 0, 0, 1], port).into());
-    let (ufrag, pwd, candidates) = (format!("srv{port}"), "secret".to_owned(), vec![(port.into(), address)]);
+    let certificate = Arc::new(Certificate::generate().unwrap());
+    let address = ([127, 0, 0, 1], port).into();
+    let ufrag = format!("srv{port}");
+    let pwd = "secret".to_owned();
+    let candidates = vec![(port.into(), address)];
     let local = IceCredentials { ufrag: ufrag.clone(), pwd: pwd.clone() };
     let answer = RemoteDescription { ufrag, pwd, fingerprint: certificate.fingerprint(), candidates };
     let mut server =
@@ -38,7 +41,8 @@ fn packet(ssrc: u32, sequence: u16) -> Vec<u8> {
 #[test]
 #[expect(clippy::disallowed_methods, reason = "a base for virtual time")]
 fn media_flow_across_a_rollover_and_with_the_next_server() {
-    let (mut client, now) = (ClientTransport::new(Arc::new(Certificate::generate().unwrap())), Instant::now());
+    let mut client = ClientTransport::new(Arc::new(Certificate::generate().unwrap()));
+    let now = Instant::now();
     for (port, sequences) in [(1, [65_535, 0]), (2, [1, 2])] {
         let (mut server, address) = connect(&mut client, port, now);
         for sequence in sequences {

@@ -111,7 +111,8 @@ impl Ice {
         if is_new {
             self.targets.retain(|target| *target != path);
             self.targets.insert(0, path);
-            (self.rounds, self.next_round) = (0, Some(now));
+            self.rounds = 0;
+            self.next_round = Some(now);
             self.send_due_requests(now);
         }
         is_new

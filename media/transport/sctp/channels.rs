@@ -19,7 +19,8 @@ impl Sctp {
         if !self.up && !self.restarting && !channels.is_empty() {
             let events = std::mem::take(&mut self.events);
             let filter = PacketFilter::initiating();
-            let (restarting, dropped) = (true, self.dropped);
+            let restarting = true;
+            let dropped = self.dropped;
             *self = Self {
                 events,
                 dropped,

@@ -82,7 +82,8 @@ mod tests {
     #[test]
     fn only_a_small_window_of_the_client_is_halved() {
         for (window, small, seen) in [(1_500, Some(750), 750), (100_000, None, 100_000)] {
-            let (mut packet, mut small_window) = (sack(window), Some(1));
+            let mut packet = sack(window);
+            let mut small_window = Some(1);
             halve_if_small(&mut packet, &mut small_window);
             assert_eq!((small_window, window_of(&packet).unwrap().1), (small, seen));
         }

@@ -117,7 +117,8 @@ impl WorkerCore {
     /// Returns the tracks of a subscriber's videos with its positions among their subscribers, and the bit rate of its audio.
     fn subscribed_videos(&self, index: usize) -> (Vec<(usize, usize)>, u64) {
         let references = &self.peers[index].subscriptions;
-        let (mut places, mut audio_bps) = (Vec::new(), 0);
+        let mut places = Vec::new();
+        let mut audio_bps = 0;
         for reference in references {
             let Some(track) = self.tracks.get(reference.track) else { continue };
             if track.kind == Kind::Audio {
@@ -131,13 +132,14 @@ impl WorkerCore {
 
     /// Applies load shedding to a subscriber's videos. Returns whether one has lost a layer.
     fn limit_videos(&mut self, index: usize, places: &[(usize, usize)], active_speaker: Option<Speech>) -> bool {
-        let (peer, mut has_shed) = (self.peers[index].id, false);
+        let peer = self.peers[index].id;
+        let mut has_shed = false;
         // A recording would keep the damage.
         let shedding = if self.peers[index].is_recorder { Shedding::NONE } else { self.shedding };
         for &(track, place) in places {
             let Track { key, speech, subscribers, .. } = &mut self.tracks[track];
-            let (subscriber, is_active_speaker) =
-                (&mut subscribers[place], speech.is_some() && *speech == active_speaker);
+            let subscriber = &mut subscribers[place];
+            let is_active_speaker = speech.is_some() && *speech == active_speaker;
             let limit = shedding.limit(peer, subscriber.preference.is_screen, is_active_speaker);
             let before = subscriber.limit.replace(limit);
             if before != Some(limit) {

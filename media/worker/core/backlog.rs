@@ -87,7 +87,9 @@ mod tests {
 
     #[test]
     fn queued_messages_keep_their_order_and_are_bounded() {
-        let (mut backlog, one, other) = (Backlog::default(), Bytes::from_static(b"1"), Bytes::from_static(b"2"));
+        let mut backlog = Backlog::default();
+        let one = Bytes::from_static(b"1");
+        let other = Bytes::from_static(b"2");
         assert!(push(&mut backlog, &[1, 2, 3], &one) && push(&mut backlog, &[2, 3, 2], &other));
         assert_eq!(
             backlog.take_messages_for(PeerId(2)).iter().map(|(_, payload)| payload[0]).collect::<Vec<_>>(),

@@ -35,7 +35,8 @@ mod tests {
     #[test]
     #[expect(clippy::disallowed_methods, reason = "a base for virtual time")]
     fn many_slow_readers_export_a_bounded_amount() {
-        let (mut budget, now) = (BacklogBudget::default(), Instant::now());
+        let mut budget = BacklogBudget::default();
+        let now = Instant::now();
         assert!(!budget.spend(PEER_BYTES_MAX + 1, now));
         assert_eq!((0..500).filter(|_| budget.spend(1 << 20, now)).count(), 32);
         assert!(budget.spend(1 << 20, now + PERIOD));

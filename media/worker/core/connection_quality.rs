@@ -11,7 +11,8 @@ use std::time::{Duration, Instant};
 impl WorkerCore {
     /// Evaluates the connection quality of a peer, in both directions.
     pub(super) fn evaluate_quality(&mut self, now: Instant, index: usize) {
-        let (sent, received) = (self.peers[index].ingress.track_stats(now), self.received_stats(index));
+        let sent = self.peers[index].ingress.track_stats(now);
+        let received = self.received_stats(index);
         let mut windows = self.published_stats(&sent);
         windows.extend(received);
         self.peers[index].link_sample = self.sample_link(index, &sent, received);
@@ -27,7 +28,8 @@ impl WorkerCore {
     }
 
     fn sample_link(&mut self, index: usize, up: &[TrackStats], down: Option<StreamStats>) -> Option<LinkSample> {
-        let (peer, mut octets) = (&self.peers[index], 0);
+        let peer = &self.peers[index];
+        let mut octets = 0;
         for reference in &peer.subscriptions {
             if let Some(subscriber) =
                 self.tracks.get_mut(reference.track).and_then(|it| it.subscriber_mut(index, reference.ssrc))
@@ -83,7 +85,10 @@ impl WorkerCore {
     /// Returns the statistics of the media that the peer receives, from its report blocks. The loss of each stream is
     /// weighted by the packets sent.
     pub(super) fn received_stats(&mut self, index: usize) -> Option<StreamStats> {
-        let (mut expected, mut lost, mut layers_missing, mut codec) = (0, 0.0, 0, None);
+        let mut expected = 0;
+        let mut lost = 0.0;
+        let mut layers_missing = 0;
+        let mut codec = None;
         for reference in &self.peers[index].subscriptions {
             let Some(track) = self.tracks.get_mut(reference.track) else { continue };
             let carried = track.sources.first().map(|source| source.codec);

@@ -187,13 +187,16 @@ impl WorkerCore {
         peer_sender.request_feedback(now);
         let track = &mut self.tracks[subscription.track];
         let Ok(place) = track.place_of(index, subscription.ssrc) else { return };
-        let (sources, subscriber) = (&track.sources, &mut track.subscribers[place]);
+        let sources = &track.sources;
+        let subscriber = &mut track.subscribers[place];
         if !subscriber.subscription.is_sending() {
             // The next key frame replaces what is missing.
             return;
         }
-        let (codec, replay) = (subscriber.codec, subscriber.replay.as_deref());
-        let (missed, size) = (Cell::new(None), Cell::new(0));
+        let codec = subscriber.codec;
+        let replay = subscriber.replay.as_deref();
+        let missed = Cell::new(None);
+        let size = Cell::new(0);
         let history = |layer: u8, source_sequence: u64| {
             let (place, source) = sources
                 .iter()

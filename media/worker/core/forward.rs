@@ -132,7 +132,9 @@ impl WorkerCore {
         let source = match known {
             Some(source) => {
                 // A new stream replaces the layer (republished, or a new SSRC) and has its own numbering.
-                let (layer, codec, numbering_id) = (accepted.layer, accepted.codec, self.cascade.next_numbering_id());
+                let layer = accepted.layer;
+                let codec = accepted.codec;
+                let numbering_id = self.cascade.next_numbering_id();
                 let rate = entry.sources[source].rate;
                 entry.sources[source] = Source { rate, ..Source::new(layer, codec, entry.kind, numbering_id) };
                 entry.restart_source(source);
@@ -243,12 +245,14 @@ impl WorkerCore {
             *place = history.get(*sequence).map(|packet| (*source, *layer, packet));
         }
         let packets = || packets[..chunk.len()].iter().flatten();
-        let (is_video, mut wanted_layers) = (track.kind == Kind::Video, 0);
+        let is_video = track.kind == Kind::Video;
+        let mut wanted_layers = 0;
         let is_far_behind = self.pressure.is_far_behind();
         let mut subscribers = track.subscribers.iter_mut();
         while let Some(subscriber) = subscribers.next() {
             prefetch_next(subscribers.as_slice(), &self.peer_senders);
-            let (peer, subscription) = (subscriber.peer, &mut subscriber.subscription);
+            let peer = subscriber.peer;
+            let subscription = &mut subscriber.subscription;
             let Some(peer_sender) = self.peer_senders[peer].as_mut() else {
                 for (source, sequence) in chunk.iter().filter(|_| subscription.is_sending()) {
                     self.forwarding.hold(HeldPacket { peer, track: track.key, source: *source, sequence: *sequence });
@@ -303,7 +307,8 @@ impl WorkerCore {
         let Some(source) = source.filter(|_| !entry.muted) else { return };
         let newest = entry.sources[source].newest;
         if newest.saturating_sub(after) <= MISSED_MAX {
-            let (track, source) = (entry.key, source as u8);
+            let track = entry.key;
+            let source = source as u8;
             for sequence in after + 1..=newest {
                 self.forwarding.hold(HeldPacket { peer, track, source, sequence });
             }

@@ -203,7 +203,9 @@ mod tests {
 
     #[test]
     fn datagrams_of_a_migrated_peer_wait_for_its_importer_in_order() {
-        let (mut migrated_peers, now, peer) = (MigratedPeers::default(), Instant::now(), PeerId(1));
+        let mut migrated_peers = MigratedPeers::default();
+        let now = Instant::now();
+        let peer = PeerId(1);
         migrated_peers.add(now, peer, vec![b"frag"[..].into()], vec![path(1)], Some(path(1)));
         assert_eq!(migrated_peers.find(Some(b"frag"), &path(2)), Some(peer));
         assert_eq!(migrated_peers.find(None, &path(2)), None);
@@ -220,7 +222,9 @@ mod tests {
 
     #[test]
     fn lasting_relay_ends_only_when_its_importer_is_silent() {
-        let (mut migrated_peers, mut now, peer) = (MigratedPeers::default(), Instant::now(), PeerId(1));
+        let mut migrated_peers = MigratedPeers::default();
+        let mut now = Instant::now();
+        let peer = PeerId(1);
         migrated_peers.add(now, peer, Vec::new(), vec![path(1)], Some(path(1)));
         migrated_peers.make_lasting(now, peer, Some(b"alert".to_vec()));
         migrated_peers.relay_to(peer, RelayTarget::Node(tokio::sync::mpsc::channel(1).0));
@@ -238,7 +242,9 @@ mod tests {
 
     #[test]
     fn datagrams_of_a_migrated_peer_are_bounded_and_expire() {
-        let (mut migrated_peers, now, peer) = (MigratedPeers::default(), Instant::now(), PeerId(1));
+        let mut migrated_peers = MigratedPeers::default();
+        let now = Instant::now();
+        let peer = PeerId(1);
         migrated_peers.add(now, peer, Vec::new(), vec![path(1)], None);
         let taken = (0..HELD_MAX + 10).filter(|_| migrated_peers.receive(now, peer, path(1), b"a")).count();
         assert_eq!(taken, HELD_MAX);

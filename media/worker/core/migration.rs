@@ -141,7 +141,10 @@ impl WorkerCore {
             let (track, source) = (*place)?;
             let track = self.tracks.get(track)?;
             let source = track.sources.get(source)?;
-            let (layer, codec, rate, numbering_id) = (source.layer, source.codec, source.rate, source.numbering_id);
+            let layer = source.layer;
+            let codec = source.codec;
+            let rate = source.rate;
+            let numbering_id = source.numbering_id;
             Some(LayerState { stream, track: track.key, layer, codec, rate, numbering_id })
         });
         layers.collect()
@@ -357,7 +360,8 @@ impl WorkerCore {
             let Some(reference) = references.iter().find(|reference| reference.ssrc == ssrc) else { continue };
             let Some(section) = self.peers[index].senders.iter().find(|section| section.ssrc == ssrc) else { continue };
             let imported = Subscription::import(section, state, age, now);
-            let (muted, is_video) = (self.tracks[reference.track].muted, section.kind == Kind::Video);
+            let muted = self.tracks[reference.track].muted;
+            let is_video = section.kind == Kind::Video;
             let subscriber = self.tracks[reference.track].subscriber_mut(index, ssrc);
             match (imported, subscriber) {
                 (Ok(mut imported), Some(subscriber)) => {

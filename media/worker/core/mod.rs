@@ -174,7 +174,8 @@ impl WorkerCore {
 
     /// Sends the transport's datagrams and processes its events.
     fn pump(&mut self, now: Instant, index: usize, arena: &mut SendArena) {
-        let (mut ended, mut eventful) = (self.send_reliable(now, index), false);
+        let mut ended = self.send_reliable(now, index);
+        let mut eventful = false;
         while let Some((path, datagram)) = self.peers[index].transport.poll_transmit() {
             arena.send(path, &datagram);
         }

@@ -65,7 +65,8 @@ impl Pacers {
         (source, layer): (u8, u8),
         packet: &SourcePacket<'_>,
     ) {
-        let (subscription, peer) = (&subscriber.subscription, subscriber.peer);
+        let subscription = &subscriber.subscription;
+        let peer = subscriber.peer;
         if !subscription.accepts(layer) || subscriber.codec.is_some_and(|codec| codec != packet.codec) {
             return;
         }
@@ -79,7 +80,8 @@ impl Pacers {
                 kept || waiting.ssrc != ssrc
             });
         }
-        let (sequence, starts_frame) = (packet.sequence, packet.info.frame_start);
+        let sequence = packet.sequence;
+        let starts_frame = packet.info.frame_start;
         let waiting = PacedPacket { track, key, ssrc, source, starts_frame, sequence };
         pacer.push(waiting, packet.payload.len() + PACKET_OVERHEAD);
         self.due.get_or_insert(now + PACING_INTERVAL);

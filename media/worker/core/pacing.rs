@@ -27,7 +27,8 @@ impl WorkerCore {
         if self.pacing.due.is_none_or(|due| due > now) {
             return;
         }
-        let (mut active, mut is_busy) = (std::mem::take(&mut self.pacing.active), false);
+        let mut active = std::mem::take(&mut self.pacing.active);
+        let mut is_busy = false;
         active.retain(|&index| {
             let Some(peer_sender) = self.peer_senders.get(index).and_then(Option::as_ref) else { return false };
             let rate = peer_sender.bwe.pacing_bps();
@@ -63,7 +64,8 @@ impl WorkerCore {
         let Some(peer_sender) = self.peer_senders.get_mut(index).and_then(Option::as_mut) else { return };
         let Some(track) = self.tracks.get_mut(waiting.track).filter(|track| track.key == waiting.key) else { return };
         let Ok(place) = track.place_of(index, waiting.ssrc) else { return };
-        let (sources, subscriber) = (&track.sources, &mut track.subscribers[place]);
+        let sources = &track.sources;
+        let subscriber = &mut track.subscribers[place];
         let Some(source) = sources.get(usize::from(waiting.source)) else { return };
         let Some(packet) = source.history.get(waiting.sequence) else { return };
         let forwarded = subscriber.subscription.forward(now, source.layer, &packet, peer_sender, arena);
@@ -85,7 +87,8 @@ impl WorkerCore {
         let Some((_, reference)) = videos.max_by_key(|(layer, _)| *layer) else { return };
         let track = &mut self.tracks[reference.track];
         let Ok(place) = track.place_of(index, reference.ssrc) else { return };
-        let (sources, subscriber) = (&track.sources, &mut track.subscribers[place]);
+        let sources = &track.sources;
+        let subscriber = &mut track.subscribers[place];
         let codec = subscriber.codec;
         while left > 0 {
             let history = |layer: u8, sequence: u64| {

@@ -118,7 +118,8 @@ impl WorkerCore {
 
     /// Processes a batch of datagrams from each worker that has handed some over. Returns whether more may be waiting.
     pub(crate) fn receive_handed_over(&mut self, now: Instant, arena: &mut SendArena) -> bool {
-        let (mut start, mut has_more) = (0, false);
+        let mut start = 0;
+        let mut has_more = false;
         while let Some(ring) = self.routes.next_ring(start) {
             let mut datagram = std::mem::take(&mut self.routes.buffer);
             for _ in 0..DATAGRAMS_PER_TURN {

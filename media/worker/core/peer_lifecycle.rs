@@ -41,7 +41,8 @@ impl WorkerCore {
 
     /// Adds a peer to all indexes.
     pub(super) fn insert_peer(&mut self, mut peer: Peer, now: Instant) -> usize {
-        let (id, due) = (peer.id, peer.wake_now(now));
+        let id = peer.id;
+        let due = peer.wake_now(now);
         let ufrags = peer.ufrags.clone();
         let index = self.peers.insert(peer);
         if self.peer_senders.len() <= index {

@@ -75,7 +75,8 @@ impl WorkerCore {
             let is_full = peer_sender.as_ref()?.bwe.is_path_full(now)?;
             Some((self.peers.get(index)?.transport.selected_path()?.remote().ip(), is_full))
         });
-        let (mut majorities, mut congested_peers) = (BTreeMap::<IpAddr, i32>::new(), 0);
+        let mut majorities = BTreeMap::<IpAddr, i32>::new();
+        let mut congested_peers = 0;
         for (address, is_full) in paths {
             *majorities.entry(address).or_default() += if is_full { 1 } else { -1 };
             congested_peers += usize::from(is_full);

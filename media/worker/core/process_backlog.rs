@@ -112,7 +112,8 @@ impl WorkerCore {
     /// Sends one data message to one peer, if the peer still exists.
     fn send_data(&mut self, now: Instant, peer: PeerId, channel: Channel, payload: Bytes, arena: &mut SendArena) {
         let Some(&index) = self.by_id.get(&peer) else { return };
-        let (peer, threshold) = (&mut self.peers[index], self.config.slow_reader_threshold);
+        let peer = &mut self.peers[index];
+        let threshold = self.config.slow_reader_threshold;
         if channel == Channel::Reliable {
             peer.reliable
                 .get_or_insert_with(|| Box::new(ReliableQueue::new(threshold, peer.has_migrated, now)))

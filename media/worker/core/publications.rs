@@ -129,7 +129,8 @@ impl WorkerCore {
     pub(super) fn remove_track_if_unused(&mut self, track: usize) {
         let unused = self.tracks.get(track).is_some_and(|entry| entry.publisher.is_none() && !entry.is_wanted());
         if unused {
-            let (key, trunks) = (self.tracks.remove(track).key, &mut self.cascade.trunks);
+            let key = self.tracks.remove(track).key;
+            let trunks = &mut self.cascade.trunks;
             if trunks.hidden.get(&key) == Some(&track) {
                 trunks.hidden.remove(&key);
             } else {

@@ -14,7 +14,9 @@ const FIRST_SUBSCRIBERS: usize = 2;
 impl WorkerCore {
     /// Starts loading the state that these datagrams need. Has no other effect.
     pub(crate) fn prefetch_senders(&self, datagrams: impl Iterator<Item = (Path, DatagramClass)>) {
-        let (mut publishers, mut count, mut last) = ([0; SENDERS_MAX], 0, None);
+        let mut publishers = [0; SENDERS_MAX];
+        let mut count = 0;
+        let mut last = None;
         let changes = datagrams.filter(|datagram| last.replace(*datagram) != Some(*datagram));
         for (path, class) in changes.take(SENDERS_MAX) {
             let Some(&index) = self.by_path.get(&path) else { continue };

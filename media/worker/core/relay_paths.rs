@@ -65,7 +65,8 @@ impl RelayPaths {
                 delivery.confirmed = Some(path);
             }
             if kind == MessageType::Success && now >= self.heard_at + SILENCE {
-                (self.selected, self.heard_at) = (Some(path), now);
+                self.selected = Some(path);
+                self.heard_at = now;
             }
             if self.confirmed.len() > ENTRIES_MAX {
                 delivery.forgotten =

@@ -155,7 +155,8 @@ impl ReliableQueue {
     /// Judges the client's rate, after the association has taken what it may. Returns the number of dropped messages.
     pub(super) fn judge_rate(&mut self, now: Instant) -> usize {
         if self.messages.is_empty() && (!self.is_slow || self.buffered == 0) {
-            (self.period, self.is_slow) = (None, false);
+            self.period = None;
+            self.is_slow = false;
             return 0;
         }
         let (minimum, length) = if self.threshold > 0 { (self.threshold, THRESHOLD_PERIOD) } else { DEFAULT_MINIMUM };
@@ -178,7 +179,8 @@ impl ReliableQueue {
     }
 
     pub(super) fn take_all(&mut self) -> VecDeque<Bytes> {
-        (self.bytes, self.period) = (0, self.period.filter(|_| self.is_slow));
+        self.bytes = 0;
+        self.period = self.period.filter(|_| self.is_slow);
         std::mem::take(&mut self.messages)
     }
 }

@@ -82,7 +82,9 @@ impl Subscriber {
         let replay = self.replay.get_or_insert_default();
         let restarts = replay.requests.add(key_frame.first, now);
         if restarts {
-            (replay.start, replay.next, replay.waiting_since) = (None, None, now.checked_sub(REQUEST_WAIT));
+            replay.start = None;
+            replay.next = None;
+            replay.waiting_since = now.checked_sub(REQUEST_WAIT);
             self.subscription.stop_until_key_frame();
         }
         restarts
@@ -98,7 +100,8 @@ impl Subscriber {
             self.replay.iter_mut().for_each(|replay| replay.waiting_since = None);
             return;
         };
-        let (replay, Source { history, newest, .. }) = (self.replay.get_or_insert_default(), &sources[index]);
+        let replay = self.replay.get_or_insert_default();
+        let Source { history, newest, .. } = &sources[index];
         let Some(live) = history.get(*newest).map(|packet| packet.timestamp) else { return };
         let age = live.wrapping_sub(key_frame.timestamp);
         let age_time = Duration::from_millis((age / TICKS_PER_MS).into());
@@ -125,7 +128,8 @@ impl Subscriber {
         peer_sender: &mut PeerSender,
         arena: &mut SendArena,
     ) -> Option<u64> {
-        let (replay, subscription) = (self.replay.as_deref_mut()?, &mut self.subscription);
+        let replay = self.replay.as_deref_mut()?;
+        let subscription = &mut self.subscription;
         let ((index, key_frame), first) = replay.start.zip(replay.next.take())?;
         let has_stopped = first > key_frame.first && !subscription.is_sending();
         let source = sources.get(index).filter(|source| !has_stopped && source.history.key_frame() == Some(key_frame));
@@ -135,7 +139,8 @@ impl Subscriber {
             replay.meets_at = key_frame.timestamp;
             return None;
         };
-        let (live, last) = (history.get(*newest)?.timestamp, if replay.is_still { key_frame.last } else { *newest });
+        let live = history.get(*newest)?.timestamp;
+        let last = if replay.is_still { key_frame.last } else { *newest };
         let retimed = |sequence: u64| history.get(sequence).map(|packet| replay.retime(index, packet));
         let is_early = |packet: SourcePacket<'_>| packet.timestamp.wrapping_sub(live).cast_signed() > 0;
         let next = (first..=last).find(|sequence| retimed(*sequence).is_some_and(is_early)).unwrap_or(last + 1);
@@ -158,7 +163,8 @@ mod tests {
     #[expect(clippy::disallowed_methods, reason = "a base for virtual time")]
     fn only_urgent_and_ignored_requests_restart_a_subscriber_and_only_once() {
         let restarts = |gap_ms: usize, key_frame_interval_ms: u64| -> Vec<u64> {
-            let (mut requests, start) = (Requests::default(), Instant::now());
+            let mut requests = Requests::default();
+            let start = Instant::now();
             let asks = |at_ms: &u64| requests.add(at_ms / key_frame_interval_ms, start + Duration::from_millis(*at_ms));
             (0..20_000).step_by(gap_ms).filter(asks).collect()
         };

@@ -38,7 +38,8 @@ impl<H> Writer<H> {
     /// Writes one entry, whose bytes are these parts. Returns `false`, and writes nothing, if the ring is full.
     pub(super) fn push(&mut self, header: H, parts: &[&[u8]]) -> bool {
         let (headers, bytes) = self.buffers.get_or_insert_with(|| {
-            let (headers, bytes) = (RingBuffer::new(self.entries_max), RingBuffer::new(self.bytes_max));
+            let headers = RingBuffer::new(self.entries_max);
+            let bytes = RingBuffer::new(self.bytes_max);
             // There is room, because this happens once.
             let _ = self.new_buffers.push((headers.1, bytes.1));
             (headers.0, bytes.0)
@@ -77,7 +78,8 @@ mod tests {
 
     #[test]
     fn ring_has_no_buffers_before_its_first_entry() {
-        let ((mut writer, mut reader), mut content) = (ring(2, 8), Vec::new());
+        let (mut writer, mut reader) = ring(2, 8);
+        let mut content = Vec::new();
         assert!(reader.is_empty() && reader.pop(&mut content).is_none() && writer.buffers.is_none());
         assert!(writer.push('a', &[b"one", b"two"]) && !reader.is_empty());
         assert!(!writer.push('b', &[b"x", b"yz"]), "only its first part fits");

@@ -38,7 +38,8 @@ impl WorkerCore {
 
     /// Sends due speaker updates. Returns the time of the next one.
     pub(super) fn update_speakers(&mut self, now: Instant) -> Option<Instant> {
-        let (mut events, mut speaking) = (Vec::new(), Vec::new());
+        let mut events = Vec::new();
+        let mut speaking = Vec::new();
         for (room, audio) in &mut self.rooms {
             let remote_speakers = audio.remote_speakers.values().flatten().copied();
             let Some(levels) = audio.reporter.poll(now, &mut audio.meters, remote_speakers) else { continue };

@@ -123,7 +123,8 @@ impl WorkerCore {
     pub(crate) fn reset_after_panic(&mut self) {
         let peers: Vec<PeerId> = self.by_id.keys().copied().collect();
         let waiting = std::mem::take(&mut self.events);
-        let (data_events, config) = (self.data_events, self.config.clone());
+        let data_events = self.data_events;
+        let config = self.config.clone();
         let cascade = std::mem::take(&mut self.cascade).reset_after_panic();
         let routes = std::mem::take(&mut self.routes).reset_after_panic();
         *self = Self { cascade, routes, shedding: self.shedding, ..Self::new(config) };

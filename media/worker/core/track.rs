@@ -42,7 +42,8 @@ pub(super) struct Source {
 impl Source {
     /// Creates a source without packets.
     pub(super) fn new(layer: u8, codec: Codec, kind: Kind, numbering_id: u64) -> Self {
-        let (history, rate) = (History::new(kind), SourceRate::default());
+        let history = History::new(kind);
+        let rate = SourceRate::default();
         Self { layer, codec, numbering_id, newest: 0, history, rate, report: None }
     }
 }
@@ -282,7 +283,8 @@ impl Track {
     /// Continues subscriptions with the source's numbering, and restarts the others. The source comes from another
     /// worker.
     pub(super) fn continue_or_restart_subscribers(&mut self, source: usize) {
-        let (layer, numbering_id) = (self.sources[source].layer, self.sources[source].numbering_id);
+        let layer = self.sources[source].layer;
+        let numbering_id = self.sources[source].numbering_id;
         for subscriber in
             self.subscribers.iter_mut().filter(|subscriber| subscriber.last_numbering_id != Some(numbering_id))
         {
@@ -327,7 +329,8 @@ impl Track {
 
     /// Restarts the subscriptions that were sent another numbering.
     fn restart_mismatched_subscribers(&mut self, source: usize) {
-        let (layer, numbering_id) = (self.sources[source].layer, self.sources[source].numbering_id);
+        let layer = self.sources[source].layer;
+        let numbering_id = self.sources[source].numbering_id;
         let other = |subscriber: &&mut Subscriber| {
             subscriber.last_numbering_id.is_some_and(|last_numbering_id| last_numbering_id != numbering_id)
         };

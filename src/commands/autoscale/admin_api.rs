@@ -84,7 +84,8 @@ impl AdminApi {
     }
 
     async fn request(&self, node: &NodeId, action: &str, body: Option<Value>) -> Result<Value, String> {
-        let (client, path) = (self.client()?, node_path(node, action));
+        let client = self.client()?;
+        let path = node_path(node, action);
         let answer = match body {
             Some(body) => client.post(&path, &body).await,
             None => client.get(&path).await,

@@ -78,10 +78,12 @@ pub(crate) fn run(arguments: &Autoscale, now_s: fn() -> i64) -> Result<(), AnyEr
 }
 
 async fn follow(options: Options, mut api: AdminApi, program: Option<Program>) -> Result<(), AnyError> {
-    let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
+    let mut terminate = signal(SignalKind::terminate())?;
+    let mut interrupt = signal(SignalKind::interrupt())?;
     api.check().await?;
-    let (mut autoscaler, mut calls, mut rounds) =
-        (Autoscaler::new(options), JoinSet::new(), interval(options.interval));
+    let mut autoscaler = Autoscaler::new(options);
+    let mut calls = JoinSet::new();
+    let mut rounds = interval(options.interval);
     rounds.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         let input = tokio::select! {

@@ -41,7 +41,8 @@ impl Program {
     pub(super) async fn call(&self, call: &Call) -> Result<(), String> {
         let spawned = self.command(call).spawn();
         let mut child = spawned.map_err(|error| self.explain(&error))?;
-        let (group, errors) = (child.id(), Arc::new(Mutex::new(Vec::new())));
+        let group = child.id();
+        let errors = Arc::new(Mutex::new(Vec::new()));
         let (is_open, closed) = oneshot::channel::<()>();
         if let Some(pipe) = child.stderr.take() {
             let errors = Arc::clone(&errors);

@@ -208,7 +208,8 @@ fn ports(server: &Server) -> Vec<Finding> {
 }
 
 fn certificates(domain: &Domain) -> Vec<Finding> {
-    let (name, mut findings) = (&domain.name, Vec::new());
+    let name = &domain.name;
+    let mut findings = Vec::new();
     let trusted = domain.servers.iter().filter_map(|server| match server.certificate {
         Certificate::Trusted(left) => Some(left),
         _ => None,

@@ -81,7 +81,8 @@ mod tests {
     fn telephone_ports_are_open_once_configured() {
         let mut config = Config::default();
         let before = Firewall::Ufw.commands(&config).len();
-        (config.telephone.port, config.telephone.tls_port) = (5060, 5061);
+        config.telephone.port = 5060;
+        config.telephone.tls_port = 5061;
         let added = Vec::from_iter(Firewall::Ufw.commands(&config)[before..].iter().map(|words| words[2].clone()));
         assert_eq!(added, ["5060/udp", "5060/tcp", "5061/tcp", "10000:11999/udp"]);
     }
@@ -90,7 +91,8 @@ mod tests {
     fn http_port_is_open_only_without_https() {
         assert!(ports(&Config::default()).iter().any(|(port, _)| port.first == 7880));
         let mut config = Config::default();
-        (config.tls.cert_file, config.rtc.tcp_port) = ("cert.pem".into(), 0);
+        config.tls.cert_file = "cert.pem".into();
+        config.rtc.tcp_port = 0;
         assert!(ports(&config).iter().all(|(port, _)| ![0, 7880].contains(&port.first)));
     }
 }

@@ -88,7 +88,8 @@ impl JoinToken {
             config.tls.acme_url.clone_from(&self.acme_url);
         }
         if let Some((id, key)) = &self.external_account {
-            (config.tls.eab_key_id, config.tls.eab_hmac_key) = (id.clone(), Secret::new(key));
+            config.tls.eab_key_id = id.clone();
+            config.tls.eab_hmac_key = Secret::new(key);
         }
         config.storage.clone_from(&self.storage);
     }
@@ -151,8 +152,10 @@ mod tests {
 
     #[test]
     fn external_account_reaches_the_file_of_a_further_machine() {
-        let (mut first, mut second) = (first(), Config::default());
-        (first.tls.eab_key_id, first.tls.eab_hmac_key) = ("kid".into(), Secret::new("AQAB"));
+        let mut first = first();
+        let mut second = Config::default();
+        first.tls.eab_key_id = "kid".into();
+        first.tls.eab_hmac_key = Secret::new("AQAB");
         let text = JoinToken::new(&first, Vec::new(), BTreeMap::new()).to_text();
         JoinToken::parse(&text).expect("a token").apply(&mut second);
         let yaml = Some(crate::commands::setup::settings::file_text(&second, "node.yaml"));

@@ -135,7 +135,8 @@ pub(crate) fn read_token(flag: &str) -> Result<JoinToken, AnyError> {
 
 /// Addresses of this machine's cluster port for other machines.
 pub(crate) fn seeds(config: &Config) -> Vec<String> {
-    let (advertise, port) = (&config.cluster.advertise, config.cluster.port);
+    let advertise = &config.cluster.advertise;
+    let port = config.cluster.port;
     if !advertise.is_empty() {
         let has_port = advertise.parse::<IpAddr>().is_err() && advertise.contains(':');
         return vec![if has_port { advertise.clone() } else { format!("{advertise}:{port}") }];

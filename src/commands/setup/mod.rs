@@ -95,7 +95,8 @@ fn configure(flags: &SetupFlags, file: &Path, token: Option<JoinToken>) -> Resul
         Some(existing) => {
             let different = settings::differences(&existing, &config);
             if !different.is_empty() {
-                let (file, settings) = (file.display(), different.join(", "));
+                let file = file.display();
+                let settings = different.join(", ");
                 return Err(format!(
                     "{file} has other values of {settings}: change them there, or replace the file with --force"
                 )
@@ -118,7 +119,8 @@ fn configure(flags: &SetupFlags, file: &Path, token: Option<JoinToken>) -> Resul
 
 /// Completes the settings of a new machine, by questions if there is a terminal. Returns the join token.
 fn complete(config: &mut Config, flags: &SetupFlags, token: Option<JoinToken>) -> Result<Option<JoinToken>, AnyError> {
-    let (mut input, mut output) = (std::io::stdin().lock(), std::io::stdout());
+    let mut input = std::io::stdin().lock();
+    let mut output = std::io::stdout();
     let has_terminal = input.is_terminal() && flags.join.as_deref() != Some("-");
     let mut terminal = has_terminal.then_some(Terminal { input: &mut input, output: &mut output });
     let token = match (&mut terminal, token) {

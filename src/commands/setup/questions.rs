@@ -116,7 +116,8 @@ mod tests {
 
     /// Settings after these answers, and the number of questions.
     fn answered(flags: &SetupFlags, answers: &str) -> (Result<Config, Error>, usize) {
-        let (mut input, mut output) = (answers.as_bytes(), Vec::new());
+        let mut input = answers.as_bytes();
+        let mut output = Vec::new();
         let mut terminal = Terminal { input: &mut input, output: &mut output };
         let mut config = Config::default();
         complete(&mut config, ("key".into(), "secret".into()), "AAAB".into());

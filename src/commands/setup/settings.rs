@@ -184,7 +184,8 @@ mod tests {
         }
         assert!(file_text(&completed(&flags), "node.yaml").contains("udp_port: 7882\n"));
         let mut more = completed(&flags);
-        (more.port, more.rtc.tcp_port) = (80, 0);
+        more.port = 80;
+        more.rtc.tcp_port = 0;
         assert_eq!(lost(&more, &file_text(&more, "node.yaml")), ["port", "rtc.tcp_port"]);
         let plain = completed(&SetupFlags::default());
         assert!(read(&file_text(&plain, "node.yaml")) == plain && !file_text(&plain, "").contains("tls:"));

@@ -83,7 +83,8 @@ pub(super) async fn settings(_: Monitor, State(state): State<Arc<HttpState>>) ->
     let read = |answer| if let NodeAnswer::Settings(it) = answer { Some(it) } else { None };
     let call = |node: &_| (!view.alive(node)?.predates_catalog()).then_some(NodeCall::Settings);
     let answers = ask_all(&*services.rooms, ids(view.living()), call, read).await;
-    let (mut values, missing) = (BTreeMap::<String, BTreeMap<String, Vec<String>>>::new(), answers.missing());
+    let mut values = BTreeMap::<String, BTreeMap<String, Vec<String>>>::new();
+    let missing = answers.missing();
     for (node, mut hashes) in answers.answered {
         // A released node lacks the setting, and makes every user a host.
         if state.meetings.config.private {

@@ -77,7 +77,8 @@ impl<'a> Search<'a> {
         default_limit: usize,
     ) -> (Vec<Entry>, Option<String>) {
         let ObjectQuery { search, room, identity, since_ms, limit, .. } = &self.query;
-        let (limit, since_ms) = (limit.unwrap_or(default_limit), since_ms.unwrap_or(i64::MIN));
+        let limit = limit.unwrap_or(default_limit);
+        let since_ms = since_ms.unwrap_or(i64::MIN);
         let text = search.as_deref().unwrap_or_default().trim().to_lowercase();
         let people =
             identity.as_deref().map(|it| [Person::with_identity(it), Person::with_account(it), Person::named(it)]);

@@ -21,7 +21,8 @@ use std::sync::Arc;
 #[utoipa::path(get, path = "/recordings", tag = "look", params(ObjectQuery),
     responses((status = 200, body = RecordingsBody), (status = "default", description = COMMON)))]
 pub(super) async fn recordings(_: Viewer, State(state): State<Arc<HttpState>>, uri: Uri) -> Answer {
-    let (search, rooms) = (Search::new(&state, &uri).await?, &state.services()?.rooms);
+    let search = Search::new(&state, &uri).await?;
+    let rooms = &state.services()?.rooms;
     let recent = rooms.recordings(EgressFilter { skips_archive: true, ..EgressFilter::default() }).await?;
     let work = rooms.recording_work().await;
     let (entries, next) = search.page(Kind::Recording, recent.iter().map(Entry::of_recording).collect(), usize::MAX);

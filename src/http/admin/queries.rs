@@ -163,7 +163,8 @@ pub(super) async fn journal(
     let read = |answer| if let NodeAnswer::Events(it) = answer { Some(it) } else { None };
     let call = |node: &_| Some(NodeCall::Events { after: known.get(node).copied().unwrap_or(0), room: room.cloned() });
     let answers = ask_all(rooms, ids(view.living()), call, read).await;
-    let (mut entries, missing) = (Vec::new(), answers.missing());
+    let mut entries = Vec::new();
+    let missing = answers.missing();
     for (member, answer) in answers.answered {
         if let Some(last) = answer.last() {
             known.insert(member.clone(), last.number);

@@ -88,7 +88,8 @@ pub(super) async fn telephone(_: Viewer, State(state): State<Arc<HttpState>>) ->
         calls: calls.collect(),
     };
     for (node, status) in gateways.answered {
-        let (node_id, (last_refusal_ms, last_refusal)) = (node.node_id.to_string(), status.last_refusal.unzip());
+        let node_id = node.node_id.to_string();
+        let (last_refusal_ms, last_refusal) = status.last_refusal.unzip();
         let registrations = status.registrations.into_iter();
         body.registrations.extend(registrations.map(|it| RegistrationBody {
             provider: it.provider,

@@ -43,7 +43,10 @@ async fn admin_routes_refuse_missing_and_insufficient_tokens() {
     let strict = server(|_| {}).await;
     let paths = documented(&strict).await;
     assert!(paths.len() > 18, "{paths:?}");
-    let lister = changed(|claims| (claims.video.room_list, claims.video.room_admin) = (true, true));
+    let lister = changed(|claims| {
+        claims.video.room_list = true;
+        claims.video.room_admin = true;
+    });
     let lister = format!("Authorization: Bearer {lister}\r\n{JSON}");
     let viewer = format!("{}{JSON}", bearer("viewer"));
     // Login and logout need no token.

@@ -12,7 +12,11 @@ async fn development_and_test_routes_exist_only_if_enabled() {
     let lister = changed(|claims| claims.video.room_list = true);
     assert_eq!(strict.get(&format!("/debug/rooms?access_token={lister}"), "").await.0, 200);
 
-    let open = server(|config| (config.development, config.test_switches) = (true, true)).await;
+    let open = server(|config| {
+        config.development = true;
+        config.test_switches = true;
+    })
+    .await;
     let (status, body) = open.get("/meet/token?room=r&identity=i&name=N", "").await;
     let answer: serde_json::Value = serde_json::from_str(&body).expect("JSON");
     assert_eq!((status, answer["url"].as_str()), (200, Some("ws://node:7880")));

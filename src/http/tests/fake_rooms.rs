@@ -466,7 +466,9 @@ fn chat_file(name: &str, bytes: u64) -> ChatFile {
 }
 
 fn found(search: &str) -> Vec<ActorEntry> {
-    let (id, kind, name) = ("0.7".to_owned(), "room".to_owned(), "r".to_owned());
+    let id = "0.7".to_owned();
+    let kind = "room".to_owned();
+    let name = "r".to_owned();
     let room = ActorEntry { id, kind, name, room: None, waiting: 3 };
     [room].into_iter().filter(|room| room.name.contains(search)).collect()
 }

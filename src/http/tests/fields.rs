@@ -48,7 +48,8 @@ fn definition(name: &str) -> MessageDescriptor {
 /// All methods, and the fields of all messages to which applied methods and fields lead.
 fn protobuf_fields(applied: &[Field]) -> BTreeSet<Field> {
     let pool = DescriptorPool::decode(SERVER_API).unwrap();
-    let (mut found, mut messages) = (BTreeSet::new(), MESSAGES.map(definition).to_vec());
+    let mut found = BTreeSet::new();
+    let mut messages = MESSAGES.map(definition).to_vec();
     let mut add = |parent: &str, name: &str| {
         let field = (parent.trim_start_matches("livekit.").to_owned(), name.to_owned());
         found.insert(field.clone()) && applied.contains(&field)
@@ -106,8 +107,8 @@ fn every_field_is_applied_or_listed_in_the_manual() {
     for (message, field) in applied.into_iter().chain(listed(PAGE)) {
         assert!(classified.insert((message.clone(), field.replace('*', ""))), "{message}.{field} is listed twice");
     }
-    let (new, gone): (Vec<_>, Vec<_>) =
-        (existing.difference(&classified).collect(), classified.difference(&existing).collect());
+    let new: Vec<_> = existing.difference(&classified).collect();
+    let gone: Vec<_> = classified.difference(&existing).collect();
     assert!(new.is_empty() && gone.is_empty(), "neither applied nor listed: {new:?}\nlisted, but never sent: {gone:?}");
 }
 
@@ -136,7 +137,8 @@ fn refusal(name: &str, message: &DynamicMessage) -> Option<PlanError> {
     let of_room = || typed::<lk::RoomCompositeEgressRequest>(&with_field("RoomCompositeEgressRequest", "room_name"));
     let file = || lk::Output { config: Some(lk::output::Config::File(Default::default())), storage: None };
     let unified = |source, output| {
-        let (room_name, outputs) = ("any".into(), vec![output]);
+        let room_name = "any".into();
+        let outputs = vec![output];
         Request::Egress(lk::StartEgressRequest { room_name, source: Some(source), outputs, ..Default::default() })
     };
     let request = match name {

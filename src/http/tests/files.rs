@@ -11,7 +11,8 @@ fn bearer(identity: &str, room: &str) -> String {
 #[tokio::test]
 async fn chat_file_needs_a_token_of_the_room_and_is_only_saved() {
     let server = server(|_| {}).await;
-    let (ada, path) = (bearer("ada", "r"), "/files?name=plan.pdf");
+    let ada = bearer("ada", "r");
+    let path = "/files?name=plan.pdf";
     assert_eq!(server.ask("POST", path, "", "hello").await.0, 401);
     let (status, _, answer) = server.ask("POST", path, &ada, "hello").await;
     assert_eq!((status, answer.as_str()), (201, "{\"bytes\":5,\"id\":\"FI_a\",\"name\":\"plan.pdf\"}"));

@@ -63,7 +63,10 @@ pub(super) async fn link(server: &Server, room: &str, role: &str) -> String {
 }
 
 pub(super) fn host_of(room: &str) -> String {
-    let token = changed(|claims| (claims.video.room, claims.video.room_admin) = (room.into(), true));
+    let token = changed(|claims| {
+        claims.video.room = room.into();
+        claims.video.room_admin = true;
+    });
     format!("Authorization: Bearer {token}\r\n")
 }
 
@@ -78,7 +81,8 @@ async fn access_mode_decides_who_joins_and_who_is_host() {
         (Login, ["login_required", "login_required", "login_required", "login_required", "guest"]),
     ];
     let links = meetings(Link).await;
-    let (guest, host) = (link(&links, "busy", "guest").await, link(&links, "busy", "host").await);
+    let guest = link(&links, "busy", "guest").await;
+    let host = link(&links, "busy", "host").await;
     for (access, expected) in cases {
         let server = meetings(access).await;
         let user = log_in(&server).await;
@@ -121,7 +125,9 @@ async fn google_login_without_the_check_of_hd_must_be_repeated() {
         let server = server(|config| {
             config.meetings.access = MeetingAccess::Link;
             let openid = &mut config.meetings.openid;
-            (openid.issuer, openid.client_id, openid.domains) = (issuer.into(), "starling".into(), domains);
+            openid.issuer = issuer.into();
+            openid.client_id = "starling".into();
+            openid.domains = domains;
         })
         .await;
         assert_eq!(join(&server, &cookie("openid"), "busy", None).await, "host", "{issuer}");
@@ -132,7 +138,8 @@ async fn google_login_without_the_check_of_hd_must_be_repeated() {
 #[tokio::test]
 async fn withdrawn_and_foreign_links_have_their_own_codes() {
     let server = meetings(MeetingAccess::Link).await;
-    let [first, second] = [link(&server, "a b/ü", "guest").await, link(&server, "a b/ü", "host").await];
+    let first = link(&server, "a b/ü", "guest").await;
+    let second = link(&server, "a b/ü", "host").await;
     let problem = async |link: &str| {
         let (_, body) = server.get(&format!("/meet/session?room=a%20b%2F%C3%BC&link={link}"), "").await;
         serde_json::from_str::<serde_json::Value>(&body).expect("JSON")["problem"].clone()
@@ -165,9 +172,21 @@ async fn only_hosts_applications_and_operators_create_links() {
         (String::new(), 401),
         (grants(|_| {}), 403),
         (grants(|video| video.room_admin = true), 200),
-        (grants(|video| (video.room_admin, video.room) = (true, "other".into())), 403),
+        (
+            grants(|video| {
+                video.room_admin = true;
+                video.room = "other".into();
+            }),
+            403,
+        ),
         (grants(|video| video.room_create = true), 200),
-        (grants(|video| (video.room_create, video.room) = (true, "other".into())), 403),
+        (
+            grants(|video| {
+                video.room_create = true;
+                video.room = "other".into();
+            }),
+            403,
+        ),
         (grants(|video| *video = VideoGrants { room_create: true, ..VideoGrants::default() }), 200),
         (bearer("operator"), 200),
         (bearer("viewer"), 403),
@@ -224,8 +243,11 @@ fn token_of_application() -> String {
 async fn sites_control_the_meeting_page_only_if_the_operator_allows_them() {
     let head = async |development, origins: &[&str]| {
         let origins = origins.iter().map(|&origin| origin.to_owned()).collect();
-        let server =
-            server(|config| (config.development, config.meetings.embed_origins) = (development, origins)).await;
+        let server = server(|config| {
+            config.development = development;
+            config.meetings.embed_origins = origins;
+        })
+        .await;
         let (_, head, page) = server.ask_exactly("GET", "/m/weekly", "", "").await;
         let policy = head.lines().find_map(|line| line.strip_prefix("content-security-policy: "));
         let (_, rest) = page.split_once("<meta name=\"embed-origins\" content=\"").expect("the origins");

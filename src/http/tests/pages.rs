@@ -46,7 +46,9 @@ async fn files_are_sent_in_an_encoding_that_the_client_accepts() {
         assert_eq!(header(&head, "content-length"), Some(&*body.len().to_string()));
         (header(&head, "content-encoding").map(str::to_owned), body)
     };
-    let (plain, gzip, brotli) = (fetch("identity").await, fetch("gzip").await, fetch("gzip, br").await);
+    let plain = fetch("identity").await;
+    let gzip = fetch("gzip").await;
+    let brotli = fetch("gzip, br").await;
     assert_eq!([plain.0.as_deref(), gzip.0.as_deref(), brotli.0.as_deref()], [None, Some("gzip"), Some("br")]);
     let mut unpacked = String::new();
     flate2::read::GzDecoder::new(&gzip.1[..]).read_to_string(&mut unpacked).expect("gzip");

@@ -6,7 +6,11 @@ const TRUSTED: &str = "127.0.0.0/8";
 
 #[tokio::test]
 async fn routes_exist_with_and_without_the_path_prefix() {
-    let server = server(|config| (config.path_prefix, config.development) = ("/a/video".into(), true)).await;
+    let server = server(|config| {
+        config.path_prefix = "/a/video".into();
+        config.development = true;
+    })
+    .await;
     let path = format!("/rtc?access_token={}", token(&good()));
     for prefix in ["", "/a/video"] {
         for (route, expected) in
@@ -29,7 +33,8 @@ async fn routes_exist_with_and_without_the_path_prefix() {
 #[tokio::test]
 async fn login_works_below_a_prefix_and_with_a_replaced_host() {
     let change = |config: &mut Config| {
-        (config.path_prefix, config.trusted_proxies) = ("/video".into(), vec![TRUSTED.into()]);
+        config.path_prefix = "/video".into();
+        config.trusted_proxies = vec![TRUSTED.into()];
     };
     let server = server(change).await;
     let claims = Claims { admin: "viewer".into(), exp: clock::now_s() + 60, ..Claims::default() };

@@ -8,7 +8,8 @@ async fn draining_node_is_not_ready_but_live_and_accepts_sessions() {
     let (media, _) = MediaPlane::without_workers(1);
     let (state, _) =
         HttpState::new(&Config { keys: KeyRing::single("devkey", "secret"), ..Config::default() }, media, None);
-    let (cluster, rooms) = (alone(), Arc::new(FakeRooms::default()));
+    let cluster = alone();
+    let rooms = Arc::new(FakeRooms::default());
     state.start_serving(Arc::clone(&rooms) as Arc<dyn RoomBackend>, cluster.view());
     let server = serve(state, rooms).await;
     assert_eq!(server.get("/ready", "").await, (200, "OK".into()));

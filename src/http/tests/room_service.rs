@@ -134,7 +134,8 @@ async fn refused_calls_have_livekits_codes_and_texts() {
 #[tokio::test]
 async fn room_that_does_not_answer_is_unavailable_on_every_route() {
     let server = server(|_| {}).await;
-    let (room, destination_room) = ("silent".to_owned(), "other".to_owned());
+    let room = "silent".to_owned();
+    let destination_room = "other".to_owned();
     let all = VideoGrants {
         room_admin: true,
         room_create: true,

@@ -46,7 +46,10 @@ async fn invalid_large_and_too_many_messages_close_the_websocket() {
 #[tokio::test]
 async fn join_has_the_claims_and_parameters_of_the_request() {
     let server = server(|_| {}).await;
-    let token = changed(|claims| (claims.sub, claims.jti) = (String::new(), Some("old".into())));
+    let token = changed(|claims| {
+        claims.sub = String::new();
+        claims.jti = Some("old".into());
+    });
     let path = format!("/rtc?access_token={token}&sdk=js&protocol=17&publish=cam&auto_subscribe=0");
     server.connect(&path).await.expect("session");
     let joins = server.rooms.joins.lock().expect("joins");

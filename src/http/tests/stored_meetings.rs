@@ -35,10 +35,12 @@ fn with_token(claims: &Claims) -> String {
 #[tokio::test]
 async fn only_its_owner_sees_changes_and_deletes_a_meeting() {
     let server = meetings(Link).await;
-    let (ada, bob) = (log_in_as(&server, "ada").await, log_in_as(&server, "bob").await);
+    let ada = log_in_as(&server, "ada").await;
+    let bob = log_in_as(&server, "bob").await;
     let request = json!({ "title": " Maths 7B ", "entry": "waiting", "locks": ["notes", "chat"] });
     let (_, made) = post(&server, "/meet/meetings", &ada, request).await;
-    let (room, path) = (made["room"].as_str().expect("a room"), made["path"].as_str().expect("a path"));
+    let room = made["room"].as_str().expect("a room");
+    let path = made["path"].as_str().expect("a path");
     let expected = json!({
         "room": room, "title": "Maths 7B", "path": path, "url": format!("http://node:7880{path}"), "entry": "waiting",
         "wait_for_host": false, "locks": ["chat", "notes"], "created_at": made["created_at"],
@@ -48,8 +50,10 @@ async fn only_its_owner_sees_changes_and_deletes_a_meeting() {
     assert_eq!(get(&server, "/meet/meetings", &ada).await, json!({ "meetings": [expected] }));
     assert_eq!(get(&server, "/meet/meetings", &bob).await, json!({ "meetings": [] }));
 
-    let (own, link) = (format!("/meet/meetings/{room}"), path.rsplit('/').next().expect("a link"));
-    let (attendance, other_site) = (format!("{own}/attendance"), format!("{ada}Origin: https://example.com\r\n"));
+    let own = format!("/meet/meetings/{room}");
+    let link = path.rsplit('/').next().expect("a link");
+    let attendance = format!("{own}/attendance");
+    let other_site = format!("{ada}Origin: https://example.com\r\n");
     for (method, path) in [("PATCH", &own), ("DELETE", &own), ("GET", &attendance)] {
         assert_eq!(send(&server, method, path, &bob, json!({})).await.0, 404, "{method}");
         assert_eq!(send(&server, method, path, &other_site, json!({})).await.0, 401, "{method}");
@@ -105,11 +109,13 @@ async fn owner_is_host_and_an_early_guest_is_not() {
 #[tokio::test]
 async fn changes_of_hosts_reach_older_tokens_but_not_applications() {
     let server = meetings(Link).await;
-    let [guest, host] = [link(&server, "class", "guest").await, link(&server, "class", "host").await];
+    let guest = link(&server, "class", "guest").await;
+    let host = link(&server, "class", "host").await;
     let guest = join(&server, "", json!({ "room": "class", "link": guest })).await.1;
     let host = join(&server, "", json!({ "room": "class", "link": host })).await.1;
     let mut application = good();
-    (application.video.room, application.video.room_admin) = ("class".into(), true);
+    application.video.room = "class".into();
+    application.video.room_admin = true;
     let change =
         async |by, path: &str, body| post(&server, &format!("/meet/room/{path}"), &with_token(by), body).await.0;
     let tags_at_join = async |claims| {
@@ -139,7 +145,8 @@ async fn changes_of_hosts_reach_older_tokens_but_not_applications() {
 
 #[tokio::test]
 async fn browser_keeps_one_identity_for_each_room_and_link_role() {
-    let (one, two) = (meetings(Link).await, meetings(Link).await);
+    let one = meetings(Link).await;
+    let two = meetings(Link).await;
     let links = [link(&one, "a", "guest").await, link(&one, "a", "host").await, link(&one, "b", "guest").await];
     let identity = async |server, room: &str, link: &str, name: &str, browser: Option<&str>| {
         join(server, "", json!({ "room": room, "link": link, "name": name, "browser": browser })).await.1.sub
@@ -169,7 +176,8 @@ async fn pages_have_the_name_logo_and_colour_of_the_operator() {
     let file = std::env::temp_dir().join(format!("starling-logo-{}", std::process::id()));
     std::fs::write(&file, "<svg/>").expect("a logo");
     let server = server(|config| {
-        (config.meetings.name, config.meetings.color) = ("A&B </title>".into(), "#1A73E8".into());
+        config.meetings.name = "A&B </title>".into();
+        config.meetings.color = "#1A73E8".into();
         config.meetings.logo = file.display().to_string();
     })
     .await;

@@ -83,7 +83,11 @@ async fn authorization_header_needs_the_scheme_bearer() {
 
 #[tokio::test]
 async fn too_large_metadata_and_attributes_are_refused() {
-    let server = server(|config| (config.limit.max_metadata_size, config.limit.max_attributes_size) = (10, 10)).await;
+    let server = server(|config| {
+        config.limit.max_metadata_size = 10;
+        config.limit.max_attributes_size = 10;
+    })
+    .await;
     let metadata = changed(|claims| claims.metadata = "m".repeat(11));
     let attributes = changed(|claims| claims.attributes = [("k".to_owned(), "v".repeat(10))].into());
     for (token, what) in [(metadata, "metadata size"), (attributes, "attributes size")] {

@@ -62,7 +62,8 @@ async fn next_process_gets_unhandled_requests_and_partial_messages() {
 async fn client_resumes_if_the_handoff_has_no_place_left() {
     let server = server(|_| {}).await;
     server.state.handoff.open(1);
-    let (mut one, mut other) = (server.joined().await, server.joined().await);
+    let mut one = server.joined().await;
+    let mut other = server.joined().await;
     one.send(detach()).await.expect("sent");
     while !server.state.handoff.is_full() {
         tokio::time::sleep(Duration::from_millis(1)).await;

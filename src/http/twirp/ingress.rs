@@ -96,7 +96,8 @@ fn action_for(name: &str, identity: &str, source_url: &str) -> Action {
 
 /// The address for a sender; `None` if this node knows of no RTMP port.
 fn url(state: &HttpState, headers: &HeaderMap, input: lk::IngressInput) -> Option<String> {
-    let (settings, page) = (&state.ingress.settings, public_url(state, headers));
+    let settings = &state.ingress.settings;
+    let page = public_url(state, headers);
     match input {
         lk::IngressInput::RtmpInput if settings.rtmp_base_url.is_empty() => {
             Some(format!("rtmp://{}:{}/live", page.parse::<Uri>().ok()?.host()?, state.ingress.rtmp_port()?))

@@ -95,7 +95,8 @@ pub(super) fn adapt(message: &mut DynamicMessage) -> Result<(), String> {
         let Some(newer) = NewerField::of(&message.descriptor()).find(|it| it.number == unknown.number()) else {
             continue;
         };
-        let ([name, _], url) = (newer.urls()?, url_of(&unknown).ok_or_else(|| newer.lacks_url())?);
+        let [name, _] = newer.urls()?;
+        let url = url_of(&unknown).ok_or_else(|| newer.lacks_url())?;
         if let Some(Value::List(urls)) = message.get_field_by_name_mut(name) {
             urls.push(Value::String(url));
         }

@@ -308,7 +308,8 @@ impl RoomService<'_> {
         if request.response_timeout_ms == 0 {
             request.response_timeout_ms = RPC_TIMEOUT_MS;
         }
-        let (room, timeout_ms) = (request.room.clone(), request.response_timeout_ms);
+        let room = request.room.clone();
+        let timeout_ms = request.response_timeout_ms;
         let call = RoomCall::PerformRpc { request: Blob::of(&request), timeout_ms };
         let response: lk::RpcResponse = ask_room(self.rooms, &room, call).await?;
         match response.value {
@@ -352,7 +353,8 @@ fn rpc_error(error: &lk::RpcError) -> TwirpError {
 
 /// The packet that participants receive from the server.
 fn data_packet(request: lk::SendDataRequest) -> lk::DataPacket {
-    let (kind, identities) = (request.kind, request.destination_identities);
+    let kind = request.kind;
+    let identities = request.destination_identities;
     #[expect(deprecated, reason = "older applications select participants by sid")]
     let user = lk::UserPacket {
         payload: request.data,

@@ -21,7 +21,8 @@ fn document(protocol: i32) -> Document {
 }
 
 fn departed(counter: u64, version: i32) -> DepartedRoom {
-    let (winner, epoch) = (member("ND_a"), epoch(counter));
+    let winner = member("ND_a");
+    let epoch = epoch(counter);
     DepartedRoom { room: "r".into(), winner, epoch, document: document(version), is_migrated: true }
 }
 
@@ -50,7 +51,8 @@ fn want(counter: u64) -> Message {
 
 #[test]
 fn a_replica_is_stored_updated_and_returned() {
-    let (mut replicas, now) = (Replicas::default(), crate::tests::now());
+    let mut replicas = Replicas::default();
+    let now = crate::tests::now();
     replicas.receive(&member("ND_a"), snapshot(1, 4), now).unwrap();
     replicas.receive(&member("ND_a"), changes(1, 4, 5), now).unwrap();
     assert_eq!(replicas.take_effects(), [to("ND_a", have(1, 4)), to("ND_a", have(1, 5))]);
@@ -61,7 +63,8 @@ fn a_replica_is_stored_updated_and_returned() {
 
 #[test]
 fn missing_changes_cause_one_request_for_a_snapshot() {
-    let (mut replicas, now) = (Replicas::default(), crate::tests::now());
+    let mut replicas = Replicas::default();
+    let now = crate::tests::now();
     replicas.receive(&member("ND_a"), changes(1, 4, 5), now).unwrap();
     assert_eq!(replicas.take_effects(), [to("ND_a", want(1))], "there is no replica yet");
     replicas.receive(&member("ND_a"), snapshot(1, 5), now).unwrap();
@@ -77,7 +80,8 @@ fn missing_changes_cause_one_request_for_a_snapshot() {
 
 #[test]
 fn a_replica_is_never_replaced_by_one_of_an_earlier_epoch() {
-    let (mut replicas, now) = (Replicas::default(), crate::tests::now());
+    let mut replicas = Replicas::default();
+    let now = crate::tests::now();
     replicas.receive(&member("ND_b"), snapshot(3, 1), now).unwrap();
     replicas.take_effects();
     let refused = |counter| Message::Refused { room: "r".into(), epoch: epoch(counter), known: Some(epoch(3)) };
@@ -98,7 +102,8 @@ fn a_replica_is_never_replaced_by_one_of_an_earlier_epoch() {
 
 #[test]
 fn a_replica_follows_its_room_to_a_new_epoch() {
-    let (mut replicas, now) = (Replicas::default(), crate::tests::now());
+    let mut replicas = Replicas::default();
+    let now = crate::tests::now();
     replicas.receive(&member("ND_a"), snapshot(1, 1), now).unwrap();
     replicas.receive(&member("ND_a"), changes(5, 1, 2), now).unwrap();
     assert_eq!(replicas.take_effects()[1], to("ND_a", have(5, 2)));
@@ -107,7 +112,8 @@ fn a_replica_follows_its_room_to_a_new_epoch() {
 
 #[test]
 fn replicas_are_limited_in_number_and_bytes() {
-    let (mut replicas, now) = (Replicas::default(), crate::tests::now());
+    let mut replicas = Replicas::default();
+    let now = crate::tests::now();
     let named = |room: String, document: Document| Message::Snapshot {
         room,
         epoch: epoch(1),
@@ -133,7 +139,8 @@ fn replicas_are_limited_in_number_and_bytes() {
 
 #[test]
 fn a_replica_whose_values_are_replaced_does_not_grow() {
-    let (mut replicas, now) = (Replicas::default(), crate::tests::now());
+    let mut replicas = Replicas::default();
+    let now = crate::tests::now();
     replicas.receive(&member("ND_a"), snapshot(1, 1), now).unwrap();
     for version in 2..40_000 {
         replicas.receive(&member("ND_a"), changes(1, version - 1, version), now).unwrap();
@@ -144,7 +151,8 @@ fn a_replica_whose_values_are_replaced_does_not_grow() {
 
 #[test]
 fn a_lost_host_is_reported_once_and_its_replica_kept_for_a_while() {
-    let (mut replicas, start) = (Replicas::default(), crate::tests::now());
+    let mut replicas = Replicas::default();
+    let start = crate::tests::now();
     replicas.receive(&member("ND_a"), snapshot(1, 1), start).unwrap();
     replicas.take_effects();
     replicas.view_changed(&view(&["ND_a", "ND_b"]), start);
@@ -163,7 +171,8 @@ fn a_lost_host_is_reported_once_and_its_replica_kept_for_a_while() {
 
 #[test]
 fn a_replica_expires_without_changes_and_empty_ones_keep_it() {
-    let (mut replicas, start) = (Replicas::default(), crate::tests::now());
+    let mut replicas = Replicas::default();
+    let start = crate::tests::now();
     replicas.receive(&member("ND_a"), snapshot(1, 1), start).unwrap();
     let mention = Message::Changes { room: "r".into(), epoch: epoch(1), after: 1, version: 1, changes: Vec::new() };
     let later = start + QUIET_REPLICA_KEPT - Duration::from_secs(1);
@@ -176,7 +185,8 @@ fn a_replica_expires_without_changes_and_empty_ones_keep_it() {
 
 #[test]
 fn a_migration_gets_its_replica_or_fails() {
-    let (mut replicas, now) = (Replicas::default(), crate::tests::now());
+    let mut replicas = Replicas::default();
+    let now = crate::tests::now();
     replicas.prepare_migration("r", &epoch(7), &member("ND_a"), now);
     assert_eq!(replicas.take_effects(), [to("ND_a", want(7))]);
     replicas.receive(&member("ND_a"), snapshot(1, 1), now).unwrap();
@@ -194,7 +204,8 @@ fn a_migration_gets_its_replica_or_fails() {
 
 #[test]
 fn a_migration_fails_at_once_if_its_source_lacks_the_room() {
-    let (mut replicas, now) = (Replicas::default(), crate::tests::now());
+    let mut replicas = Replicas::default();
+    let now = crate::tests::now();
     replicas.prepare_migration("r", &epoch(7), &member("ND_a"), now);
     replicas.take_effects();
     replicas.receive(&member("ND_a"), Message::Drop { room: "r".into(), epoch: epoch(1) }, now).unwrap();
@@ -205,7 +216,8 @@ fn a_migration_fails_at_once_if_its_source_lacks_the_room() {
 
 #[test]
 fn another_host_cannot_replace_the_replica_of_a_migration() {
-    let (mut replicas, now) = (Replicas::default(), crate::tests::now());
+    let mut replicas = Replicas::default();
+    let now = crate::tests::now();
     replicas.prepare_migration("r", &epoch(7), &member("ND_a"), now);
     replicas.receive(&member("ND_a"), snapshot(1, 1), now).unwrap();
     replicas.take_effects();
@@ -221,7 +233,8 @@ fn another_host_cannot_replace_the_replica_of_a_migration() {
 
 #[test]
 fn a_migration_keeps_the_replica_that_its_source_drops() {
-    let (mut replicas, now) = (Replicas::default(), crate::tests::now());
+    let mut replicas = Replicas::default();
+    let now = crate::tests::now();
     let dropped = || Message::Drop { room: "r".into(), epoch: epoch(1) };
     for is_committed in [true, false] {
         replicas.prepare_migration("r", &epoch(7), &member("ND_a"), now);
@@ -238,7 +251,8 @@ fn a_migration_keeps_the_replica_that_its_source_drops() {
 
 #[test]
 fn the_replica_of_a_lost_host_yields_to_a_living_earlier_epoch() {
-    let (mut replicas, start) = (Replicas::default(), crate::tests::now());
+    let mut replicas = Replicas::default();
+    let start = crate::tests::now();
     replicas.receive(&member("ND_a"), snapshot(4, 1), start).unwrap();
     replicas.view_changed(&view(&["ND_b"]), start);
     let refused =
@@ -252,7 +266,8 @@ fn the_replica_of_a_lost_host_yields_to_a_living_earlier_epoch() {
 
 #[test]
 fn a_departed_rooms_document_is_kept_for_a_while() {
-    let (mut replicas, now) = (Replicas::default(), crate::tests::now());
+    let mut replicas = Replicas::default();
+    let now = crate::tests::now();
     replicas.keep_departed(departed(2, 7), now);
     replicas.view_changed(&view(&["ND_me"]), now);
     assert!(replicas.take_effects().is_empty(), "the standby reports the loss");
@@ -279,7 +294,8 @@ fn a_departed_rooms_document_is_kept_for_a_while() {
 
 #[test]
 fn replaced_replica_stays_for_the_new_host() {
-    let (mut replicas, now) = (Replicas::default(), crate::tests::now());
+    let mut replicas = Replicas::default();
+    let now = crate::tests::now();
     replicas.receive(&member("ND_a"), snapshot(1, 5), now).unwrap();
     replicas.receive(&member("ND_b"), snapshot(2, 1), now).unwrap();
     assert_eq!(replicas.fetch("r"), Some((epoch(2), document(1))));
@@ -291,7 +307,8 @@ fn replaced_replica_stays_for_the_new_host() {
 
 #[test]
 fn the_loser_of_a_conflict_keeps_the_winners_replica() {
-    let (mut replicas, now) = (Replicas::default(), crate::tests::now());
+    let mut replicas = Replicas::default();
+    let now = crate::tests::now();
     replicas.receive(&member("ND_a"), snapshot(1, 5), now).unwrap();
     replicas.keep_departed(DepartedRoom { is_migrated: false, ..departed(4, 8) }, now);
     assert_eq!(replicas.fetch("r"), Some((epoch(1), document(5))));
@@ -301,7 +318,8 @@ fn the_loser_of_a_conflict_keeps_the_winners_replica() {
 
 #[test]
 fn a_lost_hosts_document_reaches_a_new_host_with_an_earlier_epoch() {
-    let (mut replicas, now) = (Replicas::default(), crate::tests::now());
+    let mut replicas = Replicas::default();
+    let now = crate::tests::now();
     replicas.keep_departed(departed(4, 8), now);
     assert_eq!(replicas.fetch_before("r", &epoch(1), &member("ND_b")), None, "its host is alive");
     replicas.view_changed(&view(&["ND_me", "ND_b"]), now);
@@ -311,7 +329,8 @@ fn a_lost_hosts_document_reaches_a_new_host_with_an_earlier_epoch() {
 
 #[test]
 fn a_replica_with_a_later_epoch_reaches_the_new_host_before_its_own_host_is_known_to_be_lost() {
-    let (mut replicas, now) = (Replicas::default(), crate::tests::now());
+    let mut replicas = Replicas::default();
+    let now = crate::tests::now();
     replicas.receive(&member("ND_a"), snapshot(4, 5), now).unwrap();
     assert_eq!(replicas.fetch_before("r", &epoch(1), &member("ND_b")), Some((epoch(4), document(5))));
     assert_eq!(replicas.fetch_before("r", &epoch(4), &member("ND_a")), None, "a host needs no replica of its own");

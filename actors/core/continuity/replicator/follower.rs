@@ -119,7 +119,8 @@ impl Follower {
             backlog: None,
             reminders: 0,
         });
-        (self.was_sent, self.begun_at) = (version, version);
+        self.was_sent = version;
+        self.begun_at = version;
         self.rests_until = now + REPLICA_SNAPSHOT_PAUSE;
     }
 
@@ -131,14 +132,16 @@ impl Follower {
             return false;
         }
         if flight.bytes + weight > REPLICA_WINDOW_BYTES {
-            (flight.overflowed, flight.backlog) = (true, None);
+            flight.overflowed = true;
+            flight.backlog = None;
             self.drained(now);
             return false;
         }
         if flight.sent.len() >= REPLICA_WINDOW_VERSIONS || flight.backlog.is_some() {
             let (latest, backlog) = flight.backlog.get_or_insert_default();
             backlog.extend_from_slice(changes);
-            (*latest, flight.bytes) = (version, flight.bytes + weight);
+            *latest = version;
+            flight.bytes += weight;
             return false;
         }
         if flight.sent.is_empty() {
@@ -160,7 +163,8 @@ impl Follower {
         while let Some((_, weight)) = flight.sent.pop_front_if(|(sent, _)| *sent <= version) {
             flight.bytes -= weight;
         }
-        (flight.at, flight.reminders) = (now, 0);
+        flight.at = now;
+        flight.reminders = 0;
         self.has = self.has.max(version);
         self.is_over_limit = false;
         self.drained(now);
@@ -201,7 +205,8 @@ impl Follower {
             self.progress = Progress::Due { at: now };
             return None;
         }
-        (flight.at, flight.reminders) = (now, flight.reminders + 1);
+        flight.at = now;
+        flight.reminders += 1;
         Some(flight.last)
     }
 

@@ -43,7 +43,8 @@ fn released(version: u64, unreplicated: usize) -> ReplicatorEffect {
 
 #[test]
 fn without_a_standby_outputs_are_released_at_once() {
-    let (mut room, now) = (Replicator::new(epoch(1)), crate::tests::now());
+    let mut room = Replicator::new(epoch(1));
+    let now = crate::tests::now();
     room.view_changed(None, |_| true, now);
     room.changed(&[change(1, 1)], now);
     assert_eq!(all(&mut room, now), [released(2, 0)]);
@@ -109,7 +110,8 @@ fn an_acknowledgement_of_a_dropped_replica_is_ignored() {
     let now = crate::tests::now();
     let mut room = followed(now);
     room.changed(&[change(1, 1)], now);
-    let (b, c) = (member("ND_b"), member("ND_c"));
+    let b = member("ND_b");
+    let c = member("ND_c");
     room.view_changed(Some(c.clone()), |_| true, now);
     room.acknowledged(&c, &epoch(1), 2, now);
     all(&mut room, now);
@@ -373,13 +375,15 @@ impl World {
         let document = Document::default();
         let versions = vec![(document.clone(), now), (document.clone(), now)];
         let far = (0..3).map(|_| Far::default()).collect();
-        let (room, troubled) = (Replicator::new(epoch(1)), [false; 3]);
+        let room = Replicator::new(epoch(1));
+        let troubled = [false; 3];
         Self { room, document, versions, far, standby: None, troubled, now }
     }
 
     fn perform(&mut self) {
         while let Some(out) = self.room.poll(self.now) {
-            let (room, epoch) = ("r".to_owned(), epoch(1));
+            let room = "r".to_owned();
+            let epoch = epoch(1);
             let (to, message) = match out {
                 ReplicatorEffect::Snapshot { to, version } => {
                     assert_eq!(version, self.room.version());
@@ -420,7 +424,8 @@ impl World {
     }
 
     fn step(&mut self, step: &Step) {
-        let (now, far) = (self.now, |place: &u8| usize::from(*place));
+        let now = self.now;
+        let far = |place: &u8| usize::from(*place);
         match step {
             Step::Change(sid) => {
                 let change = change(*sid, i32::try_from(self.versions.len()).unwrap());

@@ -124,7 +124,8 @@ impl Host {
     }
 
     fn connect(&mut self, join: Join) -> String {
-        let (identity, request) = (join.claims.sub.clone(), self.join_with(join));
+        let identity = join.claims.sub.clone();
+        let request = self.join_with(join);
         self.replicate();
         let Some(RoomReply::Session(Ok(first))) = self.reply(request) else { panic!("{identity} has not joined") };
         let sid = first.joined_sid().unwrap();

@@ -21,7 +21,9 @@ fn track(sid: &str, who: u8, variant: u8) -> TrackFacts {
 }
 
 fn from_endpoint((kind, who, variant): Step, sid: &str, document: &Document) -> FromEndpoint {
-    let (facts, text, is_on) = (track(sid, who, variant), variant.to_string(), variant % 2 == 0);
+    let facts = track(sid, who, variant);
+    let text = variant.to_string();
+    let is_on = variant % 2 == 0;
     let mut infos = document.sessions.values().map(|session| session.info.read::<lk::ParticipantInfo>().unwrap());
     match kind {
         0 => FromEndpoint::Left { reason: lk::DisconnectReason::ClientInitiated },
@@ -73,7 +75,8 @@ fn from_endpoint((kind, who, variant): Step, sid: &str, document: &Document) -> 
         14 => FromEndpoint::ChannelOpened { channel: Channel::Reliable, peer: PeerId(who.into()) },
         _ => {
             let mut record = document.sessions.get(sid).map(|session| session.own.clone()).unwrap_or_default();
-            let (info, request) = (Blob::of(&facts.info), Blob::default());
+            let info = Blob::of(&facts.info);
+            let request = Blob::default();
             record.tracks =
                 vec![TrackRecord { info, request, kind: facts.kind, is_announced: true, codecs: facts.codecs }];
             FromEndpoint::Record { number: 1, record: Box::new(record) }
@@ -82,7 +85,9 @@ fn from_endpoint((kind, who, variant): Step, sid: &str, document: &Document) -> 
 }
 
 fn call((kind, who, variant): Step, document: &Document) -> RoomCall {
-    let (identity, text, is_on) = (who.to_string(), variant.to_string(), variant % 2 == 0);
+    let identity = who.to_string();
+    let text = variant.to_string();
+    let is_on = variant % 2 == 0;
     match kind {
         16 => RoomCall::UpdateMetadata(lk::UpdateRoomMetadataRequest { room: String::new(), metadata: text }),
         17 => {
@@ -145,7 +150,8 @@ fn call((kind, who, variant): Step, document: &Document) -> RoomCall {
 
 fn perform(host: &mut Host, step: Step, other: &Document) {
     let (kind, who, variant) = step;
-    let (document, mut joining) = (host.room.room().document(), join("room", &who.to_string()));
+    let document = host.room.room().document();
+    let mut joining = join("room", &who.to_string());
     let is_of = |session: &&crate::continuity::document::SessionRecord| session.own.claims.sub == joining.claims.sub;
     let sid =
         document.sessions.iter().find(|(_, session)| is_of(session)).map(|(sid, _)| sid.clone()).unwrap_or_default();
@@ -157,10 +163,11 @@ fn perform(host: &mut Host, step: Step, other: &Document) {
         16..=30 => drop(host.call(call(step, &document))),
         31..=33 => {
             joining.claims.video.can_update_own_metadata = Some(true);
-            (joining.claims.video.room_admin, joining.claims.video.agent) = (who == 0, variant == 3);
+            joining.claims.video.room_admin = who == 0;
+            joining.claims.video.agent = variant == 3;
             joining.parameters.auto_subscribe_data_track = variant == 1;
-            (joining.parameters.reconnect, joining.parameters.participant_sid) =
-                (variant == 2, format!("PA_rebuiltsession{who}"));
+            joining.parameters.reconnect = variant == 2;
+            joining.parameters.participant_sid = format!("PA_rebuiltsession{who}");
             host.join_with(joining);
         }
         34 => host.send(

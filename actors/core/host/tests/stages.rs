@@ -21,7 +21,8 @@ fn frozen() -> (Host, String) {
 #[test]
 fn join_waits_briefly_for_the_standby_and_a_call_without_limit() {
     let mut host = Host::new();
-    let (joined, called) = (host.join_with(join("room", "ada")), host.call(metadata()));
+    let joined = host.join_with(join("room", "ada"));
+    let called = host.call(metadata());
     assert!(host.reply(joined).is_none() && host.reply(called).is_none());
     host.pass(REPLICA_LAG_MAX);
     assert!(host.reply(joined).is_some() && host.reply(called).is_none());
@@ -33,7 +34,8 @@ fn join_waits_briefly_for_the_standby_and_a_call_without_limit() {
 fn frozen_room_changes_nothing_until_it_thaws() {
     let (mut host, _) = frozen();
     let document = host.room.room().document();
-    let (joined, called) = (host.join_with(join("room", "bob")), host.call(metadata()));
+    let joined = host.join_with(join("room", "bob"));
+    let called = host.call(metadata());
     host.input(RoomInput::Thaw(epoch(3)));
     assert_eq!(
         (host.room.room().document(), host.room.queued_inputs()),
@@ -83,7 +85,8 @@ fn full_queue_cancels_the_migration() {
 #[test]
 fn departed_room_answers_every_request_and_forwards_late_data() {
     let (mut host, sid) = frozen();
-    let (joined, called) = (host.join_with(join("room", "bob")), host.call(metadata()));
+    let joined = host.join_with(join("room", "bob"));
+    let called = host.call(metadata());
     host.send(&sid, Channel::Reliable, 1, Vec::new());
     host.input(RoomInput::ServedElsewhere { winner: member("ND_standby"), epoch: epoch(2) });
     assert_eq!(host.count(|effect| matches!(effect, RoomEffect::TransferSessions { .. })), 1);

@@ -64,11 +64,13 @@ impl RoomState {
                 id
             }
         };
-        let (identity, waits) = (&join.claims.sub, self.must_wait(join)?);
+        let identity = &join.claims.sub;
+        let waits = self.must_wait(join)?;
         let present = self.members.by_identity(identity);
         let takes_place = !waits && !present.is_some_and(Member::takes_place);
         let participants = self.counted.0 + usize::from(takes_place && !join.claims.video.hidden);
-        let (returns, cursor) = (self.may_have_events_elsewhere(join), self.log.end());
+        let returns = self.may_have_events_elsewhere(join);
+        let cursor = self.log.end();
         let ticket = Ticket { waits, participants, returns, cursor, ..self.ticket(&id) };
         self.end_reservation(identity);
         let admission = Admission { subroom: id, takes_place, until: now + ADMISSION_KEPT };
@@ -91,7 +93,8 @@ impl RoomState {
     /// An unknown session may be in a subroom that has not attached. Its resume has placement start that subroom if it is gone, so
     /// that it attaches, and the root need not wait for it until its time is over.
     fn route_resume(&self, join: &Join) -> Option<Ticket> {
-        let (root, identity) = (self.part.role.root()?, &join.claims.sub);
+        let root = self.part.role.root()?;
+        let identity = &join.claims.sub;
         let is_unknown = !self.has_session_of(join) && !root.admissions.contains_key(identity);
         let missing = root.subrooms.iter().find(|(_, branch)| is_unknown && !branch.is_known);
         let ticket = self.ticket(missing.map(|(id, _)| id.as_str()).or_else(|| self.home_of(identity))?);
@@ -126,7 +129,8 @@ impl RoomState {
 
     fn destination(&self, join: &Join, now: Instant) -> Destination {
         let Routing { refused_by, surroundings, .. } = &join.routing;
-        let (identity, size) = (&join.claims.sub, self.config.room.subroom_size);
+        let identity = &join.claims.sub;
+        let size = self.config.room.subroom_size;
         // The agent and egress services work with the root, and a pinned session should keep no other part in its place.
         if permission::kind(&join.claims) != Kind::Standard
             || permission::is_dependent(&join.claims)

@@ -38,7 +38,8 @@ impl RoomState {
     }
 
     fn pass_on(&mut self, from: Option<&str>, shared: SharedMessage) {
-        let (homes, is_reliable) = (self.homes_of_destinations(&shared.message), shared.channel == 0);
+        let homes = self.homes_of_destinations(&shared.message);
+        let is_reliable = shared.channel == 0;
         let item = Item::Message(shared).encoded();
         for (id, link) in self.links() {
             match Some(id) != from && (id == ROOT || homes.as_ref().is_none_or(|homes| homes.contains(id))) {
@@ -64,7 +65,8 @@ impl RoomState {
 
     /// The recent reliable messages for the subroom with this id, or for the [`ROOT`].
     pub(super) fn recent_messages(&self, id: &str, now: Instant) -> Vec<Blob> {
-        let (now_ms, mut bytes) = (self.calendar.unix_ms(now), 0);
+        let now_ms = self.calendar.unix_ms(now);
+        let mut bytes = 0;
         let is_needed = |message: &&ReliableMessage| {
             // A subroom can lack messages of its own participants, which they sent to another host or in a rebuilt session.
             let is_for_subroom = || self.homes_of_destinations(message).is_none_or(|homes| homes.contains(id));

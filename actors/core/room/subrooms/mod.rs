@@ -65,7 +65,8 @@ impl RoomState {
     pub(super) fn choose_role(&mut self) {
         let Some(id) = id_of(&self.room.name) else { return };
         self.part.role = Role::Subroom(Box::new(Subroom::new(id.into(), self.calendar.at)));
-        (self.room.parts.instance, self.room.start_is_unreported) = (self.ids.seed(), false);
+        self.room.parts.instance = self.ids.seed();
+        self.room.start_is_unreported = false;
         self.room.settings = crate::RoomSettings::default();
         self.members.keep_track_keys();
         self.closes_at = Some(self.calendar.at + self.departure_timeout());

@@ -137,7 +137,9 @@ impl RoomState {
     ) {
         let bare = lk::ParticipantInfo { sid: info.sid.clone(), identity: info.identity.clone(), ..Default::default() };
         let mut member = Member::new(bare, Endpoint::Remote(Remote { token: token.clone(), ..Remote::default() }));
-        (member.auto_subscribe, member.listing, member.data.handles) = (false, Listing::Unlisted, handles);
+        member.auto_subscribe = false;
+        member.listing = Listing::Unlisted;
+        member.data.handles = handles;
         self.members.insert(member);
     }
 
@@ -148,9 +150,12 @@ impl RoomState {
         mut info: lk::ParticipantInfo,
         now: Instant,
     ) -> Vec<OpenedTrack> {
-        let (sid, tracks) = (info.sid.clone(), track_facts(record.tracks, &info));
+        let sid = info.sid.clone();
+        let tracks = track_facts(record.tracks, &info);
         let Some(member) = self.members.get_mut(&sid) else { return Vec::new() };
-        let (was_visible, was_listed, had_tracks) = (member.visible(), member.is_listed(), !member.tracks().is_empty());
+        let was_visible = member.visible();
+        let was_listed = member.is_listed();
+        let had_tracks = !member.tracks().is_empty();
         let RemoteRecord { home, node, is_host, may_record, token, .. } = record;
         let token = TokenFacts { may_record, ..token };
         let node = member.remote().filter(|_| record.is_arriving).and_then(|remote| remote.node.clone()).or(node);
@@ -159,8 +164,11 @@ impl RoomState {
         }
         let has_new_role = member.is_host() != is_host;
         member.endpoint = Endpoint::Remote(Remote { home, node, is_host, token });
-        (member.dependent, member.concealed, member.waits) = (record.is_dependent, record.is_concealed, record.waits);
-        (member.listing, member.data.blobs) = (record.listing, record.blobs);
+        member.dependent = record.is_dependent;
+        member.concealed = record.is_concealed;
+        member.waits = record.waits;
+        member.listing = record.listing;
+        member.data.blobs = record.blobs;
         member.quality = record.quality.unwrap_or((Quality::Excellent, 5.0));
         member.permission = info.permission.clone().unwrap_or_default();
         let audience: lk::SubscriptionPermission = record.audience.read().unwrap_or_default();
@@ -194,7 +202,8 @@ impl RoomState {
         let is_urgent = had_tracks || member.info.is_publisher;
         if member.is_listed() && (is_changed || !was_listed) {
             let may_send = !was_listed && member.listing != Listing::Viewer;
-            let (identity, info) = (member.info.identity.clone(), member.encoded_info().clone());
+            let identity = member.info.identity.clone();
+            let info = member.encoded_info().clone();
             self.broadcast_participant(Update { sid: sid.into(), identity, info }, is_urgent, now);
             if may_send {
                 let sent_at = self.updates.hasten(now).filter(|_| !is_urgent).unwrap_or(now);
@@ -237,7 +246,8 @@ impl RoomState {
     fn update_remote_data_tracks(&mut self, sid: &str, before: Option<Vec<lk::DataTrackInfo>>, has_new_audience: bool) {
         let Some(member) = self.members.get_mut(sid) else { return };
         let is_changed = before.is_some();
-        let (mut ended, current) = (before.unwrap_or_default(), member.info.data_tracks.clone());
+        let mut ended = before.unwrap_or_default();
+        let current = member.info.data_tracks.clone();
         ended.retain(|old| current.iter().all(|info| info.sid != old.sid));
         member.data.handles.retain(|published, _| ended.iter().all(|old| old.pub_handle != u32::from(*published)));
         let published = current.iter().filter_map(|info| u16::try_from(info.pub_handle).ok());

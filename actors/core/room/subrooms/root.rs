@@ -57,10 +57,12 @@ impl RoomState {
             return;
         }
         let link = Link::new(from.clone(), first.subroom.clone(), first.attachment, None, now);
-        (branch.link, branch.epoch) = (Some(link), Some(origin.epoch));
+        branch.link = Some(link);
+        branch.epoch = Some(origin.epoch);
         if let Some(record) = self.room.parts.subrooms.get_mut(id) {
             branch.was_lost |= record.node.is_some() && record.instance != origin.instance;
-            (record.node, record.instance) = (Some(from.clone()), origin.instance);
+            record.node = Some(from.clone());
+            record.instance = origin.instance;
         }
     }
 
@@ -95,7 +97,8 @@ impl RoomState {
         let Some(root) = self.part.role.root_mut() else { return };
         root.has_new_levels = true;
         let Some(Branch { link: Some(link), is_known, .. }) = root.subrooms.get_mut(id) else { return };
-        (link.named, *is_known) = (None, true);
+        link.named = None;
+        *is_known = true;
         items.into_iter().for_each(|item| link.push(item));
         link.flush(&mut self.effects);
     }
@@ -111,7 +114,8 @@ impl RoomState {
             self.room.settings.metadata = metadata;
         }
         tracing::warn!("the room was lost with its standby, and continues with what a subroom knows of it");
-        (self.room.is_configured, self.room.start_is_unreported) = (true, false);
+        self.room.is_configured = true;
+        self.room.start_is_unreported = false;
         // The room is as old as the lost one now, but lacks its log of calls.
         self.log.forget_calls(self.calendar.unix_ms(now));
         self.meeting.merge(rules);
@@ -122,7 +126,8 @@ impl RoomState {
     /// The subroom's participants stay until it attaches again or its time is over.
     pub(super) fn detach_subroom(&mut self, id: &str, now: Instant) {
         if let Some(branch) = self.part.role.root_mut().and_then(|root| root.subrooms.get_mut(id)) {
-            (branch.link, branch.detached_at) = (None, now);
+            branch.link = None;
+            branch.detached_at = now;
         }
         self.set_levels(id, Vec::new());
     }
@@ -158,7 +163,8 @@ impl RoomState {
         let Some(root) = self.part.role.root_mut().filter(|root| root.has_new_levels && root.merge_from <= now) else {
             return;
         };
-        (root.has_new_levels, root.merge_from) = (false, now + MERGE_INTERVAL);
+        root.has_new_levels = false;
+        root.merge_from = now + MERGE_INTERVAL;
         let mut levels: Vec<(TrackKey, f32)> = root.levels.values().flatten().copied().collect();
         levels.sort_by(|one, other| other.1.total_cmp(&one.1));
         levels.truncate(SPEAKERS_MAX);
@@ -176,12 +182,14 @@ impl RoomState {
     }
 
     fn terms(&mut self) -> Terms {
-        let (has_viewer_place, active_listed_max) = (self.has_viewer_place(), self.active_listed_max());
+        let has_viewer_place = self.has_viewer_place();
+        let active_listed_max = self.active_listed_max();
         Terms { media: self.room.settings.media, has_viewer_place, active_listed_max }
     }
 
     pub(super) fn shared_room(&mut self, is_announced: bool) -> Box<SharedRoom> {
-        let (info, sif_trailer) = (Blob::of(&self.info()), self.room.sif_trailer.clone().into());
+        let info = Blob::of(&self.info());
+        let sif_trailer = self.room.sif_trailer.clone().into();
         Box::new(SharedRoom { info, sif_trailer, terms: self.terms(), is_announced })
     }
 
@@ -216,7 +224,8 @@ impl RoomState {
         root.tick_at = now + HEARTBEAT_INTERVAL;
         root.admissions.retain(|_, admission| now < admission.until);
         let grace = Duration::from_secs(self.config.reconnect_grace_s.into());
-        let (mut silent, mut lost) = (Vec::new(), Vec::new());
+        let mut silent = Vec::new();
+        let mut lost = Vec::new();
         for (id, branch) in &mut root.subrooms {
             match &mut branch.link {
                 Some(link) if link.is_silent(now) => silent.push(id.clone()),
@@ -252,7 +261,8 @@ impl RoomState {
             }
         }
         if root.subrooms.is_empty() {
-            (self.part.role, self.part.sharing) = (Role::Alone, Sharing::default());
+            self.part.role = Role::Alone;
+            self.part.sharing = Sharing::default();
             self.effects.push_back(RoomEffect::TrackSources(BTreeMap::new()));
         }
         if !self.closed {

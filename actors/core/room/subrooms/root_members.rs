@@ -15,10 +15,12 @@ use std::time::Instant;
 impl RoomState {
     pub(super) fn member_reported(&mut self, id: &str, mut record: RemoteRecord, now: Instant) {
         let Ok(info) = record.info.read::<lk::ParticipantInfo>() else { return };
-        let (sid, identity) = (info.sid.clone(), info.identity.clone());
+        let sid = info.sid.clone();
+        let identity = info.identity.clone();
         let Some(link) = self.link(id).filter(|_| !sid.is_empty() && !identity.is_empty()) else { return };
         let is_attaching = link.named.as_mut().map(|named| named.insert(sid.clone())).is_some();
-        (record.home, record.node) = (id.into(), (!record.tracks.is_empty()).then(|| link.node.clone()));
+        record.home = id.into();
+        record.node = (!record.tracks.is_empty()).then(|| link.node.clone());
         let is_new = !self.is_behind(id, &sid);
         let has_joined = is_new && self.end_admission(id, &identity);
         if is_new {
@@ -29,7 +31,8 @@ impl RoomState {
             self.insert_remote(&info, &record.token, BTreeMap::new());
         }
         let Some(before) = self.members.get(&sid) else { return };
-        let (had_entered, was_active) = (!is_new && !before.waits, before.info.state() == State::Active);
+        let had_entered = !is_new && !before.waits;
+        let was_active = before.info.state() == State::Active;
         // One report can bring several tracks.
         let is_first = before.tracks().is_empty();
         let is_visible = !record.is_concealed && !info.permission.as_ref().is_some_and(|permission| permission.hidden);
@@ -38,7 +41,8 @@ impl RoomState {
             record.listing = Listing::Viewer;
             self.command(&sid, Command::List);
         }
-        let (waits, is_active) = (record.waits, info.state() == State::Active);
+        let waits = record.waits;
+        let is_active = info.state() == State::Active;
 
         for (track, is_published) in self.update_remote(record, info, now) {
             self.microphone_opened(&track, is_published, now);
@@ -87,8 +91,8 @@ impl RoomState {
         // A root that was paused has handled joins whose clients have given up.
         let is_abandoned = other.is_disconnected() && other.info.state() != State::Active;
         let is_later = has_joined || is_abandoned || info.joined_at_ms > other.info.joined_at_ms;
-        let (reason, action) =
-            (DisconnectReason::DuplicateIdentity, if is_same { Action::Resume } else { Action::Disconnect });
+        let reason = DisconnectReason::DuplicateIdentity;
+        let action = if is_same { Action::Resume } else { Action::Disconnect };
         if (is_same && other.is_disconnected()) || (!is_same && is_later) {
             self.disconnect(&other_sid, reason, action, now);
             return true;
@@ -105,7 +109,9 @@ impl RoomState {
     /// Makes the meeting's records and a participant agree on whether it waits and is a co-host.
     fn settle_entry(&mut self, sid: &str, is_first_report: bool, has_joined: bool, now: Instant) {
         let Some(member) = self.members.get(sid) else { return };
-        let (who, waits, now_ms) = (member.caller(), member.waits, self.calendar.unix_ms(now));
+        let who = member.caller();
+        let waits = member.waits;
+        let now_ms = self.calendar.unix_ms(now);
         if is_first_report && (has_joined || waits || who.is_host) {
             if who.is_host && self.meeting.awaits_host() {
                 self.meeting.set_people(self.people());

@@ -221,7 +221,8 @@ pub(super) struct Subroom {
 
 impl Subroom {
     pub(super) fn new(id: String, now: Instant) -> Self {
-        let (locate, awaits_until) = (Some((now, None)), Some(now + ATTACH_WAIT));
+        let locate = Some((now, None));
+        let awaits_until = Some(now + ATTACH_WAIT);
         Self {
             id,
             link: None,

@@ -38,7 +38,9 @@ impl RoomState {
         link.push(Item::Complete.encoded());
         self.recent_messages(ROOT, now).into_iter().for_each(|item| link.push(item));
         if let Some(subroom) = self.part.role.subroom_mut() {
-            (subroom.link, subroom.locate, subroom.tick_at) = (Some(link), None, now + HEARTBEAT_INTERVAL);
+            subroom.link = Some(link);
+            subroom.locate = None;
+            subroom.tick_at = now + HEARTBEAT_INTERVAL;
         }
     }
 
@@ -47,7 +49,8 @@ impl RoomState {
         let Some(subroom) = self.part.role.subroom_mut() else { return };
         let pause = LOCATE_BACKOFF.pause(subroom.failures);
         let failed_host = subroom.link.take().map(|link| link.node).filter(|_| suspects_node);
-        (subroom.locate, subroom.failures) = (Some((now + pause, failed_host)), subroom.failures.saturating_add(1));
+        subroom.locate = Some((now + pause, failed_host));
+        subroom.failures = subroom.failures.saturating_add(1);
     }
 
     /// Handles a message from outside the attachment, with which a root may announce its new host.
@@ -115,7 +118,9 @@ impl RoomState {
     fn root_state_complete(&mut self, now: Instant) {
         let Some(subroom) = self.part.role.subroom_mut() else { return };
         let Some(named) = subroom.link.as_mut().and_then(|link| link.named.take()) else { return };
-        (subroom.failures, subroom.awaits_until, self.room.is_configured) = (0, None, true);
+        subroom.failures = 0;
+        subroom.awaits_until = None;
+        self.room.is_configured = true;
         let gone = self.members.everybody().filter(|it| it.remote().is_some() && !named.contains(&it.info.sid));
         for sid in gone.map(|member| member.info.sid.clone()).collect::<Vec<_>>() {
             self.remove(&sid, DisconnectReason::UnknownReason, now);
@@ -143,7 +148,9 @@ impl RoomState {
         let Ok(info) = room.info.read::<lk::Room>() else { return false };
         let own = &mut *self.room;
         own.settings = RoomSettings::of_room(&info, room.terms.media, lk::RoomEgress::default());
-        (own.sid, own.creation_time_ms, own.codecs) = (info.sid, info.creation_time_ms, info.enabled_codecs);
+        own.sid = info.sid;
+        own.creation_time_ms = info.creation_time_ms;
+        own.codecs = info.enabled_codecs;
         own.sif_trailer = room.sif_trailer.bytes().to_vec();
         true
     }
@@ -153,7 +160,8 @@ impl RoomState {
         else {
             return;
         };
-        let (sid, is_own) = (info.sid.clone(), record.home == subroom.id);
+        let sid = info.sid.clone();
+        let is_own = record.home == subroom.id;
         if let Some(named) = subroom.link.as_mut().and_then(|link| link.named.as_mut()) {
             named.insert(sid.clone());
         }

@@ -26,7 +26,8 @@ fn dispatches(state: &RoomState) -> Vec<lk::AgentDispatch> {
 impl Room {
     /// Ids of the jobs that were started, and of those that were terminated, since the last call.
     fn jobs(&mut self) -> (Vec<lk::Job>, Vec<String>) {
-        let (mut started, mut terminated) = (Vec::new(), Vec::new());
+        let mut started = Vec::new();
+        let mut terminated = Vec::new();
         for effect in self.effects() {
             match effect {
                 RoomEffect::Agent(AgentCommand::Start { job, .. }) => started.push(*job),
@@ -80,7 +81,8 @@ fn lost(job_id: &str) -> JobReport {
 }
 
 fn ended(job_id: &str, status: JobStatus) -> JobReport {
-    let (worker_id, job_id) = ("AW_1".into(), job_id.into());
+    let worker_id = "AW_1".into();
+    let job_id = job_id.into();
     JobReport::Status { worker_id, job_id, status: status as i32, error: String::new() }
 }
 
@@ -212,7 +214,8 @@ fn hung_agent_is_removed_3_s_after_its_dispatch_also_on_a_new_host() {
         let (mut room, _, sid) = Room::with_agent();
         room.delete_dispatch();
         if moves {
-            let (config, calendar) = (Arc::clone(&room.state.config), Calendar { at: room.now, unix_ms: 2_000_000 });
+            let config = Arc::clone(&room.state.config);
+            let calendar = Calendar { at: room.now, unix_ms: 2_000_000 };
             let document = room.state.document();
             room.state = RoomState::new(config, RoomKey(2), "room", Numbers::default(), calendar, 8).restore(document);
         }
@@ -272,7 +275,8 @@ fn jobs_of_a_configuration_have_its_settings_and_each_of_its_agents() {
         metadata: metadata.into(),
         ..Default::default()
     };
-    let (metadata, agents) = ("topic".into(), vec![agent("de"), agent("fr")]);
+    let metadata = "topic".into();
+    let agents = vec![agent("de"), agent("fr")];
     room.configure(serde_json::to_value(lk::RoomConfiguration { metadata, agents, ..Default::default() }).unwrap());
     let jobs: Vec<_> = room.jobs().0.into_iter().map(|job| (job.metadata, job.room.unwrap().metadata)).collect();
     assert_eq!(jobs, [("de".into(), "topic".into()), ("fr".into(), "topic".into())]);
@@ -311,7 +315,8 @@ fn dispatches_and_jobs_survive_their_host() {
         it.set_kinds(kinds(&[(JobType::JtRoom, ""), (JobType::JtParticipant, "")]), cx)
     });
     let waiting = room.jobs().0.remove(0).id;
-    let (config, calendar) = (Arc::clone(&room.state.config), Calendar { at: room.now, unix_ms: 2_000_000 });
+    let config = Arc::clone(&room.state.config);
+    let calendar = Calendar { at: room.now, unix_ms: 2_000_000 };
     let document = room.state.document();
     let mut state = RoomState::new(config, RoomKey(2), "room", Numbers::default(), calendar, 8).restore(document);
     assert_eq!(dispatches(&state).len(), 1);

@@ -8,7 +8,8 @@ use starling_meeting::Caller;
 /// A room in which Ada has the microphone `TR_1` and Bob reads captions, with their sids.
 fn captioned(transcribes: bool) -> (Room, String, String) {
     let mut room = Room::with(|config| config.transcribes = transcribes);
-    let (ada, bob) = (room.join("ada"), room.join("bob"));
+    let ada = room.join("ada");
+    let bob = room.join("bob");
     [&ada, &bob].into_iter().for_each(|sid| room.open(sid));
     room.publish(&ada, 1, Kind::Audio);
     room.publish(&ada, 2, Kind::Video);

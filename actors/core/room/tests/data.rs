@@ -6,7 +6,9 @@ use crate::state::reorder_buffer::{RELAYED_WAIT, REORDER_MESSAGES_MAX, REORDER_W
 #[test]
 fn data_carries_true_sender_and_reaches_only_destinations() {
     let mut room = Room::new();
-    let (alice, bob, carol) = (room.join("alice"), room.join("bob"), room.join("carol"));
+    let alice = room.join("alice");
+    let bob = room.join("bob");
+    let carol = room.join("carol");
     for sid in [&alice, &bob, &carol] {
         room.open(sid);
     }
@@ -22,7 +24,8 @@ fn data_carries_true_sender_and_reaches_only_destinations() {
 #[test]
 fn overtaken_message_is_awaited_for_limited_time() {
     let mut room = Room::new();
-    let (alice, bob) = (room.join("alice"), room.join("bob"));
+    let alice = room.join("alice");
+    let bob = room.join("bob");
     room.open(&bob);
     let sequences = |sent: Vec<(usize, lk::DataPacket)>| -> Vec<u32> {
         sent.into_iter().map(|(_, packet)| packet.sequence).collect()
@@ -45,7 +48,8 @@ fn overtaken_message_is_awaited_for_limited_time() {
 #[test]
 fn message_that_a_busy_former_host_relays_is_awaited() {
     let mut room = Room::new();
-    let (alice, bob) = (room.join("alice"), room.join("bob"));
+    let alice = room.join("alice");
+    let bob = room.join("bob");
     room.open(&bob);
     room.send(&alice, &user(1, &[]));
     let session = crate::ImportedSession {
@@ -69,7 +73,8 @@ fn resumed_client_does_not_overtake_its_messages_at_the_former_host() {
     let mut room = Room::new();
     let alice = room.join("alice");
     room.send(&alice, &user(1, &[]));
-    let (config, calendar) = (Arc::clone(&room.state.config), room.state.calendar);
+    let config = Arc::clone(&room.state.config);
+    let calendar = room.state.calendar;
     room.state =
         RoomState::new(config, RoomKey(2), "room", Numbers::default(), calendar, 8).arrive(room.state.document());
     room.send(&alice, &user(3, &[]));
@@ -117,7 +122,8 @@ fn messages_of_a_hidden_participant_have_no_identity() {
 #[test]
 fn repeated_nonce_is_dropped() {
     let mut room = Room::new();
-    let (alice, bob) = (room.join("alice"), room.join("bob"));
+    let alice = room.join("alice");
+    let bob = room.join("bob");
     room.open(&bob);
     let mut packet = user(0, &[]);
     if let Some(lk::data_packet::Value::User(user)) = &mut packet.value {
@@ -130,7 +136,8 @@ fn repeated_nonce_is_dropped() {
 #[test]
 fn joining_client_gets_the_reliable_messages_since_its_join() {
     let mut room = Room::new();
-    let (alice, bob) = (room.join("alice"), room.join("bob"));
+    let alice = room.join("alice");
+    let bob = room.join("bob");
     room.send(&alice, &user(1, &[]));
     room.pass(Duration::from_secs(3));
     room.send(&alice, &user(2, &[]));

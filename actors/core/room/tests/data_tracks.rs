@@ -53,8 +53,11 @@ impl Room {
 #[test]
 fn subscribers_receive_frames_under_the_handle_that_they_were_sent() {
     let mut room = Room::new();
-    let (ada, bob, cy) = (room.join("ada"), room.join("bob"), room.join("cy"));
-    let (of_ada, of_bob) = (room.publish_data(&ada, 7, "place").unwrap(), room.publish_data(&bob, 7, "place").unwrap());
+    let ada = room.join("ada");
+    let bob = room.join("bob");
+    let cy = room.join("cy");
+    let of_ada = room.publish_data(&ada, 7, "place").unwrap();
+    let of_bob = room.publish_data(&bob, 7, "place").unwrap();
     for sid in [&ada, &bob, &cy] {
         room.open_channel(sid, Channel::DataTrack);
     }
@@ -95,7 +98,8 @@ fn invalid_data_tracks_are_refused_with_livekits_reasons() {
 #[test]
 fn blobs_are_stored_by_key_up_to_a_limit() {
     let mut room = Room::new();
-    let (ada, bob) = (room.join("ada"), room.join("bob"));
+    let ada = room.join("ada");
+    let bob = room.join("bob");
     let key = |text: &str| lk::DataBlobKey { key: Some(lk::data_blob_key::Key::Generic(text.into())) };
     let store = |name: &str, bytes: usize| {
         let blob = Some(lk::DataBlob { key: Some(key(name)), contents: vec![1; bytes] });
@@ -133,7 +137,8 @@ impl Room {
 #[test]
 fn auto_subscriber_receives_earlier_and_later_data_tracks_of_others() {
     let mut room = Room::new();
-    let (ada, bob) = (room.join("ada"), room.join("bob"));
+    let ada = room.join("ada");
+    let bob = room.join("bob");
     let earlier = room.publish_data(&ada, 1, "earlier").unwrap();
     let cy = room.join_with_all_data("cy");
     room.effects();
@@ -148,7 +153,8 @@ fn auto_subscriber_receives_earlier_and_later_data_tracks_of_others() {
 #[test]
 fn data_tracks_follow_the_permissions_of_both_sides() {
     let mut room = Room::new();
-    let (ada, bob) = (room.join("ada"), room.join("bob"));
+    let ada = room.join("ada");
+    let bob = room.join("bob");
     let track = room.publish_data(&ada, 1, "place").unwrap();
     room.subscribe_data(&bob, &track, true);
     room.permit("bob", false, true);
@@ -168,7 +174,8 @@ fn data_tracks_follow_the_permissions_of_both_sides() {
 #[test]
 fn settings_switch_off_and_limit_data_tracks_and_blobs() {
     let refusal = |room: &mut Room, key: &str, bytes: usize| {
-        let (ada, key) = (room.join("ada"), Some(lk::data_blob_key::Key::Generic(key.into())));
+        let ada = room.join("ada");
+        let key = Some(lk::data_blob_key::Key::Generic(key.into()));
         let blob = Some(lk::DataBlob { key: Some(lk::DataBlobKey { key }), contents: vec![1; bytes] });
         match room.ask(&ada, FromEndpoint::StoreDataBlob(lk::StoreDataBlobRequest { request_id: 3, blob })).pop() {
             Some(Message::RequestResponse(refusal)) => Some(refusal.reason()),
@@ -176,20 +183,26 @@ fn settings_switch_off_and_limit_data_tracks_and_blobs() {
         }
     };
     assert_eq!(refusal(&mut Room::new(), "key", 63_000), None, "LiveKit's default accepts it");
-    let mut off = Room::with(|config| (config.data_blobs, config.room.enable_data_tracks) = (false, false));
+    let mut off = Room::with(|config| {
+        config.data_blobs = false;
+        config.room.enable_data_tracks = false;
+    });
     assert_eq!(refusal(&mut off, "key", 1), Some(Reason::NotAllowed));
     let bob = off.join("bob");
     assert_eq!(off.publish_data(&bob, 1, "place"), Err(Reason::NotAllowed));
 
     let mut limited = Room::with(|config| {
-        config
-            .limits
-            .change(|it| (it.data_blobs_bytes, it.data_blob_key_bytes, it.custom_encoding_bytes) = (100, 3, 3));
+        config.limits.change(|it| {
+            it.data_blobs_bytes = 100;
+            it.data_blob_key_bytes = 3;
+            it.custom_encoding_bytes = 3;
+        });
     });
     assert_eq!(refusal(&mut limited, "key", 50), None);
     assert_eq!(refusal(&mut limited, "key", 100), Some(Reason::LimitExceeded));
     assert_eq!(refusal(&mut limited, "long", 1), Some(Reason::InvalidRequest));
-    let (bob, value) = (limited.join("bob"), Some(lk::data_track_frame_encoding::Value::Custom("long".into())));
+    let bob = limited.join("bob");
+    let value = Some(lk::data_track_frame_encoding::Value::Custom("long".into()));
     let frame_encoding = Some(lk::DataTrackFrameEncoding { value });
     let request =
         lk::PublishDataTrackRequest { pub_handle: 1, name: "place".into(), frame_encoding, ..Default::default() };

@@ -91,7 +91,8 @@ fn who_waits_does_not_fill_the_room() {
 #[test]
 fn who_waits_still_waits_at_the_next_host() {
     let (room, guest) = with_guest();
-    let (config, calendar) = (Arc::clone(&room.state.config), room.state.calendar);
+    let config = Arc::clone(&room.state.config);
+    let calendar = room.state.calendar;
     let document = room.state.document();
     let state = RoomState::new(config, RoomKey(2), "room", Numbers::default(), calendar, 8).restore(document);
     assert!(state.members[&guest].waits);

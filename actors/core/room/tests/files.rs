@@ -18,7 +18,11 @@ fn access(room: &mut Room, identity: &str, is_page_token: bool) -> [u16; 2] {
 
 fn meeting() -> Room {
     let mut room = Room::new();
-    room.try_join("host", |join| (join.claims.video.room_admin, join.claims.video.only_room) = (true, true)).unwrap();
+    room.try_join("host", |join| {
+        join.claims.video.room_admin = true;
+        join.claims.video.only_room = true;
+    })
+    .unwrap();
     room
 }
 

@@ -25,11 +25,13 @@ impl Room {
 
 /// Two rooms; the first forwards Ada with a video to the second, where Bob is.
 fn rooms() -> (Room, Room, String, String) {
-    let (mut from, mut to) = (Room::new(), Room::new());
+    let mut from = Room::new();
+    let mut to = Room::new();
     to.state.room.name = "other".into();
     // Both rooms have the same seed. With the first participant, the others have different ids.
     from.join("eve");
-    let (ada, bob) = (from.join("ada"), to.join("bob"));
+    let ada = from.join("ada");
+    let bob = to.join("bob");
     from.publish(&ada, 7, Kind::Video);
     assert!(from.state.forward_participant("ada", "other".into()).is_ok());
     assert!(from.state.forward_participant("nobody", "other".into()).is_err());
@@ -86,7 +88,8 @@ fn document_has_the_forwarding_and_no_forwarded_participants() {
     let (from, to, ada, _) = rooms();
     assert!(!to.state.document().sessions.contains_key(&ada));
     let calendar = Calendar { at: from.now, unix_ms: 2_000_000 };
-    let (config, document) = (Arc::clone(&from.state.config), from.state.document());
+    let config = Arc::clone(&from.state.config);
+    let document = from.state.document();
     let state = RoomState::new(config, RoomKey(3), "room", Numbers::default(), calendar, 8).restore(document);
     let mut continued = Room { state, now: from.now };
     assert_eq!(continued.forwarded().unwrap().source, RoomKey(3));

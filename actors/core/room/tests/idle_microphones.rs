@@ -5,7 +5,8 @@ use crate::subjects::microphones::SPEAKER_KEPT;
 
 fn microphone(room: &mut Room, sid: &str, key: u64, muted: bool) {
     let mut facts = facts(sid, key, Kind::Audio);
-    (facts.info.source, facts.info.muted) = (lk::TrackSource::Microphone as i32, muted);
+    facts.info.source = lk::TrackSource::Microphone as i32;
+    facts.info.muted = muted;
     room.now += Duration::from_millis(1);
     room.handle(sid, FromEndpoint::TrackChanged(Box::new(facts)));
 }
@@ -13,7 +14,8 @@ fn microphone(room: &mut Room, sid: &str, key: u64, muted: bool) {
 /// A room that covers two of its three microphones, with a listener and the publishers.
 fn meeting() -> (Room, String, [String; 3]) {
     let mut room = Room::with(|config| config.room.microphones_max = 2);
-    let (listener, publishers) = (room.join("listener"), ["a", "b", "c"].map(|identity| room.join(identity)));
+    let listener = room.join("listener");
+    let publishers = ["a", "b", "c"].map(|identity| room.join(identity));
     publishers.iter().zip(0..).for_each(|(sid, key)| microphone(&mut room, sid, key, false));
     (room, listener, publishers)
 }

@@ -19,9 +19,13 @@ fn choose(track_sid: &str, subscribe: bool) -> FromEndpoint {
 #[test]
 fn video_and_audio_limits_are_separate_and_free_places_are_used() {
     let mut room = Room::with(|config| {
-        config.limits.change(|limits| (limits.video_subscriptions, limits.audio_subscriptions) = (1, 2));
+        config.limits.change(|limits| {
+            limits.video_subscriptions = 1;
+            limits.audio_subscriptions = 2;
+        });
     });
-    let (alice, bob) = (room.join("alice"), room.join("bob"));
+    let alice = room.join("alice");
+    let bob = room.join("bob");
     for key in 1..=3 {
         room.publish(&alice, key, Kind::Video);
         room.publish(&alice, 10 + key, Kind::Audio);
@@ -81,7 +85,8 @@ fn hidden_recorder_only_sets_recording_flag_of_room() {
     let recorder = room
         .try_join("recorder", |join| {
             join.claims.kind = "egress".into();
-            (join.claims.video.recorder, join.claims.video.hidden) = (true, true);
+            join.claims.video.recorder = true;
+            join.claims.video.hidden = true;
         })
         .unwrap()
         .sid;
@@ -161,7 +166,8 @@ fn webhook_of_a_track_has_the_whole_room_if_configured() {
     for is_full in [false, true] {
         let mut room = Room::with(|config| {
             config.webhook_urls.set(vec!["http://receiver.invalid".into()]);
-            (config.room.defaults.metadata, config.room.full_room_in_webhooks) = ("about".into(), is_full);
+            config.room.defaults.metadata = "about".into();
+            config.room.full_room_in_webhooks = is_full;
         });
         let ada = room.join("ada");
         room.publish(&ada, 1, Kind::Audio);

@@ -9,7 +9,8 @@ use starling_protocol::livekit::EgressStatus;
 /// Starts an egress that becomes active with these results.
 fn activate(room: &mut Room, results: Value) -> String {
     let started = room.state.with_recordings(room.now, |it, cx| it.start(lk::EgressInfo::default(), cx)).unwrap();
-    let (egress_id, status) = (started.egress_id, EgressStatus::EgressActive as i32);
+    let egress_id = started.egress_id;
+    let status = EgressStatus::EgressActive as i32;
     let active = lk::EgressInfo { egress_id: egress_id.clone(), status, ..serde_json::from_value(results).unwrap() };
     room.state.with_recordings(room.now, |it, _| it.reported(active, 0, 0));
     room.state.finish_input(room.now);

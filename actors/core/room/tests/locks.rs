@@ -13,7 +13,8 @@ use starling_meeting::{Caller, internal};
 fn class() -> (Room, String, String) {
     let mut room = Room::new();
     let host = room.try_join("host", |join| join.claims.video.room_admin = true).unwrap().sid;
-    let (bob, cem) = (room.join("bob"), room.join("cem"));
+    let bob = room.join("bob");
+    let cem = room.join("cem");
     for sid in [&host, &bob, &cem] {
         room.open_channel(sid, Channel::Lossy);
         room.open(sid);
@@ -192,7 +193,8 @@ fn no_token_or_request_forges_a_role_or_lifts_a_lock() {
     let forged = [(HOST_ATTRIBUTE.to_owned(), "true".to_owned()), (LOCKS_ATTRIBUTE.to_owned(), String::new())];
     let eve = room.try_join("eve", |join| {
         join.claims.video.can_update_own_metadata = Some(true);
-        (join.claims.attributes, join.parameters.attributes) = (forged.clone().into(), forged.clone().into());
+        join.claims.attributes = forged.clone().into();
+        join.parameters.attributes = forged.clone().into();
     });
     let eve = eve.unwrap().sid;
     let own = |attributes| {
@@ -213,7 +215,8 @@ fn no_token_or_request_forges_a_role_or_lifts_a_lock() {
 
 #[test]
 fn breakout_room_keeps_the_latest_copy_of_the_rules() {
-    let ((mut main, ..), (mut breakout, ..)) = (class(), class());
+    let (mut main, ..) = class();
+    let (mut breakout, ..) = class();
     let copies = ["chat", "screen"].map(|lock| {
         set(&mut main, &json!({ "locks": { lock: true }, "identity": "bob" }));
         reply(&mut main, "", internal::READ_RULES, b"").to_string()
@@ -258,7 +261,8 @@ fn rejoining_neither_unmutes_nor_gives_a_second_vote() {
 
 #[test]
 fn removed_participant_stays_out_of_breakout_rooms_until_it_is_back() {
-    let ((mut main, _, bob), mut breakout) = (class(), Room::new());
+    let (mut main, _, bob) = class();
+    let mut breakout = Room::new();
     ask(&mut main, "host", "locks/state", "{}");
     let mut may_join = |main: &mut Room| {
         let copy = reply(main, "", internal::READ_RULES, b"").to_string();

@@ -8,7 +8,8 @@ use crate::input::MergeSource;
 #[test]
 fn merge_adds_sessions_and_messages_of_other_host() {
     let mut room = Room::new();
-    let (alice, bob) = (room.join("alice"), room.join("bob"));
+    let alice = room.join("alice");
+    let bob = room.join("bob");
     room.open(&alice);
     room.open(&bob);
     room.send(&alice, &user(1, &[]));
@@ -48,7 +49,8 @@ fn removal_at_either_host_outlasts_a_failover_and_the_merge() {
 #[test]
 fn merge_does_not_repeat_expired_messages() {
     let mut room = Room::new();
-    let (alice, bob) = (room.join("alice"), room.join("bob"));
+    let alice = room.join("alice");
+    let bob = room.join("bob");
     room.open(&bob);
     room.send(&alice, &user(1, &[]));
     let other = restored(&room, room.state.document());
@@ -64,7 +66,8 @@ fn merge_does_not_repeat_expired_messages() {
 fn merge_skips_messages_of_a_former_host_or_of_an_earlier_session() {
     for source in [crate::MergeSource::FormerHost, crate::MergeSource::LosingHost] {
         let mut room = Room::new();
-        let (alice, bob) = (room.join("alice"), room.join("bob"));
+        let alice = room.join("alice");
+        let bob = room.join("bob");
         room.open(&bob);
         let mut other = restored(&room, room.state.document());
         if source == crate::MergeSource::LosingHost {
@@ -104,7 +107,8 @@ fn merge_keeps_stricter_permission_and_connected_session() {
 #[test]
 fn disconnected_session_takes_record_of_serving_host() {
     let mut live = Room::new();
-    let (alice, bob) = (live.join("alice"), live.join("bob"));
+    let alice = live.join("alice");
+    let bob = live.join("bob");
     let mut room = restored(&live, live.state.document());
     room.effects();
     live.handle(
@@ -130,7 +134,8 @@ fn disconnected_session_takes_record_of_serving_host() {
 #[test]
 fn merge_marks_disconnected_client_as_returning() {
     let mut room = Room::new();
-    let (alice, bob) = (room.join("alice"), room.join("bob"));
+    let alice = room.join("alice");
+    let bob = room.join("bob");
     let other = restored(&room, room.state.document());
     let websocket = room.state.members[&alice].session().unwrap().websocket;
     room.state.websocket_closed(&alice, websocket);

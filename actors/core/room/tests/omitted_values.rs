@@ -5,7 +5,8 @@ use crate::room::tests::*;
 impl Room {
     /// Joins and gets metadata of this size, and an attribute of 50,000 bytes.
     fn join_with_values(&mut self, identity: &str, bytes: usize) -> String {
-        let (sid, large) = (self.join(identity), "x".repeat(bytes));
+        let sid = self.join(identity);
+        let large = "x".repeat(bytes);
         let attributes = vec![("notes".to_owned(), "x".repeat(50_000))];
         self.state
             .update_participant(

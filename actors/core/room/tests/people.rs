@@ -20,7 +20,11 @@ fn identities(found: &Value) -> Vec<&str> {
 /// A host, one listed viewer, two in the audience, one hidden participant and one who waits.
 fn lecture() -> Room {
     let mut room = Room::with(|config| config.room.listed_max = 1);
-    room.try_join("host", |join| (join.claims.video.room_admin, join.claims.name) = (true, "Host".into())).unwrap();
+    room.try_join("host", |join| {
+        join.claims.video.room_admin = true;
+        join.claims.name = "Host".into();
+    })
+    .unwrap();
     for (identity, name) in [("listed", "Zoë"), ("b", "Émile B"), ("a", "émile A")] {
         room.try_join(identity, |join| join.claims.name = name.into()).unwrap();
     }

@@ -38,7 +38,8 @@ impl Clients {
 #[test]
 fn clients_have_exactly_the_people_and_tracks_that_their_locks_allow() {
     for seed in 0..40 {
-        let (mut room, mut clients) = (Room::new(), Clients::default());
+        let mut room = Room::new();
+        let mut clients = Clients::default();
         let mut ids = Ids::from_seed(seed);
         room.try_join("host", |join| join.claims.video.room_admin = true).unwrap();
         for _ in 0..80 {
@@ -74,7 +75,8 @@ fn clients_have_exactly_the_people_and_tracks_that_their_locks_allow() {
                 }
                 (_, Some(sid)) => {
                     let mut track = facts(&sid, 1 + who * 2 + choice, [Kind::Audio, Kind::Video][choice as usize]);
-                    (track.info.r#type, track.info.muted) = (choice as i32, flag == 0);
+                    track.info.r#type = choice as i32;
+                    track.info.muted = flag == 0;
                     room.state.track_changed(&sid, track, room.now);
                 }
             }
@@ -98,8 +100,9 @@ fn clients_have_exactly_the_people_and_tracks_that_their_locks_allow() {
 }
 
 fn allowed(room: &Room, viewer: &Member) -> (BTreeSet<String>, BTreeSet<String>) {
-    let (locks, mut people, mut tracks) =
-        (attribute(room, &viewer.info.identity, "starling.locks"), BTreeSet::new(), BTreeSet::new());
+    let locks = attribute(room, &viewer.info.identity, "starling.locks");
+    let mut people = BTreeSet::new();
+    let mut tracks = BTreeSet::new();
     for other in room.state.members.all().filter(|other| other.info.sid != viewer.info.sid) {
         let is_locked = |name| locks.contains(name) && !other.is_host();
         let shown: Vec<_> =
@@ -122,7 +125,8 @@ fn camera(room: &mut Room, sid: &str, key: u64) -> Vec<&'static str> {
 fn recordings_and_searches_leave_out_hidden_guests() {
     let mut room = Room::new();
     room.configure(json!({ "tags": { "starling.locks": "people,other_cameras" } }));
-    let (bob, _) = (room.join("bob"), room.join("cem"));
+    let bob = room.join("bob");
+    room.join("cem");
     camera(&mut room, &bob, 1);
     let seen = |room: &mut Room| {
         let cem = starling_meeting::Caller { identity: "cem".into(), ..Default::default() };
@@ -142,8 +146,8 @@ fn recordings_and_searches_leave_out_hidden_guests() {
 fn restrictions_of_an_application_bind_hosts_too() {
     let mut room = Room::new();
     room.configure(json!({ "tags": { "starling.disabled": "polls,notes", "starling.cameras_max": "1", "starling.may_unmute": "false" } }));
-    let (host, bob) =
-        (room.try_join("host", |join| join.claims.video.room_admin = true).unwrap().sid, room.join("bob"));
+    let host = room.try_join("host", |join| join.claims.video.room_admin = true).unwrap().sid;
+    let bob = room.join("bob");
     assert_eq!(
         [attribute(&room, "host", "starling.locks"), attribute(&room, "bob", "starling.muted")],
         ["notes", "true"]
@@ -156,9 +160,10 @@ fn restrictions_of_an_application_bind_hosts_too() {
 #[test]
 fn invitation_passes_the_waiting_room_but_not_a_locked_door() {
     for (mode, waits) in [("waiting", false), ("locked", true)] {
-        let (mut room, mut join) = (Room::new(), crate::tests::join("room", "bob"));
-        (join.claims.video.invited, join.claims.room_config) =
-            (true, Some(json!({ "tags": { "starling.entry": mode } })));
+        let mut room = Room::new();
+        let mut join = crate::tests::join("room", "bob");
+        join.claims.video.invited = true;
+        join.claims.room_config = Some(json!({ "tags": { "starling.entry": mode } }));
         room.state.open_session(join, &websocket(1), room.now).unwrap();
         assert_eq!(room.state.members.by_identity("bob").unwrap().waits, waits);
     }

@@ -5,7 +5,8 @@ use super::*;
 #[test]
 fn speaker_changes_reach_subscribers_only() {
     let mut room = Room::new();
-    let (alice, bob) = (room.join("alice"), room.join("bob"));
+    let alice = room.join("alice");
+    let bob = room.join("bob");
     let deaf = room.try_join("deaf", |join| join.parameters.auto_subscribe = false).unwrap().sid;
     room.publish(&alice, 1, Kind::Audio);
     room.state.speakers(&[SpeakerLevel { track: TrackKey(1), level: 0.4 }], room.now);
@@ -48,7 +49,8 @@ fn speakers(messages: &[(String, ToEndpoint)], to: &str) -> Vec<(String, bool)> 
 #[test]
 fn new_subscriber_receives_current_speakers_others_only_changes() {
     let mut room = Room::new();
-    let (alice, bob) = (room.join("alice"), room.join("bob"));
+    let alice = room.join("alice");
+    let bob = room.join("bob");
     room.publish(&alice, 1, Kind::Audio);
     room.publish(&bob, 2, Kind::Audio);
     let speak = |levels: &[(u64, f32)]| -> Vec<SpeakerLevel> {
@@ -78,7 +80,8 @@ fn new_subscriber_receives_current_speakers_others_only_changes() {
 #[test]
 fn participant_never_receives_lost_quality_for_itself() {
     let mut room = Room::new();
-    let (alice, bob) = (room.join("alice"), room.join("bob"));
+    let alice = room.join("alice");
+    let bob = room.join("bob");
     room.publish(&alice, 1, Kind::Audio);
     room.handle(
         &alice,
@@ -101,7 +104,9 @@ fn participant_never_receives_lost_quality_for_itself() {
 #[test]
 fn resumed_client_receives_state_of_all_speakers() {
     let mut room = Room::new();
-    let (alice, bob, carol) = (room.join("alice"), room.join("bob"), room.join("carol"));
+    let alice = room.join("alice");
+    let bob = room.join("bob");
+    let carol = room.join("carol");
     room.publish(&alice, 1, Kind::Audio);
     room.publish(&bob, 2, Kind::Audio);
     room.state.speakers(&[SpeakerLevel { track: TrackKey(2), level: 0.5 }], room.now);

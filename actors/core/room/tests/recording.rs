@@ -107,7 +107,8 @@ fn configured_recording_starts_with_first_participant() {
         recorded.collect::<Vec<_>>()
     };
     let request = |layout: &str| {
-        let (room_name, layout) = ("room".to_owned(), layout.to_owned());
+        let room_name = "room".to_owned();
+        let layout = layout.to_owned();
         egress_info::Request::RoomComposite(lk::RoomCompositeEgressRequest { room_name, layout, ..Default::default() })
     };
     assert_eq!(
@@ -171,7 +172,8 @@ fn second_of_two_racing_stream_updates_is_refused() {
 /// Subjects of started recordings, and the number of stopped ones.
 fn started_and_stopped(room: &mut Room) -> (Vec<String>, usize) {
     room.state.finish_input(room.now);
-    let (mut started, mut ended) = (Vec::new(), 0);
+    let mut started = Vec::new();
+    let mut ended = 0;
     for effect in room.effects() {
         match effect {
             RoomEffect::Record { info, .. } => started.push(match info.request {

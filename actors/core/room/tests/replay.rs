@@ -126,8 +126,10 @@ fn newcomer_cannot_claim_earlier_messages_by_resuming() {
     for (issued_at, expected) in [(990, &[1, 2, 3][..]), (1_002, &[])] {
         let (mut room, ..) = conversation();
         room.pass(Duration::from_secs(3));
-        let (mut join, sid) = (crate::tests::join("room", "carol"), "PA_abcdefghijkl");
-        (join.claims.iat, join.parameters.participant_sid) = (Some(issued_at), sid.into());
+        let mut join = crate::tests::join("room", "carol");
+        let sid = "PA_abcdefghijkl";
+        join.claims.iat = Some(issued_at);
+        join.parameters.participant_sid = sid.into();
         room.state.rebuild(&join, room.now).unwrap();
         report(&mut room, sid, None);
         room.open_channel(sid, Channel::Reliable);

@@ -9,7 +9,8 @@ use starling_actor_types::blob::Blob;
 /// Alice publishes a track that Bob is subscribed to. The record of Alice's actor matches.
 fn meeting() -> (Room, String, String) {
     let mut room = Room::new();
-    let (alice, bob) = (room.join("alice"), room.join("bob"));
+    let alice = room.join("alice");
+    let bob = room.join("bob");
     room.publish(&alice, 1, Kind::Video);
     room.handle(&alice, own(&room, &alice, &[facts(&alice, 1, Kind::Video)]));
     room.open(&alice);
@@ -193,7 +194,8 @@ fn young_room_rebuilds_unknown_session_with_its_tracks() {
 #[test]
 fn rebuilt_session_replaces_an_earlier_one_of_an_outdated_replica() {
     let (room, alice, bob) = meeting();
-    let (config, calendar) = (Arc::clone(&room.state.config), Calendar { at: room.now, unix_ms: 2_000_000 });
+    let config = Arc::clone(&room.state.config);
+    let calendar = Calendar { at: room.now, unix_ms: 2_000_000 };
     let mut there =
         RoomState::new(config, RoomKey(2), "room", Numbers::default(), calendar, 8).restore(room.state.document());
     there.rebuild(&back("alice", "PA_abcdefghijkl"), room.now).expect("no client has the earlier session");

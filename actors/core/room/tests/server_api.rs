@@ -23,7 +23,8 @@ impl Room {
 
     /// The room at its next host, two seconds later.
     fn continued_from(&self, document: Document) -> Self {
-        let (now, config) = (self.now + Duration::from_secs(2), Arc::clone(&self.state.config));
+        let now = self.now + Duration::from_secs(2);
+        let config = Arc::clone(&self.state.config);
         let calendar = Calendar { at: now, unix_ms: self.state.calendar.unix_ms(now) };
         let state = RoomState::new(config, RoomKey(2), "room", Numbers::default(), calendar, 8).restore(document);
         Self { state, now }
@@ -162,8 +163,10 @@ fn reserved_place_is_kept_for_its_identity_also_at_the_next_host() {
 
 #[test]
 fn reservation_keeps_an_empty_room_open_until_it_expires() {
-    let mut room =
-        Room::with(|config| (config.room.defaults.max_participants, config.room.defaults.empty_timeout_s) = (1, 1));
+    let mut room = Room::with(|config| {
+        config.room.defaults.max_participants = 1;
+        config.room.defaults.empty_timeout_s = 1;
+    });
     assert_eq!(room.call("1", None, reserve("bob")), DONE);
     room.pass(RESERVATION_KEPT / 2);
     assert!(!room.state.closed);

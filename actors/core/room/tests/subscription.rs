@@ -5,7 +5,8 @@ use super::*;
 #[test]
 fn update_with_track_precedes_subscription() {
     let mut room = Room::new();
-    let (alice, bob) = (room.join("alice"), room.join("bob"));
+    let alice = room.join("alice");
+    let bob = room.join("bob");
     let messages = room.publish(&alice, 1, Kind::Video);
     assert_eq!(message_names(&messages, &bob), ["update", "subscribe"]);
     assert_eq!(message_names(&messages, &alice), ["update"]);
@@ -43,7 +44,8 @@ fn overlong_track_sid_fails_at_once_and_is_not_stored() {
 #[test]
 fn request_for_missing_track_fails_after_ten_seconds() {
     let mut room = Room::new();
-    let (alice, bob) = (room.join("alice"), room.join("bob"));
+    let alice = room.join("alice");
+    let bob = room.join("bob");
     let tracks = lk::ParticipantTracks { participant_sid: alice.clone(), track_sids: vec!["TR_9".into()] };
     let request = lk::UpdateSubscription { subscribe: true, participant_tracks: vec![tracks], ..Default::default() };
     assert!(room.handle(&bob, FromEndpoint::UpdateSubscription(request.clone())).is_empty());
@@ -61,7 +63,8 @@ fn request_for_missing_track_fails_after_ten_seconds() {
 #[test]
 fn publisher_restricts_subscribers_of_its_tracks() {
     let mut room = Room::new();
-    let (alice, bob) = (room.join("alice"), room.join("bob"));
+    let alice = room.join("alice");
+    let bob = room.join("bob");
     room.publish(&alice, 1, Kind::Audio);
     let none = lk::SubscriptionPermission::default();
     let messages = room.handle(&alice, FromEndpoint::SubscriptionPermission(none));
@@ -79,7 +82,8 @@ fn publisher_restricts_subscribers_of_its_tracks() {
 #[test]
 fn revoked_subscribe_permission_ends_subscriptions() {
     let mut room = Room::new();
-    let (alice, bob) = (room.join("alice"), room.join("bob"));
+    let alice = room.join("alice");
+    let bob = room.join("bob");
     room.publish(&alice, 1, Kind::Audio);
     let permission = lk::ParticipantPermission { can_publish: true, ..Default::default() };
     room.state.grant("bob", permission, room.now);
@@ -89,7 +93,8 @@ fn revoked_subscribe_permission_ends_subscriptions() {
 #[test]
 fn dynacast_informs_publisher_of_needed_qualities() {
     let mut room = Room::new();
-    let (alice, bob) = (room.join("alice"), room.join("bob"));
+    let alice = room.join("alice");
+    let bob = room.join("bob");
     room.publish(&alice, 1, Kind::Video);
     let want = |quality| FromEndpoint::RequestQuality { track_sid: "TR_1".into(), codec: "vp8".into(), quality };
     assert_eq!(message_names(&room.handle(&bob, want(Some(2))), &alice), ["quality wanted"]);
@@ -107,7 +112,8 @@ fn dynacast_informs_publisher_of_needed_qualities() {
 #[test]
 fn publisher_that_is_hidden_and_shown_again_is_subscribed_again() {
     let mut room = Room::new();
-    let (ada, bob) = (room.join("ada"), room.join("bob"));
+    let ada = room.join("ada");
+    let bob = room.join("bob");
     room.publish(&ada, 7, Kind::Audio);
     let permission = room.state.members[&ada].permission.clone();
     room.state.grant("ada", lk::ParticipantPermission { hidden: true, ..permission.clone() }, room.now);
@@ -119,7 +125,9 @@ fn publisher_that_is_hidden_and_shown_again_is_subscribed_again() {
 #[test]
 fn shed_layer_stops_at_once_when_no_subscriber_needs_it() {
     let mut room = Room::new();
-    let (ada, bob, cleo) = (room.join("ada"), room.join("bob"), room.join("cleo"));
+    let ada = room.join("ada");
+    let bob = room.join("bob");
+    let cleo = room.join("cleo");
     room.publish(&ada, 1, Kind::Video);
     let want = |quality| FromEndpoint::RequestQuality { track_sid: "TR_1".into(), codec: "vp8".into(), quality };
     let shed = || FromEndpoint::VideoShed { track_sid: "TR_1".into() };

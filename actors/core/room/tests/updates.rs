@@ -183,7 +183,8 @@ fn takeover_of_a_large_room_repeats_publishers_at_once_and_others_in_steps() {
         sids.iter().map(|sid| updates(&messages, sid).concat().len()).collect::<Vec<_>>()
     };
     assert_eq!(known_after(Duration::ZERO), vec![1; sids.len()]);
-    let (first, rest) = (known_after(Duration::from_secs(1)), known_after(Duration::from_secs(1)));
+    let first = known_after(Duration::from_secs(1));
+    let rest = known_after(Duration::from_secs(1));
     assert_eq!(first.iter().filter(|count| **count > 0).count(), 25);
     assert!(first.iter().zip(rest).all(|(first, rest)| first + rest == sids.len()));
 }

@@ -35,7 +35,8 @@ fn participant_left_has_state_reason_and_counts_after_the_leave() {
     room.state.handle_endpoint(&alice, FromEndpoint::Left { reason: DisconnectReason::UserRejected }, room.now);
     let events = events(&room.effects());
     assert_eq!(names(&events), ["track_unpublished", "participant_left"]);
-    let (left, after) = (events[1].participant.clone().unwrap(), events[1].room.clone().unwrap());
+    let left = events[1].participant.clone().unwrap();
+    let after = events[1].room.clone().unwrap();
     assert_eq!((left.state(), left.disconnect_reason()), (State::Disconnected, DisconnectReason::UserRejected));
     assert!(left.tracks.is_empty());
     assert_eq!((after.num_participants, after.num_publishers), (1, 0));
@@ -100,7 +101,8 @@ fn revoked_permission_unpublishes_before_the_answer_and_once() {
 
 #[test]
 fn forwarded_participant_joins_once_and_leaves_with_its_reason() {
-    let (mut from, mut to) = (room(), room());
+    let mut from = room();
+    let mut to = room();
     let alice = publisher(&mut from, "alice", 1);
     from.state.forward_participant("alice", "stage".into()).unwrap();
     from.state

@@ -108,8 +108,10 @@ impl Agents {
     fn end_job(&mut self, job_id: &str, status: JobStatus, error: String, cx: &Context<'_>) {
         self.forget(job_id);
         if let Some(state) = self.state_mut(job_id) {
-            (state.status, state.error) = (status as i32, error);
-            (state.updated_at, state.ended_at) = (cx.unix_ns, cx.unix_ns);
+            state.status = status as i32;
+            state.error = error;
+            state.updated_at = cx.unix_ns;
+            state.ended_at = cx.unix_ns;
         }
     }
 

@@ -31,7 +31,8 @@ impl Hook {
 impl BigBlueButton {
     pub(super) async fn create_hook(&self, request: &Request) -> Result<Xml, Failure> {
         let refuse = |message: String| Err(Failure::new("createHookError", message));
-        let (url, external_id) = (request.required("callbackURL")?, request.get("meetingID").unwrap_or_default());
+        let url = request.required("callbackURL")?;
+        let external_id = request.get("meetingID").unwrap_or_default();
         self.check_addresses(request.address("callbackURL")?.into_iter().collect()).await?;
         let events: Vec<String> = request.list("eventID").into_iter().map(str::to_ascii_lowercase).collect();
         if request.is_on("getRaw")? || events.iter().any(|event| !NAMES.contains(&event.as_str())) {

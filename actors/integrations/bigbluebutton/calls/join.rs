@@ -41,7 +41,8 @@ impl BigBlueButton {
             return Err(Failure::new("mismatchCreateTimeParam", "this link belongs to an earlier meeting"));
         }
         let (mut claims, waits) = claims(&meeting, request, now_ms())?;
-        let (limits, keys) = (self.options.limits.get(), self.options.keys.get());
+        let limits = self.options.limits.get();
+        let keys = self.options.keys.get();
         limits.check_name(&claims.name).map_err(|error| Failure::invalid(format!("fullName: {error}")))?;
         limits.check_identity(&claims.sub).map_err(|error| Failure::invalid(format!("userID: {error}")))?;
         let (key, secret) = keys.first().ok_or_else(|| Failure::unavailable("the node has no API key"))?;
@@ -80,7 +81,8 @@ fn is_moderator(meeting: &Meeting, request: &Request) -> Result<bool, Failure> {
 
 /// The claims of a participant, and whether the participant will wait.
 fn claims(meeting: &Meeting, request: &Request, now_ms: i64) -> Result<(Claims, bool), Failure> {
-    let (settings, is_moderator) = (meeting.settings(), is_moderator(meeting, request)?);
+    let settings = meeting.settings();
+    let is_moderator = is_moderator(meeting, request)?;
     let (waits, invited) = match (settings.restrictions.guests, request.flag("guest")?) {
         _ if is_moderator => (false, false),
         (GuestPolicy::AlwaysAccept, _) | (GuestPolicy::AlwaysDeny, Some(false)) => (false, false),

@@ -23,7 +23,8 @@ const CHAT_CHARS_MAX: usize = 500;
 impl BigBlueButton {
     pub(super) async fn create(&self, request: &Request, body: Bytes) -> Result<Xml, Failure> {
         let candidate = Meeting::read(request, now_ms())?;
-        let (origin, known) = (candidate.origin.clone(), self.registry.table().open(candidate.key()));
+        let origin = candidate.origin.clone();
+        let known = self.registry.table().open(candidate.key());
         let meeting = match known {
             Some(meeting) => meeting,
             None => self.open(self.prepare(candidate, request, body).await?).await?,
@@ -127,7 +128,8 @@ impl BigBlueButton {
     }
 
     pub(super) async fn send_chat(&self, request: &Request) -> Result<Xml, Failure> {
-        let (name, text) = (request.get("userName"), request.required("message")?);
+        let name = request.get("userName");
+        let text = request.required("message")?;
         if name.into_iter().chain([text]).any(|it| it.chars().count() > CHAT_CHARS_MAX) {
             return Err(Failure::invalid(format!("message and userName may have {CHAT_CHARS_MAX} characters")));
         }
@@ -167,7 +169,8 @@ impl BigBlueButton {
 }
 
 fn summary(meeting: &Meeting) -> Xml {
-    let (settings, created_ms) = (meeting.settings(), meeting.origin.created_ms);
+    let settings = meeting.settings();
+    let created_ms = meeting.origin.created_ms;
     Xml::default()
         .text("meetingID", &meeting.origin.external_id)
         .text("internalMeetingID", &meeting.id)

@@ -39,7 +39,8 @@ impl BigBlueButton {
         if self.may_be_cut_off() && !request.list("recordID").iter().all(is_settled) {
             return Err(Failure::unavailable("a recording may be on the nodes that this one does not reach"));
         }
-        let (states, wanted) = (request.list("state"), request.metadata()?);
+        let states = request.list("state");
+        let wanted = request.metadata()?;
         let mut found = self.candidates(request).await;
         found.retain_mut(|meeting| {
             let has_metadata = wanted.iter().all(|(name, value)| meeting.metadata().get(&**name) == Some(&&**value));
@@ -51,7 +52,8 @@ impl BigBlueButton {
         });
         found.sort_by(|one, other| (other.origin.created_ms, &other.id).cmp(&(one.origin.created_ms, &one.id)));
         found.dedup_by(|one, other| one.id == other.id);
-        let (offset, limit) = (request.number("offset")?, request.number("limit")?.filter(|limit| *limit > 0));
+        let offset = request.number("offset")?;
+        let limit = request.number("limit")?.filter(|limit| *limit > 0);
         let page =
             found.iter().skip(offset.unwrap_or(0) as usize).take(limit.map_or(usize::MAX, |limit| limit as usize));
         let mut items = Vec::new();
@@ -85,7 +87,8 @@ impl BigBlueButton {
         } else {
             return self.scan(|meeting| meeting.origin.application == request.application).await;
         };
-        let (table, ids) = (self.registry.table(), std::collections::BTreeSet::from_iter(ids));
+        let table = self.registry.table();
+        let ids = std::collections::BTreeSet::from_iter(ids);
         ids.iter()
             .flat_map(|id| table.of_key(id).chain(table.get(id)))
             .filter(|it| !it.parts.is_empty())
@@ -95,7 +98,8 @@ impl BigBlueButton {
 
     /// The wanted meetings with a recording. Other calls run meanwhile.
     async fn scan(&self, is_wanted: impl Fn(&Meeting) -> bool) -> Vec<Meeting> {
-        let (mut found, mut next) = (Vec::new(), Some(String::new()));
+        let mut found = Vec::new();
+        let mut next = Some(String::new());
         while let Some(after) = next.take() {
             for meeting in self.registry.table().after(&after).take(SCAN_ROWS) {
                 next = Some(meeting.id.clone());
@@ -128,7 +132,8 @@ impl BigBlueButton {
     /// All recordings of `recordID`, or an error.
     fn named(&self, request: &Request) -> Result<Vec<Meeting>, Failure> {
         self.require_current()?;
-        let (text, ids) = (request.required("recordID")?, request.list("recordID"));
+        let text = request.required("recordID")?;
+        let ids = request.list("recordID");
         let find = |id: &str| {
             let meeting =
                 self.get(id).filter(|it| it.origin.application == request.application && !it.parts.is_empty());
@@ -155,7 +160,8 @@ impl BigBlueButton {
     }
 
     pub(super) async fn update_recordings(&self, request: &Request) -> Result<Xml, Failure> {
-        let (changes, mut rows) = (request.metadata()?, Vec::new());
+        let changes = request.metadata()?;
+        let mut rows = Vec::new();
         if request.is_on("protect")? {
             return Err(Failure::new(
                 "unsupportedSetting",
@@ -226,7 +232,8 @@ fn state(meeting: &Meeting) -> &'static str {
 }
 
 fn recording(meeting: &Meeting, base_url: &str) -> Xml {
-    let (origin, bytes) = (&meeting.origin, meeting.parts.iter().map(|part| part.bytes).sum::<u64>());
+    let origin = &meeting.origin;
+    let bytes = meeting.parts.iter().map(|part| part.bytes).sum::<u64>();
     let format = meeting.parts.first().map(|first| {
         Xml::default()
             .text("type", "presentation")

@@ -9,7 +9,8 @@ use std::time::Instant;
 const CAPACITY: Capacity = Capacity { cpu_millicores: 1_000, egress_mbps: 1_000 };
 
 fn node(usage: Usage) -> (Admission<usize>, Instant) {
-    let (mut admission, now) = (Admission::new(CAPACITY, 1_000, clock::now()), clock::now() + TICK);
+    let mut admission = Admission::new(CAPACITY, 1_000, clock::now());
+    let now = clock::now() + TICK;
     (0..50).for_each(|_| admission.measured(usage, TICK, now));
     (admission, now)
 }
@@ -39,7 +40,8 @@ fn people_whose_load_comes_late_do_not_overfill_the_node() {
         let mut present = vec![0_usize; 8];
         for tick in 0..300 {
             now += TICK;
-            let (flowing, participants) = (present[tick] as f64, present[tick + 7]);
+            let flowing = present[tick] as f64;
+            let participants = present[tick + 7];
             admission.measured(
                 Usage {
                     cpu_millicores: cpu * flowing,

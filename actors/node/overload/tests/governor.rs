@@ -90,7 +90,8 @@ fn full_link_is_probed_rarely_and_by_little() {
 
 #[test]
 fn stall_or_lag_with_spare_cpu_is_no_overload() {
-    let (mut node, lag) = (Node::new(Shortage::Cpu), Duration::from_secs(1));
+    let mut node = Node::new(Shortage::Cpu);
+    let lag = Duration::from_secs(1);
     for cpu_share in [1.0, 0.3, 0.3, 1.0, 0.3] {
         node.handle(cpu_share, Pressure { lag, ..Pressure::default() });
         assert!(!node.governor.is_overloaded());
@@ -111,7 +112,8 @@ fn one_congested_office_among_others_is_not_the_nodes_link() {
 
 #[test]
 fn late_signalling_stops_joins_and_leaves_cheap_video_alone() {
-    let (mut governor, now) = (Governor::default(), clock::now());
+    let mut governor = Governor::default();
+    let now = clock::now();
     let pressure = Pressure { lag: Duration::from_millis(60), videos: 2, ..Pressure::default() };
     let sample = Sample {
         length: TICK,
@@ -128,7 +130,8 @@ fn late_signalling_stops_joins_and_leaves_cheap_video_alone() {
 #[test]
 fn busy_worker_is_overload_unless_the_node_has_only_a_few_people() {
     let overloaded = [3, 64].map(|participants| {
-        let (mut governor, now) = (Governor::default(), clock::now());
+        let mut governor = Governor::default();
+        let now = clock::now();
         let pressure = Pressure { busy: TICK, lag: TICK, videos: 6, ..Pressure::default() };
         let sample =
             Sample { length: TICK, participants, cpu_share: 0.1, media_part: 0.8, control_lag: TICK, pressure };

@@ -16,7 +16,8 @@ pub(crate) fn view(others: &[(&str, &str, u32, u8)]) -> View {
             load: Load { cpu_millicores, shedding, participants: 100, ..Load::default() },
             ..NodeMetadata::new(id.clone())
         });
-        let (address, round_trip) = (([127, 0, 0, 1], 1).into(), Duration::ZERO);
+        let address = ([127, 0, 0, 1], 1).into();
+        let round_trip = Duration::ZERO;
         Member { id, address, state: MemberState::Serving, link: LinkState::Up, round_trip, metadata }
     };
     let me = member(&("me", "", 1_000, 2));
@@ -33,7 +34,9 @@ fn plan(relief: &mut Relief, view: &View, now: Instant) -> Vec<String> {
 
 #[test]
 fn rooms_that_fit_move_once_and_noticed_ones_last() {
-    let (mut relief, view, now) = (Relief::default(), view(&[("a", "", 100, 0), ("b", "", 300, 0)]), clock::now());
+    let mut relief = Relief::default();
+    let view = view(&[("a", "", 100, 0), ("b", "", 300, 0)]);
+    let now = clock::now();
     let rounds = [0, 2, 4, 6].map(|seconds| plan(&mut relief, &view, now + Duration::from_secs(seconds)).join(", "));
     assert_eq!(rounds, ["class to a", "team to b", "safari to a", ""]);
 }
@@ -46,7 +49,8 @@ fn no_room_moves_to_a_busy_shedding_or_distant_node() {
 
 #[test]
 fn rooms_move_after_two_seconds_of_overload() {
-    let (mut relief, now) = (Relief::default(), clock::now());
+    let mut relief = Relief::default();
+    let now = clock::now();
     let seconds = [(0, true), (1, false), (2, true), (3, true), (4, true)];
     let due = seconds.map(|(second, is_overloaded)| relief.is_due(is_overloaded, now + Duration::from_secs(second)));
     assert_eq!(due, [false, false, false, false, true]);

@@ -72,7 +72,8 @@ async fn data_reach_clients_only_when_the_standby_has_logged_the_call() {
     ))
     .unwrap();
     let standby = cluster.standby_of(&name).await;
-    let (rooms, mut commands) = (cluster.nodes[1].rooms.clone(), cluster.nodes[1].commands.remove(0));
+    let rooms = cluster.nodes[1].rooms.clone();
+    let mut commands = cluster.nodes[1].commands.remove(0);
     let mut sent = || {
         let commands = std::iter::from_fn(|| commands.try_recv().ok());
         commands.filter(|command| matches!(command, MediaCommand::SendData { .. })).count()
@@ -106,7 +107,8 @@ async fn validate_has_the_refusal_of_the_join() {
 #[tokio::test(start_paused = true)]
 async fn only_one_of_two_moves_gets_the_last_place() {
     let cluster = Cluster::start(|_| {}).await;
-    let (_ada, _bob) = (cluster.join(0, "lobby", "ada").await, cluster.join(1, "lobby", "bob").await);
+    let _ada = cluster.join(0, "lobby", "ada").await;
+    let _bob = cluster.join(1, "lobby", "bob").await;
     let request = lk::CreateRoomRequest { name: "booth".into(), max_participants: 1, ..Default::default() };
     cluster.nodes[2].rooms.create_room(request).await.unwrap();
     let transfer =
@@ -119,7 +121,8 @@ async fn only_one_of_two_moves_gets_the_last_place() {
 #[tokio::test(start_paused = true)]
 async fn only_one_of_two_forwards_gets_an_identity() {
     let cluster = Cluster::start(|_| {}).await;
-    let (_one, _other) = (cluster.join(0, "one", "ada").await, cluster.join(1, "other", "ada").await);
+    let _one = cluster.join(0, "one", "ada").await;
+    let _other = cluster.join(1, "other", "ada").await;
     let transfer = |node: usize, from| cluster.nodes[node].rooms.transfer(from, "ada", "stage", Transfer::Forward);
     let results: [_; 2] = tokio::join!(transfer(0, "one"), transfer(1, "other")).into();
     assert!(results.contains(&Ok(())) && results.contains(&Err(CallRefusal::IdentityTaken.into())), "{results:?}");

@@ -26,7 +26,8 @@ async fn stopping_signal_node_moves_its_clients_until_undrained() {
     let host = cluster.room("room").await.host;
     let host = cluster.nodes.iter().position(|node| node.id.node_id == host).unwrap();
     // There is only one room, so that this node is a signal node without rooms.
-    let (entry, third) = ((host + 1) % 3, (host + 2) % 3);
+    let entry = (host + 1) % 3;
+    let third = (host + 2) % 3;
     let node = cluster.nodes[entry].id.node_id.to_string();
     let mut alice = cluster.join(entry, "room", "alice").await;
     let alice_sid = sid(&alice);

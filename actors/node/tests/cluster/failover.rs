@@ -37,7 +37,8 @@ async fn room_keeps_its_participants_and_sids_after_host_failure() {
         let entry = (host + 1) % 3;
         let (name, keeper) = cluster.room_at(host).await;
         let mut alice = cluster.join(entry, &name, "alice").await;
-        let (alice_sid, keeper_sid) = (sid(&alice), sid(&keeper));
+        let alice_sid = sid(&alice);
+        let keeper_sid = sid(&keeper);
         settle().await;
         let before = cluster.room_from(entry, &name).await;
         let standby = before.standby.clone().expect("a standby");
@@ -112,7 +113,8 @@ async fn participants_keep_their_sids_when_a_room_moves_repeatedly() {
     let cluster = Cluster::start(|_| {}).await;
     let (name, mut keeper) = cluster.room_at(1).await;
     let mut alice = cluster.join(0, &name, "alice").await;
-    let (alice_sid, keeper_sid) = (sid(&alice), sid(&keeper));
+    let alice_sid = sid(&alice);
+    let keeper_sid = sid(&keeper);
     settle().await;
     let before = cluster.room_from(0, &name).await;
     for host in ["ND_3", "ND_2", "ND_1", "ND_3"] {
@@ -147,7 +149,8 @@ async fn late_message_at_the_old_host_is_forwarded_to_the_new_host() {
     let value = Some(lk::data_packet::Value::User(lk::UserPacket { payload: vec![1], ..Default::default() }));
     let packet = lk::DataPacket { sequence: 1, value, ..Default::default() };
     let admission = starling_rooms::Admission::take(&Arc::default(), 1).unwrap();
-    let (channel, payload) = (starling_media::codec::Channel::Reliable, prost::Message::encode_to_vec(&packet).into());
+    let channel = starling_media::codec::Channel::Reliable;
+    let payload = prost::Message::encode_to_vec(&packet).into();
     old.cast(RoomMessage::Admitted(
         RoomInput::Data { sid: keeper_sid.clone(), channel, payload, credit: None },
         admission,

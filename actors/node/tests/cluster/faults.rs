@@ -8,7 +8,8 @@ use crate::joins::JOIN_TIMEOUT;
 async fn session_can_be_resumed_after_its_signal_node_is_lost() {
     let cluster = Cluster::start(|_| {}).await;
     let (name, _keeper) = cluster.room_at(1).await;
-    let (alice, _bob) = (cluster.join(0, &name, "alice").await, cluster.join(0, &name, "bob").await);
+    let alice = cluster.join(0, &name, "alice").await;
+    let _bob = cluster.join(0, &name, "bob").await;
     let alice_sid = sid(&alice);
     cluster.kill(0);
     settle().await;

@@ -43,7 +43,9 @@ async fn cluster(change: impl Fn(&mut RoomsConfig)) -> (Cluster, Arc<Plane>) {
     let mut cluster = Cluster::start(change).await;
     let plane = Arc::new(Plane::default());
     for node in &mut cluster.nodes {
-        let (mut commands, events, plane) = (node.commands.remove(0), node.events.clone(), Arc::clone(&plane));
+        let mut commands = node.commands.remove(0);
+        let events = node.events.clone();
+        let plane = Arc::clone(&plane);
         tokio::spawn(async move {
             while let Some(command) = commands.recv().await {
                 plane.answer(command, &events);
@@ -86,7 +88,8 @@ async fn migrated_session_loses_no_requests_at_any_signal_node() {
         let mut alice = cluster.nodes[entry].rooms.join(migratable_join(&name, "alice")).await.unwrap();
         let alice_sid = sid(&alice);
         settle().await;
-        let (rooms, room) = (cluster.nodes[0].rooms.clone(), name.clone());
+        let rooms = cluster.nodes[0].rooms.clone();
+        let room = name.clone();
         let moving = tokio::spawn(async move { rooms.move_room(&room, Some("ND_3")).await });
         let mut sent = 0;
         while !moving.is_finished() {

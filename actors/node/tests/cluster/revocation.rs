@@ -6,7 +6,8 @@ use starling_runtime::clock;
 /// Makes the token of a join `age` seconds old.
 fn issued(mut join: Join, age: i64) -> Join {
     let at = clock::calendar().unix_ms / 1_000 - age;
-    (join.claims.nbf, join.claims.exp) = (Some(at), at + 3_600);
+    join.claims.nbf = Some(at);
+    join.claims.exp = at + 3_600;
     join
 }
 

@@ -72,7 +72,9 @@ impl RunningRoom {
             None => {}
             Some(FencingEffect::Begin(term)) => self.set_checkpoint_term(Some(term.number)),
             Some(FencingEffect::Revoke(term)) => {
-                let (context, room, myself) = (Arc::clone(&self.context), self.name(), self.myself.clone());
+                let context = Arc::clone(&self.context);
+                let room = self.name();
+                let myself = self.myself.clone();
                 tokio::spawn(async move {
                     let outcome = checkpoint::revoke(&context, room, &term).await;
                     let _ = myself
@@ -105,7 +107,8 @@ impl RunningRoom {
     /// Deletes the checkpoint, with its keys, of a participant that left.
     pub(crate) fn forget_checkpoint(&self, sid: &str) {
         if let Some(term) = self.connections.fencing.active() {
-            let (room, sid) = (self.name(), sid.to_owned());
+            let room = self.name();
+            let sid = sid.to_owned();
             // If this message is lost, the standby deletes the checkpoint together with the room's.
             let _ = checkpoint::send(&self.context, &term.standby, &Cast::Forget { room, term: term.number, sid });
         }
@@ -132,7 +135,9 @@ impl RunningRoom {
     /// Asks whether the connections of the failed previous host continue on this node.
     pub(crate) fn claim_connections(&mut self, claim: Claim) {
         self.connections.is_claiming = true;
-        let (context, room, myself) = (Arc::clone(&self.context), self.name(), self.myself.clone());
+        let context = Arc::clone(&self.context);
+        let room = self.name();
+        let myself = self.myself.clone();
         tokio::spawn(async move {
             let claimed =
                 checkpoint::claim(&context, &room, claim).await.map(|(host, handed)| (host, Box::new(handed)));
@@ -158,7 +163,8 @@ impl RunningRoom {
             CheckpointStep::Claimed(claimed) => {
                 self.connections.is_claiming = false;
                 if let Some((host, handed)) = claimed {
-                    let (room, sessions) = (self.name(), handed.sessions.len());
+                    let room = self.name();
+                    let sessions = handed.sessions.len();
                     let taken = self.import_sessions(&host, *handed).await.map_or(0, |sids| sids.len());
                     metrics::counter!("starling_spares_used_total").increment(taken as u64);
                     tracing::info!(%room, %host, sessions, taken, "connections of a failed host continue here");
@@ -194,7 +200,8 @@ impl RunningRoom {
         let sid = checkpoint.session.sid.clone();
         let standing = self.connections.fencing.active().filter(|standing| standing.number == term);
         let Some(term) = standing.filter(|_| self.participants.contains_key(&sid)) else { return };
-        let (room, standby) = (self.name(), term.standby.clone());
+        let room = self.name();
+        let standby = term.standby.clone();
         checkpoint.session.open_channels = self.core.room().open_channels(&sid);
         let Ok(checkpoint) = encode(&checkpoint) else { return };
         let keep = Cast::Store { room, term: term.clone(), sid, serial, checkpoint: checkpoint.into() };
@@ -212,7 +219,8 @@ impl RunningRoom {
         let Some(actor) = self.participants.get(&sid) else { return SuccessorAnswer::Nowhere };
         let ticket = ask_within(actor, PACK_TIMEOUT, |reply| ParticipantMessage::Ticket { reply }).await.flatten();
         let Some((ticket, taken)) = ticket else { return SuccessorAnswer::Nowhere };
-        let (host, room) = (self.context.me.clone(), self.name());
+        let host = self.context.me.clone();
+        let room = self.name();
         SuccessorAnswer::Here(Box::new(Successor { host, room, sid, ticket, taken }))
     }
 }

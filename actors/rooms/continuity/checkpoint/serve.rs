@@ -39,7 +39,8 @@ fn sweep_after(context: &Arc<NodeContext>, wait: Duration) {
 pub(crate) fn receive(context: &NodeContext, from: &MemberId, body: &[u8]) {
     match decode::<Cast>(body) {
         Ok(Cast::Store { room, term, sid, serial, checkpoint }) => {
-            let (number, bytes) = (term.number, checkpoint.len());
+            let number = term.number;
+            let bytes = checkpoint.len();
             context.checkpoints.change(|store| {
                 let kept = store.keep((from, term), (&room, sid.clone(), serial), (checkpoint, bytes), clock::now());
                 if let Err(refusal) = &kept {
@@ -96,7 +97,8 @@ pub(crate) fn send(context: &NodeContext, to: &MemberId, cast: &Cast) -> Result<
 
 /// Ends a fencing term of this host: the standby deletes its checkpoints, or else the witness decides.
 pub(crate) async fn revoke(context: &NodeContext, room: String, term: &FencingTerm) -> RevokeOutcome {
-    let (host, number) = (context.me.clone(), term.number);
+    let host = context.me.clone();
+    let number = term.number;
     if ask(context, &term.standby, &Call::DiscardTerm { room, term: number }).await == Some(true) {
         return RevokeOutcome::Revoked;
     }
@@ -136,7 +138,8 @@ pub(crate) async fn claim(context: &Arc<NodeContext>, room: &str, claim: Claim) 
         sweep_after(context, SILENT_HOST_CHECKPOINTS_KEPT);
         return None;
     };
-    let (host, term) = (claimed.host, claimed.term);
+    let host = claimed.host;
+    let term = claimed.term;
     let decide = Call::Decide { host: host.clone(), term: term.number, side: Side::Standby };
     let verdict = ask::<Option<Side>>(context, &term.witness, &decide).await;
     if verdict != Some(Some(Side::Standby)) {

@@ -40,7 +40,8 @@ impl ParticipantState {
             (false, false) => (now + CANDIDATES_DELAY, CandidateSet::UdpNextGeneration),
         };
         for relay in self.relayed_peers.values_mut().filter(|relay| !relay.has_switched) {
-            (relay.until, relay.next_candidates) = (until, self.supports_migration.then_some(next_candidates));
+            relay.until = until;
+            relay.next_candidates = self.supports_migration.then_some(next_candidates);
         }
         if is_rescued {
             self.reapply_changes();
@@ -115,7 +116,8 @@ impl ParticipantState {
             Some(subscriber) => (&subscriber.transport, "0", lk::SignalTarget::Subscriber),
             None => (&self.publisher, self.answerer.first_mid().unwrap_or("0"), lk::SignalTarget::Publisher),
         };
-        let (mid, local) = (mid.to_owned(), transport.local.clone());
+        let mid = mid.to_owned();
+        let local = transport.local.clone();
         for (index, candidate) in (0..MAX_LOCAL_CANDIDATES)
             .zip(&local.candidates)
             .filter(|(_, one)| one.tcp == (candidates == CandidateSet::Tcp))

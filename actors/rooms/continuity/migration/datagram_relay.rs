@@ -156,7 +156,8 @@ struct WorkerBatches(BTreeMap<usize, Vec<MediaCommand>>);
 
 impl WorkerBatches {
     fn add_received(&mut self, worker: usize, peer: PeerId, remote: SocketAddr, datagram: Bytes) {
-        let (connection, commands) = (ConnectionId::relayed(peer), self.0.entry(worker).or_default());
+        let connection = ConnectionId::relayed(peer);
+        let commands = self.0.entry(worker).or_default();
         match commands.last_mut() {
             Some(MediaCommand::ReceiveRelayed { connection: last, remote: at, datagrams })
                 if (*last, *at) == (connection, remote) =>
@@ -178,7 +179,8 @@ impl WorkerBatches {
 
 /// An overloaded worker loses the datagram, as a network would; `send` counts the refusal.
 fn deliver(context: &NodeContext, (peer, worker): (PeerId, usize), remote: SocketAddr, datagram: Bytes) {
-    let (connection, datagrams) = (ConnectionId::relayed(peer), vec![datagram]);
+    let connection = ConnectionId::relayed(peer);
+    let datagrams = vec![datagram];
     let _ = context.send(worker, MediaCommand::ReceiveRelayed { connection, remote, datagrams });
 }
 
@@ -206,7 +208,8 @@ pub(crate) fn relay_to(context: &Arc<NodeContext>, to: &MemberId, peers: &[(Peer
         let _ = context.send(*worker, relay);
     }
     drop(queue);
-    let (context, to) = (Arc::clone(context), to.clone());
+    let context = Arc::clone(context);
+    let to = to.clone();
     let peers: Vec<PeerId> = peers.iter().map(|(peer, _)| *peer).collect();
     tokio::spawn(async move {
         let mut batch = Vec::new();
@@ -263,9 +266,11 @@ impl ReturnPaths {
 
     /// Sends the workers' datagrams for these clients to the source, until the workers close their ends.
     pub(crate) fn start(mut self, context: &Arc<NodeContext>, from: &MemberId) {
-        let (context, from) = (Arc::clone(context), from.clone());
+        let context = Arc::clone(context);
+        let from = from.clone();
         tokio::spawn(async move {
-            let (mut batch, mut ended) = (Vec::new(), Vec::new());
+            let mut batch = Vec::new();
+            let mut ended = Vec::new();
             while !self.0.is_empty() {
                 poll_fn(|context| self.poll(context, &mut batch, &mut ended)).await;
                 tokio::time::sleep(DATAGRAM_BATCH_DELAY).await;

@@ -41,12 +41,15 @@ impl RunningRoom {
         }
         let TransferBatch { tracks, sessions, late } = batch;
         let keys = Arc::new(self.track_keys(&tracks, &sessions));
-        let (mut importing, mut commands) = (Vec::new(), BTreeMap::<usize, Vec<MediaCommand>>::new());
-        let (mut results, mut return_paths) = (Vec::new(), ReturnPaths::default());
+        let mut importing = Vec::new();
+        let mut commands = BTreeMap::<usize, Vec<MediaCommand>>::new();
+        let mut results = Vec::new();
+        let mut return_paths = ReturnPaths::default();
         // A client that has resumed has new peers.
         let awaited = sessions.into_iter().filter(|session| self.core.room().awaits_resume(&session.sid));
         let asked = awaited.filter_map(|session| {
-            let (actor, tracks) = (self.participants.get(&session.sid)?.clone(), Arc::clone(&keys));
+            let actor = self.participants.get(&session.sid)?.clone();
+            let tracks = Arc::clone(&keys);
             let states: Vec<_> = session.peers().map(|peer| (peer.state.bytes(), peer.connected)).collect();
             let known = (session.sid.clone(), session.checkpoint_age, session.open_channels.clone(), states);
             let message = |reply| ParticipantMessage::ImportSession { session: Box::new(session), tracks, reply };
@@ -62,10 +65,13 @@ impl RunningRoom {
                 // A peer without a connection has no datagrams to relay, and a lost host cannot relay any.
                 let is_relayed = connected && age.is_none();
                 let relay = is_relayed.then(|| return_paths.open(theirs, ours, actor.clone()));
-                let (tracks, age) = ((*keys).clone(), age.unwrap_or_default());
+                let tracks = (*keys).clone();
+                let age = age.unwrap_or_default();
                 let context = Some(Box::new(ImportContext { tracks, relay, generation, age }));
                 let (reply, result) = oneshot::channel();
-                let (peer, room, state) = (ours, self.key(), state.to_vec());
+                let peer = ours;
+                let room = self.key();
+                let state = state.to_vec();
                 let import = MediaCommand::ImportPeer { peer, room, state, context, reply };
                 commands.entry(worker).or_default().push(import);
                 results.push((sid.clone(), result));
@@ -88,7 +94,8 @@ impl RunningRoom {
         let failed = failed_imports(results).await;
         let mut sessions = Vec::new();
         for ImportingSession { session, peers } in importing {
-            let (is_complete, is_rescued) = (!failed.contains(&session.sid), session.is_rescued);
+            let is_complete = !failed.contains(&session.sid);
+            let is_rescued = session.is_rescued;
             if !is_complete {
                 self.close_peers(from, &peers);
             }

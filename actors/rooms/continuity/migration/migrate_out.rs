@@ -68,9 +68,12 @@ impl RunningRoom {
         if !self.context.config.handover {
             return self.depart(BTreeSet::new());
         }
-        let (cluster, myself) = (Arc::clone(&self.context.cluster), self.myself.clone());
-        let (room, context) = (self.name(), Arc::clone(&self.context));
-        let (term, is_lost) = (self.connections.fencing.unrevoked().cloned(), self.connections.fencing.is_lost());
+        let cluster = Arc::clone(&self.context.cluster);
+        let myself = self.myself.clone();
+        let room = self.name();
+        let context = Arc::clone(&self.context);
+        let term = self.connections.fencing.unrevoked().cloned();
+        let is_lost = self.connections.fencing.is_lost();
         tokio::spawn(async move {
             let is_fencing_over = async {
                 match &term {
@@ -146,7 +149,8 @@ impl RunningRoom {
                 by_worker.entry(entry.worker).or_default().push(peer.peer);
             }
         }
-        let (open_barriers, mut exports) = (by_worker.len(), Vec::new());
+        let open_barriers = by_worker.len();
+        let mut exports = Vec::new();
         for (worker, peers) in by_worker {
             let mut commands = Vec::new();
             for peer in peers {
@@ -161,7 +165,8 @@ impl RunningRoom {
         self.input(RoomInput::Exporting);
         self.outgoing =
             Some(OutgoingMigration { sessions, open_barriers, states: None, exporting_since: clock::now() });
-        let (myself, late) = (self.myself.clone(), self.myself.clone());
+        let myself = self.myself.clone();
+        let late = self.myself.clone();
         tokio::spawn(async move {
             let states = exports.into_iter().map(|(peer, state)| async move { Some((peer, state.await.ok()??)) });
             let states = join_all(states).await.into_iter().flatten().collect();
@@ -190,7 +195,8 @@ impl RunningRoom {
         let mut states = states.unwrap_or_default();
         let late = self.core.late_data();
         let Some((winner, epoch)) = self.core.leaving_for() else { return BTreeSet::new() };
-        let (mut exported, mut packed) = (Vec::new(), BTreeSet::new());
+        let mut exported = Vec::new();
+        let mut packed = BTreeSet::new();
         for mut session in sessions {
             packed.insert(session.sid.clone());
             let is_complete = session.peers_mut().all(|peer| match states.remove(&peer.peer) {
@@ -217,7 +223,9 @@ impl RunningRoom {
         fixed.into_iter().for_each(|session| migration::relay_to(&self.context, &winner, &connected(session), true));
         let mut imported = BTreeSet::new();
         for batch in self.batches(exported, late) {
-            let (room, has_late_data, batch) = (self.name(), !batch.late.is_empty(), Box::new(batch));
+            let room = self.name();
+            let has_late_data = !batch.late.is_empty();
+            let batch = Box::new(batch);
             let Ok(body) = encode(&Call::ImportSessions { room: room.clone(), epoch: epoch.clone(), batch }) else {
                 continue;
             };
@@ -237,7 +245,8 @@ impl RunningRoom {
         self.context.datagram_relays.record_departed(&imported);
         for sid in &packed {
             let successor = imported.contains(sid).then(|| {
-                let (room, sid) = (self.name(), sid.clone());
+                let room = self.name();
+                let sid = sid.clone();
                 Box::new(Successor { host: winner.clone(), room, sid, ticket: 0, taken: 0 })
             });
             self.send_to(sid, ParticipantMessage::MigrationFinished { successor });
@@ -253,7 +262,8 @@ impl RunningRoom {
     /// Splits sessions into batches that fit into a message. Late data goes into the last batch, when all sessions are there.
     fn batches(&self, sessions: Vec<SessionTransfer>, late: Vec<LateMessage>) -> Vec<TransferBatch> {
         let tracks = self.core.room().track_keys();
-        let (mut batches, mut bytes) = (vec![TransferBatch { tracks: tracks.clone(), ..TransferBatch::default() }], 0);
+        let mut batches = vec![TransferBatch { tracks: tracks.clone(), ..TransferBatch::default() }];
+        let mut bytes = 0;
         for session in sessions {
             bytes += session.estimated_bytes();
             if bytes > TRANSFER_BATCH_BYTES_MAX {

@@ -103,7 +103,10 @@ impl SessionMigration {
     /// The client has resumed by itself, so no WebSocket attaches any more.
     pub(crate) fn client_resumed(&mut self, now: Instant) {
         self.resumed_at = Some(now);
-        (self.restored, self.pending_outputs, self.handled_requests, self.ticket) = (None, None, 0, 0);
+        self.restored = None;
+        self.pending_outputs = None;
+        self.handled_requests = 0;
+        self.ticket = 0;
         self.detached = None;
     }
 
@@ -195,20 +198,24 @@ impl RunningParticipant {
             return;
         }
         let Some(room) = self.context.rooms.get(&self.state.room_key).map(|entry| entry.name.clone()) else { return };
-        let (host, sid, ticket) = (self.context.me.clone(), self.state.sid.clone(), rand::rng().random());
+        let host = self.context.me.clone();
+        let sid = self.state.sid.clone();
+        let ticket = rand::rng().random();
         let successor = Successor { host, room, sid, ticket, taken: self.migration.handled_requests };
         // Sent before the WebSocket is removed. Outputs that wait for an acknowledgement go to the next WebSocket.
         self.send_to_client(SessionOutput::HandedOver(Box::new(successor)));
         if self.websocket.take().is_some() {
             self.migration.detached = Some((websocket, now + DETACHED_MAX));
-            (self.migration.ticket, self.migration.pending_outputs) = (ticket, Some(VecDeque::new()));
+            self.migration.ticket = ticket;
+            self.migration.pending_outputs = Some(VecDeque::new());
         }
     }
 
     /// Treats the client as disconnected if no WebSocket attached in time.
     pub(crate) fn end_detached(&mut self, now: Instant) {
         if let Some((websocket, _)) = self.migration.detached.take_if(|(_, until)| *until <= now) {
-            (self.migration.ticket, self.migration.pending_outputs) = (0, None);
+            self.migration.ticket = 0;
+            self.migration.pending_outputs = None;
             self.state.websocket_closed(websocket, now);
         }
     }
@@ -228,7 +235,8 @@ impl RunningParticipant {
         }
         let ticket = rand::rng().random();
         let session = self.state.pack(ticket)?;
-        (self.migration.packed_websocket, self.migration.ticket) = (Some(websocket), ticket);
+        self.migration.packed_websocket = Some(websocket);
+        self.migration.ticket = ticket;
         self.state.departs_at = Some(now + RESUME_ELSEWHERE_GRACE);
         Some(Box::new(session))
     }
@@ -238,11 +246,13 @@ impl RunningParticipant {
         let held = self.output_commit.flush();
         self.release(held);
         let Some(mut successor) = successor else {
-            (self.migration.packed_websocket, self.migration.paused) = (None, None);
+            self.migration.packed_websocket = None;
+            self.migration.paused = None;
             self.state.resume_elsewhere(DisconnectReason::Migration, now);
             return;
         };
-        (successor.taken, successor.ticket) = (self.migration.handled_requests, self.migration.ticket);
+        successor.taken = self.migration.handled_requests;
+        successor.ticket = self.migration.ticket;
         // The source sends this prompt, because a target of an earlier release would not.
         if let Some(prompt) = self.state.ice_restart_prompt() {
             self.send_to_client(SessionOutput::Signal(prompt.into()));
@@ -320,7 +330,9 @@ impl RunningParticipant {
     ) -> bool {
         let is_meant = self.websocket.is_none() && ticket != 0 && self.migration.ticket == ticket && !self.state.ended;
         let Some(outputs) = self.migration.pending_outputs.take().filter(|_| is_meant) else { return false };
-        (self.migration.ticket, self.migration.handled_requests, self.migration.detached) = (0, 0, None);
+        self.migration.ticket = 0;
+        self.migration.handled_requests = 0;
+        self.migration.detached = None;
         self.websocket = Some((websocket, output));
         self.state.websocket_attached(websocket, now);
         for output in outputs {

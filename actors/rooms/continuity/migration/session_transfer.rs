@@ -145,7 +145,10 @@ impl ParticipantState {
             match self.tracks.get_mut(sid) {
                 // The host was lost between this checkpoint and the record.
                 Some(track) if track.announced && !recorded.announced => {}
-                Some(track) => (track.info, track.announced) = (recorded.info.clone(), recorded.announced),
+                Some(track) => {
+                    track.info = recorded.info.clone();
+                    track.announced = recorded.announced;
+                }
                 None => {
                     self.answerer.publish(recorded.published.clone());
                     self.tracks.insert(sid.clone(), recorded.clone());
@@ -226,7 +229,8 @@ fn can_migrate(transport: &Transport, is_described: bool) -> bool {
 
 fn peer_transfer(transport: &Transport) -> PeerTransfer {
     let Transport { peer, local, connected, earlier_ufrags, .. } = transport;
-    let (local, earlier_ufrags) = (local.clone(), earlier_ufrags.clone());
+    let local = local.clone();
+    let earlier_ufrags = earlier_ufrags.clone();
     PeerTransfer { peer: *peer, local, connected: *connected, earlier_ufrags, state: Blob::default() }
 }
 
@@ -245,7 +249,8 @@ fn track_transfer(track: &OwnTrack) -> TrackTransfer {
 
 fn imported_track(track: TrackTransfer, number: &impl Fn(TrackKey) -> Option<TrackKey>) -> Option<(String, OwnTrack)> {
     let TrackTransfer { key, info, request, mut published, sections, announced, layers, codecs } = track;
-    let (info, request) = (info.read::<lk::TrackInfo>().ok()?, request.read::<lk::AddTrackRequest>().ok()?);
+    let info = info.read::<lk::TrackInfo>().ok()?;
+    let request = request.read::<lk::AddTrackRequest>().ok()?;
     let key = number(key)?;
     published.track = key;
     let sid = info.sid.clone();
@@ -268,7 +273,8 @@ fn import_transport(ours: &mut Transport, theirs: PeerTransfer) {
     let PeerTransfer { local, connected, earlier_ufrags, .. } = theirs;
     ours.earlier_ufrags = earlier_ufrags.into_iter().take(GENERATIONS_KEPT_MAX).collect();
     ours.ufrag_prefix = ours.local.ice.ufrag.chars().next();
-    (ours.connected, ours.has_unsent_credentials) = (connected, false);
+    ours.connected = connected;
+    ours.has_unsent_credentials = false;
     let candidates = std::mem::take(&mut ours.local.candidates);
     let local_preference = next_local_preference(Some(local.local_preference)).max(ours.local.local_preference);
     ours.local = starling_media::sdp::LocalTransport { candidates, local_preference, ..local };

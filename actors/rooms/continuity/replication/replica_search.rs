@@ -121,8 +121,8 @@ pub(crate) async fn merge_late_replicas(
 
 async fn merge_late(context: &NodeContext, room: &str, (epoch, document): Replica, moved_to: Option<&MemberId>) {
     tracing::info!(%room, %epoch, sessions = document.sessions.len(), "later replica found");
-    let (document, source) =
-        (Box::new(document), moved_to.map_or(MergeSource::FormerHost, |_| MergeSource::BeforeMove));
+    let document = Box::new(document);
+    let source = moved_to.map_or(MergeSource::FormerHost, |_| MergeSource::BeforeMove);
     let actor = context.served.get(room).map(|entry| entry.clone());
     if let Some(actor) = actor {
         ask_within(&actor, MERGE_TIMEOUT, |reply| RoomMessage::Merge { document, source, reply }).await;

@@ -64,8 +64,11 @@ impl Actor for ReplicaStoreActor {
     ) -> Result<RunningReplicaStore, ActorProcessingErr> {
         let ReplicaStoreArguments { context, placement } = arguments;
         forward_changes(context.cluster.view(), myself, ReplicaStoreMessage::View);
-        let (receipts, calls) = (Arc::default(), Arc::default());
-        let (replicas, early, alarm) = (Replicas::default(), EarlyMessages::default(), Alarm::default());
+        let receipts = Arc::default();
+        let calls = Arc::default();
+        let replicas = Replicas::default();
+        let early = EarlyMessages::default();
+        let alarm = Alarm::default();
         Ok(RunningReplicaStore { replicas, early, context, placement, receipts, calls, alarm })
     }
 

@@ -224,7 +224,8 @@ impl ParticipantState {
 
     fn unopened(session: &SessionStart, place: SessionPlace, calendar: Calendar, seed: u64) -> Self {
         let SessionPlace { config, room_key, numbers, candidates, certificate, peers: [publisher, subscriber] } = place;
-        let (start, now) = (&session.record, calendar.at);
+        let start = &session.record;
+        let now = calendar.at;
         let policy = codec_policy(&start.disabled_codecs, &config.codecs);
         let transport = |(peer, ice): (PeerId, IceCredentials)| Transport {
             peer,
@@ -475,7 +476,8 @@ impl ParticipantState {
         claims.prolong(now_s + TOKEN_VALIDITY_MIN_S);
         claims.name.clone_from(&self.info.name);
         let TokenValues { metadata, attributes, omits_values } = TokenValues::of(&self.info, &self.claims);
-        (claims.metadata, claims.omits_values) = (metadata, omits_values);
+        claims.metadata = metadata;
+        claims.omits_values = omits_values;
         if !is_waiting(&self.info, &self.permission) {
             claims.attributes = attributes;
             permission::into_grants(&self.permission, &mut claims.video);

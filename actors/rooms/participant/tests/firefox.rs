@@ -12,7 +12,8 @@ use starling_cluster::member::MemberId;
 /// Firefox with a published microphone, and its last answer.
 fn firefox() -> (Client, String, lk::SessionDescription) {
     let (mut client, sid, answer) = publishing();
-    (client.state.supports_migration, client.state.keeps_dtls_session) = (false, true);
+    client.state.supports_migration = false;
+    client.state.keeps_dtls_session = true;
     (client, sid, answer)
 }
 
@@ -40,7 +41,8 @@ fn firefox_restarts_ice_at_the_target_with_the_same_certificate() {
 #[test]
 fn firefox_is_prompted_to_resume_on_a_continued_checkpoint() {
     for (client, expected) in [(firefox().0, Some(Action::Resume)), (publishing().0, None)] {
-        let (session, mut there) = (packed(&client), restore(&client, |_| {}));
+        let session = packed(&client);
+        let mut there = restore(&client, |_| {});
         there.state.import(session.clone(), &numbers(&session), there.now).unwrap();
         there.state.peers_imported(true, false, there.now);
         assert_eq!(leave(&there.seen()), expected);
@@ -81,7 +83,8 @@ fn firefox_joins_again_instead_of_getting_new_transports() {
 #[test]
 fn a_claimed_checkpoint_is_taken_once_and_with_its_age() {
     let (client, ..) = firefox();
-    let (second, now) = (Duration::from_secs(1), client.now);
+    let second = Duration::from_secs(1);
+    let now = client.now;
     let session = |sid: &str| SessionTransfer { sid: sid.into(), checkpoint_age: Some(second), ..packed(&client) };
     let batch = Box::new(TransferBatch { sessions: vec![session("PA_a"), session("PA_b")], ..Default::default() });
     let host: MemberId = serde_json::from_str(r#"{ "node_id": "ND_h", "boot_id": 1 }"#).unwrap();

@@ -116,7 +116,8 @@ impl Client {
             allow_pause,
             ..ParticipantRecord::default()
         };
-        let (permission, origin) = (info.permission.clone().unwrap(), SessionOrigin::Joined { websocket: 1, rejoins });
+        let permission = info.permission.clone().unwrap();
+        let origin = SessionOrigin::Joined { websocket: 1, rejoins };
         let start = SessionStart { info, permission, record, tracks: [].into(), origin };
         let ice = IceCredentials { ufrag: "0abcdefghij".into(), pwd: "p".repeat(24) };
         let calendar = Calendar { at: now, unix_ms: 1_000_000 };

@@ -94,7 +94,8 @@ pub(super) fn sync_of(sid: &str, answer: lk::SessionDescription) -> lk::SyncStat
 fn a_restored_session_has_the_same_record_and_higher_candidates() {
     let (client, sid, _) = publishing();
     let there = restore(&client, |_| {});
-    let (before, after) = (client.state.record(), there.state.record());
+    let before = client.state.record();
+    let after = there.state.record();
     assert!(after.local_preference > before.local_preference);
     assert_eq!(ParticipantRecord { local_preference: before.local_preference, ..after }, before);
     assert_eq!(there.state.tracks[&sid].key, TrackKey(70));
@@ -129,7 +130,8 @@ fn a_v1_client_continues_a_restored_session_with_all_ids() {
     let seen = tell(&mut there, offered(offer("bbbb", Some("mic"))));
     assert_eq!(media(&seen)[..2], ["remote", "receivers"], "{seen:?}");
     let answer = description(&seen).unwrap();
-    let (ours, before) = (there.state.certificate.fingerprint(), client.state.certificate.fingerprint());
+    let ours = there.state.certificate.fingerprint();
+    let before = client.state.certificate.fingerprint();
     assert!(answer.id == 5 && answer.sdp.contains(&ours) && !answer.sdp.contains(&before), "{}", answer.sdp);
     assert!(!unpublished(&seen), "{seen:?}");
     let told = seen.iter().find_map(|seen| match seen {
@@ -218,7 +220,8 @@ fn receiving() -> (Client, lk::SessionDescription, lk::SessionDescription) {
 /// An offer with two sections for received audio.
 fn receiving_offer(ufrag: &str) -> String {
     let sdp = offer(ufrag, None).replace("BUNDLE 0 1", "BUNDLE 0 1 2");
-    let (audio, after) = (sdp.find("m=audio").unwrap(), sdp.find("m=application").unwrap());
+    let audio = sdp.find("m=audio").unwrap();
+    let after = sdp.find("m=application").unwrap();
     let second = sdp[audio..after].replace("a=mid:0", "a=mid:2");
     format!("{sdp}{second}")
 }

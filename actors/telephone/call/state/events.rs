@@ -27,7 +27,8 @@ impl Call {
         self.summary.room.clone_from(&seat.record.claims.video.room);
         self.summary.identity.clone_from(&seat.record.claims.sub);
         self.summary.sid.clone_from(&seat.record.sid);
-        let (is_connected, has_sound) = (seat.is_connected(), !seat.session.client.remote_tracks().is_empty());
+        let is_connected = seat.is_connected();
+        let has_sound = !seat.session.client.remote_tracks().is_empty();
         if self.options.has_menu && self.summary.stage == CallStage::Active {
             seat.announcements().into_iter().for_each(|prompt| self.say(prompt));
         }

@@ -140,7 +140,8 @@ mod tests {
     #[test]
     fn ring_between_two_threads_keeps_every_packet_in_order() {
         let (mut writer, mut reader) = with_capacity(16, 1_000);
-        let (mut refused, mut taken) = (0, 0);
+        let mut refused = 0;
+        let mut taken = 0;
         std::thread::scope(|scope| {
             let sender = scope.spawn(move || {
                 let mut refused = 0_u64;
@@ -162,7 +163,8 @@ mod tests {
                 };
                 assert_eq!((received.sequence, bytes.len()), (next, next as usize % 90));
                 assert!(bytes.iter().all(|byte| *byte == next as u8));
-                (next, taken) = (next + 1, taken + 1);
+                next += 1;
+                taken += 1;
             }
             refused = sender.join().unwrap();
         });

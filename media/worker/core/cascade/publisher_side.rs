@@ -127,7 +127,8 @@ impl WorkerCore {
             None => other.their_interests.remove(&key),
         };
         let Some(track) = track_by_key.get(&key).copied().filter(|track| tracks[*track].is_origin()) else { return };
-        let (entry, layers) = (&mut tracks[track], demand.map(|(layers, _)| layers));
+        let entry = &mut tracks[track];
+        let layers = demand.map(|(layers, _)| layers);
         let known = entry.subscriber_workers.iter().position(|other| other.worker == from);
         match (known, layers) {
             (Some(place), Some(layers)) => entry.subscriber_workers[place].layers = layers,

@@ -164,7 +164,8 @@ impl WorkerCore {
         complete: bool,
     ) {
         let entry = &mut self.tracks[track];
-        let (known, is_muted) = (&mut entry.sources[source], entry.muted);
+        let known = &mut entry.sources[source];
+        let is_muted = entry.muted;
         known.rate.count(now, packet);
         known.newest = known.newest.max(packet.sequence);
         known.history.insert(packet);
@@ -273,7 +274,8 @@ impl Track {
     pub(super) fn stop_unlisted_sources(&mut self, named: &[SourceInfo]) {
         for source in &mut self.sources {
             if !named.iter().any(|info| info.numbering_id == source.numbering_id) {
-                (source.rate.last_packet, source.rate.supply) = (None, Supply::Measured);
+                source.rate.last_packet = None;
+                source.rate.supply = Supply::Measured;
             }
         }
     }

@@ -122,7 +122,8 @@ impl Browser {
     }
 
     fn feedback(&mut self) -> Option<Vec<u8>> {
-        let (first, last) = (self.next_reported.take()?, *self.arrivals.last_key_value()?.0);
+        let first = self.next_reported.take()?;
+        let last = *self.arrivals.last_key_value()?.0;
         let arrivals: Vec<Option<i64>> = (first..=last).map(|number| self.arrivals.get(&number).copied()).collect();
         let mut feedback = Vec::new();
         let base = sequence::low(first);
@@ -140,7 +141,9 @@ impl Browser {
     pub(super) fn forget(&mut self) {
         self.missing.clear();
         self.waits.clear();
-        (self.media, self.repairs, self.needless) = (0, 0, 0);
+        self.media = 0;
+        self.repairs = 0;
+        self.needless = 0;
     }
 
     /// Returns how long each lost packet was missing, shortest first. Packets still missing count until `now`.

@@ -25,7 +25,8 @@ impl World {
         let mut world = Self::with(seed, nodes, |_| {});
         for one in 0..nodes {
             for other in one + 1..nodes {
-                let ((up, up_end), (down, down_end)) = (ring(), ring());
+                let (up, up_end) = ring();
+                let (down, down_end) = ring();
                 world.nodes[one].core.connect(one, other, up, down_end);
                 world.nodes[other].core.connect(other, one, down, up_end);
             }
@@ -94,7 +95,8 @@ fn subscribers_at_both_workers_receive_the_best_layer() {
         assert_eq!(world.clients[client].of(TrackKey(11)).last().unwrap().layer(), 2);
         assert!(world.clients[client].received_rtcp.sender_reports >= 5, "based on the publisher's clock");
     }
-    let (publisher_worker, subscriber_worker) = (world.inspect(0), world.inspect(1));
+    let publisher_worker = world.inspect(0);
+    let subscriber_worker = world.inspect(1);
     assert_eq!((publisher_worker.peers, subscriber_worker.peers, subscriber_worker.tracks), (2, 2, 0));
     assert_eq!((publisher_worker.handed_overflowed, subscriber_worker.packets_handed), (0, 0));
     // Two subscribers there, but each packet is sent once: half of the packets that they receive, plus the initial
@@ -108,7 +110,8 @@ fn subscribers_at_both_workers_receive_the_best_layer() {
 #[test]
 fn allocation_that_needs_no_new_layer_reads_no_other_subscriber() {
     let mut world = meeting(70, 3, &[1, 1]);
-    let (now, core) = (world.now, &mut world.nodes[1].core);
+    let now = world.now;
+    let core = &mut world.nodes[1].core;
     assert!(!core.has_worker_messages());
     core.allocate(now, 0);
     assert!(!core.has_worker_messages(), "an update of the interest would read all subscribers");
@@ -151,7 +154,8 @@ fn loss_to_a_client_is_repaired_by_the_subscribers_worker() {
     let mut world = meeting(73, 2, &[1]);
     world.pipes[1].1.loss = 0.05;
     world.run(8_000);
-    let (handed, asked) = (world.inspect(0).packets_handed, world.clients[0].received_rtcp.nacked);
+    let handed = world.inspect(0).packets_handed;
+    let asked = world.clients[0].received_rtcp.nacked;
     world.pipes[1].1.loss = 0.0;
     world.run(1_000);
     assert_eq!(asked, 0, "no NACK reaches the publisher");
@@ -299,7 +303,8 @@ fn speakers_video_comes_first_at_another_worker() {
 fn subscriber_keeps_its_subscriptions_at_another_worker() {
     let mut world = meeting(80, 2, &[0, 0]);
     for (up, down) in &mut world.pipes {
-        (up.latency, down.latency) = (Duration::from_millis(1), Duration::from_millis(1));
+        up.latency = Duration::from_millis(1);
+        down.latency = Duration::from_millis(1);
     }
     world.run(1_000);
     world.move_all(&[1], 1);
@@ -319,7 +324,8 @@ fn subscriber_keeps_its_subscriptions_at_another_worker() {
 fn publisher_keeps_its_subscribers_at_another_worker() {
     let mut world = meeting(81, 3, &[0, 1, 2]);
     for (up, down) in &mut world.pipes {
-        (up.latency, down.latency) = (Duration::from_millis(1), Duration::from_millis(1));
+        up.latency = Duration::from_millis(1);
+        down.latency = Duration::from_millis(1);
     }
     world.run(1_000);
     for node in [1, 2, 0] {
@@ -359,18 +365,22 @@ fn no_nonce_is_reused_with_random_migrations_between_workers() {
     for seed in 0..8 {
         let mut world = meeting(900 + seed, 3, &[0, 1, 2]);
         for (up, down) in &mut world.pipes {
-            (up.loss, down.loss) = (0.03, 0.05);
-            (up.jitter, down.jitter) = (Duration::from_millis(8), Duration::from_millis(8));
+            up.loss = 0.03;
+            down.loss = 0.05;
+            up.jitter = Duration::from_millis(8);
+            down.jitter = Duration::from_millis(8);
         }
         for _ in 0..25 {
             let client = world.random.random_range(0..4);
             match world.random.random_range(0..6) {
                 0 => {
-                    let (layer, enabled) = (world.random.random_range(0..3), world.random.random_bool(0.8));
+                    let layer = world.random.random_range(0..3);
+                    let enabled = world.random.random_bool(0.8);
                     world.prefer(client.max(1), 11, layer, enabled);
                 }
                 1 => {
-                    let (track, muted) = (world.random.random_range(10..12), world.random.random_bool(0.3));
+                    let track = world.random.random_range(10..12);
+                    let muted = world.random.random_bool(0.3);
                     world.mute(0, track, muted);
                 }
                 2 => {
@@ -378,7 +388,8 @@ fn no_nonce_is_reused_with_random_migrations_between_workers() {
                     world.clients[0].streams[3].change_ssrc(ssrc);
                 }
                 _ => {
-                    let (from, to) = (world.home[client], world.random.random_range(0..3));
+                    let from = world.home[client];
+                    let to = world.random.random_range(0..3);
                     if from == Some(world.clients[client].node) && from != Some(to) {
                         world.move_all(&[client], to);
                     }
@@ -388,7 +399,8 @@ fn no_nonce_is_reused_with_random_migrations_between_workers() {
             world.run(pause);
         }
         for (up, down) in &mut world.pipes {
-            (up.loss, down.loss) = (0.0, 0.0);
+            up.loss = 0.0;
+            down.loss = 0.0;
         }
         world.mute(0, 10, false);
         world.mute(0, 11, false);

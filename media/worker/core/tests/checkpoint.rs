@@ -11,7 +11,8 @@ use std::time::Duration;
 
 /// Creates a checkpoint of a client's peer at node 0.
 fn checkpoint(world: &mut World, client: usize) -> Vec<u8> {
-    let (peer, (reply, mut answer)) = (world.clients[client].peer, tokio::sync::oneshot::channel());
+    let peer = world.clients[client].peer;
+    let (reply, mut answer) = tokio::sync::oneshot::channel();
     world.command(0, MediaCommand::CheckpointPeer { peer, reply });
     answer.try_recv().unwrap().unwrap()
 }
@@ -28,7 +29,8 @@ fn continue_from_checkpoints(world: &mut World, checkpoints: Vec<Vec<u8>>, age: 
     world.former_node = Some(0);
     let tracks: BTreeMap<_, _> = [10, 11].map(|track| (TrackKey(track), TrackKey(track + 500))).into();
     for (client, state) in checkpoints.into_iter().enumerate() {
-        let (peer, room) = (world.clients[client].peer, world.clients[client].room);
+        let peer = world.clients[client].peer;
+        let room = world.clients[client].room;
         let (reply, mut answer) = tokio::sync::oneshot::channel();
         let context = Some(Box::new(ImportContext { tracks: tracks.clone(), relay: None, generation: 40, age }));
         world.home[client] = Some(1);
@@ -60,7 +62,8 @@ fn node_continues_from_checkpoints_after_the_host_dies() {
     for (track, clock_khz, within) in [(10, 48, 100), (11, 90, 200)] {
         let packets = world.clients[1].of(TrackKey(track));
         let (before, after): (Vec<Received>, Vec<Received>) = packets.into_iter().partition(|packet| packet.at <= at);
-        let (last, first) = (before.last().unwrap(), &after[0]);
+        let last = before.last().unwrap();
+        let first = &after[0];
         assert!(first.at - at < Duration::from_millis(within), "track {track} after {:?}", first.at - at);
         let silence_ms = (first.at - last.at).as_millis() as u32;
         let step_ms = first.timestamp.wrapping_sub(last.timestamp) / clock_khz;

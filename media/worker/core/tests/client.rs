@@ -224,7 +224,9 @@ impl Client {
     fn handle_rtcp(&mut self, now: Instant, datagram: &mut [u8]) {
         let Some(srtp) = &mut self.srtp else { return };
         let Ok(length) = srtp.decrypt_rtcp(datagram) else { return };
-        let (streams, received_rtcp, sink) = (&mut self.streams, &mut self.received_rtcp, &mut self.sink);
+        let streams = &mut self.streams;
+        let received_rtcp = &mut self.received_rtcp;
+        let sink = &mut self.sink;
         let missing = &mut self.missing;
         let mut resends = Vec::new();
         let visited = rtcp::visit(&datagram[..length], |item| match item {
@@ -288,7 +290,8 @@ impl Client {
             self.srtp = Some(ClientSrtp::of(&self.dtls));
         }
         let Some(srtp) = &mut self.srtp else { return };
-        let (mut packets, mut rtcp) = (Vec::new(), Vec::new());
+        let mut packets = Vec::new();
+        let mut rtcp = Vec::new();
         for stream in &mut self.streams {
             stream.tick(now, &mut self.transport_sequence, srtp, &mut packets);
             stream.report(now, ntp, &mut rtcp);

@@ -29,10 +29,12 @@ fn layer_drops_on_a_path_of_400_kbit_and_recovers() {
     let mut world = thin(false, 400_000);
     world.run(4_000);
     assert_eq!(world.clients[1].received.last().unwrap().layer(), 0, "128 of 400 kbit/s");
-    let (dropped, carried) = (world.pipes[1].1.dropped, world.pipes[1].1.carried);
+    let dropped = world.pipes[1].1.dropped;
+    let carried = world.pipes[1].1.carried;
     world.run(10_000);
     let pipe = &world.pipes[1].1;
-    let (dropped, carried) = (pipe.dropped - dropped, pipe.carried - carried);
+    let dropped = pipe.dropped - dropped;
+    let carried = pipe.carried - carried;
     assert!(dropped * 50 <= carried, "{dropped} of {} lost once settled", dropped + carried);
     assert!(!world.has(|event| matches!(event, MediaEvent::StreamPaused { .. })), "pausing is not allowed");
     world.pipes[1].1.rate = None;
@@ -75,7 +77,8 @@ fn layers_with(preferences: [Preference; 2]) -> (u8, u8) {
     for (track, preference) in [11, 12].into_iter().zip(preferences) {
         world.publish_video(0, track, &VIDEO_LAYERS);
         world.subscribe(1, track, Kind::Video);
-        let (peer, track) = (world.clients[1].peer, TrackKey(track));
+        let peer = world.clients[1].peer;
+        let track = TrackKey(track);
         world.command(0, MediaCommand::SetPreference { peer, track, preference });
     }
     world.pipes[1].1.rate = Some(900_000);

@@ -23,7 +23,8 @@ fn meeting(seed: u64) -> World {
 }
 
 fn assert_undisturbed(world: &mut World) {
-    let (audio, video) = (world.clients[1].of(TrackKey(10)).len(), world.clients[1].of(TrackKey(11)).len());
+    let audio = world.clients[1].of(TrackKey(10)).len();
+    let video = world.clients[1].of(TrackKey(11)).len();
     world.run(2_000);
     assert!(world.clients[1].of(TrackKey(10)).len() >= audio + 95);
     assert!(world.clients[1].of(TrackKey(11)).len() >= video + 200);
@@ -137,7 +138,8 @@ fn forged_source_address_does_not_take_over_a_path() {
     let mut world = meeting(74);
     world.join(0, 1, false);
     assert!(world.run_until(5_000, |world| world.clients[2].srtp.is_some()));
-    let (victim, attacker) = (world.clients[1].address, &world.clients[2]);
+    let victim = world.clients[1].address;
+    let attacker = &world.clients[2];
     let name = format!("{}:{}", attacker.remote.ufrag, attacker.local.ufrag);
     let password = attacker.remote.pwd.clone();
     for round in 0..200_u8 {
@@ -195,7 +197,8 @@ fn authenticated_garbage_does_not_disturb_other_clients() {
     world.subscribe(2, 11, Kind::Video);
     world.run(1_000);
     let encryptor = world.clients[2].srtp.as_ref().unwrap().encryptor();
-    let (from, own) = (world.clients[2].address, world.clients[2].senders[0].ssrc);
+    let from = world.clients[2].address;
+    let own = world.clients[2].senders[0].ssrc;
     let targets: Vec<(u32, u64)> = world.clients[2].streams.iter().map(|it| (it.ssrc, it.index + 10)).collect();
     world.clients[2].streams.clear();
     for round in 0..20_000_u64 {

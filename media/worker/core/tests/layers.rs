@@ -74,7 +74,8 @@ fn key_frame_of_a_resumed_layer_needs_no_second_one() {
         world.clients[0].streams[2].active = false;
         world.run(2_000 + delay);
         let stream = &mut world.clients[0].streams[2];
-        (stream.active, stream.key_wanted) = (true, true);
+        stream.active = true;
+        stream.key_wanted = true;
         let requests = stream.key_requests;
         world.run(1_500);
         assert_eq!(world.clients[1].received.last().unwrap().layer(), 2);
@@ -93,7 +94,9 @@ fn camera_that_resumes_with_its_top_layer_sends_only_the_wanted_one() {
     let before = world.clients[1].received.len();
     for layer in [2, 1, 0] {
         let stream = &mut world.clients[0].streams[layer];
-        (stream.active, stream.key_wanted, stream.next_at) = (true, true, None);
+        stream.active = true;
+        stream.key_wanted = true;
+        stream.next_at = None;
         world.run(3);
     }
     world.run(1_000);
@@ -159,7 +162,8 @@ fn layers_of_a_still_picture_do_not_count_as_stopped() {
     set(&mut world, 2..3, Duration::from_secs(1));
     world.run(2_000);
     let requests = |world: &World| world.clients[0].streams.iter().map(|stream| stream.key_requests).sum::<u32>();
-    let (before, requested) = (world.clients[1].received.len(), requests(&world));
+    let before = world.clients[1].received.len();
+    let requested = requests(&world);
     world.run(10_000);
     let received = &world.clients[1].received[before..];
     assert!(received.len() > 9 && received.iter().all(|packet| packet.layer() == 2));

@@ -72,7 +72,8 @@ fn path_of_a_closed_tcp_connection_is_replaced_at_once() {
     world.publish_audio(0, 10);
     world.subscribe(1, 10, Kind::Audio);
     world.run(500);
-    let (client, now) = (&world.clients[1], world.now);
+    let client = &world.clients[1];
+    let now = world.now;
     let connection = ConnectionId(7);
     let path = Path::Tcp { connection, remote: ([192, 0, 2, 9], 4_000).into() };
     let name = format!("{}:{}", client.remote.ufrag, client.local.ufrag);
@@ -184,7 +185,8 @@ fn core_ends_its_peers_after_a_panic_and_serves_new_ones() {
 #[test]
 fn unused_publisher_connection_does_not_time_out() {
     let mut world = World::new(50);
-    let (peer, room) = (crate::id::PeerId(900), crate::id::RoomKey(1));
+    let peer = crate::id::PeerId(900);
+    let room = crate::id::RoomKey(1);
     let local = crate::codec::IceCredentials { ufrag: "viewer".to_owned(), pwd: "x".repeat(24) };
     world.command(
         0,

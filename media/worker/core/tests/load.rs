@@ -17,7 +17,8 @@ fn unconnected_peer_is_visited_about_once_a_second() {
     let mut world = World::new(91);
     let client = world.join(0, 1, false);
     world.clients[client].gone = true;
-    let (mut visits, mut before) = (0, None);
+    let mut visits = 0;
+    let mut before = None;
     for _ in 0..10_000 {
         world.step();
         let due = world.nodes[0].core.peers[client].due;
@@ -181,7 +182,8 @@ fn subscription_loss_is_weighted_by_sent_packets() {
     let before = packets(&mut world);
     world.run(1_000);
     report(&mut world, &[block(video, 64), block(audio, 0)]);
-    let (after, window) = (packets(&mut world), world.nodes[0].core.received_stats(1).unwrap());
+    let after = packets(&mut world);
+    let window = world.nodes[0].core.received_stats(1).unwrap();
     let sent = [after[0] - before[0], after[1] - before[1]];
     assert!(sent[0] > 15 && sent[1] > 45, "{sent:?}");
     assert_eq!((window.expected, window.lost), (sent[0] + sent[1], sent[0] / 4));

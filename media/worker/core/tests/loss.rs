@@ -54,7 +54,8 @@ fn twenty_percent_loss_causes_no_retransmission_storm() {
     let mut world = World::new(23);
     world.connected(2);
     for (up, down) in &mut world.pipes {
-        (up.loss, down.loss) = (0.2, 0.2);
+        up.loss = 0.2;
+        down.loss = 0.2;
     }
     world.publish_audio(0, 10);
     world.publish_video(0, 11, &VIDEO_LAYERS);
@@ -99,7 +100,8 @@ fn forty_clients_connect_at_25_percent_loss() {
     let mut world = World::new(25);
     for _ in 0..40 {
         let client = world.join(0, 1, false);
-        (world.pipes[client].0.loss, world.pipes[client].1.loss) = (0.25, 0.25);
+        world.pipes[client].0.loss = 0.25;
+        world.pipes[client].1.loss = 0.25;
     }
     assert!(world.run_until(15_000, |world| world.clients.iter().all(|client| client.srtp.is_some())));
 }

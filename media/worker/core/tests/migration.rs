@@ -34,7 +34,8 @@ fn meet(mut world: World) -> World {
 fn migration_between_workers_keeps_media_and_data_channels() {
     let mut world = meeting(51);
     for (up, down) in &mut world.pipes {
-        (up.latency, down.latency) = (Duration::from_millis(1), Duration::from_millis(1));
+        up.latency = Duration::from_millis(1);
+        down.latency = Duration::from_millis(1);
     }
     world.run(1_000);
     let before = world.clients[1].received.len();
@@ -112,7 +113,8 @@ fn move_abroad(world: &mut World) {
     world.former_node = Some(0);
     let (queue, _) = mpsc::channel(1);
     for (client, state) in states.into_iter().enumerate() {
-        let (peer, room) = (world.clients[client].peer, world.clients[client].room);
+        let peer = world.clients[client].peer;
+        let room = world.clients[client].room;
         let (reply, mut answer) = tokio::sync::oneshot::channel();
         let (out, _) = mpsc::channel(1);
         let relay = Some(DatagramRelay { connection: ConnectionId::relayed(peer), out });
@@ -131,7 +133,8 @@ fn run_with(world: &mut World, millis: u64) -> usize {
     for _ in 0..millis {
         world.run(1);
         while let Some(relayed) = world.nodes[0].core.poll_relayed() {
-            let (connection, remote) = (ConnectionId::relayed(relayed.peer), relayed.path.remote());
+            let connection = ConnectionId::relayed(relayed.peer);
+            let remote = relayed.path.remote();
             let datagrams = vec![relayed.datagram.freeze()];
             world.command(1, MediaCommand::ReceiveRelayed { connection, remote, datagrams });
             handed += 1;
@@ -144,7 +147,8 @@ fn run_with(world: &mut World, millis: u64) -> usize {
 fn migration_to_another_node_loses_nothing_while_the_old_one_relays() {
     let mut world = meeting(61);
     for (up, down) in &mut world.pipes {
-        (up.latency, down.latency) = (Duration::from_millis(40), Duration::from_millis(40));
+        up.latency = Duration::from_millis(40);
+        down.latency = Duration::from_millis(40);
     }
     world.run(1_000);
     world.events.clear();
@@ -231,7 +235,8 @@ fn ice_tcp_client_continues_through_its_former_node() {
 fn imported_state_with_unknown_tracks_is_refused() {
     let mut world = meeting(62);
     let state = world.export(0).unwrap();
-    let (peer, room) = (world.clients[0].peer, world.clients[0].room);
+    let peer = world.clients[0].peer;
+    let room = world.clients[0].room;
     let (reply, mut answer) = tokio::sync::oneshot::channel();
     let context =
         Some(Box::new(ImportContext { tracks: BTreeMap::new(), relay: None, generation: 0, age: Duration::ZERO }));
@@ -292,7 +297,8 @@ fn used_ssrc_never_gets_a_new_numbering() {
     world.run(400);
     try_again(&mut world);
     // A new SSRC with a used one for retransmissions, and a used SSRC with a new one.
-    let (mut media, mut repair) = (sections.clone(), sections.clone());
+    let mut media = sections.clone();
+    let mut repair = sections.clone();
     for section in &mut media {
         section.ssrc = world.fresh_ssrc();
     }
@@ -329,18 +335,23 @@ fn no_nonce_is_reused_with_random_sections_and_migrations() {
         let mut node = 0;
         let mut used = world.clients[1].senders.clone();
         for (up, down) in &mut world.pipes {
-            (up.loss, down.loss) = (0.05, 0.08);
-            (up.jitter, down.jitter) = (Duration::from_millis(12), Duration::from_millis(12));
-            (up.duplicate, down.duplicate) = (0.02, 0.02);
+            up.loss = 0.05;
+            down.loss = 0.08;
+            up.jitter = Duration::from_millis(12);
+            down.jitter = Duration::from_millis(12);
+            up.duplicate = 0.02;
+            down.duplicate = 0.02;
         }
         for _ in 0..30 {
             match world.random.random_range(0..10) {
                 0 | 1 => {
-                    let (layer, enabled) = (world.random.random_range(0..3), world.random.random_bool(0.8));
+                    let layer = world.random.random_range(0..3);
+                    let enabled = world.random.random_bool(0.8);
                     world.prefer(1, 11, layer, enabled);
                 }
                 2 => {
-                    let (track, muted) = (world.random.random_range(10..12), world.random.random_bool(0.4));
+                    let track = world.random.random_range(10..12);
+                    let muted = world.random.random_bool(0.4);
                     world.mute(0, track, muted);
                 }
                 3 => {

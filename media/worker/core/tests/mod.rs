@@ -47,7 +47,8 @@ fn assert_whole(packets: &[&Received]) {
 fn assert_decodable(packets: &[&Received]) {
     assert_whole(packets);
     for pair in packets.windows(2) {
-        let (one, other) = (pair[0], pair[1]);
+        let one = pair[0];
+        let other = pair[1];
         let step = other.timestamp.wrapping_sub(one.timestamp).cast_signed();
         let pictures = other.picture_id().wrapping_sub(one.picture_id()) & 0x7fff;
         if one.marker {

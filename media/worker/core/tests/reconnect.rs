@@ -29,7 +29,8 @@ fn subscription_before_its_publisher_starts_at_a_key_frame() {
             stream.key_wanted = false;
         }
         world.run(4_000);
-        let (audio, video) = (world.clients[0].of(TrackKey(10)), world.clients[0].of(TrackKey(11)));
+        let audio = world.clients[0].of(TrackKey(10));
+        let video = world.clients[0].of(TrackKey(11));
         assert!(audio.len() > 150 && video.len() > 60, "{workers} workers: {} {}", audio.len(), video.len());
         assert_whole(&in_order(&audio));
         assert_decodable(&in_order(&video));
@@ -65,7 +66,8 @@ fn publisher_keeps_its_subscribers_with_a_new_peer() {
             world.close(0);
         }
         world.run(2_000);
-        let (before, settled) = (world.clients[1].received.len(), world.now - world.start);
+        let before = world.clients[1].received.len();
+        let settled = world.now - world.start;
         world.run(1_000);
         assert!(world.clients[1].received.len() > before + 80, "{workers} {closes_first}");
         let [audio, video] = [10, 11].map(|track| world.clients[1].of(TrackKey(track)));
@@ -104,7 +106,8 @@ fn channels_set_after_opening_the_peer_carry_data() {
     let channels = Channels::Existing(Vec::new());
     let local = crate::codec::IceCredentials { ufrag: "none".to_owned(), pwd: "x".repeat(24) };
     let room = crate::id::RoomKey(1);
-    let (certificate, allow_pause) = (crate::transport::testing::certificate(), None);
+    let certificate = crate::transport::testing::certificate();
+    let allow_pause = None;
     world.command(0, MediaCommand::OpenPeer { peer, room, local, generation: 0, certificate, channels, allow_pause });
     assert_eq!(world.inspect(0).peers, 2);
 }

@@ -47,7 +47,8 @@ fn of(world: &mut World, capture: &mut Capture, ssrc: u32) -> (Vec<(u16, u32, Ve
     world.nodes[0].arena.flush();
     let (packets, lost) = capture.take();
     assert_eq!(lost, 0);
-    let (mut media, mut reports) = (Vec::new(), 0);
+    let mut media = Vec::new();
+    let mut reports = 0;
     for (_, packet) in packets {
         if (64..96).contains(&(packet[1] & 0x7f)) {
             let count =

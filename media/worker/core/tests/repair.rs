@@ -57,7 +57,8 @@ fn watch(seeds: std::ops::Range<u64>, loss: f64, jitter: u64) -> Seen {
         world.run(4_000);
         let (up, down) = &mut world.pipes[1];
         for pipe in [up, down] {
-            (pipe.loss, pipe.latency) = (loss, Duration::from_millis(15));
+            pipe.loss = loss;
+            pipe.latency = Duration::from_millis(15);
             pipe.jitter = Duration::from_millis(jitter);
         }
         // Let the estimate and the layers settle.

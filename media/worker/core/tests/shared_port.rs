@@ -76,8 +76,10 @@ fn routes_follow_new_addresses_and_credentials() {
 #[test]
 fn peer_of_another_worker_cannot_take_over_a_path() {
     let (mut world, table) = meeting(203);
-    let (victim, forger) = (world.clients[0].address, &world.clients[1]);
-    let (name, password) = (format!("{}:{}", forger.remote.ufrag, forger.local.ufrag), forger.remote.pwd.clone());
+    let victim = world.clients[0].address;
+    let forger = &world.clients[1];
+    let name = format!("{}:{}", forger.remote.ufrag, forger.local.ufrag);
+    let password = forger.remote.pwd.clone();
     for round in 0..100 {
         world.receiver = Some(usize::from(round % 3));
         // Authentic, but sent from the victim's address.
@@ -104,7 +106,8 @@ fn reassigned_address_serves_its_new_client_at_another_worker() {
 #[test]
 fn peer_that_has_left_the_node_may_return_to_another_worker() {
     let (mut world, table) = meeting(205);
-    let (peer, state) = (world.clients[0].peer, world.export(0).unwrap());
+    let peer = world.clients[0].peer;
+    let state = world.export(0).unwrap();
     world.command(0, MediaCommand::RelayPeer { peer, to: RelayTarget::Node(tokio::sync::mpsc::channel(1).0) });
     world.run(200);
     assert!(std::iter::from_fn(|| world.nodes[0].core.poll_relayed()).count() >= 9, "its former worker relays");

@@ -21,7 +21,8 @@ fn meeting() -> World {
         world.publish_video(publisher, track, &VIDEO_LAYERS);
         world.subscribe(2, track, Kind::Video);
     }
-    let (peer, preference) = (world.clients[2].peer, Preference { is_screen: true, ..Preference::default() });
+    let peer = world.clients[2].peer;
+    let preference = Preference { is_screen: true, ..Preference::default() };
     world.command(0, MediaCommand::SetPreference { peer, track: TrackKey(SCREEN), preference });
     world.run(5_000);
     world
@@ -50,7 +51,9 @@ fn reported_limit(world: &World) -> Option<VideoLimit> {
 #[test]
 fn cameras_give_way_before_the_speaker_and_screens_last() {
     let mut world = meeting();
-    let (low, medium, high) = (Some(0), Some(1), Some(2));
+    let low = Some(0);
+    let medium = Some(1);
+    let high = Some(2);
     let expected = [
         [high, high, high],
         [medium, medium, high],

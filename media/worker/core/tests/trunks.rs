@@ -31,7 +31,8 @@ impl World {
     fn trunked(seed: u64, nodes: usize) -> Self {
         let mut world = Self::with(seed, nodes * 2, |_| {});
         for first in (0..nodes).map(|node| node * 2) {
-            let ((up, up_end), (down, down_end)) = (packet_ring(), packet_ring());
+            let (up, up_end) = packet_ring();
+            let (down, down_end) = packet_ring();
             world.nodes[first].core.connect(0, 1, up, down_end);
             world.nodes[first + 1].core.connect(1, 0, down, up_end);
         }
@@ -44,7 +45,9 @@ impl World {
     }
 
     fn open_trunk(&mut self, from: usize, to: usize) {
-        let (trunk, keys, remote_worker) = (trunk_id(from, to), TrunkKeys::random(), 1);
+        let trunk = trunk_id(from, to);
+        let keys = TrunkKeys::random();
+        let remote_worker = 1;
         let addresses = vec![([203, 0, 113, 2], 1).into(), address_of(from * 2 + 1)];
         self.trunk_pipes.entry((from * 2 + 1, to * 2 + 1)).or_default();
         self.command(to * 2 + 1, MediaCommand::Trunk(TrunkCommand::OpenIncoming { trunk, keys: keys.clone() }));
@@ -148,13 +151,16 @@ fn each_needed_layer_crosses_once_and_only_while_it_is_subscribed() {
 fn loss_on_a_long_path_is_repaired_without_key_frames_or_fewer_layers() {
     let mut world = World::trunked(2, 2);
     world.shape_trunks(|pipe| {
-        (pipe.latency, pipe.jitter) = (Duration::from_millis(75), Duration::from_millis(3));
-        (pipe.loss, pipe.duplicate) = (0.02, 0.01);
+        pipe.latency = Duration::from_millis(75);
+        pipe.jitter = Duration::from_millis(3);
+        pipe.loss = 0.02;
+        pipe.duplicate = 0.01;
     });
     let mut world = meeting_in(world, &[1, 2, 3]);
     world.clients[0].streams[3].size = 1_300;
     world.run(3_000);
-    let (since, key_frames) = (world.now - world.start, world.clients[0].streams[3].key_frames);
+    let since = world.now - world.start;
+    let key_frames = world.clients[0].streams[3].key_frames;
     world.run(25_000);
     world.shape_trunks(|pipe| pipe.loss = 0.0);
     world.run(1_000);
@@ -165,8 +171,10 @@ fn loss_on_a_long_path_is_repaired_without_key_frames_or_fewer_layers() {
         let until = world.now - world.start - Duration::from_millis(500);
         world.clients[1].of(track).into_iter().filter(|packet| (since..until).contains(&packet.at)).collect()
     };
-    let (audio, video) = (recent(AUDIO), recent(VIDEO));
-    let (audio, video) = (in_order(&audio), in_order(&video));
+    let audio = recent(AUDIO);
+    let video = recent(VIDEO);
+    let audio = in_order(&audio);
+    let video = in_order(&video);
     assert_whole(&audio[20..audio.len() - 20]);
     assert_decodable(&video[50..video.len() - 50]);
     let late = audio.windows(2).filter(|pair| pair[1].at > pair[0].at + Duration::from_millis(60)).count();
@@ -295,9 +303,10 @@ fn forged_and_replayed_datagrams_get_no_answer() {
     let mut forged = genuine.clone();
     forged[10] ^= 0x10;
     for mut datagram in [genuine, forged, vec![8; 100], vec![9; 29]] {
-        let (now, node) = (world.now, &mut world.nodes[worker]);
-        let (refused, path) =
-            (node.core.counters.datagrams_refused, crate::id::Path::Udp { socket: 0, remote: address_of(99) });
+        let now = world.now;
+        let node = &mut world.nodes[worker];
+        let refused = node.core.counters.datagrams_refused;
+        let path = crate::id::Path::Udp { socket: 0, remote: address_of(99) };
         node.core.handle_datagram(now, path, &mut datagram, &mut node.arena);
         node.core.handle_timeout(now, 0, &mut node.arena);
         assert!(node.arena.take_captured().is_empty() && node.core.counters.datagrams_refused == refused + 1);

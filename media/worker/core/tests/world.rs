@@ -145,12 +145,15 @@ impl World {
         let id = index as u64 + 1;
         let address = SocketAddr::from(([192, 0, 2, 1], 10_000 + id as u16));
         let client = Client::new(self.now, self.start, PeerId(id), RoomKey(room), address, node);
-        let (local, remote) = (client.remote.clone(), self.remote_of(&client));
+        let local = client.remote.clone();
+        let remote = self.remote_of(&client);
         self.clients.push(client);
         self.pipes.push((Pipe::default(), Pipe::default()));
         self.home.push(Some(node));
         self.addresses.insert(address, index);
-        let (peer, room, allow_pause) = (PeerId(id), RoomKey(room), self.allow_pause);
+        let peer = PeerId(id);
+        let room = RoomKey(room);
+        let allow_pause = self.allow_pause;
         let channels = if open_channels { Channels::OpenedByServer } else { Channels::OpenedByClient };
         self.command(
             node,
@@ -246,7 +249,9 @@ impl World {
 
     pub(super) fn send_receivers(&mut self, client: usize) {
         let Client { peer, node, receivers, .. } = &self.clients[client];
-        let (peer, node, sections) = (*peer, *node, receivers.clone());
+        let peer = *peer;
+        let node = *node;
+        let sections = receivers.clone();
         self.command(node, MediaCommand::SetReceivers { peer, extensions: EXTENSIONS, sections });
     }
 
@@ -284,13 +289,16 @@ impl World {
         let now = self.now;
         self.clients[client].configure_sink(now);
         let Client { peer, node, senders, .. } = &self.clients[client];
-        let (peer, node, sections) = (*peer, *node, senders.clone());
+        let peer = *peer;
+        let node = *node;
+        let sections = senders.clone();
         self.command(node, MediaCommand::SetSenders { peer, extensions: EXTENSIONS, sections });
     }
 
     pub(super) fn prefer(&mut self, client: usize, track: u64, spatial_max: u8, enabled: bool) {
         let preference = Preference { spatial_max, enabled, ..Preference::default() };
-        let (peer, node) = (self.clients[client].peer, self.clients[client].node);
+        let peer = self.clients[client].peer;
+        let node = self.clients[client].node;
         self.command(node, MediaCommand::SetPreference { peer, track: TrackKey(track), preference });
     }
 
@@ -299,7 +307,8 @@ impl World {
             stream.active = !muted;
             stream.key_wanted = true;
         }
-        let (peer, node) = (self.clients[client].peer, self.clients[client].node);
+        let peer = self.clients[client].peer;
+        let node = self.clients[client].node;
         self.command(node, MediaCommand::SetMuted { peer, track: TrackKey(track), muted });
     }
 
@@ -309,14 +318,16 @@ impl World {
     }
 
     pub(super) fn close(&mut self, client: usize) {
-        let (peer, node) = (self.clients[client].peer, self.clients[client].node);
+        let peer = self.clients[client].peer;
+        let node = self.clients[client].node;
         self.command(node, MediaCommand::ClosePeer { peer });
         self.home[client] = None;
         self.clients[client].gone = true;
     }
 
     pub(super) fn export(&mut self, client: usize) -> Option<Vec<u8>> {
-        let (peer, node) = (self.clients[client].peer, self.home[client]?);
+        let peer = self.clients[client].peer;
+        let node = self.home[client]?;
         let (reply, mut answer) = oneshot::channel();
         self.command(node, MediaCommand::ExportPeer { peer, reply });
         self.home[client] = None;
@@ -324,7 +335,8 @@ impl World {
     }
 
     pub(super) fn import(&mut self, client: usize, node: usize, state: Vec<u8>) {
-        let (peer, room) = (self.clients[client].peer, self.clients[client].room);
+        let peer = self.clients[client].peer;
+        let room = self.clients[client].room;
         let (reply, mut answer) = oneshot::channel();
         self.home[client] = Some(node);
         self.command(node, MediaCommand::ImportPeer { peer, room, state, context: None, reply });
@@ -349,7 +361,8 @@ impl World {
 
     /// Delivers a datagram from any address to a node at once.
     pub(super) fn inject(&mut self, node: usize, remote: SocketAddr, mut datagram: Vec<u8>) {
-        let (now, node) = (self.now, self.receiver.unwrap_or(node));
+        let now = self.now;
+        let node = self.receiver.unwrap_or(node);
         let path = if self.tcp == Some(node) {
             Path::Tcp { connection: ConnectionId(u64::from(remote.port())), remote }
         } else {
@@ -373,7 +386,8 @@ impl World {
                 Destination::Tcp(connection) => {
                     let peers = self.clients.iter().map(|client| client.peer);
                     let peer = peers.into_iter().find(|peer| ConnectionId::relayed(*peer) == connection);
-                    let (peer, former_node) = (peer.expect("a relayed peer"), self.former_node.expect("a former node"));
+                    let peer = peer.expect("a relayed peer");
+                    let former_node = self.former_node.expect("a former node");
                     self.relayed += 1;
                     self.command(former_node, MediaCommand::SendRelayed { peer, datagrams: vec![datagram.into()] });
                     continue;
@@ -422,7 +436,8 @@ impl World {
     /// Advances time by one millisecond.
     pub(super) fn step(&mut self) {
         self.now += Duration::from_millis(1);
-        let (now, ntp) = (self.now, self.ntp());
+        let now = self.now;
+        let ntp = self.ntp();
         while let Some(entry) = self.wire.first_entry().filter(|entry| entry.key().0 <= now) {
             match entry.remove() {
                 (End::Client(node, address), datagram) => {

@@ -43,7 +43,8 @@ struct ConnectionEventBody {
 impl ConnectionsBody {
     /// `logs` are in the order of their starts.
     pub(crate) fn of(logs: &[ConnectionLog]) -> Self {
-        let (mut body, mut sessions) = (Self::default(), BTreeSet::new());
+        let mut body = Self::default();
+        let mut sessions = BTreeSet::new();
         for log in logs {
             let arrival = if sessions.insert(&log.sid) { "joined" } else { "moved" };
             body.clients.extend(Some(log.client.clone()).filter(|client| !client.is_empty()));
@@ -58,10 +59,8 @@ impl ConnectionsBody {
             body.samples.extend((0..).zip(&log.samples).filter_map(|(step, sample)| {
                 let Sample { loss_permille, kbps: [up_kbps, down_kbps], round_trip_ms } = (*sample)?;
                 let [loss_up_percent, loss_down_percent] = loss_permille.map(|loss| f64::from(loss) / 10.0);
-                let (at_ms, round_trip_ms) = (
-                    (log.started_ms + step * log.step_ms).max(log.events.first()?.0),
-                    Some(round_trip_ms).filter(|ms| *ms > 0),
-                );
+                let at_ms = (log.started_ms + step * log.step_ms).max(log.events.first()?.0);
+                let round_trip_ms = Some(round_trip_ms).filter(|ms| *ms > 0);
                 Some(SampleBody {
                     at_ms,
                     length_ms: log.step_ms,

@@ -29,7 +29,9 @@ pub(crate) struct FileBody {
 
 impl FileBody {
     pub(crate) fn of(title: Option<String>, entry: Entry) -> Self {
-        let (name, bytes, about) = (entry.file_name().to_owned(), entry.bytes(), entry.about);
+        let name = entry.file_name().to_owned();
+        let bytes = entry.bytes();
+        let about = entry.about;
         Self { id: entry.id, name, bytes, room: about.room, title, sender: about.sender, uploaded_ms: about.time_ms }
     }
 }

@@ -108,7 +108,8 @@ impl RecordingBody {
                 RecordingWork::Composes { percent, left_s } => {
                     body.composers.push(node.clone());
                     // A live stream has no progress.
-                    (body.composed_percent, body.left_s) = (Some(percent).filter(|_| body.status == "ending"), left_s);
+                    body.composed_percent = Some(percent).filter(|_| body.status == "ending");
+                    body.left_s = left_s;
                 }
             }
         }

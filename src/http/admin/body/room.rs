@@ -87,7 +87,8 @@ impl RoomBody {
     }
 
     fn of(room: &WholeRoom<'_, RoomSnapshot>, view: &View) -> Self {
-        let (mut participants, mut parts) = (Vec::new(), Vec::new());
+        let mut participants = Vec::new();
+        let mut parts = Vec::new();
         for part in room.parts() {
             let host = room.is_large.then(|| part.host.to_string());
             participants.extend(part.participants.iter().map(|it| ParticipantBody::of(it, host.clone())));

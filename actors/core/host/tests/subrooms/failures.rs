@@ -37,7 +37,8 @@ fn root_that_lost_its_log_does_not_risk_a_repeated_call() {
     let mut parts = Parts::new();
     parts.lose_root();
     parts.settle();
-    let (request, call) = (parts.root.request(), announcement());
+    let request = parts.root.request();
+    let call = announcement();
     let attempt = Attempt { id: "call".into(), epoch: None, repeats_after_ms: Some(100) };
     parts.root.input(RoomInput::Call { request, attempt, call, is_node_full: false });
     assert!(matches!(parts.root.reply(request), Some(RoomReply::Call(HostReply::Forgotten))));
@@ -114,8 +115,11 @@ fn tracks_of_a_moved_part_come_from_its_former_host_until_their_session_has_arri
     });
     parts.subroom.endpoint(&parts.bob, FromEndpoint::Record { number: 1, record: Box::new(record) });
     parts.settle();
-    let (state, now, target) = (parts.subroom.room.room(), parts.subroom.now, member("ND_target"));
-    let (config, calendar) = (Arc::new(RoomsConfig::new(Arc::new(NoSigner))), Calendar { at: now, unix_ms: 1_000_000 });
+    let state = parts.subroom.room.room();
+    let now = parts.subroom.now;
+    let target = member("ND_target");
+    let config = Arc::new(RoomsConfig::new(Arc::new(NoSigner)));
+    let calendar = Calendar { at: now, unix_ms: 1_000_000 };
     let arrived =
         RoomState::new(config, RoomKey(2), state.name(), Numbers::default(), calendar, 9).arrive(state.document());
     parts.subroom.room = HostedRoom::new(arrived, target.clone(), epoch(2));

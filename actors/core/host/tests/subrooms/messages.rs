@@ -54,8 +54,8 @@ fn frames_of_a_data_track_reach_a_subscriber_in_another_part() {
 #[test]
 fn call_does_not_repeat_a_message_that_a_subroom_has_brought() {
     let mut parts = Parts::new();
-    let (rival, attempt) =
-        (parts.root.room.room().document(), Attempt { id: "call".into(), epoch: None, repeats_after_ms: None });
+    let rival = parts.root.room.room().document();
+    let attempt = Attempt { id: "call".into(), epoch: None, repeats_after_ms: None };
     let call = || RoomInput::Call { request: 99, attempt: attempt.clone(), call: announcement(), is_node_full: false };
     parts.root.input(call());
     parts.settle();
@@ -85,7 +85,8 @@ fn messages_from_the_outage_of_a_subroom_reach_its_clients_once() {
         let mut parts = Parts::new();
         parts.root.answer(announcement());
         parts.settle();
-        let (name, document) = (parts.subroom.room.room().name().to_owned(), parts.subroom.room.room().document());
+        let name = parts.subroom.room.room().name().to_owned();
+        let document = parts.subroom.room.room().document();
         parts.break_link();
         parts.root.answer(announcement());
         send_with_credit(&mut parts.root, &parts.ada);

@@ -30,7 +30,9 @@ fn part(name: &str, document: Option<Document>, now: Instant, seed: u64) -> Host
     }
     let unix_ms = CLOCK.with(|clock| clock.get_or_init(|| Calendar { at: now, unix_ms: 1_000_000 }).unix_ms(now));
     Host::named(name, document, Calendar { at: now, unix_ms }, seed, |config| {
-        (config.room.subroom_size, config.room.listed_max, config.room.microphones_max) = (2, 2, 1);
+        config.room.subroom_size = 2;
+        config.room.listed_max = 2;
+        config.room.microphones_max = 1;
     })
 }
 
@@ -44,7 +46,8 @@ fn overflowing(identity: &str) -> Join {
 
 fn resuming(identity: &str, sid: &str) -> Join {
     let mut join = join("room", identity);
-    (join.parameters.reconnect, join.parameters.participant_sid) = (true, sid.into());
+    join.parameters.reconnect = true;
+    join.parameters.participant_sid = sid.into();
     join
 }
 
@@ -201,7 +204,8 @@ fn announcement() -> RoomCall {
 
 /// Sends a reliable message that uses a window of its own.
 fn send_with_credit(host: &mut Host, sid: &str) -> SenderWindow {
-    let (window, value) = (SenderWindow::default(), Some(lk::data_packet::Value::User(lk::UserPacket::default())));
+    let window = SenderWindow::default();
+    let value = Some(lk::data_packet::Value::User(lk::UserPacket::default()));
     let payload = lk::DataPacket { sequence: 1, value, ..Default::default() }.encode_to_vec().into();
     host.input(RoomInput::Data {
         sid: sid.into(),

@@ -8,8 +8,8 @@ fn guest_of_a_subroom_is_admitted_although_the_command_is_lost() {
     parts.ask_meeting("entry/mode", r#"{"mode":"waiting"}"#);
     let guest = parts.join_subroom("guest");
     assert_eq!((parts.root.info().num_participants, parts.root.updates_to(&parts.ada, "guest").len()), (2, 0));
-    let (from, body) =
-        (Caller { identity: "ada".into(), ..Caller::default() }, br#"{"identities":["guest"]}"#.to_vec());
+    let from = Caller { identity: "ada".into(), ..Caller::default() };
+    let body = br#"{"identities":["guest"]}"#.to_vec();
     parts.root.answer(RoomCall::Meeting { from, path: "entry/admit".into(), body: body.into() });
     parts.break_link();
     parts.settle();
@@ -67,7 +67,8 @@ fn root_without_working_trunks_takes_joins_itself() {
     let mut join = join("room", "di");
     join.routing.surroundings = Surroundings { has_other_nodes: true, is_cut_off: true, ..Surroundings::default() };
     assert!(parts.root.connect(join.clone()).starts_with("PA_"));
-    (join.claims.sub, join.routing.surroundings.is_cut_off) = ("ed".into(), false);
+    join.claims.sub = "ed".into();
+    join.routing.surroundings.is_cut_off = false;
     assert_eq!(parts.root.ticket(join).subroom, parts.subroom.room.room().name());
 }
 

@@ -36,7 +36,8 @@ impl WorkerCore {
             }
             TrunkCommand::Connect { trunk, remote_worker, addresses } => {
                 if let Some(incoming) = trunks.incoming.get_mut(&trunk) {
-                    (incoming.link.to.worker, incoming.addresses) = (remote_worker, addresses);
+                    incoming.link.to.worker = remote_worker;
+                    incoming.addresses = addresses;
                 }
             }
             TrunkCommand::SetTable(table) => self.set_trunk_table(now, table, arena),
@@ -110,12 +111,14 @@ impl WorkerCore {
         let is_busy = self.tick_incoming(now, arena) | self.tick_outgoing(now, next <= now, arena);
         let due = now + if is_busy { BUSY_TICK } else { IDLE_TICK };
         let trunks = &mut self.cascade.trunks;
-        (trunks.ticks, trunks.is_urgent) = (Some((now, if next <= now { due } else { due.min(next) })), false);
+        trunks.ticks = Some((now, if next <= now { due } else { due.min(next) }));
+        trunks.is_urgent = false;
     }
 
     /// Removes the resume points that all other workers have been sent. Those for a trunk leave with its next request.
     fn drop_sent_resume_points(&mut self) {
-        let (others, trunks) = (&self.cascade.other_workers, &mut self.cascade.trunks);
+        let others = &self.cascade.other_workers;
+        let trunks = &mut self.cascade.trunks;
         let is_waiting = |key: &TrackKey| others.iter().flatten().any(|other| other.resumed.contains(key));
         trunks.resume.retain(|key, _| trunks.table.routes.contains_key(key) || is_waiting(key));
     }
@@ -138,7 +141,9 @@ impl WorkerCore {
         let incoming = trunks.incoming.values().map(|end| (&end.link, self.incoming_traffic(now, end)));
         let outgoing = trunks.outgoing.values().map(|end| (&end.link, self.outgoing_traffic(now, end)));
         let snapshots = incoming.chain(outgoing).map(|(link, mut traffic)| {
-            (traffic.packets, traffic.bytes, traffic.bps) = (link.packets, link.bytes, link.bps);
+            traffic.packets = link.packets;
+            traffic.bytes = link.bytes;
+            traffic.bps = link.bps;
             traffic.lost = traffic.repaired.saturating_add(traffic.unrepaired);
             TrunkSnapshot { trunk: link.to.trunk, is_up: link.is_up(now), round_trip: link.round_trip, traffic }
         });

@@ -127,9 +127,11 @@ impl Incoming {
         let is_found = self.is_searching(now);
         if is_found {
             self.link.use_path(path);
-            (self.search, self.feedback_at) = ((0, now), None);
+            self.search = (0, now);
+            self.feedback_at = None;
             for (key, requested) in &mut self.requested {
-                (requested.copies, requested.due) = (0, now);
+                requested.copies = 0;
+                requested.due = now;
                 self.changed.insert(*key);
             }
         }
@@ -198,7 +200,8 @@ impl Incoming {
             (layers, kind)
         });
         if demand.is_none() {
-            (requested.held_until, requested.key_frames) = ([None; 8], 0);
+            requested.held_until = [None; 8];
+            requested.key_frames = 0;
         }
         if demand != requested.interest.demand || !resume.is_empty() {
             self.last_version += 1;
@@ -206,7 +209,8 @@ impl Incoming {
             let earlier = requested.interest.resume.drain(..).filter(|(of, _)| resume.iter().all(|(id, _)| id != of));
             let resume = resume.iter().copied().chain(earlier).take(PACKETS_PER_MESSAGE).collect();
             requested.interest = Interest { track: key, version: self.last_version, demand, resume };
-            (requested.copies, requested.due) = (0, now);
+            requested.copies = 0;
+            requested.due = now;
         }
         let key_frames = requested.take_key_frames(now);
         // A key frame that the sender requests before it knows the interest would not cross.
@@ -239,7 +243,8 @@ impl Incoming {
                 // The first address usually works, and the interests then save a round trip.
                 requests.extend(self.requested.values().map(|one| Request::Interest(one.interest.clone())));
             }
-            (self.search, self.feedback_at) = ((self.search.0 + 1, now + SEARCH_INTERVAL), None);
+            self.search = (self.search.0 + 1, now + SEARCH_INTERVAL);
+            self.feedback_at = None;
         }
         let round_trip = self.link.round_trip.unwrap_or(FIRST_ROUND_TRIP);
         let missing = self.losses.poll_requests(now, round_trip);

@@ -189,7 +189,8 @@ impl Outgoing {
     ) {
         let mut header =
             MediaHeader { part: Part::Whole, number, is_repeated, track, numbering_id, layer }.write(packet);
-        let (payload, extensions) = (packet.payload, packet.extension_bytes);
+        let payload = packet.payload;
+        let extensions = packet.extension_bytes;
         let length = payload.len() + extensions.len();
         let is_protected = packet.codec.kind() == Kind::Video
             && !is_repeated
@@ -199,8 +200,8 @@ impl Outgoing {
             return self.send_content(now, &[&header, payload, extensions], is_protected, arena);
         }
         let half = length.div_ceil(2);
-        let (payloads, extensions) =
-            (payload.split_at(half.min(payload.len())), extensions.split_at(half.saturating_sub(payload.len())));
+        let payloads = payload.split_at(half.min(payload.len()));
+        let extensions = extensions.split_at(half.saturating_sub(payload.len()));
         for (part, payload, extensions) in
             [(Part::First, payloads.0, extensions.0), (Part::Second, payloads.1, extensions.1)]
         {

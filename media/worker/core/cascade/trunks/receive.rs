@@ -23,7 +23,8 @@ impl WorkerCore {
         datagram: &mut [u8],
     ) -> Option<()> {
         let trunks = &mut self.cascade.trunks;
-        let (incoming, length) = (trunks.incoming.get_mut(&trunk)?, datagram.len());
+        let incoming = trunks.incoming.get_mut(&trunk)?;
+        let length = datagram.len();
         let (counter, content) = incoming.link.opener.open(datagram)?;
         let media = ParsedMedia::parse(content);
         if media.is_some() {
@@ -32,7 +33,8 @@ impl WorkerCore {
         let restored = Parity::parse(content).map(|it| incoming.parity.restore(counter, &it)).unwrap_or_default();
         let former = incoming.link.path;
         if incoming.hear(now, path, length) {
-            (trunks.is_urgent, trunks.sweep_at) = (true, None);
+            trunks.is_urgent = true;
+            trunks.sweep_at = None;
             former.into_iter().for_each(|former| self.drop_path_route(former));
         }
         let mut joined = std::mem::take(&mut self.cascade.trunks.joined);
@@ -62,7 +64,8 @@ impl WorkerCore {
             }
             Notice::Track(state) => {
                 let requested = incoming.requested.get_mut(&state.track).filter(|it| it.state_counter <= counter)?;
-                (requested.state_counter, requested.state_at) = (counter, Some(now));
+                requested.state_counter = counter;
+                requested.state_at = Some(now);
                 let speech = speech_of(now, &state, &mut incoming.anchor);
                 let track = *self.track_by_key.get(&state.track)?;
                 self.tracks.get_mut(track).filter(|entry| entry.from_trunk == Some(trunk))?.speech = speech;
@@ -93,7 +96,8 @@ impl WorkerCore {
         bytes: &[u8],
         joined: &mut Vec<u8>,
     ) -> Option<()> {
-        let (header, trunks) = (&media.header, &mut self.cascade.trunks);
+        let header = &media.header;
+        let trunks = &mut self.cascade.trunks;
         let incoming = trunks.incoming.get_mut(&trunk)?;
         let packet = media.packet(incoming.reassembly.add(header, bytes, joined)?)?;
         let is_late = incoming.losses.is_late(header.number);
@@ -147,7 +151,8 @@ impl WorkerCore {
 
     /// Sends the due requests of all incoming trunks. Returns whether one of them is busy.
     pub(super) fn tick_incoming(&mut self, now: Instant, arena: &mut SendArena) -> bool {
-        let (mut all, mut is_busy) = (std::mem::take(&mut self.cascade.trunks.incoming), false);
+        let mut all = std::mem::take(&mut self.cascade.trunks.incoming);
+        let mut is_busy = false;
         for (trunk, incoming) in &mut all {
             let mut requests = Vec::new();
             for key in incoming.take_due_tracks(now) {
@@ -156,7 +161,8 @@ impl WorkerCore {
                     incoming.request_track(now, key, None, &[], &mut requests);
                     continue;
                 };
-                let (entry, trunks) = (&self.tracks[track], &mut self.cascade.trunks);
+                let entry = &self.tracks[track];
+                let trunks = &mut self.cascade.trunks;
                 if incoming.requested.get(&key).is_none_or(|requested| requested.layers().is_none()) {
                     entry.resume_points().into_iter().for_each(|point| trunks.add_resume_point(key, point));
                 }

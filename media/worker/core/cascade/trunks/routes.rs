@@ -71,7 +71,9 @@ impl WorkerCore {
                 }
             }
         }
-        (entry.publisher, entry.speech, entry.sources) = (publisher, speech, sources);
+        entry.publisher = publisher;
+        entry.speech = speech;
+        entry.sources = sources;
         entry.set_muted(muted);
         (0..entry.sources.len()).for_each(|source| entry.continue_or_restart_subscribers(source));
         for ResumePoint { numbering_id, after } in entry.resume_points() {

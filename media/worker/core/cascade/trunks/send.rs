@@ -58,7 +58,8 @@ impl WorkerCore {
         packets: &[(u8, u64)],
         arena: &mut SendArena,
     ) {
-        let (entry, trunks) = (&self.tracks[track], &mut self.cascade.trunks);
+        let entry = &self.tracks[track];
+        let trunks = &mut self.cascade.trunks;
         for subscriber in &entry.subscriber_trunks {
             let Some(outgoing) = trunks.outgoing.get_mut(&subscriber.trunk) else { continue };
             for (source, sequence) in packets {
@@ -86,7 +87,8 @@ impl WorkerCore {
         let trunks = &mut self.cascade.trunks;
         let outgoing = trunks.outgoing.get_mut(&trunk)?;
         let (counter, content) = outgoing.link.opener.open(datagram)?;
-        let (is_newest, former) = (counter + 1 == outgoing.link.opener.expected(), outgoing.link.path);
+        let is_newest = counter + 1 == outgoing.link.opener.expected();
+        let former = outgoing.link.path;
         outgoing.link.heard_at = Some(now);
         if is_newest && former != Some(path) {
             // The receiver tries several paths at once, and keeps the first one that is answered.
@@ -95,7 +97,8 @@ impl WorkerCore {
             let heartbeat = outgoing.poll_heartbeat(now).map(Notice::Heartbeat);
             outgoing.link.bytes += outgoing.link.send_messages(heartbeat.as_slice(), arena);
             outgoing.changed.extend(outgoing.served.keys());
-            (trunks.is_urgent, trunks.sweep_at) = (true, None);
+            trunks.is_urgent = true;
+            trunks.sweep_at = None;
             former.into_iter().for_each(|former| self.drop_path_route(former));
         }
         for request in message::decode(content) {
@@ -160,7 +163,9 @@ impl WorkerCore {
     pub(super) fn serve_track(&mut self, now: Instant, key: TrackKey, arena: &mut SendArena) {
         let trunks = &mut self.cascade.trunks;
         let is_routed = trunks.is_routed(key);
-        let (mut subscribers, mut resume, mut kind) = (Vec::new(), Vec::new(), None);
+        let mut subscribers = Vec::new();
+        let mut resume = Vec::new();
+        let mut kind = None;
         for (trunk, outgoing) in trunks.outgoing.iter_mut().filter(|_| !is_routed) {
             let Some(served) = outgoing.served.get_mut(&key) else { continue };
             let subscriber = SubscriberTrunk { trunk: *trunk, layers: served.carried() };
@@ -207,7 +212,8 @@ impl WorkerCore {
         let mut limits = Vec::new();
         match advice {
             Advice::Reduce { delivered_bps } => {
-                let (mut videos, mut load_bps) = (Vec::new(), 0);
+                let mut videos = Vec::new();
+                let mut load_bps = 0;
                 for (key, served) in &outgoing.served {
                     let entry = self.track_by_key.get(key).map(|track| &self.tracks[*track]);
                     let Some(entry) = entry.filter(|entry| !entry.muted) else { continue };

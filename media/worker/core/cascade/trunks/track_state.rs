@@ -43,7 +43,8 @@ impl Track {
             report: source.report.and_then(|it| Some((age(it.at).as_micros().try_into().ok()?, it.ntp, it.rtp))),
         };
         let millis = |at: Instant| {
-            let (after, before) = (at.saturating_duration_since(opened_at), opened_at.saturating_duration_since(at));
+            let after = at.saturating_duration_since(opened_at);
+            let before = opened_at.saturating_duration_since(at);
             after.as_millis() as i64 - before.as_millis() as i64
         };
         TrackState {
