@@ -265,7 +265,10 @@ async fn follow_addresses(
 fn host_and_port(server: &str) -> (&str, u16) {
     let named = server.rsplit_once(':').and_then(|(host, port)| Some((host, port.parse().ok()?)));
     let is_address = server.parse::<IpAddr>().is_ok();
-    let (host, port) = named.filter(|_| !is_address).unwrap_or((server, STUN_PORT));
+    let (host, port) = match named {
+        Some(named) if !is_address => named,
+        _ => (server, STUN_PORT),
+    };
     (host.trim_start_matches('[').trim_end_matches(']'), port)
 }
 

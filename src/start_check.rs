@@ -167,8 +167,7 @@ fn turn_warning(config: &Config) -> Option<Warning> {
 /// Errors of addresses that this machine does not have.
 fn address_errors(config: &Config) -> Vec<StartError> {
     let http = config.bind_addresses.iter().map(|address| ("port", address, config.port));
-    let cluster =
-        Some(("cluster.port", &config.cluster.bind, config.cluster.port)).filter(|_| config.cluster.has_key());
+    let cluster = config.cluster.has_key().then_some(("cluster.port", &config.cluster.bind, config.cluster.port));
     let addresses =
         http.chain(cluster).filter_map(|(setting, text, port)| Some((setting, text.parse::<IpAddr>().ok()?, port)));
     let unusable = addresses.filter_map(|(setting, ip, port)| {

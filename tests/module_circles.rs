@@ -48,7 +48,10 @@ impl Module {
                     is_public = keyword == "pub" || is_public && keyword != "fn";
                     let defines =
                         ["struct", "enum", "fn", "trait", "const", "static", "type"].contains(&keyword.as_str());
-                    if let Some(TokenTree::Ident(defined)) = tokens.peek().filter(|_| is_top && defines) {
+                    if let Some(TokenTree::Ident(defined)) = tokens.peek()
+                        && is_top
+                        && defines
+                    {
                         self.defines.insert(defined.to_string());
                     }
                     path.push(keyword);
@@ -143,9 +146,11 @@ impl Crate {
         };
         let here = self.0.get(&module)?;
         let import = here.imports.iter().find(|(path, _)| path.last() == Some(name));
-        match import.filter(|_| !here.defines.contains(name) && reexports < REEXPORTS_MAX) {
-            Some((path, _)) => self.resolve(&module, path, reexports + 1),
-            None => Some(module),
+        match import {
+            Some((path, _)) if !here.defines.contains(name) && reexports < REEXPORTS_MAX => {
+                self.resolve(&module, path, reexports + 1)
+            }
+            _ => Some(module),
         }
     }
 

@@ -271,10 +271,10 @@ impl AgentsState {
             self.terminate_anywhere(termination);
         }
         let Some(job) = self.jobs.get_mut(job_id) else { return };
-        let Some(search) = job.search.as_mut().filter(|_| !is_settled) else {
+        if is_settled {
             job.search = None;
-            return;
-        };
+        }
+        let Some(search) = job.search.as_mut() else { return };
         let pause = if std::mem::take(&mut search.is_outdated) { Duration::ZERO } else { search.pause };
         search.at = Some(now + pause);
         search.pause = SEARCH_BACKOFF.next(search.pause);

@@ -155,7 +155,7 @@ impl Issuer {
                 }
             }
         }
-        let installed = self.installed().filter(|_| has_received);
+        let installed = if has_received { self.installed() } else { None };
         installed.unwrap_or(Input::Compared(statuses))
     }
 

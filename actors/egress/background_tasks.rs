@@ -91,7 +91,7 @@ impl EgressService {
         }
         let has_others = !replica_nodes(&self.shared.cluster.view().borrow(), "", &self.shared.me).is_empty();
         let unreplicated = if has_others { self.state.unreplicated() } else { Vec::new() };
-        let disk_store = self.disk_store.clone().filter(|_| !unreplicated.is_empty() && !self.is_replicating);
+        let disk_store = if !unreplicated.is_empty() && !self.is_replicating { self.disk_store.clone() } else { None };
         let Some(disk_store) = disk_store else { return };
         self.is_replicating = true;
         let shared = Arc::clone(&self.shared);

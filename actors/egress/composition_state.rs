@@ -94,7 +94,9 @@ impl EgressState {
     /// Result of [`EgressEffect::OfferComposition`].
     pub(crate) fn offer_answered(&mut self, id: &str, to: &MemberId, is_accepted: bool) {
         let given = self.recordings.get_mut(id).filter(|recording| recording.composing_node.as_ref() == Some(to));
-        if let Some(recording) = given.filter(|_| !is_accepted) {
+        if let Some(recording) = given
+            && !is_accepted
+        {
             recording.composing_node = None;
         }
     }

@@ -35,12 +35,14 @@ pub(crate) async fn deliver(
     let destinations: Vec<Option<Destination>> = plan.files.iter().map(|file| config.destination(file)).collect();
     let mut files = Vec::new();
     for (index, (file, path)) in egress.file_results.iter().zip(paths).enumerate() {
-        let Some(path) = path.as_ref().filter(|_| file.location.is_empty()).map(|path| folder.join(path)) else {
+        if !file.location.is_empty() {
             continue;
-        };
+        }
+        let Some(path) = path.as_ref().map(|path| folder.join(path)) else { continue };
         // After a change of the configuration, a new composition finds that the file needs no upload.
-        let (Some(Some(destination)), true) = (destinations.get(index), path.exists()) else {
-            return failed(DeliveryFailure::FileMissing);
+        let destination = match destinations.get(index) {
+            Some(Some(destination)) if path.exists() => destination,
+            _ => return failed(DeliveryFailure::FileMissing),
         };
         files.push((Object { index, destination, name: file.filename.clone() }, path));
     }
@@ -97,7 +99,10 @@ fn manifests<'a>(plan: &Plan, egress: &lk::EgressInfo, destinations: &'a [Option
     for (index, ((output, file), destination)) in
         plan.files.iter().zip(&egress.file_results).zip(destinations).enumerate()
     {
-        let Some(destination) = destination.as_ref().filter(|_| output.has_manifest) else { continue };
+        let Some(destination) = destination.as_ref() else { continue };
+        if !output.has_manifest {
+            continue;
+        }
         let folder = file.filename.rsplit_once('/').map_or("", |(folder, _)| folder);
         let name = format!("{folder}/{}.json", egress.egress_id);
         if objects.iter().all(|other| other.name != name || other.destination.bucket != destination.bucket) {
@@ -117,8 +122,8 @@ pub(crate) fn manifest(egress: &lk::EgressInfo) -> Value {
         "started_at": egress.started_at,
         "ended_at": egress.ended_at,
     });
-    let playlists = egress.segment_results.iter().filter(|_| !egress.file_results.is_empty());
-    let playlists = playlists.map(|result| json!({ "location": result.playlist_location }));
+    let segments = if egress.file_results.is_empty() { &[] } else { egress.segment_results.as_slice() };
+    let playlists = segments.iter().map(|result| json!({ "location": result.playlist_location }));
     for (field, entries) in [("files", files.collect::<Vec<_>>()), ("playlists", playlists.collect())] {
         if !entries.is_empty() {
             manifest[field] = entries.into();

@@ -49,15 +49,17 @@ impl Egress {
             let is_uploading = shared.storage.shared().is_some() && egress.status() >= lk::EgressStatus::EgressEnding;
             left.lacks_target |= nodes.is_empty() && !is_growing && shared.storage.shared().is_none();
             left.recordings += 1;
-            for node in nodes.into_iter().filter(|_| !is_growing && !is_uploading) {
-                // The status goes again after the files: the node refuses it if it has begun to leave meanwhile.
-                let status = EgressCall::StoreReplica { egress: Blob::of(&egress) };
-                if replicate_to(shared, disk_store, &egress, &node, usize::MAX).await == Some(true)
-                    && call_node(shared, &node, status).await == EgressAnswer::Done
-                {
-                    done.0.insert(egress.egress_id.clone(), (egress.updated_at, node));
-                    left.recordings -= 1;
-                    break;
+            if !is_growing && !is_uploading {
+                for node in nodes.into_iter() {
+                    // The status goes again after the files: the node refuses it if it has begun to leave meanwhile.
+                    let status = EgressCall::StoreReplica { egress: Blob::of(&egress) };
+                    if replicate_to(shared, disk_store, &egress, &node, usize::MAX).await == Some(true)
+                        && call_node(shared, &node, status).await == EgressAnswer::Done
+                    {
+                        done.0.insert(egress.egress_id.clone(), (egress.updated_at, node));
+                        left.recordings -= 1;
+                        break;
+                    }
                 }
             }
         }

@@ -48,7 +48,10 @@ pub(crate) async fn list_recordings(
         };
         let known = found.len();
         found.extend(page.iter().filter_map(|info| info.read::<lk::EgressInfo>().ok()));
-        let Some(last) = found.last().filter(|_| has_more && found.len() > known) else { return Ok(found) };
+        if !has_more || found.len() <= known {
+            return Ok(found);
+        }
+        let Some(last) = found.last() else { return Ok(found) };
         call = EgressCall::ListAfter { id: last.egress_id.clone() };
     }
 }

@@ -66,7 +66,7 @@ impl EgressService {
         let limits = self.capture;
         let has_slot = limits.recordings == 0 || self.state.captures_except(id) < limits.recordings;
         let has_space = self.disk_store.as_ref().is_some_and(|disk_store| disk_store.free_bytes() >= limits.free_bytes);
-        self.capture_folder(id).filter(|_| has_slot && has_space)
+        if has_slot && has_space { self.capture_folder(id) } else { None }
     }
 
     /// Stores the log of another node's recorder. Returns false if this node has no folder, space or slot for it.

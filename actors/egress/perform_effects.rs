@@ -134,7 +134,7 @@ impl EgressService {
         myself: &ActorRef<EgressMessage>,
     ) -> Result<(), String> {
         let plan = self.plan(id).map_err(|error| error.to_string())?;
-        let egress = self.state.recordings().get(id).filter(|_| plan.is_live());
+        let egress = if plan.is_live() { self.state.recordings().get(id) } else { None };
         let updates = egress.map(|recording| watch::Sender::new(recording.egress.clone()));
         let link = updates.as_ref().map(|updates| Link {
             shared: Arc::clone(&self.shared),

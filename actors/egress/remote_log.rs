@@ -61,7 +61,8 @@ impl EgressState {
         else {
             return;
         };
-        let Some((room, worker)) = recording.room.filter(|_| !recording.is_paused) else {
+        let room = if recording.is_paused { None } else { recording.room };
+        let Some((room, worker)) = room else {
             // The recording was stopped or paused during the search.
             self.recorder_finished(id, now_ns);
             return;

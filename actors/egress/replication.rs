@@ -58,7 +58,10 @@ pub(crate) async fn replicate_to(
     let mut parts = 0;
     // The shared store has all files of a recording that has ended. While it runs, only this node has its open segment.
     let is_over = egress.status() >= EgressStatus::EgressComplete;
-    for file in files.into_iter().filter(|_| !is_over || shared.storage.shared().is_none()) {
+    for file in files {
+        if is_over && shared.storage.shared().is_some() {
+            continue;
+        }
         let mut from = replicated.get(&file.name).copied().unwrap_or(0);
         while from < file.length {
             if parts >= parts_max {

@@ -34,7 +34,9 @@ impl EgressState {
             let composed = self.recordings.get_mut(id).filter(|recording| {
                 is_final(&recording.egress) && recording.is_archived() && !recording.is_capture_deleted
             });
-            if let Some(recording) = composed.filter(|_| is_due) {
+            if let Some(recording) = composed
+                && is_due
+            {
                 recording.is_capture_deleted = true;
                 excess = excess.saturating_sub(usage(id).capture);
                 self.effects.push_back(EgressEffect::DeleteCapture { id: id.clone() });

@@ -168,7 +168,10 @@ pub(crate) async fn find_recordings(shared: &NodeContext, ended: &BTreeSet<Strin
 
 /// Reads a part of a composed file, beginning at byte `from`.
 pub(crate) async fn read_result(shared: &NodeContext, id: &str, from: u64) -> Option<ObjectPart> {
-    let store = shared.storage.shared().filter(|_| starling_runtime::ids::is_sid(id, "EG_"))?;
+    let store = shared.storage.shared()?;
+    if !starling_runtime::ids::is_sid(id, "EG_") {
+        return None;
+    }
     let part = store.read(&file_key(id, RESULT), from, PART_BYTES_MAX).await;
     part.inspect_err(|error| log_failure("read", id, error)).ok().flatten()
 }

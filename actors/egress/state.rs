@@ -244,7 +244,7 @@ impl EgressState {
             new.capture_started_at() == 0
         };
         let is_new = is_untouched && new.egress.status() == EgressStatus::EgressStarting;
-        let announced = new.announced.filter(|_| !is_new);
+        let announced = if is_new { None } else { new.announced };
         let webhook_room = Some(room);
         let room = Some((room, worker));
         let recording = Recording { room, webhook_room, has_recorder, epoch, last_epoch, is_paused, announced, ..new };
@@ -328,8 +328,10 @@ impl EgressState {
         recording.next_stage = Some(next);
         if next == Stage::Captured {
             mark_ending(&mut recording.egress, now_ns);
-            let urls = stream_urls(&recording.egress).filter(|_| !has_cuts(&recording.egress));
-            self.effects.extend(urls.map(|_| EgressEffect::StopStream { id: id.into() }));
+            if !has_cuts(&recording.egress) {
+                let urls = stream_urls(&recording.egress);
+                self.effects.extend(urls.map(|_| EgressEffect::StopStream { id: id.into() }));
+            }
         }
         if recording.has_recorder {
             self.effects.push_back(EgressEffect::FinishRecorder { id: id.into(), is_paused: false });

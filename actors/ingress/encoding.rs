@@ -57,7 +57,10 @@ impl VideoEncoding {
 
     /// The layers in the shape of a source, and none larger than it.
     pub(crate) fn fitted(mut self, (width, height): (u32, u32)) -> Self {
-        let Some(&top) = self.layers.last().filter(|_| width > 0 && height > 0) else { return self };
+        let Some(&top) = self.layers.last() else { return self };
+        if width == 0 || height == 0 {
+            return self;
+        }
         let ratio = |part: u32, whole: u32| f64::from(part) / f64::from(whole);
         let fit = |it: Layer| {
             ratio(it.width.max(it.height), width.max(height)).min(ratio(it.width.min(it.height), width.min(height)))

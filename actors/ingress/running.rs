@@ -187,10 +187,14 @@ impl Running {
         let is_first = self.state.status() == Status::EndpointBuffering;
         self.state.set_status(Status::EndpointPublishing);
         self.state.tracks.clone_from(&participant.tracks);
-        for track in participant.tracks.iter().filter(|_| self.info.input_type() == lk::IngressInput::WhipInput) {
-            match track.r#type() {
-                lk::TrackType::Audio => self.state.audio.get_or_insert_default().mime_type.clone_from(&track.mime_type),
-                _ => self.state.video.get_or_insert_default().mime_type.clone_from(&track.mime_type),
+        if self.info.input_type() == lk::IngressInput::WhipInput {
+            for track in participant.tracks.iter() {
+                match track.r#type() {
+                    lk::TrackType::Audio => {
+                        self.state.audio.get_or_insert_default().mime_type.clone_from(&track.mime_type)
+                    }
+                    _ => self.state.video.get_or_insert_default().mime_type.clone_from(&track.mime_type),
+                }
             }
         }
         self.report().await;

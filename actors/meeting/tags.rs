@@ -26,7 +26,7 @@ impl Meeting {
     /// Applies a room's tags. Returns those with an invalid value. It needs [`Meeting::set_people`] before.
     pub fn configure(&mut self, tags: &HashMap<String, String>, source: TagSource) -> Vec<&'static str> {
         let at_ms = if let TagSource::Api(at_ms) = source { at_ms } else { 0 };
-        let value = |tag: &str, is_set: bool| tags.get(tag).filter(|_| !is_set || source != TagSource::Token);
+        let value = |tag: &str, is_set: bool| if !is_set || source != TagSource::Token { tags.get(tag) } else { None };
         let (has_mode, has_wait) = self.has_entry_settings();
         let mut invalid = Vec::new();
         if value(ENTRY, has_mode).is_some_and(|name| !self.configure_entry(name, at_ms)) {

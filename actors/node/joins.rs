@@ -70,7 +70,10 @@ impl Rooms {
         let full = self.actors.context.full();
         match obstacle(&view, &join.claims.video.room, &self.hints(join), clock::now()) {
             Some(why) => Err(full.unwrap_or(JoinError::NoCapacity { why })),
-            None => full.filter(|_| !self.others_take_rooms()).or_else(|| self.new_room_refusal()).map_or(Ok(()), Err),
+            None => match full {
+                Some(full) if !self.others_take_rooms() => Err(full),
+                _ => self.new_room_refusal().map_or(Ok(()), Err),
+            },
         }
     }
 
@@ -165,7 +168,10 @@ impl Rooms {
         let surroundings =
             Surroundings { is_cut_off, ..Surroundings::of(&context.cluster.view().borrow(), signal_node, full) };
         let may_grow = surroundings.has_other_nodes && context.config.room.subroom_size > 0;
-        surroundings.full.clone().filter(|_| !may_grow).map_or(Ok(surroundings), Err)
+        match &surroundings.full {
+            Some(full) if !may_grow => Err(full.clone()),
+            _ => Ok(surroundings),
+        }
     }
 
     /// Checks a join into a room of this node.
@@ -176,7 +182,9 @@ impl Rooms {
             return self.exclusion_here(join).await.map_or(Ok(()), Err);
         }
         let full = self.surroundings(join, &self.me(), self.admission_refusal(join))?.full;
-        if let Some(full) = full.clone().filter(|_| self.new_room_refusal().is_some()) {
+        if let Some(full) = full.clone()
+            && self.new_room_refusal().is_some()
+        {
             // No other node would take a subroom.
             return Err(full);
         }

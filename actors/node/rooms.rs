@@ -349,7 +349,7 @@ impl Rooms {
 
     /// The room settings with this name; without a name, none.
     pub(crate) fn preset(&self, name: &str) -> Result<Option<&RoomSettings>, JoinError> {
-        let settings = self.actors.context.config.room.presets.get(name).filter(|_| !name.is_empty());
+        let settings = if name.is_empty() { None } else { self.actors.context.config.room.presets.get(name) };
         if settings.is_none() && !name.is_empty() {
             Err(JoinError::UnknownPreset { name: name.into() })
         } else {

@@ -99,7 +99,8 @@ impl Objects {
             bytes,
             ..Content::default()
         }));
-        if let Some(disk) = self.disk(Kind::Recording).filter(|_| is_new_file)
+        if let Some(disk) = self.disk(Kind::Recording)
+            && is_new_file
             && let Some((bytes, checksum)) = checksum(disk, &entry.key).await.map_err(failed)?
             && Some(bytes) == size
             && known.content.is_none_or(|it| it.checksum != Some(checksum))
@@ -112,7 +113,9 @@ impl Objects {
         if is_transcribed && size.is_some() && (is_new_file || known.content.is_none()) {
             entry.transcript = Some(TranscriptJob::after(None));
         }
-        if let Some(bucket) = self.storage.shared().filter(|_| entry.content.is_some() && !known.is_held_by(BUCKET))
+        if let Some(bucket) = self.storage.shared()
+            && entry.content.is_some()
+            && !known.is_held_by(BUCKET)
             && bucket.length(&entry.key).await.map_err(failed)? == Some(entry.bytes())
         {
             entry = Entry { claims: known.claims, ..entry }.claimed(BUCKET, CopyState::Accepted, now_ms());

@@ -14,7 +14,8 @@ pub(crate) fn encode(report: &Report) -> Bytes {
 
 /// `None` if the report is damaged.
 pub(crate) fn decode(bytes: &[u8]) -> Option<Report> {
-    serde_json::from_slice(bytes).ok().filter(|_| matches_checksum(bytes) != Some(false))
+    let report = serde_json::from_slice(bytes).ok()?;
+    if matches_checksum(bytes) == Some(false) { None } else { Some(report) }
 }
 
 /// `None` without a checksum.

@@ -206,7 +206,10 @@ impl Objects {
     pub(crate) async fn own_report(&self, entry: &Entry) -> Option<Report> {
         let bytes = self.read_whole(entry, Source::Disk).await.ok()??;
         let verdict = judge(entry, self.name(), Some((bytes.len() as u64, crc32fast::hash(&bytes))));
-        decode(&bytes).filter(|_| verdict != Verdict::Damaged || matches_checksum(&bytes).is_some())
+        if verdict == Verdict::Damaged && matches_checksum(&bytes).is_none() {
+            return None;
+        }
+        decode(&bytes)
     }
 
     /// The version that the catalog names, with its bytes.
@@ -238,7 +241,9 @@ impl Objects {
     pub(crate) async fn read_whole(&self, entry: &Entry, source: Source) -> Result<Option<Bytes>, Unavailable> {
         let mut parts = self.stream(entry, source);
         let mut whole = BytesMut::new();
-        while let Some(part) = parts.next().await.filter(|_| whole.len() < REPORT_BYTES_MAX) {
+        while let Some(part) = parts.next().await
+            && whole.len() < REPORT_BYTES_MAX
+        {
             match part {
                 Ok(part) => whole.extend_from_slice(&part),
                 Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),

@@ -160,7 +160,7 @@ impl PlacementCore {
         }
         self.reported_drained = is_drained;
         let is_busy = self.roles.is_busy() || self.stall_guard.is_recovering(now);
-        let pending = self.tick_at.filter(|_| !is_tick);
+        let pending = if is_tick { None } else { self.tick_at };
         self.tick_at = is_busy.then(|| pending.unwrap_or(now + TICK));
     }
 

@@ -50,7 +50,7 @@ pub(super) fn standby_among<'a>(
 ) -> Option<MemberId> {
     let able = nearest(view, able.filter(|(_, id)| *id != host), host);
     let directory_node =
-        first_by_rank(directory_nodes, RoomKey::in_directory(room)).filter(|_| able.clone().nth(1).is_some());
+        if able.clone().nth(1).is_some() { first_by_rank(directory_nodes, RoomKey::in_directory(room)) } else { None };
     first_by_rank(able.filter(|(_, id)| Some(*id) != directory_node), RoomKey::of(room)).cloned()
 }
 

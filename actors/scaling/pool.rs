@@ -115,7 +115,7 @@ impl<'a> Pool<'a> {
             egress_used_percent: whole(egress * 100.0),
             percent: 100_u32.saturating_sub(whole(load * 100.0)),
             participants,
-            people: people.filter(|_| has(Role::Room)).map(whole),
+            people: if has(Role::Room) { people.map(whole) } else { None },
             people_measured: people_measured && has(Role::Room),
             recording_slots: (has(Role::Record) && size.capture_slots > 0.0)
                 .then(|| whole(size.capture_slots * running - capturing)),

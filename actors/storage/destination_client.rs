@@ -84,7 +84,10 @@ impl UploadError {
 /// # Errors
 /// [`AddressRefused`] if no address is allowed.
 pub async fn check_host(bucket: &Bucket, allowed: &AllowedAddresses) -> Result<(), AddressRefused> {
-    let Some(url) = bucket.first_hop().filter(|_| bucket.names_server()) else { return Ok(()) };
+    let Some(url) = bucket.first_hop() else { return Ok(()) };
+    if !bucket.names_server() {
+        return Ok(());
+    }
     check_url(&url, allowed).await
 }
 
@@ -116,7 +119,10 @@ async fn resolve(name: &str, allowed: &AllowedAddresses) -> Result<Vec<SocketAdd
     let mut found: Vec<SocketAddr> = found.map_err(|error| UploadError::Failed(format!("{name}: {error}")))?.collect();
     let refused = found.iter().find_map(|address| allowed.check(address.ip()).err());
     found.retain(|address| allowed.check(address.ip()).is_ok());
-    refused.filter(|_| found.is_empty()).map_or(Ok(found), |refused| Err(refused.into()))
+    match refused {
+        Some(refused) if found.is_empty() => Err(refused.into()),
+        _ => Ok(found),
+    }
 }
 
 struct Resolver(AllowedAddresses);
@@ -207,7 +213,7 @@ impl HttpService for DestinationClient {
         let header = head.headers.get("x-amz-bucket-region").and_then(|region| word(region.to_str().ok()?));
         let code = element(&text, "Code");
         let is_misdirected = head.status.is_redirection() || code.as_deref() == Some("AuthorizationHeaderMalformed");
-        let region = header.or_else(|| element(&text, "Region")).filter(|_| is_misdirected);
+        let region = if is_misdirected { header.or_else(|| element(&text, "Region")) } else { None };
         let error = UploadError::Answer { status: head.status, code, region };
         // object_store repeats a request that has failed with the kind `Request`.
         Err(HttpError::new(if error.is_refusal() { HttpErrorKind::Unknown } else { HttpErrorKind::Request }, error))

@@ -106,7 +106,7 @@ impl Storage {
 
     /// The shared store, if the probe has shown that it creates objects atomically.
     pub fn with_atomic_create(&self) -> Option<&Store> {
-        self.shared().filter(|_| self.has_atomic_create.get() == Some(&true))
+        if self.has_atomic_create.get() == Some(&true) { self.shared() } else { None }
     }
 
     /// Aborts running uploads before the node stops.

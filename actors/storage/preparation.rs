@@ -22,7 +22,9 @@ impl Storage {
                 });
             });
         }
-        while let Some(store) = self.shared().filter(|_| self.has_atomic_create.get().is_none()) {
+        while let Some(store) = self.shared()
+            && self.has_atomic_create.get().is_none()
+        {
             self.probe_atomic_create(store, node).await;
             tokio::time::sleep(PROBE_RETRY).await;
         }

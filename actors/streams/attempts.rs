@@ -56,7 +56,9 @@ mod tests {
         let mut attempts = Attempts::new(was_live);
         let start = Instant::now();
         let mut now = start;
-        while let Some(pause) = attempts.failed("refused".into(), now).filter(|_| (now - start).as_secs() < 999) {
+        while let Some(pause) = attempts.failed("refused".into(), now)
+            && (now - start).as_secs() < 999
+        {
             attempts.connected(now + pause);
             now += pause + Duration::from_secs(live_s);
         }

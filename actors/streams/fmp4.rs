@@ -70,7 +70,9 @@ fn child(mut bytes: &[u8], wanted: [u8; 4]) -> Option<&[u8]> {
 
 fn video_frames(moof: &[u8]) -> Option<u32> {
     let track = child(moof, *b"traf")?;
-    number(child(track, *b"trun")?, 4).filter(|_| child(track, *b"tfhd").and_then(|it| number(it, 4)) == Some(1))
+    let frames = number(child(track, *b"trun")?, 4)?;
+    let track_id = number(child(track, *b"tfhd")?, 4)?;
+    (track_id == 1).then_some(frames)
 }
 
 /// Whether the first slice among these NAL units is of an IDR picture.

@@ -35,7 +35,10 @@ pub async fn resolve(url: &StreamUrl, allowed: &AllowedAddresses) -> Result<Vec<
     found.retain(|address| allowed.check(address.ip()).is_ok());
     // SRT tries only the first, and every machine has IPv4.
     found.sort_by_key(SocketAddr::is_ipv6);
-    refused.filter(|_| found.is_empty()).map_or(Ok(found), Err)
+    match refused {
+        Some(refused) if found.is_empty() => Err(refused),
+        _ => Ok(found),
+    }
 }
 
 pub(crate) struct Sender {
@@ -52,7 +55,9 @@ pub(crate) struct Sender {
 impl Sender {
     /// Sends until the stream ends, or the destination is removed or given up.
     pub(crate) async fn run(mut self) {
-        while let Some(tags) = self.tags.subscribe().filter(|_| !self.status.is_closed()) {
+        while let Some(tags) = self.tags.subscribe()
+            && !self.status.is_closed()
+        {
             let Err(error) = self.connect_and_send(tags).await else { return };
             tracing::warn!(egress = self.id, url = ?self.url, %error, "stream not delivered");
             metrics::counter!("starling_stream_output_failures_total").increment(1);

@@ -40,7 +40,9 @@ impl TsSplitter {
             if pid == 0 {
                 self.tables_at = Some(self.parsed);
             } else if pid == VIDEO_PID && is_start {
-                if let Some(end) = self.tables_at.take().filter(|_| is_random_access && self.frames >= self.frames_min)
+                if let Some(end) = self.tables_at.take()
+                    && is_random_access
+                    && self.frames >= self.frames_min
                 {
                     segments.push(Segment { bytes: self.buffer.drain(..end).collect(), frames: self.frames });
                     self.parsed -= end;

@@ -107,7 +107,7 @@ impl Bucket {
     pub fn in_region(&self, region: &str) -> Option<Self> {
         let Service::S3(s3) = &self.0 else { return None };
         let moved = Provider::S3(lk::S3Upload { region: region.into(), ..s3.clone() });
-        Self::new(moved).ok().filter(|_| s3.region.is_empty())
+        if s3.region.is_empty() { Self::new(moved).ok() } else { None }
     }
 
     /// The URL below which requests name objects.

@@ -65,7 +65,7 @@ impl Ids {
 
 /// Whether a text from a client has the form of a sid.
 pub fn is_sid(text: &str, prefix: &str) -> bool {
-    let random = text.strip_prefix(prefix).filter(|_| text.len() <= SID_BYTES_MAX);
+    let random = if text.len() <= SID_BYTES_MAX { text.strip_prefix(prefix) } else { None };
     random.is_some_and(|random| {
         random.len() >= SID_RANDOM_CHARACTERS && random.bytes().all(|byte| byte.is_ascii_alphanumeric())
     })

@@ -111,7 +111,7 @@ impl fmt::Debug for StreamUrl {
 
 /// LiveKit accepts this option of librtmp after an RTMP URL. Every stream here is live.
 fn without_live_flag(url: &str) -> &str {
-    url.strip_suffix(" live=1").filter(|_| url.starts_with("rtmp")).unwrap_or(url)
+    if url.starts_with("rtmp") { url.strip_suffix(" live=1").unwrap_or(url) } else { url }
 }
 
 /// Scheme and server, and the rest.
@@ -164,7 +164,7 @@ pub fn hide_key(url: &str) -> String {
     let (shown, key) = match server.split_once("://") {
         Some((scheme @ ("rtmp" | "rtmps" | "srt"), server)) => {
             let folder = rest.get(1..).and_then(|path| path.find(['/', '?']).filter(|at| path[*at..].starts_with('/')));
-            let folder = folder.filter(|_| scheme != "srt" && rest.starts_with('/'));
+            let folder = if scheme != "srt" && rest.starts_with('/') { folder } else { None };
             let (folder, key) = rest.split_at(folder.map_or(1, |at| at + 2).min(rest.len()));
             (format!("{scheme}://{}{folder}", server.rsplit('@').next().unwrap_or_default()), key)
         }

@@ -34,7 +34,10 @@ pub struct Callback {
 
 impl Callback {
     pub(crate) fn of(event: &lk::WebhookEvent) -> Option<Self> {
-        serde_json::from_str(&event.room.as_ref().filter(|_| event.event == EVENT)?.metadata).ok()
+        if event.event != EVENT {
+            return None;
+        }
+        serde_json::from_str(&event.room.as_ref()?.metadata).ok()
     }
 
     fn waiting(self, now_ms: i64) -> Waiting {

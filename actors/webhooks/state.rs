@@ -38,7 +38,7 @@ impl Members {
 
     /// The node for copies while no other one has the table.
     fn backup(&self) -> Option<&MemberId> {
-        self.released.first().filter(|_| self.living.len() == self.released.len() + 1)
+        if self.living.len() == self.released.len() + 1 { self.released.first() } else { None }
     }
 }
 
@@ -214,10 +214,10 @@ impl Outbox {
 
     fn write_waiting(&mut self, table: &EventTable, members: &Members, now: Instant, effects: &mut Effects) {
         let mut bytes: usize = table.waiting().map(|(_, waiting)| waiting.size()).sum();
-        let backup = members.backup().filter(|_| self.own.len() <= COPIES_MAX);
+        let backup = if self.own.len() <= COPIES_MAX { members.backup() } else { None };
         let is_stopping = self.phase == Phase::Stopping;
         for (id, OwnEvent { waiting, queued_at, queued_us, was_refused, .. }) in &mut self.own {
-            waiting.copied_to = backup.filter(|_| !waiting.is_in_room).cloned();
+            waiting.copied_to = if waiting.is_in_room { None } else { backup.cloned() };
             let known = table.entry(id);
             let is_due = match known.map(|known| (&known.state, &known.sender)) {
                 Some((State::Waiting(stored), sender)) if *sender == self.me => **stored != *waiting,

@@ -34,7 +34,7 @@ fn cpu_ns(pid: u32) -> Option<u64> {
     let is_read = unsafe {
         libc::clock_getcpuclockid(pid, &raw mut clock) == 0 && libc::clock_gettime(clock, &raw mut time) == 0
     };
-    u64::try_from(time.tv_sec * 1_000_000_000 + time.tv_nsec).ok().filter(|_| is_read)
+    if is_read { u64::try_from(time.tv_sec * 1_000_000_000 + time.tv_nsec).ok() } else { None }
 }
 
 /// CPU time of all child processes that ended.

@@ -166,7 +166,10 @@ impl Forwarder {
         let now = Instant::now();
         for index in 0..self.peers.len() {
             let peer = &mut self.peers[index];
-            let (Role::Subscriber, true, Some(mid)) = (peer.role, peer.connected, peer.mid) else { continue };
+            if !matches!(peer.role, Role::Subscriber) || !peer.connected {
+                continue;
+            }
+            let Some(mid) = peer.mid else { continue };
             let mut direct = peer.rtc.direct_api();
             let Some(stream) = direct.stream_tx_by_mid(mid, None) else { continue };
             for packet in &packets {

@@ -105,15 +105,19 @@ impl Disk {
                 written.pages.iter().filter(|(number, page)| file.written.pages.get(number) != Some(page))
             {
                 let torn = Arc::make_mut(file.synced.pages.entry(*number).or_insert_with(|| Arc::new([0; PAGE])));
-                for (old, new) in torn.chunks_mut(SECTOR).zip(page.chunks(SECTOR)).filter(|_| random.random()) {
-                    old.copy_from_slice(new);
+                for (old, new) in torn.chunks_mut(SECTOR).zip(page.chunks(SECTOR)) {
+                    if random.random() {
+                        old.copy_from_slice(new);
+                    }
                 }
             }
             file.synced.pages.split_off(&(file.synced.length as usize).div_ceil(PAGE));
             file.written = file.synced.clone();
         }
-        for (path, bytes) in before.deleted.iter().filter(|_| random.random()) {
-            after.objects.put_opts(path, bytes.clone().into(), PutMode::Create.into()).now_or_never();
+        for (path, bytes) in &before.deleted {
+            if random.random() {
+                after.objects.put_opts(path, bytes.clone().into(), PutMode::Create.into()).now_or_never();
+            }
         }
         drop(after);
         disk

@@ -85,7 +85,10 @@ impl Network {
             .remove("call")?;
         let is_ignored = matches!(call, StorageCall::Keep { .. }) && process.disk.state().bug == Some(Bug::NoCopies);
         let objects = Arc::clone(&process.objects);
-        let reply = message.reply.filter(|_| !is_ignored)?;
+        let reply = message.reply?;
+        if is_ignored {
+            return None;
+        }
         process.tasks.spawn(async move {
             drop(reply.send(Ok(encode(&objects.answer(&message.from, call).await).unwrap_or_default())))
         });

@@ -86,7 +86,7 @@ impl World {
             let action = if self.random.random_ratio(3, 5) { self.request(node, step) } else { self.fault(node).await };
             *counts.entry(action).or_default() += 1;
             if is_verbose {
-                let detail = self.requested.last().filter(|_| action == "request");
+                let detail = if action == "request" { self.requested.last() } else { None };
                 println!("{} n{node} {action} {detail:?}, bucket: {}", clock::calendar().unix_ms, self.has_bucket);
             }
             if self.random.random_ratio(3, 4) {
@@ -265,7 +265,8 @@ impl World {
                     Database::in_directory(disk.clone()).write(TABLE, deleted.map(|it| (it.id, None)).collect()).await;
             }
             let me = MemberId { node_id: self.nodes[node].clone(), boot_id: BootId::after(None, self.boots) };
-            Network::start(&self.network, me, disk, self.disks.last().filter(|_| self.has_bucket).cloned());
+            let bucket = if self.has_bucket { self.disks.last().cloned() } else { None };
+            Network::start(&self.network, me, disk, bucket);
         }
     }
 

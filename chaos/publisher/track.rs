@@ -134,7 +134,10 @@ pub(super) fn allocate(tracks: &mut [VideoTrack], estimate: f64) {
     let most = tracks.iter().map(|track| track.layers.len()).max().unwrap_or(0);
     for layer in 1..most {
         for (track, count) in tracks.iter().zip(&mut counts) {
-            let Some(bitrate) = track.bitrates().nth(layer).filter(|_| *count == layer) else { continue };
+            let Some(bitrate) = track.bitrates().nth(layer) else { continue };
+            if *count != layer {
+                continue;
+            }
             let margin = if track.active_layers > layer { 1.0 } else { START_MARGIN };
             if (needed + bitrate) * margin <= estimate {
                 needed += bitrate;

@@ -98,7 +98,7 @@ impl Campaign {
             outcome.compared += u64::from(compares);
             let violation = result.map(|report| outcome.add(report)).err();
             if violation.is_some() || !is_same {
-                let failure = Failure { seed, violation: violation.filter(|_| is_same) };
+                let failure = Failure { seed, violation: if is_same { violation } else { None } };
                 (self.failed)(&failure);
                 outcome.failures.push(failure);
             }

@@ -76,12 +76,12 @@ impl World {
         {
             self.report.merged_late += 1;
             let source = moved_to.as_ref().map_or(MergeSource::FormerHost, |_| MergeSource::BeforeMove);
-            match moved_to.filter(|_| !self.nodes[node].rooms.contains_key(room)) {
-                None => self.merge_late(node, room, replica, source),
-                Some(host) => {
+            match moved_to {
+                Some(host) if !self.nodes[node].rooms.contains_key(room) => {
                     let Some(peer) = self.nodes.iter().position(|peer| peer.node_id == host.node_id) else { return };
                     self.relay(node, peer, host.boot_id.number(), Payload::MergeLate { room: room.into(), replica });
                 }
+                _ => self.merge_late(node, room, replica, source),
             }
         }
     }

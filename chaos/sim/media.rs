@@ -133,7 +133,8 @@ impl World {
             self.report_violation(BrokenInvariant::IndexReused(why));
         }
         let before = self.used_indices.users.insert(used.start / INDICES_PER_KEY, node);
-        if let Some(actor) = self.nodes[node].rooms.get(part).filter(|_| before.is_some_and(|before| before != node))
+        if let Some(actor) = self.nodes[node].rooms.get(part)
+            && before.is_some_and(|before| before != node)
             && let Some(counts) = self.report.subrooms.of(actor.core.hosted().room())
         {
             counts.takeovers += 1;

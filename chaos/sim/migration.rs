@@ -139,7 +139,9 @@ impl World {
         let bound = u64::try_from(FROZEN_MAX.as_millis()).unwrap_or(u64::MAX);
         let late = |since: &u64| self.now > (since + bound + 1).max(one.paused_until + 1);
         let found = one.frozen.iter().find(|(_, since)| late(since));
-        if let Some((room, since)) = found.filter(|_| one.runs(self.now)) {
+        if let Some((room, since)) = found
+            && one.runs(self.now)
+        {
             let why = format!("{room} is frozen at {} since {since} ms", one.member());
             self.report_violation(BrokenInvariant::Move(why));
         }

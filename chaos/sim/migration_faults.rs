@@ -71,7 +71,10 @@ impl World {
     }
 
     pub(crate) fn apply_migration_fault(&mut self, hit: &MemberId, other: &MemberId, kind: FaultKind) {
-        let (Some(node), false) = (self.node_of(hit), self.healed) else { return };
+        let Some(node) = self.node_of(hit) else { return };
+        if self.healed {
+            return;
+        }
         self.narrate(format_args!("node {node}: {kind:?} during a migration"));
         match kind {
             FaultKind::Crash => self.crash(node),

@@ -23,7 +23,7 @@ impl World {
         let standby = self.nodes[node].rooms.get(room).and_then(|actor| actor.core.hosted().standby()).cloned();
         let at = self.now + self.random.random_range(1..6);
         let boot = self.nodes[node].boot;
-        let replica_store = standby.filter(|_| is_acknowledged);
+        let replica_store = if is_acknowledged { standby } else { None };
         self.schedule(
             at,
             Event::Response(Response { host: node, boot, room: room.to_owned(), number, answer, replica_store }),

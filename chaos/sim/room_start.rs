@@ -56,7 +56,10 @@ impl World {
             let payload = Payload::Fetch { from: from.clone(), room: room.to_owned(), epoch: epoch.clone() };
             let is_asked = self.relay(node, peer, self.nodes[peer].boot, payload);
             let keeps = self.nodes[peer].is(replica_at);
-            let Some(starting) = self.nodes[node].starting.get_mut(room).filter(|_| is_asked) else { continue };
+            let Some(starting) = self.nodes[node].starting.get_mut(room) else { continue };
+            if !is_asked {
+                continue;
+            }
             starting.awaited.insert(peer);
             starting.replica_at = starting.replica_at.or(keeps.then_some(peer));
         }
@@ -67,7 +70,8 @@ impl World {
         // Only the search after a room's start names its epoch. The one before it takes a replica of any epoch.
         let is_starting = peer.is_some_and(|peer| self.nodes[peer].starting.contains_key(&room));
         let store = &self.nodes[node].replica_store;
-        let replica = store.copy_before(&room, &epoch, from).or_else(|| store.copy(&room).filter(|_| is_starting));
+        let replica =
+            store.copy_before(&room, &epoch, from).or_else(|| if is_starting { store.copy(&room) } else { None });
 
         let Some(peer) = peer else { return };
         let answer = Payload::Fetched { from: node, room: room.clone(), epoch, replica };
@@ -135,7 +139,9 @@ impl World {
             *self.nodes[node].ends.entry(room.to_owned()).or_default() += 1;
         } else {
             self.create_room(node, room, greatest, found.clone(), is_rescued);
-            if let Some(first) = epochs.first().filter(|_| is_rescued) {
+            if let Some(first) = epochs.first()
+                && is_rescued
+            {
                 self.search_late_replicas(node, room, first.clone(), found.as_ref(), answered);
             }
         }

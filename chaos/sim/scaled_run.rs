@@ -123,7 +123,7 @@ impl World {
             scaling.autoscaler = Autoscaler::new(OPTIONS);
         }
         let answers = self.nodes[..SOURCES].iter().map(|node| {
-            let advisor = scaling.advisors.get(&node.boot).filter(|_| node.runs(self.now));
+            let advisor = if node.runs(self.now) { scaling.advisors.get(&node.boot) } else { None };
             advisor.and_then(Advisor::advice).ok_or_else(|| "no answer".to_owned())
         });
         let answers: Vec<_> = answers.collect();

@@ -242,7 +242,7 @@ fn a_frozen_peer_fills_one_window_and_loses_its_link() {
     link.right_is_frozen = true;
     link.advance(limits::LINK_SILENCE);
     assert_eq!(link.left_effects(), [Effect::Silent]);
-    let taken = |link: &mut Link, urgency| (0..5_000).filter(|_| link.cast(urgency, b"x").is_ok()).count();
+    let taken = |link: &mut Link, urgency| (0..5_000).map(|_| link.cast(urgency, b"x")).filter(Result::is_ok).count();
     assert_eq!(taken(&mut link, Urgency::Droppable), limits::WINDOW_MESSAGES / 2);
     assert_eq!(taken(&mut link, Urgency::Needed), limits::WINDOW_MESSAGES / 2);
     link.left_effects();

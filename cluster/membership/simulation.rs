@@ -150,7 +150,9 @@ impl Net {
                     self.send(node, to, Packet::Foca(payload));
                 }
                 Output::Changed(change) => {
-                    if let (true, MembershipChange::Up { address: to, .. }) = (self.has_pushes, &change) {
+                    if self.has_pushes
+                        && let MembershipChange::Up { address: to, .. } = &change
+                    {
                         self.send(node, *to, Packet::Push { from: address(node) });
                     }
                     self.log.push((self.now, node, change));
@@ -249,7 +251,10 @@ impl Net {
     fn send(&mut self, from: usize, to: SocketAddr, packet: Packet) {
         let IpAddr::V4(ip) = to.ip() else { return };
         let number = ip.to_bits().wrapping_sub(FIRST_IP) as usize;
-        let Some(receiver) = self.nodes.get(number).filter(|_| address(number) == to) else { return };
+        let Some(receiver) = self.nodes.get(number) else { return };
+        if address(number) != to {
+            return;
+        }
         let lost = self.rng.random::<f64>() < self.loss;
         let delay = Duration::from_micros(self.rng.random_range(100..2_000));
         if !lost && self.nodes[from].side == receiver.side {

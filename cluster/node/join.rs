@@ -194,11 +194,11 @@ impl Joiner {
 
     async fn addresses(&mut self, alone: bool) -> Vec<SocketAddr> {
         let seeds = self.seeds.addresses(alone, Instant::now()).await;
-        let saved = self.saved.iter().filter(|_| alone);
+        let saved = if alone { self.saved.clone() } else { BTreeSet::new() };
         let view = self.views.borrow();
         let members: BTreeSet<SocketAddr> = view.living().map(|member| member.address).collect();
         let is_member = |address: &SocketAddr| members.contains(self.advertised.get(address).unwrap_or(address));
-        let mut all: Vec<SocketAddr> = seeds.iter().chain(saved).copied().filter(|it| !is_member(it)).collect();
+        let mut all: Vec<SocketAddr> = seeds.iter().chain(&saved).copied().filter(|it| !is_member(it)).collect();
         all.sort();
         all.dedup();
         all.truncate(JOIN_ADDRESSES_MAX);

@@ -272,7 +272,7 @@ impl Roster {
     }
 
     fn member(&self, id: &MemberId, process: &Process) -> Member {
-        let last_metadata = process.last_metadata.as_deref().filter(|_| !process.is_alive());
+        let last_metadata = if process.is_alive() { None } else { process.last_metadata.as_deref() };
         let metadata = self.metadata_of(id, process.address).or(last_metadata).cloned();
         let draining = metadata.as_ref().is_some_and(|metadata| metadata.draining);
         let link = self.links.get(id).copied();

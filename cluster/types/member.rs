@@ -328,7 +328,10 @@ impl Member {
     /// The member's health; without a fault until its metadata has arrived, and after its end.
     #[must_use]
     pub fn health(&self) -> Health {
-        self.metadata.as_ref().filter(|_| self.is_alive()).map(|metadata| metadata.health).unwrap_or_default()
+        match &self.metadata {
+            Some(metadata) if self.is_alive() => metadata.health,
+            _ => Health::default(),
+        }
     }
 
     /// True if the member can run subrooms; false for earlier versions, and until its metadata has arrived.

@@ -280,7 +280,9 @@ impl BandwidthEstimator {
         }
         // Without an increase before, loss is random as long as it is moderate.
         let is_raised = self.limit.is_raised(now);
-        if let Some(bandwidth) = bandwidth.filter(|_| is_raised || self.loss > RANDOM_LOSS_MAX) {
+        if let Some(bandwidth) = bandwidth
+            && (is_raised || self.loss > RANDOM_LOSS_MAX)
+        {
             self.reduce(Some(bandwidth), now);
         } else if let Some(bandwidth) = self.queue.busy_bps().filter(|bps| self.need.allocated as f64 > bps * OVERLOAD)
         {

@@ -107,7 +107,10 @@ impl Arrivals {
 
     /// Returns the rate of the bottleneck, if enough packets have waited for each other.
     fn busy_bps(&self) -> Option<f64> {
-        let (_, newest) = self.newest.filter(|_| self.busy.packets >= PACKETS_MIN)?;
+        let (_, newest) = self.newest?;
+        if self.busy.packets < PACKETS_MIN {
+            return None;
+        }
         Some(f64::from(self.busy.bytes) * 8e6 / (newest.arrived - self.busy.since).max(1) as f64)
     }
 

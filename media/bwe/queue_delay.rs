@@ -32,7 +32,8 @@ impl QueueDelay {
             // During a long time without feedback, the clocks have drifted apart.
             let is_recent = now < self.window_ends + WINDOW_MICROS;
             self.window_ends = now + WINDOW_MICROS;
-            self.previous = self.smallest.take().filter(|_| is_recent);
+            self.previous = if is_recent { self.smallest } else { None };
+            self.smallest = None;
         }
         let smallest = self.smallest.map_or(delay, |smallest| smallest.min(delay));
         self.smallest = Some(smallest);

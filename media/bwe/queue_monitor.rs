@@ -68,7 +68,7 @@ impl QueueMonitor {
     /// Returns the bandwidth of the path in bits per second if packets have waited for each other: all of the last
     /// feedback for some time, or its last ones in a queue that fills fast.
     pub(super) fn busy_bps(&self) -> Option<f64> {
-        self.busy.bps().filter(|_| self.millis() > QUEUE_BUSY_MS || self.busy.is_filling())
+        if self.millis() > QUEUE_BUSY_MS || self.busy.is_filling() { self.busy.bps() } else { None }
     }
 
     /// Whether the queue is so long that it would be congestion if it grew.

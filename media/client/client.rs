@@ -227,7 +227,8 @@ impl Client {
         self.chat.acknowledge(response.last_message_seq);
         let (offer, answer) = self.last_negotiation.clone().unzip();
         let has_channels = offer.as_ref().is_none_or(|offer| offer.id > 0);
-        let channels = CHANNELS.iter().filter(|_| has_channels).map(|&(stream, label)| proto::DataChannelInfo {
+        let channels = if has_channels { CHANNELS.as_slice() } else { &[] };
+        let channels = channels.iter().map(|&(stream, label)| proto::DataChannelInfo {
             label: label.into(),
             id: stream.into(),
             target: proto::SignalTarget::Publisher as i32,

@@ -128,7 +128,7 @@ impl Sections {
                 MediaKind::Audio => track.is_none_or(|track| !track.request.disable_red).then_some(RED),
                 MediaKind::Video => Some(RTX),
             };
-            let repair = repair.filter(|_| self.feedback == Feedback::Browser);
+            let repair = if self.feedback == Feedback::Browser { repair } else { None };
             let listed = repair.map(|repair| format!(" {repair}")).unwrap_or_default();
             let g711 = if kind == MediaKind::Audio && track.is_none() { " 0 8" } else { "" };
             let encoding = match codec {
@@ -262,7 +262,10 @@ pub(super) fn read_answer(text: &str, sid_of: impl Fn(&str) -> Option<String>) -
         }
         answer.accepted += usize::from(direction == "recvonly");
         answer.accepts_red |= has_red && direction == "recvonly";
-        if let Some((ssrc, sid)) = ssrc.filter(|_| direction.is_empty()).zip(sid_of(mid)) {
+        if direction.is_empty()
+            && let Some(ssrc) = ssrc
+            && let Some(sid) = sid_of(mid)
+        {
             let kind = if section.starts_with("video") { MediaKind::Video } else { MediaKind::Audio };
             answer.tracks.push(RemoteTrack { kind, sid, ssrc, rtx_ssrc });
         }

@@ -23,7 +23,10 @@ impl FrameOffsets {
 
     /// Returns the outgoing picture id of a VP9 packet. The writer removes the bits beyond the id's width.
     pub(super) fn vp9_picture_id(self, packet: &SourcePacket<'_>) -> Option<u16> {
-        let (id, _) = packet.info.picture_id.filter(|_| packet.codec == Codec::Vp9)?;
+        let (id, _) = packet.info.picture_id?;
+        if packet.codec != Codec::Vp9 {
+            return None;
+        }
         Some(id.wrapping_add(self.picture))
     }
 }

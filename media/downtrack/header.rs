@@ -79,7 +79,9 @@ impl Header<'_> {
             }
             let place = &mut out[at..at + value.len()];
             place.copy_from_slice(value);
-            if let (true, Some(number)) = (Some(id) == ids.dependency_descriptor, self.frame_number) {
+            if Some(id) == ids.dependency_descriptor
+                && let Some(number) = self.frame_number
+            {
                 place[FRAME_NUMBER].copy_from_slice(&number.to_be_bytes());
             }
             at += value.len();
@@ -94,7 +96,9 @@ impl Header<'_> {
         if let Some(id) = ids.abs_send_time {
             each(id, &self.abs_send_time.to_be_bytes()[1..]);
         }
-        if let (Some(id), false) = (ids.mid, self.mid.is_empty()) {
+        if let Some(id) = ids.mid
+            && !self.mid.is_empty()
+        {
             each(id, self.mid);
         }
         if let (Some(id), Some(value)) = (ids.playout_delay, self.playout_delay) {
@@ -107,7 +111,13 @@ impl Header<'_> {
                 ForwardedExtension::DependencyDescriptor => ids.dependency_descriptor,
                 ForwardedExtension::VideoOrientation => ids.video_orientation,
                 ForwardedExtension::AbsCaptureTime => ids.abs_capture_time,
-                ForwardedExtension::PlayoutDelay => ids.playout_delay.filter(|_| self.playout_delay.is_none()),
+                ForwardedExtension::PlayoutDelay => {
+                    if self.playout_delay.is_none() {
+                        ids.playout_delay
+                    } else {
+                        None
+                    }
+                }
             };
             if let Some(id) = id {
                 each(id, value);

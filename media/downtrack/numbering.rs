@@ -342,7 +342,9 @@ impl Numbering {
     fn numbers(&mut self, position: u64, picture: Option<u64>, packet: &SourcePacket<'_>, newest: bool) -> Numbers {
         let segment = &self.segments[usize::from(self.length) - 1];
         let tl0 = packet.info.tl0_picture_index.map(|tl0| tl0.wrapping_add(segment.tl0_offset));
-        if let (Some(tl0), true) = (tl0, newest) {
+        if let Some(tl0) = tl0
+            && newest
+        {
             self.last_tl0 = tl0;
         }
         Numbers {

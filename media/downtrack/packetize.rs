@@ -128,7 +128,7 @@ pub(super) fn write_packet<S: EncryptRtp, K: PacketSink>(
 ) -> Option<u16> {
     let OutgoingPacket { mut header, index, original_sequence, transport_cc, packet_id, body, picture_ids, copy } =
         outgoing;
-    header.transport_cc = peer_sender.extensions.transport_cc.filter(|_| transport_cc).map(|_| 0);
+    header.transport_cc = if transport_cc { peer_sender.extensions.transport_cc.map(|_| 0) } else { None };
     let layout = header.layout(&peer_sender.extensions);
     let start = layout.length + if original_sequence.is_some() { 2 } else { 0 };
     let total = start + body.len() + peer_sender.encryptor.overhead();

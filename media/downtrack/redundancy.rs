@@ -90,7 +90,9 @@ impl Subscription {
         bwe: &BandwidthEstimator,
     ) -> Option<Box<Redundancy>> {
         let may_build = packet.codec == Codec::Red || (packet.codec == Codec::Opus && self.payloads.may_build_red);
-        self.payloads.red().filter(|_| may_build)?;
+        if !may_build || self.payloads.red().is_none() {
+            return None;
+        }
         let mut redundancy = self.redundancy.take();
         if bwe.loss() >= LOSSY_PATH {
             let new = || Box::new(Redundancy { until: now, frames: Default::default(), payload: Vec::new() });

@@ -110,10 +110,13 @@ impl Subscription {
     pub fn handle_report_block(&mut self, now: Instant, block: &ReportBlock) -> ReceptionReport {
         self.reports.answered = true;
         let answered = self.reports.sent.iter().flatten().find(|(middle, _)| *middle == block.last_sr);
-        let rtt = answered.filter(|_| block.last_sr != 0).and_then(|(_, at)| {
-            let held = Duration::from_secs_f64(f64::from(block.delay) / 65_536.0);
-            now.saturating_duration_since(*at).checked_sub(held)
-        });
+        let rtt = match answered {
+            Some((_, at)) if block.last_sr != 0 => {
+                let held = Duration::from_secs_f64(f64::from(block.delay) / 65_536.0);
+                now.saturating_duration_since(*at).checked_sub(held)
+            }
+            _ => None,
+        };
         ReceptionReport {
             rtt,
             loss: f32::from(block.fraction_lost) / 256.0,

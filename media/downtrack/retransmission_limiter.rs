@@ -29,7 +29,10 @@ impl RetransmissionLimiter {
     pub(super) fn allows(&self, output: u64, rtt: Duration, now: Instant) -> bool {
         let Some(places) = &self.places else { return true };
         let place = places[output as usize % PLACES];
-        let Some(at) = place.at.filter(|_| place.number == output as u32) else { return true };
+        let Some(at) = place.at else { return true };
+        if place.number != output as u32 {
+            return true;
+        }
         place.count < RESENDS_MAX && now.saturating_duration_since(at) >= (rtt.mul_f64(0.9)).max(INTERVAL_MIN)
     }
 

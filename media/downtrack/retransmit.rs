@@ -163,7 +163,10 @@ impl Subscription {
         peer_sender: &mut PeerSender<S, K::Destination>,
         sink: &mut K,
     ) -> Option<usize> {
-        let origin = self.numbering.origin(sequence).filter(|_| self.reserved.allows_rtx(self.numbering.next_rtx))?;
+        let origin = self.numbering.origin(sequence)?;
+        if !self.reserved.allows_rtx(self.numbering.next_rtx) {
+            return None;
+        }
         if reason.is_limited() && !self.limiter.allows(origin.output, peer_sender.rtt_or_default(), now) {
             return None;
         }

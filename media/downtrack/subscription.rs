@@ -188,13 +188,13 @@ impl Subscription {
     /// The target layer, if nothing is sent until its next key frame.
     #[must_use]
     pub fn awaited_layer(&self) -> Option<u8> {
-        self.target.filter(|_| !self.paused && self.numbering.current().is_none()).map(|target| target.layer)
+        if !self.paused && self.numbering.current().is_none() { self.target.map(|target| target.layer) } else { None }
     }
 
     /// Whether packets of a source layer may be sent: it is the current layer or the next one.
     #[must_use]
     pub fn accepts(&self, layer: u8) -> bool {
-        let target = self.target.filter(|_| !self.paused);
+        let target = if self.paused { None } else { self.target };
         target.is_some_and(|target| target.layer == layer || self.numbering.current() == Some(layer))
     }
 
@@ -249,7 +249,10 @@ impl Subscription {
 
     /// Returns the layer from which a key frame is needed, at most every 500 ms.
     pub fn wants_key_frame(&mut self, now: Instant) -> Option<u8> {
-        let target = self.target.filter(|_| self.kind == Kind::Video && !self.paused)?;
+        let target = self.target?;
+        if self.kind != Kind::Video || self.paused {
+            return None;
+        }
         let started = self.numbering.current() == Some(target.layer);
         if started && !self.numbering.needs_higher_spatial_layer(target) {
             self.key_frame_due = None;
@@ -286,7 +289,10 @@ impl Subscription {
         sink: &mut K,
     ) -> Forwarded {
         let nothing = Forwarded { sent: false };
-        let Some(target) = self.target.filter(|_| !self.paused) else { return nothing };
+        let Some(target) = self.target else { return nothing };
+        if self.paused {
+            return nothing;
+        }
         if !self.reserved.allows_media(self.numbering.next_output()) {
             return nothing;
         }
@@ -370,7 +376,10 @@ impl Subscription {
     /// Returns the layer being sent, its timestamp offset, and the newest timestamp with its time; `None` before the
     /// first packet.
     pub(super) fn clock_state(&self) -> Option<(u8, u32, (u32, Instant))> {
-        let segment = self.numbering.segment().filter(|_| self.counters.packets > 0)?;
+        let segment = self.numbering.segment()?;
+        if self.counters.packets == 0 {
+            return None;
+        }
         Some((segment.layer, segment.timestamp_offset, (self.numbering.last_timestamp, self.last_at)))
     }
 
@@ -409,7 +418,7 @@ impl Subscription {
             ssrc: self.ssrc,
             mid: self.due_mid(),
             transport_cc: None,
-            playout_delay: self.playout_delay.filter(|_| !padding),
+            playout_delay: if padding { None } else { self.playout_delay },
             abs_send_time: 0,
             frame_number: numbers.frame_number,
             forwarded: (!padding && !packet.extension_bytes.is_empty()).then_some(packet),

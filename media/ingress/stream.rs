@@ -210,8 +210,10 @@ impl Stream {
             self.missing.clear();
             self.reception.restart(expected);
         }
-        let sample = self.missing.arrived(at_us, sequence).filter(|_| media.recovered);
-        if let Some(sample) = sample {
+        let sample = self.missing.arrived(at_us, sequence);
+        if let Some(sample) = sample
+            && media.recovered
+        {
             smooth(rtt_us, sample);
         }
         if !gap.is_empty() && media.nack {
@@ -289,7 +291,9 @@ impl Stream {
         let descriptor = extensions.get(ForwardedExtension::DependencyDescriptor);
         info.frame_number = descriptor.and_then(frame_number);
         // VP8 and VP9 have the layers in their payload descriptors.
-        if let Some(descriptor) = descriptor.filter(|_| !matches!(codec, Codec::Vp8 | Codec::Vp9)) {
+        if let Some(descriptor) = descriptor
+            && !matches!(codec, Codec::Vp8 | Codec::Vp9)
+        {
             match self.dependencies.read(descriptor) {
                 Ok(dependency) => {
                     info.key_frame |= dependency.key_frame && dependency.spatial == 0;

@@ -193,7 +193,7 @@ impl Composer {
 
     /// A track that an earlier recorder has sent keeps its decoder and its clock.
     fn add_track(&mut self, sid: &str, participant: &str, codec: Codec) {
-        let publisher = self.room.person(participant).filter(|_| !codec.is_video());
+        let publisher = if codec.is_video() { None } else { self.room.person(participant) };
         let channel = publisher.map_or(Channel::Both, |person| {
             let publisher = (person.identity.as_str(), person.kind, person.is_agent);
             self.composition.audio_mixing.channel(sid, publisher, &mut self.heard)
@@ -218,9 +218,11 @@ impl Composer {
         let mut due = Vec::new();
         for (sid, Track { receiver, .. }) in &mut self.tracks {
             let transit = self.room.tracks.get(sid).and_then(|it| transits.get(&it.participant)).copied();
-            for frame in
-                receiver.take_frames(now_us, transit.is_some()).into_iter().filter(|_| self.wanted.contains_key(sid))
-            {
+            let frames = receiver.take_frames(now_us, transit.is_some());
+            if !self.wanted.contains_key(sid) {
+                continue;
+            }
+            for frame in frames {
                 let timestamp_us = receiver.to_us(frame.timestamp);
                 let clock = &mut receiver.clock;
                 let is_video = receiver.codec.is_video();

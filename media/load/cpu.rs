@@ -72,7 +72,7 @@ pub(crate) async fn watch_cpu(
 ) -> Result<(watch::Receiver<Vec<NodeCpu>>, Option<String>), Error> {
     let mut before = read_all(&sources, &api).await?;
     let no_members = api.members().await.err();
-    let note = no_members.as_ref().filter(|_| sources.is_empty());
+    let note = if sources.is_empty() { no_members.as_ref() } else { None };
     let note = note.map(|error| format!("The servers' CPU is unknown without --metrics-url or --server-pid: {error}"));
     let has_members = no_members.is_none();
     let (sender, receiver) = watch::channel(Vec::new());

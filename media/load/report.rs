@@ -115,8 +115,10 @@ impl Report {
         let failed = schedule.first_failed();
         let overload = failed.map_or(&figures, |step| &step.figures).generator_overload.as_ref();
         // A generator without people is not why the test has failed.
-        let overload = overload.filter(|_| figures.connected > 0);
-        if let Some(Step { figures, faults }) = failed.filter(|_| schedule.best().is_some()) {
+        let overload = if figures.connected > 0 { overload } else { None };
+        if let Some(Step { figures, faults }) = failed
+            && schedule.best().is_some()
+        {
             notes.push(format!("With {} people: {}.", figures.people, faults.join("; ")));
         }
         notes.extend(overload.map(|signs| {
@@ -154,7 +156,8 @@ impl Report {
             Some(Limit::People) => " The search ended at --people, before quality fell.",
             Some(Limit::Time) => " The search ended at --duration, before quality fell.",
         };
-        let per_core = people_per_core.filter(|_| self.passed).map(|people| format!(", {people:.0} people per core"));
+        let per_core =
+            if self.passed { people_per_core.map(|people| format!(", {people:.0} people per core")) } else { None };
         format!(
             "{}: {people} people in {rooms} {}, {received_mbps:.1} Mbit/s{}.{limit}",
             match &self.failures[..] {

@@ -176,7 +176,7 @@ impl Answerer {
             known.track.replace_with(track);
             known.incompatible = false;
         } else if self.subscriptions.len() < MAX_TRACKS {
-            let mid = self.resumed.get(&track.track).filter(|_| self.remote.is_none()).cloned();
+            let mid = if self.remote.is_none() { self.resumed.get(&track.track).cloned() } else { None };
             if let Some(stream) = self.previous_streams.get(&track.track) {
                 track.keep_stream_id(stream);
             }
@@ -327,7 +327,7 @@ impl Answerer {
         let is_shared = section.direction == Direction::SendRecv && before.is_some_and(|b| b.receiving.needs_inactive);
         AnsweredSection {
             mid: section.mid.clone(),
-            kind: section.media.kind().filter(|_| receivable),
+            kind: if receivable { section.media.kind() } else { None },
             receiving: Receiving {
                 available: self.single && receivable && (section.direction == Direction::RecvOnly || is_shared),
                 needs_inactive: before.is_some_and(|b| b.receiving.needs_inactive),
@@ -338,7 +338,7 @@ impl Answerer {
             payloads: Vec::new(),
             rids: Vec::new(),
             ssrcs: section.media_ssrcs().into_iter().take(MAX_LAYERS).collect(),
-            flexfec: codec_selection::flexfec(section).filter(|_| active),
+            flexfec: if active { codec_selection::flexfec(section) } else { None },
         }
     }
 
@@ -374,7 +374,8 @@ impl Answerer {
         let track = binding.as_ref().and_then(|b| self.tracks.iter().find(|known| known.track.track == b.track));
         let track = track.map(|announced| &announced.track);
         let publishes = answered.publishing.active && !answered.publishing.retired;
-        let list = match subscription.filter(|_| !publishes) {
+        let sent = if publishes { None } else { subscription };
+        let list = match sent {
             Some(subscription) => codec_selection::for_subscriber(&answered.usable, subscription),
             None => codec_selection::for_publisher(
                 answered.usable.clone(),
@@ -398,10 +399,7 @@ impl Answerer {
         LocalBody::Rtp {
             kind,
             direction,
-            payloads: list
-                .into_iter()
-                .map(|accepted| local_payload(kind, accepted, track, subscription.filter(|_| !publishes), single))
-                .collect(),
+            payloads: list.into_iter().map(|accepted| local_payload(kind, accepted, track, sent, single)).collect(),
             flexfec_pt: answered.flexfec.map(|flexfec| flexfec.pt),
             extensions: extensions::answered(offered, ids),
             rids,

@@ -88,7 +88,10 @@ pub(super) fn bundle_map(description: &Description, accepted: impl Fn(usize) -> 
     let mut ids = ExtensionIds::default();
     let mut used = [false; 256];
     for (index, section) in description.sections.iter().enumerate() {
-        let Some(kind) = section.media.kind().filter(|_| accepted(index)) else { continue };
+        let Some(kind) = section.media.kind() else { continue };
+        if !accepted(index) {
+            continue;
+        }
         for (id, uri) in &section.extensions {
             let Some(extension) = EXTENSIONS.iter().find(|extension| extension.uri == uri && fits(extension, kind))
             else {

@@ -120,7 +120,9 @@ pub(super) fn ssrc(section: &mut Section, value: &str, line: usize) -> Result<()
         at_most("SSRCs of a section", section.ssrcs.len() + 1, MAX_SSRCS)?;
         section.ssrcs.push(id);
     }
-    if let (true, Some(msid)) = (section.msids.is_empty(), attribute.trim().strip_prefix("msid:")) {
+    if section.msids.is_empty()
+        && let Some(msid) = attribute.trim().strip_prefix("msid:")
+    {
         let mut words = msid.split_ascii_whitespace();
         if let Some(stream) = words.next() {
             push_msid(section, stream, words.next().unwrap_or_default())?;

@@ -371,7 +371,7 @@ fn sender(section: &OfferedSection, track: &SubscribedTrack) -> SendSection {
 fn answered_payload(offered: &LocalPayload, usable: &[UsablePayload]) -> Option<Payload> {
     let of_codec = || usable.iter().filter(|accepted| accepted.payload.codec == offered.codec);
     let found = of_codec().find(|accepted| accepted.payload.pt == offered.pt).or_else(|| of_codec().next())?;
-    let rtx_pt = found.payload.rtx_pt.filter(|_| offered.rtx_pt.is_some());
+    let rtx_pt = if offered.rtx_pt.is_some() { found.payload.rtx_pt } else { None };
     Some(Payload { rtx_pt, ..found.payload.clone() })
 }
 

@@ -44,7 +44,10 @@ fn find_by_cid(tracks: &[Announced], kind: Kind, cid: &str) -> Option<Binding> {
         Some(Binding { track: track.track, codec: Some(*codec), by_cid: true })
     });
     let by_track = || of_kind().find(|track| track.cid == cid).map(|track| track.track);
-    by_codec.or_else(|| Some(Binding { track: by_track()?, codec: None, by_cid: true })).filter(|_| !cid.is_empty())
+    if cid.is_empty() {
+        return None;
+    }
+    by_codec.or_else(|| Some(Binding { track: by_track()?, codec: None, by_cid: true }))
 }
 
 fn set_had_section(tracks: &mut [Announced], track: TrackKey, had_section: bool) {

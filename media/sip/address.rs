@@ -129,8 +129,10 @@ impl Uri {
     /// `None` for other schemes and wrong syntax.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
-        let (scheme, rest) =
-            text.split_once(':').filter(|_| !text.contains(|it: char| it <= ' ' || "<>\"".contains(it)))?;
+        let (scheme, rest) = text.split_once(':')?;
+        if text.contains(|it: char| it <= ' ' || "<>\"".contains(it)) {
+            return None;
+        }
         let (user, uri) = match scheme.to_ascii_lowercase().as_str() {
             "tel" => (rest, Self::default()),
             "sip" | "sips" => {
@@ -146,9 +148,9 @@ impl Uri {
     /// From `host` or `host:port`.
     #[must_use]
     pub fn of_server(text: &str) -> Option<Self> {
-        let (host, port) = match text.rsplit_once(':').filter(|_| !text.ends_with(']')) {
-            Some((host, port)) => (host, Some(port.parse().ok()?)),
-            None => (text, None),
+        let (host, port) = match text.rsplit_once(':') {
+            Some((host, port)) if !text.ends_with(']') => (host, Some(port.parse().ok()?)),
+            _ => (text, None),
         };
         let is_name = (1..=253).contains(&host.len())
             && host.bytes().all(|it| it.is_ascii_alphanumeric() || b"-._".contains(&it));

@@ -140,13 +140,16 @@ impl Negotiation {
     }
 
     fn agree(&self, section: &Section<'_>) -> Option<Agreement> {
-        let crypto = section.crypto.filter(|_| self.policy.encryption != Encryption::Disable);
+        let crypto = if self.policy.encryption != Encryption::Disable { section.crypto } else { None };
         let is_usable = match section.protocol {
             "RTP/AVP" => crypto.is_some() || self.policy.encryption != Encryption::Require,
             "RTP/SAVP" => crypto.is_some(),
             _ => false,
         };
-        let ip = section.ip.filter(|_| is_usable && section.kind == "audio" && section.port != 0)?;
+        let ip = section.ip?;
+        if !is_usable || section.kind != "audio" || section.port == 0 {
+            return None;
+        }
         let codec = section.codecs().find(|(_, codec)| self.policy.codecs.contains(codec))?;
         let codecs = section.codecs().map(|(number, codec)| (number, Some(codec)));
         Some(Agreement {

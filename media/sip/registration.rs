@@ -72,7 +72,7 @@ impl Registration {
         self.sequence += 1;
         self.pending =
             pending.repeated(self.local, self.sequence, now).and_then(|it| it.authorized(response, &self.credentials));
-        response.status.clone().filter(|_| self.pending.is_none()).map(Err)
+        if self.pending.is_none() { response.status.clone().map(Err) } else { None }
     }
 
     /// The request, if it is due.

@@ -86,7 +86,10 @@ pub(crate) fn parse(text: &str) -> Option<Vec<Section<'_>>> {
     for line in text.lines().map(str::trim) {
         if let Some(media) = line.strip_prefix("m=") {
             let mut words = media.split_whitespace();
-            let kind = words.next().filter(|_| sections.len() < SECTIONS_MAX)?;
+            let kind = words.next()?;
+            if sections.len() >= SECTIONS_MAX {
+                return None;
+            }
             let port = words.next()?.split('/').next()?.parse().ok()?;
             let protocol = words.next()?;
             sections.push(Section { kind, port, protocol, formats: words.collect(), ..session.clone() });

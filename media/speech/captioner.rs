@@ -76,7 +76,10 @@ impl Captioner {
     /// The track and the samples of the next request. [`Self::answered`] has to follow.
     pub fn poll_request(&mut self) -> Option<(String, Vec<i16>)> {
         let next = self.waiting.iter().find(|it| !self.requested.contains(&it.track));
-        let track = next.filter(|_| self.requested.len() < REQUESTS_MAX)?.track.clone();
+        if self.requested.len() >= REQUESTS_MAX {
+            return None;
+        }
+        let track = next?.track.clone();
         let mut length = 0;
         let joined = self.waiting.extract_if(.., |it| {
             length += if it.track == track { it.samples.len() } else { 0 };

@@ -300,7 +300,7 @@ impl Handshake {
 
     pub(super) fn poll_timeout(&self) -> Option<Instant> {
         let theirs = self.endpoint.as_ref().and_then(|endpoint| endpoint.poll_timeout(&VIRTUAL_PEER));
-        let early = self.early_at.filter(|_| self.fingerprint.is_some());
+        let early = if self.fingerprint.is_some() { self.early_at } else { None };
         self.repeat_at.into_iter().chain(theirs).chain(early).min()
     }
 

@@ -281,7 +281,7 @@ impl Transport {
 
     /// Bytes of a data channel that the client has not acknowledged; `None` if the channel is not open.
     pub fn buffered_amount(&mut self, channel: Channel) -> Option<usize> {
-        self.sctp.buffered_amount(channel).filter(|_| !self.ended)
+        if self.ended { None } else { self.sctp.buffered_amount(channel) }
     }
 
     /// Whether the client has acknowledged data that follow lost ones, so that the buffered bytes are not the latest.
@@ -397,7 +397,10 @@ impl Transport {
     /// channels and certificate. `None` after that.
     #[must_use]
     pub fn unconnected_config(&self) -> Option<(IceCredentials, Channels, Arc<Certificate>)> {
-        let certificate = self.dtls.certificate().filter(|_| !self.ended && !self.ice.has_remote_credentials())?;
+        let certificate = self.dtls.certificate()?;
+        if self.ended || self.ice.has_remote_credentials() {
+            return None;
+        }
         Some((self.ice.local().clone(), self.channels.clone(), Arc::clone(certificate)))
     }
 

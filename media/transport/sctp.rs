@@ -456,7 +456,7 @@ mod tests {
         let mut sctp = Sctp::new(&Channels::Existing(vec![(3, Channel::Lossy)]));
         sctp.small_window = Some(750);
         let now = crate::transport::test_client::start();
-        assert_eq!((0..99).filter(|_| sctp.send(now, Channel::Lossy, &[0; 1_024]).is_ok()).count(), 16);
+        assert_eq!((0..99).map(|_| sctp.send(now, Channel::Lossy, &[0; 1_024])).filter(Result::is_ok).count(), 16);
     }
 
     #[test]

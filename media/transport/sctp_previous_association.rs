@@ -278,12 +278,12 @@ impl PreviousAssociation {
             self.partial = None;
             return None;
         }
-        let whole = match self.partial.take().filter(|_| flags & BEGINS == 0) {
+        let whole = match self.partial.take() {
+            _ if flags & BEGINS != 0 => message,
             Some(mut begun) if begun.payload.len() + message.payload.len() <= limits::MAX_MESSAGE => {
                 begun.payload.extend(message.payload);
                 begun
             }
-            None if flags & BEGINS != 0 => message,
             _ => return None,
         };
         if flags & ENDS == 0 {

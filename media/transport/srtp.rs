@@ -266,8 +266,10 @@ impl Srtp {
 
     /// Encrypts a compound RTCP packet with the next index.
     pub(super) fn encrypt_rtcp(&mut self, packet: &mut Vec<u8>) -> Result<(), SrtpError> {
-        let ssrc =
-            ssrc_at(packet, 4).filter(|_| packet.len() >= RTCP_HEADER).ok_or(SrtpError::TooShort(packet.len()))?;
+        if packet.len() < RTCP_HEADER {
+            return Err(SrtpError::TooShort(packet.len()));
+        }
+        let ssrc = ssrc_at(packet, 4).ok_or(SrtpError::TooShort(packet.len()))?;
         if self.next_rtcp_index >= ENCRYPTED || !self.reserved.allows(self.next_rtcp_index.into()) {
             return Err(SrtpError::IndexUsedUp);
         }

@@ -13,7 +13,10 @@ const REQUEST_BYTES: usize = 20;
 #[must_use]
 pub fn binding_response(request: &[u8], remote: SocketAddr) -> Option<Vec<u8>> {
     let is_request = request.len() == REQUEST_BYTES && is_stun(request) && request[..4] == [0, 1, 0, 0];
-    let transaction = request.get(8..REQUEST_BYTES).filter(|_| is_request)?.try_into().ok()?;
+    if !is_request {
+        return None;
+    }
+    let transaction = request.get(8..REQUEST_BYTES)?.try_into().ok()?;
     Some(Writer::new(MessageType::Success, transaction).xor_mapped_address(remote).unsigned())
 }
 

@@ -184,7 +184,7 @@ impl Client {
         let mut opened = Vec::new();
         while let Some(event) = association.poll() {
             self.up |= matches!(event, Event::Connected);
-            let (Event::Stream(StreamEvent::Readable { id }), true) = (event, true) else { continue };
+            let Event::Stream(StreamEvent::Readable { id }) = event else { continue };
             while let Ok(Some(message)) = association.stream(id).and_then(|mut stream| stream.read_sctp()) {
                 let bytes = message.to_payload(1 << 20).unwrap().to_vec();
                 if message.ppi == Protocol::Dcep && bytes.first() == Some(&3) {

@@ -38,7 +38,10 @@ pub(crate) struct Address {
 impl Address {
     /// Returns `None` for a datagram of another protocol. Nothing is authenticated yet.
     pub(crate) fn parse(datagram: &[u8]) -> Option<Self> {
-        let [first, worker, trunk @ ..] = *datagram.first_chunk::<6>().filter(|_| datagram.len() > OVERHEAD)?;
+        if datagram.len() <= OVERHEAD {
+            return None;
+        }
+        let [first, worker, trunk @ ..] = *datagram.first_chunk::<6>()?;
         let direction = [Direction::ToReceiver, Direction::ToSender].into_iter().find(|one| *one as u8 == first)?;
         Some(Self { direction, worker, trunk: TrunkId(u32::from_be_bytes(trunk)) })
     }
@@ -134,7 +137,10 @@ impl Opener {
         let (header, body) = datagram.split_at_mut_checked(HEADER_BYTES)?;
         let counter = header[6..].iter().fold(0, |sum, byte| sum << 8 | u64::from(*byte));
         let place = (counter >> EPOCH_SHIFT).checked_sub(self.first_epoch)?;
-        let key = self.keys.get(place as usize).filter(|_| self.window.is_fresh(counter))?;
+        let key = self.keys.get(place as usize)?;
+        if !self.window.is_fresh(counter) {
+            return None;
+        }
         let content = key.open_in_place(nonce(counter), Aad::from(&*header), body).ok()?;
         self.window.accept(counter);
         if place == 2 {

@@ -31,7 +31,7 @@ impl Video {
 
     /// Returns the layers that cross once the viewers of withheld layers have switched down.
     fn carried(&self) -> impl Iterator<Item = u8> {
-        let substitute = self.flowing().last().filter(|_| (self.layers & !SCREEN_BIT) >> self.limit != 0);
+        let substitute = if (self.layers & !SCREEN_BIT) >> self.limit == 0 { None } else { self.flowing().last() };
         self.flowing().filter(move |layer| self.layers >> layer & 1 == 1 || Some(*layer) == substitute)
     }
 

@@ -343,7 +343,8 @@ pub(crate) mod tests {
     #[test]
     fn relays_per_user_are_limited() {
         let server = TurnServer::new(Credentials::new("north"), Arc::new(Only("127.0.0.1:1".parse().unwrap())));
-        assert_eq!((0..100).filter(|_| server.0.reserve("ada")).count(), RELAYS_PER_USER_MAX);
+        let reserved: usize = (0..100).map(|_| usize::from(server.0.reserve("ada"))).sum();
+        assert_eq!(reserved, RELAYS_PER_USER_MAX);
         assert!(server.0.reserve("bob"));
         server.0.release("ada");
         assert!(server.0.reserve("ada"));

@@ -96,7 +96,10 @@ impl Line {
             || [self.agreement.remote.ip(), self.peer.source.ip()].contains(&from.ip())
             || self.source.map_or(is_hidden, |source| source.ip() == from.ip());
         let is_free = self.source.is_none_or(|source| source == from || self.silent_frames >= RELEARN_FRAMES);
-        let header = rtp::parse(datagram).ok().filter(|_| from == self.agreement.remote || is_related && is_free)?;
+        let header = rtp::parse(datagram).ok()?;
+        if from != self.agreement.remote && !(is_related && is_free) {
+            return None;
+        }
         let (_, codec) = *self.agreement.received.iter().find(|(number, _)| *number == header.payload_type)?;
         let length = match &mut self.srtp {
             Some(srtp) => srtp.decrypt(datagram, header.length)?,
@@ -119,7 +122,10 @@ impl Line {
     /// The caller's next frame. Music on hold is not passed on.
     pub fn pull(&mut self) -> Frame {
         self.silent_frames = self.silent_frames.saturating_add(1);
-        self.playout.as_mut().map(Playout::pull).filter(|_| !self.agreement.is_held).unwrap_or([0; FRAME])
+        match self.playout.as_mut().map(Playout::pull) {
+            Some(frame) if !self.agreement.is_held => frame,
+            _ => [0; FRAME],
+        }
     }
 
     /// Queues keys for the phone; `w` waits half a second.

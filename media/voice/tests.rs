@@ -104,7 +104,9 @@ fn sound_goes_on_after_pauses_bursts_and_jumps_of_the_clock() {
     for (pause, burst, jump) in [(500, 0, 500 * 160), (500, 0, 0), (40, 40, 0), (0, 0, 1 << 30), (0, 0, 3 << 30)] {
         let mut playout = Playout::new(1, Codec::Pcma);
         for number in 0..400 {
-            (0..pause).filter(|_| number == 50).for_each(|_| _ = playout.pull());
+            if number == 50 {
+                (0..pause).for_each(|_| _ = playout.pull());
+            }
             playout.push(number * 160 + if number < 50 { 0 } else { jump }, &payload);
             if !(50..50 + burst).contains(&number) {
                 assert!(level(&playout.pull()) < 19 || number < 55, "{pause} {burst} {jump}: frame {number}");

@@ -38,7 +38,10 @@ impl ConnectionTable {
     #[inline]
     pub(crate) fn is_behind(&mut self, destination: &Destination, now: Instant) -> bool {
         let Destination::Tcp(id) = destination else { return false };
-        let Some(connection) = self.connections.get_mut(id).filter(|_| !id.is_relayed()) else { return false };
+        let Some(connection) = self.connections.get_mut(id) else { return false };
+        if id.is_relayed() {
+            return false;
+        }
         let waiting = connection.writer.max_capacity() - connection.writer.capacity();
         if waiting < BEHIND_DATAGRAMS {
             connection.waiting_since = None;

@@ -32,8 +32,8 @@ impl<'a> SocketQuery<'a> {
     /// Prepares requests to every server of the socket's address family. Loopback sockets send none, because they have
     /// no external address.
     fn new(socket: &'a BatchSocket, servers: &[SocketAddr]) -> Self {
-        let of_family = servers.iter().filter(|server| server.is_ipv4() == socket.is_ipv4());
-        let asked = of_family.filter(|_| !socket.local().ip().is_loopback()).take(SERVERS_MAX);
+        let reachable = if socket.local().ip().is_loopback() { &[] } else { servers };
+        let asked = reachable.iter().filter(|server| server.is_ipv4() == socket.is_ipv4()).take(SERVERS_MAX);
         let request = |server: &SocketAddr| {
             let (bytes, transaction) = binding_request();
             BindingRequest { server: *server, bytes, transaction }

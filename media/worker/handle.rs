@@ -231,7 +231,7 @@ mod tests {
     fn data_uses_at_most_half_of_the_command_queue() {
         let (plane, _commands) = MediaPlane::without_workers(1);
         let data = || MediaCommand::SendData { peers: vec![], channel: Channel::Lossy, payload: bytes::Bytes::new() };
-        let taken = (0..CONTROL_TO_WORKER_CAPACITY).filter(|_| plane.send(0, data()).is_ok()).count();
+        let taken = (0..CONTROL_TO_WORKER_CAPACITY).map(|_| plane.send(0, data())).filter(Result::is_ok).count();
         assert!(taken <= CONTROL_TO_WORKER_CAPACITY / 2 + 1);
         assert_eq!(plane.send(0, MediaCommand::ClosePeer { peer: PeerId(1) }), Ok(()));
     }

@@ -74,7 +74,9 @@ pub(crate) fn all_pages(
 ) -> Result<Vec<Value>, AnyError> {
     let mut items = Vec::new();
     let mut next = Some(String::new());
-    while let Some(after) = next.filter(|_| items.len() < limit) {
+    while let Some(after) = next
+        && items.len() < limit
+    {
         let page =
             get(flags, now_s, &format!("/admin/api/v1/{name}?limit={}&after={after}{filter}", limit.min(1_000)))?;
         if page.get("next").is_none() && !filter.is_empty() {
@@ -92,7 +94,7 @@ pub(crate) fn parse_time(text: &str) -> Result<i64, String> {
     let time = OffsetDateTime::parse(text, &Rfc3339)
         .or_else(|_| OffsetDateTime::parse(&format!("{text}T00:00:00Z"), &Rfc3339));
     // A number alone could be meant as a year or as a Unix time.
-    let age = from_flag(text).ok().filter(|_| text.ends_with(char::is_alphabetic));
+    let age = if text.ends_with(char::is_alphabetic) { from_flag(text).ok() } else { None };
     let found = time
         .ok()
         .map(|time| time.unix_timestamp() * 1_000)

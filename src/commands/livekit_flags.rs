@@ -20,7 +20,8 @@ pub(crate) fn with_settings(arguments: impl Iterator<Item = OsString>) -> Vec<Os
         .and_then(|first| first.to_str())
         .is_some_and(|first| first.starts_with("--") || ["serve", "ports"].contains(&first));
     while let Some(argument) = arguments.next() {
-        let Some((path, value)) = argument.to_str().filter(|_| is_of_node).and_then(setting) else {
+        let found = if is_of_node { argument.to_str().and_then(setting) } else { None };
+        let Some((path, value)) = found else {
             replaced.push(argument);
             continue;
         };

@@ -104,10 +104,13 @@ impl Egress {
     /// The settings of uploads. They are complete only if the configuration is valid.
     #[must_use]
     pub fn delivery(&self, is_development: bool) -> DeliveryConfig {
-        let of_development = DEVELOPMENT_BLOCKS.into_iter().filter(|_| is_development).map(str::to_owned);
+        let mut allowed = self.allowed_networks.clone();
+        if is_development {
+            allowed.extend(DEVELOPMENT_BLOCKS.map(str::to_owned));
+        }
         DeliveryConfig {
             bucket: self.storage.providers().pop().and_then(|provider| Bucket::new(provider).ok()),
-            allowed: AllowedAddresses::new(self.allowed_networks.iter().cloned().chain(of_development)),
+            allowed: AllowedAddresses::new(allowed),
             prefix: self.storage.prefix.clone(),
             signs_locations: self.storage.generate_presigned_url,
         }

@@ -221,7 +221,10 @@ impl Rtc {
     /// The addresses in `node_ip`; `None` if it is invalid.
     #[must_use]
     pub fn node_ips(&self) -> Option<Vec<IpAddr>> {
-        let texts = self.node_ip.split(',').map(str::trim).filter(|_| !self.node_ip.is_empty());
+        if self.node_ip.is_empty() {
+            return Some(Vec::new());
+        }
+        let texts = self.node_ip.split(',').map(str::trim);
         let ips: Vec<IpAddr> = texts.map(|text| text.parse().ok()).collect::<Option<_>>()?;
         let is_valid = match &*ips {
             [] | [_] => true,

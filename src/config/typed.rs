@@ -59,7 +59,10 @@ fn integer(text: &str) -> Option<i64> {
     let special = radixes.iter().find_map(|(prefix, radix)| Some((digits.strip_prefix(prefix)?, *radix)));
     let (digits, radix) = special.unwrap_or((digits, 10));
     let is_number = digits.starts_with(|first: char| first.is_digit(radix));
-    i64::from_str_radix(digits, radix).ok().filter(|_| is_number)?.checked_mul(sign)
+    if !is_number {
+        return None;
+    }
+    i64::from_str_radix(digits, radix).ok()?.checked_mul(sign)
 }
 
 fn truth(text: &str) -> Option<bool> {

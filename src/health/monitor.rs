@@ -248,7 +248,10 @@ async fn count_peers(media: &MediaPlane) -> Option<PeerActivity> {
         media.send(worker, MediaCommand::CountPeers { reply }).ok()?;
         answer.await.ok()
     });
-    let answers = timeout(limit, join_all(asked)).await.ok().filter(|_| clock::now() < began + limit)?;
+    let answers = timeout(limit, join_all(asked)).await.ok()?;
+    if clock::now() >= began + limit {
+        return None;
+    }
     answers.into_iter().try_fold(PeerActivity::default(), |sum, one| {
         one.map(|one| PeerActivity {
             peers: sum.peers + one.peers,

@@ -99,9 +99,10 @@ impl Reachability {
             self.fault = None;
             self.is_doubted = false;
         }
-        let Some(peers) = round.peers.filter(|_| !round.reports.is_empty() && !self.addresses.is_empty()) else {
+        let Some(peers) = round.peers else { return };
+        if round.reports.is_empty() || self.addresses.is_empty() {
             return;
-        };
+        }
         self.has_second_network |=
             round.reports.iter().any(|it| self.least_lost(it, true).is_some_and(|lost| lost < PROBES));
         if round.reports.iter().all(|report| self.lost(report) == PROBES) {

@@ -212,7 +212,8 @@ fn probation_doubles_with_each_relapse() {
 fn public_addresses_are_probed_rather_than_private_or_shared_ones() {
     let probed = |own: &[&str]| {
         let view = view(0, 2, |number, it| {
-            let ips = own.iter().filter(|_| number == 0).chain(&["172.17.0.1"]);
+            let own = if number == 0 { own } else { &[] };
+            let ips = own.iter().chain(&["172.17.0.1"]);
             it.media = MediaAddresses::ranges(ips.map(|ip| at(ip)).collect());
         });
         probed_addresses(&view, view.alive(&view.me).unwrap())

@@ -83,7 +83,8 @@ fn negotiated(name: &str, request: &HeaderMap, content_type: &'static str, cache
     let compressed = |ending| embedded(&format!("{name}.{ending}"));
     let accepted = [("br", "br"), ("gzip", "gz")]
         .into_iter()
-        .find_map(|(coding, ending)| Some((coding, compressed(ending).filter(|_| accepts(request, coding))?)));
+        .filter(|(coding, _)| accepts(request, coding))
+        .find_map(|(coding, ending)| Some((coding, compressed(ending)?)));
     let answer = |body: Body| {
         ([(header::VARY, "Accept-Encoding")], response(body, HeaderValue::from_static(content_type), cache))
     };

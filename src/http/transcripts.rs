@@ -8,7 +8,10 @@ use starling_protocol::livekit as lk;
 
 /// The field `transcript` of a recording's status.
 pub(super) fn transcript_state(state: &HttpState, info: &lk::EgressInfo) -> Option<TranscriptState> {
-    state.node().ok()?.egress().transcript_state(&info.egress_id).filter(|_| !info.file_results.is_empty())
+    if info.file_results.is_empty() {
+        return None;
+    }
+    state.node().ok()?.egress().transcript_state(&info.egress_id)
 }
 
 /// Requests the missing parts of a transcript. The caller has checked the permission.

@@ -152,7 +152,7 @@ async fn observe(state: &HttpState, rooms: &Rooms) -> Observation {
     sleep(METRICS_AGE).await;
     let counted = state.metrics.as_ref().and_then(participants_in_metrics);
     let registered = rooms.registered_participants();
-    let metrics = counted.filter(|_| before == registered);
+    let metrics = if before == registered { counted } else { None };
     let mut websockets = state.connected.participants();
     websockets.extend(state.ingress.service().iter().flat_map(|ingress| ingress.participants()));
     websockets.extend(state.telephone.get().iter().flat_map(|telephone| telephone.participants()));

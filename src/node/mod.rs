@@ -185,7 +185,7 @@ impl Node {
         state.has_handoff.store(inherited_websockets.len() > 0, Ordering::Release);
         let certificates = &certificate.certificates;
         let turn_server = turn.as_ref().map(|turn| turn.built_in.server.clone());
-        let turn_on_https = turn_server.clone().filter(|_| config.has_turn_on_https());
+        let turn_on_https = if config.has_turn_on_https() { turn_server.clone() } else { None };
         let tcp_media = turn_on_https.map(|turn| TcpMedia { ice: media.plane.clone(), turn });
         let http_servers = HttpServers::start(&state, ports, certificates, tcp_media, turn_server, store.is_some());
 

@@ -565,7 +565,9 @@ mod tests {
                 let rest = text[at + macro_name.len()..].trim_start();
                 let name = rest.strip_prefix('"').and_then(|rest| rest.split('"').next());
                 let is_described = text[..at].ends_with("describe_");
-                if let Some(name) = name.filter(|_| !is_described) {
+                if let Some(name) = name
+                    && !is_described
+                {
                     found.push((name.to_owned(), kind));
                 }
             }

@@ -77,7 +77,8 @@ pub(crate) fn urls_by_name(
     certificates: &Certificates,
     https: Option<(u16, Option<u16>)>,
 ) -> Vec<String> {
-    let Some((tls_port, udp_port)) = https.filter(|_| config.has_turn_on_https()) else {
+    let https = if config.has_turn_on_https() { https } else { None };
+    let Some((tls_port, udp_port)) = https else {
         let is_served =
             config.turn_tls_port().is_some() && (config.turn.external_tls || certificates.current().is_some());
         // As with LiveKit, clients use port 443, which a load balancer leads to `turn.tls_port`.

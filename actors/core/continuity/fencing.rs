@@ -124,7 +124,10 @@ impl Fencing {
 
     /// Begins a term if none exists and the cluster has a standby and a witness.
     pub fn begin(&mut self, number: u64) -> Option<FencingEffect> {
-        let (standby, witness) = self.wanted.clone().filter(|_| matches!(self.stage, Stage::None))?;
+        let (standby, witness) = self.wanted.clone()?;
+        if !matches!(self.stage, Stage::None) {
+            return None;
+        }
         let term = FencingTerm { number, standby, witness };
         self.stage = Stage::Standing(term.clone());
         Some(FencingEffect::Begin(term))

@@ -262,7 +262,10 @@ impl Replicator {
     /// A node has applied all versions up to `version`.
     pub(crate) fn acknowledged(&mut self, from: &MemberId, epoch: &Epoch, version: u64, now: Instant) {
         let of_this = self.begun <= *epoch && *epoch <= self.epoch;
-        let Some(follower) = self.followers.get_mut(from).filter(|_| of_this) else { return };
+        let Some(follower) = self.followers.get_mut(from) else { return };
+        if !of_this {
+            return;
+        }
         follower.received(version, now);
         if let Some((after, version, changes)) = follower.take_backlog() {
             self.outs.push_back(ReplicatorEffect::Changes { to: from.clone(), after, version, changes });

@@ -225,7 +225,7 @@ impl HostedRoom {
     #[must_use]
     pub fn snapshot(&self, worker: usize) -> RoomSnapshot {
         let exceeds_standby = self.replicator.exceeds_standby();
-        let standby = self.standby().filter(|_| !exceeds_standby).map(|standby| standby.node_id.clone());
+        let standby = if exceeds_standby { None } else { self.standby().map(|standby| standby.node_id.clone()) };
         RoomSnapshot { exceeds_standby, ..self.room.snapshot(&self.me.node_id, standby, worker) }
     }
 

@@ -267,7 +267,10 @@ pub fn split(path: &str) -> (&str, &str) {
 }
 
 fn stem(name: &str) -> &str {
-    name.rsplit_once('.').filter(|_| !media_ending(name).is_empty()).map_or(name, |(stem, _)| stem)
+    match name.rsplit_once('.') {
+        Some((stem, _)) if !media_ending(name).is_empty() => stem,
+        _ => name,
+    }
 }
 
 /// Whether an egress has a segment or an image output.

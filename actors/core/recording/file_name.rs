@@ -39,7 +39,8 @@ pub(crate) fn planned(egress: &lk::EgressInfo, roster: &[RosterParticipant]) -> 
     }
     let codec = found.and_then(|(_, track)| track.codecs.first()).map(|(codec, _)| *codec);
     let name = |file: &FileOutput| {
-        let ending = match (codec.filter(|_| plan.composition.is_none()), &*media_ending(&file.filepath)) {
+        let copied_codec = if plan.composition.is_none() { codec } else { None };
+        let ending = match (copied_codec, &*media_ending(&file.filepath)) {
             (None, _) => file.file_type.ending(),
             (Some(Codec::H264 | Codec::H265), "mkv") | (Some(Codec::Pcmu | Codec::Pcma), _) => "mkv",
             (Some(Codec::H264 | Codec::H265), _) => "mp4",

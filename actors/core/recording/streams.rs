@@ -147,7 +147,9 @@ pub fn update_streams(
             output.urls = present.iter().chain([&url]).map(|it| it.reveal().to_owned()).collect();
         }
         let ended = changed.stream_results.iter().position(|result| result.status() != Status::Active);
-        if let Some(oldest) = ended.filter(|_| changed.stream_results.len() >= RESULTS_MAX) {
+        if let Some(oldest) = ended
+            && changed.stream_results.len() >= RESULTS_MAX
+        {
             changed.stream_results.remove(oldest);
         }
         changed.stream_results.push(new_result(&url));

@@ -87,7 +87,10 @@ impl RoomState {
     fn free_active_place(&mut self, reason: Listing, now: Instant) -> bool {
         let limit = self.active_listed_max();
         let (count, first) = self.members.with_listing(reason);
-        let Some(sid) = first.filter(|_| count >= limit).cloned() else { return true };
+        if count < limit {
+            return true;
+        }
+        let Some(sid) = first.cloned() else { return true };
         let active_at = self.members.get(&sid).and_then(|member| member.active_at);
         if active_at.is_some_and(|at| now < at + ACTIVE_LISTED_KEPT) {
             return false;

@@ -218,7 +218,9 @@ impl RoomState {
         let at_ms = self.calendar.unix_ms(now);
         let position = (channel == Channel::Reliable).then(|| self.log.next_position());
         let is_from_api = sender.is_empty() && !nonce.is_empty() && matches!(packet.value, Some(Value::User(_)));
-        if let Some(position) = position.filter(|_| is_from_api) {
+        if let Some(position) = position
+            && is_from_api
+        {
             number_packet(&mut packet, position);
         }
         let sender = sender.to_owned();

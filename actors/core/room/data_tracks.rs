@@ -224,7 +224,10 @@ impl RoomState {
 
     /// Forwards a packet of a data track to its subscribers.
     pub(crate) fn forward_data_track(&mut self, sid: &str, packet: &Bytes) -> Result<(), DropReason> {
-        let handle = packet.get(HANDLE).filter(|_| packet.len() >= HEADER_BYTES).ok_or(DropReason::Malformed)?;
+        if packet.len() < HEADER_BYTES {
+            return Err(DropReason::Malformed);
+        }
+        let handle = packet.get(HANDLE).ok_or(DropReason::Malformed)?;
         let published = u16::from_be_bytes([handle[0], handle[1]]);
         let member = self.members.get(sid).ok_or(DropReason::NotAllowed)?;
         let info = member.info.data_tracks.iter().find(|info| info.pub_handle == u32::from(published));

@@ -14,7 +14,10 @@ use std::time::Instant;
 impl RoomTrack {
     /// The last requested qualities, for a publisher that resumes.
     pub(crate) fn wanted_update(&self, track_sid: &str) -> Option<Message> {
-        let sent = self.dynacast.sent.as_ref().filter(|_| self.facts.kind == Kind::Video)?;
+        let sent = self.dynacast.sent.as_ref()?;
+        if self.facts.kind != Kind::Video {
+            return None;
+        }
         Some(quality_update(track_sid, &self.facts.codec_names(), sent))
     }
 }
@@ -68,7 +71,10 @@ impl RoomState {
     pub(super) fn lower_qualities(&mut self, sid: &str, now: Instant) {
         let Some(member) = self.members.get_mut(sid) else { return };
         let lowered = member.tracks_mut().filter_map(|track| {
-            let wanted = track.dynacast.lower(now).filter(|_| track.facts.kind == Kind::Video)?;
+            let wanted = track.dynacast.lower(now)?;
+            if track.facts.kind != Kind::Video {
+                return None;
+            }
             Some(quality_update(&track.facts.info.sid, &track.facts.codec_names(), &wanted))
         });
         for message in lowered.collect::<Vec<_>>() {

@@ -66,7 +66,10 @@ impl RoomState {
 
     /// Shows the meeting a reliable message that other participants receive.
     pub(crate) fn observe_message(&mut self, sid: &str, packet: &lk::DataPacket, now: Instant) {
-        let Some(member) = self.members.get(sid).filter(|_| self.part.decides()) else { return };
+        let Some(member) = self.members.get(sid) else { return };
+        if !self.part.decides() {
+            return;
+        }
         self.meeting.observe(&member.caller(), packet, self.calendar.unix_ms(now));
         if self.captions.observe(&self.members, packet, now) {
             self.renew_recorded_roster();

@@ -210,7 +210,7 @@ impl RoomState {
             self.next_parts_deadline(),
             self.server_calls.poll_timeout(),
         ];
-        deadlines.into_iter().flatten().min().filter(|_| !self.retired)
+        if self.retired { None } else { deadlines.into_iter().flatten().min() }
     }
 
     /// Handles all deadlines that have passed.

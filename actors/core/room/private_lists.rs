@@ -62,7 +62,10 @@ impl RoomState {
 
     /// The update about a person for one client, and whether it adds the person to the list or removes it.
     fn private_update(&mut self, sid: &str, person: &str) -> Option<(Blob, bool)> {
-        let locks = locks(&self.members.get(sid).filter(|_| sid != person)?.info);
+        if sid == person {
+            return None;
+        }
+        let locks = locks(&self.members.get(sid)?.info);
         let list = self.private_lists.get_mut(sid)?;
         let member = self.members.get(person);
         if let Some(shown) = member.filter(|it| it.is_listed() && shows_person(locks, it)) {

@@ -192,7 +192,7 @@ impl Member {
             let record = || SessionRecord { remote: remote(), data, reliable_sequence, ..SessionRecord::default() };
             return self.is_shared().then(record);
         }
-        let tracks = self.tracks.iter().filter(|_| with_track_keys);
+        let track_keys = self.tracks.iter().map(|(sid, track)| (sid.clone(), track.facts.key));
         let session = self.session()?;
         Some(SessionRecord {
             info: self.encoded_info().clone(),
@@ -207,7 +207,7 @@ impl Member {
             signal_node: session.signal_node.clone(),
             data: self.data.clone(),
             listing: self.listing,
-            track_keys: tracks.map(|(sid, track)| (sid.clone(), track.facts.key)).collect(),
+            track_keys: if with_track_keys { track_keys.collect() } else { Default::default() },
             admitted: session.inbox.admitted.clone(),
             admitted_ms: session.inbox.admitted_ms,
             behind_since_ms: session.inbox.behind_since_ms,

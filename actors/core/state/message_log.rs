@@ -86,8 +86,10 @@ impl MessageLog {
     /// Restores the log of a room document. Times ahead of this node's clock are moved back to now.
     pub(crate) fn restore(&mut self, mut messages: VecDeque<ReliableMessage>, calls: CallLog, now_ms: i64) {
         let ahead = messages.back().map_or(0, |newest| newest.at_ms.saturating_sub(now_ms)).max(0);
-        for message in messages.iter_mut().filter(|_| ahead > 0) {
-            message.antedate(ahead);
+        if ahead > 0 {
+            for message in messages.iter_mut() {
+                message.antedate(ahead);
+            }
         }
         let bytes = messages.iter().map(|message| message.payload.len()).sum();
         let dropped_ms = messages.back().map_or(0, |newest| newest.at_ms - millis(RELIABLE_TAIL_AGE) - 1);

@@ -35,10 +35,12 @@ impl AutoEgress {
         if !member.visible() || member.dependent {
             return Vec::new();
         }
-        let participant =
-            egress.participant.clone().filter(|_| is_first && self.started.insert(member.info.sid.clone()));
-        let participant =
-            participant.map(|template| participant_request(template, room.into(), member.info.identity.clone()));
+        let participant = match &egress.participant {
+            Some(template) if is_first && self.started.insert(member.info.sid.clone()) => {
+                Some(participant_request(template.clone(), room.into(), member.info.identity.clone()))
+            }
+            _ => None,
+        };
         let track = egress.tracks.clone().map(|template| track_request(template, room.into(), track_sid.into()));
         participant.into_iter().chain(track).collect()
     }

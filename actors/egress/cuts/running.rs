@@ -67,7 +67,10 @@ impl RunningCuts {
             let status = watch::Sender::new(CutStatus { state: OutputState::Live, ..sums });
             Some(Uploader { destination: delivery.destination_of(bucket)?, status })
         };
-        let served = cuts.segments.as_ref().filter(|_| cuts.is_served()).and_then(|output| {
+        let served = cuts.segments.as_ref().and_then(|output| {
+            if !cuts.is_served() {
+                return None;
+            }
             let run =
                 next_run(&egress, segment_ms(output.duration_s.unwrap_or(SERVED_SEGMENT_S)), clock::calendar().unix_ms);
             Some((cutter()?, watch::Sender::new(Window::new(run)), watch::Sender::new(sums.clone())))

@@ -29,10 +29,12 @@ pub(super) fn playlist(window: &Window) -> Option<String> {
     for (position, (parts, is_whole)) in segments.iter().enumerate() {
         let start_ns = (id * 1_000).saturating_add_unsigned(parts[0].start_us).saturating_mul(1_000);
         let _ = writeln!(text, "#EXT-X-PROGRAM-DATE-TIME:{}", rfc_3339(start_ns));
-        for part in parts.iter().filter(|_| position + SEGMENTS_WITH_PARTS >= segments.len()) {
-            let length = seconds(part.duration_us);
-            let flag = if part.is_independent { ",INDEPENDENT=YES" } else { "" };
-            let _ = writeln!(text, "#EXT-X-PART:DURATION={length},URI=\"part-{id}-{}.m4s\"{flag}", part.number);
+        if position + SEGMENTS_WITH_PARTS >= segments.len() {
+            for part in parts.iter() {
+                let length = seconds(part.duration_us);
+                let flag = if part.is_independent { ",INDEPENDENT=YES" } else { "" };
+                let _ = writeln!(text, "#EXT-X-PART:DURATION={length},URI=\"part-{id}-{}.m4s\"{flag}", part.number);
+            }
         }
         if *is_whole {
             let length = seconds(parts.iter().map(|part| part.duration_us).sum());

@@ -168,8 +168,10 @@ impl EgressState {
         };
         let has_urls = |egress: &lk::EgressInfo| stream_urls(egress).is_some_and(|urls| !urls.is_empty());
         let may_be_last = if has_cuts(before) { recording.have_cuts_failed } else { has_urls(before) };
-        if let Some((room, _)) =
-            recording.room.filter(|_| recording.is_stream_only() && may_be_last && !has_urls(&recording.egress))
+        if let Some((room, _)) = recording.room
+            && recording.is_stream_only()
+            && may_be_last
+            && !has_urls(&recording.egress)
         {
             let last = recording.egress.stream_results.iter().rfind(|result| result.ended_at == now_ns);
             let failed = last.filter(|result| result.status() == Status::Failed);

@@ -69,7 +69,9 @@ impl Job<'_> {
             timeouts = timeout.map_or(0, |_| timeouts + 1);
             is_saved = false;
             transcript.answered(piece, result);
-            if let Some(reason) = timeout.filter(|_| timeouts >= TIMEOUTS_MAX) {
+            if let Some(reason) = timeout
+                && timeouts >= TIMEOUTS_MAX
+            {
                 transcript.abandon(reason);
                 break;
             }

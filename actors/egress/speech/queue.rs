@@ -60,7 +60,9 @@ impl Queue {
                 turns.entry(id.to_string()).or_insert_with(|| self.first_turn(&shared, id));
             }
             let due = turns.iter_mut().filter(|(_, turn)| turn.at <= clock::now()).min_by_key(|(_, turn)| turn.at);
-            if let Some((id, turn)) = due.filter(|_| self.can_work(&shared)) {
+            if let Some((id, turn)) = due
+                && self.can_work(&shared)
+            {
                 *turn = self.take_turn(&shared, id, turn.worker.take()).await;
                 *self.claim.lock() = None;
             }

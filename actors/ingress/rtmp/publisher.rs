@@ -284,7 +284,9 @@ impl Publisher {
     fn tick(&mut self, is_report_due: bool) -> Result<(), Exit> {
         let now = clock::now();
         self.session.client.handle_timeout(now);
-        if let Some((at_ms, since)) = self.latest.filter(|_| is_report_due) {
+        if let Some((at_ms, since)) = self.latest
+            && is_report_due
+        {
             let at_ms = at_ms.wrapping_add((now - since).as_millis() as u32);
             self.tracks.streams.report(at_ms, sender(&mut self.session, &mut self.outbox));
         }
@@ -292,7 +294,10 @@ impl Publisher {
             return Err(Exit::Lost("the room does not answer the offer".into()));
         }
         let transport = self.session.client.transport();
-        let silence = transport.silence(now).filter(|_| transport.is_connected()).unwrap_or(Duration::MAX);
+        let silence = match transport.silence(now) {
+            Some(silence) if transport.is_connected() => silence,
+            _ => Duration::MAX,
+        };
         if silence.min(now - self.began) > SILENCE_MAX {
             Err(Exit::Lost("this node does not reach the media port of the room's host".into()))
         } else {

@@ -66,7 +66,11 @@ impl Source {
     }
 
     fn changes_format(&mut self, media: &Media, index: usize) -> bool {
-        let sound_format = media.body.first().filter(|_| index == 0).map(|first| first >> 4).or(self.sound_format);
+        let sound_format = if index == 0 {
+            media.body.first().map(|first| first >> 4).or(self.sound_format)
+        } else {
+            self.sound_format
+        };
         let is_other_codec = std::mem::replace(&mut self.sound_format, sound_format) != sound_format;
         let is_other_config =
             media.is_config() && self.configs[index].as_ref().is_none_or(|known| known.body != media.body);

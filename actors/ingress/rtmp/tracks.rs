@@ -48,7 +48,7 @@ impl Tracks {
         let before = std::mem::replace(&mut self.shape, source.shape);
         let shape = source.shape;
         let like_source = || shape.needs_transcoding.then(|| VideoEncoding::like_source(source.metadata.frame_rate));
-        let video = self.requested_video.clone().or_else(like_source).filter(|_| shape.has_video);
+        let video = if shape.has_video { self.requested_video.clone().or_else(like_source) } else { None };
         self.video = video.map(|video| video.fitted(source.size()));
         for (index, transcoder) in self.transcoders.iter_mut().enumerate() {
             transcoder.take_if(|_| before.formats[index] != shape.formats[index]);
@@ -63,7 +63,9 @@ impl Tracks {
             request.muted = running.is_muted(request.r#type());
             self.streams.add(&client.publish(Publication { codec, request }).ok_or("the stream has too many tracks")?);
         }
-        if let Some(config) = source.configs[1].as_ref().filter(|_| self.video.is_none()) {
+        if let Some(config) = source.configs[1].as_ref()
+            && self.video.is_none()
+        {
             self.streams.picture(0, 0, &config.body, |_| {}).map_err(|error| error.to_string())?;
         }
         Ok(added.iter().any(Option::is_some))

@@ -86,8 +86,10 @@ impl BigBlueButton {
     /// [`Unavailable`] until this node has read the meetings.
     pub async fn welcome(&self, grants: &VideoGrants) -> Result<Option<Vec<String>>, Unavailable> {
         let Some(meeting) = self.open_meeting(&grants.room).await? else { return Ok(None) };
-        let for_moderators = meeting.settings().moderator_welcome.iter().filter(|_| grants.room_admin);
-        let messages = meeting.settings().welcome.iter().chain(for_moderators).cloned().collect();
+        let mut messages = meeting.settings().welcome.clone();
+        if grants.room_admin {
+            messages.extend_from_slice(&meeting.settings().moderator_welcome);
+        }
         if meeting.used_ms < now_ms() - USE_INTERVAL_MS {
             self.registry.publish(Row::Meeting(Meeting { used_ms: now_ms(), ..meeting }.into())).await;
         }

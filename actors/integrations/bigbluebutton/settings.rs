@@ -111,7 +111,8 @@ pub(super) fn plain_text(html: &str) -> String {
     let mut link = None;
     for part in parts {
         let is_tag = part.starts_with(|first: char| first.is_ascii_alphabetic() || "/!".contains(first));
-        let Some((tag, rest)) = part.split_once('>').filter(|_| is_tag) else {
+        let tagged = if is_tag { part.split_once('>') } else { None };
+        let Some((tag, rest)) = tagged else {
             text.extend(["<", part]);
             continue;
         };

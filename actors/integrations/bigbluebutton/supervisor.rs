@@ -104,7 +104,9 @@ impl BigBlueButton {
             let stage = meeting.stage;
             let age_ms = meeting.ended_ms.map_or(0, |ended_ms| now_ms() - ended_ms);
             let result = supervisor.step(meeting, age_ms).await;
-            if let Some(error) = result.as_ref().err().filter(|_| !has_warned) {
+            if let Some(error) = result.as_ref().err()
+                && !has_warned
+            {
                 tracing::warn!(meeting = id, ?stage, %error, "a step of a meeting failed and will be repeated");
             }
             has_warned = result.is_err();
@@ -275,8 +277,9 @@ impl Supervisor {
         // The next step waits for reports that cannot be read now.
         let reports = self.service.reports(&meeting).await.unwrap_or_default();
         let mut events = self.last_visits(&meeting, &reports);
-        events
-            .extend(meeting.ended_ms.filter(|_| self.is_recorded == Some(true)).map(|at| Event::recording(false, at)));
+        if self.is_recorded == Some(true) {
+            events.extend(meeting.ended_ms.map(|at| Event::recording(false, at)));
+        }
         events.push(Event::ended(&meeting));
         self.service.notify(&meeting, &events, |_| callbacks::ended(&meeting, is_recorded)).await?;
         let used = self.service.hooks(&meeting).into_iter().filter(|hook| !hook.external_id.is_empty());

@@ -168,7 +168,9 @@ fn report(governor: &Governor, sample: &Sample, was_overloaded: bool) {
     for (direction, count) in [("in", receive_drops), ("out", send_drops)].into_iter().filter(|(_, count)| *count > 0) {
         metrics::counter!("starling_media_buffer_drops_total", "direction" => direction).increment(count);
     }
-    if let Some(lacks) = governor.shortage().map(Shortage::name).filter(|_| !was_overloaded) {
+    if let Some(lacks) = governor.shortage().map(Shortage::name)
+        && !was_overloaded
+    {
         metrics::counter!("starling_node_overloads_total", "lacks" => lacks).increment(1);
         tracing::warn!(
             lacks,

@@ -41,7 +41,7 @@ pub(crate) fn page_of_names(mut held: Vec<HeldRoom>, after: Option<&str>) -> Roo
     held.retain(|room| after.is_none_or(|after| room.name.as_str() > after));
     let is_last = held.len() <= PAGE_NAMES_MAX;
     held.truncate(PAGE_NAMES_MAX);
-    let next = held.last().filter(|_| !is_last).map(|last| last.name.clone());
+    let next = if is_last { None } else { held.last().map(|last| last.name.clone()) };
     RoomsPage { rooms: Vec::new(), held, next }
 }
 

@@ -83,10 +83,10 @@ impl RoomLogs {
         let now_ms = clock::calendar().unix_ms;
         let mut rows = Vec::new();
         for (key, log) in logs.iter_mut() {
-            let Some(actor) = context.rooms.get(key).filter(|_| log.is_due(now_ms)).map(|room| room.actor.clone())
-            else {
+            if !log.is_due(now_ms) {
                 continue;
-            };
+            }
+            let Some(actor) = context.rooms.get(key).map(|room| room.actor.clone()) else { continue };
             let Some((room, report)) = ask(&actor, |reply| RoomMessage::ReportSoFar { reply }).await else { continue };
             log.room = room.as_ref().map(Blob::of);
             log.report = report;

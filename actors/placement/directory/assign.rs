@@ -91,7 +91,10 @@ impl Directory {
                 let able =
                     context.cluster.members().filter(|it| it.takes_rooms() && may_know(it, room) && !excluded(&it.id));
                 let full = able.map(|member| &member.id).max_by_key(|id| replica_node.as_ref() == Some(id));
-                full.filter(|_| assignment.replica_at.is_some() || context.is_needed(room)).cloned().ok_or(why)
+                match full {
+                    Some(full) if assignment.replica_at.is_some() || context.is_needed(room) => Ok(full.clone()),
+                    _ => Err(why),
+                }
             })
         } else {
             Err(format!("{} nodes did not take the room", assignment.tried.len()))

@@ -82,7 +82,7 @@ impl Directory {
 
     /// The next check for stale entries.
     pub(super) fn sweep_at(&self) -> Option<Instant> {
-        self.sweep_at.filter(|_| !self.entries.is_empty())
+        if self.entries.is_empty() { None } else { self.sweep_at }
     }
 
     pub(super) fn waiting(&self) -> usize {

@@ -122,7 +122,10 @@ impl Directory {
 
     /// Places the room unless its host is alive. A living host registers within the settle window.
     fn place_orphan(&mut self, context: &mut Context<'_>, room: &str) {
-        let Some(orphan) = self.orphans.get(room).filter(|_| context.is_directory_of(room)) else { return };
+        let Some(orphan) = self.orphans.get(room) else { return };
+        if !context.is_directory_of(room) {
+            return;
+        }
         let entry = self.entries.get(room);
         if let Some(entry) = entry.filter(|entry| self.is_active(context, &entry.host)) {
             if entry.epoch > orphan.epoch {

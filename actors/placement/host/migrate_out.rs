@@ -87,7 +87,10 @@ impl Host {
         // Each attempt has another epoch, and so draws again.
         let mut selector = HostSelector::new(epoch.counter);
         context.send(directory_node, Message::FreezeFailed { room: room.clone(), epoch, why });
-        let Some(hosted) = self.rooms.get(&room).filter(|_| cluster.is_draining()) else { return };
+        let Some(hosted) = self.rooms.get(&room) else { return };
+        if !cluster.is_draining() {
+            return;
+        }
         let region = cluster.own_metadata().map(|metadata| metadata.region.clone()).unwrap_or_default();
         let hints = RoomHints { max_participants: hosted.participants, region };
         if let Ok(to) = selector.choose(&room, &hints, |member| !cluster.runs_subrooms(member), cluster, context.now) {
@@ -118,7 +121,10 @@ impl Host {
     /// The target has every change. The directory node may commit as long as the room stays frozen.
     pub(crate) fn synced(&mut self, context: &mut Context<'_>, room: String, epoch: Epoch) {
         let Some(hand) = self.outgoing.get_mut(&room).filter(|hand| hand.epoch == epoch) else { return };
-        let Some(frozen) = hand.frozen.as_mut().filter(|_| context.now < hand.until) else { return };
+        let Some(frozen) = hand.frozen.as_mut() else { return };
+        if context.now >= hand.until {
+            return;
+        }
         frozen.synced = true;
         let directory_node = epoch.decider.clone();
         context.send(&directory_node, Message::Synced { room, epoch });

@@ -129,7 +129,7 @@ impl Host {
     }
 
     pub(super) fn next_deadline(&self) -> Option<Instant> {
-        let register_at = self.register_at.filter(|_| !self.rooms.is_empty());
+        let register_at = if self.rooms.is_empty() { None } else { self.register_at };
         [register_at, self.outgoing_deadline(), self.prepared_deadline()].into_iter().flatten().min()
     }
 

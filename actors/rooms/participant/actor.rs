@@ -157,10 +157,11 @@ impl Actor for ParticipantActor {
         // The peers close first, because their DTLS alerts may need the relays.
         participant.context.forget_participant(myself.get_id());
         // After a migration the next host uses the same relay, so its worker ends it.
-        let ended = participant.state.relayed_connections().filter(|_| !participant.migration.is_packed());
-        for connection in ended {
-            // An overloaded worker ends the relay when the process ends.
-            let _ = participant.context.send(participant.worker, MediaCommand::EndRelay { connection });
+        if !participant.migration.is_packed() {
+            for connection in participant.state.relayed_connections() {
+                // An overloaded worker ends the relay when the process ends.
+                let _ = participant.context.send(participant.worker, MediaCommand::EndRelay { connection });
+            }
         }
         participant.span.in_scope(|| tracing::info!("participant left"));
         Ok(())

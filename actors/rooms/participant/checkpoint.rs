@@ -92,7 +92,8 @@ impl RunningParticipant {
     /// Begins or ends the session's checkpoints. Without any, the peers may use all indices.
     pub(crate) fn set_checkpoint_term(&mut self, term: Option<u64>, now: Instant) {
         // Other clients get new connections after a host failure, with or without a checkpoint.
-        self.checkpoints.set_term(term.filter(|_| self.state.has_movable_connections()), now);
+        let term = if self.state.has_movable_connections() { term } else { None };
+        self.checkpoints.set_term(term, now);
         if term.is_none() {
             self.send_to_peers(|peer| MediaCommand::ClearReservation { peer });
         }
@@ -111,9 +112,12 @@ impl RunningParticipant {
         if self.migration.is_packed() || self.checkpoints.poll_timeout().is_none_or(|at| at > now) {
             return;
         }
-        let Some(mut session) = self.state.pack(0).filter(|_| self.held_commands.is_none()) else {
-            self.checkpoints.packed(0, now);
-            return;
+        let mut session = match self.state.pack(0) {
+            Some(session) if self.held_commands.is_none() => session,
+            _ => {
+                self.checkpoints.packed(0, now);
+                return;
+            }
         };
         let Some(term) = self.checkpoints.term else { return };
         let serial = self.checkpoints.begin(self.context.numbers.next(), now);

@@ -36,7 +36,10 @@ pub(crate) fn record_section(track: &mut OwnTrack, mid: &str, sdp_cid: &str, cod
         track.info.mid = mid.into();
         set_rids(legacy::layers_mut(&mut track.info), rids);
         let is_negotiated = Codec::parse(&track.info.mime_type).is_some_and(|requested| codecs.contains(&requested));
-        if let Some(first) = codecs.first().filter(|_| !is_negotiated && track.layers.is_empty()) {
+        if let Some(first) = codecs.first()
+            && !is_negotiated
+            && track.layers.is_empty()
+        {
             record_codec(track, *first);
         }
     }

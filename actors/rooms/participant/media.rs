@@ -99,7 +99,7 @@ impl ParticipantState {
     }
 
     fn primary_peer(&self) -> PeerId {
-        let subscriber = self.subscriber.as_ref().filter(|_| self.primary_is_subscriber);
+        let subscriber = if self.primary_is_subscriber { self.subscriber.as_ref() } else { None };
         subscriber.map_or(self.publisher.peer, |subscriber| subscriber.transport.peer)
     }
 

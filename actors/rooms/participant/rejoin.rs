@@ -47,7 +47,7 @@ impl ParticipantState {
 
     /// When the delay ends. It does not end before the client is connected.
     pub(crate) fn deferral_deadline(&self) -> Option<Instant> {
-        self.deferred.as_ref().filter(|_| self.was_connected).map(|deferred| deferred.until)
+        if self.was_connected { self.deferred.as_ref().map(|deferred| deferred.until) } else { None }
     }
 
     /// Starts the delayed subscriptions.

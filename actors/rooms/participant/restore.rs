@@ -97,7 +97,7 @@ impl ParticipantState {
 
     pub(crate) fn sync_deadline(&self) -> Option<Instant> {
         let is_open = matches!(self.websocket, WebSocketState::Open(_));
-        self.client_return.as_ref().filter(|_| is_open).and_then(|client_return| client_return.sync_by)
+        if is_open { self.client_return.as_ref().and_then(|client_return| client_return.sync_by) } else { None }
     }
 
     /// Continues with the sections, tracks and channels that the client has.
@@ -142,7 +142,7 @@ impl ParticipantState {
             Channels::Existing(subscriber)
         });
         self.peers_reopened(ours.is_some(), now);
-        let theirs = sync.offer.as_ref().filter(|_| !is_dual).and_then(|offer| ufrag_of(&offer.sdp));
+        let theirs = if is_dual { None } else { sync.offer.as_ref().and_then(|offer| ufrag_of(&offer.sdp)) };
         self.answer_held_offer(theirs.as_deref(), now);
     }
 
@@ -183,7 +183,9 @@ impl ParticipantState {
             client_return.reopened_at = Some(now);
         }
         let is_due = is_known || self.primary_is_subscriber;
-        if let Some(subscriber) = self.subscriber.as_mut().filter(|_| is_due) {
+        if let Some(subscriber) = self.subscriber.as_mut()
+            && is_due
+        {
             subscriber.offerer.request_offer();
         }
         self.negotiate_soon(now);
@@ -199,7 +201,10 @@ impl ParticipantState {
     /// A restored client whose new peers never connect has to rejoin.
     pub(crate) fn reopened_deadline(&self) -> Option<Instant> {
         let must_connect = self.subscriber.is_none() || self.primary_is_subscriber;
-        let at = self.client_return.as_ref().filter(|_| must_connect)?.reopened_at?;
+        if !must_connect {
+            return None;
+        }
+        let at = self.client_return.as_ref()?.reopened_at?;
         Some(at + JOIN_TIMEOUT)
     }
 

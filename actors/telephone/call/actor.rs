@@ -140,7 +140,9 @@ impl CallActor {
                 yield_now().await;
                 let phone = self.call.play(self.frame_at, &mut self.packet);
                 yield_now().await;
-                if let Some(to) = phone.filter(|_| !is_fenced) {
+                if let Some(to) = phone
+                    && !is_fenced
+                {
                     // A packet that cannot be sent now is of no use later.
                     let _ = self.sockets.phone.send_to(&self.packet, to);
                 }

@@ -242,7 +242,10 @@ impl Seat {
     /// Publishes the frame that is due at this time.
     pub(super) fn send(&mut self, frame: &Frame, due: Instant, packet: &mut Vec<u8>) {
         let is_live = self.record.cid.is_some() && !self.record.is_muted && self.is_connected();
-        let Some(track) = self.session.client.local_tracks().last().filter(|_| is_live) else { return };
+        let Some(track) = self.session.client.local_tracks().last() else { return };
+        if !is_live {
+            return;
+        }
         let timestamp = (due.saturating_duration_since(self.began).as_millis() * 48) as u32;
         self.sequence = self.sequence.wrapping_add(1);
         packet.clear();

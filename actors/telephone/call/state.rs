@@ -196,7 +196,9 @@ impl Call {
     }
 
     fn set_stage(&mut self, stage: CallStage) {
-        if let Some(seat) = self.seat.as_mut().filter(|_| self.summary.stage != stage) {
+        if let Some(seat) = self.seat.as_mut()
+            && self.summary.stage != stage
+        {
             seat.set_attributes([(STATUS.into(), stage.name().into())]);
         }
         self.summary.stage = stage;
@@ -336,10 +338,10 @@ impl Call {
         }
         self.seat.iter_mut().for_each(|seat| seat.send(&heard, due, packet));
         // The room is not played to a phone that nobody has picked up.
-        self.line
-            .as_mut()
-            .filter(|_| self.dialog.may_send_media())?
-            .send(if self.dialog.is_established() { &spoken } else { &[0; FRAME] }, packet)
+        if !self.dialog.may_send_media() {
+            return None;
+        }
+        self.line.as_mut()?.send(if self.dialog.is_established() { &spoken } else { &[0; FRAME] }, packet)
     }
 
     /// Runs the timers, and draws the consequences of all inputs so far.

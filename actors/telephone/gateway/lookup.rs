@@ -44,7 +44,8 @@ impl SrvAnswers {
         let last = self.0.entry(name.into()).or_default();
         let was_stale = std::mem::replace(&mut last.is_stale, result.is_err());
         let error = result.map(|targets| last.targets = targets).err();
-        (last.targets.clone(), error.filter(|_| !was_stale))
+        let error = if was_stale { None } else { error };
+        (last.targets.clone(), error)
     }
 }
 

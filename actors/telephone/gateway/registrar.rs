@@ -100,7 +100,11 @@ impl Gateway {
                 if is_ours() != was_ours || check % DOUBT_CHECKS == 0 && registrar.as_ref().is_some_and(is_doubtful) {
                     break;
                 }
-                registrar.iter().filter(|_| check % KEEP_ALIVE_CHECKS == 0).for_each(|server| self.keep_alive(server));
+                if let Some(server) = &registrar
+                    && check % KEEP_ALIVE_CHECKS == 0
+                {
+                    self.keep_alive(server);
+                }
             }
             if let Some(server) = registrar.take_if(|_| !is_ours()) {
                 registration.start(server, false, clock::now());

@@ -43,7 +43,7 @@ mod tests {
     fn one_number_locks_only_itself_out() {
         let mut pins = WrongPins::default();
         let now = clock::now();
-        assert_eq!((0..100).filter(|_| pins.attempt("a", "1", true, now).is_ok()).count(), 15);
+        assert_eq!((0..100).map(|_| pins.attempt("a", "1", true, now)).filter(Result::is_ok).count(), 15);
         assert!(pins.attempt("a", "1", false, now).unwrap_err().contains("this number"));
         assert_eq!(pins.attempt("a", "2", false, now), Ok(()));
         assert_eq!(pins.attempt("a", "1", false, now + WINDOW), Ok(()));

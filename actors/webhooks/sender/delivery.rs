@@ -117,8 +117,12 @@ impl DeliveryClient {
             if let Some((content_type, body)) = &callback.body {
                 request = request.header(CONTENT_TYPE, content_type).body(body.clone());
             }
-            let bearer = callback.bearer.iter().filter(|_| gets_token(&first, target));
-            Ok(bearer.fold(request.timeout(RESPONSE_TIMEOUT), RequestBuilder::bearer_auth))
+            if let Some(bearer) = &callback.bearer
+                && gets_token(&first, target)
+            {
+                request = request.bearer_auth(bearer);
+            }
+            Ok(request.timeout(RESPONSE_TIMEOUT))
         })
         .await
     }
@@ -157,8 +161,10 @@ pub(super) fn loggable(url: &str) -> String {
 
 /// Target of a redirect that asks for the same request. After 302 and 303, a POST would reach a login page or a result page.
 fn redirect(response: &Response) -> Option<Url> {
-    let location =
-        response.headers().get(LOCATION).filter(|_| matches!(response.status().as_u16(), 301 | 307 | 308))?;
+    let location = response.headers().get(LOCATION)?;
+    if !matches!(response.status().as_u16(), 301 | 307 | 308) {
+        return None;
+    }
     response.url().join(location.to_str().ok()?).ok()
 }
 

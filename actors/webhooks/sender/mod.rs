@@ -184,9 +184,11 @@ impl WebhookSender {
             }
         };
         let callback = Callback::of(&event);
-        let wanted =
-            configured.iter().filter(|_| callback.is_none() && config.filter_params.allows(&event.event)).cloned();
-        let mut receivers: BTreeSet<Receiver> = wanted.chain(receiver::requested(&event, &default_key)).collect();
+        let mut receivers = BTreeSet::new();
+        if callback.is_none() && config.filter_params.allows(&event.event) {
+            receivers.extend(configured.iter().cloned());
+        }
+        receivers.extend(receiver::requested(&event, &default_key));
         receivers.extend(callback.as_ref().map(|it| Receiver { url: it.url.clone(), api_key: String::new() }));
         let urls = receivers.iter().map(|receiver| receiver.url.clone()).collect();
         let trusted_urls = config.urls.iter().chain(&self.preset_urls).cloned().collect();

@@ -115,7 +115,7 @@ impl Queue {
         // Events that this node takes over from a lost one can belong to an earlier room, and those of another part to an earlier stage.
         let rank @ (created_ms, _) = entry.event.rank();
         let is_later = |known: &Entry| known.awaits_other_nodes && known.event.rank() > rank;
-        let place = self.entries.iter().position(is_later).filter(|_| created_ms > 0);
+        let place = if created_ms > 0 { self.entries.iter().position(is_later) } else { None };
         self.bytes += entry.event.body.len();
         self.entries.insert(place.unwrap_or(self.entries.len()), entry);
         let mut dropped = Vec::new();

@@ -125,7 +125,7 @@ impl Cluster {
             let down = MembershipChange::Down { id };
             let known: Vec<Instant> =
                 self.net.log.iter().filter(|entry| entry.2 == down).map(|entry| entry.0).collect();
-            let last = known.last().filter(|_| known.len() == self.net.living().count());
+            let last = if known.len() == self.net.living().count() { known.last() } else { None };
             times.push(*last.ok_or_else(|| format!("only {} nodes know of a death after 10 s", known.len()))? - began);
             self.join()?;
         }

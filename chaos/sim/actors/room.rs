@@ -177,7 +177,7 @@ impl Room {
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
         let graces = self.sessions.values().filter_map(|session| self.grace_end(session));
         let commits = self.sessions.values().filter_map(|session| session.output_commit.poll_timeout());
-        graces.chain(commits).chain(self.core.poll_timeout()).min().filter(|_| !self.is_ended)
+        if self.is_ended { None } else { graces.chain(commits).chain(self.core.poll_timeout()).min() }
     }
 
     /// Handles timeouts.
@@ -193,7 +193,7 @@ impl Room {
     }
 
     fn grace_end(&self, session: &SimulatedSession) -> Option<Instant> {
-        session.lost_at.filter(|_| self.core.is_serving()).map(|at| at + self.kind.grace())
+        if self.core.is_serving() { session.lost_at.map(|at| at + self.kind.grace()) } else { None }
     }
 
     pub(super) fn send_to_room(&mut self, sid: &str, message: FromEndpoint, now: Instant) {
@@ -278,9 +278,11 @@ impl Room {
             SessionOrigin::Joined { websocket, .. } => (websocket, None),
             SessionOrigin::Restored | SessionOrigin::Rebuilt => (0, Some(now)),
         };
-        for caller in self.callers.values_mut().filter(|_| start.origin == SessionOrigin::Rebuilt) {
-            if let Caller::Resume { sid, is_rebuilt, .. } = caller {
-                *is_rebuilt |= *sid == start.info.sid;
+        if start.origin == SessionOrigin::Rebuilt {
+            for caller in self.callers.values_mut() {
+                if let Caller::Resume { sid, is_rebuilt, .. } = caller {
+                    *is_rebuilt |= *sid == start.info.sid;
+                }
             }
         }
         let output_commit = OutputCommit::default();

@@ -32,7 +32,9 @@ impl World {
         } else if let Some(sid) = room_sid(answer) {
             let known = &mut self.applications[application];
             let is_same = known.sid.replace(sid.clone()) == Some(sid);
-            if let Some(at) = known.missing_at.take().filter(|_| is_same) {
+            if let Some(at) = known.missing_at.take()
+                && is_same
+            {
                 self.report_violation(BrokenInvariant::FalseAnswer(format!("{room} was reported missing at {at} ms")));
             }
         }

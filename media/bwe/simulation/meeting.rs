@@ -313,7 +313,7 @@ impl Meeting {
             for number in numbers {
                 self.resend(track, number, 1);
             }
-            if let (true, Some(layer)) = (key, self.tracks[track].current) {
+            if key && let Some(layer) = self.tracks[track].current {
                 self.tracks[track].source.request_key_frame(layer, self.now);
             }
         }
@@ -374,7 +374,10 @@ impl Meeting {
                 track.before = track.current.take();
                 self.pacer.retain(|waiting| waiting.track != track.source.track);
             }
-            if let Some(target) = choice.filter(|_| track.current != choice && self.now >= track.key_requested + 500) {
+            if let Some(target) = choice
+                && track.current != choice
+                && self.now >= track.key_requested + 500
+            {
                 track.key_requested = self.now;
                 track.source.request_key_frame(target, self.now);
             }

@@ -171,7 +171,9 @@ impl Socket {
 
     fn next_messages(&self, mut rest: &[(SocketAddr, Range<usize>)]) -> Vec<Message> {
         let mut messages = Vec::with_capacity(rest.len().min(SEND_BATCH));
-        while let Some((to, first)) = rest.first().filter(|_| messages.len() < SEND_BATCH) {
+        while let Some((to, first)) = rest.first()
+            && messages.len() < SEND_BATCH
+        {
             let continues = |pair: &&[(SocketAddr, Range<usize>)]| {
                 self.has_segmentation
                     && pair[1].0 == *to

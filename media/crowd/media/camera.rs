@@ -75,7 +75,7 @@ impl CameraLayer {
         Self {
             layer,
             index: index as u8,
-            rid: RIDS.get(index).filter(|_| track.ssrcs.len() > 1).map(|rid| rid.as_bytes()[0]),
+            rid: if track.ssrcs.len() > 1 { RIDS.get(index).map(|rid| rid.as_bytes()[0]) } else { None },
             source: Source::new(ssrc, track.mid),
             repair: Source::new(rtx_ssrc, track.mid),
             is_active: true,

@@ -63,15 +63,15 @@ impl MicrophoneTrack {
             (if has_red { RED } else { opus }, time),
             Some((AUDIO_LEVEL, level)),
             |out| {
-                match previous.filter(|_| has_red) {
+                match previous {
                     // RFC 2198 §3: the earlier frame's header has 14 bits for its age and 10 for its length.
-                    Some((before, earlier)) => {
+                    Some((before, earlier)) if has_red => {
                         let header = u32::from(0x80 | opus) << 24 | time.wrapping_sub(before) << 10 | bytes as u32;
                         out.extend_from_slice(&header.to_be_bytes());
                         out.push(opus);
                         frame(out, earlier);
                     }
-                    None => out.extend(has_red.then_some(opus)),
+                    _ => out.extend(has_red.then_some(opus)),
                 }
                 frame(out, stamp);
             },

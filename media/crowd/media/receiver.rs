@@ -159,7 +159,9 @@ impl Receiver {
                 flush(packet);
             }
         }
-        if let Some((ssrc, _)) = self.routes.first().filter(|_| self.feedback_us <= now_us) {
+        if let Some((ssrc, _)) = self.routes.first()
+            && self.feedback_us <= now_us
+        {
             self.feedback_us = now_us + FEEDBACK_INTERVAL_US;
             let media = self.position(*ssrc).map_or(*ssrc, |position| self.streams[position].track.ssrc);
             self.arrivals.write((SENDER_SSRC, media), now_us, packet);
@@ -173,7 +175,8 @@ impl Receiver {
                 flush(packet);
             }
             let videos = self.streams.iter().filter(|stream| stream.track.kind == MediaKind::Video);
-            let ssrcs: Vec<u32> = videos.filter(|_| !self.arrivals.is_used()).map(|stream| stream.track.ssrc).collect();
+            let ssrcs: Vec<u32> =
+                if self.arrivals.is_used() { Vec::new() } else { videos.map(|stream| stream.track.ssrc).collect() };
             if !ssrcs.is_empty() {
                 rtcp::remb(packet, SENDER_SSRC, self.line_bps.unwrap_or(REMB_BPS).into(), &ssrcs);
                 flush(packet);

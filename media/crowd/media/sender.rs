@@ -63,9 +63,8 @@ impl Sender {
         let audio = is_due(&mut self.audio_report_us, AUDIO_REPORT_US);
         let layers =
             self.camera.iter().filter(|layer| video && layer.is_active).map(|layer| (MediaKind::Video, &layer.source));
-        for (kind, source) in
-            layers.chain(self.microphone.iter().filter(|_| audio).map(|track| (MediaKind::Audio, &track.source)))
-        {
+        let microphone = if audio { self.microphone.as_ref() } else { None };
+        for (kind, source) in layers.chain(microphone.map(|track| (MediaKind::Audio, &track.source))) {
             let mut packet = Vec::new();
             source.report(kind, now_us, &mut packet);
             send(&packet);
@@ -96,9 +95,12 @@ impl Sender {
     pub(crate) fn handle_subscribed(&mut self, update: &SubscribedQualityUpdate) {
         let is_simulcast = self.camera.len() > 1;
         let codec = update.subscribed_codecs.iter().find(|codec| codec.codec.to_lowercase().ends_with("vp8"));
-        for quality in codec.iter().filter(|_| is_simulcast).flat_map(|codec| &codec.qualities) {
-            if let Some(layer) = usize::try_from(quality.quality).ok().and_then(|index| self.camera.get_mut(index)) {
-                layer.is_active = quality.enabled;
+        if is_simulcast {
+            for quality in codec.iter().flat_map(|codec| &codec.qualities) {
+                if let Some(layer) = usize::try_from(quality.quality).ok().and_then(|index| self.camera.get_mut(index))
+                {
+                    layer.is_active = quality.enabled;
+                }
             }
         }
     }

@@ -110,8 +110,10 @@ impl Stream {
             Some((highest, number)) => number.checked_sub(highest + 1).filter(|gap| *gap <= GAP_MAX),
             None => None,
         };
-        self.highest =
-            Some(number.filter(|_| gap.is_some()).map_or(sequence::first(header.sequence), |(_, number)| number));
+        self.highest = match number {
+            Some((_, number)) if gap.is_some() => Some(number),
+            _ => Some(sequence::first(header.sequence)),
+        };
         let missed = gap.unwrap_or(0);
         self.expected = self.expected + missed + 1;
         self.missed += missed;
@@ -167,7 +169,9 @@ impl Stream {
             counts.delay.record_us(stamp.delay_us(at_us));
             counts.audio_received += u64::from(!is_frame);
         }
-        if let Some(frames) = counts.frames.get_mut(usize::from(stamp.layer)).filter(|_| is_frame) {
+        if let Some(frames) = counts.frames.get_mut(usize::from(stamp.layer))
+            && is_frame
+        {
             *frames += 1;
             counts.frames_as_wanted += u64::from(usize::from(stamp.layer) >= self.wanted_layer);
         }

@@ -36,7 +36,9 @@ fn simulate(senders: &[Sender], seconds: i64) -> Vec<Vec<(i64, i64)>> {
         let now = step * 20_000;
         for (index, sender) in senders.iter().enumerate() {
             // Every 1.1 s the node sends the recorder each sender's last report, extrapolated to the present.
-            if let Some((timestamp, at, way)) = reported[index].filter(|_| step % 55 == 50) {
+            if let Some((timestamp, at, way)) = reported[index]
+                && step % 55 == 50
+            {
                 let us = participant.report(ntp(now - way + (sender.clock_error)(at)), now);
                 tracks[index].report(timestamp + (now - way - at) * sender.clock_rate / 1_000_000, us, now);
             }

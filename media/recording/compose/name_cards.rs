@@ -152,7 +152,7 @@ fn initials(name: &str) -> String {
     let is_between = |letter: char| letter.is_whitespace() || "._-".contains(letter);
     let letters = name.split(is_between).filter_map(|word| word.chars().find(|letter| letter.is_alphanumeric()));
     let letters: Vec<char> = letters.collect();
-    let last = letters.last().filter(|_| letters.len() > 1);
+    let last = if letters.len() > 1 { letters.last() } else { None };
     let initials: String = letters.first().into_iter().chain(last).flat_map(|letter| letter.to_uppercase()).collect();
     if initials.is_empty() { "?".to_owned() } else { initials }
 }

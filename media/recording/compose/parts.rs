@@ -68,7 +68,10 @@ impl<'a, P: FnMut(Progress<'_>)> PartEncoder<'a, P> {
         };
         let mut tiles = scene.tiles.clone();
         for tile in &mut tiles {
-            let Some(track) = tile.track.filter(|_| !can_decode(tile)) else { continue };
+            let Some(track) = tile.track else { continue };
+            if can_decode(tile) {
+                continue;
+            }
             self.undecodable_tracks.insert(manifest.tracks[track].sid.clone());
             tile.track = None;
         }

@@ -17,7 +17,9 @@ impl Dialog {
     }
 
     pub(super) fn limit_wait(&mut self, now: Instant) {
-        if let Some(at) = self.own_invite().filter(|_| !self.fallbacks.is_empty()) {
+        if let Some(at) = self.own_invite()
+            && !self.fallbacks.is_empty()
+        {
             self.requests[at].deadline = Some(now + FIRST_RESPONSE_WAIT);
         }
     }

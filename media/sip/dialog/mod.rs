@@ -245,8 +245,9 @@ impl Dialog {
     }
 
     fn cancel(&mut self, now: Instant) {
-        if let (Stage::Cancelling { is_sent: false }, true, Some(at)) =
-            (&self.stage, self.is_proceeding, self.own_invite())
+        if matches!(self.stage, Stage::Cancelling { is_sent: false })
+            && self.is_proceeding
+            && let Some(at) = self.own_invite()
         {
             let invite = &mut self.requests[at];
             invite.deadline = Some(now + TIMEOUT);

@@ -142,9 +142,9 @@ impl Dialog {
 
     pub(super) fn handle_failure(&mut self, request: &Transaction, status: Status, now: Instant) {
         match (request.message.method.as_str(), &self.stage) {
-            ("INVITE", Stage::Calling) => match self.fallbacks.pop_front().filter(|_| matches!(status.0, 408 | 503)) {
-                Some(peer) => self.fall_back(peer, request, now),
-                None => self.end(End::Failed(status)),
+            ("INVITE", Stage::Calling) => match self.fallbacks.pop_front() {
+                Some(peer) if matches!(status.0, 408 | 503) => self.fall_back(peer, request, now),
+                _ => self.end(End::Failed(status)),
             },
             ("REFER", _) => self.events.push_back(DialogEvent::Transferred(status)),
             // No BYE follows: another node may have the call by now.

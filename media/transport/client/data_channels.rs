@@ -152,7 +152,10 @@ impl DataChannels {
     }
 
     fn send_queued(&mut self, now: Instant) {
-        let Some((_, association)) = self.association.as_mut().filter(|_| self.is_up) else { return };
+        let Some((_, association)) = self.association.as_mut() else { return };
+        if !self.is_up {
+            return;
+        }
         let Ok(mut stream) = association.stream(CHANNELS[0].0) else { return };
         while let Some(message) = self.queue.pop_front() {
             if stream.write_with_ppi(now, &message, Protocol::Binary).is_err() {
@@ -169,7 +172,9 @@ impl DataChannels {
             let Ok(mut stream) = association.stream(id) else { continue };
             while let Ok(Some(message)) = stream.read_sctp() {
                 let is_data = message.ppi == Protocol::Binary;
-                if let Some(payload) = message.to_payload(MESSAGE_BYTES_MAX).ok().filter(|_| is_data) {
+                if let Some(payload) = message.to_payload(MESSAGE_BYTES_MAX).ok()
+                    && is_data
+                {
                     messages.push(payload.freeze());
                 }
             }

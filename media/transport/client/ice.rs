@@ -198,8 +198,9 @@ impl Ice {
     /// libwebrtc prunes them.
     pub(super) fn handle_timeout(&mut self, now: Instant) {
         let works = self.silence(now).is_some_and(|silence| silence <= RECEIVING_TIMEOUT);
-        let (selected, best) = self.selected.filter(|_| works).unzip();
-        let stable = selected.filter(|_| self.silence(now).is_some_and(|silence| silence < SLOW_CHECK_INTERVAL));
+        let (selected, best) = if works { self.selected.unzip() } else { (None, None) };
+        let stable =
+            if self.silence(now).is_some_and(|silence| silence < SLOW_CHECK_INTERVAL) { selected } else { None };
         let is_useful = |candidate: &&Candidate| {
             Some(candidate.address) == selected || best.is_none_or(|best| candidate.priority > best)
         };

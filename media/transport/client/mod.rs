@@ -222,7 +222,10 @@ impl ClientTransport {
 
     /// Appends an encrypted RTP or RTCP packet to `out`, and returns its destination; `None` without a connection.
     pub fn encrypt(&mut self, packet: &[u8], out: &mut Vec<u8>) -> Option<SocketAddr> {
-        let to = self.ice.selected().filter(|_| self.is_connected())?;
+        let to = self.ice.selected()?;
+        if !self.is_connected() {
+            return None;
+        }
         let media = self.media.as_mut()?;
         if let [_, 192..=223, ..] = packet {
             let mut compound = packet.to_vec();

@@ -26,7 +26,11 @@ impl Ice {
         let latest =
             self.paths.iter().filter(|entry| self.is_current_generation(entry)).max_by_key(|entry| entry.last_received);
         let latest = latest.map(|entry| (entry.last_received, entry.path));
-        if let Some((at, path)) = latest.filter(|_| self.controlling && !self.nominated && self.next_round.is_none()) {
+        if let Some((at, path)) = latest
+            && self.controlling
+            && !self.nominated
+            && self.next_round.is_none()
+        {
             self.nominate_at(at, vec![path]);
         }
     }
@@ -82,8 +86,9 @@ impl Ice {
             // selection.
             self.requests.clear();
         }
-        if let Some(current) =
-            request.select_on_success.filter(|_| !self.controlling && !self.is_premature_tcp(now, path))
+        if let Some(current) = request.select_on_success
+            && !self.controlling
+            && !self.is_premature_tcp(now, path)
         {
             self.select(path, current);
         }

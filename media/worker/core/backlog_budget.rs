@@ -38,7 +38,8 @@ mod tests {
         let mut budget = BacklogBudget::default();
         let now = Instant::now();
         assert!(!budget.spend(PEER_BYTES_MAX + 1, now));
-        assert_eq!((0..500).filter(|_| budget.spend(1 << 20, now)).count(), 32);
+        let granted: usize = (0..500).map(|_| usize::from(budget.spend(1 << 20, now))).sum();
+        assert_eq!(granted, 32);
         assert!(budget.spend(1 << 20, now + PERIOD));
     }
 }

@@ -62,7 +62,8 @@ impl WorkerCore {
             let room = self.peers[index].room;
             self.record_audio_level(now, room, accepted.track, level);
         }
-        let known = self.peers[index].sources.get(accepted.stream).copied().flatten().filter(|_| !accepted.first);
+        let known =
+            if accepted.first { None } else { self.peers[index].sources.get(accepted.stream).copied().flatten() };
         let Some((track, source)) = known.or_else(|| self.add_source(now, index, accepted)) else { return };
         let entry = &mut self.tracks[track];
         if entry.publisher != Some(index) {
@@ -254,8 +255,15 @@ impl WorkerCore {
             let peer = subscriber.peer;
             let subscription = &mut subscriber.subscription;
             let Some(peer_sender) = self.peer_senders[peer].as_mut() else {
-                for (source, sequence) in chunk.iter().filter(|_| subscription.is_sending()) {
-                    self.forwarding.hold(HeldPacket { peer, track: track.key, source: *source, sequence: *sequence });
+                if subscription.is_sending() {
+                    for (source, sequence) in chunk.iter() {
+                        self.forwarding.hold(HeldPacket {
+                            peer,
+                            track: track.key,
+                            source: *source,
+                            sequence: *sequence,
+                        });
+                    }
                 }
                 continue;
             };
@@ -274,7 +282,9 @@ impl WorkerCore {
                 self.counters.packets_forwarded += sent;
                 continue;
             }
-            if let Some(pacer) = self.pacing.pacer(peer).filter(|_| is_video) {
+            if let Some(pacer) = self.pacing.pacer(peer)
+                && is_video
+            {
                 pacer.refill(peer_sender.bwe.pacing_bps(), now);
             }
             for (source, layer, packet) in packets() {
@@ -304,7 +314,10 @@ impl WorkerCore {
         let numbering_id = entry.numbering_id_of(subscriber);
         let source =
             entry.sources.iter().position(|source| source.layer == layer && Some(source.numbering_id) == numbering_id);
-        let Some(source) = source.filter(|_| !entry.muted) else { return };
+        let Some(source) = source else { return };
+        if entry.muted {
+            return;
+        }
         let newest = entry.sources[source].newest;
         if newest.saturating_sub(after) <= MISSED_MAX {
             let track = entry.key;

@@ -246,7 +246,8 @@ mod tests {
         let now = Instant::now();
         let peer = PeerId(1);
         migrated_peers.add(now, peer, Vec::new(), vec![path(1)], None);
-        let taken = (0..HELD_MAX + 10).filter(|_| migrated_peers.receive(now, peer, path(1), b"a")).count();
+        let taken: usize =
+            (0..HELD_MAX + 10).map(|_| usize::from(migrated_peers.receive(now, peer, path(1), b"a"))).sum();
         assert_eq!(taken, HELD_MAX);
         let end = migrated_peers.poll_timeout().unwrap();
         assert!(!migrated_peers.receive(end, peer, path(1), b"late"));

@@ -149,7 +149,9 @@ impl WorkerCore {
         arena: &mut SendArena,
     ) {
         let is_udp = matches!(path, Path::Udp { .. });
-        if let Some(response) = binding_response(datagram, path.remote()).filter(|_| is_udp) {
+        if let Some(response) = binding_response(datagram, path.remote())
+            && is_udp
+        {
             arena.send(path, &response);
             return;
         }

@@ -49,7 +49,8 @@ impl WorkerCore {
 
     /// Leads a new path of a migrated peer to this worker, unless another peer uses it.
     pub(super) fn route_relayed_path(&mut self, now: Instant, path: Path, arena: &SendArena) {
-        if let Some(Addresses { local, .. }) = udp_addresses(path, arena).filter(|_| !self.by_path.contains_key(&path))
+        if let Some(Addresses { local, .. }) = udp_addresses(path, arena)
+            && !self.by_path.contains_key(&path)
         {
             self.routes.claim_path(now, (path, local), Rank::Spare, None);
         }

@@ -180,7 +180,9 @@ impl ReliableQueue {
 
     pub(super) fn take_all(&mut self) -> VecDeque<Bytes> {
         self.bytes = 0;
-        self.period = self.period.filter(|_| self.is_slow);
+        if !self.is_slow {
+            self.period = None;
+        }
         std::mem::take(&mut self.messages)
     }
 }

@@ -98,7 +98,7 @@ impl WorkerCore {
         let peer = &mut self.peers[index];
         let connected = peer.is_connected();
         let mut due = if connected { peer.next_allocation.max(now + TICK) } else { now + UNCONNECTED_INTERVAL };
-        let ingress = peer.ingress.poll_timeout().filter(|_| is_heard);
+        let ingress = if is_heard { peer.ingress.poll_timeout() } else { None };
         for part in [peer.transport.poll_timeout(), ingress].into_iter().flatten() {
             due = due.min(part);
         }
@@ -188,13 +188,15 @@ impl WorkerCore {
     fn open_silent_tracks(&mut self, now: Instant, index: usize, arena: &mut SendArena) {
         let Some(peer_sender) = self.peer_senders.get_mut(index).and_then(Option::as_mut) else { return };
         let peer = &self.peers[index];
-        for reference in peer.subscriptions.iter().filter(|_| !peer.is_recorder) {
-            if let Some(track) =
-                self.tracks.get_mut(reference.track).filter(|track| track.muted || track.sources.is_empty())
-                && let Some(subscriber) = track.subscriber_mut(index, reference.ssrc)
-            {
-                let codec = subscriber.codec.unwrap_or(Codec::Opus);
-                subscriber.subscription.send_opening(now, codec, peer_sender, arena);
+        if !peer.is_recorder {
+            for reference in peer.subscriptions.iter() {
+                if let Some(track) =
+                    self.tracks.get_mut(reference.track).filter(|track| track.muted || track.sources.is_empty())
+                    && let Some(subscriber) = track.subscriber_mut(index, reference.ssrc)
+                {
+                    let codec = subscriber.codec.unwrap_or(Codec::Opus);
+                    subscriber.subscription.send_opening(now, codec, peer_sender, arena);
+                }
             }
         }
     }

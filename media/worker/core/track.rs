@@ -300,7 +300,8 @@ impl Track {
         else {
             return;
         };
-        if let Some(subscriber) = self.subscriber_mut(peer, ssrc).filter(|_| last_numbering_id != numbering_id)
+        if let Some(subscriber) = self.subscriber_mut(peer, ssrc)
+            && last_numbering_id != numbering_id
             && let Some((layer, _)) = subscriber.subscription.newest_source()
         {
             subscriber.subscription.source_restarted(layer);

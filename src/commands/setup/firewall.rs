@@ -19,9 +19,11 @@ pub(crate) fn ports(config: &Config) -> Vec<(PortRange, &'static str)> {
     let udp = [config.rtc.udp_ports(), one(if tls.is_on() { tls.port } else { 0 }), one(config.cluster.port)];
     let udp = udp.into_iter().chain(config.turn_udp_port().map(one));
     let Telephone { port, tls_port, rtp_ports, .. } = config.telephone;
-    let sip = [(one(port), "udp"), (one(port), "tcp"), (one(tls_port), "tcp"), (rtp_ports, "udp")]
-        .into_iter()
-        .filter(|_| port != 0);
+    let sip = if port == 0 {
+        Vec::new()
+    } else {
+        vec![(one(port), "udp"), (one(port), "tcp"), (one(tls_port), "tcp"), (rtp_ports, "udp")]
+    };
     tcp.chain(udp.map(|port| (port, "udp"))).chain(sip).filter(|(port, _)| port.first != 0).collect()
 }
 

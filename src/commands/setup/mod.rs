@@ -90,9 +90,8 @@ fn configure(flags: &SetupFlags, file: &Path, token: Option<JoinToken>) -> Resul
     let shared = token.as_ref().map(|token| token.shared_settings.clone()).unwrap_or_default();
     let environment = environment(&config, flags, token);
     let mut has_changed = true;
-    match existing.filter(|_| !is_new && !flags.force) {
-        None => write(&mut config, &shared, file)?,
-        Some(existing) => {
+    match existing {
+        Some(existing) if !is_new && !flags.force => {
             let different = settings::differences(&existing, &config);
             if !different.is_empty() {
                 let file = file.display();
@@ -109,6 +108,7 @@ fn configure(flags: &SetupFlags, file: &Path, token: Option<JoinToken>) -> Resul
             }
             has_changed = false;
         }
+        _ => write(&mut config, &shared, file)?,
     }
     if let Some(path) = machine::write_environment(&flags.folder, &environment)? {
         println!("{} has the credentials of the storage.", path.display());

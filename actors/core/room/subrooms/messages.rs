@@ -23,7 +23,10 @@ const REPEATED_BYTES_MAX: usize = 2 << 20;
 impl RoomState {
     /// Sends a message of this part's participants or of the server to the other parts.
     pub(crate) fn share_message(&mut self, message: &ReliableMessage, channel: Channel, is_metrics: bool) {
-        let Some(channel) = channel_number(channel).filter(|_| self.is_large()) else { return };
+        let Some(channel) = channel_number(channel) else { return };
+        if !self.is_large() {
+            return;
+        }
         // The message may have listed its sender.
         self.share_member(&message.sender);
         self.pass_on(None, SharedMessage { message: message.clone(), channel, age_ms: None, is_metrics });
@@ -122,7 +125,10 @@ impl RoomState {
         {
             return false;
         }
-        let Some(sender) = self.members.get_mut(&message.sender).filter(|_| message.sequence > 0) else { return true };
+        let Some(sender) = self.members.get_mut(&message.sender) else { return true };
+        if message.sequence == 0 {
+            return true;
+        }
         let is_new = message.sequence > sender.reliable_sequence;
         sender.reliable_sequence = sender.reliable_sequence.max(message.sequence);
         is_new
@@ -130,7 +136,10 @@ impl RoomState {
 
     /// Sends a packet of a data track to the other parts, each of which has its own handle for the track.
     pub(crate) fn share_frame(&mut self, sid: &str, packet: &Bytes) {
-        let Some(member) = self.members.get(sid).filter(|_| self.is_large()) else { return };
+        let Some(member) = self.members.get(sid) else { return };
+        if !self.is_large() {
+            return;
+        }
         let from = member.remote().map(|remote| if self.has_subrooms() { remote.home.clone() } else { ROOT.into() });
         self.share_item(from.as_deref(), &Item::Frame { sid: sid.into(), packet: packet.clone().into() });
     }

@@ -75,7 +75,9 @@ impl RoomState {
     /// Continues as the root or subroom that the room's record describes.
     pub(super) fn restore_parts(&mut self, now: Instant) {
         if let Some(subroom) = self.part.role.subroom_mut() {
-            subroom.awaits_until = subroom.awaits_until.filter(|_| !self.room.is_configured);
+            if self.room.is_configured {
+                subroom.awaits_until = None;
+            }
             self.counted = self.room.parts.counted;
         } else if !self.room.parts.subrooms.is_empty() {
             self.become_root(now);
@@ -104,11 +106,14 @@ impl RoomState {
     }
 
     fn part_message(&mut self, from: MemberId, mut message: SubroomMessage, now: Instant) {
-        let Some(id) = id_of(&message.subroom).filter(|_| message.is_for_root == self.part.decides()) else {
+        let Some(id) = id_of(&message.subroom) else { return };
+        if message.is_for_root != self.part.decides() {
             return;
-        };
+        }
         let id = if message.is_for_root { id.to_owned() } else { ROOT.to_owned() };
-        if let Some(origin) = message.origin.take().filter(|_| message.is_for_root) {
+        if let Some(origin) = message.origin.take()
+            && message.is_for_root
+        {
             self.begin_attachment(&id, &from, &message, origin, now);
         }
         let Some(link) = self.link(&id).filter(|link| link.node == from && link.attachment == message.attachment)
@@ -242,7 +247,10 @@ impl RoomState {
 
     fn update_sources(&mut self) {
         let changes = Some(self.members.track_changes());
-        let Some((me, _)) = self.part.host.as_ref().filter(|_| self.part.sharing.sources_of != changes) else { return };
+        let Some((me, _)) = self.part.host.as_ref() else { return };
+        if self.part.sharing.sources_of == changes {
+            return;
+        }
         self.part.sharing.sources_of = changes;
         let mut sources = BTreeMap::new();
         for publisher in self.members.publishers().filter(|publisher| !self.is_arriving(publisher)) {

@@ -40,7 +40,9 @@ impl RoomState {
         if self.has_subrooms() {
             record.tracks.iter_mut().for_each(|track| track.is_idle = self.room.idle_microphones.contains(&track.sid));
             // Clients receive the quality of publishers only.
-            record.quality = record.quality.filter(|_| has_tracks);
+            if !has_tracks {
+                record.quality = None;
+            }
             if home.is_none() && has_tracks {
                 record.node = self.part.host.as_ref().and_then(|(me, _)| member.media_node(me)).cloned();
             }
@@ -158,7 +160,8 @@ impl RoomState {
         let had_tracks = !member.tracks().is_empty();
         let RemoteRecord { home, node, is_host, may_record, token, .. } = record;
         let token = TokenFacts { may_record, ..token };
-        let node = member.remote().filter(|_| record.is_arriving).and_then(|remote| remote.node.clone()).or(node);
+        let node =
+            if record.is_arriving { member.remote().and_then(|remote| remote.node.clone()).or(node) } else { node };
         if member.remote().is_some_and(|remote| remote.node != node) {
             self.part.sharing.sources_of = None;
         }
@@ -198,7 +201,10 @@ impl RoomState {
         had_tracks: bool,
         now: Instant,
     ) {
-        let Some(member) = self.members.get(sid).filter(|_| self.members.all().next().is_some()) else { return };
+        let Some(member) = self.members.get(sid) else { return };
+        if self.members.all().next().is_none() {
+            return;
+        }
         let is_urgent = had_tracks || member.info.is_publisher;
         if member.is_listed() && (is_changed || !was_listed) {
             let may_send = !was_listed && member.listing != Listing::Viewer;
@@ -206,7 +212,10 @@ impl RoomState {
             let info = member.encoded_info().clone();
             self.broadcast_participant(Update { sid: sid.into(), identity, info }, is_urgent, now);
             if may_send {
-                let sent_at = self.updates.hasten(now).filter(|_| !is_urgent).unwrap_or(now);
+                let sent_at = match self.updates.hasten(now) {
+                    Some(at) if !is_urgent => at,
+                    _ => now,
+                };
                 self.delay_messages(sid, sent_at);
             }
         } else if was_listed && !member.is_listed() {

@@ -17,7 +17,10 @@ impl RoomState {
         let Ok(info) = record.info.read::<lk::ParticipantInfo>() else { return };
         let sid = info.sid.clone();
         let identity = info.identity.clone();
-        let Some(link) = self.link(id).filter(|_| !sid.is_empty() && !identity.is_empty()) else { return };
+        let Some(link) = self.link(id) else { return };
+        if sid.is_empty() || identity.is_empty() {
+            return;
+        }
         let is_attaching = link.named.as_mut().map(|named| named.insert(sid.clone())).is_some();
         record.home = id.into();
         record.node = (!record.tracks.is_empty()).then(|| link.node.clone());

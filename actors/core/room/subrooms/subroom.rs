@@ -21,8 +21,8 @@ const LOCATE_BACKOFF: Backoff = Backoff::from_millis(15, 1_000);
 
 impl RoomState {
     pub(super) fn root_located(&mut self, host: Option<MemberId>, now: Instant) {
-        let Some(((_, epoch), node)) = self.part.host.clone().zip(host).filter(|_| !self.closed && !self.retired)
-        else {
+        let host = if self.closed || self.retired { None } else { host };
+        let Some(((_, epoch), node)) = self.part.host.clone().zip(host) else {
             return self.detach_from_root(false, now);
         };
         for sid in self.members.sids() {
@@ -48,16 +48,18 @@ impl RoomState {
     pub(super) fn detach_from_root(&mut self, suspects_node: bool, now: Instant) {
         let Some(subroom) = self.part.role.subroom_mut() else { return };
         let pause = LOCATE_BACKOFF.pause(subroom.failures);
-        let failed_host = subroom.link.take().map(|link| link.node).filter(|_| suspects_node);
+        let link = subroom.link.take();
+        let failed_host = if suspects_node { link.map(|link| link.node) } else { None };
         subroom.locate = Some((now + pause, failed_host));
         subroom.failures = subroom.failures.saturating_add(1);
     }
 
     /// Handles a message from outside the attachment, with which a root may announce its new host.
     pub(super) fn root_has_moved(&mut self, from: &MemberId, message: &SubroomMessage, now: Instant) {
-        let Some(subroom) = self.part.role.subroom_mut().filter(|_| message.attachment == ANY_ATTACHMENT) else {
+        let Some(subroom) = self.part.role.subroom_mut() else { return };
+        if message.attachment != ANY_ATTACHMENT {
             return;
-        };
+        }
         if subroom.link.as_ref().map_or(subroom.locate.is_some(), |link| link.node != *from) {
             subroom.failures = 0;
             self.detach_from_root(false, now);
@@ -83,7 +85,9 @@ impl RoomState {
         if let Some(link) = subroom.link.as_mut().filter(|link| link.has_items()) {
             link.flush(&mut self.effects);
         }
-        if let Some((_, failed_host)) = subroom.locate.take_if(|(at, _)| *at <= now).filter(|_| !self.closed) {
+        if let Some((_, failed_host)) = subroom.locate.take_if(|(at, _)| *at <= now)
+            && !self.closed
+        {
             self.effects.push_back(RoomEffect::LocateRoot { failed_host, create: self.members.counts().sessions > 0 });
         }
     }
@@ -130,7 +134,10 @@ impl RoomState {
     fn mirror_room(&mut self, room: &SharedRoom) {
         let without_numbers = |info: lk::Room| lk::Room { num_participants: 0, num_publishers: 0, ..info };
         let before = without_numbers(self.info());
-        let Some(info) = room.info.read::<lk::Room>().ok().filter(|_| self.take_over_room(room)) else { return };
+        let Some(info) = room.info.read::<lk::Room>().ok() else { return };
+        if !self.take_over_room(room) {
+            return;
+        }
         self.counted = (info.num_participants as usize, info.num_publishers as usize, info.active_recording);
         self.room.parts.counted = self.counted;
         // A replica that is found later must not replace the root's metadata.

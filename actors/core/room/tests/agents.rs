@@ -336,5 +336,6 @@ fn room_refuses_too_many_dispatches() {
             .with_agents(room.now, |it, cx| it.create_dispatch(lk::CreateAgentDispatchRequest::default(), cx))
             .is_some()
     };
-    assert_eq!((0..100).filter(|_| create()).count(), 64);
+    let created: usize = (0..100).map(|_| usize::from(create())).sum();
+    assert_eq!(created, 64);
 }

@@ -196,7 +196,7 @@ impl Agents {
             _ => {
                 // A worker that reports on its jobs also claims them when it returns. If it does not, it has crashed, and its
                 // agent has left for that reason. Any other worker may have returned unnoticed.
-                let lost = self.lost.get(&job.id).copied().filter(|_| self.reported.contains(&job.id));
+                let lost = if self.reported.contains(&job.id) { self.lost.get(&job.id).copied() } else { None };
                 terminate_job(&job, cx);
                 self.end_job(&job.id, JobStatus::JsSuccess, String::new(), cx);
                 self.lost.extend(lost.map(|at| (job.id.clone(), at)));

@@ -55,7 +55,7 @@ async fn permanently_full_window_ends_the_session_on_both_sides() {
         let alice_sid = sid(&alice);
         cluster.set_full(from, to, true);
         let flood = 0..=starling_rooms::SESSION_REQUESTS_MAX;
-        let busy = flood.filter(|_| alice.requests.send(request(Request::Ping(1))).is_err()).count();
+        let busy = flood.map(|_| alice.requests.send(request(Request::Ping(1)))).filter(Result::is_err).count();
         assert!(busy > 0, "requests that wait are bounded");
         tokio::time::sleep(Duration::from_secs(5)).await;
         cluster.set_full(from, to, false);

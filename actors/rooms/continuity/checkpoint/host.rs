@@ -199,7 +199,10 @@ impl RunningRoom {
     fn send_checkpoint(&self, term: u64, serial: u64, mut checkpoint: SessionCheckpoint) {
         let sid = checkpoint.session.sid.clone();
         let standing = self.connections.fencing.active().filter(|standing| standing.number == term);
-        let Some(term) = standing.filter(|_| self.participants.contains_key(&sid)) else { return };
+        let Some(term) = standing else { return };
+        if !self.participants.contains_key(&sid) {
+            return;
+        }
         let room = self.name();
         let standby = term.standby.clone();
         checkpoint.session.open_channels = self.core.room().open_channels(&sid);

@@ -81,7 +81,7 @@ impl SessionMigration {
     pub(crate) fn poll_timeout(&self) -> Option<Instant> {
         let paused = self.paused.as_ref().map(|paused| paused.until);
         let detached = self.detached.map(|(_, until)| until);
-        paused.into_iter().chain(detached).min().filter(|_| self.packed_websocket.is_none())
+        if self.packed_websocket.is_none() { paused.into_iter().chain(detached).min() } else { None }
     }
 
     /// Whether this WebSocket is detached. The next one repeats the requests that arrive late from it.
@@ -329,7 +329,10 @@ impl RunningParticipant {
         now: Instant,
     ) -> bool {
         let is_meant = self.websocket.is_none() && ticket != 0 && self.migration.ticket == ticket && !self.state.ended;
-        let Some(outputs) = self.migration.pending_outputs.take().filter(|_| is_meant) else { return false };
+        let Some(outputs) = self.migration.pending_outputs.take() else { return false };
+        if !is_meant {
+            return false;
+        }
         self.migration.ticket = 0;
         self.migration.handled_requests = 0;
         self.migration.detached = None;

@@ -19,7 +19,11 @@ impl Call {
     pub(super) fn check_limits(&mut self, now: Instant) {
         let age =
             Duration::from_millis(u64::try_from(self.calendar.unix_ms(now) - self.summary.started_ms).unwrap_or(0));
-        let silence = self.line.as_ref().filter(|_| self.dialog.is_established()).map_or(Duration::ZERO, Line::silence);
+        let silence = if self.dialog.is_established() {
+            self.line.as_ref().map_or(Duration::ZERO, Line::silence)
+        } else {
+            Duration::ZERO
+        };
         let is_held = self.dialog.agreement().is_some_and(|agreement| agreement.is_held);
         let (reason, for_room, code) = if self.farewell.is_some()
             && !(self.mixer.is_playing() && self.summary.was_answered)

@@ -90,7 +90,9 @@ impl WorkerCore {
             let is_resumed = other.resumed.remove(&key);
             if let Some(mut interest) = interest(&mut other.our_interests, (to, is_resumed), key, track) {
                 if let WorkerMessage::Interest { resume, .. } = &mut interest {
-                    resume.extend(cascade.trunks.resume_points(key).iter().filter(|_| is_resumed));
+                    if is_resumed {
+                        resume.extend(cascade.trunks.resume_points(key).iter());
+                    }
                 }
                 return Some(interest);
             }

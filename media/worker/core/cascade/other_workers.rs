@@ -117,7 +117,7 @@ impl Cascade {
 
     /// Returns the home worker of a room, if it is another one.
     pub(in super::super) fn home_worker_of(&self, room: RoomKey) -> Option<usize> {
-        self.home_workers.get(&room).copied().filter(|_| !self.other_workers.is_empty())
+        if self.other_workers.is_empty() { None } else { self.home_workers.get(&room).copied() }
     }
 
     pub(in super::super) fn set_home(&mut self, room: RoomKey, worker: usize) {

@@ -116,7 +116,9 @@ impl WorkerCore {
         demand: Option<(u8, Kind)>,
         resume: &[ResumePoint],
     ) {
-        if let Some((_, kind)) = demand.filter(|_| self.cascade.trunk_of(key).is_some()) {
+        if let Some((_, kind)) = demand
+            && self.cascade.trunk_of(key).is_some()
+        {
             // A track of another node needs no subscriber at the worker that receives it.
             self.track_index(key, kind);
         }

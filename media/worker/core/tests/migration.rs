@@ -356,7 +356,8 @@ fn no_nonce_is_reused_with_random_sections_and_migrations() {
                 }
                 3 => {
                     // Any mixture of new sections and earlier ones, also with other tracks.
-                    let mut table: Vec<_> = used.iter().filter(|_| world.random.random_bool(0.4)).cloned().collect();
+                    let mut table = used.clone();
+                    table.retain(|_| world.random.random_bool(0.4));
                     table.dedup_by_key(|section| section.ssrc);
                     for (place, section) in table.iter_mut().enumerate() {
                         section.mid = format!("s{place}");

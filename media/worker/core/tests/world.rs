@@ -394,7 +394,9 @@ impl World {
                 }
             };
             let to = usize::from(address.port());
-            if let Some(pipe) = self.trunk_pipes.get_mut(&(node, to)).filter(|_| address == address_of(to)) {
+            if let Some(pipe) = self.trunk_pipes.get_mut(&(node, to))
+                && address == address_of(to)
+            {
                 let to = self.misdelivered.filter(|(of, _)| *of == to).map_or(to, |(_, other)| other);
                 for at in pipe.carry(self.now, datagram.len(), &mut self.random) {
                     self.order += 1;

@@ -108,7 +108,7 @@ impl RecordingBody {
                 RecordingWork::Composes { percent, left_s } => {
                     body.composers.push(node.clone());
                     // A live stream has no progress.
-                    body.composed_percent = Some(percent).filter(|_| body.status == "ending");
+                    body.composed_percent = (body.status == "ending").then_some(percent);
                     body.left_s = left_s;
                 }
             }

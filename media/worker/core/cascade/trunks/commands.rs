@@ -83,7 +83,7 @@ impl WorkerCore {
             Path::Tcp { .. } => false,
             Path::Udp { socket, remote } if usize::from(to.worker) != self.cascade.worker => {
                 let is_known = may_hand_over && self.cascade.trunks.table.open.contains(&to.trunk);
-                let local = arena.sockets.local_of(socket).filter(|_| is_known);
+                let local = if is_known { arena.sockets.local_of(socket) } else { None };
                 let is_handed = local.is_some_and(|local| {
                     self.routes.hand_over(to.worker.into(), Addresses { local, remote }, datagram)
                 });

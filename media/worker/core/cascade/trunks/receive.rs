@@ -129,7 +129,11 @@ impl WorkerCore {
             return None;
         }
         incoming.link.packets += 1;
-        if let Some(requested) = requested.filter(|_| packet.info.key_frame && packet.info.frame_start && !is_late) {
+        if let Some(requested) = requested
+            && packet.info.key_frame
+            && packet.info.frame_start
+            && !is_late
+        {
             requested.key_frames &= !(1 << header.layer);
         }
         if is_new {
@@ -189,9 +193,10 @@ impl WorkerCore {
             ..TrunkTraffic::default()
         };
         for (key, requested) in &incoming.requested {
-            let layers =
-                requested.layers().filter(|_| requested.state_at.is_some_and(|at| now < at + CROSSING_AGE_MAX));
-            if let Some((layers, track)) = layers.zip(self.track_by_key.get(key)) {
+            if let Some(layers) = requested.layers()
+                && requested.state_at.is_some_and(|at| now < at + CROSSING_AGE_MAX)
+                && let Some(track) = self.track_by_key.get(key)
+            {
                 let is_withheld = |source: &Source| source.rate.supply == Supply::Withheld;
                 self.tracks[*track].count_layers(now, layers, is_withheld, &mut traffic);
             }

@@ -13,7 +13,8 @@ impl WorkerCore {
         let trunk = self.cascade.trunks.trunk_of(key, self.cascade.worker);
         let wanted = self.cascade.others().find_map(|(_, other)| other.their_interests.get(&key).copied());
         let hidden = self.cascade.trunks.hidden.get(&key).copied();
-        let kind = hidden.map(|hidden| self.tracks[hidden].kind).or(wanted.filter(|_| trunk.is_some()).map(|it| it.1));
+        let wanted_kind = if trunk.is_some() { wanted.map(|it| it.1) } else { None };
+        let kind = hidden.map(|hidden| self.tracks[hidden].kind).or(wanted_kind);
         let known = self.track_by_key.get(&key).copied();
         let Some(track) = known.or_else(|| Some(self.track_index(key, kind?))) else { return };
         let is_routed = self.cascade.trunks.is_routed(key);
@@ -27,7 +28,9 @@ impl WorkerCore {
         if let Some(trunk) = trunk {
             self.cascade.trunks.update_request(trunk, key);
             self.become_origin(track);
-        } else if let Some(hidden) = hidden.filter(|_| !is_routed) {
+        } else if let Some(hidden) = hidden
+            && !is_routed
+        {
             self.reveal_publisher(now, hidden, track);
         }
         self.remove_track_if_unused(track);

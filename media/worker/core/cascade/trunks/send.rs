@@ -64,7 +64,9 @@ impl WorkerCore {
             let Some(outgoing) = trunks.outgoing.get_mut(&subscriber.trunk) else { continue };
             for (source, sequence) in packets {
                 let source = &entry.sources[usize::from(*source)];
-                if let Some(packet) = source.history.get(*sequence).filter(|_| subscriber.needs(source.layer)) {
+                if let Some(packet) = source.history.get(*sequence)
+                    && subscriber.needs(source.layer)
+                {
                     // An idle trunk has slow timers.
                     trunks.is_urgent |= !outgoing.link.is_active(now);
                     outgoing.link.packets += 1;
@@ -166,12 +168,14 @@ impl WorkerCore {
         let mut subscribers = Vec::new();
         let mut resume = Vec::new();
         let mut kind = None;
-        for (trunk, outgoing) in trunks.outgoing.iter_mut().filter(|_| !is_routed) {
-            let Some(served) = outgoing.served.get_mut(&key) else { continue };
-            let subscriber = SubscriberTrunk { trunk: *trunk, layers: served.carried() };
-            resume.extend(served.resume.drain(..).map(|point| (subscriber, point)));
-            subscribers.push(subscriber);
-            kind = Some(served.kind);
+        if !is_routed {
+            for (trunk, outgoing) in trunks.outgoing.iter_mut() {
+                let Some(served) = outgoing.served.get_mut(&key) else { continue };
+                let subscriber = SubscriberTrunk { trunk: *trunk, layers: served.carried() };
+                resume.extend(served.resume.drain(..).map(|point| (subscriber, point)));
+                subscribers.push(subscriber);
+                kind = Some(served.kind);
+            }
         }
         let known = self.track_by_key.get(&key).copied();
         let Some(track) = known.or_else(|| Some(self.track_index(key, kind?))) else { return };
