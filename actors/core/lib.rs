@@ -38,7 +38,9 @@ pub use calls::wire::{Attempt, CallRefusal, HostReply, RoomAnswer, RoomCall};
 pub use client::{Join, WHIP_CLIENT, WebSocket, supports_migration};
 pub use client_codecs::{DisabledCodecs, replace_disabled_codecs};
 pub use config::{IceServer, Limits, NodeIdentity, RoomRules, RoomsConfig, TRACK_CHOICES_MAX, TokenSigner};
-pub use continuity::checkpoint_store::{CheckpointRefusal, CheckpointStore, Claimed, SILENT_HOST_CHECKPOINTS_KEPT};
+pub use continuity::checkpoint_store::{
+    CheckpointRefusal, CheckpointStore, Claimed, NewCheckpoint, SILENT_HOST_CHECKPOINTS_KEPT,
+};
 pub use continuity::document::{DOCUMENT_SESSIONS_MAX, Document, ParticipantRecord, TrackRecord};
 pub use continuity::early_messages::EarlyMessages;
 pub use continuity::fencing::{Fencing, FencingEffect, FencingTerm, RevokeOutcome};

@@ -51,7 +51,7 @@ impl Ingress {
     ) -> Result<Answer, IngressError> {
         let media = sent_media(offer)?;
         let mut running = self.admit(key, lk::IngressInput::WhipInput).await?;
-        match self.publish(running.claims(), &running.info, (offer, &media), remote).await {
+        match self.publish(running.claims(), &running.info, offer, &media, remote).await {
             Ok((signalling, sdp)) => {
                 running.state.room_id = signalling.room_sid();
                 let (answer, resource) = self.open_resource(&signalling, sdp);
@@ -76,7 +76,7 @@ impl Ingress {
         remote: SocketAddr,
     ) -> Result<Answer, IngressError> {
         let (mut signalling, sdp) =
-            self.publish(claims, &lk::IngressInfo::default(), (offer, &sent_media(offer)?), remote).await?;
+            self.publish(claims, &lk::IngressInfo::default(), offer, &sent_media(offer)?, remote).await?;
         let (answer, mut resource) = self.open_resource(&signalling, sdp);
         tokio::spawn(async move {
             tokio::select! {
@@ -92,7 +92,8 @@ impl Ingress {
         self: &Arc<Self>,
         claims: Claims,
         info: &lk::IngressInfo,
-        (offer, media): (&str, &[OfferedMedia]),
+        offer: &str,
+        media: &[OfferedMedia],
         remote: SocketAddr,
     ) -> Result<(Signalling, String), IngressError> {
         let mut signalling = Signalling::join_for_peer(self, claims, remote).await?;

@@ -32,7 +32,8 @@ impl Meeting {
     /// [`MeetingError`]
     pub fn perform_captions(
         &mut self,
-        (caller, sid): (&Caller, Option<&str>),
+        caller: &Caller,
+        sid: Option<&str>,
         method: &str,
         body: &[u8],
         now_ms: i64,

@@ -120,7 +120,8 @@ impl Documents {
     pub(crate) fn perform(
         &mut self,
         records: &mut Records,
-        (caller, locks): (&Caller, Locks),
+        caller: &Caller,
+        locks: Locks,
         method: &str,
         body: &[u8],
         now_ms: i64,

@@ -233,8 +233,7 @@ impl Meeting {
             "questions" => self.questions.handle(&mut self.records, caller, method, body, now_ms),
             "documents" => {
                 let locks = self.locks_of(caller);
-                let (reply, change) =
-                    self.documents.perform(&mut self.records, (caller, locks), method, body, now_ms)?;
+                let (reply, change) = self.documents.perform(&mut self.records, caller, locks, method, body, now_ms)?;
                 change.iter().for_each(|change| self.send(Vec::new(), documents::EVENT, change));
                 Ok(reply)
             }

@@ -101,7 +101,8 @@ impl Meeting {
         &self,
         kind: &MessageKind,
         author: &str,
-        (locks, is_viewer): (Locks, bool),
+        locks: Locks,
+        is_viewer: bool,
         is_private: impl FnOnce() -> bool,
     ) -> bool {
         match kind {

@@ -132,7 +132,7 @@ impl Rooms {
         if let (RoomCall::Create { epoch, .. }, Some(current)) = (&mut call, &attempt.epoch) {
             epoch.clone_from(current);
         }
-        relay::send_attempt(&self.relay, host, (room, call), attempt).await.map_err(CallFailure::Unreadable)
+        relay::send_attempt(&self.relay, host, room, call, attempt).await.map_err(CallFailure::Unreadable)
     }
 
     /// Performs a call for a room of this node. Like a join, it waits while the room starts or is frozen.

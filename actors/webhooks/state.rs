@@ -116,10 +116,12 @@ impl Outbox {
     /// The sender has queued an event for these URLs.
     pub(crate) fn add(
         &mut self,
-        (room, room_name): (RoomKey, String),
+        room: RoomKey,
+        room_name: String,
         event: PendingWebhook,
         urls: BTreeSet<String>,
-        (now, now_ms): (Instant, i64),
+        now: Instant,
+        now_ms: i64,
     ) {
         let id = event.id.clone();
         if urls.is_empty() {

@@ -40,7 +40,7 @@ impl Cluster {
     fn add(&mut self, node: usize, events: impl IntoIterator<Item = PendingWebhook>) {
         for event in events {
             let urls = ["x", "y"].into_iter().map(String::from).filter(|url| !event.delivered.contains(url)).collect();
-            self.nodes[node].add((ROOM, "room".into()), event, urls, (self.now, 0));
+            self.nodes[node].add(ROOM, "room".into(), event, urls, self.now, 0);
         }
     }
 

@@ -111,7 +111,7 @@ pub(crate) fn run(arguments: &ListenersArguments) -> Result<(), Box<dyn Error>> 
         let mut first_ms = None;
         for &(room_size, sizes) in &layouts {
             let layout = if room_size == ONE_ROOM { String::new() } else { format!(" in rooms of {room_size}") };
-            let result = measure(arguments, (binary, server == "LiveKit"), room_size, sizes, |measurement| {
+            let result = measure(arguments, binary, server == "LiveKit", room_size, sizes, |measurement| {
                 let row = row(server, &layout, measurement, *first_ms.get_or_insert(measurement.join_ms));
                 eprint!("{row}");
                 table.push_str(&row);
@@ -143,7 +143,8 @@ fn row(server: &str, layout: &str, measurement: Measurement, first_ms: f64) -> S
 /// Starts a server, and reports a measurement at each size.
 fn measure(
     arguments: &ListenersArguments,
-    (binary, is_livekit): (&Path, bool),
+    binary: &Path,
+    is_livekit: bool,
     room_size: usize,
     sizes: &[usize],
     mut report: impl FnMut(Measurement),

@@ -106,12 +106,12 @@ fn stream(folder: &Path, loops: u64) -> Result<(usize, Vec<u64>), Box<dyn Error>
     let mut sequence = 0;
     for step in 0..(loops * CLIP_S * 50) as usize {
         std::thread::sleep((start + Duration::from_millis(20) * step as u32).saturating_duration_since(Instant::now()));
-        records.extend(packets(CAMERAS, (step, step * 960, false), &[sounds[step % sounds.len()]]));
+        records.extend(packets(CAMERAS, step, step * 960, false, &[sounds[step % sounds.len()]]));
         if picture * 5 <= step * 3 {
             let parts = pictures[picture % pictures.len()].chunks(1_200);
             for (index, part) in parts.clone().enumerate() {
-                let header = (sequence, picture * 3_000, index + 1 == parts.len());
-                records.extend(packets(0, header, &[&[u8::from(index == 0) << 4], part]));
+                let is_last = index + 1 == parts.len();
+                records.extend(packets(0, sequence, picture * 3_000, is_last, &[&[u8::from(index == 0) << 4], part]));
                 sequence += 1;
             }
             picture += 1;
@@ -150,7 +150,7 @@ fn room() -> Vec<Record> {
 }
 
 /// The same packet of each person.
-fn packets(first_track: u16, (sequence, timestamp, marker): (usize, usize, bool), payload: &[&[u8]]) -> Vec<Record> {
+fn packets(first_track: u16, sequence: usize, timestamp: usize, marker: bool, payload: &[&[u8]]) -> Vec<Record> {
     let sequence = (sequence as u16).to_be_bytes();
     let timestamp = (timestamp as u32).to_be_bytes();
     let packet = [&[0x80, u8::from(marker) << 7][..], &sequence, &timestamp, &[0; 4], &payload.concat()].concat();

@@ -1,6 +1,6 @@
 //! The start of a simulated room: from the latest replica that is found, or empty.
 
-use crate::actors::{Replica, Room};
+use crate::actors::{Replica, Room, RoomOrigin};
 use crate::event::Event;
 use crate::node::{Node, RoomActor, Starting};
 use crate::payload::Payload;
@@ -174,7 +174,7 @@ impl World {
             }
             replica
         });
-        let mut core = Room::start(&self.kind, &me, room, epoch, (found, is_rescued), seed, now);
+        let mut core = Room::start(&self.kind, &me, room, epoch, RoomOrigin { replica: found, is_rescued }, seed, now);
         core.withholds_answers = self.plan.bug == Some(crate::bug::Bug::NeverAnswers);
         core.keeps_sources = self.plan.bug == Some(crate::bug::Bug::KeepsSources);
         if !is_restored {

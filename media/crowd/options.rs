@@ -60,7 +60,7 @@ impl Equipment {
             disable_red: !self.microphone.is_some_and(|microphone| microphone.has_red),
             ..Default::default()
         };
-        let simulcast = if self.camera.len() > 1 { &self.camera[..] } else { &[] };
+        let simulcast = if self.camera.len() > 1 { self.camera } else { &[] };
         let layers = simulcast.iter().zip(RIDS).zip(0..).map(|((layer, rid), index)| proto::VideoLayer {
             quality: index,
             width: layer.width.into(),

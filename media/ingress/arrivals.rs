@@ -98,7 +98,8 @@ impl Arrivals {
         }
         let written = rtcp::transport_feedback(
             out,
-            (sender, self.media_ssrc),
+            sender,
+            self.media_ssrc,
             sequence::low(from),
             self.feedback_count,
             statuses.get(..count).unwrap_or_default(),

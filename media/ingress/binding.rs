@@ -82,7 +82,7 @@ impl Ingress {
             self.counters.streams_refused += 1;
             return None;
         }
-        let stream = Stream::new(at_us, ssrc, section, (table.track, layer), table.mid.clone(), table.kind);
+        let stream = Stream::new(at_us, ssrc, section, table.track, layer, table.mid.clone(), table.kind);
         if index == self.streams.len() {
             self.streams.push(None);
         }

@@ -100,8 +100,9 @@ impl Ingress {
                 return;
             }
             self.due.clear();
-            let newest = (stream.kind, stream.window.highest());
-            let result = stream.missing.take_due(at_us, self.rtt_us, newest, room.min(240), &mut self.due);
+            let highest = stream.window.highest();
+            let result =
+                stream.missing.take_due(at_us, self.rtt_us, stream.kind, highest, room.min(240), &mut self.due);
             stream.reception.nacked += result.requested as u64;
             self.counters.packets_requested += result.requested as u64;
             stream.is_broken |= result.lost > 0 && stream.kind == Kind::Video;

@@ -93,7 +93,8 @@ impl Missing {
         &mut self,
         at_us: i64,
         rtt_us: Option<i64>,
-        (kind, highest): (Kind, u64),
+        kind: Kind,
+        highest: u64,
         limit: usize,
         out: &mut Vec<u16>,
     ) -> NackRound {
@@ -131,7 +132,7 @@ mod tests {
 
     fn due(missing: &mut Missing, at_us: i64, highest: u64) -> (Vec<u16>, usize) {
         let mut out = Vec::new();
-        let result = missing.take_due(at_us, Some(40_000), (Kind::Video, highest), 1000, &mut out);
+        let result = missing.take_due(at_us, Some(40_000), Kind::Video, highest, 1000, &mut out);
         assert_eq!(result.requested, out.len());
         (out, result.lost)
     }
@@ -153,7 +154,7 @@ mod tests {
         let mut times_ms = Vec::new();
         missing.add(0, 100..101);
         for at_ms in 0..until_ms {
-            let round = missing.take_due(at_ms * 1_000, Some(1_000), (kind, 101), 10, &mut Vec::new());
+            let round = missing.take_due(at_ms * 1_000, Some(1_000), kind, 101, 10, &mut Vec::new());
             times_ms.extend((round.requested > 0).then_some(at_ms));
         }
         (times_ms, missing.len())

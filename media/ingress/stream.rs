@@ -16,6 +16,15 @@ use std::ops::Range;
 /// Weight of a new round-trip time sample: 1/4, as a shift.
 const RTT_SHIFT: u32 = 2;
 
+/// A packet's place in its stream.
+#[derive(Clone, Copy)]
+struct Place {
+    /// Extended sequence number.
+    sequence: u64,
+    /// Whether no packet with a higher number has arrived.
+    newest: bool,
+}
+
 /// The header extensions of one packet that ingress reads or forwards.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Extensions<'a> {
@@ -135,7 +144,8 @@ impl Stream {
         at_us: i64,
         ssrc: u32,
         section: usize,
-        (track, layer): (TrackKey, u8),
+        track: TrackKey,
+        layer: u8,
         mid: String,
         kind: Kind,
     ) -> Self {
@@ -247,7 +257,7 @@ impl Stream {
         if newest && !media.recovered {
             self.reception.update_jitter(at_us, header.timestamp, media.codec.clock_rate());
         }
-        accepted.info = match self.info(header, bytes, (sequence, newest), media.codec, extensions, counters) {
+        accepted.info = match self.info(header, bytes, Place { sequence, newest }, media.codec, extensions, counters) {
             Ok(info) => info,
             Err(_) => {
                 counters.malformed += 1;
@@ -269,11 +279,12 @@ impl Stream {
         &mut self,
         header: &RtpHeader,
         bytes: &[u8],
-        (sequence, newest): (u64, bool),
+        place: Place,
         codec: Codec,
         extensions: &Extensions<'_>,
         counters: &mut IngressCounters,
     ) -> Result<PayloadInfo, PayloadError> {
+        let Place { sequence, newest } = place;
         let mut info = payload::info(codec, bytes)?;
         if codec.kind() == Kind::Audio {
             return Ok(info);

@@ -108,7 +108,7 @@ impl ChunkReader {
 }
 
 /// Appends a message at time 0 in chunks of the default size.
-pub(crate) fn write(out: &mut Vec<u8>, (chunk_stream, kind, stream): (u8, u8, u32), body: &[u8]) {
+pub(crate) fn write(out: &mut Vec<u8>, chunk_stream: u8, kind: u8, stream: u32, body: &[u8]) {
     out.extend([chunk_stream, 0, 0, 0]);
     out.extend(&(body.len() as u32).to_be_bytes()[1..]);
     out.push(kind);

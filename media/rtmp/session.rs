@@ -258,7 +258,7 @@ impl Session {
     }
 
     fn control(&mut self, kind: u8, body: &[u8]) {
-        chunk::write(&mut self.output, (2, kind, 0), body);
+        chunk::write(&mut self.output, 2, kind, 0, body);
     }
 
     fn status(&mut self, level: &str, code: &str, description: &str) {
@@ -271,7 +271,7 @@ impl Session {
     fn send(&mut self, stream: u32, values: &[Value]) {
         let mut body = Vec::new();
         values.iter().for_each(|value| value.write(&mut body));
-        chunk::write(&mut self.output, (3, COMMAND, stream), &body);
+        chunk::write(&mut self.output, 3, COMMAND, stream, &body);
     }
 }
 

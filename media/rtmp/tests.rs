@@ -7,7 +7,7 @@ use crate::{Event, RtmpError, Session, chunk};
 
 fn message(chunk_stream: u8, kind: u8, body: &[u8]) -> Vec<u8> {
     let mut bytes = Vec::new();
-    chunk::write(&mut bytes, (chunk_stream, kind, 1), body);
+    chunk::write(&mut bytes, chunk_stream, kind, 1, body);
     bytes
 }
 

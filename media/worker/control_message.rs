@@ -15,22 +15,22 @@ pub(super) fn write(buffer: &mut ControlBuffer, source: Option<IpAddr>, segment:
         Some(IpAddr::V4(source)) => {
             let source = libc::in_addr { s_addr: u32::from_ne_bytes(source.octets()) };
             let info = libc::in_pktinfo { ipi_ifindex: 0, ipi_spec_dst: source, ipi_addr: libc::in_addr { s_addr: 0 } };
-            append(buffer, &mut length, (libc::IPPROTO_IP, libc::IP_PKTINFO), info);
+            append(buffer, &mut length, libc::IPPROTO_IP, libc::IP_PKTINFO, info);
         }
         Some(IpAddr::V6(source)) => {
             let source = libc::in6_addr { s6_addr: source.octets() };
             let info = libc::in6_pktinfo { ipi6_addr: source, ipi6_ifindex: 0 };
-            append(buffer, &mut length, (libc::IPPROTO_IPV6, libc::IPV6_PKTINFO), info);
+            append(buffer, &mut length, libc::IPPROTO_IPV6, libc::IPV6_PKTINFO, info);
         }
         None => {}
     }
     if let Some(segment) = segment {
-        append(buffer, &mut length, (libc::SOL_UDP, libc::UDP_SEGMENT), segment);
+        append(buffer, &mut length, libc::SOL_UDP, libc::UDP_SEGMENT, segment);
     }
     length
 }
 
-fn append<T>(buffer: &mut ControlBuffer, length: &mut usize, (level, kind): (i32, i32), value: T) {
+fn append<T>(buffer: &mut ControlBuffer, length: &mut usize, level: i32, kind: i32, value: T) {
     let size = size_of::<T>() as u32;
     // SAFETY: CMSG_SPACE and CMSG_LEN only compute sizes.
     let (space, used) = unsafe { (libc::CMSG_SPACE(size) as usize, libc::CMSG_LEN(size) as usize) };

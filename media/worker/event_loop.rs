@@ -237,7 +237,7 @@ impl EventLoop {
                     self.has_new_sockets = true;
                 }
                 Ok(ConnectionInput::Relayed { local, remote, mut datagram }) => {
-                    self.core.handle_from_worker(Instant::now(), (local, remote), &mut datagram, &mut self.arena);
+                    self.core.handle_from_worker(Instant::now(), local, remote, &mut datagram, &mut self.arena);
                 }
                 Ok(ConnectionInput::FromTurnServer { local, remote, datagram }) => {
                     if let Some(socket) = self.arena.sockets.socket_at(local) {

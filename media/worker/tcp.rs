@@ -168,7 +168,7 @@ impl ConnectionServer {
         let workers = self.workers.clone();
         let routes = self.routes.clone();
         tokio::spawn(async move {
-            serve(stream, remote, connection, (&workers, &routes), FIRST_ANSWER_TIMEOUT).await;
+            serve(stream, remote, connection, &workers, &routes, FIRST_ANSWER_TIMEOUT).await;
             drop((place, address_slot));
         });
     }
@@ -202,7 +202,8 @@ async fn serve(
     stream: TcpStream,
     remote: SocketAddr,
     connection: ConnectionId,
-    (workers, routes): (&[ConnectionSink], &RouteTable),
+    workers: &[ConnectionSink],
+    routes: &RouteTable,
     first_answer: Duration,
 ) -> Option<()> {
     stream.set_nodelay(true).ok()?;
@@ -334,7 +335,7 @@ mod tests {
         let route = Route { worker: 1, rank: Rank::Spare, protected_until: None };
         routes.claim(crate::downtrack::testing::start(), routes.ufrag_key(b"0xyz"), route);
         client.write_all(&check()).await.unwrap();
-        serve(server, remote, ConnectionId(1), (&[named, present], &routes), Duration::from_millis(10)).await.unwrap();
+        serve(server, remote, ConnectionId(1), &[named, present], &routes, Duration::from_millis(10)).await.unwrap();
         assert!(matches!(at_present.try_recv(), Ok(ConnectionInput::Opened { .. })) && at_named.try_recv().is_err());
     }
 
@@ -343,7 +344,7 @@ mod tests {
         let (mut client, server, remote) = pair().await;
         let (sink, mut received) = worker();
         client.write_all(&check()).await.unwrap();
-        serve(server, remote, ConnectionId(1), (&[sink], &routes(1)), Duration::from_millis(10)).await.unwrap();
+        serve(server, remote, ConnectionId(1), &[sink], &routes(1), Duration::from_millis(10)).await.unwrap();
         let ConnectionInput::Opened { .. } = received.recv().await.unwrap() else { panic!("not opened") };
         let ConnectionInput::Datagram { .. } = received.recv().await.unwrap() else { panic!("no datagram") };
         let ConnectionInput::Closed { .. } = received.recv().await.unwrap() else { panic!("not closed") };
@@ -358,7 +359,7 @@ mod tests {
         let first_answer = Duration::from_millis(50);
         let serving =
             tokio::spawn(
-                async move { serve(server, remote, ConnectionId(1), (&[sink], &routes(1)), first_answer).await },
+                async move { serve(server, remote, ConnectionId(1), &[sink], &routes(1), first_answer).await },
             );
         let ConnectionInput::Opened { writer, .. } = received.recv().await.unwrap() else { panic!("not opened") };
         writer.try_send(Bytes::from_static(b"answer")).unwrap();

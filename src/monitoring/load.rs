@@ -132,8 +132,8 @@ async fn publish(
         let reserved = recordings.stream_millicores.saturating_add(ingress.report());
         meter.measure(read(media, &mut workers, recordings.composing > 0 || reserved > 0).await, Instant::now());
         let (rooms, participants) = rooms_here.counts();
-        let slowest = workers.iter().map(|worker| worker.lag).max().unwrap_or_default();
-        let lag = (rooms_here.take_control_lag(), slowest);
+        let media_lag = workers.iter().map(|worker| worker.lag).max().unwrap_or_default();
+        let control_lag = rooms_here.take_control_lag();
         load = Load {
             // Placement must leave the CPU of streams out and in alone, which unlike a composition cannot wait.
             cpu_millicores: meter.cpu_millicores.saturating_add(reserved),
@@ -141,8 +141,8 @@ async fn publish(
             egress_kbps: meter.egress_kbps,
             rooms,
             participants,
-            control_lag_ms: decayed(load.control_lag_ms, lag.0),
-            media_lag_ms: decayed(load.media_lag_ms, lag.1),
+            control_lag_ms: decayed(load.control_lag_ms, control_lag),
+            media_lag_ms: decayed(load.media_lag_ms, media_lag),
             recordings: RecordingLoad {
                 ffmpeg_millicores: meter.ffmpeg_millicores.saturating_sub(reserved),
                 ..recordings
@@ -152,14 +152,14 @@ async fn publish(
             shedding: rooms_here.shedding_level(),
             calls: telephone.call_count() as u32,
         };
-        export(&load, rooms_here.subroom_count(), lag, &workers);
+        export(&load, rooms_here.subroom_count(), control_lag, media_lag, &workers);
         rooms_here.record_load(&load);
         cluster.set_load(load);
         cluster.set_media(media_addresses(media));
     }
 }
 
-fn export(load: &Load, subrooms: u32, (control, media): (Duration, Duration), workers: &[WorkerLoad]) {
+fn export(load: &Load, subrooms: u32, control: Duration, media: Duration, workers: &[WorkerLoad]) {
     // A large room counts at its root, so that the sum over all nodes is the number of rooms.
     let rooms = load.rooms.saturating_sub(subrooms);
     metrics::gauge!("starling_node_cpu_millicores").set(f64::from(load.cpu_millicores));

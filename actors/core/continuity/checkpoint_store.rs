@@ -80,6 +80,19 @@ pub struct Claimed<T = Blob> {
     pub sessions: Vec<(T, Duration)>,
 }
 
+/// A session's checkpoint as it arrives from the host.
+#[derive(Debug)]
+pub struct NewCheckpoint<T = Blob> {
+    /// Sid of the participant.
+    pub sid: String,
+    /// Order among the session's checkpoints.
+    pub serial: u64,
+    /// State of the session.
+    pub checkpoint: T,
+    /// Approximate size, which counts against the store's limit.
+    pub bytes: usize,
+}
+
 /// All checkpoints that this node stores, by room.
 #[derive(Debug)]
 pub struct CheckpointStore<T = Blob> {
@@ -98,18 +111,20 @@ impl<T> Default for CheckpointStore<T> {
 }
 
 impl<T> CheckpointStore<T> {
-    /// Stores a session's checkpoint of about `bytes` in place of its previous one. One with a lower `serial` than that is ignored:
+    /// Stores a session's checkpoint in place of its previous one. One with a lower `serial` than that is ignored:
     /// it was overtaken on a new link, and the host may have used its indices.
     ///
     /// # Errors
     /// [`CheckpointRefusal`]. The other sessions' checkpoints stay. After [`CheckpointRefusal::TooMuch`] this session has none.
     pub fn keep(
         &mut self,
-        (host, term): (&MemberId, FencingTerm),
-        (room, sid, serial): (&str, String, u64),
-        (checkpoint, bytes): (T, usize),
+        host: &MemberId,
+        term: FencingTerm,
+        room: &str,
+        new: NewCheckpoint<T>,
         now: Instant,
     ) -> Result<(), CheckpointRefusal> {
+        let NewCheckpoint { sid, serial, checkpoint, bytes } = new;
         let name = (host.clone(), term.number);
         if self.discarded.contains_key(&name) || self.claimed.contains_key(&name) {
             return Err(CheckpointRefusal::Over(term.number));
@@ -246,7 +261,8 @@ mod tests {
         checkpoint: u32,
         now: Instant,
     ) -> Result<(), CheckpointRefusal> {
-        store.keep((&member("ND_h"), term(number)), ("room", sid.into(), checkpoint.into()), (checkpoint, 10), now)
+        let new = NewCheckpoint { sid: sid.into(), serial: checkpoint.into(), checkpoint, bytes: 10 };
+        store.keep(&member("ND_h"), term(number), "room", new, now)
     }
 
     #[test]
@@ -321,7 +337,13 @@ mod tests {
         let now = crate::tests::now();
         keep(&mut store, 1, "a", 1, now).unwrap();
         keep(&mut store, 1, "b", 2, now).unwrap();
-        let large = store.keep((&member("ND_h"), term(1)), ("room", "b".into(), 4), (4, CHECKPOINTS_BYTES_MAX), now);
+        let large = store.keep(
+            &member("ND_h"),
+            term(1),
+            "room",
+            NewCheckpoint { sid: "b".into(), serial: 4, checkpoint: 4, bytes: CHECKPOINTS_BYTES_MAX },
+            now,
+        );
         assert_eq!(large, Err(CheckpointRefusal::TooMuch));
         keep(&mut store, 1, "b", 3, now).unwrap();
         assert_eq!(store.claim("room", |_| true, now).unwrap().sessions, [(1, Duration::ZERO)]);

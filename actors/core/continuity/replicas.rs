@@ -80,6 +80,13 @@ pub enum ReplicaRefusal {
     },
 }
 
+/// Changes that lead a document from version `after` to `version`.
+struct Delta {
+    after: u64,
+    version: u64,
+    changes: Vec<Change>,
+}
+
 /// The last document of a room that has left this node.
 #[derive(Clone, Debug, PartialEq)]
 pub struct DepartedRoom {
@@ -190,7 +197,7 @@ impl Replicas {
                 (room, epoch, result)
             }
             Message::Changes { room, epoch, after, version, changes } => {
-                let result = self.changes(from, &room, &epoch, (after, version), changes, now);
+                let result = self.changes(from, &room, &epoch, Delta { after, version, changes }, now);
                 (room, epoch, result)
             }
             Message::Drop { room, epoch } => {
@@ -291,10 +298,10 @@ impl Replicas {
         from: &MemberId,
         room: &str,
         epoch: &Epoch,
-        (after, version): (u64, u64),
-        changes: Vec<Change>,
+        delta: Delta,
         now: Instant,
     ) -> Result<(), ReplicaRefusal> {
+        let Delta { after, version, changes } = delta;
         let want = Message::NeedSnapshot { room: room.to_owned(), epoch: epoch.clone() };
         let Some(copy) = self.replicas.get_mut(room) else {
             self.send(from, want);

@@ -251,7 +251,7 @@ impl Replicator {
         self.version += 1;
         self.pending.push_back((self.version, now));
         for (member, follower) in &mut self.followers {
-            if follower.takes(self.version, (changes, weight), now) {
+            if follower.takes(self.version, changes, weight, now) {
                 let to = member.clone();
                 let changes = changes.to_vec();
                 self.outs.push_back(ReplicatorEffect::Changes { to, after, version: self.version, changes });
@@ -343,7 +343,7 @@ impl Replicator {
     fn mention(&mut self, is_due: impl Fn(&Follower) -> bool, now: Instant) {
         let version = self.version;
         for (member, follower) in &mut self.followers {
-            if is_due(follower) && follower.takes(version, (&[], 0), now) {
+            if is_due(follower) && follower.takes(version, &[], 0, now) {
                 let to = member.clone();
                 self.outs.push_back(ReplicatorEffect::Changes { to, after: version, version, changes: Vec::new() });
             }

@@ -177,7 +177,8 @@ impl Plan {
     fn composed(
         room: &str,
         selection: Selection,
-        (layout, audio_mixing): (Layout, AudioMixing),
+        layout: Layout,
+        audio_mixing: AudioMixing,
         format: Format,
         outputs: Outputs,
     ) -> Result<Self, PlanError> {
@@ -258,7 +259,8 @@ fn room_plan(request: &lk::RoomCompositeEgressRequest) -> Result<Plan, PlanError
     Plan::composed(
         &request.room_name,
         selection,
-        (layout, encoding::audio_mixing(request.audio_mixing())),
+        layout,
+        encoding::audio_mixing(request.audio_mixing()),
         format,
         outputs,
     )
@@ -289,7 +291,7 @@ fn unified_plan(request: &lk::StartEgressRequest) -> Result<Plan, PlanError> {
         Some(Encoding::Advanced(options)) => encoding::of_options(options),
         None => encoding::of_preset(0),
     }?;
-    Plan::composed(&request.room_name, selection, (layout, mixing), format, Outputs::of_unified(request)?)
+    Plan::composed(&request.room_name, selection, layout, mixing, format, Outputs::of_unified(request)?)
 }
 
 fn participant_plan(request: &lk::ParticipantEgressRequest) -> Result<Plan, PlanError> {
@@ -305,7 +307,7 @@ fn participant_plan(request: &lk::ParticipantEgressRequest) -> Result<Plan, Plan
     };
     let selection = Selection::Participant { identity: request.identity.clone(), screen: request.screen_share };
     let format = format_of!(&request.options, participant_egress_request)?;
-    Plan::composed(&request.room_name, selection, (Layout::Grid, AudioMixing::Both), format, outputs)
+    Plan::composed(&request.room_name, selection, Layout::Grid, AudioMixing::Both, format, outputs)
 }
 
 #[expect(deprecated, reason = "older clients name the output there")]
@@ -318,7 +320,7 @@ fn track_composite_plan(request: &lk::TrackCompositeEgressRequest) -> Result<Pla
     let outputs = outputs_of!(request, track_composite_egress_request);
     let layout = if request.video_track_id.is_empty() { Layout::AudioOnly } else { Layout::Grid };
     let format = format_of!(&request.options, track_composite_egress_request)?;
-    Plan::composed(&request.room_name, Selection::Tracks(sids), (layout, AudioMixing::Both), format, outputs)
+    Plan::composed(&request.room_name, Selection::Tracks(sids), layout, AudioMixing::Both, format, outputs)
 }
 
 fn track_plan(request: &lk::TrackEgressRequest) -> Result<Plan, PlanError> {

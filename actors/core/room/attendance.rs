@@ -63,7 +63,7 @@ impl RoomState {
         self.part.touch(&sids);
         sids.append(&mut self.speakers.take_changed());
         if self.part.decides() {
-            self.attendances.record(sids, (&self.members, &self.speakers), (now, self.calendar.unix_ms(now)), all);
+            self.attendances.record(sids, &self.members, &self.speakers, now, self.calendar.unix_ms(now), all);
         }
     }
 }

@@ -11,7 +11,7 @@ impl RoomState {
     /// Performs `captions/METHOD`, and answers with the state.
     pub(super) fn captions_request(&mut self, caller: &Caller, method: &str, body: &[u8], now: Instant) -> Reply {
         let sid = self.members.sid_of(&caller.identity).map(String::as_str);
-        let result = self.meeting.perform_captions((caller, sid), method, body, self.calendar.unix_ms(now));
+        let result = self.meeting.perform_captions(caller, sid, method, body, self.calendar.unix_ms(now));
         self.apply_meeting_effects(now);
         result.map_or_else(Reply::refusal, |()| Reply::json(&self.caption_state()))
     }

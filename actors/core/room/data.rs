@@ -26,6 +26,15 @@ use std::time::Instant;
 /// Destinations of one data message. A message with more is dropped.
 pub(crate) const DATA_DESTINATIONS_MAX: usize = 1_024;
 
+/// The sender of a message, and the values by which a repetition is recognised. The default is the server.
+#[derive(Default)]
+struct Origin<'a> {
+    /// Sid of the participant, or empty for the server.
+    sender: &'a str,
+    sequence: u32,
+    nonce: Blob,
+}
+
 /// Destinations of a message; both lists empty = all participants.
 #[derive(Clone, Debug, Default)]
 struct Destinations {
@@ -147,9 +156,9 @@ impl RoomState {
             false => Err(DropReason::Repeated),
         });
         let destinations = destinations.and_then(|to| {
-            let message = (&kind, &*packet.participant_identity);
-            let receivers = (&*to.identities, &*to.sids);
-            let is_allowed = rules::allows_message(&self.members, &self.meeting, sid, message, receivers);
+            let author = &packet.participant_identity;
+            let is_allowed =
+                rules::allows_message(&self.members, &self.meeting, sid, &kind, author, &to.identities, &to.sids);
             if is_allowed { Ok(to) } else { Err(DropReason::Locked) }
         });
         match destinations {
@@ -158,7 +167,7 @@ impl RoomState {
                 if channel == Channel::Reliable {
                     self.observe_message(sid, &packet, now);
                 }
-                self.send_to((sid, sequence, nonce), channel, destinations, packet, now);
+                self.send_to(Origin { sender: sid, sequence, nonce }, channel, destinations, packet, now);
                 Ok(())
             }
             Err(dropped) => {
@@ -188,7 +197,7 @@ impl RoomState {
     pub(super) fn send_data_to(&mut self, sids: &[String], packet: &lk::DataPacket, now: Instant) {
         for sids in sids.chunks(DATA_DESTINATIONS_MAX) {
             let destinations = Destinations { identities: Vec::new(), sids: sids.to_vec() };
-            self.send_to(("", 0, Blob::default()), Channel::Reliable, destinations, packet.clone(), now);
+            self.send_to(Origin::default(), Channel::Reliable, destinations, packet.clone(), now);
         }
     }
 
@@ -201,19 +210,20 @@ impl RoomState {
             return;
         }
         if let Ok(destinations) = destinations(packet) {
-            let sender = ("", 0, Blob::from(call_id.as_bytes().to_vec()));
-            self.send_to(sender, channel, destinations, packet.clone(), now);
+            let origin = Origin { nonce: Blob::from(call_id.as_bytes().to_vec()), ..Origin::default() };
+            self.send_to(origin, channel, destinations, packet.clone(), now);
         }
     }
 
     fn send_to(
         &mut self,
-        (sender, sequence, nonce): (&str, u32, Blob),
+        origin: Origin<'_>,
         channel: Channel,
         destinations: Destinations,
         mut packet: lk::DataPacket,
         now: Instant,
     ) {
+        let Origin { sender, sequence, nonce } = origin;
         let Destinations { identities, sids } = destinations;
         let at_ms = self.calendar.unix_ms(now);
         let position = (channel == Channel::Reliable).then(|| self.log.next_position());

@@ -110,8 +110,10 @@ impl Attendances {
     pub(crate) fn record(
         &mut self,
         mut sids: BTreeSet<String>,
-        (members, speakers): (&Members, &Speakers),
-        (now, now_ms): (Instant, i64),
+        members: &Members,
+        speakers: &Speakers,
+        now: Instant,
+        now_ms: i64,
         all: bool,
     ) {
         let due = self.take_due(now, all);

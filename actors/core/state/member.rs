@@ -207,7 +207,7 @@ impl Member {
             signal_node: session.signal_node.clone(),
             data: self.data.clone(),
             listing: self.listing,
-            track_keys: if with_track_keys { track_keys.collect() } else { Default::default() },
+            track_keys: if with_track_keys { track_keys.collect() } else { BTreeMap::new() },
             admitted: session.inbox.admitted.clone(),
             admitted_ms: session.inbox.admitted_ms,
             behind_since_ms: session.inbox.behind_since_ms,

@@ -45,8 +45,10 @@ pub(crate) fn allows_message(
     members: &Members,
     meeting: &Meeting,
     sid: &str,
-    (kind, author): (&MessageKind, &str),
-    (identities, sids): (&[String], &[String]),
+    kind: &MessageKind,
+    author: &str,
+    identities: &[String],
+    sids: &[String],
 ) -> bool {
     if *kind == MessageKind::Other {
         return true;
@@ -59,5 +61,5 @@ pub(crate) fn allows_message(
         let mut receivers = named.chain(sids.iter().map(|sid| members.get(sid)));
         receivers.any(|receiver| receiver.is_none_or(|receiver| !receiver.is_host()))
     };
-    meeting.allows_message(kind, author, (locks, is_viewer), is_private)
+    meeting.allows_message(kind, author, locks, is_viewer, is_private)
 }

@@ -124,7 +124,8 @@ impl Streams {
                 stream.ssrc,
                 ntp,
                 at_ms.wrapping_mul(ticks),
-                (stream.packets, stream.octets),
+                stream.packets,
+                stream.octets,
                 Some("rtmp"),
             );
             send(&packet);

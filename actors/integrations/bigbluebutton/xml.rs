@@ -20,7 +20,7 @@ impl Xml {
     }
 
     /// Adds an element with one child called `item` for each item.
-    pub(super) fn list(self, (name, item): (&str, &str), items: impl IntoIterator<Item = Self>) -> Self {
+    pub(super) fn list(self, name: &str, item: &str, items: impl IntoIterator<Item = Self>) -> Self {
         self.child(name, items.into_iter().fold(Self::default(), |list, content| list.child(item, content)))
     }
 

@@ -24,7 +24,8 @@ const WITHOUT_MEETINGS: &str = "unknown variant `Meeting`";
 pub(crate) async fn send_attempt(
     relay: &Relay,
     host: &MemberId,
-    (room, call): (&str, RoomCall),
+    room: &str,
+    call: RoomCall,
     attempt: Attempt,
 ) -> Result<CallEvent, String> {
     let room = room.to_owned();

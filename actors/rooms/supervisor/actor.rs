@@ -170,7 +170,7 @@ impl Supervisor {
         let name = sought.0.as_str();
         let Some(epochs) = self.state.starting.remove(name) else { return };
         let Some(greatest) = epochs.iter().max().cloned() else { return };
-        let runs = self.start(name, greatest, (document, is_rescued), myself).await;
+        let runs = self.start(name, greatest, document, is_rescued, myself).await;
         if let Some((late, slot)) = late.zip(self.state.rooms.get(name)) {
             tokio::spawn(merge_late_replicas(
                 Arc::clone(&self.context),
@@ -223,7 +223,8 @@ impl Supervisor {
         &mut self,
         name: &str,
         epoch: Epoch,
-        (document, is_rescued): (Option<Box<Document>>, bool),
+        document: Option<Box<Document>>,
+        is_rescued: bool,
         myself: &ActorRef<SupervisorMessage>,
     ) -> bool {
         if self.running(name).is_some() {

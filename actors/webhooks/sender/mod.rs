@@ -218,8 +218,9 @@ impl WebhookSender {
         unwanted.for_each(|url| (self.report_to_room)(room, &pending.id, url));
         receivers.retain(|receiver| !pending.delivered.contains(&receiver.url));
         let urls = receivers.iter().map(|receiver| receiver.url.clone()).collect();
-        let now = (clock::now(), clock::calendar().unix_ms);
-        self.webhooks.outbox().add((room, room_name.clone()), pending.clone(), urls, now);
+        let now = clock::now();
+        let now_ms = clock::calendar().unix_ms;
+        self.webhooks.outbox().add(room, room_name.clone(), pending.clone(), urls, now, now_ms);
         for receiver in receivers {
             self.add(&QueueKey { room_name: room_name.clone(), receiver, is_aside: false }, entry.clone());
         }

@@ -2,7 +2,9 @@
 //! `checkpoint` without actors, for a model of the use of SRTP indices.
 
 use starling_cluster_types::member::MemberId;
-use starling_core::{CheckpointStore, Fencing, FencingEffect, FencingTerm, RevokeOutcome, Side, Witness};
+use starling_core::{
+    CheckpointStore, Fencing, FencingEffect, FencingTerm, NewCheckpoint, RevokeOutcome, Side, Witness,
+};
 use starling_media_types::reservation::Reservation;
 use std::ops::Range;
 use std::time::Instant;
@@ -234,7 +236,17 @@ impl Connections {
             Content::Store { term, serial, first_index } => {
                 let number = term.number;
                 let order = if self.bug == Some(FencingBug::IgnoresSerial) { 0 } else { serial };
-                if self.store.keep((from, term), ("room", "one".into(), order), (first_index, 1), now).is_ok() {
+                if self
+                    .store
+                    .keep(
+                        from,
+                        term,
+                        "room",
+                        NewCheckpoint { sid: "one".into(), serial: order, checkpoint: first_index, bytes: 1 },
+                        now,
+                    )
+                    .is_ok()
+                {
                     self.send(from.clone(), Content::Stored { term: number, serial });
                 }
             }

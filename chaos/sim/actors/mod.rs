@@ -17,7 +17,7 @@ pub(crate) use fencing::{Connections, FencingMessage};
 pub(crate) use outputs::{Answer, Links, Output};
 pub(crate) use replica_store::{ReplicaStore, ReplicaStoreOutput};
 pub(crate) use requests::RoomRequest;
-pub(crate) use room::{Room, RoomKind};
+pub(crate) use room::{Room, RoomKind, RoomOrigin};
 
 use starling_core::Document;
 use starling_core::continuity::wire::Message;

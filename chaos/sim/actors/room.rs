@@ -23,6 +23,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+/// The replica from which a room starts, if any.
+pub(crate) struct RoomOrigin {
+    pub(crate) replica: Option<Replica>,
+    /// Whether the previous host failed, instead of handing the room over.
+    pub(crate) is_rescued: bool,
+}
+
 /// The settings of simulated rooms.
 #[derive(Clone, Debug)]
 pub(crate) struct RoomKind {
@@ -116,10 +123,11 @@ impl Room {
         me: &MemberId,
         name: &str,
         epoch: Epoch,
-        (replica, is_rescued): (Option<Replica>, bool),
+        origin: RoomOrigin,
         seed: u64,
         now: Instant,
     ) -> Self {
+        let RoomOrigin { replica, is_rescued } = origin;
         let numbers = Numbers::with_track_base(seed);
         let calendar = Calendar { at: now, unix_ms: START_UNIX_MS + millis(now.saturating_duration_since(kind.start)) };
         let mut state = RoomState::new(Arc::clone(&kind.config), RoomKey(1), name, numbers.clone(), calendar, seed);

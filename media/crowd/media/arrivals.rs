@@ -58,13 +58,14 @@ impl Arrivals {
         self.times_us[offset] = Some(at_us);
     }
 
-    /// Appends feedback about the packets that have left the line. `ssrcs` are those of the sender and of any received stream.
-    pub(super) fn write(&mut self, ssrcs: (u32, u32), now_us: i64, out: &mut Vec<u8>) {
+    /// Appends feedback about the packets that have left the line. `media_ssrc` is that of any received stream.
+    pub(super) fn write(&mut self, sender_ssrc: u32, media_ssrc: u32, now_us: i64, out: &mut Vec<u8>) {
         let last = self.times_us.iter().rposition(|arrival| arrival.is_some_and(|at_us| at_us <= now_us));
         let (Some(last), Some(first)) = (last, self.first) else { return };
         let written = rtcp::transport_feedback(
             out,
-            ssrcs,
+            sender_ssrc,
+            media_ssrc,
             first,
             self.feedback_count,
             &self.times_us[..=last],
@@ -83,7 +84,7 @@ mod tests {
     fn reported(arrivals: &mut Arrivals, now_us: i64) -> Vec<(u16, Option<i64>)> {
         let mut packet = Vec::new();
         let mut statuses = Vec::new();
-        arrivals.write((1, 2), now_us, &mut packet);
+        arrivals.write(1, 2, now_us, &mut packet);
         let read = rtcp::visit(&packet, |item| {
             if let rtcp::RtcpItem::TransportFeedback(feedback) = item {
                 statuses.extend(feedback.statuses());

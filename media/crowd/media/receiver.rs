@@ -164,7 +164,7 @@ impl Receiver {
         {
             self.feedback_us = now_us + FEEDBACK_INTERVAL_US;
             let media = self.position(*ssrc).map_or(*ssrc, |position| self.streams[position].track.ssrc);
-            self.arrivals.write((SENDER_SSRC, media), now_us, packet);
+            self.arrivals.write(SENDER_SSRC, media, now_us, packet);
             flush(packet);
         }
         if self.report_us <= now_us {

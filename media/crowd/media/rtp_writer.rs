@@ -34,7 +34,7 @@ impl Source {
         let seconds = now_us.cast_unsigned() / 1_000_000;
         let micros = now_us.cast_unsigned() % 1_000_000;
         let ntp = (seconds + NTP_OFFSET) << 32 | ((micros << 32) / 1_000_000);
-        rtcp::sender_report(out, self.ssrc, ntp, timestamp(kind, now_us), (self.packets, self.octets), Some("client"));
+        rtcp::sender_report(out, self.ssrc, ntp, timestamp(kind, now_us), self.packets, self.octets, Some("client"));
     }
 }
 

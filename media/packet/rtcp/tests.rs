@@ -41,7 +41,7 @@ fn pick<T: Clone + 'static>(packet: &dyn rtc_rtcp::packet::Packet) -> T {
 #[test]
 fn rtc_rtcp_parses_written_packets() {
     let mut out = Vec::new();
-    sender_report(&mut out, 5, 0x1_0000_0002, 3, (4, 6), Some("cname"));
+    sender_report(&mut out, 5, 0x1_0000_0002, 3, 4, 6, Some("cname"));
     receiver_report(&mut out, 1, &[BLOCK, ReportBlock { ssrc: 8, ..BLOCK }]);
     nack(&mut out, 1, 9, &[65_535, 0, 3, 500]);
     pli(&mut out, 1, 10);
@@ -140,7 +140,7 @@ fn feedback_round_trips_with_both_parsers() {
     let arrivals =
         [Some(1_000_000), None, Some(1_000_500), Some(1_000_250), None, Some(1_200_000), Some(1_200_250), None];
     let mut out = Vec::new();
-    let written = transport_feedback(&mut out, (1, 2), 65_534, 9, &arrivals, 1200);
+    let written = transport_feedback(&mut out, 1, 2, 65_534, 9, &arrivals, 1200);
     assert_eq!(written.statuses, arrivals.len());
     let all = items(&out);
     let RtcpItem::TransportFeedback(feedback) = &all[0] else { panic!("no feedback") };
@@ -157,8 +157,8 @@ fn feedback_round_trips_with_both_parsers() {
 fn feedback_ends_before_a_delta_over_16_bits() {
     let arrivals = [Some(0), None, Some(9_000_000), Some(9_000_250)];
     let mut out = Vec::new();
-    assert_eq!(transport_feedback(&mut out, (1, 2), 0, 0, &arrivals, 1200).statuses, 2);
-    assert_eq!(transport_feedback(&mut out, (1, 2), 2, 1, &arrivals[2..], 1200).statuses, 2);
+    assert_eq!(transport_feedback(&mut out, 1, 2, 0, 0, &arrivals, 1200).statuses, 2);
+    assert_eq!(transport_feedback(&mut out, 1, 2, 2, 1, &arrivals[2..], 1200).statuses, 2);
     assert_eq!(items(&out).len(), 2);
 }
 
@@ -168,14 +168,14 @@ fn long_gap_is_a_run_length_chunk() {
     arrivals[0] = Some(0);
     arrivals[899] = Some(1000);
     let mut out = Vec::new();
-    assert_eq!(transport_feedback(&mut out, (1, 2), 0, 0, &arrivals, 1200).statuses, 900);
+    assert_eq!(transport_feedback(&mut out, 1, 2, 0, 0, &arrivals, 1200).statuses, 900);
     assert!(out.len() <= 32, "{} bytes", out.len());
 }
 
 #[test]
 fn feedback_for_too_many_packets_is_refused() {
     let mut out = Vec::new();
-    transport_feedback(&mut out, (1, 2), 0, 0, &[Some(0)], 1200);
+    transport_feedback(&mut out, 1, 2, 0, 0, &[Some(0)], 1200);
     out[14..16].copy_from_slice(&0x9000u16.to_be_bytes());
     assert_eq!(visit(&out, |_| {}), Err(RtcpError::TooManyStatuses(0x9000)));
 }
@@ -201,7 +201,7 @@ proptest! {
         bytes_max in 60usize..1300,
     ) {
         let mut out = Vec::new();
-        let written = transport_feedback(&mut out, (1, 2), base, 3, &arrivals, bytes_max);
+        let written = transport_feedback(&mut out, 1, 2, base, 3, &arrivals, bytes_max);
         prop_assert!(out.len() <= bytes_max);
         if written.statuses > 0 {
             let all = items(&out);

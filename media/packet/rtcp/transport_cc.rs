@@ -170,7 +170,8 @@ pub struct Written {
 /// into 16 bits. If none of the packets has arrived, nothing is written.
 pub fn transport_feedback(
     out: &mut Vec<u8>,
-    (sender, media_ssrc): (u32, u32),
+    sender: u32,
+    media_ssrc: u32,
     base: u16,
     feedback_count: u8,
     arrivals: &[Option<i64>],

@@ -43,14 +43,7 @@ fn put_block(out: &mut Vec<u8>, block: &ReportBlock) {
 }
 
 /// Appends a sender report without report blocks, and the SDES CNAME if given.
-pub fn sender_report(
-    out: &mut Vec<u8>,
-    ssrc: u32,
-    ntp: u64,
-    rtp: u32,
-    (packets, octets): (u32, u32),
-    cname: Option<&str>,
-) {
+pub fn sender_report(out: &mut Vec<u8>, ssrc: u32, ntp: u64, rtp: u32, packets: u32, octets: u32, cname: Option<&str>) {
     let start = begin(out, 0, SENDER_REPORT);
     put(out, &[ssrc, (ntp >> 32) as u32, ntp as u32, rtp, packets, octets]);
     finish(out, start);

@@ -108,9 +108,9 @@ impl WorkerCore {
         self.update_pacing(now, index);
         for (((track, place), demand), choice) in places.into_iter().zip(&demands).zip(&allocation.choices) {
             if is_overloaded || has_shed {
-                self.stop_higher_layer(index, (track, place), demand, *choice);
+                self.stop_higher_layer(index, track, place, demand, *choice);
             }
-            self.apply_allocation(now, index, (track, place), demand, *choice);
+            self.apply_allocation(now, index, track, place, demand, *choice);
         }
     }
 
@@ -170,13 +170,7 @@ impl WorkerCore {
 
     /// Stops a layer that is above the new choice. On an overloaded path its packets would only delay the key frame of
     /// the lower layer.
-    fn stop_higher_layer(
-        &mut self,
-        index: usize,
-        (track, place): (usize, usize),
-        demand: &Demand,
-        choice: Option<usize>,
-    ) {
+    fn stop_higher_layer(&mut self, index: usize, track: usize, place: usize, demand: &Demand, choice: Option<usize>) {
         let Some(lower) = choice.and_then(|choice| demand.options.get(choice)).map(|option| option.target.layer) else {
             return;
         };
@@ -200,7 +194,8 @@ impl WorkerCore {
         &mut self,
         now: Instant,
         index: usize,
-        (track, place): (usize, usize),
+        track: usize,
+        place: usize,
         demand: &Demand,
         choice: Option<usize>,
     ) {

@@ -14,7 +14,7 @@ impl WorkerCore {
         match command {
             MediaCommand::OpenPeer { peer, room, local, generation, certificate, channels, allow_pause } => {
                 let config = TransportConfig { certificate, local, channels, gcm: self.config.gcm };
-                self.open_peer(now, (peer, room), config, generation, allow_pause);
+                self.open_peer(now, peer, room, config, generation, allow_pause);
             }
             MediaCommand::SetRemote { peer, remote } => self.set_remote(now, peer, remote, arena),
             MediaCommand::RestartIce { peer, local, generation } => self.restart_ice(now, peer, local, generation),
@@ -46,7 +46,7 @@ impl WorkerCore {
             MediaCommand::RelayPeer { peer, to } => self.migrated_peers.relay_to(peer, to),
             MediaCommand::SendRelayed { peer, datagrams } => self.send_relayed(now, peer, &datagrams, arena),
             MediaCommand::ReceiveRelayed { connection, remote, datagrams } => {
-                self.receive_relayed(now, (connection, remote), &datagrams, arena);
+                self.receive_relayed(now, connection, remote, &datagrams, arena);
             }
             MediaCommand::EndRelay { connection } => self.end_relay(now, connection, arena),
             MediaCommand::SetHomeWorker { room, worker } => self.cascade.set_home(room, worker),

@@ -43,7 +43,8 @@ impl WorkerCore {
     pub(super) fn receive_relayed(
         &mut self,
         now: Instant,
-        (connection, remote): (ConnectionId, SocketAddr),
+        connection: ConnectionId,
+        remote: SocketAddr,
         datagrams: &[Bytes],
         arena: &mut SendArena,
     ) {

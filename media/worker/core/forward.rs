@@ -1,6 +1,7 @@
 //! The forwarding path: decrypts incoming RTP and sends encrypted RTP to subscribers through the arena.
 
 use super::forwarding_queue::HeldPacket;
+use super::pacers::PacketOrigin;
 use super::peer::{PeerSender, TICK};
 use super::state::WorkerCore;
 use super::track::{PACKET_OVERHEAD, Source, Subscriber, Track};
@@ -277,7 +278,7 @@ impl WorkerCore {
                 continue;
             }
             if subscriber.replay.as_ref().is_some_and(|replay| replay.is_running())
-                && let Some(sent) = subscriber.continue_replay(now, (&track.sources, chunk), peer_sender, arena)
+                && let Some(sent) = subscriber.continue_replay(now, &track.sources, chunk, peer_sender, arena)
             {
                 self.counters.packets_forwarded += sent;
                 continue;
@@ -289,7 +290,8 @@ impl WorkerCore {
             }
             for (source, layer, packet) in packets() {
                 if is_video && self.pacing.must_wait(peer, &peer_sender.bwe, now) {
-                    self.pacing.queue(now, subscriber, (index, track.key), (*source, *layer), packet);
+                    let origin = PacketOrigin { track: index, key: track.key, source: *source, layer: *layer };
+                    self.pacing.queue(now, subscriber, origin, packet);
                 } else if subscriber.codec.is_none_or(|codec| codec == packet.codec)
                     && subscriber.subscription.forward(now, *layer, packet, peer_sender, arena).sent
                 {

@@ -201,7 +201,7 @@ impl WorkerCore {
         self.import_layers(now, index, state.layers);
         let (extensions, sections) = state.senders;
         self.set_senders(now, id, extensions, sections);
-        self.import_subscriptions(now, index, state.subscriptions, (&state.numbering_ids, age));
+        self.import_subscriptions(now, index, state.subscriptions, &state.numbering_ids, age);
         match context {
             Some(context) => {
                 self.peers[index].transport.set_generation(context.generation);
@@ -328,7 +328,7 @@ impl WorkerCore {
             // The state of a checkpoint has no numbering id.
             let numbering_id =
                 if state.numbering_id == 0 { self.cascade.next_numbering_id() } else { state.numbering_id };
-            let source = entry.import_source((state.layer, state.codec, numbering_id));
+            let source = entry.import_source(state.layer, state.codec, numbering_id);
             let rate = &mut entry.sources[source].rate;
             *rate = state.rate;
             rate.last_packet = Some(now);
@@ -352,7 +352,8 @@ impl WorkerCore {
         now: Instant,
         index: usize,
         states: Vec<SubscriptionState>,
-        (numbering_ids, age): (&[(u32, u64)], Duration),
+        numbering_ids: &[(u32, u64)],
+        age: Duration,
     ) {
         let references = self.peers[index].subscriptions.clone();
         for state in states {

@@ -78,7 +78,8 @@ impl WorkerCore {
     pub(crate) fn handle_from_worker(
         &mut self,
         now: Instant,
-        (local, remote): (SocketAddr, SocketAddr),
+        local: SocketAddr,
+        remote: SocketAddr,
         datagram: &mut [u8],
         arena: &mut SendArena,
     ) {
@@ -99,8 +100,8 @@ impl WorkerCore {
         };
         let Some(&index) = peer else {
             match Address::parse(datagram) {
-                Some(to) => self.handle_trunk_datagram(now, (to, path), origin == Origin::Network, datagram, arena),
-                None => self.handle_unmatched(now, (origin, ufrag), path, datagram, arena),
+                Some(to) => self.handle_trunk_datagram(now, to, path, origin == Origin::Network, datagram, arena),
+                None => self.handle_unmatched(now, origin, ufrag, path, datagram, arena),
             }
             return;
         };
@@ -143,7 +144,8 @@ impl WorkerCore {
     fn handle_unmatched(
         &mut self,
         now: Instant,
-        (origin, ufrag): (Origin, Option<&[u8]>),
+        origin: Origin,
+        ufrag: Option<&[u8]>,
         path: Path,
         datagram: &[u8],
         arena: &mut SendArena,

@@ -6,6 +6,17 @@ use crate::id::TrackKey;
 use crate::packet::SourcePacket;
 use std::time::Instant;
 
+/// The track and the source that a packet belongs to.
+#[derive(Clone, Copy)]
+pub(super) struct PacketOrigin {
+    /// Index in the worker's tracks.
+    pub(super) track: usize,
+    pub(super) key: TrackKey,
+    /// Index in the track's sources.
+    pub(super) source: u8,
+    pub(super) layer: u8,
+}
+
 /// One packet of a track that waits for a subscriber.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct PacedPacket {
@@ -61,10 +72,10 @@ impl Pacers {
         &mut self,
         now: Instant,
         subscriber: &Subscriber,
-        (track, key): (usize, TrackKey),
-        (source, layer): (u8, u8),
+        origin: PacketOrigin,
         packet: &SourcePacket<'_>,
     ) {
+        let PacketOrigin { track, key, source, layer } = origin;
         let subscription = &subscriber.subscription;
         let peer = subscriber.peer;
         if !subscription.accepts(layer) || subscriber.codec.is_some_and(|codec| codec != packet.codec) {

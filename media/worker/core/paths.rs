@@ -37,7 +37,7 @@ impl WorkerCore {
                 (true, true) => Rank::Subscriber,
                 (true, false) => Rank::Publisher,
             };
-            if !self.routes.claim_path(now, (path, local), rank, self.bound_until(index, path)) {
+            if !self.routes.claim_path(now, path, local, rank, self.bound_until(index, path)) {
                 return;
             }
         }
@@ -52,7 +52,7 @@ impl WorkerCore {
         if let Some(Addresses { local, .. }) = udp_addresses(path, arena)
             && !self.by_path.contains_key(&path)
         {
-            self.routes.claim_path(now, (path, local), Rank::Spare, None);
+            self.routes.claim_path(now, path, local, Rank::Spare, None);
         }
     }
 
@@ -125,7 +125,7 @@ impl WorkerCore {
             let mut datagram = std::mem::take(&mut self.routes.buffer);
             for _ in 0..DATAGRAMS_PER_TURN {
                 let Some(Addresses { local, remote }) = self.routes.pop(ring, &mut datagram) else { break };
-                self.handle_from_worker(now, (local, remote), &mut datagram, arena);
+                self.handle_from_worker(now, local, remote, &mut datagram, arena);
             }
             self.routes.buffer = datagram;
             self.forward_due(now, arena);

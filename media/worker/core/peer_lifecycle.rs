@@ -22,7 +22,8 @@ impl WorkerCore {
     pub(super) fn open_peer(
         &mut self,
         now: Instant,
-        (id, room): (PeerId, RoomKey),
+        id: PeerId,
+        room: RoomKey,
         config: TransportConfig,
         generation: u16,
         allow_pause: Option<bool>,

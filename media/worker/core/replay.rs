@@ -124,7 +124,8 @@ impl Subscriber {
     pub(super) fn continue_replay(
         &mut self,
         now: Instant,
-        (sources, arrived): (&[Source], &[(u8, u64)]),
+        sources: &[Source],
+        arrived: &[(u8, u64)],
         peer_sender: &mut PeerSender,
         arena: &mut SendArena,
     ) -> Option<u64> {

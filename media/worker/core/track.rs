@@ -309,7 +309,7 @@ impl Track {
     }
 
     /// Adds the source of a publisher that has migrated here. A source with the same numbering stays, with its history.
-    pub(super) fn import_source(&mut self, (layer, codec, numbering_id): (u8, Codec, u64)) -> usize {
+    pub(super) fn import_source(&mut self, layer: u8, codec: Codec, numbering_id: u64) -> usize {
         let known = self.sources.iter().position(|source| source.layer == layer && source.codec == codec);
         match known {
             Some(place) if self.sources[place].numbering_id == numbering_id => place,

@@ -73,7 +73,8 @@ impl WorkerRoutes {
     pub(super) fn claim_path(
         &mut self,
         now: Instant,
-        (path, local): (Path, SocketAddr),
+        path: Path,
+        local: SocketAddr,
         rank: Rank,
         protected_until: Option<Instant>,
     ) -> bool {

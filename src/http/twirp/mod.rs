@@ -62,7 +62,7 @@ async fn answer(
     DefaultBodyLimit::max(state.limits.get().api_body_bytes()).apply(&mut request);
     let body = Bytes::from_request(request, state).await.map_err(IntoResponse::into_response)?;
     let rooms = &*state.services_after_start().await.map_err(refuse)?.rooms;
-    let result = dispatch(state, rooms, &caller, (service, method), (&headers, body)).await;
+    let result = dispatch(state, rooms, &caller, service, method, &headers, body).await;
     result.map_err(IntoResponse::into_response)
 }
 
@@ -70,8 +70,10 @@ async fn dispatch(
     state: &HttpState,
     rooms: &dyn RoomBackend,
     caller: &Caller,
-    (service, method): (&str, &str),
-    (headers, body): (&HeaderMap, Bytes),
+    service: &str,
+    method: &str,
+    headers: &HeaderMap,
+    body: Bytes,
 ) -> Result<Response, TwirpError> {
     match service {
         "livekit.RoomService" => {

@@ -126,7 +126,7 @@ impl Follower {
 
     /// Registers the changes of a version as sent. Returns `false` if they must not be sent, because a snapshot is due or the window
     /// is full.
-    pub(crate) fn takes(&mut self, version: u64, (changes, weight): (&[Change], usize), now: Instant) -> bool {
+    pub(crate) fn takes(&mut self, version: u64, changes: &[Change], weight: usize, now: Instant) -> bool {
         let Progress::Following(flight) = &mut self.progress else { return false };
         if flight.overflowed {
             return false;

@@ -182,7 +182,7 @@ impl RoomState {
         let before = (member.info != info).then(|| std::mem::replace(&mut member.info, info));
         let is_visible = member.visible();
 
-        self.announce_remote(&sid, (was_listed, before.is_some()), had_tracks, now);
+        self.announce_remote(&sid, was_listed, before.is_some(), had_tracks, now);
         let opened = self.update_remote_tracks(&sid, tracks, now);
         if was_listed && !is_visible {
             self.drop_client_subscribers(&sid);
@@ -197,7 +197,8 @@ impl RoomState {
     pub(super) fn announce_remote(
         &mut self,
         sid: &str,
-        (was_listed, is_changed): (bool, bool),
+        was_listed: bool,
+        is_changed: bool,
         had_tracks: bool,
         now: Instant,
     ) {

@@ -139,7 +139,7 @@ impl RoomState {
     /// Gives a participant of a subroom a viewer's place.
     pub(crate) fn list_remote(&mut self, sid: &str, now: Instant) {
         self.command(sid, Command::List);
-        self.announce_remote(sid, (false, false), false, now);
+        self.announce_remote(sid, false, false, false, now);
     }
 
     /// Removes a subroom's participants but the `named` ones. If it `was_lost`, nobody else sends the webhooks about them.

@@ -79,7 +79,7 @@ impl BigBlueButton {
                 .filter(|(_, text)| !text.is_empty())
                 .fold(hook.xml(), |xml, (name, text)| xml.text(name, text))
         };
-        Xml::default().list(("hooks", "hook"), hooks.into_iter().map(describe))
+        Xml::default().list("hooks", "hook", hooks.into_iter().map(describe))
     }
 
     pub(super) async fn destroy_hook(&self, request: &Request) -> Result<Xml, Failure> {

@@ -99,7 +99,7 @@ impl BigBlueButton {
     pub(super) async fn meetings(&self, request: &Request) -> Result<Xml, Failure> {
         let all = self.open_with_attendees(request).await?;
         let xml =
-            Xml::default().list(("meetings", "meeting"), all.iter().map(|(meeting, people)| details(meeting, people)));
+            Xml::default().list("meetings", "meeting", all.iter().map(|(meeting, people)| details(meeting, people)));
         Ok(if all.is_empty() { xml.message("noMeetings", "no meeting is open") } else { xml })
     }
 
@@ -115,7 +115,7 @@ impl BigBlueButton {
         } else {
             Xml::default()
         };
-        Ok(xml.list(("sessions", "meeting"), sessions))
+        Ok(xml.list("sessions", "meeting", sessions))
     }
 
     async fn open_with_attendees(
@@ -217,7 +217,7 @@ fn details(meeting: &Meeting, people: &[lk::ParticipantInfo]) -> Xml {
         .text("videoCount", people.iter().filter(|it| shows(it, TrackSource::Camera)).count())
         .text("maxUsers", meeting.settings().max_participants)
         .text("moderatorCount", people.iter().filter(|it| is_moderator(it)).count())
-        .list(("attendees", "attendee"), people.iter().map(attendee))
+        .list("attendees", "attendee", people.iter().map(attendee))
         .child("metadata", meeting.metadata_xml())
         .text("isBreakout", false)
 }

@@ -61,7 +61,7 @@ impl BigBlueButton {
             items.push(recording(meeting, &request.base_url));
             tokio::task::consume_budget().await;
         }
-        let xml = Xml::default().list(("recordings", "recording"), items);
+        let xml = Xml::default().list("recordings", "recording", items);
         let xml = if offset.or(limit).is_some() { xml.text("totalElements", found.len()) } else { xml };
         Ok(if found.is_empty() { xml.message("noRecordings", "there are no such recordings") } else { xml })
     }
@@ -255,5 +255,5 @@ fn recording(meeting: &Meeting, base_url: &str) -> Xml {
         .text("participants", meeting.participants)
         .text("size", bytes)
         .child("metadata", metadata.text("meetingName", &origin.name))
-        .list(("playback", "format"), format)
+        .list("playback", "format", format)
 }

@@ -9,7 +9,7 @@ use serde::de::DeserializeOwned;
 use starling_cluster::member::{LinkState, MemberId};
 use starling_cluster::messaging::{Unreadable, Urgency};
 use starling_cluster::{View, heartbeats};
-use starling_core::{CheckpointRefusal, FencingTerm, RevokeOutcome, SILENT_HOST_CHECKPOINTS_KEPT, Side};
+use starling_core::{CheckpointRefusal, FencingTerm, NewCheckpoint, RevokeOutcome, SILENT_HOST_CHECKPOINTS_KEPT, Side};
 use starling_runtime::clock;
 use starling_runtime::encoding::{decode, encode};
 use std::sync::Arc;
@@ -42,7 +42,13 @@ pub(crate) fn receive(context: &NodeContext, from: &MemberId, body: &[u8]) {
             let number = term.number;
             let bytes = checkpoint.len();
             context.checkpoints.change(|store| {
-                let kept = store.keep((from, term), (&room, sid.clone(), serial), (checkpoint, bytes), clock::now());
+                let kept = store.keep(
+                    from,
+                    term,
+                    &room,
+                    NewCheckpoint { sid: sid.clone(), serial, checkpoint, bytes },
+                    clock::now(),
+                );
                 if let Err(refusal) = &kept {
                     tracing::debug!(%from, room, %refusal, "session checkpoint not stored");
                 }

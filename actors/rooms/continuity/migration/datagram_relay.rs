@@ -108,7 +108,7 @@ impl DatagramRelays {
         let mut arrived = self.arrived();
         for (at, of, remote, datagram) in std::mem::take(&mut arrived.early) {
             if of == key {
-                deliver(context, (ours, worker), remote, datagram);
+                deliver(context, ours, worker, remote, datagram);
             } else {
                 arrived.early.push_back((at, of, remote, datagram));
             }
@@ -178,7 +178,7 @@ impl WorkerBatches {
 }
 
 /// An overloaded worker loses the datagram, as a network would; `send` counts the refusal.
-fn deliver(context: &NodeContext, (peer, worker): (PeerId, usize), remote: SocketAddr, datagram: Bytes) {
+fn deliver(context: &NodeContext, peer: PeerId, worker: usize, remote: SocketAddr, datagram: Bytes) {
     let connection = ConnectionId::relayed(peer);
     let datagrams = vec![datagram];
     let _ = context.send(worker, MediaCommand::ReceiveRelayed { connection, remote, datagrams });

@@ -67,7 +67,7 @@ pub(crate) async fn search(
             };
             let answer = tokio::select! {
                 biased;
-                answer = fetch(context, &peer, (room, None), SLOW_FETCH_TIMEOUT) => answer,
+                answer = fetch(context, &peer, room, None, SLOW_FETCH_TIMEOUT) => answer,
                 true = is_dispensable => None,
             };
             is_found.send_modify(|is_found| *is_found |= matches!(answer, Some(Some(_))));
@@ -99,7 +99,7 @@ pub(crate) async fn merge_late_replicas(
         while moved_to.has_changed().is_ok() || moved_to.borrow().is_some() {
             let linked = linked_nodes(&view.borrow_and_update(), &room);
             for node in late.unasked(linked) {
-                let Some(replica) = fetch(&context, &node, (&room, Some(late.started())), SLOW_FETCH_TIMEOUT).await
+                let Some(replica) = fetch(&context, &node, &room, Some(late.started()), SLOW_FETCH_TIMEOUT).await
                 else {
                     continue;
                 };
@@ -144,14 +144,15 @@ pub(crate) fn age((epoch, document): &Replica) -> (Epoch, u64) {
 /// Waits until a node has handled the request to drop its replica: the link keeps the order. A node that does not answer in time
 /// handles the request when it continues.
 pub(crate) async fn await_drop(context: &NodeContext, node: &MemberId, room: &str) {
-    fetch(context, node, (room, None), FETCH_TIMEOUT).await;
+    fetch(context, node, room, None, FETCH_TIMEOUT).await;
 }
 
 /// Fetches another node's replica of a room. Returns `None` if the node does not answer, and `Some(None)` if it has no replica.
 async fn fetch(
     context: &NodeContext,
     from: &MemberId,
-    (room, started): (&str, Option<&Epoch>),
+    room: &str,
+    started: Option<&Epoch>,
     within: Duration,
 ) -> Option<Option<Replica>> {
     let call = encode(&Call::Fetch { room: room.to_owned(), started: started.cloned() }).ok()?;

@@ -88,11 +88,11 @@ impl WorkerCore {
         while let Some(key) = other.interests.pop_first() {
             let track = track_of(&key);
             let is_resumed = other.resumed.remove(&key);
-            if let Some(mut interest) = interest(&mut other.our_interests, (to, is_resumed), key, track) {
-                if let WorkerMessage::Interest { resume, .. } = &mut interest {
-                    if is_resumed {
-                        resume.extend(cascade.trunks.resume_points(key).iter());
-                    }
+            if let Some(mut interest) = interest(&mut other.our_interests, to, is_resumed, key, track) {
+                if let WorkerMessage::Interest { resume, .. } = &mut interest
+                    && is_resumed
+                {
+                    resume.extend(cascade.trunks.resume_points(key));
                 }
                 return Some(interest);
             }
@@ -158,7 +158,8 @@ impl WorkerCore {
 /// Returns the message about the layers that we need of a track, if they have changed since the last one.
 fn interest(
     our_interests: &mut BTreeMap<TrackKey, u8>,
-    (to, is_resumed): (usize, bool),
+    to: usize,
+    is_resumed: bool,
     key: TrackKey,
     track: Option<&Track>,
 ) -> Option<WorkerMessage> {

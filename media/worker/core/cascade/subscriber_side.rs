@@ -62,7 +62,7 @@ impl Track {
 
     /// Returns the index of a source and whether it is new. The source is created, or restarted if its numbering has
     /// changed. `None` if the track has too many sources.
-    pub(super) fn remote_source(&mut self, (layer, codec, numbering_id): (u8, Codec, u64)) -> Option<(usize, bool)> {
+    pub(super) fn remote_source(&mut self, layer: u8, codec: Codec, numbering_id: u64) -> Option<(usize, bool)> {
         let known = self.sources.iter().position(|source| source.layer == layer && source.codec == codec);
         if let Some(place) = known {
             if self.sources[place].numbering_id == numbering_id {
@@ -152,14 +152,16 @@ impl WorkerCore {
             return;
         };
         let complete = packet.marker || received.late || packet.codec.kind() == Kind::Audio;
-        self.store_remote_packet(now, (track, source, is_new), &packet, complete);
+        self.store_remote_packet(now, track, source, is_new, &packet, complete);
     }
 
     /// Stores a packet from another worker or node in a source, which may be new, and queues it for forwarding.
     pub(super) fn store_remote_packet(
         &mut self,
         now: Instant,
-        (track, source, is_new): (usize, usize, bool),
+        track: usize,
+        source: usize,
+        is_new: bool,
         packet: &SourcePacket<'_>,
         complete: bool,
     ) {
@@ -193,7 +195,7 @@ impl WorkerCore {
         if is_ours || entry.publisher_worker.is_some_and(|publisher_worker| publisher_worker != from) {
             return None;
         }
-        entry.remote_source((received.layer, received.codec, received.numbering_id))
+        entry.remote_source(received.layer, received.codec, received.numbering_id)
     }
 
     /// Updates a track with the state from its publisher's worker.
@@ -283,7 +285,7 @@ impl Track {
     /// Updates a source with the state from the publisher's worker. Returns whether the source is new, or has
     /// started or ceased to be withheld.
     pub(super) fn apply_source_info(&mut self, info: &SourceInfo) -> bool {
-        let Some((place, is_new)) = self.remote_source((info.layer, info.codec, info.numbering_id)) else {
+        let Some((place, is_new)) = self.remote_source(info.layer, info.codec, info.numbering_id) else {
             return false;
         };
         let source = &mut self.sources[place];

@@ -127,7 +127,7 @@ impl Browser {
         let arrivals: Vec<Option<i64>> = (first..=last).map(|number| self.arrivals.get(&number).copied()).collect();
         let mut feedback = Vec::new();
         let base = sequence::low(first);
-        let written = rtcp::transport_feedback(&mut feedback, (1, self.ssrc), base, self.feedbacks, &arrivals, 1_150);
+        let written = rtcp::transport_feedback(&mut feedback, 1, self.ssrc, base, self.feedbacks, &arrivals, 1_150);
         self.feedbacks = self.feedbacks.wrapping_add(1);
         let next = first + written.statuses as u64;
         self.next_reported = (next <= last).then_some(next);

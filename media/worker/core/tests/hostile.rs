@@ -228,7 +228,7 @@ fn authenticated_garbage_does_not_disturb_other_clients() {
         world.inject(0, from, packet);
         if round % 10 == 0 {
             let mut rtcp = Vec::new();
-            crate::packet::rtcp::sender_report(&mut rtcp, own, round << 40, 1, (1, 1), Some("x"));
+            crate::packet::rtcp::sender_report(&mut rtcp, own, round << 40, 1, 1, 1, Some("x"));
             crate::packet::rtcp::nack(&mut rtcp, 1, own, &[round as u16, 9, 700]);
             crate::packet::rtcp::remb(&mut rtcp, 1, round, &[own]);
             crate::packet::rtcp::fir(&mut rtcp, 1, own, round as u8);

@@ -152,7 +152,7 @@ impl Stream {
     pub(super) fn report(&mut self, now: Instant, ntp: u64, out: &mut Vec<u8>) {
         if self.next_report.is_none_or(|at| at <= now) && self.active {
             self.next_report = Some(now + Duration::from_secs(1));
-            rtcp::sender_report(out, self.ssrc, ntp, self.timestamp, (self.index as u32, 0), None);
+            rtcp::sender_report(out, self.ssrc, ntp, self.timestamp, self.index as u32, 0, None);
         }
     }
 

@@ -74,7 +74,8 @@ impl WorkerCore {
     pub(crate) fn handle_trunk_datagram(
         &mut self,
         now: Instant,
-        (to, path): (Address, Path),
+        to: Address,
+        path: Path,
         may_hand_over: bool,
         datagram: &mut [u8],
         arena: &mut SendArena,
@@ -131,7 +132,7 @@ impl WorkerCore {
             if let Path::Udp { socket, .. } = path
                 && let Some(local) = arena.sockets.local_of(socket)
             {
-                self.routes.claim_path(now, (path, local), Rank::Publisher, None);
+                self.routes.claim_path(now, path, local, Rank::Publisher, None);
             }
         }
     }

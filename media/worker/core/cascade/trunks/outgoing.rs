@@ -175,14 +175,15 @@ impl Outgoing {
         if is_copied && self.copies.len() < COPIES_MAX {
             self.copies.push_back((now + COPY_DISTANCE, number));
         }
-        self.write(now, (number, false), source, packet, arena);
+        self.write(now, number, false, source, packet, arena);
     }
 
     /// Writes the datagrams of a packet, given its number and whether it is a repetition.
     pub(super) fn write(
         &mut self,
         now: Instant,
-        (number, is_repeated): (u64, bool),
+        number: u64,
+        is_repeated: bool,
         (track, numbering_id, layer): (TrackKey, u64, u8),
         packet: &SourcePacket<'_>,
         arena: &mut SendArena,

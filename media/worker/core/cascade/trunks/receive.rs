@@ -39,22 +39,22 @@ impl WorkerCore {
         }
         let mut joined = std::mem::take(&mut self.cascade.trunks.joined);
         if let Some((media, bytes)) = media {
-            self.receive_media(now, (trunk, counter), &media, bytes, &mut joined);
+            self.receive_media(now, trunk, counter, &media, bytes, &mut joined);
         }
         for (counter, content) in restored {
             if let Some((mut media, bytes)) = ParsedMedia::parse(&content) {
                 media.header.is_repeated = true;
-                self.receive_media(now, (trunk, counter), &media, bytes, &mut joined);
+                self.receive_media(now, trunk, counter, &media, bytes, &mut joined);
             }
         }
         self.cascade.trunks.joined = joined;
         for notice in message::decode(content) {
-            self.handle_notice(now, (trunk, counter), notice);
+            self.handle_notice(now, trunk, counter, notice);
         }
         Some(())
     }
 
-    fn handle_notice(&mut self, now: Instant, (trunk, counter): (TrunkId, u64), notice: Notice) -> Option<()> {
+    fn handle_notice(&mut self, now: Instant, trunk: TrunkId, counter: u64, notice: Notice) -> Option<()> {
         let trunks = &mut self.cascade.trunks;
         let incoming = trunks.incoming.get_mut(&trunk)?;
         match notice {
@@ -91,7 +91,8 @@ impl WorkerCore {
     fn receive_media(
         &mut self,
         now: Instant,
-        (trunk, counter): (TrunkId, u64),
+        trunk: TrunkId,
+        counter: u64,
         media: &ParsedMedia,
         bytes: &[u8],
         joined: &mut Vec<u8>,
@@ -122,7 +123,7 @@ impl WorkerCore {
                 if known.is_some() {
                     requested.state_counter = counter;
                 }
-                entry.remote_source((header.layer, packet.codec, header.numbering_id))?
+                entry.remote_source(header.layer, packet.codec, header.numbering_id)?
             }
         };
         if entry.sources[source].history.get(packet.sequence).is_some() {
@@ -139,18 +140,26 @@ impl WorkerCore {
         if is_new {
             self.cascade.queue_track_info(entry);
         }
-        self.pass_on(now, (track, source, is_new), header, &packet);
+        self.pass_on(now, track, source, is_new, header, &packet);
         Some(())
     }
 
     /// Gives a packet to the subscribers of all workers. The sending node has already waited for the rest of its frame.
-    fn pass_on(&mut self, now: Instant, place: (usize, usize, bool), header: &MediaHeader, packet: &SourcePacket<'_>) {
-        let entry = &self.tracks[place.0];
+    fn pass_on(
+        &mut self,
+        now: Instant,
+        track: usize,
+        source: usize,
+        is_new: bool,
+        header: &MediaHeader,
+        packet: &SourcePacket<'_>,
+    ) {
+        let entry = &self.tracks[track];
         if !entry.muted {
             let name = (header.track, header.numbering_id, header.layer);
             self.cascade.send_to_workers(&entry.subscriber_workers, name, packet, true);
         }
-        self.store_remote_packet(now, place, packet, true);
+        self.store_remote_packet(now, track, source, is_new, packet, true);
     }
 
     /// Sends the due requests of all incoming trunks. Returns whether one of them is busy.

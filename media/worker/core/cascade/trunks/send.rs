@@ -26,7 +26,8 @@ const RESTORED_PERCENT: u64 = 50;
 
 /// Returns a packet from the histories, with its layer.
 fn find<'a>(
-    (tracks, by_key): (&'a Slab<Track>, &HashMap<TrackKey, usize>),
+    tracks: &'a Slab<Track>,
+    by_key: &HashMap<TrackKey, usize>,
     (key, numbering_id, sequence): PacketName,
 ) -> Option<(u8, SourcePacket<'a>)> {
     let source = tracks.get(*by_key.get(&key)?)?.sources.iter().find(|source| source.numbering_id == numbering_id)?;
@@ -37,15 +38,16 @@ fn find<'a>(
 fn repeat(
     now: Instant,
     outgoing: &mut Outgoing,
-    tracks: (&Slab<Track>, &HashMap<TrackKey, usize>),
+    tracks: &Slab<Track>,
+    by_key: &HashMap<TrackKey, usize>,
     number: u64,
     arena: &mut SendArena,
 ) {
     if let Some(name) = outgoing.name_of(number)
-        && let Some((layer, packet)) = find(tracks, name)
+        && let Some((layer, packet)) = find(tracks, by_key, name)
         && outgoing.may_repeat(now, name.0, layer, packet.codec.kind())
     {
-        outgoing.write(now, (number, true), (name.0, name.1, layer), &packet, arena);
+        outgoing.write(now, number, true, (name.0, name.1, layer), &packet, arena);
     }
 }
 
@@ -127,8 +129,9 @@ impl WorkerCore {
                 self.request_layers(now, track, (layers & carried).into());
             }
             Request::Repeat(numbers) => {
-                let tracks = (&self.tracks, &self.track_by_key);
-                numbers.into_iter().for_each(|number| repeat(now, outgoing, tracks, number, arena));
+                for number in numbers {
+                    repeat(now, outgoing, &self.tracks, &self.track_by_key, number, arena);
+                }
             }
             Request::Resend(key, packets) => {
                 for (numbering_id, sequence) in packets {
@@ -259,7 +262,7 @@ impl WorkerCore {
         for outgoing in self.cascade.trunks.outgoing.values_mut() {
             outgoing.send_parity(now, arena);
             while let Some(number) = outgoing.poll_copy(now) {
-                repeat(now, outgoing, (&self.tracks, &self.track_by_key), number, arena);
+                repeat(now, outgoing, &self.tracks, &self.track_by_key, number, arena);
             }
             if is_regular {
                 outgoing.changed.append(&mut outgoing.repeated);
