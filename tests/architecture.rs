@@ -1,6 +1,7 @@
 //! Rules of ARCHITECTURE.md: which crate and folder may use which, state machines without effects, the same files for every actor.
 
 mod module_circles;
+mod one_thing_per_line;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -29,7 +30,7 @@ fn rust_files(folder: &str) -> Vec<PathBuf> {
     while let Some(folder) = folders.pop() {
         for entry in fs::read_dir(&folder).expect("folder").map(|entry| entry.expect("entry").path()) {
             let name = entry.file_name().expect("name of an entry").to_string_lossy().into_owned();
-            if entry.is_dir() && name != "target" && name != "node_modules" {
+            if entry.is_dir() && name != "target" && name != "node_modules" && name != ".venv" {
                 folders.push(entry);
             } else if name.ends_with(".rs") {
                 files.push(entry);
@@ -380,6 +381,19 @@ fn every_file_says_what_it_is() {
             assert!(text.starts_with("//!"), "{} does not begin with //!", file.display());
         }
     }
+}
+
+#[test]
+fn statements_do_one_thing_each() {
+    let mut files: Vec<PathBuf> = CRATE_FOLDERS.into_iter().chain(["tests"]).flat_map(rust_files).collect();
+    files.push(root().join("build.rs"));
+
+    let mut offences = Vec::new();
+    for file in files {
+        let found = one_thing_per_line::offences(&fs::read_to_string(&file).unwrap());
+        offences.extend(found.iter().map(|offence| format!("{}: {offence}", file.display())));
+    }
+    assert!(offences.is_empty(), "{}", offences.join("\n"));
 }
 
 #[test]
