@@ -85,8 +85,8 @@ impl Rooms {
         self.check(&join)?;
         let late = Err(JoinError::Unavailable { reason: "the join took too long".into() });
         let session = async {
-            // A resume may create a room as well: the room may have been lost with its host and its standby.
             let hints = self.hints(&join);
+            // A resume may create a room as well: the room may have been lost with its host and its standby.
             let is_return = join.parameters.reconnect || join.rejoins;
             let open = || self.open_at_host(&join, &hints, self.may_create(&join));
             let opened = self.place_if_needed(join.destination(), is_return, open).await?;

@@ -32,9 +32,8 @@ impl InjectableFault for Migration {
     }
 
     async fn inject(&self, _: usize, testbed: &mut Testbed) -> Result<(), TestbedError> {
-        let (Some(http), to) = (testbed.responsive_node(None), testbed.nodes[self.to].name.clone()) else {
-            return Ok(());
-        };
+        let Some(http) = testbed.responsive_node(None) else { return Ok(()) };
+        let to = testbed.nodes[self.to].name.clone();
         let rooms = self.rooms.clone();
         // Other faults must not wait for the migrations.
         tokio::spawn(async move {

@@ -79,8 +79,8 @@ impl HttpPorts {
         let tls = &config.tls;
         let metrics = config.metrics_port();
         let addresses = config.http_listen_addresses();
-        let mut ports = Self::default();
-        ports.http = bind(&addresses, "port", config.port, inherited).await?;
+        let http = bind(&addresses, "port", config.port, inherited).await?;
+        let mut ports = Self { http, ..Self::default() };
         if tls.is_on() {
             ports.https = bind(&addresses, "tls.port", tls.port, inherited).await?;
         }

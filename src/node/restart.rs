@@ -87,7 +87,8 @@ async fn detach_websockets(state: &HttpState, rooms: &Rooms, places: usize) {
 
 /// WebSockets that the previous process left.
 pub(crate) fn inherited_websockets(inherited: Inherited) -> DetachedWebSockets {
-    let (Some(record), streams) = (inherited.record, inherited.streams) else { return DetachedWebSockets::default() };
+    let streams = inherited.streams;
+    let Some(record) = inherited.record else { return DetachedWebSockets::default() };
     let websockets_left = DetachedWebSockets::read(record, streams);
     let websockets_left = websockets_left.inspect_err(
         |error| tracing::warn!(%error, "cannot continue the WebSockets of the previous process, their clients resume"),

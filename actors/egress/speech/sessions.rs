@@ -63,8 +63,8 @@ impl CaptionSessions {
 
     /// `None` if this node has too many rooms.
     pub(crate) fn feed(&self, CaptionFeed { session: id, language, packets }: CaptionFeed) -> Option<CaptionResults> {
-        // The session leaves the table while it decodes, so that rooms do not wait for each other.
         let now = clock::now();
+        // The session leaves the table while it decodes, so that rooms do not wait for each other.
         let known = self.sessions.lock().remove(&id);
         let mut session = match known {
             Some((_, session)) => session,

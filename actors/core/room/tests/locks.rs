@@ -139,7 +139,8 @@ fn private_chat_lock_leaves_messages_to_everybody_and_to_hosts() {
         let to: [&[&str]; 4] = [&[], &["host"], &["cem"], &["host", "cem"]];
         assert_eq!(to.map(|to| passes(&mut room, &bob, &packet(form.clone(), to))), [true, true, false, false]);
     }
-    let (Value::User(json), cem) = (on_topic("lk-chat-topic"), room.infos("cem")[0].sid.clone()) else { panic!() };
+    let Value::User(json) = on_topic("lk-chat-topic") else { panic!() };
+    let cem = room.infos("cem")[0].sid.clone();
     let older = [
         lk::UserPacket { destination_sids: vec![host], ..json.clone() },
         lk::UserPacket { destination_sids: vec![cem], ..json.clone() },

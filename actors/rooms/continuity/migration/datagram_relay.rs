@@ -128,7 +128,8 @@ impl DatagramRelays {
             Cast::FromClients(datagrams) => {
                 let mut arrived = self.arrived();
                 for Datagram { peer, remote, payload } in datagrams {
-                    let (key, Some(remote)) = ((from.clone(), peer), remote) else { continue };
+                    let Some(remote) = remote else { continue };
+                    let key = (from.clone(), peer);
                     match arrived.peers.get(&key) {
                         Some((peer, worker)) => batches.add_received(*worker, *peer, remote, payload.bytes()),
                         None => arrived.queue_early(key, remote, payload.bytes()),

@@ -67,10 +67,8 @@ impl Call {
                 self.set_stage(if self.first_keys.is_empty() { CallStage::Active } else { CallStage::Automation });
             }
             DialogEvent::Negotiated => {
-                let (Some(agreement), peer) = (self.dialog.agreement().cloned(), self.dialog.state().peer.clone())
-                else {
-                    return;
-                };
+                let Some(agreement) = self.dialog.agreement().cloned() else { return };
+                let peer = self.dialog.state().peer.clone();
                 self.summary.media = format!("{}{}", agreement.codec.1.name(), agreement.keys.map_or("", |_| ", SRTP"));
                 match &mut self.line {
                     Some(line) => line.update(agreement, peer),
