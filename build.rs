@@ -44,6 +44,7 @@ fn embed() -> io::Result<()> {
     } else {
         build(&output.join(SOURCES))?
     };
+
     let mut table = String::from("static PAGES: &[(&str, &[u8])] = &[\n");
     for file in files(&folder)? {
         let name = file.strip_prefix(&folder).unwrap_or(&file);
@@ -57,11 +58,13 @@ fn build(copy: &Path) -> io::Result<PathBuf> {
     if copy.exists() {
         fs::remove_dir_all(copy)?;
     }
+
     for entry in fs::read_dir(SOURCES)? {
         let path = entry?.path();
         if path.ends_with("node_modules") || path.ends_with("dist") {
             continue;
         }
+
         println!("cargo:rerun-if-changed={}", path.display());
         for file in files(&path)? {
             let target = copy.join(file.strip_prefix(SOURCES).unwrap_or(&file));
@@ -69,6 +72,7 @@ fn build(copy: &Path) -> io::Result<PathBuf> {
             fs::copy(file, target)?;
         }
     }
+
     let built = npm(copy, &["ci"]).and_then(|()| npm(copy, &["run", "build", "--silent"]));
     let packages = copy.join("node_modules");
     if packages.exists() {

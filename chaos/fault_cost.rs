@@ -38,12 +38,14 @@ impl FaultCost {
             BotEvent::Resumed { took_ms, .. } if (fault.from_ms..=until_ms).contains(at_ms) => Some(*took_ms),
             _ => None,
         });
+
         let mut cost = Self {
             detection: detected.filter_map(|event| after(event.at_ms)).min().into_iter().collect(),
             room_recovery: placed.filter_map(|event| after(event.at_ms)).collect(),
             gaps: history.bot_logs.iter().filter_map(|log| longest_gap(history, log.tracks.values(), fault)).collect(),
             reconnects: reconnects.collect(),
         };
+
         for list in [&mut cost.room_recovery, &mut cost.gaps, &mut cost.reconnects] {
             list.sort_unstable();
         }

@@ -137,6 +137,7 @@ fn play(arguments: &Run) -> Result<ExitCode, Box<dyn Error>> {
     if let Some(why) = missing {
         println!("running without partitions and packet loss: {why}");
     }
+
     let scenarios: Vec<Scenario> = arguments.scenario.iter().map(|name| find(name)).collect::<Result<_, _>>()?;
     let size = Size {
         nodes: arguments.nodes.max(1),
@@ -145,18 +146,21 @@ fn play(arguments: &Run) -> Result<ExitCode, Box<dyn Error>> {
         duration_ms: arguments.duration * 1_000 / scenarios.len().max(1) as u64,
         has_network: missing.is_none(),
     };
+
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
     let binary = std::path::absolute(&arguments.binary)?;
     let mut runs: Vec<Judged> = Vec::new();
     for scenario in scenarios {
         println!("\n{} (seed {}): {}", scenario.name, arguments.seed, scenario.about);
         let folder = std::path::absolute(&arguments.output)?.join(format!("{}-{}", scenario.name, arguments.seed));
+
         // Files of an earlier run would count for this one.
         let _ = std::fs::remove_dir_all(&folder);
         let options =
             RunOptions { scenario, seed: arguments.seed, size, slack: arguments.slack, binary: binary.clone(), folder };
         let history = runtime.block_on(run(&options, |line| println!("{line}")))?;
         std::fs::write(options.folder.join("history.json"), serde_json::to_vec(&history)?)?;
+
         let verdicts = judge(&history);
         for verdict in verdicts.iter().filter(|verdict| !verdict.broken.is_empty()) {
             println!("broken: {} ({})", verdict.name, verdict.promise);
@@ -165,14 +169,17 @@ fn play(arguments: &Run) -> Result<ExitCode, Box<dyn Error>> {
         runs.push(Judged { history, verdicts });
         std::fs::write(arguments.output.join("report.html"), page(&runs))?;
     }
+
     let verdicts: Vec<_> = runs.iter().flat_map(|run| &run.verdicts).collect();
     let summary = serde_json::json!({ "left_out": missing, "verdicts": verdicts });
     std::fs::write(arguments.output.join("verdicts.json"), summary.to_string())?;
+
     let broken: usize = runs.iter().map(Judged::broken).sum();
     println!(
         "\n{} runs, {broken} promises broken; the report is {}",
         runs.len(),
         arguments.output.join("report.html").display()
     );
+
     Ok(if broken == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }

@@ -117,6 +117,7 @@ impl Plan {
     pub fn unplanned_fault(&mut self) -> (u64, Fault) {
         let node = self.random_node();
         let restart = [RestartMode::Intact, RestartMode::WithoutData, RestartMode::DeadSeeds][self.random_index(3)];
+
         // The first 8 numbers are faults that need no root.
         let kinds = if self.size.has_network { 18 } else { 8 };
         match self.random_index(kinds) {

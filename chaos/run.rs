@@ -69,6 +69,7 @@ pub async fn run(options: &RunOptions, print: impl Fn(&str)) -> Result<History, 
     let has_network = size.has_network;
     let settings = Vec::new();
     let mut testbed = Testbed::open(TestbedOptions { binary, folder, nodes, has_network, has_clocks, settings })?;
+
     testbed.start_all(START_TIMEOUT).await?;
     print(&format!("{} nodes agree on the members after {} ms", size.nodes, testbed.clock.now_ms()));
     for (number, options) in initial_bots(*size).into_iter().enumerate() {
@@ -77,18 +78,22 @@ pub async fn run(options: &RunOptions, print: impl Fn(&str)) -> Result<History, 
         }
         testbed.bots.join(options);
     }
+
     let missing_media = await_media(&testbed, START_TIMEOUT).await;
     if let Some(first) = missing_media.first() {
         let condition = format!("all bots receive each other; {} problems, the first: {first}", missing_media.len());
         return Err(TestbedError::Timeout { condition, timeout: START_TIMEOUT });
     }
+
     for room in recorded_rooms(*size) {
         testbed.record(&room).await?;
     }
+
     sleep(BASELINE).await;
     let faults_start_ms = testbed.clock.now_ms();
     print(&format!("all bots receive each other after {faults_start_ms} ms"));
     testbed.baseline = testbed.resource_usage().await;
+
     let mut history = History {
         scenario: scenario.name.into(),
         seed: *seed,
@@ -97,12 +102,14 @@ pub async fn run(options: &RunOptions, print: impl Fn(&str)) -> Result<History, 
         faults_start_ms,
         ..History::default()
     };
+
     let nodes = testbed.nodes.iter().map(|node| (node.name.clone(), node.http())).collect();
     let participants = initial_bots(*size).into_iter().map(|bot| (bot.room, bot.identity)).collect();
     let poller = ApiPoller::start(testbed.clock, nodes, participants);
     inject_faults(&mut testbed, &mut history, &steps, &print).await?;
     recover(&mut testbed, &mut history, &print).await;
     history.api = poller.stop();
+
     let ApiAnswers { found, unavailable, missing } = &history.api;
     print(&format!("server API: {found} found, {} missing, {unavailable} without an answer", missing.len()));
     history.resource_usage = usage_changes(&testbed.baseline, &testbed.resource_usage().await);
@@ -121,6 +128,7 @@ async fn inject_faults(
     let ends = steps.iter().enumerate().map(|(number, step)| (step.to_ms, number, false));
     let mut turns: Vec<(u64, usize, bool)> = begins.chain(ends).collect();
     turns.sort_by_key(|(at_ms, number, begins)| (*at_ms, !begins, *number));
+
     let mut injected = BTreeMap::new();
     // A fault that lasts longer than planned, such as a slow shutdown, delays all later ones.
     let mut start_ms = history.faults_start_ms;
@@ -142,6 +150,7 @@ async fn inject_faults(
             }
         }
     }
+
     Ok(())
 }
 
@@ -151,6 +160,7 @@ async fn observe_until(testbed: &mut Testbed, at_ms: u64) {
         if now_ms >= at_ms {
             return;
         }
+
         if at_ms - now_ms > REPORT_INTERVAL_MS {
             testbed.reap();
             testbed.request_next_report().await;
@@ -166,20 +176,24 @@ async fn recover(testbed: &mut Testbed, history: &mut History, print: &impl Fn(&
         // A node that does not come back shows up in the history below.
         let _ = testbed.await_ready(node, RECOVERY_TIMEOUT).await;
     }
+
     history.faults_end_ms = testbed.clock.now_ms();
     if testbed.await_agreement(RECOVERY_TIMEOUT).await.is_ok() {
         history.agreed_ms = Some(testbed.clock.now_ms());
     }
+
     history.missing = await_media(testbed, RECOVERY_TIMEOUT).await;
     if history.missing.is_empty() {
         history.recovered_ms = Some(testbed.clock.now_ms());
     }
+
     let since = |at: Option<u64>| at.map_or("never".into(), |at| format!("{} ms", at - history.faults_end_ms));
     print(&format!(
         "faults reverted; members agreed after {}, media recovered after {}",
         since(history.agreed_ms),
         since(history.recovered_ms)
     ));
+
     await_end_of_empty_rooms(testbed).await;
     let settled_ms = testbed.clock.now_ms() + u64::try_from(SETTLE_TIME.as_millis()).unwrap_or(0);
     observe_until(testbed, settled_ms).await;
@@ -206,6 +220,7 @@ async fn finish(mut testbed: Testbed, history: &mut History) {
     for log in &history.bot_logs {
         testbed.bots.leave(&log.identity);
     }
+
     sleep(LEAVE_TIME).await;
     let stale =
         testbed.request_reports().await.into_iter().flat_map(|report| report.rooms).flat_map(|room| {
@@ -219,6 +234,7 @@ async fn finish(mut testbed: Testbed, history: &mut History) {
     history.node_events = std::mem::take(&mut testbed.node_events).into_iter().collect();
     history.exits = std::mem::take(&mut testbed.exits);
     let panics = testbed.nodes.iter().flat_map(|node| node.panics().into_iter().map(|line| (node.name.clone(), line)));
+
     history.panics = panics.collect();
 }
 
@@ -249,12 +265,14 @@ fn missing_media(testbed: &Testbed) -> Vec<String> {
             rooms.entry(log.room.clone()).or_default().push(bot);
         }
     });
+
     let mut missing_media = Vec::new();
     for participants in rooms.values() {
         for (identity, is_joined, received) in participants {
             if !is_joined {
                 missing_media.push(format!("{identity} is not in its room"));
             }
+
             let others = participants
                 .iter()
                 .map(|(other, ..)| other)
@@ -266,6 +284,7 @@ fn missing_media(testbed: &Testbed) -> Vec<String> {
             );
         }
     }
+
     missing_media
 }
 

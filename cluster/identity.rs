@@ -110,11 +110,13 @@ impl Identity {
         let Some(folder) = data_dir else {
             return Ok(Self { node_id: wanted_or_random(wanted), boot_id: BootId::after(None, now_ms), _lock: None });
         };
+
         fs::create_dir_all(folder).map_err(io(folder, "made"))?;
         let lock = lock(folder)?;
         let path = folder.join(NODE_FILE);
         let saved = saved_node(&path, wanted.as_ref())?;
         let boot_id = BootId::after(saved.as_ref().map(|saved| saved.boot_id), now_ms);
+
         // A known node also starts on a full or read-only disk, as long as its clock gives it a new boot id.
         let is_known = saved.as_ref().is_some_and(|saved| saved.boot_id.number() < now_ms);
         let node_id = saved.map_or_else(|| wanted_or_random(wanted), |saved| saved.node_id);
@@ -124,6 +126,7 @@ impl Identity {
             }
             written => written?,
         }
+
         Ok(Self { node_id, boot_id, _lock: Some(Lock(lock)) })
     }
 
@@ -252,6 +255,7 @@ fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, IdentityError> {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(io(path, "read")(error)),
     };
+
     let mut bytes = Vec::new();
     file.take(STATE_FILE_BYTES_MAX + 1).read_to_end(&mut bytes).map_err(io(path, "read"))?;
     if bytes.len() as u64 > STATE_FILE_BYTES_MAX {
@@ -331,6 +335,7 @@ mod tests {
         let node = folder.join(NODE_FILE);
         let members = folder.join(MEMBERS_FILE);
         let long = format!("{{\"version\":1,\"node_id\":\"{}\",\"boot_id\":1}}", "a".repeat(70_000));
+
         let cases = [
             "",
             "{",
@@ -340,6 +345,7 @@ mod tests {
             "{\"version\":1,\"node_id\":\"ND_a\",\"boot_id\":18446744073709551615}",
             &long,
         ];
+
         for text in cases {
             fs::write(&node, text).unwrap();
             let error = load(&folder, NOW).unwrap_err();
@@ -349,6 +355,7 @@ mod tests {
             let error = SavedMembers::load(&folder).unwrap_err();
             assert!(error.to_string().contains("members.json is corrupt"), "{error}");
         }
+
         fs::remove_dir_all(folder).unwrap();
     }
 
@@ -413,10 +420,12 @@ mod tests {
             .stderr(std::process::Stdio::piped())
             .spawn()
             .unwrap();
+
         let mut output = [0; 6];
         holder.stderr.take().unwrap().read_exact(&mut output).unwrap();
         assert_eq!(&output, b"locked");
         assert!(matches!(load(&folder, NOW), Err(IdentityError::InUse { .. })));
+
         holder.kill().unwrap();
         holder.wait().unwrap();
         assert_eq!(load(&folder, NOW).unwrap().boot_id.number(), NOW + 1);
@@ -434,6 +443,7 @@ mod tests {
         let many = SavedMembers { members: (0..MEMBERS_SAVED_MAX + 9).map(member).collect() };
         many.save(&folder).unwrap();
         assert_eq!(SavedMembers::load(&folder).unwrap().members, many.members[..MEMBERS_SAVED_MAX]);
+
         let fewer = SavedMembers { members: vec![member(3)] };
         fewer.save(&folder).unwrap();
         assert_eq!(SavedMembers::load(&folder).unwrap(), fewer);

@@ -193,6 +193,7 @@ impl ClusterKeys {
         if text.len() > KEY_TEXT_BYTES_MAX {
             return Err(KeyError::TooLong { from: source.clone() });
         }
+
         let mut keys = Vec::with_capacity(2);
         for (line, text) in (1..).zip(without_mark(text).lines()) {
             let text = text.split('#').next().unwrap_or_default().trim();
@@ -204,6 +205,7 @@ impl ClusterKeys {
             }
             keys.push(parse_key(text, source, line)?);
         }
+
         let mut keys = keys.into_iter();
         let primary = keys.next().ok_or_else(|| KeyError::Empty { from: source.clone() })?;
         Ok(Self { primary, secondary: keys.next() })
@@ -230,6 +232,7 @@ impl ClusterKeys {
         let unreadable = |error| KeyError::Unreadable { from: source.clone(), error };
         let file = File::open(path).map_err(unreadable)?;
         check_mode(permission_bits(&file.metadata().map_err(unreadable)?), &source)?;
+
         let mut bytes = Vec::new();
         // UTF-16 has two bytes for each character of a key.
         let limit = 2 * KEY_TEXT_BYTES_MAX as u64 + 2;
@@ -303,6 +306,7 @@ mod tests {
             std::fs::set_permissions(&path, std::os::unix::fs::PermissionsExt::from_mode(0o600)).unwrap();
             assert_eq!(ClusterKeys::read_file(&path).unwrap().primary.bytes(), key(5).bytes());
         }
+
         std::fs::remove_dir_all(folder).unwrap();
     }
 
@@ -322,11 +326,13 @@ mod tests {
             (format!("{good}\n{good}\n{good}"), "line 3: more than two keys"),
             ("#".repeat(KEY_TEXT_BYTES_MAX + 1), "more than 4096 bytes"),
         ];
+
         for (text, expected) in cases {
             let error = ClusterKeys::parse(&text, &SOURCE).unwrap_err();
             assert!(error.to_string().contains(expected), "{error}");
             assert!(text.is_empty() || !format!("{error} {error:?}").contains(&text), "{error} contains the secret");
         }
+
         assert_eq!(format!("{:?}", key(1)), "ClusterKey(…)");
     }
 
@@ -343,9 +349,11 @@ mod tests {
     #[test]
     fn a_key_file_readable_by_other_users_is_refused() {
         use std::os::unix::fs::PermissionsExt as _;
+
         let folder = crate::identity::scratch_folder("key-mode");
         let path = folder.join("cluster.key");
         std::fs::write(&path, ClusterKeys::only(key(5)).format()).unwrap();
+
         for (mode, fine) in [(0o600, true), (0o400, true), (0o440, true), (0o604, false), (0o620, false)] {
             std::fs::set_permissions(&path, std::fs::Permissions::from_mode(mode)).unwrap();
             match ClusterKeys::read_file(&path) {
@@ -356,6 +364,7 @@ mod tests {
                 ),
             }
         }
+
         let missing = ClusterKeys::read_file(&folder.join("absent")).unwrap_err();
         assert!(missing.to_string().contains("absent cannot be read"), "{missing}");
         std::fs::remove_dir_all(folder).unwrap();

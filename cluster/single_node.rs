@@ -33,6 +33,7 @@ impl SingleNode {
             metadata: Some(metadata),
         };
         let members = BTreeMap::from([(me.node_id.clone(), member)]);
+
         Self { view: watch::Sender::new(Arc::new(View { me, generation: 1, members })) }
     }
 
@@ -43,12 +44,14 @@ impl SingleNode {
             let me = changed.me.node_id.clone();
             let Some(member) = changed.members.get_mut(&me) else { return false };
             let Some(metadata) = member.metadata.as_mut() else { return false };
+
             change(metadata);
             let state = if metadata.draining { MemberState::Draining } else { MemberState::Serving };
             if state != member.state {
                 member.state = state;
                 changed.generation += 1;
             }
+
             if **view == changed {
                 return false;
             }

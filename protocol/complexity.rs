@@ -78,8 +78,10 @@ pub fn check_json_within(json: &[u8], limit: Complexity) -> Result<(), Complexit
             }
             _ => {}
         }
+
         at += 1;
     }
+
     Ok(())
 }
 
@@ -110,6 +112,7 @@ impl Complexity {
         if depth > DEPTH_MAX {
             return Err(ComplexityError::Malformed);
         }
+
         while !bytes.is_empty() {
             let (number, content) = take_field(&mut bytes).ok_or(ComplexityError::Malformed)?;
             self.values += 1;
@@ -127,8 +130,10 @@ impl Complexity {
                     _ => self.values += content.len(),
                 }
             }
+
             self.check(CLIENT_LIMIT)?;
         }
+
         Ok(())
     }
 }
@@ -144,6 +149,7 @@ fn take_field<'a>(bytes: &mut &'a [u8]) -> Option<(u32, Option<&'a [u8]>)> {
         // LiveKit's messages are proto3, which has no groups.
         WireType::StartGroup | WireType::EndGroup => return None,
     };
+
     let content = bytes.split_off(..length)?;
     Some((number, (wire_type == WireType::LengthDelimited).then_some(content)))
 }

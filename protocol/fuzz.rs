@@ -16,6 +16,7 @@ pub fn frames(data: &[u8]) {
             Some(request.message.is_some())
         );
     }
+
     if let Ok(text) = std::str::from_utf8(data) {
         drop(decode_text(text));
     }

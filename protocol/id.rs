@@ -27,6 +27,7 @@ pub fn track_sid(kind: TrackType, source: TrackSource, random: &mut impl Rng) ->
         TrackType::Video => "V",
         TrackType::Data => "D",
     };
+
     let source_letter = match source {
         TrackSource::Camera => "C",
         TrackSource::Microphone => "M",
@@ -112,6 +113,7 @@ mod tests {
             (track_sid(TrackType::Video, TrackSource::Unknown, &mut random), "TR_V"),
             (NodeId::random(&mut random).to_string(), "ND_"),
         ];
+
         for (text, prefix) in cases {
             let rest = text.strip_prefix(prefix).expect("the prefix");
             assert_eq!(rest.len(), SID_RANDOM_LENGTH, "{text}");

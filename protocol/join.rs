@@ -114,6 +114,7 @@ impl JoinParameters {
         if query.get("join_request").is_some_and(|text| !text.is_empty()) {
             return Self::from_single_peer_query(query);
         }
+
         let text = |name: &str| query.get(name).map(String::as_str).filter(|value| !value.is_empty());
         let flag = |name: &str| text(name).map(is_true);
         Ok(Self {
@@ -170,6 +171,7 @@ impl JoinParameters {
         if inner.len() > JOIN_REQUEST_BYTES_MAX {
             return Err(JoinParseError::TooLarge);
         }
+
         check_protobuf("livekit.JoinRequest", &inner)?;
         let request = lk::JoinRequest::decode(inner.as_slice()).map_err(JoinParseError::Request)?;
         if request.add_track_requests.len() > JOIN_ADD_TRACKS_MAX {
@@ -247,6 +249,7 @@ fn client_info(query: &BTreeMap<String, String>) -> lk::ClientInfo {
 /// Converts the `sdk` parameter of `/rtc`.
 fn sdk(name: &str) -> lk::client_info::Sdk {
     use lk::client_info::Sdk;
+
     match name {
         "js" => Sdk::Js,
         "ios" | "swift" => Sdk::Swift,
@@ -340,6 +343,7 @@ mod tests {
         assert!(parameters.reconnect && parameters.auto_subscribe_data_track);
         assert_eq!((parameters.reconnect_reason, parameters.participant_sid.as_str()), (2, "PA_abc"));
         assert_eq!(parameters.attributes.get("a").map(String::as_str), Some("1"));
+
         let client = parameters.client;
         assert_eq!(client.sdk(), lk::client_info::Sdk::ReactNative);
         assert_eq!((client.protocol, client.client_protocol), (15, 2));
@@ -387,9 +391,11 @@ mod tests {
                 "join_request adds 21 tracks, at most 20 are allowed",
             ),
         ];
+
         for (text, message) in cases {
             assert_eq!(JoinParameters::from_join_request(&text).unwrap_err().to_string(), message);
         }
+
         let missing = JoinParameters::from_single_peer_query(&query(&[("join_request", "")])).unwrap_err();
         assert_eq!(missing.to_string(), "join_request is required");
         for attributes in ["%%", "AAAA", &UNPADDED.encode(r#"{"a":1}"#)] {

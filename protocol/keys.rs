@@ -118,12 +118,14 @@ impl KeyRing {
             if line.is_empty() || line.starts_with('#') || line == "---" {
                 continue;
             }
+
             let (key, secret) = line.split_once(':').ok_or(KeyRingError::Line { line: index + 1 })?;
             let key = scalar(key).to_owned();
             if keys.insert(key.clone(), Secret::new(scalar(secret))).is_some() {
                 return Err(KeyRingError::Twice { key });
             }
         }
+
         let ring = Self { keys, ..Self::default() };
         ring.validate()?;
         Ok(ring)
@@ -223,12 +225,14 @@ mod tests {
             ("\"it's\"", "it's"),
             ("\"half", "\"half"),
         ];
+
         for (written, secret) in cases {
             for text in [format!("key: {written}"), format!("\u{feff}---\r\nkey: {written}\r\n")] {
                 let ring = KeyRing::parse(&text).expect(written);
                 assert_eq!(ring.secret("key").map(Secret::reveal), Some(secret), "{text}");
             }
         }
+
         assert!(KeyRing::parse("1e10: one").expect("a key").secret("1e10").is_some());
     }
 

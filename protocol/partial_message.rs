@@ -34,6 +34,7 @@ impl PartialMessage {
         if self.is_too_long {
             return;
         }
+
         self.bytes.extend_from_slice(bytes);
         while let Some((frame, length)) = complete_frame(&self.bytes[self.frame..]) {
             let end = self.frame + length;
@@ -46,6 +47,7 @@ impl PartialMessage {
                 }
             }
         }
+
         self.is_too_long = self.bytes.len() > PARTIAL_BYTES_MAX;
         if self.bytes.is_empty() || self.is_too_long {
             // Frees the buffer, so that a large message does not occupy memory for the rest of the session.
@@ -68,6 +70,7 @@ fn complete_frame(bytes: &[u8]) -> Option<(Frame, usize)> {
         127 => (8, u64::from_be_bytes(*rest.first_chunk()?)),
         short => (0, u64::from(short)),
     };
+
     let mask = if second & 0x80 == 0 { 0 } else { 4 };
     let length = usize::try_from(payload).ok()?.checked_add(2 + extended + mask)?;
     let frame = match (first & 0x0f, first & 0x80) {
@@ -97,6 +100,7 @@ mod tests {
                 bytes.extend((payload as u64).to_be_bytes());
             }
         }
+
         bytes.extend([1, 2, 3, 4]);
         bytes.extend((0..payload).map(|at| at.to_le_bytes()[0]));
         bytes
@@ -166,6 +170,7 @@ mod tests {
                         break;
                     }
                 }
+
                 prop_assert_eq!(parts.into_bytes(), partial(&[&bytes]));
             }
         }

@@ -61,11 +61,13 @@ impl EncodedResponse {
         encode_key(field, WireType::LengthDelimited, &mut bytes);
         encode_varint(length as u64, &mut bytes);
         bytes.extend_from_slice(other_fields);
+
         for item in list {
             encode_key(list_field, WireType::LengthDelimited, &mut bytes);
             encode_varint(item.len() as u64, &mut bytes);
             bytes.extend_from_slice(item);
         }
+
         Self(bytes.into())
     }
 
@@ -126,6 +128,7 @@ mod tests {
         let join = EncodedResponse::join(&own, &list);
         assert_eq!(join.message(), Some(Message::Join(lk::JoinResponse { other_participants: others.clone(), ..own })));
         assert_eq!(join.joined_sid().as_deref(), Some("PA_me"));
+
         let update = EncodedResponse::update(&list);
         assert_eq!(update, Message::Update(lk::ParticipantUpdate { participants: others }).into());
         assert!(update.is_update() && !update.is_pong() && update.leave().is_none() && update.joined_sid().is_none());

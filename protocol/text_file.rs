@@ -25,6 +25,7 @@ pub fn decode(bytes: &[u8]) -> Result<String, EncodingError> {
         let text = char::decode_utf16(pairs.iter().map(|pair| unit(*pair))).collect::<Result<String, _>>();
         text.ok().filter(|text| rest.is_empty() && !text.contains('\0')).ok_or(EncodingError::NotText)
     };
+
     match bytes {
         [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
         [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
@@ -61,6 +62,7 @@ mod tests {
             utf16([0xff, 0xfe], u16::to_le_bytes),
             utf16([0xfe, 0xff], u16::to_be_bytes),
         ];
+
         for file in files {
             assert_eq!(decode(&file).as_deref(), Ok(text), "{file:?}");
         }

@@ -281,6 +281,7 @@ pub fn verify_signature(token: &str, keys: &KeyRing) -> Result<Value, TokenError
     if token.len() > TOKEN_BYTES_MAX {
         return Err(TokenError::TooLong { length: token.len() });
     }
+
     let (message, signature) = token.rsplit_once('.').ok_or(TokenError::Malformed)?;
     let (header, payload) = message.split_once('.').ok_or(TokenError::Malformed)?;
     let header = json_object(header)?;
@@ -290,6 +291,7 @@ pub fn verify_signature(token: &str, keys: &KeyRing) -> Result<Value, TokenError
     if algorithm != "HS256" {
         return Err(TokenError::Algorithm { algorithm: algorithm.chars().take(16).collect() });
     }
+
     let issuer = payload.get("iss").and_then(Value::as_str).unwrap_or_default();
     let unknown_key = || TokenError::UnknownKey { key: issuer.chars().take(64).collect() };
     let secret = keys.secret(issuer).ok_or_else(unknown_key)?;
@@ -298,6 +300,7 @@ pub fn verify_signature(token: &str, keys: &KeyRing) -> Result<Value, TokenError
     if !valid.unwrap_or(false) {
         return Err(TokenError::Signature);
     }
+
     Ok(payload)
 }
 
@@ -315,6 +318,7 @@ pub fn check_dates(exp: i64, nbf: Option<i64>, now_s: i64) -> Result<(), TokenEr
     if nbf.is_some_and(|nbf| now_s.saturating_add(TOKEN_LEEWAY_SECONDS) < nbf) {
         return Err(TokenError::NotYetValid);
     }
+
     Ok(())
 }
 
@@ -419,6 +423,7 @@ mod tests {
         let algorithm = |name: &str| TokenError::Algorithm { algorithm: name.into() };
         let good_token = signed(good.clone());
         let unsigned = good_token.rsplit_once('.').expect("parts").0.to_owned();
+
         let cases = [
             (String::new(), TokenError::Malformed),
             ("a.b".into(), TokenError::Malformed),
@@ -439,6 +444,7 @@ mod tests {
             (signed(json!({"iss": "one", "exp": NOW - 61})), TokenError::Expired),
             (signed(json!({"iss": "one", "exp": NOW + 60, "nbf": NOW + 61})), TokenError::NotYetValid),
         ];
+
         for (token, error) in cases {
             let shown: String = token.chars().take(80).collect();
             assert_eq!(verify(&token, &keys(), NOW), Err(error), "{shown}");

@@ -66,11 +66,13 @@ impl ClusterAddresses {
             name => Some(resolve(name, port).await?),
         };
         let bind = bind_address(config);
+
         let advertise = match (configured, bind) {
             (Some(configured), _) => configured,
             (None, Some(bind)) => SocketAddr::new(bind, port),
             (None, None) => SocketAddr::new(local_address_towards(&config.cluster.seeds).await, port),
         };
+
         let every =
             if advertise.is_ipv4() { IpAddr::from(Ipv4Addr::UNSPECIFIED) } else { Ipv6Addr::UNSPECIFIED.into() };
         Ok(Self { listen: SocketAddr::new(bind.unwrap_or(every), port), advertise })
@@ -116,6 +118,7 @@ async fn resolve(name: &str, port: u16) -> Result<SocketAddr, AdvertiseError> {
     if let Ok(ip) = name.parse::<IpAddr>() {
         return Ok(SocketAddr::new(ip, port));
     }
+
     match timeout(RESOLVE_TIME, lookup_host(with_port(name, port))).await {
         Ok(Ok(mut addresses)) => addresses.next().ok_or_else(|| failed(None)),
         Ok(Err(error)) => Err(failed(Some(error))),

@@ -103,6 +103,7 @@ impl Inherited {
                 }
             }
         }
+
         if FdStore::of_service().is_some() {
             // Connections would not close as long as the store has them.
             sd_notify::notify(&[NotifyState::FdStoreRemove, NotifyState::FdName(DESCRIPTOR_NAME)])?;

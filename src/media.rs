@@ -135,6 +135,7 @@ impl MediaConfig {
             Some(named) if !named.iter().any(IpAddr::is_unspecified) => return named.clone(),
             _ => {}
         }
+
         let any = |address: &IpAddr| match address {
             IpAddr::V4(_) => IpAddr::from(Ipv4Addr::UNSPECIFIED),
             IpAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
@@ -145,6 +146,7 @@ impl MediaConfig {
         if self.interfaces != Filter::default() || self.ips != Filter::default() {
             return self.client_addresses(machine);
         }
+
         // IPv6 may be switched off; otherwise loopback has it at least.
         let has_v6 = machine.iter().any(|(_, address)| address.is_ipv6());
         [Ipv4Addr::UNSPECIFIED.into()].into_iter().chain(has_v6.then_some(Ipv6Addr::UNSPECIFIED.into())).collect()
@@ -217,6 +219,7 @@ pub async fn start(config: &MediaConfig) -> Result<Media, MediaStartError> {
         test_switches: config.test_switches,
         ..worker::MediaConfig::default()
     };
+
     let (plane, updater, events) = worker::start(settings).await?;
     if plane.worker_count() < config.workers {
         tracing::warn!(
@@ -225,6 +228,7 @@ pub async fn start(config: &MediaConfig) -> Result<Media, MediaStartError> {
             "the range of rtc.udp_port has too few ports for a media worker on each core; a single port serves all of them"
         );
     }
+
     tokio::spawn(follow_addresses(config.clone(), stun_servers, addresses, updater));
     Ok(Media { plane, events })
 }
@@ -251,9 +255,11 @@ async fn follow_addresses(
                 current.external = found;
             }
         }
+
         if current != known {
             tracing::info!(addresses = ?current, "new sessions get the node's current addresses");
         }
+
         if !updater.update(&config.bind_addresses(&machine), &current).await {
             return;
         }
@@ -283,6 +289,7 @@ async fn resolve(servers: &[String]) -> Vec<SocketAddr> {
             Err(_) => tracing::warn!(%server, limit = ?RESOLVE_TIME, "cannot resolve STUN server in time"),
         }
     }
+
     addresses
 }
 
@@ -351,6 +358,7 @@ mod tests {
             })
         };
         assert_eq!(bind("10.1.2.3").0, ["10.1.2.3"]);
+
         let (addresses, candidates) = bind("0.0.0.0");
         assert_eq!(addresses, ["0.0.0.0", "::"]);
         assert_eq!(candidates, ["127.0.0.1", "::1", "10.1.2.3", "172.17.0.1"]);
@@ -383,6 +391,7 @@ mod tests {
             ("2001:db8::7", ("2001:db8::7", 3478)),
             ("[2001:db8::7]:9", ("2001:db8::7", 9)),
         ];
+
         for (server, expected) in cases {
             assert_eq!(host_and_port(server), expected);
         }

@@ -26,6 +26,7 @@ pub fn adopt(running: &mut Config, new: &Config) -> ChangedSettings {
     if running.has_turn() && running.keys.first() != new.keys.first() {
         need_restart.insert("keys, for the passwords of the TURN server".to_owned());
     }
+
     running.keys = new.keys.clone();
     running.key_file.clone_from(&new.key_file);
     running.link_key.clone_from(&new.link_key);
@@ -35,12 +36,14 @@ pub fn adopt(running: &mut Config, new: &Config) -> ChangedSettings {
     running.admin.session = new.admin.session;
     running.limit.clone_from(&new.limit);
     running.webhook.clone_from(&new.webhook);
+
     // A gauge cannot be withdrawn, so a policy without one of the running pools needs a restart.
     if running.scaling.pools.keys().all(|name| new.scaling.pools.contains_key(name)) {
         running.scaling.clone_from(&new.scaling);
     } else {
         need_restart.extend(adopted.extract_if(.., |setting| setting.starts_with("scaling.")));
     }
+
     ChangedSettings { adopted, need_restart }
 }
 
@@ -53,6 +56,7 @@ fn differences(running: &Config, new: &Config) -> BTreeSet<String> {
     let mut found = BTreeSet::new();
     let json = |config| serde_json::to_value(config).unwrap_or_default();
     compare("", &json(running), &json(new), &mut found);
+
     // The JSON has no secrets.
     let secrets = [
         ("keys", running.keys != new.keys),
@@ -67,6 +71,7 @@ fn differences(running: &Config, new: &Config) -> BTreeSet<String> {
         ("rtc.turn_servers", running.rtc.turn_servers != new.rtc.turn_servers),
     ];
     found.extend(secrets.into_iter().filter(|(_, differs)| *differs).map(|(name, _)| name.to_owned()));
+
     found
 }
 
@@ -100,6 +105,7 @@ mod tests {
         let mut running = Config { keys: KeyRing::single("key", "one"), ..Config::default() };
         let mut new = running.clone();
         assert_eq!(adopt(&mut running, &new), ChangedSettings::default());
+
         new.keys = KeyRing::single("key", "two");
         new.logging.level = "debug".into();
         new.admin.users = vec![User { name: "ada".into(), ..User::default() }];
@@ -108,6 +114,7 @@ mod tests {
         new.port = 8_880;
         new.rtc.tcp_port = 0;
         new.room.room_configurations.insert("large".into(), serde_json::json!({"maxParticipants": 9}));
+
         let changed = adopt(&mut running, &new);
         assert_eq!(
             names(&changed.adopted),
@@ -116,6 +123,7 @@ mod tests {
         assert_eq!(names(&changed.need_restart), ["port", "room.room_configurations.large", "rtc.tcp_port"]);
         assert_eq!((running.port, &*running.logging.level, &running.keys), (7_880, "debug", &new.keys));
         assert_eq!((&running.limit, &running.webhook), (&new.limit, &new.webhook));
+
         // Settings that need a restart are named again, because they still differ.
         assert_eq!(adopt(&mut running, &new), ChangedSettings { adopted: BTreeSet::new(), ..changed });
     }
@@ -141,6 +149,7 @@ mod tests {
         new.prometheus.password = secret();
         new.tls.eab_hmac_key = secret();
         assert_eq!(names(&differences(&running, &new)), ["cluster.key", "prometheus.password", "tls.eab_hmac_key"]);
+
         let mut running = Config::default();
         let mut new = Config::default();
         running.admin.users = user("one");

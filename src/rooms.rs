@@ -90,6 +90,7 @@ pub fn rooms_config(
     let mut rooms = RoomsConfig::new(Arc::new(KeyRingSigner(keys)));
     let presets =
         config.room.room_configurations.iter().map(|(name, json)| (name.clone(), RoomSettings::from_json(json)));
+
     rooms.room = RoomRules {
         auto_create: config.room.auto_create,
         enable_remote_unmute: config.room.enable_remote_unmute,
@@ -107,6 +108,7 @@ pub fn rooms_config(
         },
         presets: presets.collect(),
     };
+
     rooms.limits.change(|limits| set_limits(limits, &config.limit));
     rooms.codecs = codecs.collect::<Result<_, _>>()?;
     rooms.ping_interval_s = config.signal.ping_interval;
@@ -121,27 +123,32 @@ pub fn rooms_config(
     rooms.ice_servers = ice_servers(&config.rtc.stun_servers);
     rooms.ice_servers.extend(config.rtc.turn_servers.iter().map(|server| Arc::new(turn_server(server)) as _));
     rooms.webhook_urls.set(webhook_urls(config));
+
     rooms.node = NodeIdentity {
         node_id: metadata.member.node_id.to_string(),
         region: metadata.region.clone(),
         version: CLAIMED_VERSION.to_owned(),
     };
+
     rooms.rebalance_percent = config.cluster.rebalance_percent;
     rooms.handover = config.cluster.handover;
     rooms.takeover = config.cluster.takeover;
     rooms.mobile_handover = config.cluster.mobile_handover;
+
     let directory = storage_directory(config);
     let folder = directory.as_ref().map(|directory| directory.join("recordings"));
     let capture = CaptureLimits {
         recordings: config.recording.max_captures as usize,
         free_bytes: u64::from(config.recording.min_free_mb) * 1_000_000,
     };
+
     let retention = Retention {
         capture: config.recording.keep_capture,
         recording: config.recording.keep,
         // Recordings in shared storage do not fill this node's disk.
         bytes: if config.storage.is_empty() { u64::from(config.recording.max_disk_mb) * 1_000_000 } else { 0 },
     };
+
     let ending = |text: &String| text.trim_start_matches('.').to_lowercase();
     let uploads = UploadLimits {
         bytes_max: u64::from(config.upload.max_size_mb) * 1_000_000,
@@ -149,9 +156,11 @@ pub fn rooms_config(
         types: config.upload.types.iter().map(ending).collect(),
         keep: config.upload.keep,
     };
+
     rooms.test_faults = config.test_switches;
     let transcription = config.transcription.endpoint();
     rooms.transcribes = transcription.is_some();
+
     let egress = EgressConfig {
         transcription,
         folder,
@@ -161,9 +170,11 @@ pub fn rooms_config(
         video_encoder: config.egress.video_encoder,
         is_hls_public: config.egress.public_hls,
     };
+
     let data_dir = crate::cluster::data_dir(config);
     let storage =
         StorageConfig { bucket: Some(config.storage.clone()).filter(|url| !url.is_empty()), data_dir, directory };
+
     let objects = ObjectsConfig {
         uploads,
         keep_reports: config.report.keep,
@@ -186,6 +197,7 @@ fn turn_server(server: &config::TurnServer) -> TurnServer {
         "tcp" => ("turn", "tcp"),
         _ => ("turn", "udp"),
     };
+
     // URLs need brackets around IPv6 addresses.
     let host = if host.contains(':') && !host.starts_with('[') { format!("[{host}]") } else { host };
     let credentials = if secret.is_empty() {

@@ -30,6 +30,7 @@ pub fn start_errors(config: &Config) -> Vec<StartError> {
     errors.extend(log_filter(config.log_filter()).err().map(StartError::Level));
     errors.extend(cluster::keys(config).err().map(StartError::ClusterKey));
     errors.extend(data_dir_error(config).map(StartError::Identity));
+
     // Opens no connection. Other URLs are invalid settings.
     let bucket = Some(&config.storage).filter(|url| url.starts_with("s3://")).map(|url| Store::bucket(url));
     errors.extend(bucket.and_then(Result::err).map(StartError::Storage));
@@ -41,6 +42,7 @@ pub fn start_errors(config: &Config) -> Vec<StartError> {
     errors.extend(config.telephone.read_prompts().err().map(StartError::from));
     errors.extend(interface_error(config));
     errors.extend(resolve_advertise(config).err().map(StartError::Advertise));
+
     errors
 }
 
@@ -58,14 +60,17 @@ pub fn start_warnings(config: &Config) -> Vec<Warning> {
             warning(setting, text)
         }));
     }
+
     if config.telephone.port == 0 && !config.telephone.providers.is_empty() {
         warnings.push(warning("telephone.providers", "this node takes no calls until telephone.port is set".into()));
     }
+
     let has_webhooks = !config.webhook.urls.is_empty() && !config.keys.is_empty();
     if has_webhooks && config.keys.secret(&config.webhook.api_key).is_none() {
         warnings
             .push(warning("webhook.api_key", "no webhooks are sent, because it is not one of the API keys".to_owned()));
     }
+
     let problems = config.webhook.urls.iter().filter_map(|url| starling_webhooks::url_problem(url));
     warnings.extend(problems.map(|problem| warning("webhook.urls", problem.to_owned())));
     if !config.tls.domain.is_empty() && config.data_dir.is_empty() {
@@ -73,16 +78,19 @@ pub fn start_warnings(config: &Config) -> Vec<Warning> {
             "without data_dir, each start orders a new certificate, and Let's Encrypt issues at most five per week";
         warnings.push(warning("tls.domain", text.to_owned()));
     }
+
     let stores = !config.data_dir.is_empty() || !config.storage.is_empty();
     if stores && config.roles.contains(&Role::Transcode) && !has_program("ffmpeg") {
         let text =
             "this node composes no recordings, because ffmpeg is not installed; install it, or leave out transcode";
         warnings.push(warning("roles", text.to_owned()));
     }
+
     if config.recording.max_disk_mb > 0 && !config.storage.is_empty() {
         let text = "no effect with a bucket; recordings leave the disk after recording.keep_capture";
         warnings.push(warning("recording.max_disk_mb", text.to_owned()));
     }
+
     warnings.extend(config.meetings.openid_problems().into_iter().map(|(setting, text)| warning(setting, text)));
     warnings.extend(turn_warning(config));
     for (name, preset) in &config.room.room_configurations {
@@ -90,12 +98,14 @@ pub fn start_warnings(config: &Config) -> Vec<Warning> {
         let setting = format!("room.room_configurations.{name}.egress");
         warnings.extend(error.map(|error| warning(&setting, format!("a recording will not start, because {error}"))));
     }
+
     let interfaces = interfaces();
     let missing = config.rtc.interfaces.includes.iter().filter(|name| !interfaces.contains(*name));
     warnings.extend(missing.map(|name| {
         let text = format!("this machine has no network interface {name:?}");
         warning("rtc.interfaces.includes", text)
     }));
+
     warnings
 }
 
@@ -122,6 +132,7 @@ fn data_dir_error(config: &Config) -> Option<IdentityError> {
     if let Err(error) = usable {
         return Some(IdentityError::Io { path: existing.to_owned(), action: "written", error });
     }
+
     let node_id = (!config.node_id.is_empty()).then_some(config.node_id.as_str());
     Identity::check(&folder, node_id).err()
 }
@@ -133,6 +144,7 @@ fn roots_error(config: &Config) -> Option<StartError> {
         ("meetings.openid.issuer", is_https(&config.meetings.openid.issuer)),
         ("tls.domain", !config.tls.domain.is_empty()),
     ];
+
     let settings: Vec<&str> = settings.into_iter().filter_map(|(name, is_needed)| is_needed.then_some(name)).collect();
     if settings.is_empty() {
         return None;
@@ -184,8 +196,10 @@ fn port_errors(config: &Config) -> Vec<StartError> {
     if config.tls.is_on() {
         ports.extend([("tls.port", config.tls.port), ("tls.redirect_port", config.tls.redirect_port)]);
     }
+
     ports.extend(config.turn_udp_port().map(|port| ("turn.udp_port", port)));
     ports.extend(config.turn_tls_port().map(|port| ("turn.tls_port", port)));
+
     // Inherited sockets need no permission.
     let is_inherited = std::env::var_os("LISTEN_FDS").is_some();
     let privileged = ports.into_iter().filter(|(_, port)| !is_inherited && (1..1024).contains(port));

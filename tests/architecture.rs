@@ -37,6 +37,7 @@ fn rust_files(folder: &str) -> Vec<PathBuf> {
             }
         }
     }
+
     files.sort();
     files
 }
@@ -209,6 +210,7 @@ fn code(file: &Path) -> String {
             is_test = line != "}";
             continue;
         }
+
         is_test = after_cfg && line.trim_start_matches("pub(crate) ").starts_with("mod ") && line.ends_with('{');
         after_cfg = line == "#[cfg(test)]";
         if !is_test && !line.trim_start().starts_with("//") {
@@ -216,6 +218,7 @@ fn code(file: &Path) -> String {
             code.push('\n');
         }
     }
+
     code
 }
 
@@ -266,6 +269,7 @@ fn the_room_core_cannot_reach_a_runtime() {
             open.extend(manifest.iter().flat_map(|manifest| dependencies(manifest)));
         }
     }
+
     assert!(seen.contains("yrs"), "dependencies of dependencies are followed: {seen:?}");
     assert!(!seen.iter().any(|name| name.starts_with("tokio") || name.starts_with("ractor")), "{seen:?}");
 }
@@ -286,6 +290,7 @@ fn no_circle_of_modules_exceeds_five_files() {
                 .filter_map(|other| other.parent())
                 .any(|other| other.starts_with(folder) && other != folder && file.starts_with(other))
         };
+
         let files =
             sources(&sources_folder.to_string_lossy()).into_iter().filter(|(file, _)| !is_other(file)).collect();
         let circles = module_circles::large_circles(&sources_folder, files);
@@ -305,6 +310,7 @@ fn third_party_crates_stay_in_their_layer() {
         ("object_store", &["actors/storage"]),
         ("redb", &["actors/storage"]),
     ];
+
     for (folder, _) in CRATES {
         for name in dependencies(&format!("{folder}/Cargo.toml")) {
             for (prefix, allowed) in fences {
@@ -325,6 +331,7 @@ fn state_machines_have_no_effects() {
         let is_named = file.ends_with("state.rs") || file.parent().is_some_and(|folder| folder.ends_with("state"));
         is_named || STATE_MACHINES.iter().any(|name| file.ends_with(name))
     };
+
     pure.extend(["actors", "cluster", "media/live"].into_iter().flat_map(sources).filter(|(file, _)| is_state(file)));
     assert!(pure.len() > 40, "the list of pure folders has lost its files: {}", pure.len());
     for (file, code) in pure {

@@ -58,6 +58,7 @@ fn check_and_start_report_the_same_errors_at_once() {
         ("  interfaces: {includes: [no-such-interface]}", "rtc.interfaces and rtc.ips select no address"),
         ("  upd_port: 1", "line 14: unknown key \"rtc.upd_port\", did you mean \"rtc.udp_port\"?"),
     ];
+
     let lines: Vec<&str> = faults.iter().map(|(line, _)| *line).filter(|line| !line.is_empty()).collect();
     let file = folder.file("node.yaml", format!("keys: {{key: '{SECRET}'}}\n{}\n", lines.join("\n")));
     for arguments in [&["config", "check", &file][..], &["--config", &file]] {
@@ -75,13 +76,16 @@ fn files_are_read_in_every_form_in_which_editors_save_them() {
     let folder = Folder::new("encodings");
     let (_, cluster_key) = starling(&["cluster-key"], &[]);
     let texts = [("cluster.key", cluster_key), ("keys.yaml", format!("one: {SECRET}\n"))];
+
     type Encode = fn(&str) -> Vec<u8>;
+
     let forms: [(&str, Encode); 4] = [
         ("plain", |text| text.into()),
         ("crlf", |text| text.replace('\n', "\r\n").into()),
         ("mark", |text| format!("\u{feff}{text}").into()),
         ("utf16", |text| [0xff, 0xfe].into_iter().chain(text.encode_utf16().flat_map(u16::to_le_bytes)).collect()),
     ];
+
     for (form, encode) in forms {
         let [cluster_key, keys] = texts.each_ref().map(|(name, text)| folder.file(name, encode(text)));
         let text = format!("# caf\u{e9}\nkey_file: {keys}\ncluster:\n  key_file: {cluster_key}\n");
@@ -89,6 +93,7 @@ fn files_are_read_in_every_form_in_which_editors_save_them() {
         let (is_accepted, output) = starling(&["config", "check", &file], &[]);
         assert!(is_accepted && output == format!("{file} is a valid configuration\n"), "{form}: {output}");
     }
+
     let latin1 = folder.file("latin1.yaml", b"port: 7880\n# caf\xe9\n");
     let (is_accepted, output) = starling(&["config", "check", &latin1], &[]);
     assert!(!is_accepted && output.contains("line 2 is not UTF-8 text: save the file as UTF-8"), "{output}");
@@ -167,13 +172,16 @@ fn livekit_configuration_starts_a_node_with_a_warning_for_each_setting_without_e
     let log = folder.0.join("log");
     let mut node = Command::new(env!("CARGO_BIN_EXE_starling"));
     let ports = folder.0.join("ports.json");
+
     node.args(["--config", &file, "--ports-file"])
         .arg(&ports)
         .env_clear()
         .stderr(fs::File::create(&log).expect("a log"));
+
     let mut node = node.spawn().expect("the binary runs");
     let started = wait_for(&ports);
     node.kill().and_then(|()| node.wait()).expect("the node ends");
+
     let log = fs::read_to_string(log).expect("the log");
     assert!(started, "{log}");
     for expected in ["turn.enabled: no TURN", "redis: not needed"] {
@@ -205,6 +213,7 @@ fn setup_gives_all_machines_the_same_keys() {
     let folder = Folder::new("setup-join");
     let (is_accepted, output) = setup(&folder, "one", &[]);
     assert!(!is_accepted && output.contains("--domain is missing"), "{output}");
+
     let (is_accepted, output) = setup(&folder, "one", &["--domain", "https://meet.example.org"]);
     assert!(!is_accepted && output.contains("tls.domain is \"https://meet.example.org\""), "{output}");
     assert!(!folder.0.join("one").exists(), "nothing is written after an error");
@@ -214,6 +223,7 @@ fn setup_gives_all_machines_the_same_keys() {
     let token = join_token(&output);
     let (is_accepted, output) = setup(&folder, "two", &["--join", token]);
     assert!(is_accepted, "{output}");
+
     let (is_accepted, output) = setup(&folder, "two", &["--join", &token[..token.len() - 1]]);
     assert!(!is_accepted && output.contains("the join token is incomplete or damaged"), "{output}");
 
@@ -234,10 +244,12 @@ fn setup_replaces_a_configuration_only_with_force() {
     let (_, output) = setup(&folder, "one", &["--domain", "a.example.org"]);
     let first = read() + "\nprometheus: {port: 9090}\n";
     fs::write(&file, &first).expect("a changed configuration");
+
     for arguments in [&["--domain", "a.example.org"][..], &[], &["--join", join_token(&output)]] {
         let (is_accepted, output) = setup(&folder, "one", arguments);
         assert!(is_accepted && output.contains("has these settings already") && read() == first, "{output}");
     }
+
     let (is_accepted, output) = setup(&folder, "one", &["--domain", "b.example.org"]);
     assert!(!is_accepted && output.contains("has other values of tls.domain: change them there") && read() == first);
     let (is_accepted, output) = setup(&folder, "one", &["--domain", "b.example.org", "--force"]);
@@ -256,6 +268,7 @@ fn setup_opens_the_firewall_only_with_its_flag() {
             folder.file(&format!("programs/{name}"), format!("#!/bin/sh\necho {name} \"$@\" >> {}\n", log.display()));
         fs::set_permissions(program, fs::Permissions::from_mode(0o700)).expect("permissions");
     }
+
     let (is_accepted, output) = setup(&folder, "one", &["--domain", "a.example.org"]);
     assert!(is_accepted && output.contains("  ufw allow 443/tcp\n") && !log.exists(), "{output}");
     let (is_accepted, output) = setup(&folder, "one", &["--firewall"]);

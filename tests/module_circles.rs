@@ -54,6 +54,7 @@ impl Module {
                     {
                         self.defines.insert(defined.to_string());
                     }
+
                     path.push(keyword);
                     if tokens.peek().is_some_and(|token| is_punct(token, ':')) {
                         tokens.next();
@@ -61,6 +62,7 @@ impl Module {
                             continue;
                         }
                     }
+
                     self.mentions.insert(std::mem::take(&mut path));
                 }
                 TokenTree::Group(group) => {
@@ -99,6 +101,7 @@ fn expand(tree: Vec<TokenTree>, prefix: &[String], found: &mut Vec<Segments>) {
                 TokenTree::Punct(_) | TokenTree::Literal(_) => {}
             }
         }
+
         if !is_group && !branch.is_empty() {
             found.push(path);
         }
@@ -132,6 +135,7 @@ impl Crate {
                 self.0.contains_key(&child).then(|| from.clone())?
             }
         };
+
         while let Some((name, further)) = rest.split_first() {
             let child = [module.as_slice(), std::slice::from_ref(name)].concat();
             match name.as_str() {
@@ -141,9 +145,11 @@ impl Crate {
             }
             rest = further;
         }
+
         let Some(name) = rest.first().filter(|name| !["self", "*"].contains(&name.as_str())) else {
             return Some(module);
         };
+
         let here = self.0.get(&module)?;
         let import = here.imports.iter().find(|(path, _)| path.last() == Some(name));
         match import {
@@ -179,6 +185,7 @@ impl Crate {
             }
             seen
         };
+
         let reachable: BTreeMap<&Segments, BTreeSet<Segments>> =
             uses.keys().map(|from| (*from, reachable(from))).collect();
         let circle = |from: &Segments| -> BTreeSet<Segments> {
@@ -203,6 +210,7 @@ fn circle_is_found_through_reexport() {
         files
             .push(file(&format!("{name}.rs"), &format!("use crate::{next}::Next; pub struct First; pub struct Next;")));
     }
+
     files.push(file("f.rs", "pub struct Next;"));
     assert!(large_circles(Path::new(""), files.clone()).is_empty());
     files.pop();

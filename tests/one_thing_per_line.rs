@@ -25,6 +25,7 @@ fn search(stream: TokenStream, found: &mut Vec<String>) {
         {
             found.push(format!("{group} = {values}: give each value its own statement"));
         }
+
         if is_filter(before) && ignores_argument(group) {
             found.push(format!(".filter{group}: write the condition with `if`"));
         }

@@ -111,6 +111,7 @@ impl AgentService {
             }
             AgentMessage::Describe { reply } => respond(reply, self.state.describe()),
         }
+
         metrics::gauge!("starling_agents_workers").set(u32::try_from(self.outputs.len()).unwrap_or(u32::MAX));
     }
 
@@ -139,6 +140,7 @@ impl AgentService {
             self.context.config.token_signer.sign(&agent_claims(&worker.registration, &job, response, unix_ms / 1_000));
         let state = job.state.get_or_insert_default();
         state.participant_identity.clone_from(&response.participant_identity);
+
         // Older hosts offer a job as pending.
         state.status = JobStatus::JsRunning as i32;
         state.worker_id = worker_id.into();

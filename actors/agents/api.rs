@@ -118,6 +118,7 @@ impl Agents {
             AgentCall::Available { kind } => AgentMessage::Available { kind },
             AgentCall::Report { report } => AgentMessage::Report(report),
         };
+
         // The service runs as long as the rooms.
         let _ = self.service.cast(message);
         AgentAnswer::Done

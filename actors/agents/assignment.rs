@@ -47,6 +47,7 @@ impl Agents {
                     return true;
                 }
             };
+
             let accepted = |reply| {
                 let job_id = job.id.clone();
                 let identity = response.participant_identity.clone();
@@ -55,11 +56,13 @@ impl Agents {
                     reply,
                 }
             };
+
             let is_wanted = ask(room, accepted).await;
             // The room does not need the agent any more.
             if is_wanted == Some(false) {
                 return true;
             }
+
             // A room that has not answered may still record the worker, which never gets the job.
             if is_wanted.is_none() || !self.give_job(&node, &worker_id, job, &response).await {
                 let report = JobReport::WorkerLost { worker_id, job_id: job.id.clone() };
@@ -67,6 +70,7 @@ impl Agents {
             }
             return is_wanted.is_some();
         }
+
         false
     }
 
@@ -81,6 +85,7 @@ impl Agents {
                 offers.extend(own.into_iter().map(|offer| (node.clone(), offer)));
             }
         }
+
         offers.sort_by(|(_, one), (_, other)| rank(one, &job.id).total_cmp(&rank(other, &job.id)));
         offers.into_iter().map(|(node, offer)| (node, offer.worker_id)).collect()
     }

@@ -255,6 +255,7 @@ impl AgentsState {
                 is_sent = true;
             }
         }
+
         is_sent
     }
 
@@ -270,10 +271,12 @@ impl AgentsState {
         if let Some(termination) = self.searching.remove(job_id).flatten() {
             self.terminate_anywhere(termination);
         }
+
         let Some(job) = self.jobs.get_mut(job_id) else { return };
         if is_settled {
             job.search = None;
         }
+
         let Some(search) = job.search.as_mut() else { return };
         let pause = if std::mem::take(&mut search.is_outdated) { Duration::ZERO } else { search.pause };
         search.at = Some(now + pause);
@@ -287,12 +290,14 @@ impl AgentsState {
             let Some(search) = job.search.as_mut().filter(|search| search.at.is_some_and(|at| at <= now)) else {
                 continue;
             };
+
             search.at = None;
             self.searching.entry(search.job.id.clone()).or_default();
             let kind = AgentKind::of(&search.job);
             let others = self.others.iter().filter(|(_, node)| node.kinds.contains(&kind)).map(|(member, _)| member);
             let own = self.own.kinds.contains(&kind).then_some(&self.me);
             let nodes = own.into_iter().chain(others).cloned().collect();
+
             self.effects.push_back(AgentEffect::Search { room: job.room, job: search.job.clone(), nodes });
         }
     }
@@ -333,6 +338,7 @@ impl AgentsState {
                 }
             }
         }
+
         self.publish_kinds();
     }
 
@@ -344,6 +350,7 @@ impl AgentsState {
             });
             (id.clone(), described)
         });
+
         let waiting = self.jobs.iter().filter(|(_, job)| job.search.is_some()).map(|(id, _)| id);
         serde_json::json!({
             "workers": workers.collect::<serde_json::Map<_, _>>(),

@@ -93,14 +93,17 @@ fn job_waits_for_a_worker_on_any_node() {
     let mut service = Service::new();
     service.start("AJ_1");
     assert_eq!(service.searches(), [vec![]], "no node has workers");
+
     service.state.searched("AJ_1", false, service.now);
     assert!(service.searches().is_empty());
     service.state.set_kinds(member("other"), BTreeSet::from([kind("x")]), 1, service.now);
     assert_eq!(service.searches(), [vec![member("other")]]);
+
     service.connect("AW_1");
     assert!(service.searches().is_empty(), "a search is running");
     service.state.searched("AJ_1", false, service.now);
     assert_eq!(service.searches(), [vec![member("me"), member("other")]], "it was outdated");
+
     service.state.searched("AJ_1", true, service.now);
     service.state.handle_timeout(service.now + Duration::from_secs(600));
     assert!(service.searches().is_empty());
@@ -125,10 +128,12 @@ fn full_workers_are_not_offered_and_new_jobs_count_as_load() {
     service.connect("AW_1");
     service.connect("AW_2");
     service.update("AW_1", WorkerStatus::WsFull, 0.9);
+
     let loads = |service: &Service| -> Vec<(String, f32)> {
         service.state.offers(&kind("x")).into_iter().map(|offer| (offer.worker_id, offer.load)).collect()
     };
     assert_eq!(loads(&service), [("AW_2".into(), 0.0)]);
+
     service.state.assign("AW_2", "AJ_1");
     assert_eq!(loads(&service), [("AW_2".into(), 0.1)]);
     service.update("AW_2", WorkerStatus::WsAvailable, 0.05);
@@ -145,12 +150,14 @@ fn rooms_learn_what_happens_to_their_jobs() {
     service.state.assign("AW_1", "AJ_1");
     service.state.assign("AW_1", "AJ_2");
     service.effects();
+
     let failed = lk::UpdateJobStatus { job_id: "AJ_1".into(), status: JobStatus::JsFailed as i32, error: "e".into() };
     service.state.handle_worker("AW_1", FromWorker::UpdateJob(failed), 0, service.now);
     let worker_id = "AW_1".to_owned();
     let job_id = "AJ_1".to_owned();
     let status = JobStatus::JsFailed as i32;
     assert_eq!(service.reports(), [JobReport::Status { worker_id, job_id, status, error: "e".into() }]);
+
     service.state.disconnect("AW_1");
     assert_eq!(service.reports(), [JobReport::WorkerLost { worker_id: "AW_1".into(), job_id: "AJ_2".into() }]);
     service.state.command(AgentCommand::RoomClosed { room: RoomKey(1) }, service.now);
@@ -163,9 +170,11 @@ fn new_members_receive_the_kinds_of_agents() {
     let mut service = Service::new();
     service.connect("AW_1");
     service.effects();
+
     let members = BTreeSet::from([member("me"), member("new")]);
     service.state.set_members(&members);
     service.state.set_members(&members);
+
     let informed = service.effects().into_iter().filter_map(|effect| match effect {
         AgentEffect::Call { to, call: AgentCall::Kinds { kinds, .. } } => Some((to, kinds)),
         _ => None,
@@ -183,6 +192,7 @@ fn kinds_that_overtake_each_other_leave_the_latest() {
     for (kinds, version) in sender.sent_kinds().into_iter().rev() {
         receiver.state.set_kinds(member("other"), kinds, version, receiver.now);
     }
+
     let published = receiver.effects().into_iter().rev().find_map(|effect| match effect {
         AgentEffect::PublishKinds(kinds) => Some(kinds),
         _ => None,

@@ -21,6 +21,7 @@ pub(crate) fn agent_claims(
     let permission = &worker.permission;
     let mut attributes: BTreeMap<String, String> = response.participant_attributes.clone().into_iter().collect();
     attributes.insert(NAME_ATTRIBUTE.into(), worker.kind.name.clone());
+
     Claims {
         iss: worker.api_key.clone(),
         sub: response.participant_identity.clone(),

@@ -95,12 +95,14 @@ impl Accounts {
             }
             return Ok(account);
         }
+
         let new = NewAccount { contact, terms_of_service_agreed: true, only_return_existing: false };
         let key = external_account.as_ref().map(|key| ExternalAccountKey::new(key.key_id.clone(), &key.hmac_key));
         let (account, credentials) = builder.create(&new, url.clone(), key.as_ref()).await?;
         let key_id = external_account.as_ref().map(|key| key.key_id.clone()).unwrap_or_default();
         let credentials = serde_json::to_value(credentials)?;
         self.save(AccountRecord { acme_url: url.clone(), email: email.clone(), key_id, credentials });
+
         Ok(account)
     }
 

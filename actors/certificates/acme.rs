@@ -76,6 +76,7 @@ pub(crate) async fn order(
         order => order?,
     };
     start_challenges(&mut order, kind, &settings.challenges, publish).await?;
+
     let retries = RetryPolicy::default().timeout(VERIFICATION_TIMEOUT);
     let status = order.poll_ready(&retries).await;
     if !matches!(status, Ok(OrderStatus::Ready)) {
@@ -83,6 +84,7 @@ pub(crate) async fn order(
         let refused = refused_domain(&mut order).await;
         return Err(refused.unwrap_or_else(|| status.err().map_or(OrderError::Invalid, OrderError::Acme)));
     }
+
     let key = KeyPair::generate()?;
     let mut request = CertificateParams::new(settings.domains.clone())?;
     request.distinguished_name = DistinguishedName::new();
@@ -148,16 +150,19 @@ async fn start_challenges(
         if authorization.status == AuthorizationStatus::Valid {
             continue;
         }
+
         let domain = authorization.identifier().to_string();
         let is_offered =
             |kind: &ChallengeKind| authorization.challenges.iter().any(|offer| offer.r#type == challenge_type(*kind));
         *kind = [*kind].into_iter().chain(usable.iter().copied()).find(is_offered).unwrap_or(*kind);
+
         let missing = || OrderError::NoChallenge(usable.to_vec(), domain.clone());
         let mut challenge = authorization.challenge(challenge_type(*kind)).ok_or_else(missing)?;
         let key_authorization = challenge.key_authorization().as_str().to_owned();
         publish(Challenge { domain, token: challenge.token.clone(), key_authorization }).await;
         challenge.set_ready().await?;
     }
+
     Ok(())
 }
 
@@ -172,6 +177,7 @@ async fn refused_domain(order: &mut Order) -> Option<OrderError> {
             return Some(OrderError::Refused { domain, problem });
         }
     }
+
     None
 }
 

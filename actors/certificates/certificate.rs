@@ -78,6 +78,7 @@ impl Certificate {
             Err(Error::InconsistentKeys(_)) => return Err(PemError::Mismatch),
             Err(_) => return Err(PemError::Chain),
         }
+
         Ok(Self { key: Arc::new(key), validity, domains })
     }
 
@@ -131,6 +132,7 @@ fn domains(certificate: &X509Certificate<'_>) -> Vec<String> {
         })
         .collect();
     domains.sort();
+
     domains
 }
 
@@ -165,6 +167,7 @@ mod tests {
             (chain.clone(), &other_key, PemError::Mismatch),
             (other_chain + &chain, &key, PemError::Mismatch),
         ];
+
         for (chain, key, expected) in cases {
             assert_eq!(Certificate::from_pem(&chain, key).map(drop), Err(expected));
         }

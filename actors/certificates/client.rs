@@ -41,12 +41,14 @@ pub enum RootsError {
 pub fn root_certificates() -> Result<RootCertStore, RootsError> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+
     // rustls-native-certs skips the first certificate after a byte-order mark, and all of them in UTF-16.
     let named = std::env::var_os(FILE_VARIABLE).and_then(|file| std::fs::read(file).ok());
     roots.add_parsable_certificates(named.map(certificates).unwrap_or_default());
     if !roots.is_empty() {
         return Ok(roots);
     }
+
     let is_set = |variable| Some((variable, std::env::var_os(variable)?));
     let Some((variable, path)) = is_set(FILE_VARIABLE).or_else(|| is_set(FOLDER_VARIABLE)) else {
         return Err(RootsError::NotInstalled);

@@ -108,6 +108,7 @@ impl CertificateFiles {
             };
             FileError::Content { setting, path: path.clone(), source }
         })?;
+
         match now.checked_sub(certificate.validity.end) {
             None => Ok(certificate),
             Some(since) => {
@@ -125,11 +126,13 @@ impl CertificateFiles {
             tokio::time::sleep(RELOAD_INTERVAL).await;
             let files = self.clone();
             let Ok(read) = tokio::task::spawn_blocking(move || files.read()).await else { return };
+
             let loaded = match read {
                 Ok(content) if used.as_ref() == Some(&content) => continue,
                 Ok(content) => self.certificate(&content, unix_time()).map(|certificate| (content, certificate)),
                 Err(error) => Err(error),
             };
+
             match loaded {
                 Ok((content, certificate)) => {
                     tracing::info!(file = %self.certificate.display(), "new connections use the changed certificate");
@@ -158,6 +161,7 @@ fn read(setting: &'static str, path: &Path) -> Result<(String, u32), FileError> 
         file.take(FILE_BYTES_MAX).read_to_end(&mut bytes)?;
         Ok((bytes, mode))
     };
+
     let (bytes, mode) = read().map_err(|source| FileError::Read { setting, path: path.to_owned(), source })?;
     let text = decode(&bytes).map_err(|source| FileError::Encoding { setting, path: path.to_owned(), source })?;
     Ok((text, mode))

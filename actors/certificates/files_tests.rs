@@ -43,14 +43,17 @@ fn errors_name_the_setting_and_the_remedy() {
     let (_folder, files) = Folder::new("errors");
     let error = || files.load().expect_err("wrong files").to_string();
     assert!(error().starts_with("cannot read tls.cert_file "), "{}", error());
+
     let (chain, key) = self_signed(&["a.example.org"], unix_time(), DAY);
     write(&files, &chain, "secret");
     let path = files.key.display();
     assert!(error().starts_with(&format!("tls.key_file {path} cannot be used: it has no private key")), "{}", error());
     assert!(!error().contains("secret"));
+
     write(&files, &chain, &key);
     fs::set_permissions(&files.key, Permissions::from_mode(0o644)).expect("mode");
     assert!(error().ends_with(&format!("chmod 600 {path}")), "{}", error());
+
     let (chain, key) = self_signed(&["a.example.org"], unix_time() - Duration::from_secs(4 * DAY), DAY);
     write(&files, chain, key);
     assert!(error().ends_with("has expired 3 days ago: renew it"), "{}", error());
@@ -61,6 +64,7 @@ async fn changed_files_are_used_once_both_fit() {
     let (_folder, files) = Folder::new("reload");
     let (chain, key) = self_signed(&["old.example.org"], unix_time(), DAY);
     write(&files, &chain, &key);
+
     let certificates = Certificates::default();
     certificates.set(files.load().expect("certificate"));
     let watch = tokio::spawn(files.clone().watch(certificates.clone()));
@@ -69,9 +73,11 @@ async fn changed_files_are_used_once_both_fit() {
         certificates.current().expect("certificate").domains
     };
     assert_eq!(names().await, ["old.example.org"]);
+
     let (new_chain, new_key) = self_signed(&["new.example.org"], unix_time(), DAY);
     write(&files, &new_chain, &key);
     assert_eq!(names().await, ["old.example.org"]);
+
     write(&files, &new_chain, &new_key);
     assert_eq!(names().await, ["new.example.org"]);
     watch.abort();

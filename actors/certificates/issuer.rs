@@ -60,6 +60,7 @@ impl Issuer {
         settings.domains.iter_mut().for_each(|domain| domain.make_ascii_lowercase());
         settings.domains.sort();
         settings.domains.dedup();
+
         let store = Arc::new(Store::new(data_dir));
         let state = Mutex::new(State::new(me, settings.challenges.clone()));
         let accounts = Accounts::new(settings.clone(), Arc::clone(&store));
@@ -69,6 +70,7 @@ impl Issuer {
         if let Some(stored) = issuer.0.store.certificate(&issuer.0.settings.url) {
             issuer.install(&PemCertificate(stored), Age::Unknown);
         }
+
         issuer
     }
 
@@ -103,9 +105,11 @@ impl Issuer {
                 let newer = current.filter(|(_, certificate)| certificate.validity.start.as_secs() > issued_at);
                 let certificate = newer.map(|(pem, _)| pem);
                 let account = self.0.accounts.record();
+
                 if self.0.state.lock().join_renewal(issued_at) {
                     self.0.wake.notify_one();
                 }
+
                 CertificateAnswer::Status(NodeStatus {
                     certificate,
                     account,
@@ -135,6 +139,7 @@ impl Issuer {
         let mut nodes = other_nodes(cluster);
         unsupported.retain(|node| nodes.contains(node));
         nodes.retain(|node| !unsupported.contains(node));
+
         let answers = call_all(&nodes, |node| call_node(cluster, node, &call).map(Some)).await;
         let mut statuses = BTreeMap::new();
         let mut has_received = false;
@@ -155,6 +160,7 @@ impl Issuer {
                 }
             }
         }
+
         let installed = if has_received { self.installed() } else { None };
         installed.unwrap_or(Input::Compared(statuses))
     }
@@ -169,6 +175,7 @@ impl Issuer {
         };
         let ordered = acme::order(settings, accounts, self.identifier(), &mut kind, &publish).await;
         let result = if ordered.is_ok() { "issued" } else { "failed" };
+
         metrics::counter!("starling_tls_orders_total", "result" => result).increment(1);
         let certificate = match ordered {
             Ok(certificate) => certificate,
@@ -181,6 +188,7 @@ impl Issuer {
             tracing::warn!(server = settings.url, "the certificate authority has issued an unusable certificate");
             return Input::Failed;
         }
+
         tracing::info!(domains = ?settings.domains, "certificate issued");
         let subject = self.subject();
         let account = accounts.record();
@@ -207,6 +215,7 @@ impl Issuer {
             }
             _ => "check that this node reaches tls.acme_url",
         };
+
         let cause = acme::with_causes(error);
         let pause = ORDER_BACKOFF.pause(self.0.state.lock().failures() + 1);
         let domains = &self.0.settings.domains;
@@ -249,6 +258,7 @@ impl Issuer {
             *current = Some((pem.clone(), certificate.clone()));
             self.0.certificates.set(certificate);
         }
+
         is_used
     }
 

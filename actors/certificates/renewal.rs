@@ -107,6 +107,7 @@ impl Renewal {
             false => (last_third(self.certificate.validity), end - RESERVE.min(lifetime * 3 / 10)),
         };
         let Some(advised) = self.is_requested.then_some(start).or(self.suggested) else { return regular };
+
         // Without this pause, a server whose windows are all in the past would get orders without end.
         let pause = ORDER_BACKOFF.pause(self.quick_renewals);
         advised.clamp(regular.min(self.installed_at + pause), latest)
@@ -175,6 +176,7 @@ mod tests {
             renewal.advise(advice, START);
             assert_eq!(renewal.poll_at(START), Some(START + pause), "{advice:?}");
         }
+
         assert_eq!(renewal.poll_at(START + 90 * DAY), None);
     }
 
@@ -190,6 +192,7 @@ mod tests {
             previous = Some(renewal);
             orders.push(now - START);
         }
+
         assert_eq!(orders[..3], [0, 120, 360].map(Duration::from_secs));
         assert_eq!(orders.len(), 13, "{orders:?}");
     }

@@ -141,8 +141,10 @@ impl State {
                 return Effect::Sleep(COMPARE_INTERVAL);
             }
         }
+
         self.silent_since = None;
         let others = || nodes.iter().filter_map(|(node, status)| Some((node, status.as_ref()?)));
+
         // The margin covers clocks that differ.
         let is_early = |renewal: &Renewal| now + SILENCE_MAX < last_third(renewal.certificate().validity);
         let is_early = self.renewal.as_ref().is_some_and(is_early);
@@ -151,6 +153,7 @@ impl State {
         if others().any(|(_, status)| status.is_ordering) || !is_first {
             return Effect::Sleep(COMPARE_INTERVAL);
         }
+
         let own = self.status(now);
         let statuses = || others().map(|(_, status)| status).chain([&own]);
         let failures = statuses().fold(0_u32, |sum, status| sum.saturating_add(status.failures));

@@ -37,6 +37,7 @@ fn certificate_is_renewed_when_a_third_of_its_validity_is_left() {
     assert_eq!(new_state().handle(Input::Woken, START), Effect::Compare);
     let mut state = with_certificate();
     assert_eq!(state.handle(Input::Woken, START + 59 * DAY + DAY / 2), Effect::Poll);
+
     state.handle(Input::Advised(Advice::Unsupported), START + 59 * DAY + DAY / 2);
     let cases = [
         (60 * DAY - SLEEP_MAX * 2, Effect::Sleep(SLEEP_MAX)),
@@ -44,6 +45,7 @@ fn certificate_is_renewed_when_a_third_of_its_validity_is_left() {
         (60 * DAY, Effect::Compare),
         (100 * DAY, Effect::Compare),
     ];
+
     for (age, expected) in cases {
         assert_eq!(state.handle(Input::Woken, START + age), expected, "{age:?}");
     }
@@ -92,6 +94,7 @@ fn one_node_orders() {
         ("fewer failures", vec![("a", failed(1, DAY))], Effect::Order(ChallengeKind::Http)),
         ("a recent failure elsewhere", vec![("a", failed(1, ORDER_BACKOFF.first - COMPARE_INTERVAL))], wait()),
     ];
+
     for (name, others, expected) in cases {
         let others = others.into_iter().map(|(node, status)| (id(node), Some(status))).collect();
         assert_eq!(new_state().handle(Input::Compared(others), START), expected, "{name}");
@@ -127,6 +130,7 @@ fn failed_orders_are_repeated_after_growing_pauses() {
             }
         };
     }
+
     let in_first_hour = orders.iter().filter(|at| **at < Duration::from_secs(3_600)).count();
     assert_eq!(in_first_hour, 5, "{orders:?}");
     assert!((8..=14).contains(&orders.len()), "{orders:?}");

@@ -73,6 +73,7 @@ impl Store {
         {
             tracing::warn!(file = %path.display(), %error, "cannot read the file");
         }
+
         read.ok()
     }
 
@@ -112,10 +113,12 @@ mod tests {
         let folder = std::env::temp_dir().join(format!("starling-certificate-store-{}", std::process::id()));
         let store = Store::new(Some(folder.clone()));
         assert_eq!(store.certificate("https://a/dir"), None);
+
         store.save_certificate("https://a/dir", "old");
         store.save_certificate("https://a/dir", "pem\n");
         assert_eq!(store.certificate("https://a/dir").as_deref(), Some("pem\n"));
         assert_eq!(store.certificate("https://staging/dir"), None);
+
         let mode = |path: PathBuf| fs::metadata(path).expect("file").permissions().mode() & 0o777;
         assert_eq!(mode(folder.join(FOLDER)), 0o700);
         assert_eq!(mode(folder.join(FOLDER).join(CERTIFICATE_FILE)), 0o600);

@@ -30,11 +30,13 @@ impl DisabledCodecs {
         let version = version(&client.browser_version);
         let breaks_h264 = (is_firefox && is(&client.os, &["linux", "android"]))
             || (is(&client.os, &["android"]) && is(&client.device_model, &DEVICES_WITHOUT_H264));
+
         let publish = [
             (Codec::H264, breaks_h264),
             (Codec::Vp9, is_safari && version > SAFARI_VP9),
             (Codec::Av1, is_firefox && version < FIREFOX_AV1),
         ];
+
         Self {
             both_ways: is_safari.then_some(Codec::Av1).into_iter().collect(),
             publish: publish.into_iter().filter_map(|(codec, breaks)| breaks.then_some(codec)).collect(),
@@ -74,16 +76,19 @@ pub fn replace_disabled_codecs(request: &mut lk::AddTrackRequest, publishable: &
     let kind = if request.r#type == lk::TrackType::Video as i32 { Kind::Video } else { Kind::Audio };
     let mut candidates = [Codec::Vp8, Codec::H264, Codec::Opus].into_iter().chain(publishable.iter().copied());
     let Some(fallback) = candidates.find(|codec| codec.kind() == kind && publishable.contains(codec)) else { return };
+
     let mut listed = Vec::new();
     request.simulcast_codecs.retain_mut(|requested| {
         if requested.codec.is_empty() {
             return true;
         }
+
         let codec = Codec::parse(&requested.codec).filter(|codec| publishable.contains(codec)).unwrap_or_else(|| {
             requested.codec = fallback.mime();
             requested.video_layer_mode = lk::video_layer::Mode::Unused as i32;
             fallback
         });
+
         let is_new = !listed.contains(&codec);
         listed.extend(is_new.then_some(codec));
         is_new
@@ -120,6 +125,7 @@ mod tests {
         ] {
             assert_eq!(unpublishable(&disabled), expected, "{disabled:?}");
         }
+
         let os = "android".into();
         let device_model = "Xiaomi 2201117TI".into();
         let phone = DisabledCodecs::of(&lk::ClientInfo { os, device_model, ..Default::default() });

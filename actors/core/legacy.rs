@@ -90,6 +90,7 @@ pub(crate) fn complete_packet(packet: &mut lk::DataPacket, channel: Channel) {
     } else {
         lk::data_packet::Kind::Reliable
     });
+
     if let Some(lk::data_packet::Value::User(user)) = &mut packet.value {
         if packet.destination_identities.is_empty() {
             packet.destination_identities.clone_from(&user.destination_identities);

@@ -50,6 +50,7 @@ pub fn from_grants(grants: &VideoGrants) -> lk::ParticipantPermission {
         ..Default::default()
     };
     legacy::set_roles(&mut permission, grants.recorder, grants.agent);
+
     permission
 }
 
@@ -62,6 +63,7 @@ pub fn into_grants(permission: &lk::ParticipantPermission, grants: &mut VideoGra
         permission.can_publish_sources.iter().map(|source| source_name(*source).into()).collect();
     grants.can_update_own_metadata = Some(permission.can_update_metadata);
     grants.hidden = permission.hidden;
+
     // `agent` stays as it is: that grant also lets a token register workers for all rooms.
     grants.recorder = legacy::is_recorder(permission);
     grants.can_subscribe_metrics = Some(permission.can_subscribe_metrics);

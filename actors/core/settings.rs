@@ -81,6 +81,7 @@ impl RoomSettings {
         fn unless<T: Default>(is_chosen: bool, value: T) -> T {
             if is_chosen { T::default() } else { value }
         }
+
         Self {
             empty_timeout_s: unless(current.empty_timeout_s != defaults.empty_timeout_s, self.empty_timeout_s),
             departure_timeout_s: unless(
@@ -103,6 +104,7 @@ impl RoomSettings {
             let number = field.and_then(|field| field.as_u64().or_else(|| field.as_str()?.parse().ok()));
             number.and_then(|number| u32::try_from(number).ok()).unwrap_or(0)
         };
+
         let min_ms = number("minPlayoutDelay", "min_playout_delay");
         let max_ms = number("maxPlayoutDelay", "max_playout_delay");
         Self {
@@ -172,6 +174,7 @@ impl RoomSettings {
             agents: _,
             tags: _,
         } = self;
+
         lk::Room {
             empty_timeout: *empty_timeout_s,
             departure_timeout: *departure_timeout_s,

@@ -22,6 +22,7 @@ pub(crate) fn updates<'a>(participants: impl IntoIterator<Item = &'a Blob>) -> V
         part_bytes += info.len();
         part.push(info.as_ref());
     }
+
     messages.extend((!part.is_empty()).then(|| EncodedResponse::update(&part)));
     messages
 }

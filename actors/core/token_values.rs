@@ -29,6 +29,7 @@ impl TokenValues {
         let all = info.attributes.iter().map(|(key, value)| (Some(key), value)).chain([(None, &info.metadata)]);
         let mut all: Vec<_> = all.map(|(key, value)| (json_bytes(key, value), key, value)).collect();
         all.sort_unstable();
+
         let mut values = Self::default();
         for (bytes, key, value) in all {
             let Some(rest) = free.checked_sub(bytes) else {
@@ -41,6 +42,7 @@ impl TokenValues {
                 None => values.metadata.clone_from(value),
             }
         }
+
         values
     }
 }

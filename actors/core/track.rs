@@ -60,6 +60,7 @@ impl TrackFacts {
         if self.info.height == 0 || self.info.width == 0 {
             return 2;
         }
+
         let portrait = self.info.width < self.info.height;
         let (original, wanted) = if portrait { (self.info.width, width) } else { (self.info.height, height) };
         let mut sizes: Vec<u32> =
@@ -67,6 +68,7 @@ impl TrackFacts {
         if sizes.is_empty() {
             sizes = vec![180, 360, original];
         }
+
         sizes.sort_unstable();
         sizes.truncate(3);
         let wanted = u64::from(wanted) * 9 / 10;

@@ -64,13 +64,16 @@ impl Actor for EgressActor {
             disk_store,
             captions,
         } = arguments;
+
         let mut state = EgressState::default();
         if let Some(disk_store) = disk_store.clone() {
             state.load(archive::load(Arc::clone(&shared.objects), disk_store, myself.clone()).await?, now_ns());
         }
+
         myself.send_interval(TICK_INTERVAL, || EgressMessage::Tick);
         myself.send_interval(ROUND_TRIPS_INTERVAL, || EgressMessage::MeasureRoundTrips);
         myself.send_interval(retention.interval(), || EgressMessage::ApplyRetention);
+
         // Recordings in the shared store are listed right after the start.
         let _ = myself.cast(EgressMessage::ApplyRetention);
         Ok(EgressService {
@@ -150,6 +153,7 @@ impl EgressService {
                 self.shutdown_reply = Some(reply);
             }
         }
+
         if self.recorders.is_empty()
             && let Some(reply) = self.shutdown_reply.take()
         {
@@ -286,16 +290,19 @@ impl EgressService {
         self.state.set_slots(self.slots());
         self.state.tick(now_ns);
         self.composer.expire();
+
         if let Some(sessions) = &self.captions {
             sessions.expire();
             let pending = self.shared.objects.catalog().pending_transcripts().len();
             metrics::gauge!("starling_transcripts_pending").set(pending as f64);
         }
+
         let (living, composing) = self.members();
         self.state.update_members(&living, now_ns);
         self.follow_catalog();
         self.state.offer_compositions(&composing);
         self.state.leave_log_nodes(&self.replaceable_log_nodes());
+
         let capture_slots = u32::try_from(self.capture.recordings).unwrap_or(u32::MAX);
         let stream_millicores = self.composer.streams.reservations().iter().map(|(_, millicores)| millicores).sum();
         self.shared.recordings.send_replace(RecordingLoad {
@@ -303,6 +310,7 @@ impl EgressService {
             stream_millicores,
             ..self.state.workload()
         });
+
         self.replicate(myself);
         self.upload_to_shared_store();
         self.archive(myself);

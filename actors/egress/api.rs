@@ -125,9 +125,11 @@ impl Egress {
         let endpoint = endpoint.map_err(|error| SpawnErr::StartupFailed(error.into()))?.map(Arc::new);
         let captions = endpoint.clone().map(CaptionSessions::new).map(Arc::new);
         let transcript_claim = Claim::default();
+
         if let Some((endpoint, disk)) = endpoint.zip(disk_store.clone()) {
             tokio::spawn(Queue { endpoint, disk, claim: Arc::clone(&transcript_claim) }.run(Arc::downgrade(&shared)));
         }
+
         let arguments = EgressArguments {
             captions: captions.clone(),
             shared: Arc::clone(&shared),
@@ -136,6 +138,7 @@ impl Egress {
             first_scan: sender,
             disk_store: disk_store.clone(),
         };
+
         let (service, _) = Actor::spawn(None, EgressActor, arguments).await?;
         // The cells are empty: they are set only here.
         let context = Arc::downgrade(&shared);
@@ -147,6 +150,7 @@ impl Egress {
                 replicate_to(&shared, &disk, &info, &node, usize::MAX).await == Some(true)
             })
         }));
+
         let _ = shared.egress.set(service.get_derived());
         Ok(Self {
             shared,
@@ -178,6 +182,7 @@ impl Egress {
             let refused = |source| EgressError::Address { destination: bucket.to_string(), source };
             check_host(bucket, &self.delivery.allowed).await.map_err(refused)?;
         }
+
         for url in plan.streams.iter().flatten() {
             let refused = |source| EgressError::Address { destination: url.host.clone(), source };
             starling_streams::resolve(url, &self.delivery.allowed).await.map_err(refused)?;
@@ -190,6 +195,7 @@ impl Egress {
             let refused = |source| EgressError::Address { destination, source };
             check_url(&url, &self.delivery.allowed).await.map_err(refused)?;
         }
+
         Ok(())
     }
 
@@ -253,6 +259,7 @@ impl Egress {
                 Err(error) => silent = Some(error),
             }
         }
+
         if is_good(&answer) { Ok(Some(answer)) } else { silent.map_or(Ok(None), Err) }
     }
 
@@ -266,6 +273,7 @@ impl Egress {
         if info.status() < EgressStatus::EgressComplete {
             return Err(EgressError::Running(info.status().as_str_name()));
         }
+
         self.shared.objects.delete(vec![Entry::of_recording(&info)]).await?;
         for member in other_nodes(&*self.shared.cluster) {
             if is_older(&self.shared, &member)
@@ -275,6 +283,7 @@ impl Egress {
                 return Err(Unavailable::new(format!("node {} cannot delete the files", member.node_id)).into());
             }
         }
+
         Ok(())
     }
 
@@ -286,10 +295,12 @@ impl Egress {
         {
             return Some(part);
         }
+
         // The file has just been composed, or only older nodes have it.
         if let Some(part) = read_result(&self.shared, id, from).await.filter(|part| part.length >= size) {
             return Some(part);
         }
+
         let is_whole = |answer: &EgressAnswer| matches!(answer, EgressAnswer::Part { length, .. } if *length >= size);
         match self.first_answer(EgressCall::ResultFile { id: id.into(), from }, is_whole).await {
             Ok(Some(EgressAnswer::Part { bytes, length })) => Some(ObjectPart { bytes: bytes.bytes(), length }),
@@ -304,6 +315,7 @@ impl Egress {
         let calls = call_all(&others, |node| try_call_node(&self.shared, node, EgressCall::Work).map(Result::ok));
         let own = self.answer_call(me, EgressCall::Work).await;
         let answers = calls.await;
+
         let mut by_recording: BTreeMap<String, Vec<(RecordingWork, String)>> = BTreeMap::new();
         for (member, answer) in [(me.clone(), own)].into_iter().chain(answers.answered) {
             let EgressAnswer::Work(recordings) = answer else { continue };
@@ -311,6 +323,7 @@ impl Egress {
                 by_recording.entry(id).or_default().push((work, member.node_id.to_string()));
             }
         }
+
         by_recording
     }
 }

@@ -43,6 +43,7 @@ pub(crate) async fn load(
                 let _ = myself.cast(EgressMessage::Event(EgressEvent::ArchivedLoaded { recordings }));
             });
         });
+
         recordings
     })
     .await
@@ -56,6 +57,7 @@ impl EgressService {
         let open = recordings.iter().filter(|(_, it)| it.is_idle() && !is_final(&it.egress));
         let ended: Vec<_> = open.filter_map(|(id, _)| final_status(objects, id)).collect();
         let deleted: Vec<_> = recordings.keys().filter(|id| objects.catalog().is_deleted(id)).cloned().collect();
+
         for info in ended {
             self.state.status_received(&info.egress_id.clone(), Some(info));
         }
@@ -69,6 +71,7 @@ impl EgressService {
         if self.is_archiving {
             return;
         }
+
         let uploads = self.disk_store.is_some() && self.shared.storage.shared().is_some();
         let is_ready = |it: &&Recording| {
             it.awaits_archive() && (!uploads || it.stage == Stage::Replica || self.uploads.is_complete(&it.egress))
@@ -78,11 +81,13 @@ impl EgressService {
         if ended.is_empty() {
             return;
         }
+
         self.is_archiving = true;
         let transcribes = self.captions.is_some();
         let objects = Arc::clone(&self.shared.objects);
         let disk = self.disk_store.clone();
         let myself = myself.clone();
+
         tokio::spawn(async move {
             let described = spawn_blocking(move || {
                 Vec::from_iter(ended.into_iter().map(|it| describe(it, disk.as_ref(), transcribes)))
@@ -100,6 +105,7 @@ impl EgressService {
         if excess == 0 {
             return;
         }
+
         let objects = Arc::clone(&self.shared.objects);
         let mut expired = Vec::new();
         let is_free = |id: &&String| self.state.recordings().get(*id).is_none_or(|it| it.is_idle() && it.is_over());
@@ -107,6 +113,7 @@ impl EgressService {
         let mut oldest: Vec<_> =
             usage.keys().filter(is_free).map(String::as_str).filter_map(dated).filter(|it| it.0 < i64::MAX).collect();
         oldest.sort_unstable();
+
         for (_, id) in oldest {
             expired.extend((excess > 0).then(|| id.to_owned()));
             excess = excess.saturating_sub(usage[id].result);

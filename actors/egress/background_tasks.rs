@@ -34,6 +34,7 @@ impl EgressService {
         let (Some(disk_store), Some(recording)) = (self.disk_store.clone(), self.state.recordings().get(&id)) else {
             return;
         };
+
         let shared = Arc::clone(&self.shared);
         let delivery = Arc::clone(&self.delivery);
         let egress = recording.egress.clone();
@@ -42,6 +43,7 @@ impl EgressService {
                 let _ = myself.cast(EgressMessage::Event(EgressEvent::CompositionClaimed { id, by }));
                 return;
             }
+
             if let Some(folder) = disk_store.folder(&id)
                 && let Err(error) = fetch_missing_segments(&shared, &id, &folder).await
             {
@@ -49,6 +51,7 @@ impl EgressService {
                 let _ = myself.cast(EgressMessage::Event(EgressEvent::Composed { id, result }));
                 return;
             }
+
             let service = myself.clone();
             let recording_id = id.clone();
             let progress = move |Progress { share, is_reused, .. }: Progress<'_>| {
@@ -58,6 +61,7 @@ impl EgressService {
                 let id = recording_id.clone();
                 let _ = service.cast(EgressMessage::Event(EgressEvent::CompositionProgress { id, share, is_reused }));
             };
+
             let composed =
                 tokio::task::spawn_blocking(move || compose_recording(&disk_store, &delivery, &egress, progress)).await;
             let result = composed.unwrap_or_else(|error| Err(error.to_string()));
@@ -72,6 +76,7 @@ impl EgressService {
         let paths = recording.delivery.as_ref().map(|delivery| delivery.paths.clone()).unwrap_or_default();
         let config = Arc::clone(&self.delivery);
         let egress = recording.egress.clone();
+
         tokio::spawn(async move {
             let attempt = tokio::spawn(async move { deliver(&config, &folder, egress, &paths).await });
             // A library's panic must not leave the recording waiting.
@@ -89,10 +94,12 @@ impl EgressService {
         if self.state.recordings().is_empty() {
             return;
         }
+
         let has_others = !replica_nodes(&self.shared.cluster.view().borrow(), "", &self.shared.me).is_empty();
         let unreplicated = if has_others { self.state.unreplicated() } else { Vec::new() };
         let disk_store = if !unreplicated.is_empty() && !self.is_replicating { self.disk_store.clone() } else { None };
         let Some(disk_store) = disk_store else { return };
+
         self.is_replicating = true;
         let shared = Arc::clone(&self.shared);
         let myself = myself.clone();
@@ -117,6 +124,7 @@ impl EgressService {
         if incomplete.is_empty() || uploads.is_uploading.swap(true, Ordering::AcqRel) {
             return;
         }
+
         let shared = Arc::clone(&self.shared);
         let uploads = Arc::clone(uploads);
         tokio::spawn(async move {
@@ -140,12 +148,14 @@ impl EgressService {
         if self.shared.storage.shared().is_none() || uploads.is_scanning.swap(true, Ordering::AcqRel) {
             return;
         }
+
         let recordings = self.state.recordings().iter();
         let ended = recordings.filter(|(_, it)| it.egress.status() >= EgressStatus::EgressComplete);
         let ended: BTreeSet<String> = ended.map(|(id, _)| id.clone()).collect();
         let shared = Arc::clone(&self.shared);
         let uploads = Arc::clone(uploads);
         let first_scan = self.first_scan.clone();
+
         tokio::spawn(async move {
             shared.objects.loaded().await;
             let mut found = shared_store::find_recordings(&shared, &ended).await;
@@ -154,8 +164,10 @@ impl EgressService {
                 tokio::time::sleep(FIRST_SCAN_RETRY).await;
                 found = shared_store::find_recordings(&shared, &ended).await;
             }
+
             uploads.is_scanning.store(false, Ordering::Release);
             let Some(found) = found else { return };
+
             // The leader is the living node with the lowest id, so that one node continues the recordings of lost nodes.
             let is_leader = shared.cluster.view().borrow().living().map(|member| &member.id).min() == Some(&shared.me);
             let _ = myself.cast(EgressMessage::Event(EgressEvent::SharedStoreScanned { found, is_leader }));
@@ -204,6 +216,7 @@ impl EgressService {
             // The transcript needs the segments.
             return drop(myself.cast(EgressMessage::Event(EgressEvent::CaptureDeleted { id, is_done: false })));
         }
+
         let Some(disk_store) = self.disk_store.clone() else { return };
         let shared = Arc::clone(&self.shared);
         let uploads = Arc::clone(&self.uploads);
@@ -217,6 +230,7 @@ impl EgressService {
                 Ok(Err(error)) => tracing::warn!(recording = id, %error, "recording not deleted"),
                 Err(error) => tracing::error!(recording = id, %error, "recording not deleted"),
             }
+
             let is_done = shared_store::delete(&shared, &uploads, &disk_store, &id, is_capture_only).await;
             if is_capture_only {
                 let _ = myself.cast(EgressMessage::Event(EgressEvent::CaptureDeleted { id, is_done }));

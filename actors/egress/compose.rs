@@ -35,21 +35,25 @@ pub(crate) fn compose_recording(
     {
         return Err("the requested tracks were not published during the recording".to_owned());
     }
+
     if manifest.tracks.is_empty() && !manifest.encrypted_tracks.is_empty() {
         return Err(encrypted_tracks_error(manifest.described_encrypted_tracks().iter().map(String::as_str)));
     }
+
     manifest.gaps.extend(outer_gaps(&manifest, egress));
     manifest.gaps.sort_by_key(|gap| gap.span.from_us);
     replace_file(&folder.join(MANIFEST_FILE), &manifest.to_json()).map_err(|error| error.to_string())?;
     for gap in &manifest.gaps {
         tracing::warn!(folder = %folder.display(), from_us = gap.span.from_us, to_us = gap.span.to_us, reason = %gap.reason, "part of a recording is missing");
     }
+
     delivery.check(&plan).map_err(|error| error.to_string())?;
     let mut composed = Composed {
         encrypted_tracks: manifest.described_encrypted_tracks(),
         gaps: described(&manifest.gaps),
         ..Composed::default()
     };
+
     let mut paths: Vec<PathBuf> = Vec::new();
     for (index, file) in plan.files.iter().enumerate() {
         let is_same = |other: &FileOutput| plan.composition.is_some() && other.file_type == file.file_type;
@@ -62,11 +66,13 @@ pub(crate) fn compose_recording(
                     progress(part)
                 }
             };
+
             let (video, duration_us) = compose_file(&folder, &plan, file, &manifest, progress)?;
             composed.undecodable_tracks.extend(video.undecodable_tracks);
             composed.duration_ns = duration_us.saturating_mul(1_000);
             video.path
         };
+
         let extension = path.extension().and_then(|extension| extension.to_str()).unwrap_or("mp4");
         sync_with_name(&path).map_err(|error| error.to_string())?;
         let size = std::fs::metadata(&path).map_err(|error| error.to_string())?.len();
@@ -75,8 +81,10 @@ pub(crate) fn compose_recording(
             bytes: i64::try_from(size).unwrap_or(i64::MAX),
             upload: delivery.destination(file).and(path.strip_prefix(&folder).ok().map(Path::to_owned)),
         });
+
         paths.push(path);
     }
+
     paths
         .first()
         .map_or(Ok(()), |path| disk_store.set_result(&egress.egress_id, path))
@@ -100,6 +108,7 @@ fn compose_file(
         let video = Video { path, undecodable_tracks: BTreeSet::new(), lacks_names: false };
         return Ok((video, track.span.to_us - track.span.from_us));
     };
+
     let video = compose(folder, manifest, composition, progress).map_err(|error| error.to_string())?;
     if video.lacks_names {
         tracing::warn!(folder = %folder.display(), "the recording has no names in its pictures: ffmpeg was built without libass");
@@ -115,6 +124,7 @@ fn track_file(folder: &Path, track: &Track, file: &FileOutput) -> PathBuf {
         (Codec::Opus, ending) if file_name::is_ogg_copy(file, ending) => Some(Container::Ogg),
         _ => None,
     };
+
     let copy = container.map(|container| copy_track(folder, track, container));
     match copy {
         Some(Ok(path)) => path,

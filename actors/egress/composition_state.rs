@@ -43,8 +43,10 @@ impl EgressState {
                     recording.fail(error, now_ns);
                 }
             }
+
             self.publish_change(id, now_ns);
         }
+
         self.start_compositions();
         self.start_deliveries(now_ns);
     }
@@ -67,6 +69,7 @@ impl EgressState {
             _ if self.composing.len() >= self.slots => return false,
             _ => {}
         }
+
         let recording = Recording { requested_by: Some(requested_by), ..Recording::new(Stage::Captured, egress) };
         self.recordings.insert(id.clone(), recording);
         self.effects.push_back(EgressEffect::Save { id });
@@ -108,12 +111,14 @@ impl EgressState {
         if recording.stage != Stage::Captured {
             return true;
         }
+
         recording.composing_node = None;
         recording.delivery = None;
         recording.stage = Stage::Done;
         recording.attempts = if egress.status() == EgressStatus::EgressComplete { 0 } else { ATTEMPTS_MAX };
         recording.egress = egress;
         self.publish_change(&id, now_ns);
+
         true
     }
 

@@ -54,6 +54,7 @@ impl DeliveryConfig {
                 "images, and segments with names, need a bucket, in the request or in egress.storage",
             ));
         }
+
         Ok(())
     }
 

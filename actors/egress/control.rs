@@ -42,10 +42,12 @@ impl EgressState {
             .get_mut(id)
             .filter(|recording| recording.room.is_some() && recording.is_paused != is_paused);
         let Some(recording) = wanted else { return };
+
         recording.is_paused = is_paused;
         recording.egress.details = if is_paused { PAUSED.into() } else { String::new() };
         let has_recorder = recording.has_recorder;
         self.publish_change(id, now_ns);
+
         // If the last recorder is still writing, `recorder_finished` starts the next one.
         if is_paused && has_recorder {
             self.effects.push_back(EgressEffect::FinishRecorder { id: id.into(), is_paused: true });
@@ -73,22 +75,27 @@ mod tests {
         state.pause("a", true, 110 * S);
         assert_eq!(state.recordings()["a"].egress.details, PAUSED);
         assert_eq!(drive(&mut state, 110 * S), ["finish"]);
+
         state.tick(111 * S);
         assert_eq!(drive(&mut state, 111 * S), Vec::<String>::new());
+
         // The room arrives from another node with its recording paused.
         let egress = state.recordings()["a"].egress.clone();
         state.record(RoomKey(8), 0, egress, true, 0, 120 * S);
         assert_eq!(drive(&mut state, 120 * S), Vec::<String>::new());
+
         state.pause("a", false, 130 * S);
         assert_eq!(drive(&mut state, 130 * S), ["start 130"]);
         assert_eq!(
             (state.recordings()["a"].egress.details.as_str(), status(&state, "a")),
             ("", EgressStatus::EgressActive)
         );
+
         // Resumed before the recorder has ended.
         state.pause("a", true, 140 * S);
         state.pause("a", false, 140 * S);
         assert_eq!(drive(&mut state, 140 * S), ["finish", "start 140"]);
+
         state.pause("a", true, 150 * S);
         state.stop("a", 150 * S);
         assert_eq!(drive(&mut state, 150 * S), ["finish", "finish", "compose a"]);
@@ -101,10 +108,12 @@ mod tests {
         let egress = lk::EgressInfo { request: Some(Request::RoomComposite(request)), ..info("a") };
         state.record(ROOM, 0, egress, false, 0, 100 * S);
         drive(&mut state, 100 * S);
+
         for layout in ["pyramid", "speaker-dark"] {
             state.control("a", &RecordingControl::UpdateLayout { layout: layout.into() }, 101 * S);
         }
         assert_eq!(drive(&mut state, 101 * S), ["layout a"]);
+
         let Some(Request::RoomComposite(request)) = &state.recordings()["a"].egress.request else {
             panic!("not a room's recording")
         };

@@ -33,12 +33,14 @@ pub(crate) async fn deliver(
         Err(error) => return failed(DeliveryFailure::Refused(error.to_string())),
     };
     let destinations: Vec<Option<Destination>> = plan.files.iter().map(|file| config.destination(file)).collect();
+
     let mut files = Vec::new();
     for (index, (file, path)) in egress.file_results.iter().zip(paths).enumerate() {
         if !file.location.is_empty() {
             continue;
         }
         let Some(path) = path.as_ref().map(|path| folder.join(path)) else { continue };
+
         // After a change of the configuration, a new composition finds that the file needs no upload.
         let destination = match destinations.get(index) {
             Some(Some(destination)) if path.exists() => destination,
@@ -46,14 +48,17 @@ pub(crate) async fn deliver(
         };
         files.push((Object { index, destination, name: file.filename.clone() }, path));
     }
+
     let uploads = files.iter().map(|(file, path)| (file, Content::File(path), content_type(&file.name)));
     let mut delivered = upload_all(uploads).await;
     if delivered.failure.is_some() {
         return delivered;
     }
+
     for (index, location) in &delivered.locations {
         egress.file_results[*index].location.clone_from(location);
     }
+
     let manifests = manifests(&plan, &egress, &destinations);
     let text = manifest(&egress).to_string();
     let uploads = manifests.iter().map(|object| (object, Content::Bytes(text.clone().into()), "application/json"));
@@ -77,6 +82,7 @@ async fn upload_all<'a>(uploads: impl Iterator<Item = (&'a Object<'a>, Content<'
             }
         }
     }
+
     let kind = if is_refused { DeliveryFailure::Refused } else { DeliveryFailure::Unavailable };
     let failure = (!reasons.is_empty()).then(|| kind(Vec::from_iter(reasons).join("; ")));
     Delivered { locations, failure, ..Delivered::default() }
@@ -109,6 +115,7 @@ fn manifests<'a>(plan: &Plan, egress: &lk::EgressInfo, destinations: &'a [Option
             objects.push(Object { index, destination, name });
         }
     }
+
     objects
 }
 
@@ -122,6 +129,7 @@ pub(crate) fn manifest(egress: &lk::EgressInfo) -> Value {
         "started_at": egress.started_at,
         "ended_at": egress.ended_at,
     });
+
     let segments = if egress.file_results.is_empty() { &[] } else { egress.segment_results.as_slice() };
     let playlists = segments.iter().map(|result| json!({ "location": result.playlist_location }));
     for (field, entries) in [("files", files.collect::<Vec<_>>()), ("playlists", playlists.collect())] {
@@ -129,6 +137,7 @@ pub(crate) fn manifest(egress: &lk::EgressInfo) -> Value {
             manifest[field] = entries.into();
         }
     }
+
     let of_request = match &egress.request {
         Some(Request::Participant(request)) => vec![("publisher_identity", &request.identity)],
         Some(Request::Track(request)) => vec![("track_id", &request.track_id)],
@@ -137,6 +146,7 @@ pub(crate) fn manifest(egress: &lk::EgressInfo) -> Value {
         }
         _ => Vec::new(),
     };
+
     for (field, value) in of_request.into_iter().filter(|(_, value)| !value.is_empty()) {
         manifest[field] = value.as_str().into();
     }

@@ -91,6 +91,7 @@ impl EgressState {
                 file.location = location;
             }
         }
+
         match result.failure {
             None => {
                 recording.egress.manifest_location = result.manifest_location;
@@ -104,6 +105,7 @@ impl EgressState {
                 recording.delivery_failed(Delivery { refusals: delivery.refusals + 1, ..delivery }, &why, now_ns);
             }
         }
+
         self.publish_change(id, now_ns);
         self.start_compositions();
         self.start_deliveries(now_ns);
@@ -129,6 +131,7 @@ impl Recording {
                 file.location = path;
             }
         }
+
         self.delivery = Some(delivery);
     }
 
@@ -146,6 +149,7 @@ impl Recording {
         self.egress.error.clear();
         self.origin = None;
         self.delivery = self.delivery.take().map(|delivery| Delivery::new(delivery.paths, delivery.left_out, now_ns));
+
         let is_uploaded = self.delivery.as_ref().is_some_and(|delivery| matches!(delivery.paths[..], [Some(_), ..]));
         let path = download_path(&self.egress.egress_id);
         if let Some(file) = self.egress.file_results.first_mut().filter(|file| is_uploaded && file.location == path) {
@@ -173,6 +177,7 @@ mod tests {
             state.stop(id, 2 * S);
             drive(&mut state, 2 * S);
         }
+
         let file = ComposedFile { upload: Some("result".into()), ..ComposedFile::default() };
         ids.iter().for_each(|id| {
             state.composed(id, Ok(Composed { files: vec![file.clone(); 2], ..Composed::default() }), 10 * S)
@@ -198,6 +203,7 @@ mod tests {
                 break;
             }
         }
+
         attempts
     }
 
@@ -216,15 +222,18 @@ mod tests {
         let egress = &state.recordings()["a"].egress;
         assert_eq!(egress.error, "denied; the cluster keeps the recording at /recordings/a");
         assert_eq!(egress.file_results[0].location, "/recordings/a");
+
         let retention = Retention { capture: Duration::from_secs(1), recording: Duration::from_secs(1), bytes: 0 };
         for _ in 0..2 {
             state.apply_retention(&retention, &BTreeMap::new(), 999 * S);
             assert_eq!(drive(&mut state, 999 * S), ["status a"]);
             state.status_received("a", None);
         }
+
         assert!(state.retry("a", 1_000 * S));
         assert_eq!(drive(&mut state, 1_000 * S), ["deliver a"]);
         assert_eq!(state.recordings()["a"].egress.file_results[0].location, "");
+
         state.delivered("a", Delivered::default(), 1_001 * S);
         assert_eq!(status(&state, "a"), EgressStatus::EgressComplete);
         assert!(!state.retry("a", 1_002 * S));
@@ -236,6 +245,7 @@ mod tests {
         let result =
             Delivered { locations: vec![(1, "there".into())], ..failed(DeliveryFailure::Unavailable("down".into())) };
         state.delivered("a", result, 11 * S);
+
         let stored = serde_json::to_vec(&state.recordings()["a"]).unwrap();
         let mut state = EgressState::default();
         state.set_slots(1);
@@ -243,6 +253,7 @@ mod tests {
         state.tick(20 * S);
         assert_eq!(drive(&mut state, 20 * S), ["deliver a"]);
         assert_eq!(state.recordings()["a"].egress.file_results[1].location, "there");
+
         state.delivered("a", failed(DeliveryFailure::FileMissing), 21 * S);
         assert_eq!(drive(&mut state, 21 * S), ["compose a"]);
     }

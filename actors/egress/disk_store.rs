@@ -165,6 +165,7 @@ impl DiskStore {
             Err(_) => return Err(refused("the name is neither a segment's nor the result's")),
         };
         create_folder(path.parent().unwrap_or(&folder))?;
+
         let mut file = OpenOptions::new().append(true).create(true).open(&path)?;
         if file.metadata()?.len() != from {
             return Err(refused("the bytes do not begin at the end of the file"));
@@ -236,6 +237,7 @@ pub(crate) async fn write_segment(segments: &Path, name: &str, bytes: Vec<u8>) -
     let segments = segments.to_owned();
     let name = name.to_owned();
     let length = bytes.len() as u64;
+
     let written = tokio::task::spawn_blocking(move || {
         create_folder(&segments)?;
         let fetched = segments.join(format!("{name}.fetched"));
@@ -246,6 +248,7 @@ pub(crate) async fn write_segment(segments: &Path, name: &str, bytes: Vec<u8>) -
         std::fs::rename(fetched, segments.join(name))
     });
     written.await.map_err(io::Error::other)??;
+
     Ok(length)
 }
 
@@ -268,6 +271,7 @@ fn folder_bytes(folder: &Path, counted: &mut BTreeSet<u64>) -> u64 {
             sum += metadata.len();
         }
     }
+
     sum
 }
 

@@ -35,6 +35,7 @@ impl Egress {
         let Some(stored) = ask(&self.service, |reply| EgressMessage::Query(EgressQuery::Stored { reply })).await else {
             return Unsecured { recordings: 1, ..left };
         };
+
         let shared = &self.shared;
         for StoredHere { egress, is_growing, holder } in stored {
             let view = Arc::clone(&shared.cluster.view().borrow());
@@ -43,12 +44,15 @@ impl Egress {
             if !is_growing && done.0.get(&egress.egress_id).is_some_and(is_done) {
                 continue;
             }
+
             let mut nodes = replica_nodes(&view, &egress.room_name, &shared.me);
             nodes.sort_by_key(|node| holder.as_ref().is_none_or(|holder| holder.node_id != node.node_id));
+
             // A bucket gets everything but the open segment of a remote log by the service's uploads.
             let is_uploading = shared.storage.shared().is_some() && egress.status() >= lk::EgressStatus::EgressEnding;
             left.lacks_target |= nodes.is_empty() && !is_growing && shared.storage.shared().is_none();
             left.recordings += 1;
+
             if !is_growing && !is_uploading {
                 for node in nodes.into_iter() {
                     // The status goes again after the files: the node refuses it if it has begun to leave meanwhile.
@@ -63,6 +67,7 @@ impl Egress {
                 }
             }
         }
+
         left
     }
 }

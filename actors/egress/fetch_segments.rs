@@ -24,11 +24,13 @@ pub(crate) async fn fetch_missing_segments(shared: &NodeContext, id: &str, folde
     for file in segment_files(&segments).unwrap_or_default() {
         lengths.insert(file.name, std::fs::metadata(&file.path).map_or(0, |metadata| metadata.len()));
     }
+
     for member in other_nodes(&*shared.cluster) {
         let EgressAnswer::Segments(offered) = call_node(shared, &member, EgressCall::Segments { id: id.into() }).await
         else {
             continue;
         };
+
         for (name, length) in offered {
             // The list also has the composed file, whose name does not parse.
             let Ok(segment) = name.parse::<SegmentName>() else { continue };
@@ -38,6 +40,7 @@ pub(crate) async fn fetch_missing_segments(shared: &NodeContext, id: &str, folde
             lengths.insert(segment, fetch_segment(shared, &member, id, &name, &segments).await?);
         }
     }
+
     shared_store::fetch_missing_segments(shared, id, &segments, &lengths).await
 }
 
@@ -60,5 +63,6 @@ async fn fetch_segment(
             break;
         }
     }
+
     write_segment(segments, name, bytes).await
 }

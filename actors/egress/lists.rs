@@ -29,9 +29,11 @@ impl Egress {
                 return Ok(found);
             }
         }
+
         let mut first_scan = self.first_scan.clone();
         let _ = tokio::time::timeout(FIRST_SCAN_WAIT, first_scan.wait_for(|scan| *scan != FirstScan::Running)).await;
         let scan = *first_scan.borrow();
+
         // The scan of a large bucket takes minutes after a restart. Meanwhile the other nodes know its recordings.
         if scan == FirstScan::Failed || scan == FirstScan::Running && other_nodes(&*self.shared.cluster).is_empty() {
             return Err(Unavailable::new("the recordings in the bucket have not been read yet"));
@@ -55,6 +57,7 @@ impl Egress {
                 .and_then(|entry| entry.egress())
                 .is_none_or(|known| known.status != it.status)
         });
+
         ended.iter_mut().for_each(starling_core::hide_secrets);
         if !ended.is_empty() {
             let ended = ended.into_iter().map(|info| EndedRecording {
@@ -64,6 +67,7 @@ impl Egress {
             });
             self.shared.objects.add_recordings(ended.collect()).await?;
         }
+
         Ok(running)
     }
 
@@ -75,6 +79,7 @@ impl Egress {
         found.extend(try_join_all(others.iter().map(|node| self.recordings_at(node))).await?.into_iter().flatten());
         found.sort_by_key(|info| (info.updated_at, info.status));
         found.retain(|info| !objects.catalog().is_deleted(&info.egress_id));
+
         let mut latest: BTreeMap<_, _> = found.into_iter().map(|info| (info.egress_id.clone(), info)).collect();
         let archived: Vec<_> = if !filter.id.is_empty() {
             objects.catalog().get(&filter.id).and_then(Entry::egress).into_iter().collect()
@@ -85,6 +90,7 @@ impl Egress {
         } else {
             objects.catalog().of_room(&filter.room).filter_map(Entry::egress).collect()
         };
+
         for info in archived {
             // A recording that one side of a partition has completed may still run on the other side.
             let is_newer = |it: &lk::EgressInfo| it.updated_at > info.updated_at && it.status != info.status;
@@ -92,6 +98,7 @@ impl Egress {
                 latest.insert(info.egress_id.clone(), info);
             }
         }
+
         let mut matching: Vec<_> = latest.into_values().filter(|info| filter.matches(info)).collect();
         matching.sort_by_key(|info| std::cmp::Reverse(info.started_at));
         Ok(matching)

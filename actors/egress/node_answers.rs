@@ -70,6 +70,7 @@ impl Egress {
                 .filter(|it| !self.shared.objects.catalog().is_deleted(&it.egress_id))
                 .map(Box::new)
         };
+
         let request = match call {
             EgressCall::Retry { id } => Some(EgressRequest::Retry { id }),
             EgressCall::StoreReplica { egress } => {
@@ -98,6 +99,7 @@ impl Egress {
                 return answer.unwrap_or(EgressAnswer::Nothing);
             }
         };
+
         match request {
             Some(request @ EgressRequest::StoreReplica { .. }) => {
                 let answer = self.request(request).await;
@@ -115,9 +117,11 @@ impl Egress {
         if is_older(&self.shared, caller) {
             all.extend(self.shared.objects.select(Entry::egress).await);
         }
+
         all.retain(|it| !self.shared.objects.catalog().is_deleted(&it.egress_id));
         all.sort_by_key(|it| it.updated_at);
         let all: BTreeMap<_, _> = all.iter().map(|it| (&it.egress_id, it)).collect();
+
         let mut page = Vec::new();
         let mut bytes = 0;
         for recording in all.into_values().filter(|it| it.egress_id.as_str() > id) {
@@ -128,6 +132,7 @@ impl Egress {
             }
             page.push(encoded);
         }
+
         EgressAnswer::List(page)
     }
 

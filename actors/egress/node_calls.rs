@@ -46,12 +46,14 @@ pub(crate) async fn list_recordings(
             EgressAnswer::List(rest) => (rest, false),
             _ => return Ok(found),
         };
+
         let known = found.len();
         found.extend(page.iter().filter_map(|info| info.read::<lk::EgressInfo>().ok()));
         if !has_more || found.len() <= known {
             return Ok(found);
         }
         let Some(last) = found.last() else { return Ok(found) };
+
         call = EgressCall::ListAfter { id: last.egress_id.clone() };
     }
 }

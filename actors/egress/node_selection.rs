@@ -97,6 +97,7 @@ impl EgressService {
                 let is_candidate = |member: &Member| member.id != shared.me && is_available(member, &[Role::Record]);
                 ranked(&view.borrow(), &egress.room_name, is_candidate)
             };
+
             let mut log_node = None;
             for member in candidates {
                 let store = EgressCall::StoreLog { egress: Blob::of(&egress) };
@@ -105,6 +106,7 @@ impl EgressService {
                     break;
                 }
             }
+
             let _ = myself.cast(EgressMessage::Event(EgressEvent::LogNodeSelected { id, epoch, log_node }));
         });
     }

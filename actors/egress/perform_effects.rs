@@ -86,12 +86,14 @@ impl EgressService {
             let created = std::fs::create_dir_all(&folder).inspect_err(|error| log_failure("write", &id, error));
             created.ok().map(|()| LogTarget::Local(folder))
         };
+
         let is_stream_only = self.state.recordings().get(&id).is_some_and(Recording::is_stream_only);
         let target = if is_stream_only { None } else { log_node.map(LogTarget::Remote).or_else(local) };
         if target.is_none() && !is_stream_only {
             return self.find_log_node(id, epoch, myself.clone());
         }
         let started = self.spawn_recorder(&id, room, epoch, target, myself).await;
+
         self.state.recorder_started(&id, started, now_ns());
     }
 
@@ -143,6 +145,7 @@ impl EgressService {
             id: id.to_owned(),
             egress: updates.subscribe(),
         });
+
         let arguments = RecorderArguments {
             link,
             shared: Arc::clone(&self.shared),
@@ -155,6 +158,7 @@ impl EgressService {
             target,
             epoch,
         };
+
         let spawned = Actor::spawn_linked(None, RecorderActor, arguments, myself.get_cell()).await;
         let (actor, _) = spawned.map_err(|error| error.to_string())?;
         self.recorders.insert(id.to_owned(), Recorder { actor, room, link: updates });

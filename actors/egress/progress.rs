@@ -75,6 +75,7 @@ mod tests {
             composing.update(share, is_reused, at_s * S);
             assert_eq!(composing.to_string(), text);
         }
+
         assert_eq!(composing.work(), RecordingWork::Composes { percent: 100, left_s: Some(0) });
     }
 }

@@ -68,6 +68,7 @@ impl Composed {
             (&self.encrypted_tracks, "", " left out because of end-to-end encryption"),
         ];
         let reasons = reasons.into_iter().filter(|(sids, ..)| !sids.is_empty());
+
         reasons
             .map(|(sids, before, after)| format!("{before}{}{after}", list(sids)))
             .chain(self.gaps.clone())
@@ -275,6 +276,7 @@ impl Recording {
             location: if file.upload.is_some() { String::new() } else { download_path(&self.egress.egress_id) },
         };
         self.egress.file_results = files.iter().map(describe).collect();
+
         self.has_new_file = true;
         if files.iter().all(|file| file.upload.is_none()) {
             return self.complete(left_out);

@@ -31,11 +31,13 @@ impl EgressState {
         if is_own {
             return false;
         }
+
         let egress = keep_stopped(existing, egress);
         let is_changed = existing.is_none_or(|existing| !existing.has_remote_recorder() || existing.egress != egress);
         let recording = Recording { origin: Some(writer), ..Recording::new(Stage::Capturing, egress) };
         self.evict_oldest();
         self.recordings.insert(id.clone(), recording);
+
         if is_changed {
             self.effects.push_back(EgressEffect::Save { id });
         }
@@ -61,17 +63,20 @@ impl EgressState {
         else {
             return;
         };
+
         let room = if recording.is_paused { None } else { recording.room };
         let Some((room, worker)) = room else {
             // The recording was stopped or paused during the search.
             self.recorder_finished(id, now_ns);
             return;
         };
+
         recording.log_node.clone_from(&log_node);
         if log_node.is_some() {
             self.effects.push_back(EgressEffect::StartRecorder { id: id.into(), room, worker, epoch, log_node });
             return;
         }
+
         recording.has_recorder = false;
         if recording.egress.details != WAITING {
             recording.egress.details = WAITING.into();
@@ -88,9 +93,11 @@ impl EgressState {
                 && !recording.has_recorder
                 && !recording.is_paused
         };
+
         let waiting: Vec<String> =
             self.recordings.iter().filter(|(_, recording)| waits(recording)).map(|(id, _)| id.clone()).collect();
         waiting.iter().for_each(|id| self.start_recorder(id, now_ns));
+
         for (id, recording) in &self.recordings {
             let Some(to) = recording.log_node.clone() else { continue };
             if recording.room.is_some() {
@@ -180,14 +187,17 @@ mod tests {
             host.unreplicated().is_empty() && log_node.unreplicated().len() == 1,
             "the log node replicates the recording"
         );
+
         host.stop("a", 110 * S);
         assert_eq!(drive(&mut host, 110 * S), ["finish"]);
         host.set_slots(1);
         host.tick(111 * S);
         assert_eq!(drive(&mut host, 111 * S), ["transfer a to ND_log"], "the host does not compose it meanwhile");
+
         log_node.set_slots(1);
         assert!(log_node.take_over(host.recordings()["a"].egress.clone(), 111 * S));
         assert_eq!(drive(&mut log_node, 111 * S), ["compose a"]);
+
         host.recording_transferred("a", &member("ND_log"));
         host.tick(112 * S);
         assert_eq!((drive(&mut host, 112 * S), host.has_original("a")), (vec![], false));
@@ -212,10 +222,12 @@ mod tests {
         log_node.update_members(&living, 101 * S);
         log_node.update_members(&living, 120 * S);
         assert!(log_node.store_remote_log(info("a"), member("ND_host")), "the recorder still runs");
+
         log_node.update_members(&living, 140 * S);
         assert_eq!(drive(&mut log_node, 140 * S), Vec::<String>::new());
         log_node.update_members(&living, 170 * S);
         assert_eq!(drive(&mut log_node, 170 * S), ["search a"]);
+
         log_node.search_finished("a", true, 171 * S);
         assert!(!log_node.has_original("a"));
     }
@@ -230,9 +242,11 @@ mod tests {
             (status(&host, "a"), host.recordings()["a"].egress.details.as_str()),
             (EgressStatus::EgressStarting, WAITING)
         );
+
         while host.poll_effect().is_some() {}
         host.tick(101 * S);
         assert!(matches!(host.poll_effect(), Some(EgressEffect::StartRecorder { epoch: 101, .. })));
+
         host.stop("a", 102 * S);
         host.log_node_selected("a", 101, Some(member("ND_log")), 102 * S);
         assert_eq!(

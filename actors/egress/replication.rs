@@ -44,17 +44,20 @@ pub(crate) async fn replicate_to(
         let id = id.clone();
         tokio::task::spawn_blocking(move || disk_store.files(&id)).await.unwrap_or_default()
     };
+
     // The catalog of objects copies the composed file.
     files.retain(|file| file.name != RESULT || is_older(shared, replica_node));
     let segments = EgressCall::Segments { id: id.clone() };
     let EgressAnswer::Segments(replicated) = call_node(shared, replica_node, segments).await else {
         return Some(false);
     };
+
     let replicated: BTreeMap<String, u64> = replicated.into_iter().collect();
     let status = EgressCall::StoreReplica { egress: Blob::of(egress) };
     if call_node(shared, replica_node, status).await != EgressAnswer::Done {
         return Some(false);
     }
+
     let mut parts = 0;
     // The shared store has all files of a recording that has ended. While it runs, only this node has its open segment.
     let is_over = egress.status() >= EgressStatus::EgressComplete;
@@ -62,11 +65,13 @@ pub(crate) async fn replicate_to(
         if is_over && shared.storage.shared().is_some() {
             continue;
         }
+
         let mut from = replicated.get(&file.name).copied().unwrap_or(0);
         while from < file.length {
             if parts >= parts_max {
                 return Some(false);
             }
+
             parts += 1;
             let path = file.path.clone();
             let read = tokio::task::spawn_blocking(move || read_part(&path, from)).await;
@@ -75,6 +80,7 @@ pub(crate) async fn replicate_to(
             if sent == 0 {
                 break;
             }
+
             metrics::counter!("starling_recordings_copied_bytes_total").increment(sent);
             let append = EgressCall::AppendFile { id: id.clone(), name: file.name.clone(), from, bytes: bytes.into() };
             if call_node(shared, replica_node, append).await != EgressAnswer::Done {
@@ -83,5 +89,6 @@ pub(crate) async fn replicate_to(
             from += sent;
         }
     }
+
     Some(true)
 }

@@ -19,6 +19,7 @@ pub fn reported(mut info: lk::EgressInfo) -> lk::EgressInfo {
             file.duration = info.ended_at - file.started_at;
         }
     }
+
     info.result = info.file_results.first().cloned().map(lk::egress_info::Result::File).or(info.result);
     if info.file_results.is_empty() && !info.stream_results.is_empty() {
         info.result = Some(lk::egress_info::Result::Stream(lk::StreamInfoList { info: info.stream_results.clone() }));
@@ -26,6 +27,7 @@ pub fn reported(mut info: lk::EgressInfo) -> lk::EgressInfo {
     if info.file_results.is_empty() && info.stream_results.is_empty() {
         info.result = info.segment_results.first().cloned().map(lk::egress_info::Result::Segments).or(info.result);
     }
+
     match status {
         // Applications take an end time as the sign that the file is ready.
         EgressStatus::EgressEnding => info.ended_at = 0,
@@ -33,6 +35,7 @@ pub fn reported(mut info: lk::EgressInfo) -> lk::EgressInfo {
         EgressStatus::EgressFailed => info.error_code = FAILED_CODE,
         _ => {}
     }
+
     info
 }
 
@@ -59,13 +62,16 @@ mod tests {
             assert_eq!(info.result, Some(lk::egress_info::Result::File(file.clone())));
             [info.started_at, info.ended_at, file.started_at, file.ended_at].map(|ns| ns / S)
         };
+
         let mut state = requested();
         assert_eq!(times(&state), [1, 0, 0, 0]);
         state.recorder_started("a", Ok(()), 2 * S);
         assert_eq!(times(&state), [1, 0, 2, 0]);
+
         state.stop("a", 5 * S);
         state.recorder_finished("a", 5 * S);
         assert_eq!(times(&state), [1, 0, 2, 5]);
+
         state.composed("a", Ok(composed()), 6 * S);
         assert_eq!(times(&state), [1, 5, 2, 5]);
     }

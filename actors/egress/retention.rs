@@ -26,6 +26,7 @@ impl EgressState {
         let mut oldest: Vec<(i64, String)> =
             idle.map(|(id, recording)| (recording.egress.updated_at, id.clone())).collect();
         oldest.sort();
+
         let usage = |id: &String| disk_usage.get(id).copied().unwrap_or_default();
         let total: u64 = disk_usage.values().map(|usage| usage.capture + usage.result).sum();
         let mut excess = if retention.bytes == 0 { 0 } else { total.saturating_sub(retention.bytes) };
@@ -42,6 +43,7 @@ impl EgressState {
                 self.effects.push_back(EgressEffect::DeleteCapture { id: id.clone() });
             }
         }
+
         for (updated_at, id) in &oldest {
             let Some(recording) = self.recordings.get(id) else { continue };
             let is_due = is_due(*updated_at, retention.recording, now_ns);
@@ -52,6 +54,7 @@ impl EgressState {
                 self.effects.push_back(EgressEffect::DeleteRecording { id: id.clone() });
             }
         }
+
         self.request_statuses(retention, now_ns);
         excess
     }
@@ -63,6 +66,7 @@ impl EgressState {
                 && !recording.is_over()
                 && is_due(recording.egress.updated_at, retention.shortest(), now_ns)
         };
+
         let mut open: Vec<(i64, &String, &mut Recording)> = self
             .recordings
             .iter_mut()
@@ -70,6 +74,7 @@ impl EgressState {
             .map(|(id, recording)| (recording.status_requested_at, id, recording))
             .collect();
         open.sort_by_key(|(status_requested_at, ..)| *status_requested_at);
+
         for (_, id, recording) in open.into_iter().take(STATUS_REQUESTS_MAX) {
             recording.status_requested_at = now_ns;
             self.effects.push_back(EgressEffect::RequestStatus { id: id.clone() });
@@ -83,6 +88,7 @@ impl EgressState {
         else {
             return;
         };
+
         recording.is_unknown_elsewhere = egress.is_none();
         let is_news =
             |egress: &lk::EgressInfo| !recording.is_undelivered() || egress.updated_at > recording.egress.updated_at;

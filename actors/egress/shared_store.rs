@@ -121,11 +121,13 @@ async fn upload(
         if is_open || is_stored {
             continue;
         }
+
         let count = |bytes| metrics::counter!("starling_storage_copied_bytes_total").increment(bytes);
         store.upload(&file_key(id, &name))?.finish_with_file(&path, count).await?;
         uploaded.files.insert(name, length);
         uploads.set(id, Some(uploaded.clone()));
     }
+
     let status = (egress.status, egress.ended_at);
     if recording.stage != Stage::MovedAway && uploaded.status != Some(status) {
         let stored = StoredRecording { egress: egress.clone(), origin: shared.me.clone() };
@@ -133,6 +135,7 @@ async fn upload(
         store.replace(&status_key(id), json.into()).await?;
         uploaded.status = Some(status);
     }
+
     uploaded.complete_version = (!recording.has_recorder).then_some(egress.updated_at);
     uploads.set(id, Some(uploaded));
     Ok(())
@@ -161,6 +164,7 @@ pub(crate) async fn find_recordings(shared: &NodeContext, ended: &BTreeSet<Strin
         let stored = found.and_then(|(bytes, _)| serde_json::from_slice::<StoredRecording>(&bytes).ok());
         Ok::<_, ObjectError>(stored.filter(|it| it.egress.egress_id == id))
     });
+
     let results: Vec<_> = stream::iter(read).buffer_unordered(PARALLEL_MAX).collect().await;
     let is_readable = results.is_empty() || results.iter().any(Result::is_ok);
     is_readable.then(|| results.into_iter().flatten().flatten().collect())
@@ -195,6 +199,7 @@ pub(crate) async fn fetch_missing_segments(
             write_segment(segments, &name, bytes.into()).await?;
         }
     }
+
     Ok(())
 }
 
@@ -212,17 +217,20 @@ pub(crate) async fn delete(
         let entry = Entry::of_recording(&lk::EgressInfo { egress_id: id.into(), ..Default::default() });
         return shared.objects.remove_from_bucket(&entry).await.is_ok();
     }
+
     let deleted = store.delete_folder(&format!("{RECORDINGS}/{id}/raw")).await;
     if deleted.is_ok() {
         shared.objects.settle(id).await;
         uploads.set(id, None);
     }
+
     if matches!(store.length(&file_key(id, RESULT)).await, Ok(Some(_))) {
         // All nodes read the composed file from the store, so the disk does not need it.
         let disk_store = disk_store.clone();
         let id = id.to_owned();
         let _ = tokio::task::spawn_blocking(move || disk_store.delete_result(&id)).await;
     }
+
     deleted.inspect_err(|error| log_failure("delete", id, error)).is_ok()
 }
 
@@ -245,11 +253,13 @@ async fn claim(
     let key = |number: u32| format!("{RECORDINGS}/{id}/claims/{number}");
     let listed = store.list(&format!("{RECORDINGS}/{id}/claims")).await?;
     let numbers = listed.iter().filter_map(|claim| claim.key.rsplit('/').next()?.parse::<u32>().ok());
+
     let mut number = numbers.max().unwrap_or(1);
     while number <= CLAIMS_MAX {
         if store.create(&key(number), serde_json::to_vec(me).unwrap_or_default().into()).await? {
             return Ok(None);
         }
+
         let claimant = store.read_all(&key(number)).await?;
         let claimant = claimant.and_then(|(bytes, _)| serde_json::from_slice::<MemberId>(&bytes).ok());
         match claimant {
@@ -259,6 +269,7 @@ async fn claim(
             _ => number += 1,
         }
     }
+
     Ok(None)
 }
 
@@ -281,6 +292,7 @@ mod tests {
             assert!(claimants.iter().flatten().all(|claimant| claimant == winner));
             winner.clone()
         };
+
         let first = race(&[]).await;
         assert_eq!(race(&[]).await, first, "the first claim stays");
         let other = nodes.iter().find(|node| **node != first).unwrap();

@@ -75,6 +75,7 @@ impl EgressState {
             }
             self.recordings.insert(id, recording);
         }
+
         self.start_compositions();
     }
 
@@ -91,6 +92,7 @@ impl EgressState {
                 self.effects.push_back(EgressEffect::SearchNodes { id });
             }
         }
+
         self.update_remote_logs(now_ns);
         self.start_deliveries(now_ns);
     }
@@ -103,6 +105,7 @@ impl EgressState {
         if existing.is_some_and(|existing| !matches!(existing.stage, Stage::Replica | Stage::MovedAway)) {
             return true;
         }
+
         let egress = keep_stopped(existing, egress);
         let is_changed =
             existing.is_none_or(|existing| existing.egress != egress || existing.origin.as_ref() != Some(&origin));
@@ -112,6 +115,7 @@ impl EgressState {
             self.recordings.insert(id.clone(), recording);
             self.effects.push_back(EgressEffect::Save { id });
         }
+
         true
     }
 
@@ -141,6 +145,7 @@ impl EgressState {
             let is_kept_by_catalog = recording.is_archived() && is_final(&recording.egress);
             recording.log_node.is_none() && is_sender && is_changed && !is_kept_by_catalog
         };
+
         let (running, rest): (Vec<&Recording>, Vec<&Recording>) =
             self.recordings.values().filter(is_due).partition(|recording| recording.is_captured_here());
         running.into_iter().chain(rest).map(|recording| recording.egress.clone()).collect()
@@ -164,11 +169,13 @@ impl EgressState {
             recording.composing_node.take_if(|to| !living.contains(to));
             recording.log_node.take_if(|to| !living.contains(to) && !recording.has_recorder);
         }
+
         for (id, recording) in self.recordings.iter().filter(|(_, recording)| recording.stage == Stage::Done) {
             if let Some(to) = recording.requested_by.clone().filter(|to| living.contains(to)) {
                 self.effects.push_back(EgressEffect::SendResult { id: id.clone(), to });
             }
         }
+
         self.announce_for_lost_nodes(living, now_ns);
         self.check_moved(now_ns);
         for (id, recording) in self
@@ -209,14 +216,17 @@ impl EgressState {
             if !is_elsewhere && recording.is_stream_only() && recording.egress.status() < EgressStatus::EgressEnding {
                 recording.egress.error = "the stream was lost with the host of its room".into();
             }
+
             recording.end_capture(if is_elsewhere { Stage::MovedAway } else { Stage::Captured }, now_ns);
             recording.origin = None;
+
             // A stream has no composition whose end would be announced.
             if recording.stage == Stage::Done {
                 self.publish_change(id, now_ns);
             } else {
                 self.effects.push_back(EgressEffect::Save { id: id.into() });
             }
+
             self.start_compositions();
         }
     }
@@ -243,6 +253,7 @@ impl EgressState {
         } else {
             new.capture_started_at() == 0
         };
+
         let is_new = is_untouched && new.egress.status() == EgressStatus::EgressStarting;
         let announced = if is_new { None } else { new.announced };
         let webhook_room = Some(room);
@@ -250,6 +261,7 @@ impl EgressState {
         let recording = Recording { room, webhook_room, has_recorder, epoch, last_epoch, is_paused, announced, ..new };
         self.recordings.insert(id.clone(), recording);
         self.announce(&id);
+
         if !has_recorder {
             self.start_recorder(&id, now_ns);
         }
@@ -260,10 +272,12 @@ impl EgressState {
         let Some(recording) = self.recordings.get_mut(id).filter(|recording| !recording.is_paused) else { return };
         let Some((room, worker)) = recording.room else { return };
         let now_s = u32::try_from(now_ns / 1_000_000_000).unwrap_or(u32::MAX);
+
         // The room may not know of its lost host's last recorder, which then started at an earlier time.
         recording.epoch = now_s.max(recording.epoch.max(recording.last_epoch).saturating_add(1));
         recording.has_recorder = true;
         recording.log_node = None;
+
         self.effects.push_back(EgressEffect::StartRecorder {
             id: id.into(),
             room,
@@ -284,6 +298,7 @@ impl EgressState {
                 recording.fail(error, now_ns);
             }
         }
+
         self.publish_change(id, now_ns);
         // The room has received the failure and no longer controls the recording.
         if let Some(recording) = self.recordings.get_mut(id).filter(|recording| recording.stage == Stage::Done) {
@@ -296,12 +311,14 @@ impl EgressState {
         let Some(recording) = self.recordings.get_mut(id) else { return };
         recording.has_recorder = false;
         let now_s = u32::try_from(now_ns / 1_000_000_000).unwrap_or(u32::MAX);
+
         // The epoch is the recorder's start time in seconds.
         recording.recorder_failures = if now_s.saturating_sub(recording.epoch) > FAILURE_STREAK_GAP_S {
             1
         } else {
             recording.recorder_failures + 1
         };
+
         if recording.room.is_none() {
             self.recorder_finished(id, now_ns);
         } else if recording.recorder_failures <= RECORDER_FAILURES_MAX {
@@ -326,6 +343,7 @@ impl EgressState {
         let Some(recording) = self.recordings.get_mut(id).filter(|recording| recording.room.is_some()) else { return };
         recording.room = None;
         recording.next_stage = Some(next);
+
         if next == Stage::Captured {
             mark_ending(&mut recording.egress, now_ns);
             if !has_cuts(&recording.egress) {
@@ -333,11 +351,13 @@ impl EgressState {
                 self.effects.extend(urls.map(|_| EgressEffect::StopStream { id: id.into() }));
             }
         }
+
         if recording.has_recorder {
             self.effects.push_back(EgressEffect::FinishRecorder { id: id.into(), is_paused: false });
         } else {
             self.recorder_finished(id, now_ns);
         }
+
         self.publish_change(id, now_ns);
     }
 
@@ -349,12 +369,14 @@ impl EgressState {
             // Applications take the end of an egress as the sign that its playlist is complete.
             return self.effects.push_back(EgressEffect::FinishCuts { id: id.into() });
         }
+
         recording.has_recorder = false;
         if recording.room.is_some() {
             // The room returned, or the recording was resumed, before the recorder had ended.
             self.start_recorder(id, now_ns);
             return;
         }
+
         let next = recording.next_stage.take().unwrap_or(Stage::Captured);
         recording.end_capture(next, now_ns);
         if next == Stage::Captured && recording.capture_started_at() == 0 {
@@ -365,6 +387,7 @@ impl EgressState {
         } else if next == Stage::Captured && recording.log_node.is_some() {
             recording.composing_node.clone_from(&recording.log_node);
         }
+
         self.publish_change(id, now_ns);
         self.start_compositions();
     }
@@ -382,6 +405,7 @@ impl EgressState {
                 epoch: recording.epoch,
             });
         }
+
         self.effects.push_back(EgressEffect::Save { id: id.into() });
         self.announce(id);
     }

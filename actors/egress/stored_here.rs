@@ -31,6 +31,7 @@ impl EgressState {
                 holder: recording.replicated.clone().map(|(_, node)| node).or_else(|| recording.origin.clone()),
             }
         };
+
         self.recordings
             .values()
             .filter(|it| it.awaits_archive() || !is_final(&it.egress) && is_wanted(it))

@@ -52,6 +52,7 @@ pub(crate) fn drive(state: &mut EgressState, now_ns: i64) -> Vec<String> {
             | EgressEffect::SendWebhook { .. } => {}
         }
     }
+
     seen
 }
 
@@ -74,9 +75,11 @@ fn recording_is_captured_and_composed() {
     state.record(ROOM, 0, info("a"), false, 0, 100 * S);
     assert_eq!(drive(&mut state, 100 * S), ["start 100"]);
     assert_eq!(status(&state, "a"), EgressStatus::EgressActive);
+
     state.stop("a", 110 * S);
     assert_eq!(status(&state, "a"), EgressStatus::EgressEnding);
     assert_eq!(drive(&mut state, 111 * S), ["finish", "compose a"]);
+
     state.composed("a", Ok(composed()), 120 * S);
     assert_eq!(status(&state, "a"), EgressStatus::EgressComplete);
     let egress = &state.recordings()["a"].egress;
@@ -91,12 +94,14 @@ fn room_receives_the_error_of_a_recording_that_cannot_start() {
     state.record(ROOM, 0, info("a"), false, 0, S);
     assert!(matches!(state.poll_effect(), Some(EgressEffect::SendWebhook { event: "egress_started", .. })));
     assert!(matches!(state.poll_effect(), Some(EgressEffect::StartRecorder { .. })));
+
     state.recorder_started("a", Err("no data_dir".into()), S);
     let update = std::iter::from_fn(|| state.poll_effect()).find_map(|effect| match effect {
         EgressEffect::UpdateRoom { room, info, .. } => Some((room, info.status(), info.error)),
         _ => None,
     });
     assert_eq!(update, Some((ROOM, EgressStatus::EgressFailed, "no data_dir".into())));
+
     state.room_closed(ROOM, false, 2 * S);
     assert_eq!(drive(&mut state, 2 * S), Vec::<String>::new(), "the recording has ended before its room");
 }
@@ -106,10 +111,12 @@ fn failed_recorder_is_replaced_at_once_five_times_and_then_each_second() {
     let mut state = EgressState::default();
     state.record(ROOM, 0, info("a"), false, 0, 100 * S);
     drive(&mut state, 100 * S);
+
     for epoch in 101..=105 {
         state.recorder_failed("a", 100 * S);
         assert_eq!(drive(&mut state, 100 * S), [format!("start {epoch}")]);
     }
+
     state.recorder_failed("a", 100 * S);
     assert_eq!(drive(&mut state, 100 * S), Vec::<String>::new());
     state.tick(101 * S);
@@ -125,9 +132,11 @@ fn recording_moves_with_its_room_and_returns() {
     state.room_closed(ROOM, true, 105 * S);
     assert_eq!(drive(&mut state, 105 * S), ["finish"]);
     assert_eq!((state.recordings()["a"].stage, status(&state, "a")), (Stage::MovedAway, EgressStatus::EgressActive));
+
     let moved = state.recordings()["a"].egress.clone();
     state.record(RoomKey(8), 1, moved, false, 0, 120 * S);
     assert_eq!(drive(&mut state, 120 * S), ["start 120"]);
+
     state.room_closed(ROOM, false, 121 * S);
     assert_eq!(status(&state, "a"), EgressStatus::EgressActive, "the room's earlier instance does not end it");
     state.room_closed(RoomKey(8), false, 130 * S);
@@ -167,13 +176,16 @@ fn failed_composition_is_retried_after_all_others() {
         state.record(ROOM, 0, info(id), false, 0, at * S);
         drive(&mut state, at * S);
     }
+
     state.stop("b", S);
     state.stop("a", 2 * S);
     assert_eq!(drive(&mut state, 3 * S), ["finish", "finish"], "without the role transcode nothing is composed");
+
     state.set_slots(1);
     assert_eq!(drive(&mut state, 3 * S), ["compose b"]);
     state.composed("b", Err("ffmpeg".into()), 4 * S);
     assert_eq!(drive(&mut state, 4 * S), ["compose a"]);
+
     state.composed("a", Ok(composed()), 5 * S);
     for _ in 0..2 {
         assert_eq!(drive(&mut state, 5 * S), ["compose b"]);
@@ -189,6 +201,7 @@ fn restarted_node_composes_recordings_that_no_other_node_continued() {
         before.record(ROOM, 0, info(id), false, 0, S);
         drive(&mut before, S);
     }
+
     let saved: Vec<_> = before.recordings().values().cloned().collect();
     let saved: Vec<_> = saved
         .iter()
@@ -199,6 +212,7 @@ fn restarted_node_composes_recordings_that_no_other_node_continued() {
     state.load(saved, 10 * S);
     state.tick(20 * S);
     assert_eq!(drive(&mut state, 20 * S), Vec::<String>::new());
+
     state.tick(40 * S);
     assert_eq!(drive(&mut state, 40 * S), ["search a", "search b"]);
     state.search_finished("a", true, 41 * S);
@@ -216,6 +230,7 @@ fn details_name_the_tracks_that_are_missing_from_the_file() {
         drive(&mut state, S);
         state.stop("a", 2 * S);
         drive(&mut state, 2 * S);
+
         let undecodable_tracks = sids(undecodable);
         let encrypted_tracks = sids(encrypted);
         state.composed("a", Ok(Composed { undecodable_tracks, encrypted_tracks, ..composed() }), 3 * S);
@@ -242,14 +257,17 @@ fn waiting_recordings_are_offered_and_the_first_result_counts() {
         origin.stop(id, at * S);
         drive(&mut origin, at * S);
     }
+
     let one = member("ND_one");
     let two = member("ND_two");
     let both = BTreeSet::from([one.clone(), two.clone()]);
     origin.offer_compositions(&both);
     assert_eq!(drive(&mut origin, 4 * S), ["offer a to ND_one", "offer b to ND_two"]);
+
     origin.offer_answered("b", &two, false);
     origin.offer_compositions(&both);
     assert_eq!(drive(&mut origin, 4 * S), ["offer b to ND_two"], "a node that refused receives the offer again");
+
     // The first node is lost: its recording is offered to the second one once that is free.
     origin.update_members(&BTreeSet::from([two.clone()]), 5 * S);
     origin.offer_compositions(&BTreeSet::from([two]));
@@ -261,15 +279,19 @@ fn waiting_recordings_are_offered_and_the_first_result_counts() {
     assert!(worker.accept_composition(origin.recordings()["b"].egress.clone(), one.clone()));
     assert!(!worker.accept_composition(origin.recordings()["a"].egress.clone(), one.clone()), "the only slot is taken");
     assert_eq!(drive(&mut worker, 5 * S), ["compose b"]);
+
     worker.composed("b", Ok(composed()), 6 * S);
     worker.update_members(&BTreeSet::from([one.clone()]), 6 * S);
     assert_eq!(drive(&mut worker, 6 * S), ["result b to ND_one"]);
+
     let result = worker.recordings()["b"].egress.clone();
     assert!(origin.composition_result(result.clone(), 7 * S));
     assert_eq!(status(&origin, "b"), EgressStatus::EgressComplete);
+
     let late = lk::EgressInfo { status: EgressStatus::EgressFailed as i32, ..result };
     assert!(origin.composition_result(late, 8 * S));
     assert_eq!(status(&origin, "b"), EgressStatus::EgressComplete, "the first result counts");
+
     worker.result_delivered("b");
     worker.update_members(&BTreeSet::from([one]), 9 * S);
     assert_eq!(drive(&mut worker, 9 * S), Vec::<String>::new());
@@ -284,6 +306,7 @@ fn replica_is_composed_once_no_other_node_has_the_recording() {
     state.update_members(&BTreeSet::from([origin]), S);
     state.update_members(&BTreeSet::new(), 2 * S);
     assert_eq!((drive(&mut state, 2 * S), state.has_original("a")), (vec![], false));
+
     state.update_members(&BTreeSet::new(), 32 * S);
     assert_eq!(drive(&mut state, 32 * S), ["search a"]);
     state.search_finished("a", false, 33 * S);
@@ -300,6 +323,7 @@ fn segments_are_sent_again_to_a_node_that_has_restarted() {
     drive(&mut state, S);
     state.replicated("a", S, before.clone());
     assert_eq!(state.unreplicated(), []);
+
     state.update_members(&BTreeSet::from([MemberId { boot_id: BootId::after(None, 2), ..before }]), 2 * S);
     assert_eq!(state.unreplicated().len(), 1);
 }
@@ -313,6 +337,7 @@ fn moved_recording_that_no_node_has_is_composed_by_its_former_host() {
     state.room_closed(ROOM, true, S);
     drive(&mut state, S);
     state.update_members(&BTreeSet::new(), S);
+
     for (at, is_elsewhere, expected) in [(51, true, &["search a"][..]), (101, false, &["search a", "compose a"])] {
         state.update_members(&BTreeSet::new(), at * S);
         state.search_finished("a", is_elsewhere, at * S);
@@ -333,6 +358,7 @@ fn finished(at: &[(&str, i64)]) -> EgressState {
         state.archived(id, at * S);
         drive(&mut state, at * S);
     }
+
     state
 }
 
@@ -348,6 +374,7 @@ fn recording_leaves_the_service_with_its_segments() {
     assert_eq!(at(110), ["delete capture a"]);
     assert_eq!(at(159), Vec::<String>::new());
     assert_eq!(at(160), ["delete capture b"]);
+
     state.capture_deleted("a", true);
     state.capture_deleted("b", false);
     assert!(state.recordings().keys().eq(["b"]));
@@ -387,6 +414,7 @@ fn running_and_moved_recordings_are_kept_until_they_end() {
     drive(&mut state, 100 * S);
     state.apply_retention(&retention, &disk_usage, 1_000 * S);
     assert_eq!(drive(&mut state, 1_000 * S), Vec::<String>::new(), "the recording is being captured");
+
     state.room_closed(ROOM, true, 1_000 * S);
     drive(&mut state, 1_000 * S);
     let at = |state: &mut EgressState, at: i64| {
@@ -394,9 +422,11 @@ fn running_and_moved_recordings_are_kept_until_they_end() {
         drive(state, at * S)
     };
     assert_eq!(at(&mut state, 1_100), ["status a"]);
+
     let running = state.recordings()["a"].egress.clone();
     state.status_received("a", Some(running.clone()));
     assert_eq!(at(&mut state, 1_200), ["status a"], "the recording still runs on the other node");
+
     let complete = lk::EgressInfo { status: EgressStatus::EgressComplete as i32, updated_at: 1_200 * S, ..running };
     state.status_received("a", Some(complete));
     state.archived("a", 1_200 * S);
@@ -411,12 +441,14 @@ fn replica_of_a_stopped_recording_is_not_active_although_its_host_is_lost() {
     state.set_slots(1);
     state.store_replica(paused.clone(), host.clone());
     assert!(state.stop_copy("a", 5 * S));
+
     // The host sent this status before the stop.
     state.store_replica(paused, host);
     assert_eq!(
         (status(&state, "a"), state.recordings()["a"].egress.details.as_str()),
         (EgressStatus::EgressEnding, "")
     );
+
     [6, 36].into_iter().for_each(|second| state.update_members(&BTreeSet::new(), second * S));
     state.search_finished("a", false, 36 * S);
     assert_eq!(drive(&mut state, 36 * S), ["search a", "compose a"]);

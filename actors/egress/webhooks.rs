@@ -41,6 +41,7 @@ impl EgressService {
             EventFacts { room: Some(egress.room_name.clone()), action: Some(action), why, ..Default::default() };
         let kind = if is_stream_only(&egress) { EventKind::Stream } else { EventKind::Recording };
         self.shared.journal.record(kind, facts);
+
         let created_at = clock::calendar().unix_ms / 1_000;
         let requested = egress.request.as_ref().map(requested_webhooks).unwrap_or_default();
         let requested = requested.iter().map(|webhook| webhook.url.clone()).collect();
@@ -56,6 +57,7 @@ impl EgressState {
         let Some(recording) = self.recordings.get_mut(id).filter(|recording| recording.requested_by.is_none()) else {
             return;
         };
+
         let now = (recording.egress.status(), recording.is_paused);
         let before = recording.announced.replace(now);
         if before != Some(now) {
@@ -77,6 +79,7 @@ impl EgressState {
                 lost.push(id.clone());
             }
         }
+
         lost.iter().for_each(|id| self.announce(id));
     }
 }
@@ -101,19 +104,24 @@ mod tests {
                     _ => {}
                 }
             }
+
             events
         };
+
         state.record(ROOM, 0, info("a"), false, 0, S);
         assert_eq!(webhooks(&mut state, S), ["egress_started EGRESS_STARTING", "egress_updated EGRESS_ACTIVE"]);
         state.pause("a", true, 2 * S);
         assert_eq!(webhooks(&mut state, 2 * S), ["egress_updated EGRESS_ACTIVE"]);
+
         let moved = state.recordings()["a"].egress.clone();
         state.room_closed(ROOM, true, 3 * S);
         assert_eq!(webhooks(&mut state, 3 * S), Vec::<String>::new(), "the next host sends the webhooks");
+
         state.record(ROOM, 0, moved, false, 0, 4 * S);
         assert_eq!(webhooks(&mut state, 4 * S), Vec::<String>::new());
         state.stop("a", 5 * S);
         assert_eq!(webhooks(&mut state, 5 * S), ["egress_updated EGRESS_ENDING"]);
+
         state.composed("a", Ok(composed()), 6 * S);
         assert_eq!(webhooks(&mut state, 6 * S), ["egress_ended EGRESS_COMPLETE"]);
     }
@@ -129,6 +137,7 @@ mod tests {
             file_results: vec![file],
             ..Default::default()
         };
+
         let body = serde_json::to_value(webhook("egress_ended", egress, "EV_b".into(), 1_800_000_060)).expect("JSON");
         let expected = serde_json::json!({
             "event": "egress_ended", "id": "EV_b", "createdAt": "1800000060",

@@ -61,11 +61,13 @@ impl VideoEncoding {
         if width == 0 || height == 0 {
             return self;
         }
+
         let ratio = |part: u32, whole: u32| f64::from(part) / f64::from(whole);
         let fit = |it: Layer| {
             ratio(it.width.max(it.height), width.max(height)).min(ratio(it.width.min(it.height), width.min(height)))
         };
         let enlargement = fit(top).max(1.0);
+
         for layer in &mut self.layers {
             let side = |pixels: u32| ((f64::from(pixels) * fit(*layer) / enlargement / 2.0).round() as u32).max(8) * 2;
             *layer = Layer::new(side(width), side(height), (f64::from(layer.bitrate) / enlargement.powf(1.5)) as u32);
@@ -82,10 +84,12 @@ impl VideoEncoding {
 /// The encoding that the options request; `None` leaves the video as it is, if that is possible.
 pub(crate) fn video(options: Option<&lk::IngressVideoOptions>) -> Result<Option<VideoEncoding>, IngressError> {
     use lk::ingress_video_options::EncodingOptions;
+
     if options.is_some_and(|it| ![0, TrackSource::Camera as i32, TrackSource::ScreenShare as i32].contains(&it.source))
     {
         return Err(invalid("video.source must be CAMERA or SCREEN_SHARE"));
     }
+
     let options = match options.and_then(|options| options.encoding_options.as_ref()) {
         None => return Ok(None),
         Some(EncodingOptions::Options(options)) => options,
@@ -105,6 +109,7 @@ pub(crate) fn video(options: Option<&lk::IngressVideoOptions>) -> Result<Option<
     if options.frame_rate != 0.0 && !(1.0..=60.0).contains(&options.frame_rate) {
         return Err(invalid("video frame_rate must be from 1 to 60"));
     }
+
     let is_valid = |it: &lk::VideoLayer| {
         [it.width, it.height].iter().all(|side| (16..=SIDE_MAX).contains(side)) && it.bitrate <= BITRATE_MAX
     };
@@ -113,6 +118,7 @@ pub(crate) fn video(options: Option<&lk::IngressVideoOptions>) -> Result<Option<
             "a video has at most 3 layers, with sides of 16 to {SIDE_MAX} pixels and at most {BITRATE_MAX} bit/s"
         )));
     }
+
     let mut encoding = VideoEncoding::like_source(options.frame_rate);
     if !options.layers.is_empty() {
         encoding.layers = options.layers.iter().map(|it| Layer::new(it.width, it.height, it.bitrate)).collect();
@@ -130,11 +136,13 @@ pub(crate) struct AudioEncoding {
 
 pub(crate) fn audio(options: Option<&lk::IngressAudioOptions>) -> Result<AudioEncoding, IngressError> {
     use lk::ingress_audio_options::EncodingOptions;
+
     if options.is_some_and(|it| {
         ![0, TrackSource::Microphone as i32, TrackSource::ScreenShareAudio as i32].contains(&it.source)
     }) {
         return Err(invalid("audio.source must be MICROPHONE or SCREEN_SHARE_AUDIO"));
     }
+
     let (channels, bitrate) = match options.and_then(|options| options.encoding_options.as_ref()) {
         None | Some(EncodingOptions::Preset(0)) => (2, 0),
         Some(EncodingOptions::Preset(1)) => (1, 0),
@@ -147,6 +155,7 @@ pub(crate) fn audio(options: Option<&lk::IngressAudioOptions>) -> Result<AudioEn
     if channels > 2 || bitrate != 0 && !(8_000..=256_000).contains(&bitrate) {
         return Err(invalid("audio has 1 or 2 channels, and a bitrate of 8000 to 256000 bit/s"));
     }
+
     Ok(AudioEncoding { channels, packet_bytes: if bitrate == 0 { 80 + 80 * channels } else { bitrate / 400 } })
 }
 

@@ -23,6 +23,7 @@ pub(crate) fn create(
     {
         return Err(invalid("a URL input is not supported"));
     }
+
     let is_rtmp = request.input_type == IngressInput::RtmpInput as i32;
     let transcodes = request.enable_transcoding.unwrap_or(is_rtmp && !request.bypass_transcoding);
     let info = lk::IngressInfo {
@@ -72,10 +73,12 @@ fn check(info: lk::IngressInfo, limits: &Limits) -> Result<lk::IngressInfo, Ingr
     if info.participant_identity.is_empty() {
         return Err(invalid("participant_identity is missing"));
     }
+
     limits.check_room_name(&info.room_name).map_err(invalid)?;
     limits.check_identity(&info.participant_identity).map_err(invalid)?;
     limits.check_name(&info.participant_name).map_err(invalid)?;
     limits.check_metadata(&info.participant_metadata).map_err(invalid)?;
+
     let audio = info.audio.as_ref();
     let video = info.video.as_ref();
     let sizes = [
@@ -88,6 +91,7 @@ fn check(info: lk::IngressInfo, limits: &Limits) -> Result<lk::IngressInfo, Ingr
     if let Some((field, bytes, limit)) = sizes.into_iter().find(|(_, bytes, limit)| bytes > limit) {
         return Err(invalid(format!("{field} has {bytes} bytes, at most {limit} are allowed")));
     }
+
     encoding::audio(audio)?;
     let has_encoding = encoding::video(video)?.is_some() || audio.is_some_and(|it| it.encoding_options.is_some());
     match (info.input_type(), info.enable_transcoding == Some(true)) {

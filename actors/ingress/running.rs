@@ -57,6 +57,7 @@ impl Ingress {
             count(input, "refused");
             return Err(IngressError::NotReady(obstacle.into()));
         }
+
         count(input, "accepted");
         let status = Status::EndpointBuffering as i32;
         let resource_id = Ids::random().sid("RS_");
@@ -88,6 +89,7 @@ impl Ingress {
         {
             return;
         }
+
         for mut info in lost {
             let state = info.state.get_or_insert_default();
             let was_publishing = state.status() == Status::EndpointPublishing;
@@ -95,6 +97,7 @@ impl Ingress {
             state.ended_at = now_ns();
             state.error = NODE_STOPPED.into();
             self.set_state(&info.ingress_id, state.clone()).await;
+
             // The media of WHIP go to the host, and would continue without anybody who could end them.
             if let Err(error) = self.rooms.remove_participant(&info.room_name, &info.participant_identity).await {
                 tracing::warn!(ingress = info.ingress_id, %error, "participant of a lost ingress not removed");
@@ -131,12 +134,14 @@ impl Running {
             },
             ..Claims::default()
         };
+
         if let Some(lk::ParticipantInfo { name, metadata, attributes, permission, .. }) = self.participant.clone() {
             claims.name = name;
             claims.metadata = metadata;
             claims.attributes = attributes.into_iter().collect();
             permission.inspect(|permission| into_grants(permission, &mut claims.video));
         }
+
         claims
     }
 
@@ -156,6 +161,7 @@ impl Running {
             if entry.state.resource_id != self.state.resource_id {
                 return End::Stopped("another sender has connected with the same key".into());
             }
+
             // The service has the other end.
             let _ = self.changes.changed().await;
         }
@@ -184,9 +190,11 @@ impl Running {
         let Some(participant) = participant.filter(|it| !it.tracks.is_empty() && it.tracks != self.state.tracks) else {
             return Ok(());
         };
+
         let is_first = self.state.status() == Status::EndpointBuffering;
         self.state.set_status(Status::EndpointPublishing);
         self.state.tracks.clone_from(&participant.tracks);
+
         if self.info.input_type() == lk::IngressInput::WhipInput {
             for track in participant.tracks.iter() {
                 match track.r#type() {
@@ -197,6 +205,7 @@ impl Running {
                 }
             }
         }
+
         self.report().await;
         if is_first {
             tracing::info!(ingress = self.info.ingress_id, room = self.info.room_name, "ingress started");
@@ -209,10 +218,12 @@ impl Running {
         let was_publishing = self.state.status() == Status::EndpointPublishing;
         self.state.status = Status::EndpointInactive as i32;
         self.state.ended_at = now_ns();
+
         if let End::Failed(error) = end {
             self.state.status = Status::EndpointError as i32;
             self.state.error = error.clone();
         }
+
         tracing::info!(ingress = self.info.ingress_id, ?end, "ingress ended");
         self.report().await;
         if was_publishing {

@@ -68,6 +68,7 @@ impl Ingress {
         tasks.spawn(Arc::clone(&this).answer_calls(calls));
         tasks.spawn(Arc::clone(&this).keep_table());
         tasks.spawn(Arc::clone(&this).watch_senders());
+
         this
     }
 
@@ -163,12 +164,14 @@ impl Ingress {
         if !info.room_name.is_empty() && self.list(&info.room_name, "").await?.len() >= OF_ONE_ROOM_MAX {
             return Err(IngressError::TooMany { what: "ingresses of one room", limit: OF_ONE_ROOM_MAX });
         }
+
         let entry = Entry { id: info.ingress_id.clone(), ..Entry::default() };
         if let Err(error) = self.change(entry.clone(), Some(info)).await {
             // The caller never learns of its key.
             self.registry.publish(Entry { version: next_version(entry.version), ..entry }).await;
             return Err(error.into());
         }
+
         self.find(&entry.id).await
     }
 
@@ -239,6 +242,7 @@ impl Ingress {
         if node.config.webhook_urls.get().is_empty() {
             return;
         }
+
         let id = Ids::random().sid("EV_");
         let event = lk::WebhookEvent {
             event: event.into(),

@@ -44,6 +44,7 @@ impl From<Ended> for End {
 impl std::fmt::Display for Ended {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         use lk::DisconnectReason as Reason;
+
         formatter.write_str(match self.reason {
             Reason::DuplicateIdentity => "another participant has joined with the same identity",
             Reason::ParticipantRemoved => "the participant was removed from the room",
@@ -94,6 +95,7 @@ impl Signalling {
         let Some(Response::Join(joined)) = session.first() else {
             return Err(Unavailable::new("the room is moving").into());
         };
+
         service.sessions.lock().push(participant.clone());
         Ok(Self {
             service: Arc::clone(service),
@@ -173,6 +175,7 @@ impl Signalling {
                 }
             }
         };
+
         tokio::time::timeout(ANSWER_TIMEOUT, answered)
             .await
             .map_err(|_| Unavailable::new("the room does not answer the offer"))?

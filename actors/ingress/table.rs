@@ -102,11 +102,13 @@ impl starling_registry::Table for Table {
             known.version = entry.version;
             known.info = entry.info;
         }
+
         if known.state_version < entry.state_version {
             known.state_version = entry.state_version;
             known.state = entry.state;
             known.node = entry.node;
         }
+
         if known.info.is_none() {
             *known = Entry { id: entry.id, version: known.version, ..Entry::default() };
         }
@@ -139,16 +141,19 @@ mod tests {
             state: lk::IngressState { started_at: state_version, ..Default::default() },
             node: None,
         };
+
         let mut changes = [
             entry("a", 1, Some("old"), 5),
             entry("a", 2, Some("new"), 0),
             entry("b", 3, None, 0),
             entry("b", 9, Some("late"), 9),
         ];
+
         for turn in 0..8 {
             changes.swap(turn % 4, (turn + 1 + turn / 4) % 4);
             let mut table = Table::default();
             changes.iter().cycle().take(4 + turn).for_each(|change| table.merge(change.clone()));
+
             let all: Vec<_> =
                 table.entries().filter_map(Entry::whole).map(|it| (it.name, it.state.unwrap().started_at)).collect();
             assert_eq!(all, [("new".to_owned(), 5)]);

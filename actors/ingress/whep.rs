@@ -36,10 +36,12 @@ impl Ingress {
         if kinds.is_empty() {
             return Err(invalid("the offer has no recvonly section"));
         }
+
         // Several viewers may share a token, whose revocation goes by `jti`.
         claims.jti = Some(claims.sub.clone());
         claims.sub = Ids::random().sid(&format!("{}#", claims.sub));
         claims.video.can_publish = Some(false);
+
         let mut signalling = Signalling::join_for_peer(self, claims, remote).await?;
         let (publisher, track_sids) =
             choose(&signalling.joined.other_participants, identity, &kinds).ok_or_else(|| {
@@ -49,17 +51,20 @@ impl Ingress {
                     format!("{identity} publishes nothing")
                 })
             })?;
+
         signalling.send(Request::Subscription(lk::UpdateSubscription {
             track_sids: track_sids.clone(),
             subscribe: true,
             ..Default::default()
         }));
+
         let sdp = answer_with_tracks(&mut signalling, offer, track_sids.len()).await?;
         let (answer, mut resource) = self.open_resource(&signalling, sdp);
         let has_ended = move |it: &lk::ParticipantInfo| {
             let is_published = track_sids.iter().all(|sid| it.tracks.iter().any(|track| track.sid == *sid));
             it.sid == publisher && (it.state() == lk::participant_info::State::Disconnected || !is_published)
         };
+
         tokio::spawn(async move {
             let watched = async {
                 while let Ok(message) = signalling.next().await {
@@ -68,12 +73,14 @@ impl Ingress {
                     }
                 }
             };
+
             tokio::select! {
                 () = watched => {}
                 _ = &mut resource.stopped => {}
             }
             drop(resource);
         });
+
         Ok(answer)
     }
 }
@@ -86,6 +93,7 @@ async fn answer_with_tracks(signalling: &mut Signalling, offer: &str, tracks: us
             return Ok(answer.sdp);
         }
     }
+
     Err(IngressError::NotReady(
         "the offer lacks the codec of a track, or its publisher does not allow this viewer".into(),
     ))
@@ -100,11 +108,13 @@ fn choose(participants: &[lk::ParticipantInfo], identity: &str, kinds: &[Kind]) 
     tracks.sort_by_key(|track| {
         (track.muted, !matches!(track.source(), lk::TrackSource::ScreenShare | lk::TrackSource::Microphone))
     });
+
     let take = |kind: &Kind| {
         let index =
             tracks.iter().position(|track| (track.r#type() == lk::TrackType::Audio) == (*kind == Kind::Audio))?;
         Some(tracks.remove(index).sid.clone())
     };
     let sids: Vec<String> = kinds.iter().filter_map(take).collect();
+
     (!sids.is_empty()).then(|| (chosen.sid.clone(), sids))
 }

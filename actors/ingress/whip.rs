@@ -85,6 +85,7 @@ impl Ingress {
             }
             drop(resource);
         });
+
         Ok(answer)
     }
 
@@ -135,10 +136,12 @@ fn track(info: &lk::IngressInfo, index: usize, media: &OfferedMedia) -> lk::AddT
             ..track_request(info, lk::TrackType::Audio, &cid)
         };
     }
+
     let count = media.layers.min(3) as i32;
     if count < 2 {
         return track_request(info, lk::TrackType::Video, &cid);
     }
+
     let layer = |index: i32| {
         let halvings = count - 1 - index;
         lk::VideoLayer { quality: index, width: 1_280 >> halvings, height: 720 >> halvings, ..Default::default() }
@@ -158,6 +161,7 @@ async fn follow_ingress(mut signalling: Signalling, mut resource: Resource, mut 
             end = running.superseded() => break end,
             message = signalling.next() => message,
         };
+
         let seen = match message {
             Ok(message) => running.seen(signalling.own(&message)).await,
             Err(ended) => Err(ended.into()),
@@ -166,6 +170,7 @@ async fn follow_ingress(mut signalling: Signalling, mut resource: Resource, mut 
             break end;
         }
     };
+
     drop((signalling, resource));
     running.end(&end).await;
 }

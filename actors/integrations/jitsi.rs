@@ -51,15 +51,18 @@ pub fn verify(token: &str, room: &str, applications: &KeyRing, now_s: i64) -> Re
     let claims = verify_signature(token, applications)?;
     let date = |name: &str| claims[name].as_f64().map(|seconds| seconds as i64);
     check_dates(date("exp").unwrap_or(0), date("nbf"), now_s)?;
+
     let named = claims["room"].as_str().unwrap_or_default();
     let spellings = [named.into(), percent_decode_str(named).decode_utf8_lossy()];
     if named != "*" && !spellings.iter().any(|name| name.trim().to_lowercase() == room) {
         return Err(TokenError::Claims("the claim room names another room".into()));
     }
+
     let user = &claims["context"]["user"];
     let features = &claims["context"]["features"];
     let text = |name: &str| user[name].as_str().map(str::trim).filter(|text| !text.is_empty());
     let allows = |feature: &str| flag(&features[feature]) != Some(false);
+
     // Moodle's plugin takes `affiliation` from a parameter of the browser, so `moderator` goes first.
     let is_owner = text("affiliation").map(|role| ["owner", "moderator", "teacher"].contains(&role));
     Ok(Visitor {
@@ -81,6 +84,7 @@ fn account(application: &Value, id: &Value) -> Result<Option<String>, TokenError
         Value::Number(number) => number.to_string(),
         _ => return Ok(None),
     };
+
     if id.len() > ID_BYTES_MAX {
         return Err(TokenError::Claims(format!(
             "context.user.id has {} bytes, at most {ID_BYTES_MAX} are allowed",
@@ -146,6 +150,7 @@ mod tests {
         ] {
             assert!(visit(&claims).is_err(), "{claims}");
         }
+
         assert_eq!(visit(&json!({ "context": { "user": { "avatar": "javascript:1" } } })).unwrap().avatar, None);
     }
 }

@@ -255,6 +255,7 @@ impl Meeting {
             // The device stays in the main room, where hosts see it.
             return;
         }
+
         let identities = vec![who.identity.clone()];
         self.effects.push_back(MeetingEffect::Breakout(BreakoutEffect::Move { identities, from: 0, to }));
     }
@@ -300,6 +301,7 @@ impl Meeting {
                 }
             }
         }
+
         Ok(self.breakout_state(caller, now_ms))
     }
 
@@ -316,13 +318,16 @@ impl Meeting {
             Some(_) => return Err(MeetingError::Conflict("the meeting's previous breakout rooms are still open")),
             None => 0,
         };
+
         check("number of breakout rooms", rooms.len(), ROOMS_MAX)?;
         if rooms.is_empty() {
             return Err(MeetingError::NoSuch("breakout room: at least one is needed"));
         }
+
         for name in rooms.iter().chain([&id]) {
             check("name of a breakout room in bytes", name.len(), ROOM_NAME_BYTES_MAX)?;
         }
+
         let has_timer = minutes.is_some();
         let ends_at_ms = end_ms(minutes, now_ms)?;
         let plan = Plan {
@@ -335,10 +340,12 @@ impl Meeting {
             former_rooms,
             ..Plan::default()
         };
+
         self.remove_places(|place| former_rooms == 0 || place.room == 0);
         self.end_groups();
         self.check_places(&plan, &places)?;
         self.records.put(PLAN, &plan, now_ms)?;
+
         for (key, place) in self.places() {
             self.records.change(&key, &Place { next: Some(0), ..place }, now_ms);
         }
@@ -385,6 +392,7 @@ impl Meeting {
                 self.records.put(&place_key(identity), &Place { room: *room, ..before }, now_ms)?;
             }
         }
+
         let moves = moves.into_iter().map(|((from, to), identities)| BreakoutEffect::Move { identities, from, to });
         self.effects.extend(moves.map(MeetingEffect::Breakout));
         for (identity, room) in places {
@@ -392,6 +400,7 @@ impl Meeting {
                 self.set_help(*room, false, now_ms)?;
             }
         }
+
         Ok(())
     }
 
@@ -433,6 +442,7 @@ impl Meeting {
         if let Some(message) = plan.message {
             state["message"] = json!(message);
         }
+
         let place_of = |identity: &str| self.records.get::<Place>(&place_key(identity)).unwrap_or_default();
         let room_of = |identity: &str| match self.people.present.contains_key(identity) {
             true => 0,
@@ -442,6 +452,7 @@ impl Meeting {
         state["room"] = own.into();
         state["help"] = plan.help.into_iter().filter(|room| caller.is_host || *room == own).collect();
         state["work"] = self.list_work(caller).into();
+
         if caller.is_host {
             let places = self.records.with_prefix::<Place>(PLACES);
             let away =
@@ -452,8 +463,10 @@ impl Meeting {
                 let room = place_of(&identity).next.unwrap_or_else(|| room_of(&identity));
                 json!({ "identity": identity, "name": name, "room": room })
             });
+
             state["people"] = people.collect();
         }
+
         state
     }
 }

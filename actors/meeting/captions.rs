@@ -41,6 +41,7 @@ impl Meeting {
         if self.is_waiting(&caller.identity) {
             return Err(MeetingError::Waits);
         }
+
         match method {
             "read" => {
                 let ReadBody { reads } = read(body)?;
@@ -63,6 +64,7 @@ impl Meeting {
             }
             _ => return Err(MeetingError::UnknownMethod(format!("captions/{method}"))),
         }
+
         Ok(())
     }
 

@@ -150,6 +150,7 @@ impl Chat {
             Some(Value::User(user)) if JSON_TOPICS.contains(&user.topic()) => from_json(user, to),
             _ => self.read_stream(sender, packet).map(Change::from),
         };
+
         change.is_some_and(|change| {
             let before = latest(records);
             change.apply(records, sender, &packet.participant_identity, now_ms);
@@ -192,6 +193,7 @@ impl Change {
         if message.id.is_empty() || (message.text.is_empty() && !is_deleted) {
             return;
         }
+
         message.identity = author.into();
         let key = key_of(records, &message);
         let before = key.as_ref().and_then(|key| records.get::<StoredMessage>(key));
@@ -202,6 +204,7 @@ impl Change {
             if is_deleted {
                 return records.remove(&key);
             }
+
             let edited = edit(&before.message, message);
             if edited != before.message {
                 store(records, &key, &StoredMessage { message: edited, ..before }, now_ms);
@@ -268,12 +271,14 @@ fn store(records: &mut Records, key: &str, message: &StoredMessage, now_ms: i64)
     if message.bytes() > TEXT_BYTES_MAX {
         return;
     }
+
     // Polls, notes and drawings share the limit of the records.
     while records.put(key, message, now_ms).is_err() {
         if !drop_oldest(records) {
             return;
         }
     }
+
     while is_too_large(records) {
         drop_oldest(records);
     }

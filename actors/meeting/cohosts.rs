@@ -49,6 +49,7 @@ impl Meeting {
         if target.is_host_by_token() {
             return Ok(());
         }
+
         let before = self.cohost(&target);
         if before.is_none() && self.records.sizes(COHOSTS).count() >= COHOSTS_MAX {
             return Err(MeetingError::TooLarge { what: "number of co-hosts", max: COHOSTS_MAX });

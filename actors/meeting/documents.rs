@@ -182,6 +182,7 @@ impl Documents {
     ) -> Result<(Option<Vec<u8>>, bool), MeetingError> {
         let inserts = check_update(update).map_err(|error| invalid("update", error))?;
         let document = self.open.entry(name).or_insert_with(|| Document::load(records, name));
+
         // People can always delete.
         if inserts && document.bytes() + update.len() > name.bytes_max() {
             document.merge_records(records, name, now_ms);
@@ -189,33 +190,39 @@ impl Documents {
                 return Err(name.too_large());
             }
         }
+
         let Some(Applied { change, complete, inserted, deleted }) = document.apply(update) else {
             self.open.remove(&name);
             return Err(invalid("update", "it cannot be applied"));
         };
+
         if let Some(change) = &change {
             let author = (name, caller.identity.clone());
             if !inserted.is_empty() {
                 self.written.entry(author.clone()).or_default().merge_with(inserted.clone());
             }
+
             let edit = Edit {
                 inserted: units(&inserted),
                 deleted: units(&deleted),
                 deleted_of_others: self.written.get(&author).map_or(units(&deleted), |own| units(&deleted.diff(own))),
                 size_before: (document.size() + units(&deleted)).saturating_sub(units(&inserted)).max(units(&deleted)),
             };
+
             Versions { records, document: name }.note(
                 caller,
                 edit,
                 |records| Document::load(records, name).encode(),
                 now_ms,
             );
+
             let stored = document.store(records, name, change, now_ms);
             if stored.is_err() {
                 self.open.remove(&name);
             }
             stored?;
         }
+
         Ok((change, complete))
     }
 
@@ -307,6 +314,7 @@ impl Document {
             let mut transaction = ManuallyDrop::new(self.doc.transact_mut());
             transaction.apply_update(update).ok()?;
             transaction.commit();
+
             let change = transaction.has_changes().then(|| transaction.encode_update_v1());
             // The current vector ends where the first change of a client is missing, the other one after the last change.
             let has_gap = *transaction.after_state() != transaction.state_vector();
@@ -314,6 +322,7 @@ impl Document {
             let inserted = transaction.insert_set().diff(transaction.delete_set());
             let deleted = transaction.delete_set().diff(transaction.insert_set());
             drop(ManuallyDrop::into_inner(transaction));
+
             Some(Applied { change, complete, inserted, deleted })
         }));
         applied.ok().flatten()

@@ -192,20 +192,24 @@ impl Meeting {
             self.records.remove(&key);
             self.inform_hosts();
         }
+
         if !waits {
             self.forget_removal(who, now_ms);
             self.returned(&who.identity, now_ms);
             self.join_group(who, now_ms);
         }
+
         if who.is_host && !who.token.account.is_empty() && self.entry_mode() != EntryMode::Open {
             // Denying entry to another device of the person would remove the host.
             self.note_admission(who, now_ms);
         }
+
         if who.is_host && !self.records.contains(HOST_ENTERED) {
             self.records.put_apart(HOST_ENTERED, &(), now_ms);
             self.people.free_places = self.people.free_places.map(|(free, max)| (free.saturating_sub(1), max));
             self.end_wait_for_host(now_ms);
         }
+
         Ok(waits)
     }
 
@@ -215,6 +219,7 @@ impl Meeting {
         if !self.waits_for_host() || self.awaits_host() {
             return;
         }
+
         if self.is_open() {
             let mut free = self.people.free_places.map_or(usize::MAX, |(free, _)| free);
             for who in self.waiting_devices() {
@@ -227,6 +232,7 @@ impl Meeting {
                 self.effects.push_back(MeetingEffect::Admit { identity: who.identity });
             }
         }
+
         self.effects.push_back(MeetingEffect::EntryModeChanged);
         self.inform_hosts();
     }
@@ -283,6 +289,7 @@ impl Meeting {
             "ban" => self.ban(caller, &read::<PersonBody>(body)?.identity, now_ms)?,
             _ => return Err(MeetingError::UnknownMethod(format!("entry/{method}"))),
         }
+
         Ok(self.entry_state())
     }
 
@@ -290,16 +297,19 @@ impl Meeting {
         if body.mode.is_none() && body.wait_for_host.is_none() {
             return Err(MeetingError::Body("mode or wait_for_host is needed".into()));
         }
+
         let before = (self.entry_mode(), self.waits_for_host());
         let mode = body.mode.unwrap_or(before.0);
         let waits_for_host = body.wait_for_host.unwrap_or(before.1);
         if (mode, waits_for_host) == before {
             return Ok(());
         }
+
         // A host of an earlier version has not noted that a host entered.
         if self.people.present.values().any(|person| person.is_host) {
             self.records.put_apart(HOST_ENTERED, &(), now_ms);
         }
+
         if mode == EntryMode::Open && (!waits_for_host || self.records.contains(HOST_ENTERED)) {
             self.admit(None, now_ms)?;
             self.records.remove_prefix(ADMITTED);
@@ -308,12 +318,14 @@ impl Meeting {
                 self.records.put(&key(ADMITTED, who.person()), &(), now_ms)?;
             }
         }
+
         if mode != before.0 {
             self.records.put(MODE, &mode, now_ms)?;
         }
         if waits_for_host != before.1 {
             self.records.put(WAIT_FOR_HOST, &waits_for_host, now_ms)?;
         }
+
         self.effects.push_back(MeetingEffect::EntryModeChanged);
         self.inform_hosts();
         Ok(())
@@ -356,6 +368,7 @@ impl Meeting {
                 self.effects.push_back(MeetingEffect::Admit { identity: who.identity });
             }
         }
+
         self.inform_hosts();
         Ok(())
     }
@@ -390,6 +403,7 @@ impl Meeting {
             self.records.remove(&key(WAITING, identity));
             self.effects.push_back(MeetingEffect::Admit { identity: identity.clone() });
         }
+
         if !others.is_empty() {
             self.inform_hosts();
         }
@@ -403,6 +417,7 @@ impl Meeting {
             let persons = self.persons_who_wait(&identities);
             refused.retain(|who| persons.contains(who.person()));
         }
+
         let is_host = |who: &Caller| !who.token.account.is_empty() && self.is_host_by_token(who.person());
         if caller.token.is_cohost && refused.iter().any(is_host) {
             return Err(MeetingError::Outranked);

@@ -40,6 +40,7 @@ impl Meeting {
         if self.is_waiting(&who.identity) {
             return Err(MeetingError::Waits);
         }
+
         if presence != Presence::Connected {
             if self.is_removed(who) {
                 return Err(MeetingError::Removed);
@@ -49,6 +50,7 @@ impl Meeting {
                 return Err(MeetingError::NotInMeeting);
             }
         }
+
         match &request.id {
             Some(id) if self.is_file_deleted(id) => Err(MeetingError::Deleted("file")),
             Some(_) => Ok(()),

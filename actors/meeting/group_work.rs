@@ -87,6 +87,7 @@ impl Meeting {
         if known.map_or(parts.is_empty(), |known| known.version >= version) {
             return Ok(json!(version));
         }
+
         self.drop_group(&id);
         let group = Group {
             name,
@@ -99,12 +100,14 @@ impl Meeting {
             parts: parts.keys().cloned().collect(),
         };
         self.records.put_apart(&index_key(&id), &group, now_ms);
+
         parts.iter().for_each(|(part, content)| self.records.put_apart(&content_key(&id, part), content, now_ms));
         self.limit_groups();
         if !group.members.is_empty() {
             self.send(group.members.into_iter().collect(), "breakouts", &());
         }
         self.send_to_hosts("breakouts", &());
+
         Ok(json!(version))
     }
 
@@ -150,6 +153,7 @@ impl Meeting {
             let Some(id) = oldest else { break };
             self.drop_group(&id);
         }
+
         while bytes(self, ALL) > BYTES_MAX {
             let largest = self.records.sizes(CONTENT).max_by_key(|(_, bytes)| *bytes);
             let Some(key) = largest.map(|(key, _)| key.to_owned()) else { break };

@@ -198,6 +198,7 @@ impl Meeting {
         if self.is_waiting(&caller.identity) && path != "locks/state" {
             return Err(MeetingError::Waits);
         }
+
         self.require_enabled(path)?;
         self.require_stage(caller, path)?;
         let (feature, method) = path.split_once('/').unwrap_or((path, ""));
@@ -286,6 +287,7 @@ impl Meeting {
         if self.documents.handle_timeout(now_ms) {
             self.send(Vec::new(), documents::EVENT, &());
         }
+
         self.update_breakouts(now_ms);
         self.update_handover(now_ms);
     }

@@ -58,6 +58,7 @@ impl Meeting {
         if !has_forced && !can_be_locked {
             return Locks::default();
         }
+
         let is_locked = |lock: &Lock| {
             if is_viewer && VIEWER_LOCKS.contains(lock) || has_forced && self.is_lock_forced(*lock) {
                 return true;
@@ -110,11 +111,13 @@ impl Meeting {
         if let Some((lock, _)) = locks.iter().find(|(lock, is_locked)| !**is_locked && self.is_lock_forced(**lock)) {
             return Err(MeetingError::Disabled(lock.name()));
         }
+
         let target = identity.map(|identity| self.device(&identity).ok_or(MeetingError::NoSuch("participant")));
         let target = target.transpose()?;
         if let Some(target) = &target {
             self.check_exceptions(target, &locks)?;
         }
+
         for (lock, is_locked) in locks {
             if let Some(target) = &target {
                 self.records.put_apart(&exception_key(lock, target.person()), &is_locked, now_ms);
@@ -123,6 +126,7 @@ impl Meeting {
                 self.records.remove_prefix(&exception_key(lock, ""));
             }
         }
+
         self.rules_changed(now_ms);
         Ok(())
     }
@@ -182,19 +186,23 @@ impl Meeting {
             round.inspect(|round| self.begin_round(round, now_ms));
             self.inherit_language(&language, now_ms);
             self.inherit_removals(removals, now_ms);
+
             if let Some(cohosts) = &cohosts {
                 self.inherit_cohosts(cohosts, now_ms);
             }
+
             self.records.remove_prefix(RULES);
             for (key, is_locked) in rules {
                 self.records.put_apart(&format!("{RULES}{key}"), &is_locked, now_ms);
             }
+
             self.effects.push_back(MeetingEffect::RulesChanged);
             if has_page {
                 self.mark_page(now_ms);
                 self.send_to_hosts("locks", &state);
             }
         }
+
         Ok(json!({}))
     }
 

@@ -55,6 +55,7 @@ impl Meeting {
             self.records.put(EVERYBODY, &may_unmute, now_ms)?;
             self.records.remove_prefix(EXCEPTIONS);
         }
+
         self.rules_changed(now_ms);
         Ok(json!({}))
     }

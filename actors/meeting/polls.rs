@@ -164,6 +164,7 @@ impl Polls {
             }
             _ => return Err(MeetingError::UnknownMethod(format!("polls/{method}"))),
         }
+
         self.events.note_change();
         Ok(json!({}))
     }
@@ -201,13 +202,16 @@ fn create(records: &mut Records, caller: &Caller, request: CreateRequest, now_ms
     if records.with_prefix::<Poll>("polls/").count() >= POLLS_MAX {
         return Err(MeetingError::TooLarge { what: "number of polls", max: POLLS_MAX });
     }
+
     let question = question.trim().to_owned();
     let options = trimmed(options);
     check_length("question in characters", &question, QUESTION_MAX)?;
     options.iter().try_for_each(|option| check_length("option in characters", option, OPTION_MAX))?;
+
     if question.is_empty() || !(2..=OPTIONS_MAX).contains(&options.len()) {
         return Err(MeetingError::Body(format!("a poll needs a question and 2 to {OPTIONS_MAX} options")));
     }
+
     let poll = Poll {
         created_at_ms: now_ms,
         author: caller.identity.clone(),
@@ -244,16 +248,19 @@ fn vote(
     if poll.is_closed {
         return Err(MeetingError::Conflict("the poll is closed"));
     }
+
     choices.sort_unstable();
     choices.dedup();
     if choices.iter().any(|choice| *choice >= poll.options.len()) || (choices.len() > 1 && !poll.is_multiple) {
         return Err(MeetingError::Body("choices do not match the options of the poll".into()));
     }
+
     let prefix = votes_key(&id);
     // A vote that a released host has stored under the identity stays there.
     let stored = caller.keys(&prefix).find(|key| records.contains(key));
     let key = stored.unwrap_or_else(|| format!("{prefix}{}", caller.person()));
     let before = records.get::<Vote>(&key);
+
     // Without a name the results would show the key, which can be an account.
     let name = if caller.name.is_empty() { &caller.identity } else { &caller.name };
     let after = (!choices.is_empty()).then(|| Vote { name: name.clone(), choices });
@@ -261,6 +268,7 @@ fn vote(
         Some(vote) => records.put(&key, vote, now_ms)?,
         None => records.remove(&key),
     }
+
     if let Some(tally) = tallies.get_mut(&id) {
         before.inspect(|vote| tally.count(vote, -1));
         after.inspect(|vote| tally.count(vote, 1));
@@ -305,8 +313,10 @@ fn view(records: &Records, tallies: &mut Tallies, caller: &Caller, id: &str, pol
         records.with_prefix::<Vote>(&prefix).for_each(|(_, vote)| tally.count(&vote, 1));
         tally
     });
+
     let own = records.get_for::<Vote>(&prefix, caller).map(|vote| vote.choices);
     let manages = caller.is_host || caller.is_author(&poll.author, &poll.author_account);
+
     // People who have not voted yet should not follow the others.
     let sees_results = poll.is_closed || manages || (own.is_some() && !poll.is_secret);
     PollView {
@@ -363,10 +373,12 @@ mod tests {
         let mut meeting = Meeting::default();
         let ada = caller("ada", false);
         let bob = caller("bob", false);
+
         // The second request repeats the first one.
         for _ in 0..2 {
             done(&mut meeting, &ada, "create", &lunch(&json!(["Soup", "", " Rice "])));
         }
+
         done(&mut meeting, &bob, "vote", &json!({ "id": "lunch", "choices": [0] }));
         done(&mut meeting, &bob, "vote", &json!({ "id": "lunch", "choices": [1] }));
         let mut meeting = Meeting::restore(meeting.records().clone());
@@ -387,15 +399,18 @@ mod tests {
             json!([poll["voters"], poll["results"][0]["votes"], poll["results"][1]["votes"]])
         };
         let poll = json!({ "id": "lunch", "question": "Lunch?", "options": ["a", "b"], "multiple": true });
+
         done(&mut meeting, &ada, "create", &poll);
         let mut other_host = Meeting::restore(meeting.records().clone());
         for (choices, expected) in [(&[0, 1][..], [1, 1, 1]), (&[1], [1, 0, 1]), (&[], [0, 0, 0]), (&[0], [1, 1, 0])] {
             done(&mut meeting, &bob, "vote", &json!({ "id": "lunch", "choices": choices }));
             assert_eq!(totals(&mut meeting), json!(expected));
         }
+
         done(&mut other_host, &ada, "vote", &json!({ "id": "lunch", "choices": [0] }));
         meeting.merge(other_host.records().clone());
         assert_eq!(totals(&mut meeting), json!([2, 2, 0]));
+
         done(&mut meeting, &ada, "delete", &json!({ "id": "lunch" }));
         done(&mut meeting, &ada, "create", &poll);
         assert_eq!(totals(&mut meeting), json!([0, 0, 0]));
@@ -413,6 +428,7 @@ mod tests {
         done(&mut meeting, &bob, "vote", &json!({ "id": "lunch", "choices": [0] }));
         assert_eq!(list(&mut meeting, &bob)["polls"][0]["results"], Value::Null);
         assert_eq!(request(&mut meeting, &bob, "close", &json!({ "id": "lunch" })).status, 403);
+
         done(&mut meeting, &caller("host", true), "close", &json!({ "id": "lunch" }));
         let result = &list(&mut meeting, &bob)["polls"][0]["results"][0];
         assert_eq!(result, &json!({ "votes": 1, "names": [] }));
@@ -430,11 +446,13 @@ mod tests {
             ("vote", json!({ "id": "none", "choices": [0] }), 404, "no such poll"),
             ("vote", json!({ "id": 3 }), 400, "invalid body"),
         ];
+
         for (method, body, status, text) in refusals {
             let reply = request(&mut meeting, &ada, method, &body);
             let answer = String::from_utf8(reply.body.bytes().to_vec()).unwrap();
             assert!(reply.status == status && answer.contains(text), "{body}: {} {answer}", reply.status);
         }
+
         done(&mut meeting, &ada, "create", &lunch(&json!(["a", "b"])));
         for choices in [json!([0, 1]), json!([2])] {
             assert_eq!(request(&mut meeting, &ada, "vote", &json!({ "id": "lunch", "choices": choices })).status, 400);
@@ -448,6 +466,7 @@ mod tests {
         let mut meeting = Meeting::default();
         done(&mut meeting, &caller("ada", false), "create", &lunch(&json!(["a", "b"])));
         assert!(matches!(meeting.poll_effect(), Some(MeetingEffect::Send { .. })), "the first event is sent at once");
+
         for number in 0..50 {
             done(
                 &mut meeting,
@@ -456,6 +475,7 @@ mod tests {
                 &json!({ "id": "lunch", "choices": [0] }),
             );
         }
+
         assert_eq!((meeting.poll_effect(), meeting.poll_timeout()), (None, Some(11_000)));
         meeting.handle_timeout(11_000);
         assert!(meeting.poll_effect().is_some() && meeting.poll_effect().is_none());

@@ -91,6 +91,7 @@ impl Questions {
             "delete" => self.delete(records, caller, &read(body)?, now_ms)?,
             _ => return Err(MeetingError::UnknownMethod(format!("questions/{method}"))),
         };
+
         if is_changed {
             self.events.note_change();
         }
@@ -113,6 +114,7 @@ impl Questions {
         let votes = |id: &str| tallies.get(id).copied().unwrap_or(0);
         let mut questions: Vec<(&str, Question)> = records.with_prefix(ASKED).collect();
         questions.sort_by_key(|(id, question)| (question.is_answered, Reverse(votes(id)), question.created_at_ms));
+
         let view = |(id, question): (&str, Question)| {
             json!({
                 "id": id,
@@ -143,6 +145,7 @@ impl Questions {
         if question.is_answered {
             return Err(MeetingError::Conflict("the question has been answered"));
         }
+
         let tallies = self.tallies(records);
         if !voted {
             records.remove(&key);
@@ -151,6 +154,7 @@ impl Questions {
         } else {
             return Err(MeetingError::TooLarge { what: "number of votes for questions", max: VOTES_MAX });
         }
+
         let votes = tallies.entry(id.clone()).or_default();
         *votes = votes.saturating_add_signed(if *voted { 1 } else { -1 });
         Ok(true)
@@ -204,12 +208,14 @@ fn ask(records: &mut Records, caller: &Caller, body: AskBody, now_ms: i64) -> Re
     caller.require_write()?;
     let AskBody { id, text } = body;
     check_id(&id)?;
+
     match find(records, &id) {
         Ok(known) if caller.is_author(&known.author, &known.author_account) => return Ok(false),
         Ok(_) => return Err(MeetingError::Conflict("the question of another participant has this id")),
         Err(_) if records.contains(&format!("{DELETED}{id}")) => return Err(MeetingError::Deleted("question")),
         Err(_) => {}
     }
+
     let text = text.trim().to_owned();
     if text.is_empty() {
         return Err(MeetingError::Body("a question needs a text".into()));
@@ -220,12 +226,14 @@ fn ask(records: &mut Records, caller: &Caller, body: AskBody, now_ms: i64) -> Re
     if records.sizes(ASKED).count() >= QUESTIONS_MAX {
         return Err(MeetingError::TooLarge { what: "number of questions", max: QUESTIONS_MAX });
     }
+
     let is_own_open = |(_, question): &(&str, Question)| {
         caller.is_author(&question.author, &question.author_account) && !question.is_answered
     };
     if records.with_prefix(ASKED).filter(is_own_open).count() >= OPEN_PER_AUTHOR_MAX {
         return Err(MeetingError::TooLarge { what: "number of your unanswered questions", max: OPEN_PER_AUTHOR_MAX });
     }
+
     let author = caller.identity.clone();
     let author_name = caller.name.clone();
     let author_account = caller.token.account.clone();

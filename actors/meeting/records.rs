@@ -131,6 +131,7 @@ impl Records {
         if grows && (bytes > RECORDS_BYTES_MAX || (before.is_none() && self.count >= RECORDS_MAX)) {
             return Err(too_large);
         }
+
         self.insert(key.into(), record);
         Ok(())
     }
@@ -256,6 +257,7 @@ mod tests {
         apply(&mut replica, records.take_changes());
         assert_eq!(&replica, records.all());
         assert!(!records.has_changes());
+
         let restored = Records::restore(replica);
         assert_eq!(
             restored.with_prefix::<String>("a/").collect::<Vec<_>>(),
@@ -285,6 +287,7 @@ mod tests {
             records.put("same", &word, at_ms).unwrap();
             records.put(word, &word, at_ms).unwrap();
         }
+
         let ours = left.all().clone();
         left.merge(right.all().clone());
         right.merge(ours);

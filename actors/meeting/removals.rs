@@ -75,10 +75,12 @@ impl Meeting {
         if let Some(issued_ms) = issue_times.max() {
             self.revoke_tokens(who.person(), issued_ms.max(now_ms), now_ms);
         }
+
         if self.has_page() || !self.is_open() || !away.is_empty() {
             self.records.mark(REMOVED, who.person(), REMOVED_MAX, now_ms);
             self.revise_rules(now_ms);
         }
+
         if self.has_main_room() {
             let effect = BreakoutEffect::Removed { identity: who.identity.clone(), token: who.token.clone() };
             self.effects.push_back(MeetingEffect::Breakout(effect));

@@ -23,6 +23,7 @@ impl Meeting {
         for key in if is_whole { self.rules() } else { BTreeMap::new() }.into_keys() {
             changes.entry(key).or_default();
         }
+
         for (key, record) in changes {
             match record {
                 Some(record) if self.records.all().get(&key) != Some(&record) => self.records.insert(key, record),
@@ -30,6 +31,7 @@ impl Meeting {
                 None => self.records.remove(&key),
             }
         }
+
         self.rules_version() != before
     }
 }

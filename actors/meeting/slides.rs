@@ -76,6 +76,7 @@ impl Meeting {
             }
             _ => return Err(MeetingError::UnknownMethod(format!("slides/{method}"))),
         }
+
         Ok(json!({ "decks": self.decks().filter(|deck| deck.is_for(caller)).collect::<Vec<_>>() }))
     }
 
@@ -98,9 +99,11 @@ impl Meeting {
             caller.require_write()?;
             self.require_unlocked(caller, Lock::Screen)?;
         }
+
         if deck.starts || !deck.problem.is_empty() {
             caller.require_host()?;
         }
+
         if deck.id.is_empty() || deck.id.contains('/') {
             return Err(MeetingError::Body("id must be the id of a chat file".into()));
         }
@@ -110,11 +113,13 @@ impl Meeting {
         if self.records.contains(&deck_key(&deck.id)) {
             return Ok(());
         }
+
         // Guests cannot use up the places of hosts.
         let max = if caller.is_host { DECKS_MAX } else { DECKS_MAX / 2 };
         if self.records.sizes(DECKS).count() >= max {
             return Err(MeetingError::TooLarge { what: "number of slide decks", max });
         }
+
         let deck = Deck { owner: caller.identity.clone(), presenter: None, page: 1, ..deck };
         self.records.put(&deck_key(&deck.id), &deck, now_ms)?;
         self.send_to_hosts("slides", &());
@@ -129,16 +134,19 @@ impl Meeting {
         if deck.presenter.is_some() && deck.presenter != me && !(request.take_over && caller.is_host) {
             return Err(MeetingError::Conflict("another participant presents these slides"));
         }
+
         let ends = |it: &Deck| it.presenter == me || caller.is_host && it.presenter.is_some();
         for other in self.decks().filter(|it| ends(it) && it.id != deck.id).collect::<Vec<_>>() {
             self.change_presenter(other, None, now_ms);
         }
+
         let prefix = format!("{DRAWINGS}{}/", deck.id);
         let page = deck.page;
         if deck.presenter != me {
             self.change_presenter(deck, me, now_ms);
         }
         let drawings = self.records.with_prefix::<Vec<Stroke>>(&prefix);
+
         Ok(json!({ "page": page, "drawings": std::collections::BTreeMap::from_iter(drawings) }))
     }
 
@@ -159,6 +167,7 @@ impl Meeting {
         if strokes.iter().map(|it| it.points.len() + it.colour.len() + 1).sum::<usize>() > POINTS_MAX {
             return Err(MeetingError::TooLarge { what: "number of points on one slide", max: POINTS_MAX });
         }
+
         let others = self.records.sizes(DRAWINGS).filter(|(other, _)| *other != key).map(|(_, bytes)| bytes);
         if others.sum::<usize>() > DRAWINGS_BYTES_MAX {
             return Err(MeetingError::TooLarge {
@@ -166,6 +175,7 @@ impl Meeting {
                 max: DRAWINGS_BYTES_MAX,
             });
         }
+
         self.records.put(&key, &strokes, now_ms)
     }
 }
@@ -203,6 +213,7 @@ mod tests {
         for method in ["add", "present", "page", "draw", "add"] {
             assert_eq!(ask(&mut meeting, "ada", method, &request).0, 200, "{method}");
         }
+
         let mut meeting = Meeting::restore(meeting.records().clone());
         let take_over = json!({ "id": "FI_1", "take_over": true });
         assert_eq!(ask(&mut meeting, "guest", "list", &json!({})).1, json!({ "decks": [] }));
@@ -214,6 +225,7 @@ mod tests {
         );
         assert_eq!(ask(&mut meeting, "ada", "page", &request).0, 409);
         assert_eq!(ask(&mut meeting, "ada", "stop", &request).1["decks"][0]["presenter"], "bob");
+
         let long =
             json!({ "id": "FI_1", "page": 1, "strokes": [{ "colour": "", "points": vec![(0, 0); POINTS_MAX] }] });
         assert_eq!(ask(&mut meeting, "bob", "draw", &long).0, 413);

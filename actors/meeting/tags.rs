@@ -28,6 +28,7 @@ impl Meeting {
         let at_ms = if let TagSource::Api(at_ms) = source { at_ms } else { 0 };
         let value = |tag: &str, is_set: bool| if !is_set || source != TagSource::Token { tags.get(tag) } else { None };
         let (has_mode, has_wait) = self.has_entry_settings();
+
         let mut invalid = Vec::new();
         if value(ENTRY, has_mode).is_some_and(|name| !self.configure_entry(name, at_ms)) {
             invalid.push(ENTRY);
@@ -50,11 +51,13 @@ impl Meeting {
         if value(CAMERAS_MAX, self.cameras_max().is_some()).is_some_and(|max| !self.configure_cameras_max(max, at_ms)) {
             invalid.push(CAMERAS_MAX);
         }
+
         match value(KEEP_CONTENT, self.records.contains(KEEPS_CONTENT)).map(|flag| flag.parse()) {
             Some(Ok(keeps)) => self.set_keeps_content(keeps, at_ms),
             Some(Err(_)) => invalid.push(KEEP_CONTENT),
             None => {}
         }
+
         invalid
     }
 }

@@ -43,12 +43,14 @@ impl TextStreams {
         if let Some(content) = header.inline_content.take() {
             return finish(header, to, &content);
         }
+
         let of_sender = |stream: &Unfinished| stream.sender == sender;
         if self.0.iter().filter(|stream| of_sender(stream)).count() >= UNFINISHED_OF_SENDER_MAX {
             self.0.iter().position(of_sender).and_then(|oldest| self.0.remove(oldest));
         } else if self.0.len() >= UNFINISHED_MAX {
             self.0.pop_front();
         }
+
         self.0.push_back(Unfinished { sender: sender.into(), header, to, content: Vec::new(), next_chunk: 0 });
         None
     }
@@ -60,6 +62,7 @@ impl TextStreams {
         if chunk.chunk_index < stream.next_chunk {
             return;
         }
+
         let is_next = chunk.chunk_index == stream.next_chunk;
         if is_next && stream.to == to && stream.content.len() + chunk.content.len() <= TEXT_BYTES_MAX {
             stream.content.extend_from_slice(&chunk.content);
@@ -97,6 +100,7 @@ fn finish(header: Header, to: Vec<String>, content: &[u8]) -> Option<FinishedStr
     if !has_length || bytes.len() > TEXT_BYTES_MAX {
         return None;
     }
+
     // LiveKit's clients show the same replacement characters.
     Some(FinishedStream { header, to, text: String::from_utf8_lossy(&bytes).into_owned() })
 }

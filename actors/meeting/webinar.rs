@@ -84,6 +84,7 @@ impl Meeting {
             }
             _ => return Err(MeetingError::UnknownMethod(format!("webinar/{method}"))),
         }
+
         let mut state = self.webinar_state();
         state["stage"] = self.stage_for(caller).into_iter().collect();
         Ok(state)
@@ -151,6 +152,7 @@ impl Meeting {
         if !self.is_webinar() {
             return Err(MeetingError::Conflict("the meeting is not a webinar"));
         }
+
         let who = self.people.present.get(identity).cloned().ok_or(MeetingError::NoSuch("participant"))?;
         if !self.is_viewer(&who) {
             return Ok(());

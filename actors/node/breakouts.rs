@@ -42,6 +42,7 @@ async fn perform(rooms: Rooms, BreakoutCommand { main, effect }: BreakoutCommand
             {
                 rooms.share_rules(&main, to..=to).await;
             }
+
             rooms.move_participants(&room_name(&main, from), &destination, identities).await;
         }
         BreakoutEffect::Recall { room } => {

@@ -41,6 +41,7 @@ impl ClusterCensus {
         let mut served = BTreeMap::<String, usize>::new();
         let mut roots = BTreeSet::new();
         expected.missing_nodes.extend(answers.silent.into_iter().map(|node| node.node_id));
+
         for (_, census) in answers.answered {
             expected.participants.extend(census.participants);
             roots.extend(census.roots);
@@ -49,12 +50,14 @@ impl ClusterCensus {
                 *served.entry(room).or_default() += 1;
             }
         }
+
         if is_partial {
             // A room with subrooms may have participants on nodes that were not asked.
             expected.participants.retain(|(room, _)| !roots.contains(room));
             expected.only_rooms =
                 Some(served.keys().filter(|room| !roots.contains(public_name(room))).cloned().collect());
         }
+
         expected.duplicate_rooms = served.into_iter().filter(|(_, times)| *times > 1).map(|(room, _)| room).collect();
         expected
     }
@@ -132,6 +135,7 @@ impl Rooms {
         let view = Arc::clone(&self.view().borrow());
         let asked = asked_members(&view, clock::calendar().unix_ms.unsigned_abs() / TURN_MS);
         let is_partial = asked.len() < view.living().count();
+
         let ask = async |node: &MemberId| match self
             .call_node(node.node_id.as_str(), NodeCall::Census { signal_node: self.me() })
             .await
@@ -148,6 +152,7 @@ impl Rooms {
         let mut names = Vec::new();
         let rooms = self.snapshot().await.rooms;
         let context = self.context();
+
         // A forwarded participant has its actor and its WebSocket in another room.
         let homes = context.participants.iter().map(|entry| (entry.sid.clone(), entry.room));
         let homes: BTreeMap<String, RoomKey> = homes.collect();
@@ -163,6 +168,7 @@ impl Rooms {
                 .extend(there.map(|participant| (public_name(&room.name).to_owned(), participant.identity)));
             names.push(room.name);
         }
+
         census.rooms.extend(self.listed_for(signal_node, names, |name| name));
         let hosted = self.placement_snapshot().await.rooms.into_iter();
         census.roots = hosted.filter(|hosted| hosted.has_subrooms).map(|hosted| hosted.room).collect();
@@ -200,6 +206,7 @@ mod tests {
     #[test]
     fn a_large_cluster_asks_three_hosts_at_a_time_and_all_in_turn() {
         use starling_cluster::member::{LinkState, MemberState};
+
         let view = |nodes: usize| {
             let members = (0..nodes).map(|number| {
                 let mut metadata = crate::tests::node_metadata(&format!("ND_{number:02}"));
@@ -208,6 +215,7 @@ mod tests {
                 let address = ([127, 0, 0, 1], 1).into();
                 let state = MemberState::Serving;
                 let link = LinkState::Up;
+
                 (
                     id.node_id.clone(),
                     Member {
@@ -223,9 +231,11 @@ mod tests {
             View { me: crate::tests::node_metadata("ND_04").member, generation: 1, members: members.collect() }
         };
         assert_eq!(asked_members(&view(SMALL_CLUSTER_MAX), 0).len(), SMALL_CLUSTER_MAX);
+
         let large = view(30);
         let turns: Vec<_> = (7..12).map(|turn| asked_members(&large, turn)).collect();
         assert!(turns.iter().all(|asked| asked.len() == 4 && asked.iter().any(|member| member.id == large.me)));
+
         let asked: BTreeSet<_> = turns.iter().flatten().map(|member| &member.id).collect();
         assert_eq!(asked.len(), 16, "15 hosts and this node");
     }
@@ -239,6 +249,7 @@ mod tests {
             let census = Census { rooms: names(rooms), roots: names(roots), participants };
             (NodeId::try_from(node.to_owned()).expect("node id"), Some(census))
         };
+
         let answers = [census("a", &["hall", "standup", subroom], &["hall"]), census("b", &[subroom], &[])];
         let partial = ClusterCensus::of(split(&answers), true);
         assert_eq!((partial.only_rooms, partial.duplicate_rooms), (Some(names(&["standup"])), names(&[subroom])));
@@ -257,11 +268,13 @@ mod tests {
                 ..Census::default()
             })
         };
+
         let answers = [
             (node("a"), census(&["r", "s"], &[("r", "ada")])),
             (node("b"), None),
             (node("c"), census(&["r"], &[("r", "bob")])),
         ];
+
         let expected = ClusterCensus::of(split(&answers), false);
         let participants: Vec<&str> = expected.participants.iter().map(|(_, who)| who.as_str()).collect();
         assert_eq!((participants, expected.missing_nodes), (vec!["ada", "bob"], vec![node("b")]));

@@ -33,6 +33,7 @@ pub(crate) async fn run(rooms: Rooms) {
         if !moving.lock().insert(wanted.room.clone()) {
             continue;
         }
+
         let rooms = rooms.clone();
         let moving = Arc::clone(&moving);
         tokio::spawn(async move {
@@ -62,6 +63,7 @@ async fn bring(rooms: &Rooms, wanted: &WantedRoom) {
             }
         }
     }
+
     tracing::warn!(room = wanted.room, "the room could not move here, so that participants are not forwarded to it");
 }
 

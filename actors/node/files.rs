@@ -29,6 +29,7 @@ impl Rooms {
             };
             new.meeting_start_ms = room.map(|room| room.creation_time_ms);
         }
+
         let room = new.room.clone();
         let identity = new.identity.clone();
         let is_permitted = async { Ok(self.call(&room, RoomCall::MayWrite { identity }).await?.is_done()) };

@@ -61,6 +61,7 @@ impl HostSearch {
                         failed_host = self.last_host.clone();
                         continue;
                     }
+
                     // A new directory node has no entry for a room whose host has just failed.
                     if located != Err(JoinError::RoomNotFound)
                         || rooms.survey(Some(room)).await.is_some_and(|survey| survey.is_absent(room))

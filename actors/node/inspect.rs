@@ -23,15 +23,18 @@ impl Rooms {
                 None => None,
             };
             let failures = &self.context().failures;
+
             let failures = match kind {
                 "room" => failures.rooms.load(Ordering::Relaxed),
                 "participant" => failures.participants.load(Ordering::Relaxed),
                 "recorder" => failures.recorders.load(Ordering::Relaxed),
                 _ => 0,
             };
+
             let waiting = of_kind().map(|(entry, _)| entry.waiting).sum();
             kinds.push(ActorCount { kind: kind.into(), count: of_kind().count(), waiting, answer_ms, failures });
         }
+
         let found = all.into_iter().map(|(entry, _)| entry).filter(|entry| entry.contains(search));
         NodeAnswer::Actors { kinds, found: found.take(ACTORS_LISTED_MAX).collect() }
     }
@@ -48,10 +51,12 @@ impl Rooms {
             let waiting = depth(actor.id());
             (ActorEntry { id, kind: kind.into(), name, room, waiting }, actor)
         };
+
         let of_rooms = self.actors.inspect().into_iter();
         let mut all: Vec<_> = of_rooms.map(|it| entry_of(it.kind, it.name, it.room, it.actor)).collect();
         all.push(entry_of("agents", "agents".into(), None, self.agents().inspect()));
         all.push(entry_of("archive", "archive".into(), None, self.egress().inspect()));
+
         let recorders = self.egress().inspect_recorders().await.into_iter();
         all.extend(recorders.map(|(id, actor)| entry_of("recorder", id, None, actor)));
         all

@@ -49,11 +49,13 @@ impl Rooms {
                 Err(JoinError::RoomNotFound) if self.may_create(join) => return self.check_capacity(join),
                 located => located?,
             };
+
             let valid = if located.host == self.actors.context.me {
                 self.validate_here(join).await.map_err(OpenError::Join)
             } else {
                 relay::validate_remote(&self.relay, &located.host, join).await
             };
+
             match valid {
                 Ok(()) => return Ok(()),
                 // The room has just moved or closed, or is still starting.
@@ -92,6 +94,7 @@ impl Rooms {
             let opened = self.place_if_needed(join.destination(), is_return, open).await?;
             self.follow_ticket(&join, opened).await
         };
+
         let began = clock::now();
         let session = tokio::time::timeout(JOIN_TIMEOUT, session).await.unwrap_or(late);
         if matches!(session, Err(JoinError::NodeFull { .. } | JoinError::NoCapacity { .. }))
@@ -99,6 +102,7 @@ impl Rooms {
         {
             self.pace_refusal(&join, began).await;
         }
+
         session
     }
 
@@ -112,11 +116,13 @@ impl Rooms {
                 }
                 located => located?,
             };
+
             let result = if located.host == self.actors.context.me {
                 self.open_session(join, Some(located.epoch.clone()), self.actors.context.me.node_id.clone()).await
             } else {
                 relay::join_remote(&self.relay, &located, join, self.context().config.mobile_handover).await
             };
+
             match result {
                 Ok(opened) => return Ok(opened),
                 Err(OpenError::Join(error)) => return Err(error),
@@ -135,6 +141,7 @@ impl Rooms {
         if self.actors.context.closing.load(Ordering::Acquire) {
             return Err(OpenError::Join(closing()));
         }
+
         // Signal nodes of older versions do not check revocations.
         self.check_revocations(join).map_err(OpenError::Join)?;
         let charge = self.admit(join).await;
@@ -146,12 +153,14 @@ impl Rooms {
                 (RetryReason::NotHere, Some(full)) => OpenError::Join(full.clone()),
                 (why, _) => OpenError::Retry(why),
             })?;
+
         let mut join = Box::new(join.clone());
         join.routing.surroundings = surroundings;
         let answer = ask(&room, |reply| RoomMessage::Join { join, signal_node, reply }).await;
         if let (Some(Ok(Opened::Session(_))), Ok(charge)) = (&answer, charge) {
             charge.keep();
         }
+
         answer.ok_or(OpenError::Retry(RetryReason::NotHere))?.map_err(OpenError::Join)
     }
 
@@ -168,6 +177,7 @@ impl Rooms {
         let surroundings =
             Surroundings { is_cut_off, ..Surroundings::of(&context.cluster.view().borrow(), signal_node, full) };
         let may_grow = surroundings.has_other_nodes && context.config.room.subroom_size > 0;
+
         match &surroundings.full {
             Some(full) if !may_grow => Err(full.clone()),
             _ => Ok(surroundings),
@@ -181,6 +191,7 @@ impl Rooms {
         if join.parameters.reconnect {
             return self.exclusion_here(join).await.map_or(Ok(()), Err);
         }
+
         let full = self.surroundings(join, &self.me(), self.admission_refusal(join))?.full;
         if let Some(full) = full.clone()
             && self.new_room_refusal().is_some()
@@ -188,6 +199,7 @@ impl Rooms {
             // No other node would take a subroom.
             return Err(full);
         }
+
         let not_here = || full.clone().unwrap_or(JoinError::Unavailable { reason: "the room is moving".into() });
         let room = self.hosted_room(&join.claims.video.room, None).await.map_err(|_| not_here())?;
         let join = Box::new(join.clone());
@@ -229,11 +241,13 @@ impl Rooms {
         if claims.video.room.is_empty() {
             return Err(JoinError::RoomNameEmpty);
         }
+
         let over = |bytes: usize, limit: usize| limit > 0 && bytes > limit;
         let bytes = claims.video.room.len();
         if over(bytes, limits.room_name_bytes) {
             return Err(JoinError::RoomNameTooLong { bytes, limit: limits.room_name_bytes });
         }
+
         let (metadata, attributes) = initial_metadata(join);
         let fields = [
             ("identity", claims.sub.len(), limits.identity_bytes),
@@ -244,6 +258,7 @@ impl Rooms {
         if let Some((what, bytes, limit)) = fields.into_iter().find(|(_, bytes, limit)| over(*bytes, *limit)) {
             return Err(JoinError::ParticipantFieldTooLong { what: what.into(), bytes, limit });
         }
+
         check_room_name(&claims.video.room)?;
         self.preset(&claims.room_preset)?;
         self.check_revocations(join)

@@ -38,6 +38,7 @@ impl LoadHistory {
         if minutes.len() > MINUTES_MAX {
             minutes.pop_front();
         }
+
         if let Some(minute) = minutes.back_mut() {
             minute.cpu_millicores = minute.cpu_millicores.max(load.total_cpu_millicores());
             minute.egress_kbps = minute.egress_kbps.max(load.egress_kbps);
@@ -61,6 +62,7 @@ mod tests {
         for (now_s, participants) in [(120, 3), (179, 1), (180, 2)] {
             history.add(&Load { participants, ..Load::default() }, now_s);
         }
+
         let seen: Vec<_> = history.minutes().iter().map(|minute| (minute.at_s, minute.participants)).collect();
         assert_eq!(seen, [(120, 3), (180, 2)]);
         for minute in 0..2_000 {

@@ -59,6 +59,7 @@ impl LocalSession {
                 self.successor = None;
                 self.session = session?;
             }
+
             match self.session.responses.recv().await? {
                 SessionOutput::Signal(response) => {
                     if let Some(message) = response.message() {

@@ -69,12 +69,14 @@ impl Rooms {
             Transfer::Forward => RoomCall::ForwardParticipant { identity: identity.clone(), room: destination.name },
             _ => RoomCall::MoveParticipant { identity: identity.clone(), room: Blob::of(&destination) },
         };
+
         // Without an answer the participant may be on its way, so the reservation stays until it expires.
         let error = match self.call(from, call).await? {
             RoomAnswer::Nothing | RoomAnswer::Refused(CallRefusal::NoParticipant) => TransferError::NoParticipant,
             RoomAnswer::Refused(refusal) => refusal.into(),
             _ => return Ok(()),
         };
+
         if is_reserved {
             // If this fails, the reservation expires.
             let _ = self.call(to, RoomCall::CancelReservation { identity }).await;

@@ -84,6 +84,7 @@ impl Rooms {
             NodeCall::Forget { node } => return NodeAnswer::Forgotten(self.forget(&node)),
             NodeCall::Trunks => return NodeAnswer::Trunks(self.context().trunks.reports()),
         }
+
         NodeAnswer::Progress(self.drain_progress().await)
     }
 

@@ -14,6 +14,7 @@ impl Rooms {
             context.rooms.iter().find(|entry| entry.actor.get_id() == actor.get_id()).map(|entry| *entry.key())?;
         let sids: BTreeMap<_, _> =
             context.peers.of_room(key).into_iter().map(|(peer, entry)| (peer, entry.sid)).collect();
+
         let mut participants: BTreeMap<String, ParticipantQuality> = BTreeMap::new();
         for peer in context.peer_snapshots().await {
             if let Some(sid) = sids.get(&peer.peer) {
@@ -22,6 +23,7 @@ impl Rooms {
                 add_peer(participant, &peer);
             }
         }
+
         Some(participants.into_values().collect())
     }
 }
@@ -31,6 +33,7 @@ fn add_peer(quality: &mut ParticipantQuality, peer: &PeerSnapshot) {
     quality.connected |= peer.connected;
     quality.rtt_ms = quality.rtt_ms.or(peer.rtt_ms);
     quality.estimate_bps = quality.estimate_bps.max(peer.bandwidth_bps);
+
     let mut tracks: BTreeMap<_, BTreeMap<u8, u64>> = BTreeMap::new();
     for layer in &peer.layers {
         quality.received_bps += layer.bitrate_bps;
@@ -38,6 +41,7 @@ fn add_peer(quality: &mut ParticipantQuality, peer: &PeerSnapshot) {
         quality.missing += layer.missing;
         *tracks.entry(layer.track).or_default().entry(layer.layer).or_default() += layer.bitrate_bps;
     }
+
     quality.layers.extend(tracks.into_values().map(|layers| layers.into_values().collect()));
     let sending = peer.subscriptions.iter().filter(|subscription| subscription.layer.is_some()).count();
     quality.sending += sending;
@@ -63,6 +67,7 @@ mod tests {
             nacked: 0,
             bitrate_bps,
         };
+
         let subscription = |layer| SubscriptionSnapshot {
             track: TrackKey(9),
             layer,
@@ -71,6 +76,7 @@ mod tests {
             retransmissions: 0,
             nacks: 2,
         };
+
         let peer = |rtt_ms, layers, subscriptions| PeerSnapshot {
             peer: PeerId(1),
             connected: true,
@@ -79,6 +85,7 @@ mod tests {
             layers,
             subscriptions,
         };
+
         let mut participant = ParticipantQuality::default();
         add_peer(&mut participant, &peer(None, vec![layer(7, 1, 300), layer(7, 0, 100), layer(8, 0, 20)], Vec::new()));
         add_peer(&mut participant, &peer(Some(12.0), Vec::new(), vec![subscription(Some(0)), subscription(None)]));

@@ -39,12 +39,14 @@ impl Rooms {
         if let Some(error) = plan.refused {
             return Err(error.into());
         }
+
         self.egress().check_destinations(&plan).await?;
         let info = lk::EgressInfo { room_name: plan.room.clone(), request: Some(request), ..Default::default() };
         let recorded = self.call(&plan.room, RoomCall::Record { info: Blob::of(&info), reuse }).await?;
         if matches!(recorded, RoomAnswer::Refused(_)) {
             return Err(EgressError::TooMany);
         }
+
         let info: lk::EgressInfo = recorded.message().ok_or(EgressError::NoRoom)?;
         if info.status() == EgressStatus::EgressFailed { Err(EgressError::Encrypted(info.error)) } else { Ok(info) }
     }
@@ -80,6 +82,7 @@ impl Rooms {
         if !matches!(info.status(), EgressStatus::EgressStarting | EgressStatus::EgressActive) {
             return Err(EgressError::Over { status: info.status().as_str_name(), action: participle(&control) });
         }
+
         match &control {
             RecordingControl::Stop => info.set_status(EgressStatus::EgressEnding),
             RecordingControl::Pause if streams::stream_urls(&info).is_some() || cuts::has_cuts(&info) => {
@@ -94,6 +97,7 @@ impl Rooms {
                 self.egress().check_destinations(&Plan::of_request(info.request.as_ref())?).await?;
             }
         }
+
         let is_stop = control == RecordingControl::Stop;
         match self.call(&info.room_name, RoomCall::OrderRecording { id: id.into(), order: control }).await? {
             RoomAnswer::Nothing | RoomAnswer::Refused(CallRefusal::NoRoom) => Err(EgressError::Unknown),

@@ -113,6 +113,7 @@ impl Rooms {
                 step = route.handle(event, clock::now());
             }
         };
+
         let result = timeout_at(deadline, steps).await;
         let result = result.unwrap_or_else(|_| Err(CallFailure::Unavailable(CallRoute::timed_out())));
         result.inspect_err(|error| tracing::info!(room, %error, "a call for a room has no answer"))
@@ -160,6 +161,7 @@ impl Rooms {
             Err(RetryReason::Moved(Located { host, epoch })) => return HostReply::Moved { host, epoch },
             Err(_) => return HostReply::NotHere,
         };
+
         // Subrooms close first, so that they revoke their participants' tokens and report their departure before the room's end.
         let of_subrooms = match call {
             RoomCall::Quality => self.quality_of_subrooms(&actor, &attempt).await,
@@ -167,6 +169,7 @@ impl Rooms {
             _ => Some(Vec::new()),
         };
         let Some(of_subrooms) = of_subrooms else { return HostReply::NotHere };
+
         match &call {
             RoomCall::Quality => {
                 let Some(mut quality) = self.local_room_quality(room).await else { return HostReply::NotHere };
@@ -188,6 +191,7 @@ impl Rooms {
             RoomCall::Reserve { identity, .. } => self.expect_join(room, identity),
             _ => {}
         }
+
         let limit = REQUEST_WAIT_MAX + call.duration();
         let perform = |reply| RoomMessage::Call { attempt: attempt.clone(), call: call.clone(), reply };
         match ask_within(&actor, limit, perform).await {
@@ -223,18 +227,21 @@ impl Rooms {
         let Some(mut tokens) = ask(actor, |reply| RoomMessage::Tokens { identity, reply }).await else {
             return Some(HostReply::NotHere);
         };
+
         if let RoomCall::MoveParticipant { room: destination, .. } = call {
             let (_, mut claims) = tokens.pop()?;
             claims.video.room = destination.read::<lk::Room>().ok()?.name;
             let refusal = RoomAnswer::Refused(CallRefusal::TokenRevoked);
             return self.revocations().refuses(&claims).then_some(HostReply::Answered(refusal));
         }
+
         let now_ms = clock::calendar().unix_ms;
         let now_s = now_ms / 1_000;
         let mut revocations = Vec::new();
         if matches!(call, RoomCall::Delete | RoomCall::Close) {
             revocations.extend(end_of_meeting(room, tokens.iter().map(|(_, claims)| claims), now_ms));
         }
+
         if !matches!(call, RoomCall::Close) {
             let of_all = matches!(call, RoomCall::Delete).then(|| Revocation::of_all(room, now_s));
             tokens.retain(|(_, claims)| of_all.as_ref().is_none_or(|all| !all.refuses(claims)));
@@ -242,6 +249,7 @@ impl Rooms {
                 tokens.iter().map(|(identity, claims)| Revocation::of_session(room, identity, claims, now_s));
             revocations.extend(of_sessions.chain(of_all));
         }
+
         if !revocations.is_empty() {
             self.revocations().revoke(revocations).await;
         }

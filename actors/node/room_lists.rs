@@ -54,6 +54,7 @@ impl Rooms {
                 if !snapshot.missing.is_empty() {
                     return Ok(snapshot);
                 }
+
                 if let Some(mut unlisted) = survey.map(|survey| survey.names()) {
                     for room in &snapshot.rooms {
                         unlisted.remove(&room.name);
@@ -62,6 +63,7 @@ impl Rooms {
                         return Ok(snapshot);
                     }
                 }
+
                 sleep(SURVEY_PAUSE).await;
             }
         })
@@ -102,6 +104,7 @@ impl Rooms {
             // A member without metadata stays, and counts as silent.
             Arc::make_mut(&mut view).members.retain(|_, member| !member.predates_subrooms());
         }
+
         let asked = ids(view.living().filter(|member| !is_subroom || member.runs_subrooms()));
         let ask = async |node: &MemberId| match view.alive(node)?.link {
             LinkState::Own => self.actors.held_rooms(name.map(str::to_owned)).await,

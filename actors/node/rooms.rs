@@ -99,6 +99,7 @@ impl Rooms {
         if media.worker_count() == 0 {
             return Err(StartError::NoWorkers);
         }
+
         let ClusterConnection { cluster, inbox } = cluster;
         let NodeConfig { rooms: config, egress, storage, objects, issuer } = config;
         let storage = Arc::new(Storage::open(storage)?);
@@ -107,11 +108,13 @@ impl Rooms {
         let node = cluster.view().borrow().me.node_id.clone();
         let storage_task =
             tokio::spawn(maintain_storage(Arc::clone(&objects), node, Arc::clone(&started))).abort_handle();
+
         start_tables(&storage);
         let actors = RoomActors::start(config, media, events, Arc::clone(&cluster), objects).await?;
         let revocations = Revocations::start(Arc::clone(&cluster), &storage).await;
         let egress = Egress::start(Arc::clone(&actors.context), egress).await?;
         let agents = Agents::start(Arc::clone(&actors.context)).await?;
+
         let rooms = Self {
             actors,
             egress,
@@ -131,6 +134,7 @@ impl Rooms {
         tokio::spawn(stalls::watch(Arc::downgrade(&rooms.stalls)));
         tokio::spawn(colocation::run(rooms.clone()));
         tokio::spawn(breakouts::run(rooms.clone()));
+
         // The cell is empty: it is set only here.
         let _ = started.set(rooms.clone());
         Ok(rooms)
@@ -163,6 +167,7 @@ impl Rooms {
         self.relay.redirect_clients();
         ask(&self.actors.supervisor, |reply| SupervisorMessage::Shutdown { reply }).await;
         let storage = &self.actors.context.storage;
+
         let sessions_and_recorders = async {
             for _ in 0..SHUTDOWN_CHECKS_MAX {
                 if !self.actors.context.has_sessions() && self.objects().is_idle() {
@@ -174,6 +179,7 @@ impl Rooms {
             self.logs.finish(self.context()).await;
         };
         tokio::join!(sessions_and_recorders, storage.abort_uploads());
+
         self.storage_task.abort();
         if !self.objects().is_idle() {
             tracing::error!("reports of rooms lost: the storage has not accepted them before the node stops");
@@ -193,6 +199,7 @@ impl Rooms {
         for (_, room) in rooms {
             snapshot.rooms.extend(ask(&room, |reply| RoomMessage::Inspect { reply }).await);
         }
+
         let placed = ask(&self.actors.placement, |reply| PlacementMessage::Inspect { reply }).await.unwrap_or_default();
         let epochs: BTreeMap<_, _> = placed.rooms.into_iter().map(|room| (room.room, room.epoch.counter)).collect();
         for room in &mut snapshot.rooms {
@@ -317,6 +324,7 @@ impl Rooms {
         if self.actors.context.closing.load(Ordering::Acquire) {
             return Err(closing());
         }
+
         let room = room.to_owned();
         let locate = |reply| PlacementMessage::Locate { room, create, hints, failed_host, reply };
         match ask_within(&self.actors.placement, PLACEMENT_TIMEOUT, locate).await {
@@ -370,6 +378,7 @@ async fn maintain_storage(objects: Arc<Objects>, node: NodeId, rooms: Arc<SetOnc
         };
         tokio::join!(recovery, rooms.logs.run(rooms.context()));
     };
+
     let running_rooms: RunningRooms = Box::new(move || {
         let rooms = rooms.clone();
         Box::pin(async move {

@@ -19,6 +19,7 @@ impl Rooms {
         if let Some(preset) = self.preset(&request.room_preset)? {
             request = RoomSettings::of_request(&request).with_preset(preset.clone()).into_request(request);
         }
+
         let hints = RoomHints { max_participants: request.max_participants, region: self.region() };
         // Each attempt sets the epoch that placement has named.
         let epoch = Epoch { counter: 0, decider: self.context().me.clone() };

@@ -25,10 +25,12 @@ impl Rooms {
             };
             let mut join = join.clone();
             refused_by.push(ticket.subroom.clone());
+
             match self.join_subroom(&join, ticket).await {
                 Err(JoinError::NodeFull { .. } | JoinError::NoCapacity { .. }) if !join.parameters.reconnect => {}
                 result => return result,
             }
+
             // The root takes the join itself after a few refusals.
             join.routing.refused_by.clone_from(&refused_by);
             opened = self.open_at_host(&join, &self.hints(&join), false).await?;

@@ -25,6 +25,7 @@ impl Objects {
             StorageCall::Reserve { .. } | StorageCall::Release { .. } => false,
             _ => true,
         };
+
         let refuses = move || promises_to_stay && (self.is_leaving() || self.home(Kind::File).is_err());
         Box::pin(async move {
             if refuses() {
@@ -95,6 +96,7 @@ impl Objects {
                 return Ok(StorageAnswer::Part { bytes: bytes.into(), length });
             }
         }
+
         Ok(StorageAnswer::Nothing)
     }
 
@@ -105,6 +107,7 @@ impl Objects {
             bytes: entry.bytes(),
             written_ms: entry.about.time_ms,
         };
+
         Ok(StorageAnswer::Objects(match (folder, self.storage.folder()) {
             (STAYING, _) => Vec::new(),
             (REPORTS, _) => self

@@ -124,13 +124,16 @@ impl Table for Catalog {
         if !other.is_valid() || self.entry(&other.id) == Some(&other) {
             return;
         }
+
         let id: Arc<str> = other.id.as_str().into();
         let mut entry = self.take(&id).unwrap_or_else(|| Box::new(Entry { id: other.id.clone(), ..Entry::default() }));
         entry.merge(other);
+
         if !entry.is_deleted() {
             self.by_time.insert((entry.kind(), entry.about.time_ms, Arc::clone(&id)));
             self.by_room.insert((entry.room_tag(), Arc::clone(&id)));
         }
+
         if entry.transcript.is_some_and(|job| job.state == TranscriptState::Pending) {
             self.pending_transcripts.insert(Arc::clone(&id));
         }

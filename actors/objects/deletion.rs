@@ -40,11 +40,13 @@ impl Objects {
             self.apply(entry.deleted(now_ms()));
             Ok::<_, Unavailable>(())
         };
+
         for some in entries.chunks(CHUNK) {
             let result = stream::iter(some.to_vec()).map(Ok).try_for_each_concurrent(PARALLEL_DELETES, bury).await;
             self.announce(&Vec::from_iter(some.iter().map(|entry| entry.id.clone()))).await;
             result?;
         }
+
         Ok(())
     }
 
@@ -88,6 +90,7 @@ impl Objects {
         if self.storage.shared().is_none() {
             return;
         }
+
         let deleted: Vec<Entry> =
             ids.iter().filter_map(|id| self.entry(id)).filter(|it| it.deleted_ms > since_ms).collect();
         let repeat = |entry: Entry| async move {
@@ -120,6 +123,7 @@ impl Objects {
         let nodes = self.nodes();
         let mut others = other_nodes(&*self.cluster);
         others.retain(|node| nodes.older().all(|older| older != node));
+
         for some in entries.chunks(APPLIED_MAX) {
             let entries: Vec<Entry> = some.iter().filter_map(|entry| self.entry(&entry.id)).collect();
             let call = &NodeCall::Storage { call: StorageCall::Apply { entries: to_json(&entries) } };
@@ -134,6 +138,7 @@ impl Objects {
             });
             try_join_all(applied).await?;
         }
+
         Ok(())
     }
 

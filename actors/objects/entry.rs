@@ -284,15 +284,18 @@ impl Entry {
             *self = self.deleted(self.deleted_ms.max(other.deleted_ms));
             return;
         }
+
         self.about = std::mem::take(&mut self.about).max(other.about);
         self.content = self.content.max(other.content);
         self.transcript = self.transcript.max(other.transcript);
         self.is_settled |= other.is_settled;
+
         for (people, others) in [(&mut self.people, other.people), (&mut self.erased, other.erased)] {
             people.extend(others);
             people.sort_unstable();
             people.dedup();
         }
+
         self.people.retain(|person| self.erased.binary_search(person).is_err());
         self.claims.extend(other.claims);
         self.claims.sort_by(|one, other| (&one.holder, other).cmp(&(&other.holder, one)));

@@ -48,30 +48,36 @@ impl Objects {
             entry.is_held_by(self.name())
                 && done.0.get(&entry.id).is_some_and(|it| it.0 == entry.content && nodes.view.alive(&it.1).is_some())
         };
+
         // Another version of a report stays here until the repair has merged it.
         let is_here = |it: &Entry| matches!(it.state_at(self.name()), Some(CopyState::Held(_) | CopyState::Accepted));
         let mut left = self.select(|it| (is_here(it) && !is_safe(it)).then(|| it.clone())).await;
         let mut lacks_target = false;
+
         // With a bucket, the repair moves them there.
         if self.storage.shared().is_none() && (!left.is_empty() || is_unsearched) {
             let staying = self.staying_nodes().await;
             for entry in &left {
                 done.0.remove(&entry.id);
             }
+
             for node in staying.iter().filter(|node| nodes.older().all(|older| older != *node)) {
                 self.confirm_copies(node, &left, done).await;
                 left.retain(|entry| !done.0.contains_key(&entry.id));
             }
+
             let has_target = |entry: &Entry| nodes.targets(entry).iter().any(|node| staying.contains(node));
             let ids = left.iter().filter(|entry| has_target(entry)).map(|entry| entry.id.clone()).collect();
             done.0.extend(
                 self.copy_all(ids, true).await.into_iter().map(|(entry, node)| (entry.id, (entry.content, node))),
             );
+
             // Older nodes cannot store connection logs and transcripts, which must not prevent a rollback.
             left.retain(|it| !done.0.contains_key(&it.id) && (!it.kind().is_part() || has_target(it)));
             let may_get_one = nodes.view.living().any(|member| member.state == MemberState::Suspect);
             lacks_target = !may_get_one && (!left.iter().all(has_target) || is_unsearched && staying.is_empty());
         }
+
         let recordings = left.iter().filter(|entry| entry.kind() == Kind::Recording).count();
         Unsecured { objects: left.len() - recordings + unknown, recordings, lacks_target }
     }

@@ -149,6 +149,7 @@ impl Objects {
         if !is_permitted.await? {
             return Err(FileError::NotPermitted);
         }
+
         self.complete().await?;
 
         let id = new_file_id();
@@ -162,6 +163,7 @@ impl Objects {
             is_host: new.is_host,
             bytes: new.length.unwrap_or_default(),
         };
+
         let mut space = UploadSpace::reserve(self, reservation).await?;
 
         // This node's clock may be behind that of the room's host.
@@ -169,6 +171,7 @@ impl Objects {
         let mut people = vec![Person::with_identity(&new.identity), person];
         people.sort_unstable();
         people.dedup();
+
         let key = format!("{}/{id}/{name}", room_folder(&new.room));
         let about = Description {
             version: 1,
@@ -178,6 +181,7 @@ impl Objects {
             sender: new.identity,
             ..Description::default()
         };
+
         let entry = Entry { people, ..Entry::new(key, about) };
         let stored = self.put(entry, &mut limited(body, limits.bytes_max, &mut space)).await;
         match stored {
@@ -221,6 +225,7 @@ fn limited<'a>(body: &'a mut FileBody, limit: u64, space: &'a mut UploadSpace) -
             space.resize(received).await.map_err(refused)?;
             return Ok(None);
         };
+
         let received = received + bytes.len() as u64;
         if received > limit {
             return Err(io::Error::other(FileError::TooLarge { limit }));
@@ -237,6 +242,7 @@ impl UploadLimits {
         if self.bytes_max == 0 {
             return Err(FileError::Disabled);
         }
+
         let name = sanitize_name(&new.name).ok_or(FileError::Name)?;
         let ending = name.rsplit_once('.').map(|(_, ending)| ending.to_lowercase()).unwrap_or_default();
         if !self.types.is_empty() && !self.types.contains(&ending) {
@@ -245,6 +251,7 @@ impl UploadLimits {
         if new.length.is_some_and(|length| length > self.bytes_max) {
             return Err(FileError::TooLarge { limit: self.bytes_max });
         }
+
         Ok(name)
     }
 }
@@ -253,6 +260,7 @@ impl UploadLimits {
 fn sanitize_name(name: &str) -> Option<String> {
     let last = name.rsplit(['/', '\\']).next().unwrap_or_default().trim();
     let letter = |letter: char| if letter.is_control() || "\"#%*:<>?|".contains(letter) { '_' } else { letter };
+
     // Marks that change the direction of writing could hide the extension.
     let turns =
         |letter: &char| matches!(letter, '\u{200e}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
@@ -262,6 +270,7 @@ fn sanitize_name(name: &str) -> Option<String> {
         Some((stem, ending)) if ending.len() <= NAME_BYTES_MAX / 4 => (stem, format!(".{ending}")),
         _ => (name, String::new()),
     };
+
     let mut end = stem.len().min(NAME_BYTES_MAX - ending.len());
     while !stem.is_char_boundary(end) {
         end -= 1;

@@ -41,8 +41,10 @@ impl Objects {
         if progress.borrow().searched < since {
             self.needs_import.notify_one();
         }
+
         let is_done =
             timeout(SEARCH_WAIT, progress.wait_for(|it| it.searched.is_some() && it.searched >= since)).await.is_ok();
+
         // After an ordinary restart, the search finds nothing.
         if is_done || since.is_none() && !progress.borrow().is_behind && self.catalog().after("").next().is_some() {
             return Ok(());
@@ -60,6 +62,7 @@ impl Objects {
                     import.is_behind = false;
                 });
             }
+
             // The pause ends this wait too.
             let _ = timeout(if is_done { SEARCH_INTERVAL } else { RETRY_PAUSE }, self.needs_import.notified()).await;
         }
@@ -69,6 +72,7 @@ impl Objects {
         if let Some(folder) = self.storage.folder() {
             self.search_store(folder, &Source::Disk, &mut BTreeSet::new()).await?;
         }
+
         if let Some(bucket) = self.storage.shared() {
             let mut unseen = BTreeSet::from_iter(self.select(|it| it.is_held_by(BUCKET).then(|| it.id.clone())).await);
             self.search_store(bucket, &Source::Bucket, &mut unseen).await?;
@@ -78,6 +82,7 @@ impl Objects {
                 .map(|it| it.claimed(BUCKET, CopyState::Missing, now_ms()));
             self.registry.publish_all(&Vec::from_iter(lost)).await;
         }
+
         self.import_from_older(REPORTS).await?;
         self.import_from_older(UPLOADS).await
     }
@@ -147,16 +152,20 @@ impl Objects {
             None => self.describe(&file, source).await?,
         };
         let Some(mut entry) = entry else { return Ok(None) };
+
         if matches!(entry.kind(), Kind::File | Kind::Transcript) {
             // Of two copies that were found, the shorter one is cut.
             entry.content = entry.content.max(Some(Content { bytes: file.bytes, ..Content::default() }));
         }
+
         if !entry.kind().is_report() && entry.bytes() != file.bytes {
             return Ok(None);
         }
+
         if !entry.erased.is_empty() && entry.bytes() != file.bytes {
             self.catalog().set_unchecked(id);
         }
+
         match source {
             Source::Disk if entry.is_held_by(self.name()) => {}
             Source::Disk => {
@@ -167,6 +176,7 @@ impl Objects {
             Source::Bucket => drop(self.apply(entry.claimed(BUCKET, CopyState::Accepted, now_ms()))),
             Source::Node(node) => drop(self.apply(entry.claimed(node.node_id.as_str(), CopyState::Accepted, now_ms()))),
         }
+
         Ok(Some((id.into(), self.entry(id) != known)))
     }
 
@@ -176,6 +186,7 @@ impl Objects {
         if entry.kind() == Kind::Recording {
             return Ok(None);
         }
+
         self.import.send_if_modified(|import| !std::mem::replace(&mut import.is_behind, true));
         if matches!(entry.kind(), Kind::File | Kind::Transcript) {
             return Ok(Some(entry));
@@ -184,6 +195,7 @@ impl Objects {
         let Some(report) = parse(&entry.key, &bytes) else {
             return Ok(Some(entry).filter(|entry| self.is_expired(entry)));
         };
+
         Ok(Some(described(entry, &report, &bytes, 0)))
     }
 }

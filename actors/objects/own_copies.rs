@@ -38,6 +38,7 @@ impl Objects {
             _ if file.bytes < entry.bytes() && !entry.kind().is_report() => return Ok(Some((file.bytes, 0))),
             _ => {}
         }
+
         let Some(measured) = checksum(disk, &entry.key).await? else { return Ok(None) };
         self.verified
             .lock()
@@ -60,8 +61,10 @@ impl Objects {
                 }
                 changed.extend((self.entry(id) != Some(before)).then_some(id));
             }
+
             self.announce(&changed).await;
         }
+
         result
     }
 
@@ -72,6 +75,7 @@ impl Objects {
             return self.remove_own(&entry).await;
         }
         let Some(content) = entry.content else { return Ok(()) };
+
         // A file that cannot be read is no copy.
         let found = self.measure(&entry, depth).await.inspect_err(|error| log_failure("read", &entry.key, error));
         let found = found.unwrap_or(None);
@@ -79,6 +83,7 @@ impl Objects {
         let is_mergeable = matches!(verdict, Verdict::OtherVersion | Verdict::Damaged)
             && entry.kind().is_report()
             && self.own_report(&entry).await.is_some();
+
         match verdict {
             Verdict::Good(_) if claim.is_none() && self.is_crowded(&entry) => {}
             Verdict::Good(checksum) => {
@@ -96,15 +101,18 @@ impl Objects {
                     tracing::warn!(object = entry.id, "the copy of an object on this node is missing or damaged");
                     metrics::counter!("starling_storage_bad_copies_total").increment(1);
                 }
+
                 if claim.is_some() {
                     self.apply(entry.clone().claimed(self.name(), CopyState::Missing, now_ms()));
                 }
+
                 // Nothing would replace this file, which may still have an erased person.
                 if verdict != Verdict::Absent && !entry.erased.is_empty() {
                     self.remove_own(&entry).await?;
                 }
             }
         }
+
         Ok(())
     }
 
@@ -119,12 +127,14 @@ impl Objects {
             return Ok(());
         };
         let Some(disk) = self.disk(entry.kind()) else { return Ok(()) };
+
         let failed = |error| failure("copy", &entry.key, &error);
         if entry.kind().is_report() {
             self.rewrite_report(id, None).await?;
         } else if bucket.length(&entry.key).await.map_err(failed)? != Some(entry.bytes()) {
             self.write(entry.clone(), &mut self.stream(&entry, Source::Disk)).await?;
         }
+
         let moved = self.entry(id).unwrap_or_default().claimed(BUCKET, CopyState::Accepted, now_ms());
         self.apply(moved.claimed(self.name(), CopyState::Missing, now_ms()));
         self.verified.lock().remove(id);
@@ -142,5 +152,6 @@ pub(crate) async fn checksum(store: &Store, key: &str) -> Result<Option<Measured
             return Ok(Some((read, hasher.finalize())));
         }
     }
+
     Ok(None)
 }

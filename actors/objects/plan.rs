@@ -33,6 +33,7 @@ pub(crate) fn judge(entry: &Entry, me: &str, found: Option<Measured>) -> Verdict
     if bytes == content.bytes && content.checksum.is_none_or(|wanted| wanted == checksum) {
         return if content.erasures < entry.erased.len() { Verdict::OtherVersion } else { Verdict::Good(checksum) };
     }
+
     let is_as_written = match entry.state_at(me) {
         Some(CopyState::Held(claimed)) => claimed == checksum,
         // An older version of the software has written it.
@@ -121,6 +122,7 @@ impl Nodes {
         {
             return None;
         }
+
         let could_have_more = || {
             let has_not_left = |member: &&Member| member.is_alive() || member.state == MemberState::Dead;
             let mut others = self.view.members.values().filter(has_not_left);
@@ -132,6 +134,7 @@ impl Nodes {
                 }
             })
         };
+
         match entry.holders().filter(|holder| self.is_living(holder)).count() {
             0 => Some(Shortage::NoCopy),
             copies if self.has_bucket || copies < COPIES && (entry.claims.len() > 1 || could_have_more()) => {
@@ -148,6 +151,7 @@ impl Nodes {
         if entry.is_deleted() {
             return None;
         }
+
         if is_expired || is_expiring(entry) {
             let decides = |holder: &str| {
                 entry.state_at(holder) != Some(CopyState::Accepted) && (may_return(holder) || !is_expired)
@@ -159,6 +163,7 @@ impl Nodes {
                 (false, _) => Some(Work::Delete),
             };
         }
+
         let counts = |holder: &&str| self.is_living(holder) || entry.kind() == Kind::Recording && may_return(holder);
         let has_others = self.living.len() > 1 && !self.has_bucket;
         (has_others && entry.is_held_by(me) && entry.holders().filter(counts).count() < COPIES).then_some(Work::Copy)

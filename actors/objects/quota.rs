@@ -104,9 +104,11 @@ impl Reservations {
                 day.add(bytes);
             }
         };
+
         for file in stored.filter(|entry| entry.kind() == Kind::File) {
             count(file.bytes(), file.about.time_ms, file.has(new.person));
         }
+
         let running = self.0.values().map(|(other, _)| other);
         for upload in running.filter(|other| other.room == new.room && other.id != new.id).chain([&new]) {
             count(upload.bytes, now_ms.max(new.meeting_start_ms), upload.person == new.person);
@@ -118,6 +120,7 @@ impl Reservations {
             meeting.check(Scope::AllGuests, QUARTERS_OF_ALL_GUESTS, meeting_bytes_max)?;
             day.check(Scope::Day, QUARTERS_PER_DAY, meeting_bytes_max)?;
         }
+
         self.0.insert(new.id.clone(), (new, now + LEASE));
         Ok(())
     }

@@ -77,6 +77,7 @@ impl Objects {
             }
         };
         let Some(store) = store else { return Ok(None) };
+
         store.read(&entry.key, from, PART_BYTES_MAX).await.map_err(|error| failure("read", &entry.key, &error))
     }
 
@@ -85,12 +86,14 @@ impl Objects {
         if entry.kind().is_report() {
             return true;
         }
+
         let depth = if entry.bytes() > VERIFIED_FIRST_BYTES_MAX { Depth::Length } else { Depth::Checksum(SERVED_AGE) };
         let is_good =
             matches!(judge(entry, self.name(), self.measure(entry, depth).await.unwrap_or(None)), Verdict::Good(_));
         if is_good != entry.is_held_by(self.name()) {
             self.catalog().set_unchecked(&entry.id);
         }
+
         is_good
     }
 

@@ -77,6 +77,7 @@ impl Objects {
             result = result.and(self.add_recording(recording).await);
             changed.extend((self.entry(&id) != before).then_some(id));
         }
+
         self.needs_copies.notify_one();
         self.announce(&changed).await;
         result.and(self.store_catalog().await)
@@ -90,15 +91,18 @@ impl Objects {
         let mut entry = Entry { people, ..Entry::of_recording(&info) };
         let known = self.entry(id).unwrap_or_default();
         let failed = |error| failure("read", id, &error);
+
         if is_kept {
             entry.about.kept_since_ms = i64::MAX;
         }
+
         let size = info.file_results.first().map(|file| file.size.unsigned_abs()).filter(|size| *size > 0);
         entry.content = known.content.max(size.map(|bytes| Content {
             version: length_version(&info),
             bytes,
             ..Content::default()
         }));
+
         if let Some(disk) = self.disk(Kind::Recording)
             && is_new_file
             && let Some((bytes, checksum)) = checksum(disk, &entry.key).await.map_err(failed)?
@@ -110,9 +114,11 @@ impl Objects {
             entry.content = Some(Content { version, bytes, checksum: Some(checksum), erasures: 0 });
             self.verified.lock().remove(id);
         }
+
         if is_transcribed && size.is_some() && (is_new_file || known.content.is_none()) {
             entry.transcript = Some(TranscriptJob::after(None));
         }
+
         if let Some(bucket) = self.storage.shared()
             && entry.content.is_some()
             && !known.is_held_by(BUCKET)
@@ -120,6 +126,7 @@ impl Objects {
         {
             entry = Entry { claims: known.claims, ..entry }.claimed(BUCKET, CopyState::Accepted, now_ms());
         }
+
         self.apply(entry);
         self.check(self.entry(id).unwrap_or_default(), Depth::Length).await
     }

@@ -61,6 +61,7 @@ impl Objects {
                 self.keep_counted(&running_rooms)
             );
         };
+
         Box::pin(async move {
             tokio::join!(self.registry.run(), repair);
         })
@@ -84,6 +85,7 @@ impl Objects {
             bytes += entry.bytes();
             Some((nodes.shortage(entry)?, entry.id.clone()))
         };
+
         let mut short = self.select(count).await;
         short.sort();
         CopyStatus { objects, bytes, short }
@@ -125,6 +127,7 @@ impl Objects {
                     }
                 }
             }
+
             sleep(ROUND * u32::try_from(bytes / SCRUBBED_BYTES).unwrap_or(1).max(1)).await;
             let _ = self.check_all(&ids, Depth::Checksum(SCRUB_AGE)).await;
             after = ids.pop().unwrap_or_default();
@@ -165,20 +168,24 @@ impl Objects {
                     }
                     _ => {}
                 }
+
                 if let Some(shortage) = nodes.shortage(entry) {
                     short[shortage as usize] += 1;
                 }
+
                 nodes
                     .work(entry, self.is_expired(entry))
                     .filter(|work| *work != Work::Copy)
                     .map(|work| (work, entry.clone()))
             };
+
             let expired = self.select(survey).await;
             metrics::gauge!("starling_storage_objects_at_risk", "copies" => "0").set(short[0]);
             metrics::gauge!("starling_storage_objects_at_risk", "copies" => "1").set(short[1]);
             if short[1] > 0 {
                 self.needs_copies.notify_one();
             }
+
             self.apply_retention(expired, running_rooms).await;
             // The round ends this wait too.
             let _ = timeout(self.round(), view.wait_for(|view| view.generation != nodes.view.generation)).await;
@@ -195,8 +202,10 @@ impl Objects {
                 it.kind() != Kind::File || running.as_ref().is_some_and(|all| !all.contains(&it.room_tag()))
             });
         }
+
         let own: Vec<String> = expired.extract_if(.., |it| it.0 == Work::Expire).map(|it| it.1.id).collect();
         self.expire(&own).await;
+
         // An object that cannot be deleted must not hold up the others. The failure is logged.
         let first = now_ms().unsigned_abs() as usize % expired.len().max(1);
         expired.rotate_left(first);

@@ -50,6 +50,7 @@ impl Objects {
         if Kind::of(sid) != Some(Kind::Report) {
             return Ok(None);
         }
+
         self.complete().await?;
         // Without an entry, an older version may have written it.
         let entry = self.entry(sid).unwrap_or_else(|| Entry::of_report(sid));
@@ -72,6 +73,7 @@ impl Objects {
             let report = self.without_erased(&part.id, self.read_report(&part).await?.0);
             logs.extend(report.connections.into_iter().filter(|log| log.identity == identity));
         }
+
         logs.sort_by_key(|log| log.started_ms);
         Ok(logs)
     }
@@ -112,6 +114,7 @@ impl Objects {
         objects.pending_reports.fetch_add(1, Ordering::AcqRel);
         let lasted_ms = now_ms().saturating_sub(report.started_ms).max(0);
         metrics::histogram!("livekit_room_duration_seconds").record(lasted_ms as f64 / 1_000.0);
+
         tokio::spawn(async move {
             for attempt in 1..=ATTEMPTS_MAX {
                 if objects.write_anywhere(&report).await {
@@ -123,6 +126,7 @@ impl Objects {
                 }
                 tokio::time::sleep(RETRY_PAUSE * attempt).await;
             }
+
             objects.pending_reports.fetch_sub(1, Ordering::AcqRel);
         });
     }
@@ -169,6 +173,7 @@ impl Objects {
         if !entry.is_valid() || entry.is_deleted() || self.catalog().is_deleted(room_sid(id)) {
             return Ok(());
         }
+
         self.home(entry.kind())?;
         let current = match entry.content {
             // The holders of a version that cannot be reached merge a new report later.
@@ -178,12 +183,14 @@ impl Objects {
             Some(_) => Some(self.read_report(&entry).await?),
             None => None,
         };
+
         let versions = [current.as_ref().map(|it| it.0.clone()), self.own_report(&entry).await, new];
         let merged = self
             .without_erased(id, versions.into_iter().flatten().reduce(Report::join).ok_or_else(|| no_copy(&entry))?);
         if let Some(bucket) = self.storage.shared() {
             return self.merge_into_bucket(bucket, entry, merged).await;
         }
+
         let bytes = current.filter(|it| it.0 == merged).map_or_else(|| encode(&merged), |it| it.1);
         Ok(self.write(updated(entry, &merged, &bytes), &mut stream::iter([Ok(bytes)])).await.map(drop)?)
     }
@@ -198,6 +205,7 @@ impl Objects {
         if !bucket.merge(&entry.key, merge).await.map_err(|error| failure("write", &entry.key, &error))? {
             return Err(Unavailable::new("the report in the bucket keeps changing"));
         }
+
         self.apply(updated(entry, &report, &encode(&report)).claimed(BUCKET, CopyState::Accepted, now_ms()));
         Ok(())
     }
@@ -225,6 +233,7 @@ impl Objects {
                 source == Source::Bucket || self.nodes().older().any(|it| source == Source::Node(it.clone()));
             let found = self.read_whole(entry, source).await;
             is_absent &= matches!(found, Ok(None));
+
             let Ok(Some(bytes)) = found else { continue };
             // The report may have changed during the read.
             let wanted = [entry.content, self.entry(&entry.id).and_then(|it| it.content).or(entry.content)];
@@ -235,6 +244,7 @@ impl Objects {
                 return Ok(Some((report, bytes)));
             }
         }
+
         if is_absent { Ok(None) } else { Err(no_copy(entry)) }
     }
 
@@ -250,6 +260,7 @@ impl Objects {
                 Err(error) => return Err(Unavailable::new(error.to_string())),
             }
         }
+
         Ok(Some(whole.freeze()))
     }
 
@@ -264,6 +275,7 @@ impl Objects {
                 content.erase(|author| erased.contains(&Person::with_identity(author)));
             }
         }
+
         report
     }
 }
@@ -285,6 +297,7 @@ pub(crate) fn described(mut entry: Entry, report: &Report, bytes: &[u8], version
     entry.people.extend(report.participants.iter().flat_map(Person::all_of));
     entry.people.extend(report.connections.iter().map(|it| Person::with_identity(&it.identity)));
     entry.people.extend(report.content.iter().flat_map(|it| it.authors()).map(Person::with_identity));
+
     entry.about = Description {
         version,
         time_ms: report.ended_ms,
@@ -293,6 +306,7 @@ pub(crate) fn described(mut entry: Entry, report: &Report, bytes: &[u8], version
         participants: report.count_persons(),
         ..entry.about
     };
+
     entry
 }
 

@@ -71,6 +71,7 @@ impl UploadSpace {
                 break;
             }
         }
+
         decision.unwrap_or_else(|| {
             self.grantor = Some(self.objects.me.clone());
             self.objects.grant(reservation)

@@ -29,11 +29,13 @@ impl Objects {
             Some(known) if self.merge_known(known.clone(), entry.clone()).await? => return Ok(true),
             _ => {}
         }
+
         let lock = self.lock(&id).await;
         // The backup replaces a later version that is lost.
         if let Some((content, lost)) = entry.content.as_mut().zip(self.entry(&id).and_then(|it| it.content)) {
             content.version = content.version.max(lost.version + 1);
         }
+
         self.write(entry, body).await?;
         drop(lock);
         self.spread(&id).await?;
@@ -51,6 +53,7 @@ impl Objects {
             }
             return Ok(is_readable);
         }
+
         if let Some(content) = saved.content.as_mut().filter(|it| it.checksum.is_some() && Some(**it) != known.content)
         {
             content.version += 1;

@@ -36,6 +36,7 @@ fn nodes(living: &[&str], after_s: u64) -> Nodes {
     let start = starling_runtime::clock::now();
     let mut nodes = Nodes::new(Arc::clone(&view), false, start);
     nodes.update(view, start + Duration::from_secs(after_s));
+
     nodes
 }
 
@@ -51,6 +52,7 @@ fn changes_merge_to_the_same_entry_in_any_order() {
             [entry.people, entry.erased] = [person, erased].map(|it| vec![Person::named(&it.to_string())]);
             if random.random_ratio(1, 100) { entry.deleted(version + 1) } else { entry }
         };
+
         let mut changes: Vec<Entry> = (0..30).map(&mut change).collect();
         let mut merged = || {
             changes.shuffle(&mut random);

@@ -46,6 +46,7 @@ impl Objects {
                     return Ok(Some(bytes));
                 }
             }
+
             tried.push(entry);
         }
     }

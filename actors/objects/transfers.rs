@@ -42,6 +42,7 @@ impl Objects {
             if !accepts_holders && nodes.work(&entry, false) != Some(Work::Copy) {
                 return None;
             }
+
             for node in nodes.targets(&entry) {
                 let key = (node.clone(), entry.kind());
                 if !accepts_holders && entry.is_held_by(node.node_id.as_str())
@@ -53,8 +54,10 @@ impl Objects {
                     failures.lock().remove(&key);
                     return Some((entry, node));
                 }
+
                 *failures.lock().entry(key).or_default() += 1;
             }
+
             tokio::task::consume_budget().await;
             None
         };
@@ -70,11 +73,13 @@ impl Objects {
                 holders.push(node);
             }
         }
+
         if holders.len() == COPIES && !holders.contains(&self.me) {
             let _lock = self.lock(id).await;
             self.remove_own(&entry).await?;
             self.apply(entry.claimed(self.name(), CopyState::Missing, now_ms()));
         }
+
         Ok(())
     }
 
@@ -83,6 +88,7 @@ impl Objects {
         if self.nodes().older().any(|older| older == node) {
             return self.copy_to_older(entry, node).await;
         }
+
         let call = NodeCall::Storage { call: StorageCall::Keep { entry: to_json(entry) } };
         let mut is_first = true;
         loop {
@@ -96,6 +102,7 @@ impl Objects {
                 None if is_first && clock::now() > started + BUSY_AFTER => {}
                 _ => return false,
             }
+
             is_first = false;
         }
     }
@@ -110,6 +117,7 @@ impl Objects {
             let call = NodeCall::Storage { call: StorageCall::Copy { key: entry.key.clone() } };
             call_node(&*self.cluster, node, &call, CALL_TIMEOUT_MAX).await == Some(StorageAnswer::Done)
         };
+
         if is_accepted {
             self.registry.publish(entry.clone().claimed(node.node_id.as_str(), CopyState::Accepted, now_ms())).await;
         }
@@ -120,11 +128,13 @@ impl Objects {
     pub(crate) async fn keep(&self, from: &MemberId, entry: Entry) -> Result<StorageAnswer, Unavailable> {
         let id = entry.id.clone();
         let Ok(lock) = timeout(BUSY_AFTER, self.lock(&id)).await else { return Ok(StorageAnswer::Busy) };
+
         // An entry without content stands for an older node's file, which is not in the catalog yet.
         let current = || self.entry(&id).unwrap_or_else(|| entry.clone());
         if entry.content.is_some() {
             self.apply(entry.clone());
         }
+
         self.check(current(), Depth::Checksum(Duration::ZERO)).await?;
         let entry = current();
         if !entry.is_deleted() && !entry.is_held_by(self.name()) {
@@ -135,6 +145,7 @@ impl Objects {
             }
             metrics::counter!("starling_storage_copied_bytes_total").increment(current().bytes());
         }
+
         drop(lock);
         let ids = [&id];
         tokio::join!(self.store_catalog(), self.announce(&ids)).0?;

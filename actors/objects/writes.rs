@@ -75,6 +75,7 @@ impl Objects {
         if entry.bytes() > 0 && store.free_bytes() < entry.bytes().saturating_add(RESERVED_BYTES) {
             return Err(failure("write", &entry.key, &io::Error::from(io::ErrorKind::StorageFull)).into());
         }
+
         let mut upload = store.upload(&entry.key).map_err(failed)?;
         let mut hasher = crc32fast::Hasher::new();
         let mut bytes = 0;
@@ -83,6 +84,7 @@ impl Objects {
             bytes += part.len() as u64;
             upload.write(part).await.map_err(failed)?;
         }
+
         let checksum = hasher.finalize();
         let wanted = entry.content.unwrap_or(Content { version: entry.about.version, bytes, ..Content::default() });
         if wanted.bytes != bytes || wanted.checksum.is_some_and(|wanted| wanted != checksum) {
@@ -92,14 +94,17 @@ impl Objects {
             )
             .into());
         }
+
         upload.finish().await.map_err(failed)?;
         self.verified.lock().remove(&entry.id);
+
         // These let an older version, or a node that has lost the catalog, use the copy.
         if entry.kind() == Kind::Recording {
             self.write_status(store, &entry).await.map_err(failed)?;
         } else if let Err(error) = store.backdate(&entry.key, entry.about.kept_since_ms.unsigned_abs()).await {
             log_failure("write", &entry.key, &error);
         }
+
         let mut entry = Entry { content: Some(Content { checksum: Some(checksum), ..wanted }), ..entry };
         entry.claims = self.entry(&entry.id).map_or(entry.claims, |known| known.claims);
         let entry = match self.storage.shared() {
@@ -108,6 +113,7 @@ impl Objects {
         };
         self.apply(entry.clone());
         self.catalog().set_unchecked(&entry.id);
+
         Ok(entry)
     }
 }

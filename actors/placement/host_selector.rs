@@ -97,21 +97,25 @@ impl HostSelector {
             able += 1;
             candidates.extend(self.candidate(member, cost, hints, now));
         }
+
         if able == 0 && too_old > 0 {
             return Err(format!("{too_old} nodes accept rooms, but their version does not support subrooms"));
         }
         if candidates.is_empty() {
             return Err(refusal_reason(cluster, able, cost));
         }
+
         if candidates.iter().any(|candidate| candidate.same_region) {
             candidates.retain(|candidate| candidate.same_region);
         }
+
         let best = if is_subroom(room) {
             let is_new = hints.max_participants == 0 && self.peaks.get(room).is_none();
             self.least_loaded(candidates, cost, if is_new { Cost::of_subroom_growth() } else { Cost::default() }, now)
         } else {
             self.better_of_two(candidates)
         };
+
         let chosen = best.map(|candidate| candidate.member.id.clone()).ok_or_else(|| "no candidate".to_owned())?;
         self.ledger.charge(&chosen, cost, now);
         Ok(chosen)
@@ -140,6 +144,7 @@ impl HostSelector {
                 present + cost.plus(growth).utilisation(&metadata.capacity)
             })
         };
+
         // Otherwise the directory nodes of different rooms would all select the same one of several equal members.
         candidates.shuffle(&mut self.random);
         let best = candidates.into_iter().min_by(|one, other| share(one).total_cmp(&share(other)))?;
@@ -178,6 +183,7 @@ impl HostSelector {
         if metadata.load.shedding > 0 || !self.ledger.fits(metadata, cost, now) {
             return None;
         }
+
         Some(Candidate {
             member,
             same_region: !hints.region.is_empty() && hints.region == metadata.region,
@@ -192,6 +198,7 @@ impl HostSelector {
         if candidates.is_empty() {
             return None;
         }
+
         let mut point = self.random.random::<f64>() * total;
         let drawn = candidates.iter().position(|candidate| {
             point -= candidate.weight;
@@ -208,6 +215,7 @@ fn refusal_reason(cluster: &Membership, able: usize, cost: Cost) -> String {
         let cpu = cost.cpu_millicores.ceil();
         return format!("none of {able} nodes has {egress} Mbit/s and {cpu} millicores of its capacity left for it");
     }
+
     let mut draining = 0;
     let mut suspect = 0;
     let mut unfit = 0;
@@ -221,6 +229,7 @@ fn refusal_reason(cluster: &Membership, able: usize, cost: Cost) -> String {
             MemberState::Serving => unfit += 1,
         }
     }
+
     format!(
         "{draining} nodes drain or are out of service, {suspect} are suspect, {dead} are dead, {unfit} are cordoned, without link, without the role, too busy, or just failed"
     )

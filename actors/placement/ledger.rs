@@ -57,6 +57,7 @@ impl Ledger {
         let charge = self.charges.entry(host.clone()).or_insert(empty);
         charge.cost = remaining.plus(cost);
         charge.at = now;
+
         if now >= charge.rooms_since + ROOM_GOSSIP {
             charge.rooms = 0;
             charge.rooms_since = now;

@@ -119,6 +119,7 @@ impl PlacementCore {
             operator_moves: OperatorMoves::default(),
             orphan_reports: OrphanReports::default(),
         };
+
         Self {
             me,
             cluster: Membership::default(),
@@ -142,6 +143,7 @@ impl PlacementCore {
         };
         let Self { me, cluster, floors, needed, stall_guard, roles, to_self, .. } = self;
         let is_recovering = stall_guard.is_recovering(now);
+
         let mut context = Context { now, me, cluster, is_recovering, floors, needed, effects, to_self };
         if was_stalled {
             roles.host.register_now(&mut context);
@@ -149,15 +151,18 @@ impl PlacementCore {
         if let Some(change) = change {
             roles.cluster_changed(&mut context, change);
         }
+
         roles.handle(&mut context, input);
         while let Some(message) = context.to_self.pop_front() {
             let from = context.me.clone();
             roles.receive(&mut context, from, message);
         }
+
         let is_drained = context.cluster.is_draining() && roles.host.is_empty();
         if is_drained && !self.reported_drained {
             context.effects.push(Effect::Drained);
         }
+
         self.reported_drained = is_drained;
         let is_busy = self.roles.is_busy() || self.stall_guard.is_recovering(now);
         let pending = if is_tick { None } else { self.tick_at };
@@ -269,6 +274,7 @@ impl Roles {
                 return context.refuse(&from, MessageRefusal::NoSubrooms);
             }
         }
+
         let Self { locator, directory, host, operator_moves, orphan_reports } = self;
         match message {
             Message::Locate(locate) => directory.locate(context, locate),

@@ -45,6 +45,7 @@ impl Locator {
             context.effects.push(Effect::Located { request, result: Err(LocateError::Unavailable { why }) });
             return;
         }
+
         let pending =
             Pending { query, directory_node: None, retry_at: context.now, ends_at: context.now + LOCATE_TIMEOUT };
         let pending = self.pending.entry(request).insert_entry(pending).into_mut();
@@ -67,11 +68,13 @@ impl Locator {
             context.refuse(from, MessageRefusal::Unsolicited);
             return;
         };
+
         let result = match result {
             // The directory node has not yet detected the end of that host.
             Ok(located) if context.cluster.has_ended(&located.host) => Err(DirectoryRefusal::Retry),
             other => other,
         };
+
         let result = match result {
             Err(DirectoryRefusal::Retry) => {
                 pending.retry_at = context.now + LOCATE_RETRY_REFUSED;
@@ -80,6 +83,7 @@ impl Locator {
             Err(DirectoryRefusal::Final(error)) => Err(error),
             Ok(located) => Ok(located),
         };
+
         self.pending.remove(&request);
         context.effects.push(Effect::Located { request, result });
     }
@@ -110,6 +114,7 @@ impl Locator {
             };
             context.effects.push(Effect::Located { request, result: Err(LocateError::Unavailable { why }) });
         }
+
         for (request, pending) in self.pending.iter_mut().filter(|(_, pending)| pending.retry_at <= now) {
             send_locate(context, *request, pending);
         }
@@ -122,6 +127,7 @@ fn send_locate(context: &mut Context<'_>, request: u64, pending: &mut Pending) {
         pending.retry_at = context.now + LOCATE_RETRY_REFUSED;
         return;
     };
+
     pending.retry_at = context.now + LOCATE_RETRY;
     pending.directory_node = Some(directory_node.clone());
     let LocateQuery { room, create, hints, failed_host } = &pending.query;

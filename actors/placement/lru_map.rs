@@ -31,11 +31,13 @@ impl<V: Ord + Clone> LruMap<V> {
             if value > current {
                 current.clone_from(value);
             }
+
             // A room moves to the end of the order only if it is in the older half: an exact order is not worth the
             // cost.
             if self.touched - *touched < self.limit as u64 / 2 {
                 return;
             }
+
             let stale = std::mem::replace(touched, self.touched);
             if let Some(name) = self.order.remove(&stale) {
                 self.order.insert(self.touched, name);
@@ -44,6 +46,7 @@ impl<V: Ord + Clone> LruMap<V> {
             self.values.insert(room.to_owned(), (value.clone(), self.touched));
             self.order.insert(self.touched, room.to_owned());
         }
+
         self.touched += 1;
         while self.values.len() > self.limit {
             let Some((_, oldest)) = self.order.pop_first() else { break };

@@ -73,6 +73,7 @@ impl Membership {
             let members = Arc::make_mut(&mut view).members.values_mut();
             members.filter(|it| it.link == LinkState::Unresponsive).for_each(|it| it.state = MemberState::Dead);
         }
+
         let living: BTreeSet<MemberId> = view.living().map(|member| member.id.clone()).collect();
         let draining = view.living().filter(|member| is_draining(member)).map(|member| member.id.clone()).collect();
         let directory_nodes = DirectoryNodes::new(&view);
@@ -83,12 +84,14 @@ impl Membership {
         let may_have_rooms = |id: &MemberId| id.boot_id <= view.me.boot_id || self.has_ended(id);
         let may_bring_rooms = self.living.len() < 2 || living.difference(&self.living).any(may_have_rooms);
         let has_lost_member = self.living.difference(&living).any(|id| !self.draining.contains(id));
+
         self.able = view.living().filter(|member| member.takes_rooms()).map(ranked).collect();
         self.able_for_subrooms =
             view.living().filter(|member| member.takes_rooms() && member.runs_subrooms()).map(ranked).collect();
         self.view = Some(view);
         self.draining = draining;
         self.living = living;
+
         let directory_nodes_before = std::mem::replace(&mut self.directory_nodes, directory_nodes);
         changed.then_some(Change {
             directory_nodes_before,
@@ -228,6 +231,7 @@ impl Membership {
                 best[1] = ranked;
             }
         }
+
         best.map(|ranked| ranked.map(|(_, id)| id))
     }
 }

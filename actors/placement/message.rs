@@ -414,11 +414,13 @@ impl Message {
         if bytes.len() > MESSAGE_BYTES_MAX {
             return Err(MessageError::TooLarge { bytes: bytes.len(), limit: MESSAGE_BYTES_MAX });
         }
+
         let malformed = |why: rmp_serde::decode::Error| MessageError::Malformed(why.to_string());
         let Versioned(theirs, _) = rmp_serde::from_slice(bytes).map_err(malformed)?;
         if theirs != BODY_VERSION {
             return Err(MessageError::Version { theirs, ours: BODY_VERSION });
         }
+
         let BodyIn(_, message) = rmp_serde::from_slice(bytes).map_err(malformed)?;
         message.check()?;
         Ok(message)

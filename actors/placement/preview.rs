@@ -25,12 +25,14 @@ pub fn preview<'a>(
     let hints = RoomHints { region: view.region_of(node).to_owned(), ..RoomHints::default() };
     let mut planned = Vec::new();
     let is_restricted = cluster.has_other_subroom_node(node);
+
     for (room, participants, has_subrooms) in rooms {
         let excluded =
             |member: &MemberId| member == node || (has_subrooms && is_restricted && !cluster.runs_subrooms(member));
         selector.record_participants(room, participants);
         planned.push(selector.choose(room, &hints, excluded, &cluster, now));
     }
+
     planned
 }
 

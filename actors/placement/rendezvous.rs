@@ -92,6 +92,7 @@ mod tests {
                 assert_eq!(owner(room, &[0, 1, 3, 4]), Some(before));
             }
         }
+
         assert!(shares.iter().all(|share| (1_800..2_200).contains(share)), "shares of 10,000: {shares:?}");
     }
 }

@@ -58,6 +58,7 @@ impl Transfer {
             }
             self.0 = Some((from.clone(), now + TRANSFER_IDLE));
         }
+
         Some(parts)
     }
 
@@ -98,6 +99,7 @@ mod tests {
         let now = starling_runtime::clock::now();
         let mut sent = 0;
         let mut transfers: Vec<Transfer> = tables.iter().map(|_| Transfer::default()).collect();
+
         let mut unsynced: Vec<_> = (0..nodes).flat_map(|from| (0..nodes).map(move |to| (from, to))).collect();
         while !unsynced.is_empty() {
             let digests = Vec::from_iter(tables.iter().map(|table| table.digest.clone()));
@@ -107,12 +109,14 @@ mod tests {
                 batches.extend(parts.as_ref().map(|parts| (from, to, entries_of(&*tables[from], parts))));
                 parts.is_none()
             });
+
             for (from, to, entries) in batches {
                 sent += entries.len();
                 tables[to].merge(entries, 0);
                 transfers[to].received(&member(from), true, now);
             }
         }
+
         assert!(tables.iter().all(|table| **table == *tables[0] && table.entries().count() == ENTRIES));
         sent
     }

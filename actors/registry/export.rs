@@ -43,6 +43,7 @@ impl<T: Table> ExportedTable for Registry<T> {
                     T::NAME
                 )));
             }
+
             self.publish_all(&parse::<Vec<T::Entry>>(T::KEY, json)?).await;
             self.store()
                 .await

@@ -50,10 +50,12 @@ impl<T: Table> ObjectLog<T> {
         for listing in 0..LISTINGS_MAX {
             let mut objects = Self::list(store).await?;
             objects.retain(|object| seen.insert(object.key.clone()));
+
             // An object that was gone is in a snapshot, which was written before it went.
             if listing > 0 && !objects.iter().any(|object| object.key.contains(SNAPSHOT)) {
                 return Ok(log);
             }
+
             let read = |object: ObjectInfo| async move { (store.read_all(&object.key).await, object) };
             let mut reads = stream::iter(objects).map(read).buffer_unordered(PARALLEL_READS);
             while let Some((found, object)) = reads.next().await {
@@ -62,6 +64,7 @@ impl<T: Table> ObjectLog<T> {
                 }
             }
         }
+
         Err(Unavailable::new(format!("the {} in the bucket keep changing", T::NAME)))
     }
 

@@ -103,6 +103,7 @@ impl<T: Table> Registry<T> {
             let is_saved = self.save().await.is_ok();
             persistence.is_saved.store(is_saved, Ordering::Relaxed);
             persistence.is_loaded.send_modify(|is_loaded| *is_loaded = is_loaded.or(Some(false)));
+
             if request > shared_request && self.share().await.is_ok() {
                 shared_request = request;
                 writes += 1;
@@ -110,11 +111,13 @@ impl<T: Table> Registry<T> {
                     persistence.may_need_compaction.notify_one();
                 }
             }
+
             let is_shared = shared_request == request;
             persistence
                 .attempted
                 .send_replace((request, if persistence.shared.is_some() { is_shared } else { is_saved }));
             let pause = if is_saved && is_shared { REPAIR_INTERVAL } else { RETRY_PAUSE };
+
             // The pause ends this wait too.
             let _ = timeout(pause, persistence.has_work.notified()).await;
         }
@@ -125,6 +128,7 @@ impl<T: Table> Registry<T> {
             self.table().unsaved.clear();
             return Ok(());
         };
+
         if *self.persistence.is_loaded.borrow() != Some(true) {
             let rows = database.read(T::KEY).await?;
             let entries = blocking(move || rows.iter().map(|row| parse(T::KEY, row)).collect::<Result<_, _>>());
@@ -132,6 +136,7 @@ impl<T: Table> Registry<T> {
             self.table().compare_saved(&saved);
             self.persistence.is_loaded.send_replace(Some(true));
         }
+
         let ids = take(&mut self.table().unsaved);
         let written = self.write_rows(database, &ids).await;
         written.inspect_err(|_| self.table().unsaved.extend(ids))
@@ -191,11 +196,13 @@ impl<T: Table> Registry<T> {
         let Persistence { database, shared, is_loaded, .. } = &self.persistence;
         self.loaded().await;
         self.table().prune(self.expiry_time_ms());
+
         let lost = match database {
             Some(database) if database.has_lost(T::KEY).await.unwrap_or(true) => Some(database),
             _ => None,
         };
         self.persistence.is_intact.store(lost.is_none(), Ordering::Relaxed);
+
         let (files, are_files_whole) = self.read_legacy_files().await.ok()?;
         let is_whole = match shared {
             Some(store) => self.read_shared(store, compacts, are_files_whole).await.ok()?,
@@ -204,19 +211,23 @@ impl<T: Table> Registry<T> {
         if !self.record_read(is_whole && are_files_whole) {
             return Some(false);
         }
+
         if lost.is_some() {
             self.table().compare_saved(&BTreeSet::new());
         }
+
         self.flush().await.then_some(())?;
         for file in files {
             file.set_imported(now_ms()).await.map_err(|error| failure("write", T::LEGACY_FILE, &error)).ok()?;
         }
+
         if let Some(database) = lost
             && self.table().unsaved.is_empty()
             && database.set_restored(T::KEY).await.is_ok()
         {
             tracing::info!("the {} in the database are restored", T::NAME);
         }
+
         Some(true)
     }
 
@@ -227,6 +238,7 @@ impl<T: Table> Registry<T> {
         if T::LEGACY_FILE.is_empty() {
             return Ok((files, true));
         }
+
         for store in &self.persistence.legacy {
             let found = LegacyFile::find(store, T::LEGACY_FILE, now_ms()).await;
             let Some(file) = found.map_err(|error| failure("read", T::LEGACY_FILE, &error))? else { continue };
@@ -237,6 +249,7 @@ impl<T: Table> Registry<T> {
             }
             files.push(file);
         }
+
         Ok((files, are_whole))
     }
 
@@ -246,6 +259,7 @@ impl<T: Table> Registry<T> {
         let (entries, log) = blocking(move || (log.table.entries().cloned().collect(), log)).await?;
         let shared = self.merge_stored(entries).await;
         self.table().compare_shared(&shared);
+
         let is_whole = !log.is_damaged;
         // Requests need not wait for the compaction, which may also fail.
         self.record_read(is_whole && are_files_whole);
@@ -253,6 +267,7 @@ impl<T: Table> Registry<T> {
             // The failure is logged, and the next round tries again.
             let _ = log.compact(store, self.expiry_time_ms()).await;
         }
+
         Ok(is_whole)
     }
 
@@ -266,6 +281,7 @@ impl<T: Table> Registry<T> {
             is_changed |= self.merge_found(chunk);
             tokio::task::yield_now().await;
         }
+
         if is_changed {
             self.sync_again();
         }

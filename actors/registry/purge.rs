@@ -29,11 +29,13 @@ impl<T: Table> PurgedTable for Registry<T> {
             if let Some(store) = &self.persistence.shared {
                 self.purge_bucket(store).await?;
             }
+
             if !T::LEGACY_FILE.is_empty() {
                 for store in &self.persistence.legacy {
                     self.purge_legacy_file(store).await?;
                 }
             }
+
             self.store_everywhere().await
         })
     }
@@ -58,6 +60,7 @@ impl<T: Table> Registry<T> {
         if log.has_earlier_values() {
             log.compact(store, self.expiry_time_ms()).await?;
         }
+
         if is_damaged {
             return Err(Unavailable::new(format!("the bucket has a damaged object in tables/{}", T::KEY)));
         }

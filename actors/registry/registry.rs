@@ -154,6 +154,7 @@ impl<T: Table> Registry<T> {
                 sleep(Duration::from_millis(20)).await;
             }
         };
+
         let error = |_| {
             let hint = " (if its data_dir has tables.redb.damaged, delete that and restore a backup)";
             Unavailable::new(format!(
@@ -216,6 +217,7 @@ impl<T: Table> Registry<T> {
             delivery.is_acknowledged = self.send_all(&to, entries).await;
         };
         let others = other_nodes(&*self.cluster);
+
         // A node that is missing only for a moment may be back before the next sync looks at the view.
         self.exchange.lock().synced.retain(|member| others.contains(member));
         join_all(others.into_iter().map(send)).await;
@@ -229,6 +231,7 @@ impl<T: Table> Registry<T> {
             self.persistence.request();
             return answer(reply, encoding::encode(&true).map_err(|error| Unreadable { why: error.to_string() }));
         }
+
         let body = encoding::decode(&body).ok().and_then(|call| match call {
             Call::Merge { entries, is_last } => {
                 self.receive(from, serde_json::from_str(&entries).ok()?, is_last);
@@ -253,6 +256,7 @@ impl<T: Table> Registry<T> {
         if is_changed {
             exchange.writers.insert(from.clone());
         }
+
         if is_last {
             exchange.was_sent = true;
             exchange.received.insert(from);
@@ -285,15 +289,18 @@ impl<T: Table> Registry<T> {
                 exchange.writers.clear();
                 exchange.synced.clear();
             }
+
             exchange.synced.retain(|member| others.contains(member));
             exchange.received.retain(|member| others.contains(member));
             others.retain(|member| !exchange.synced.contains(member));
             if others.is_empty() || !(exchange.was_read || exchange.was_sent) || self.persistence.lacks_source() {
                 return;
             }
+
             // Before the table is compared, so that a change which fails meanwhile causes another round.
             exchange.synced.extend(others.iter().cloned());
         }
+
         let compare = Call::Compare { digest: self.digest() };
         let send = async |to: MemberId| {
             let mut delivery = Delivery { exchange: &self.exchange, to: &to, is_acknowledged: false };
@@ -329,6 +336,7 @@ impl<T: Table> Registry<T> {
                 return false;
             }
         }
+
         true
     }
 

@@ -45,6 +45,7 @@ impl<T: Table> Replica<T> {
             let id = T::id(&entry).into_owned();
             let before = self.toggle(&id);
             self.table.merge(entry);
+
             if self.toggle(&id) != before {
                 self.len += usize::from(before.is_none());
                 // Checked after the merge: an expired deletion still ends an entry that is older.
@@ -58,6 +59,7 @@ impl<T: Table> Replica<T> {
                 }
             }
         }
+
         if self.len >= self.prune_at {
             self.prune(now_ms);
         }

@@ -118,6 +118,7 @@ async fn a_bucket_keeps_what_is_acknowledged_while_nodes_compact_and_crash() {
             let id = random.random_range(0..200).to_string();
             node.write(&id, version).await;
             acknowledged.insert(id, version);
+
             if random.random_ratio(1, 40) {
                 *node = Node::start(None, Some(&bucket));
                 for (id, version) in &acknowledged {
@@ -125,6 +126,7 @@ async fn a_bucket_keeps_what_is_acknowledged_while_nodes_compact_and_crash() {
                 }
             }
         }
+
         assert!(ObjectLog::<Versions>::list(&bucket).await.unwrap().len() < 200, "seed {seed}");
     }
 }
@@ -138,6 +140,7 @@ async fn an_old_entry_from_another_node_replaces_no_row_and_rows_move_into_a_new
     Node::start(Some(&database), None).write("a", 2).await;
     Node::start(Some(&database), None).write("a", 1).await;
     Node::start(Some(&database), Some(&bucket)).write("b", 3).await;
+
     for node in [Node::start(None, Some(&bucket)), Node::start(Some(&database), None)] {
         assert_eq!([node.version("a").await, node.version("b").await], [Some(2), Some(3)]);
     }
@@ -163,12 +166,14 @@ async fn an_import_can_be_interrupted_at_any_point_and_its_file_goes_after_a_mon
         for _ in 0..steps {
             yield_now().await;
         }
+
         drop(interrupted);
         let _node = Node::start(None, Some(&bucket));
         while LegacyFile::find(&bucket, Versions::LEGACY_FILE, now_ms()).await.unwrap().is_some() {
             yield_now().await;
         }
         assert_eq!(bucket.list("old").await.unwrap().len(), 2);
+
         LegacyFile::find(&bucket, Versions::LEGACY_FILE, now_ms() + 2 * KEPT_MS).await.unwrap();
         assert_eq!(bucket.list("old").await.unwrap(), []);
         assert_eq!(Node::start(None, Some(&bucket)).version("a").await, Some(1));
@@ -181,6 +186,7 @@ async fn a_purge_leaves_no_earlier_value_in_the_bucket_or_an_imported_file() {
     bucket.replace(Versions::LEGACY_FILE, r#"[["a",1815],["b",1]]"#.into()).await.unwrap();
     let node = Node::start(None, Some(&bucket));
     assert_eq!(node.version("a").await, Some(1815));
+
     node.write("a", 1852).await;
     node.write("a", 2000).await;
     node.registry.purge(&[]).await.unwrap();

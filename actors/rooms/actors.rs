@@ -101,6 +101,7 @@ impl RoomActors {
         let numbers = Numbers::with_track_base(Ids::random().seed());
         let webhooks = Arc::new(Webhooks::new(Arc::clone(&cluster), numbers.clone(), &objects.storage));
         let trunks = Trunks::new(Arc::clone(&cluster), media.clone());
+
         let context = Arc::new(NodeContext {
             config: Arc::new(config),
             media,
@@ -130,6 +131,7 @@ impl RoomActors {
             webhooks,
             trunks,
         });
+
         let arguments = PlacementArguments { peers: cluster, settings, journal: Arc::clone(&context.journal) };
         let (placement, _) = Actor::spawn(None, PlacementActor, arguments).await?;
         let arguments = ReplicaStoreArguments { context: Arc::clone(&context), placement: placement.clone() };
@@ -140,6 +142,7 @@ impl RoomActors {
             placement: placement.clone(),
             replica_store: replica_store.clone(),
         };
+
         let (supervisor, _) = Actor::spawn(None, SupervisorActor, arguments).await?;
         // The actor has just started, so that its mailbox is open.
         let _ = placement
@@ -160,6 +163,7 @@ impl RoomActors {
             ask(&self.replica_store, |reply| ReplicaStoreMessage::Held { name: name.clone(), reply }).await?;
         let mut left = ask(&self.placement, |reply| PlacementMessage::Unconfirmed { reply }).await?;
         left.retain(|room| name.as_ref().is_none_or(|name| name == room));
+
         let left = left.into_iter().map(|name| HeldRoom { name, replica_of: None, is_starting: true });
         let rooms = ask(&self.supervisor, |reply| SupervisorMessage::Held { name, reply }).await?;
         let by_name: BTreeMap<_, _> =
@@ -190,6 +194,7 @@ impl RoomActors {
                 InspectedActor::new(&self.replica_store, |reply| ReplicaStoreMessage::Describe { reply }),
             ),
         ];
+
         let context = &self.context;
         all.extend(context.rooms.iter().map(|room| InspectedRoomActor {
             kind: "room",
@@ -197,12 +202,14 @@ impl RoomActors {
             room: None,
             actor: InspectedActor::new(&room.actor, |reply| RoomMessage::Describe { reply }),
         }));
+
         all.extend(context.participants.iter().map(|participant| InspectedRoomActor {
             kind: "participant",
             name: participant.identity.clone(),
             room: context.rooms.get(&participant.room).map(|room| room.name.clone()),
             actor: InspectedActor::new(&participant.actor, |reply| ParticipantMessage::Describe { reply }),
         }));
+
         all
     }
 }

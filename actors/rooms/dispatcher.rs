@@ -93,10 +93,12 @@ impl Dispatcher {
                 return;
             }
         };
+
         let Some(admission) = Admission::take(&self.placement, PLACEMENT_WAITING_MAX) else {
             count_dropped("overload");
             return;
         };
+
         // The placement actor runs as long as the rooms.
         let _ = self.actors.placement.cast(PlacementMessage::Received { from, message, admission });
     }
@@ -107,6 +109,7 @@ impl Dispatcher {
             answer(reply, Err(Unreadable { why: "too many replication messages wait".into() }));
             return;
         };
+
         // The replica store runs as long as the rooms.
         let _ = self.actors.replica_store().cast(match reply {
             None => ReplicaStoreMessage::Received { from, body, admission },

@@ -41,6 +41,7 @@ impl JoinNotes {
         let client = Vec::from_iter(named).join(", ").chars().take(CLIENT_CHARS_MAX).collect();
         let identity = join.claims.identity().to_owned();
         let is_resume = join.parameters.reconnect;
+
         let mut notes = self.0.lock();
         if notes.len() < NOTES_MAX {
             notes.push(JoinNote { room, identity, client, is_resume, at_ms: clock::calendar().unix_ms });

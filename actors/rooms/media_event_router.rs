@@ -43,6 +43,7 @@ fn route(context: &NodeContext, event: MediaEvent) {
                 metrics::counter!("starling_actors_data_dropped_total", "reason" => "overload").increment(1);
                 return;
             };
+
             let (channel, payload) = as_data_packet(channel, payload);
             let _ = room
                 .actor

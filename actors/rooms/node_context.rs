@@ -238,6 +238,7 @@ impl NodeContext {
                 answers.push(answer);
             }
         }
+
         answers
     }
 
@@ -257,6 +258,7 @@ impl NodeContext {
             // `send` counts a command that a full worker refuses. The peer then ends by its consent timer.
             let _ = self.send(entry.worker, MediaCommand::ClosePeer { peer });
         }
+
         if let Some(room) = self.rooms.get(&participant.room) {
             // Sending fails only until the overload monitor has subscribed, and until then the host admits every join.
             let _ = self.departures.send((public_name(&room.name).to_owned(), participant.identity.clone()));

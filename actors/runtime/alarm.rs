@@ -14,6 +14,7 @@ impl Alarm {
         if self.0.as_ref().map(|(at, _)| *at) == next {
             return;
         }
+
         self.clear();
         self.0 = next.map(|at| {
             let actor = actor.clone();

@@ -135,6 +135,7 @@ impl Journal {
         let mut kept = self.kept.lock();
         kept.last += 1;
         kept.refused_rooms = kept.refused_rooms.wrapping_add(u32::from(kind == EventKind::Refused));
+
         let facts = EventFacts { why: facts.why.map(bounded), action: facts.action.map(bounded), ..facts };
         let entry = JournalEntry { node: self.node.clone(), number: kept.last, at_ms, kind, facts };
         if kept.entries.len() >= JOURNAL_ENTRIES_MAX {
@@ -201,6 +202,7 @@ mod tests {
             after = last.number;
             seen.extend(page.into_iter().map(|entry| entry.number));
         }
+
         assert_eq!(seen.first(), Some(&6));
         assert_eq!(seen.len(), JOURNAL_ENTRIES_MAX);
         assert_eq!(seen.last(), Some(&(JOURNAL_ENTRIES_MAX as u64 + 5)));

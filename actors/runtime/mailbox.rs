@@ -121,9 +121,11 @@ mod tests {
                 tokio::task::yield_now().await;
             }
         };
+
         for _ in 0..5 {
             actor.cast(Say).expect("sent");
         }
+
         until(4).await;
         turns.add_permits(1);
         until(3).await;

@@ -55,6 +55,7 @@ pub async fn call_all<'a, A, F: Future<Output = Option<A>>>(
             None => answers.silent.push(node),
         }
     }
+
     answers
 }
 
@@ -93,6 +94,7 @@ pub async fn call_living_node<A: DeserializeOwned>(
             tokio::time::sleep(RETRY_PAUSE).await;
         }
     };
+
     let mut view = cluster.view();
     let died = async { view.wait_for(|view| view.alive(node).is_none()).await.is_ok() };
     tokio::select! {

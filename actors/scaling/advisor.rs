@@ -46,6 +46,7 @@ impl Advisor {
         let unstarted = sum(|it| it.unstarted);
         let waiting = sum(|it| it.waiting);
         let streams = sum(|it| it.waiting_stream_millicores);
+
         self.pools.retain(|name, _| policy.pools.contains_key(name));
         for (name, rules) in &policy.pools {
             let observation = Observation {
@@ -60,6 +61,7 @@ impl Advisor {
             };
             self.pools.entry(name.clone()).or_default().update(&observation, now);
         }
+
         self.last = Some((policy, view, unix_ms));
     }
 
@@ -68,6 +70,7 @@ impl Advisor {
         let refusing = loads(view).filter(|(_, load)| load.refused_rooms > 0);
         let counts: BTreeMap<MemberId, u32> =
             refusing.map(|(member, load)| (member.id.clone(), load.refused_rooms)).collect();
+
         // The count of a member that was not in the last view may be days old.
         let was_known = |id: &MemberId| {
             self.last.as_ref().and_then(|(_, last, _)| last.alive(id)).is_some_and(|member| member.metadata.is_some())
@@ -101,6 +104,7 @@ impl Advisor {
             let pool = Pool::of(view, rules);
             rules.keep.iter().filter(move |id| pool.nodes.iter().all(|node| node.member.id.node_id != **id))
         });
+
         Some(Advice {
             missing_kept_nodes: missing_kept_nodes.cloned().collect(),
             node_id: view.me.node_id.clone(),

@@ -86,11 +86,13 @@ impl Demand {
         let (cpu, egress) = expected.shares(size.resources.times(policy.target_load));
         let target_percent = whole(policy.target_load * 100.0);
         let spare = policy.spare;
+
         let (resource, is_trend) = if cpu >= egress {
             (Resource::Cpu { millicores: whole(expected.cpu_millicores) }, self.growth.cpu_millicores > 0.0)
         } else {
             (Resource::Egress { kbps: whole(expected.egress_kbps) }, self.growth.egress_kbps > 0.0)
         };
+
         let nodes = at_least(cpu.max(egress));
         let load = Need {
             nodes: nodes.saturating_add(spare),
@@ -99,6 +101,7 @@ impl Demand {
         let recordings = self.recordings;
         let free = policy.free_recording_slots;
         let nodes = at_least(share(f64::from(recordings) + f64::from(free), size.capture_slots));
+
         // Compositions can wait for a lost node's replacement, so they get no spare one.
         let composers = at_least(share(self.compositions.into(), size.composition_slots));
         load.or_more(nodes.saturating_add(spare), Cause::Recordings { recordings, free, nodes, spare })

@@ -26,10 +26,12 @@ impl Faults {
         let are_many_lost = lost >= 2 && lost * 3 >= before;
         let since = self.partitioned_since.or(fault.is_some().then_some(now));
         self.partitioned_since = since.filter(|since| are_many_lost && now < *since + PARTITION_MAX);
+
         let partition = self.partitioned_since.map(|_| format!("{lost} of {before} nodes are out of reach"));
         if let Some(why) = partition.or(fault) {
             return Some(Hold { kind: HoldKind::Fault, why });
         }
+
         self.healthy_members = living;
         let draining = view.members.values().find(|member| member.state == MemberState::Draining)?;
         Some(Hold { kind: HoldKind::Drain, why: format!("{} is draining", draining.id.node_id) })

@@ -110,6 +110,7 @@ impl<'a> Pool<'a> {
         let people = fitting.map(|(used, person)| (1.0 - used) / person).reduce(f64::min);
         let capturing: f64 = self.loads().map(|load| f64::from(load.recordings.capturing)).sum();
         let has = |role: Role| self.policy.roles.contains(&role);
+
         Headroom {
             cpu_used_percent: whole(cpu * 100.0),
             egress_used_percent: whole(egress * 100.0),

@@ -62,10 +62,12 @@ impl PoolAdvisor {
         let pool = &seen.pool;
         let policy = seen.pool.policy;
         self.running = pool.running_count();
+
         let has_new_node = self.update_members(seen);
         self.update_demand(seen, now);
         let need = self.demand.need(&pool.node_size().unwrap_or_default(), policy);
         self.needed = need.nodes;
+
         // Nodes that have just started know no peaks, so all give a new size the whole quiet time.
         let need = need.or_more(if has_new_node { self.running } else { 0 }, Cause::NewNode);
         let need = self.with_unserved_work(need, seen);
@@ -73,12 +75,14 @@ impl PoolAdvisor {
         let peak = Need { nodes, cause };
         let minimum = minimum(seen);
         self.minimum = minimum.nodes;
+
         // An HPA ignores a change of less than a tenth.
         let step = self.running / 10 + 1;
         let wanted = minimum
             .or_more(peak.nodes, peak.cause)
             .or_more(self.running.saturating_sub(step), Cause::Steps)
             .or_more(self.held_size(seen.hold), Cause::Held);
+
         self.reason = if wanted.nodes > policy.max && wanted.cause != Cause::Steps && wanted.cause != Cause::Held {
             format!("the maximum, instead of {} ({})", counted(wanted.nodes, "node"), wanted.cause)
         } else if wanted.nodes > policy.max {
@@ -89,12 +93,14 @@ impl PoolAdvisor {
         } else {
             wanted.cause.to_string()
         };
+
         if seen.were_rooms_refused && pool.running().any(|node| node.metadata.load.rooms == 0) {
             self.refused_in_vain_at = Some(now);
         }
         if self.refused_in_vain_at.is_some_and(|at| now < at + policy.quiet_time) {
             self.reason.push_str("; rooms were refused even by an empty node, so check its capacity");
         }
+
         self.wanted = wanted.nodes.min(policy.max);
         self.record(seen.unix_ms);
     }
@@ -107,6 +113,7 @@ impl PoolAdvisor {
         };
         let joined = || seen.pool.nodes.iter().filter(|node| node.member.is_alive() && !is_starting(node));
         let new: Vec<&Node<'_>> = joined().filter(|node| !is_known(node)).collect();
+
         // Load that comes into view with its node, as after this node's start or a partition, is no growth.
         if seen.hold == Some(HoldKind::Fault) || new.iter().any(|node| node.metadata.load.participants > 0) {
             self.trend.clear();
@@ -114,6 +121,7 @@ impl PoolAdvisor {
         if !new.is_empty() || self.members.len() != joined().count() {
             self.members = joined().map(|node| node.member.id.clone()).collect();
         }
+
         !new.is_empty()
     }
 
@@ -126,12 +134,14 @@ impl PoolAdvisor {
             .combine(second, f64::max)
             .combine(latest, f64::min)
             .combine(first.combine(second, f64::min), f64::max);
+
         self.earlier_loads = [second, latest];
         // The median lags, which after a jump of the samples would look like growth.
         self.trend.push_back((now, used.combine(latest, f64::max)));
         while self.trend.front().is_some_and(|(at, _)| *at + pool.policy.boot_time < now) {
             self.trend.pop_front();
         }
+
         let before = self.trend.front().map_or(used, |(_, before)| *before);
         let sum = |of: fn(&Load) -> u32, start: u32| pool.loads().map(of).fold(start, u32::saturating_add);
         let backlog = seen.waiting_compositions.map_or(0, |waiting| sum(|load| load.recordings.composing, waiting));
@@ -168,6 +178,7 @@ impl PoolAdvisor {
         if self.history.back().is_none_or(|last| (last.wanted, last.running) != (wanted, running)) {
             self.history.push_back(SizeChange { at_ms, wanted, running });
         }
+
         // The latest of the old entries still describes the start of the day.
         while self.history.len() > HISTORY_ENTRIES_MAX
             || self.history.get(1).is_some_and(|second| second.at_ms < at_ms - HISTORY_MS)
@@ -186,6 +197,7 @@ impl PoolAdvisor {
         } else {
             ""
         };
+
         PoolAdvice {
             name: name.to_owned(),
             roles: pool.policy.roles.clone(),

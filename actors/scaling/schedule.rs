@@ -60,6 +60,7 @@ impl FromStr for Days {
             let name = name.trim().to_ascii_lowercase();
             DAYS.iter().position(|day| name.len() >= 3 && day.starts_with(&name))
         };
+
         let mut days = [false; 7];
         for range in text.split(',') {
             let (first, last) = range.split_once('-').unwrap_or((range, range));
@@ -68,6 +69,7 @@ impl FromStr for Days {
                 days[(first + offset) % 7] = true;
             }
         }
+
         Ok(Self(days))
     }
 }

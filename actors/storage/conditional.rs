@@ -43,13 +43,16 @@ impl Store {
         for _ in 0..CONFLICTS_MAX {
             let stored = self.read_all(key).await?;
             let Some(merged) = merge(stored.as_ref().map(|(bytes, _)| bytes.as_ref())) else { return Ok(true) };
+
             // This process is the only writer of a folder.
             if self.folder.is_some() {
                 return self.replace_private(key, merged).await.map(|()| true);
             }
+
             let version = stored.map(|(_, version)| version);
             false_conflicts = if version.is_some() && version == previous { false_conflicts + 1 } else { 0 };
             previous.clone_from(&version);
+
             let is_written = match false_conflicts {
                 0..FALSE_CONFLICTS_MAX => self.put_if_unchanged(key, merged.clone(), version).await?,
                 _ => None,
@@ -60,6 +63,7 @@ impl Store {
                 None => self.replace(key, merged).await?,
             }
         }
+
         Ok(false)
     }
 
@@ -78,6 +82,7 @@ impl Store {
         if self.uses_plain_puts.load(Ordering::Relaxed) || version.as_ref().is_some_and(|it| it.e_tag.is_none()) {
             return Ok(None);
         }
+
         match self.put_if(key, bytes, version.map_or(PutMode::Create, PutMode::Update)).await {
             Err(error) if is_not_implemented(&error) => {
                 self.use_plain_puts();

@@ -215,6 +215,7 @@ impl DatabaseFile {
         if self.open.is_some() {
             return Ok(self.open.take());
         }
+
         self.rewritten = None;
         let folder = &*self.folder;
         if folder.has(FILE)? {
@@ -226,6 +227,7 @@ impl DatabaseFile {
                 opened => return opened.map(Some),
             }
         }
+
         if folder.has(MARKER_FILE)? {
             if folder.has(DAMAGED_FILE)? {
                 folder.remove(MARKER_FILE)?;
@@ -234,6 +236,7 @@ impl DatabaseFile {
                 report_loss(folder, "its file is missing");
             }
         }
+
         Ok(None)
     }
 
@@ -304,6 +307,7 @@ fn commit(database: &redb::Database, table: &str, rows: &[RowChange]) -> Result<
             None => table.remove(key.as_str())?,
         };
     }
+
     drop(table);
     Ok(transaction.commit()?)
 }
@@ -324,6 +328,7 @@ mod tests {
         database.write("names", vec![("a".into(), Some(b"secret".repeat(9_000)))]).await.unwrap();
         database.write("names", vec![("a".into(), None)]).await.unwrap();
         assert!(has_secret());
+
         // The copy that a crash has left.
         fs::write(folder.join(REWRITTEN_FILE), "secret").unwrap();
 
@@ -333,6 +338,7 @@ mod tests {
             }
         };
         tokio::join!(database.rewrite(), writes).0.unwrap();
+
         database.write("rows", vec![row(5, 2)]).await.unwrap();
         drop(database);
 
@@ -350,6 +356,7 @@ mod tests {
         for row in &rows {
             database.write("rows", vec![(row[0].to_string(), Some(row.clone()))]).await.unwrap();
         }
+
         // The file as a power loss leaves it.
         let whole = fs::read(folder.join(FILE)).unwrap();
         drop(database);
@@ -357,6 +364,7 @@ mod tests {
         let places = used.flat_map(|page| [page, page + 100]);
         let flipped = places.map(|at| [&whole[..at], &[!whole[at]], &whole[at + 1..]].concat());
         let cut = [0, 100, 4_096, whole.len() / 2, whole.len()].map(|length| whole[..length].to_vec());
+
         let mut losses = 0;
         for bytes in flipped.chain(cut) {
             let _ = fs::remove_file(folder.join(DAMAGED_FILE));
@@ -369,6 +377,7 @@ mod tests {
             restarted.set_restored("rows").await.unwrap();
             assert!(!restarted.has_lost("rows").await.unwrap());
         }
+
         assert!(losses >= 6, "{losses}");
         fs::remove_dir_all(folder).unwrap();
     }

@@ -82,6 +82,7 @@ impl Destination {
                     upload.finish().await?;
                 }
             }
+
             if !self.signs_locations {
                 return Ok(location(bucket, key));
             }
@@ -112,6 +113,7 @@ fn open(bucket: &Bucket, client: DestinationClient) -> object_store::Result<(Sto
     fn both(store: impl ObjectStore + Signer + Clone) -> (Store, Box<dyn Signer>) {
         (Store::of(store.clone()), Box::new(store))
     }
+
     let retry = RetryConfig { max_retries: RETRIES_MAX, ..RetryConfig::default() };
     Ok(match bucket.service() {
         Service::S3(s3) => {
@@ -141,10 +143,12 @@ fn open(bucket: &Bucket, client: DestinationClient) -> object_store::Result<(Sto
             let named = |builder: MicrosoftAzureBuilder| {
                 builder.with_account(&azure.account_name).with_container_name(&azure.container_name)
             };
+
             let mut builder = named(MicrosoftAzureBuilder::new());
             if let Some(endpoint) = azure_endpoint() {
                 builder = builder.with_endpoint(endpoint);
             }
+
             let builder = if bucket.has_credentials() {
                 builder.with_access_key(&azure.account_key)
             } else {
@@ -159,10 +163,12 @@ fn open(bucket: &Bucket, client: DestinationClient) -> object_store::Result<(Sto
 fn options(bucket: &Bucket, content_type: &'static str) -> PutMultipartOptions {
     let mut options = PutMultipartOptions::default();
     options.attributes.insert(Attribute::ContentType, content_type.into());
+
     // Playlists and the latest image are replaced, and Google would serve an old version for an hour.
     if matches!(content_type, "application/x-mpegurl" | "image/jpeg") {
         options.attributes.insert(Attribute::CacheControl, "no-cache".into());
     }
+
     if let Service::S3(s3) = bucket.service() {
         let disposition = if s3.content_disposition.is_empty() { "inline" } else { &s3.content_disposition };
         options.attributes.insert(Attribute::ContentDisposition, disposition.to_owned().into());
@@ -171,5 +177,6 @@ fn options(bucket: &Bucket, content_type: &'static str) -> PutMultipartOptions {
         }
         url::form_urlencoded::parse(s3.tagging.as_bytes()).for_each(|(key, value)| options.tags.push(&key, &value));
     }
+
     options
 }

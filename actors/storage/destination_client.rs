@@ -184,12 +184,14 @@ impl DestinationClient {
             check_literal(&first_hop, allowed)?;
             builder = builder.no_proxy().dns_resolver(Resolver(allowed.clone()));
         }
+
         if let Some(settings) = bucket.proxy() {
             let proxy = reqwest::Proxy::all(first_hop).map_err(|error| UploadError::of(&error))?;
             let has_user = !settings.username.is_empty();
             builder =
                 builder.proxy(if has_user { proxy.basic_auth(&settings.username, &settings.password) } else { proxy });
         }
+
         builder.build().map(Self).map_err(|error| UploadError::of(&error))
     }
 }
@@ -209,12 +211,14 @@ impl HttpService for DestinationClient {
             let body = body.map_err(|error| HttpError::new_boxed(HttpErrorKind::Interrupted, error))?;
             return Ok(HttpResponse::from_parts(head, body.into()));
         }
+
         let text = String::from_utf8_lossy(body.as_deref().unwrap_or_default());
         let header = head.headers.get("x-amz-bucket-region").and_then(|region| word(region.to_str().ok()?));
         let code = element(&text, "Code");
         let is_misdirected = head.status.is_redirection() || code.as_deref() == Some("AuthorizationHeaderMalformed");
         let region = if is_misdirected { header.or_else(|| element(&text, "Region")) } else { None };
         let error = UploadError::Answer { status: head.status, code, region };
+
         // object_store repeats a request that has failed with the kind `Request`.
         Err(HttpError::new(if error.is_refusal() { HttpErrorKind::Unknown } else { HttpErrorKind::Request }, error))
     }

@@ -25,6 +25,7 @@ fn error_chain(error: &dyn std::error::Error) -> String {
         }
         next = cause.source();
     }
+
     // The XML of a bucket's errors has line breaks.
     text.replace(['\r', '\n'], " ")
 }

@@ -22,6 +22,7 @@ impl Storage {
                 });
             });
         }
+
         while let Some(store) = self.shared()
             && self.has_atomic_create.get().is_none()
         {
@@ -41,9 +42,11 @@ impl Storage {
                 false
             }
         };
+
         if is_atomic {
             tracing::info!("storage decides which node composes a recording: its conditional put is atomic");
         }
+
         // Only this task sets it.
         let _ = self.has_atomic_create.set(is_atomic);
     }

@@ -43,6 +43,7 @@ pub(crate) async fn test_atomic_create(store: &Store, folder: &str) -> Result<()
             break;
         }
     }
+
     if let Err(error) = store.delete_folder(folder).await {
         tracing::debug!(%error, folder, "objects of the storage probe not deleted");
     }
@@ -61,6 +62,7 @@ async fn create_at_once(store: &Store, key: &str) -> Result<(), ProbeError> {
             winners.push(writer);
         }
     }
+
     let [winner] = winners[..] else { return Err(ProbeError::Winners { winners: winners.len() }) };
     let found = store.read_all(key).await?;
     if found.is_some_and(|(found, _)| found == content(winner)) { Ok(()) } else { Err(ProbeError::Content) }

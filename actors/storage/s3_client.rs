@@ -54,6 +54,7 @@ fn check(builder: &AmazonS3Builder) -> Result<(), InvalidSetting> {
     if value(Key::S3Endpoint).or_else(|| value(Key::Endpoint)).is_some_and(|url| !is_url(&url)) {
         return Err(InvalidSetting::Endpoint);
     }
+
     let in_url: fn(char) -> bool = |letter| letter.is_ascii_alphanumeric() || "-._:".contains(letter);
     let in_header: fn(char) -> bool = |letter| !letter.is_control();
     let settings = [
@@ -62,6 +63,7 @@ fn check(builder: &AmazonS3Builder) -> Result<(), InvalidSetting> {
         (Key::AccessKeyId, "AWS_ACCESS_KEY_ID", in_header),
         (Key::Token, "AWS_SESSION_TOKEN", in_header),
     ];
+
     let wrong =
         settings.into_iter().find(|(key, _, is_allowed)| !value(*key).unwrap_or_default().chars().all(is_allowed));
     wrong.map_or(Ok(()), |(_, name, _)| Err(InvalidSetting::Characters(name)))

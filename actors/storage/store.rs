@@ -99,6 +99,7 @@ impl Store {
         let unusable = |source| StorageError::Unusable { place: url.to_owned(), source };
         let prefix = Path::parse(prefix).map_err(|source| unusable(source.into()))?;
         let retries = RetryConfig { max_retries: RETRIES_MAX, retry_timeout: RETRY_TIME_MAX, ..RetryConfig::default() };
+
         // Google Cloud Storage has no request that deletes several objects.
         // HTTP is only used if `AWS_ENDPOINT` names such a server.
         let builder = AmazonS3Builder::from_env()
@@ -107,6 +108,7 @@ impl Store {
             .with_allow_http(true)
             .with_retry(retries);
         let store = LimitStore::new(crate::s3_client::build(builder).map_err(unusable)?, REQUESTS_MAX);
+
         Ok(Self::of(PrefixStore::new(store, prefix)))
     }
 
@@ -166,6 +168,7 @@ impl Store {
             }
         };
         let length = found.meta.size;
+
         Ok(Some(ObjectPart { bytes: found.bytes().await?, length }))
     }
 
@@ -258,6 +261,7 @@ impl Store {
             }
             _ => {}
         }
+
         Ok(())
     }
 
@@ -318,16 +322,19 @@ mod tests {
             assert_eq!((part(0).await.unwrap(), part(3).await.unwrap()), (expected("fir"), expected("st")));
             assert_eq!(part(5).await.unwrap(), expected(""), "end of the object");
             assert_eq!(store.read("a/c", 0, 3).await.unwrap(), None);
+
             let listed = store.list("a").await.unwrap();
             assert_eq!(
                 listed.iter().map(|found| (found.key.as_str(), found.bytes)).collect::<Vec<_>>(),
                 [("a/b/Übung 1.txt", 5)]
             );
             assert_eq!(store.list_folders("a").await.unwrap(), ["b"]);
+
             store.delete_folder("a").await.unwrap();
             assert!(store.list("a").await.unwrap().is_empty());
             store.delete("a/b/gone").await.unwrap();
         }
+
         std::fs::remove_dir_all(folder).unwrap();
     }
 }

@@ -124,11 +124,13 @@ impl UploadTask {
             let options = PutOptions { attributes, tags, ..PutOptions::default() };
             return self.store.objects.put_opts(&self.path, first, options).await.map(drop);
         }
+
         // `Store::abort_uploads` waits until all receivers are dropped.
         let mut stopping = self.store.is_stopping.subscribe();
         if *stopping.borrow() {
             return Err(cancelled());
         }
+
         // Never cancelled: only the answer has the id by which the upload can be aborted.
         let mut upload = self.store.objects.put_multipart_opts(&self.path, self.options).await?;
         let result = tokio::select! {
@@ -136,6 +138,7 @@ impl UploadTask {
             _ = self.wanted.changed() => Err(cancelled()),
             _ = stopping.wait_for(|is_stopping| *is_stopping) => Err(cancelled()),
         };
+
         // A folder deletes the parts when the upload is dropped.
         if result.is_err() && self.store.folder.is_none() {
             tokio::spawn(abort(upload, self.path, stopping));
@@ -164,6 +167,7 @@ impl Parts {
                 part.push(self.rest.split_to(self.rest.len().min(PART_BYTES - part.content_length())));
             }
         }
+
         Ok(part.freeze())
     }
 }
@@ -180,6 +184,7 @@ async fn send_parts(upload: &mut dyn MultipartUpload, first: PutPayload, parts: 
         sending.spawn(upload.put_part(part));
         part = parts.next().await?;
     }
+
     while let Some(sent) = sending.join_next().await {
         sent??;
     }
@@ -194,6 +199,7 @@ async fn abort(mut upload: Box<dyn MultipartUpload>, path: Path, mut stopping: w
             Err(error) => error,
         };
         log_failure("delete", path.as_ref(), &error);
+
         if is_last {
             return tracing::warn!(key = %path, "upload not aborted: its parts stay in the bucket");
         }

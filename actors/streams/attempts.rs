@@ -62,6 +62,7 @@ mod tests {
             attempts.connected(now + pause);
             now += pause + Duration::from_secs(live_s);
         }
+
         (now - start).as_secs().min(999)
     }
 

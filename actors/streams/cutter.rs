@@ -85,6 +85,7 @@ impl Cutter {
                 "{width}:{height}:force_original_aspect_ratio=decrease,format=yuvj444p,pad={width}:{height}:-1:-1"
             ),
         };
+
         let mut due_ms = FIRST_IMAGE_MS;
         let mut pictures = Vec::new();
         while let Some(tag) = next(&mut self.receiver).await? {
@@ -93,6 +94,7 @@ impl Cutter {
             } else if !tag.is_picture() || !(1..DECODED_MAX).contains(&pictures.len()) {
                 continue;
             }
+
             // Times are rounded, and a key frame is the cheapest image.
             let late_ms = tag.at_ms().saturating_add(2).checked_sub(due_ms);
             pictures.push(tag);
@@ -101,6 +103,7 @@ impl Cutter {
                 take(self.image_of_last(&pictures, &scale).await?)?;
             }
         }
+
         if due_ms == FIRST_IMAGE_MS && !pictures.is_empty() {
             take(self.image_of_last(&pictures, &scale).await?)?;
         }
@@ -129,6 +132,7 @@ impl Cutter {
             }
             Ok::<(), String>(())
         };
+
         let reading = async {
             let mut buffer = vec![0; 64 * 1_024];
             while let Ok(length @ 1..) = output.read(&mut buffer).await {

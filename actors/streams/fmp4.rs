@@ -41,6 +41,7 @@ impl Fmp4Splitter {
                 _ => {}
             }
         }
+
         fragments
     }
 

@@ -33,6 +33,7 @@ pub async fn resolve(url: &StreamUrl, allowed: &AllowedAddresses) -> Result<Vec<
     let mut found: Vec<SocketAddr> = found.ok().and_then(Result::ok).into_iter().flatten().collect();
     let refused = found.iter().find_map(|address| allowed.check(address.ip()).err());
     found.retain(|address| allowed.check(address.ip()).is_ok());
+
     // SRT tries only the first, and every machine has IPv4.
     found.sort_by_key(SocketAddr::is_ipv6);
     match refused {
@@ -73,6 +74,7 @@ impl Sender {
         let first = addresses.first().ok_or_else(|| format!("the name {} is not known", self.url.host))?;
         let mut command = Command::from(ffmpeg::command().map_err(|error| ffmpeg::start_error(&error))?);
         command.args(COPY.split_whitespace());
+
         match &self.url.target {
             Target::Srt(options) => {
                 command.args(options.iter().flat_map(|(option, value)| [*option, value]));
@@ -85,12 +87,14 @@ impl Sender {
                 let local = relay.address().map_err(|error| error.to_string())?;
                 command.args(["-rtmp_tcurl", server_url, "-rtmp_app", application, "-rtmp_playpath", key]);
                 command.args(["-flvflags", "no_duration_filesize", "-f", "flv", &format!("rtmp://{local}")]);
+
                 let relay = tokio::spawn(relay.run());
                 let result = self.send(command, tags).await;
                 if result.is_ok() {
                     // The relay may still have the end of the stream.
                     tokio::time::sleep(Duration::from_secs(1)).await;
                 }
+
                 relay.abort();
                 result
             }
@@ -104,9 +108,11 @@ impl Sender {
         else {
             return Err("ffmpeg has no pipes".to_owned());
         };
+
         let mut progress = BufReader::new(progress).lines();
         let mut log = BufReader::new(log).lines();
         let status = self.status.clone();
+
         let mut writing = std::pin::pin!(write_tags(pipe, tags, &status));
         let mut first_message = None;
         let mut is_written = false;
@@ -151,6 +157,7 @@ async fn write_tags(
             return Ok(Written::UntilExit);
         }
     }
+
     Ok(Written::Whole)
 }
 

@@ -88,6 +88,7 @@ impl Stream {
         if let Err(error) = &self.tags.0.lock().channel {
             return StreamAnswer::Refused(error.clone());
         }
+
         self.fed_at = clock::now();
         let mut earlier = std::mem::take(&mut self.outputs);
         for (url, was_live) in urls {
@@ -97,6 +98,7 @@ impl Stream {
             };
             self.outputs.push(output);
         }
+
         if !self.engine.feed(feed) {
             // The records may have had events, so the recorder has to describe the room again.
             return StreamAnswer::Running;
@@ -118,6 +120,7 @@ impl Stream {
                 status.send_replace(OutputStatus { state: OutputState::Failed, error: format!("{error}"), retries: 0 });
             }
         }
+
         receiver
     }
 

@@ -73,15 +73,18 @@ impl Streams {
             Ok(encoder) => *encoder,
             Err(error) => return StreamAnswer::Refused(error),
         };
+
         let mut streams = self.streams.lock();
         if streams.contains_key(id) {
             return StreamAnswer::Running;
         }
+
         let free = free_millicores.saturating_sub(streams.values().map(|stream| stream.millicores).sum());
         let [needed, free] = [millicores(&composition), free].map(|millicores| f64::from(millicores) / 1_000.0);
         if needed > free {
             return StreamAnswer::Refused(format!("the stream needs {needed:.1} cores, and {free:.1} are free"));
         }
+
         let name: String = id.chars().filter(char::is_ascii_alphanumeric).collect();
         match Stream::start(id, composition, encoder, self.config.folder.join(name)) {
             Ok(stream) => {

@@ -50,8 +50,10 @@ impl TsSplitter {
                 }
                 self.frames += 1;
             }
+
             self.parsed += PACKET_BYTES;
         }
+
         segments
     }
 
@@ -75,6 +77,7 @@ mod tests {
             };
             head.into_iter().chain([0; PACKET_BYTES - 6])
         };
+
         let mut splitter = TsSplitter::new(3);
         let bytes = "tKptKtptKp".chars().flat_map(packet).collect::<Vec<u8>>();
         let mut segments: Vec<_> = bytes.chunks(100).flat_map(|chunk| splitter.push(chunk)).collect();

@@ -37,6 +37,7 @@ impl Telephone {
             }
         };
         settings.check_server(&plan.next_hop, "the trunk")?;
+
         let limits = settings.limits.get();
         let claims = &plan.claims;
         let names = limits
@@ -47,6 +48,7 @@ impl Telephone {
             .and(limits.check_metadata(&claims.metadata))
             .and(limits.check_attributes(&claims.attributes))
             .map_err(invalid)?;
+
         self.place(plan, waits).await
     }
 
@@ -68,6 +70,7 @@ impl Telephone {
             provider,
             lk::CreateSipParticipantRequest { sip_call_to: number, room_name: room.into(), ..Default::default() },
         )?;
+
         plan.claims = plan.party.claims_of_guest(room.into());
         plan.claims.video.invited = true;
         plan.options.has_menu = true;
@@ -78,6 +81,7 @@ impl Telephone {
     async fn place(&self, plan: DialPlan, waits: bool) -> Result<lk::SipParticipantInfo> {
         let id = plan.party.call_id.clone();
         let mut started = Err(TelephoneError::NotReady("no node takes calls: set telephone.port".into()));
+
         // One node makes all calls of the page through one provider, so that their limit is exact.
         let (key, nodes_max) =
             if plan.page_calls_max.is_some() { (&plan.party.trunk_id, 1) } else { (&id, usize::MAX) };
@@ -88,6 +92,7 @@ impl Telephone {
                 break;
             }
         }
+
         started?;
         let is_done = |call: &CallSummary| if waits { call.was_answered } else { !call.sid.is_empty() };
         let call = self.await_call(&id, JOIN_TIME + plan.options.ringing_timeout.unwrap_or_default(), is_done).await?;
@@ -119,6 +124,7 @@ impl Telephone {
                 }
             }
         };
+
         tokio::time::timeout(limit, waiting)
             .await
             .map_err(|_| TelephoneError::Unavailable("the call's node has not reported the result".into()))?
@@ -137,6 +143,7 @@ impl Telephone {
         self.shared.routing.settings.check_server(&Uri::parse(&uri).unwrap_or_default(), "transfer_to")?;
         check_headers(&request.headers, &Default::default()).and(check_durations(&[request.ringing_timeout]))?;
         self.shared.calls.complete().await?;
+
         let is_meant =
             |call: &CallSummary| call.room == request.room_name && call.identity == request.participant_identity;
         let found = self
@@ -146,12 +153,14 @@ impl Telephone {
             .running()
             .find(|it| is_meant(&it.summary))
             .map(|it| (it.node.clone(), it.summary.clone()));
+
         let (node, call) = found.ok_or_else(|| {
             TelephoneError::Unknown(format!("a call of {:?} in this room", request.participant_identity))
         })?;
         if !call.was_answered {
             return Err(TelephoneError::NotReady("the call has not been answered yet".into()));
         }
+
         let id = Ids::random().sid("STR_");
         let timeout = duration(request.ringing_timeout).unwrap_or(TRANSFER_TIME);
         let transfer = Transfer {
@@ -162,6 +171,7 @@ impl Telephone {
             timeout,
         };
         self.ask(&node, Request::Transfer { call: call.id.clone(), transfer: transfer.into() }).await?;
+
         let is_done = |call: &CallSummary| call.transfer.as_ref().is_some_and(|(latest, _)| *latest == id);
         match self.await_call(&call.id, timeout + Duration::from_secs(5), is_done).await?.transfer {
             Some((_, status)) if status.0 >= 300 => Err(TelephoneError::Sip(status)),

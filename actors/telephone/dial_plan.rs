@@ -67,6 +67,7 @@ fn address_of(given: Option<&lk::SipNamedDest>, name: &str, uri: &Uri, field: &s
         Some(lk::sip_named_dest::Uri::Values(values)) => uri_of(values),
         None => uri.to_string(),
     };
+
     let name = given.map_or(name, |it| &it.display_name);
     require(
         name.len() <= TEXT_BYTES_MAX && !name.contains(char::is_control),
@@ -96,6 +97,7 @@ pub(crate) fn plan_by_provider(provider: &Provider, request: lk::CreateSipPartic
         Transport::Tcp => lk::SipTransport::Tcp,
         Transport::Tls => lk::SipTransport::Tls,
     };
+
     let trunk = lk::SipOutboundTrunkInfo {
         sip_trunk_id: provider.name.clone(),
         address: provider.server.clone(),
@@ -105,6 +107,7 @@ pub(crate) fn plan_by_provider(provider: &Provider, request: lk::CreateSipPartic
         media_encryption: provider.encryption as i32,
         ..Default::default()
     };
+
     let mut plan = plan(trunk, request)?;
     // Registrars expect the account in `From`.
     if provider.register {
@@ -114,6 +117,7 @@ pub(crate) fn plan_by_provider(provider: &Provider, request: lk::CreateSipPartic
             headers.push(("P-Preferred-Identity".into(), format!("<{number}>")));
         }
     }
+
     Ok(DialPlan { next_hop: provider.next_hop().unwrap_or_default(), credentials: provider.credentials(), ..plan })
 }
 
@@ -128,21 +132,25 @@ fn invitation(
         !request.sip_call_to.contains(|it: char| it == '@' || it.is_control()),
         "sip_call_to must be a number or a user, without a host",
     )?;
+
     let uri = match request.sip_request_uri.as_ref().and_then(|it| it.uri.as_ref()) {
         Some(lk::sip_request_dest::Uri::Raw(raw)) => raw.clone(),
         Some(lk::sip_request_dest::Uri::Values(values)) => uri_of(values),
         None if request.sip_call_to.is_empty() => return Err(invalid("sip_call_to is missing")),
         None => with_transport(&server.with_user(&plain(&request.sip_call_to)), transport_of(trunk.transport())),
     };
+
     let uri = checked_uri(uri, "the request URI")?;
     let callee = if request.to_user_override.is_empty() {
         Uri::parse(&uri).unwrap_or_default().user
     } else {
         request.to_user_override.clone()
     };
+
     let from = Uri::of_server(&trunk.from_host).as_ref().unwrap_or(server).with_user(&own);
     let headers = trunk.headers.clone().into_iter().chain(request.headers.clone()).collect();
     check_headers(&headers, &trunk.attributes_to_headers)?;
+
     Ok(Invitation {
         uri,
         from: address_of(
@@ -162,11 +170,13 @@ pub(crate) fn plan(trunk: lk::SipOutboundTrunkInfo, request: lk::CreateSipPartic
     let are_keys = request.dtmf.len() <= TEXT_BYTES_MAX
         && request.dtmf.to_uppercase().chars().all(|key| key == 'W' || KEYS.contains(key));
     require(are_keys, "dtmf must have up to 256 of the keys 0-9, *, #, A-D, and w for a pause")?;
+
     let next_hop = Uri::of_server(&trunk.address).unwrap_or_default();
     let transport = transport_of(trunk.transport());
     let invitation = invitation(&trunk, &request, &next_hop)?;
     let (policy, media_timeout) =
         media(&[(&trunk.media, trunk.media_encryption), (&request.media, request.media_encryption)])?;
+
     let party = Party {
         call_id: Ids::random().sid("SCL_"),
         trunk_id: trunk.sip_trunk_id,
@@ -177,10 +187,12 @@ pub(crate) fn plan(trunk: lk::SipOutboundTrunkInfo, request: lk::CreateSipPartic
         is_private: false,
         attributes: request.participant_attributes.into_iter().collect(),
     };
+
     let claims = party.claims(request.room_name, request.hide_phone_number);
     let or = |given: String, default| if given.is_empty() { default } else { given };
     let sub = or(request.participant_identity, claims.sub);
     let name = or(request.participant_name, claims.name);
+
     let options = Options {
         headers_to_attributes: trunk.headers_to_attributes,
         attributes_to_headers: trunk.attributes_to_headers,
@@ -191,6 +203,7 @@ pub(crate) fn plan(trunk: lk::SipOutboundTrunkInfo, request: lk::CreateSipPartic
         plays_ringback: request.play_dialtone || request.play_ringtone,
         ..Options::default()
     };
+
     Ok(DialPlan {
         party,
         claims: Claims { sub, name, metadata: request.participant_metadata, ..claims },

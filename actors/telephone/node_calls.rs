@@ -51,6 +51,7 @@ impl Shared {
         };
         let body = serde_json::to_vec(request).map_err(|error| silent(&error))?;
         let timeout = if matches!(request, Request::Status) { STATUS_TIMEOUT } else { TIMEOUT };
+
         let answer = self
             .rooms
             .context()
@@ -81,6 +82,7 @@ impl Telephone {
             }
             Request::Status => {}
         }
+
         Ok(gateway.status())
     }
 

@@ -58,6 +58,7 @@ impl Telephone {
             Gateway::start(Arc::clone(&shared), meetings, sockets, threads)
         };
         let service = Arc::new(Self { gateway: sockets.map(start).transpose()?, shared: Arc::clone(&shared) });
+
         tasks.spawn(Arc::clone(&service).serve(inboxes));
         tasks.spawn(async move {
             let _runtimes = runtimes;
@@ -103,6 +104,7 @@ impl Telephone {
             table.entries().partition(|it| it.summary.stage == CallStage::Hangup);
         running.sort_by_key(|it| -it.summary.started_ms);
         ended.sort_by_key(|it| -it.version.0);
+
         Ok(running
             .iter()
             .chain(ended.iter().take(ENDED_LISTED_MAX))

@@ -114,6 +114,7 @@ impl Provider {
             ),
         ];
         let wrong = checks.into_iter().find(|(is_valid, _)| !is_valid).map(|(_, rule)| rule.to_owned());
+
         wrong.or_else(|| self.headers.iter().find_map(|(name, value)| check_header(name, value).err()))
     }
 

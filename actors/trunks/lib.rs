@@ -145,12 +145,14 @@ impl Shared {
                 }
             }
         }
+
         let table = Arc::new(guarded.state.table());
         if guarded.sent.as_ref() != Some(&table) {
             let workers = 0..self.media.worker_count();
             let refusals = workers.filter(|worker| !self.send(*worker, TrunkCommand::SetTable(Arc::clone(&table))));
             guarded.sent = (refusals.count() == 0).then_some(table);
         }
+
         if !guarded.state.is_empty() && !std::mem::replace(&mut guarded.is_ticking, true) {
             tokio::spawn(tick(Arc::downgrade(self)));
         }
@@ -183,9 +185,11 @@ async fn tick(shared: Weak<Shared>) {
                 shared.guarded.lock().state.measure(asked_at, worker, &snapshots, report::count);
             }
         }
+
         let mut guarded = shared.guarded.lock();
         shared.update(&mut guarded);
         report::publish(&guarded.state.reports());
+
         if guarded.state.is_empty() && guarded.sent.is_some() {
             guarded.is_ticking = false;
             return;

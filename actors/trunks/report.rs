@@ -36,6 +36,7 @@ pub(crate) fn publish(reports: &[TrunkReport]) {
         let nodes = reports.iter().filter(|report| report.is_up == is_up).count();
         metrics::gauge!("starling_trunk_nodes", "state" => state).set(nodes as f64);
     }
+
     for (direction, is_incoming) in [("incoming", true), ("outgoing", false)] {
         let traffic = reports.iter().map(|report| if is_incoming { &report.incoming } else { &report.outgoing });
         let sum = |of: fn(&TrunkTraffic) -> u32| traffic.clone().map(of).sum::<u32>();

@@ -28,6 +28,7 @@ impl Sources {
                 self.by_track.remove(track);
             }
         }
+
         if !sources.is_empty() {
             self.by_room.insert(room, sources);
         }

@@ -117,6 +117,7 @@ impl TrunksState {
             if now >= *since + REOPEN_AFTER && !std::mem::replace(is_logged, true) {
                 effects.push(Effect::Down(node.clone()));
             }
+
             if neighbour.incoming.as_ref().is_none_or(is_broken) {
                 let (trunk, keys) = std::iter::repeat_with(&mut generate)
                     .find(|(trunk, _)| !self.has_trunk(*trunk))
@@ -126,6 +127,7 @@ impl TrunksState {
                 effects.push(Effect::Open(node.clone(), Open { trunk, keys, worker: neighbour.worker as u8 }));
             }
         }
+
         self.neighbours.retain(|node, neighbour| {
             let is_idle = !is_alive(node) || neighbour.routed_at.is_none_or(|at| now >= at + LINGER);
             if let Some(end) = neighbour.incoming.take_if(|_| is_idle && !routed.contains(node)) {
@@ -137,6 +139,7 @@ impl TrunksState {
             neighbour.outgoing.take_if(|end| end.is_lost || now >= end.up_at + patience);
             neighbour.ends().next().is_some()
         });
+
         effects
     }
 
@@ -171,6 +174,7 @@ impl TrunksState {
                     end.is_lost |= end.opened_at < asked_at;
                     continue;
                 };
+
                 let before = end.snapshot.replace(*snapshot).map(|before| before.traffic).unwrap_or_default();
                 count(direction, &before, &snapshot.traffic);
                 if snapshot.is_up {
@@ -178,6 +182,7 @@ impl TrunksState {
                     neighbour.heard_at = asked_at;
                 }
             }
+
             if neighbour.incoming.as_ref().is_some_and(|end| end.snapshot.is_some_and(|snapshot| snapshot.is_up)) {
                 neighbour.down = None;
             }

@@ -36,6 +36,7 @@ fn silent_or_lost_trunk_is_replaced_and_an_idle_one_closed() {
         let effects = state.update(at(seconds), |_| true, || (TrunkId(seconds as u32), TrunkKeys::random()));
         effects.iter().filter_map(|effect| format!("{effect:?}").chars().next()).collect()
     };
+
     state.sources.set(RoomKey(1), sources(0));
     assert!(update(&mut state, 0).is_empty() && state.is_empty(), "a track of this node");
     state.sources.set(RoomKey(1), sources(1));
@@ -43,10 +44,12 @@ fn silent_or_lost_trunk_is_replaced_and_an_idle_one_closed() {
     assert!(!state.reports()[0].is_up);
     assert_eq!([2, 6].map(|seconds| state.is_cut_off(at(seconds), |_| true)), [false, true]);
     assert!(!state.is_cut_off(at(6), |_| false), "a node that has died");
+
     let up = TrunkSnapshot { trunk: TrunkId(6), is_up: true, round_trip: None, traffic: TrunkTraffic::default() };
     state.measure(at(9), 0, &[up], |_, _, _| {});
     assert!(update(&mut state, 9).is_empty() && state.reports()[0].is_up);
     assert!(!state.is_cut_off(at(9), |_| true));
+
     state.measure(at(10), 0, &[], |_, _, _| {});
     assert_eq!(update(&mut state, 10), "O", "the worker has restarted");
     state.sources.set(RoomKey(1), BTreeMap::new());
@@ -93,6 +96,7 @@ async fn trunks_come_up_at_a_shared_port_and_at_a_port_for_each_worker() {
         let link = LinkState::Up;
         (id.node_id.clone(), Member { id, address, state, link, round_trip: Duration::ZERO, metadata: None })
     };
+
     let mut nodes = Vec::new();
     for (number, udp_ports) in [(0, vec![0]), (1, vec![0, 0])] {
         let (media, ..) = start(MediaConfig { workers: 2, udp_ports, ..MediaConfig::default() }).await.unwrap();
@@ -100,10 +104,12 @@ async fn trunks_come_up_at_a_shared_port_and_at_a_port_for_each_worker() {
         let link = Arc::new(Link { view: watch::Sender::new(Arc::new(view)), other: OnceLock::new() });
         nodes.push((Trunks::new(link.clone(), media), link));
     }
+
     for (own, other) in [(0, 1), (1, 0)] {
         nodes[own].1.other.set(Arc::downgrade(&nodes[other].0.0)).unwrap();
         nodes[own].0.set_sources(RoomKey(1), sources(other as u64));
     }
+
     let is_up = |report: &TrunkReport| {
         report.is_up && report.round_trip_ms.is_some() && report.incoming.bytes > 0 && report.outgoing.bytes > 0
     };

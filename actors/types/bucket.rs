@@ -52,6 +52,7 @@ impl Bucket {
             Provider::Azure(azure) => check_azure(&azure).map(|()| Service::Azure(azure))?,
             Provider::AliOss(_) => return Err(BucketError::Unsupported("aliOSS, other than by s3 with its endpoint,")),
         });
+
         let is_proxy = bucket.proxy().is_none_or(|proxy| server_url(&proxy.url).is_some());
         require(is_proxy, "proxy.url", URL_RULE)?;
         require(Url::parse(&bucket.url()).is_ok(), "bucket", "a name that can be part of a URL")?;
@@ -165,6 +166,7 @@ fn s3_url(s3: &lk::S3Upload, default_host: &str) -> String {
     let Some(url) = server_url(if s3.endpoint.is_empty() { default_host } else { &s3.endpoint }) else {
         return String::new();
     };
+
     let is_label = s3.bucket.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-');
     let server = url.as_str().trim_end_matches('/');
     if !s3.force_path_style && is_label && matches!(url.host(), Some(Host::Domain(_))) {
@@ -206,23 +208,28 @@ fn check_s3(s3: &lk::S3Upload) -> Result<(), BucketError> {
     if !s3.assume_role_arn.is_empty() || !s3.assume_role_external_id.is_empty() {
         return Err(BucketError::Unsupported("s3.assume_role_arn"));
     }
+
     require(!s3.bucket.is_empty(), "s3.bucket", "given")?;
     require(is_name(&s3.bucket), "s3.bucket", NAME_RULE)?;
     require(has_only(&s3.region, "-_"), "s3.region", "a name such as eu-central-1")?;
     require(s3.endpoint.is_empty() || server_url(&s3.endpoint).is_some(), "s3.endpoint", URL_RULE)?;
+
     let has_key = !s3.access_key.is_empty();
     require(has_key != s3.secret.is_empty(), "s3.access_key and s3.secret", "given together")?;
     require(has_key || s3.session_token.is_empty(), "s3.session_token", "given with s3.access_key")?;
+
     require(
         s3.metadata.keys().all(|key| is_name(key) && !key.contains(':')),
         "a key of s3.metadata",
         "a header's name",
     )?;
+
     let headers = [
         ("s3.access_key", &s3.access_key),
         ("s3.session_token", &s3.session_token),
         ("s3.content_disposition", &s3.content_disposition),
     ];
+
     let metadata = s3.metadata.values().map(|value| ("a value of s3.metadata", value));
     let mut values = headers.into_iter().chain(metadata);
     values.try_for_each(|(field, value)| require(!value.contains(char::is_control), field, HEADER_RULE))
@@ -271,6 +278,7 @@ mod tests {
             .unwrap();
             assert_eq!([bucket.url(), bucket.location("a/b.ogg")], [url, location]);
         }
+
         let google = Bucket::new(Provider::Gcp(lk::GcpUpload { bucket: "films".into(), ..Default::default() }));
         assert_eq!(google.unwrap().location("b.mp4"), "https://films.storage.googleapis.com/b.mp4");
         let azure =
@@ -284,6 +292,7 @@ mod tests {
     #[test]
     fn values_that_would_break_a_request_are_refused_by_field() {
         type Change = fn(&mut lk::S3Upload);
+
         let changes: [(Change, &str); 9] = [
             (|s3| s3.bucket.clear(), "s3.bucket"),
             (|s3| s3.bucket = "a/../b".into(), "s3.bucket"),
@@ -295,6 +304,7 @@ mod tests {
             (|s3| s3.metadata = [("a".into(), "hidden\r\nHost: b".into())].into(), "a value of s3.metadata"),
             (|s3| s3.tagging = "x".repeat(BYTES_MAX), "16,384"),
         ];
+
         for (change, field) in changes {
             let error = s3(change).unwrap_err().to_string();
             assert!(error.contains(field) && !error.contains("hidden"), "{error}");

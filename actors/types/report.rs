@@ -122,6 +122,7 @@ impl Report {
         let mut connections = [self.connections, other.connections].concat();
         connections.sort_by(|one, other| (&one.sid, other.ended_ms()).cmp(&(&other.sid, one.ended_ms())));
         connections.dedup_by(|shorter, longer| shorter.sid == longer.sid);
+
         Self {
             connections,
             // A union would bring deleted messages back.
@@ -163,6 +164,7 @@ impl Attendance {
         if self.name == name {
             return;
         }
+
         let previous = std::mem::replace(&mut self.name, name.to_owned());
         if !previous.is_empty()
             && self.earlier_names.len() < EARLIER_NAMES_MAX
@@ -182,14 +184,17 @@ impl Attendance {
         last.joined_ms = last.joined_ms.min(other.joined_ms);
         last.present_ms = last.present_ms.max(other.present_ms);
         last.spoke_ms = last.spoke_ms.max(other.spoke_ms);
+
         for (source, used) in other.tracks {
             let ours = last.tracks.entry(source).or_default();
             *ours = TrackUse { count: ours.count.max(used.count), on_ms: ours.on_ms.max(used.on_ms) };
         }
+
         for (quality, length) in other.quality_ms {
             let ours = last.quality_ms.entry(quality).or_default();
             *ours = length.max(*ours);
         }
+
         last.was_host |= other.was_host;
         for (act, count) in other.acts {
             let ours = last.acts.entry(act).or_default();
@@ -229,11 +234,13 @@ mod tests {
             participants,
             ..Report::default()
         };
+
         let one = report(90, vec![person("ada", "PA_1", 90, 7), person("bob", "PA_2", 50, 1)]);
         let other = report(200, vec![person("ada", "PA_3", 200, 3), person("eve", "PA_4", 120, 0)]);
         let both = one.clone().join(other.clone());
         assert_eq!(both, other.clone().join(one.clone()));
         assert_eq!(both, both.clone().join(one).join(other));
+
         let told: Vec<_> = both
             .participants
             .iter()

@@ -66,16 +66,19 @@ impl StreamUrl {
         if text.len() > URL_BYTES_MAX {
             return Err("it has more than 2,048 bytes");
         }
+
         let given = text;
         let text = without_live_flag(text);
         if text.contains(|letter: char| letter.is_whitespace() || letter.is_control()) {
             return Err("it contains white space");
         }
+
         let expand = |(short, server): &(&str, &str)| Some(format!("{server}{}", text.strip_prefix(short)?));
         let whole = PLATFORMS.iter().find_map(expand).unwrap_or_else(|| text.to_owned());
         let url = Url::parse(&whole).map_err(|error| {
             if error == url::ParseError::InvalidPort { "its port is not from 0 to 65535" } else { "it is no URL" }
         })?;
+
         // Keys are passed on as they are: the parser would escape some characters, and end at `#`.
         let (server, rest) = split_server(&whole);
         let (target, port) = match url.scheme() {
@@ -84,9 +87,11 @@ impl StreamUrl {
             "rtmps" => (rtmp_target(server, rest, true)?, url.port().unwrap_or(443)),
             _ => return Err("only rtmp, rtmps, srt, twitch and mux are supported"),
         };
+
         if server.contains('@') {
             return Err("a user name and password are not supported");
         }
+
         let host = match url.host().ok_or("it has no server")? {
             Host::Ipv6(address) => address.to_string(),
             host => host.to_string(),
@@ -134,10 +139,12 @@ fn rtmp_target(server: &str, rest: &str, has_tls: bool) -> Result<Target, &'stat
 fn srt_target(rest: &str) -> Result<Target, &'static str> {
     let rest = rest.strip_prefix('/').unwrap_or(rest);
     let query = rest.strip_prefix('?').or(rest.is_empty().then_some("")).ok_or("SRT has no path; use ?streamid=")?;
+
     // A plus sign is no space here.
     let query = query.replace('+', "%2B");
     let parameters =
         url::form_urlencoded::parse(query.as_bytes()).filter(|(name, value)| name != "mode" || value != "caller");
+
     let option = |(name, value): (std::borrow::Cow<'_, str>, std::borrow::Cow<'_, str>)| {
         let known = SRT_OPTIONS.iter().find(|(known, _)| *known == name);
         let (_, option) = known.ok_or("SRT takes only streamid, passphrase, pbkeylen, latency and mode=caller")?;
@@ -171,6 +178,7 @@ pub fn hide_key(url: &str) -> String {
         Some((scheme, _)) if scheme.len() <= 8 => (format!("{scheme}://"), &url[scheme.len() + 3..]),
         _ => (String::new(), url),
     };
+
     let is_hidden = key.starts_with('{') && key.ends_with('}') && key.contains("...") && key.len() <= 11;
     match key {
         _ if key.is_empty() || is_hidden => format!("{shown}{key}"),

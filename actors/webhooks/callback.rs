@@ -51,6 +51,7 @@ impl Callback {
             ..Default::default()
         };
         let event = PendingWebhook { id: self.id, event: Blob::of(&event), ..PendingWebhook::default() };
+
         Waiting { room_name: self.room, is_in_room: false, copied_to: None, event }
     }
 }
@@ -61,11 +62,13 @@ impl Webhooks {
         if callbacks.is_empty() {
             return;
         }
+
         // Without the whole table, a callback is sent twice rather than never.
         let _ = self.registry.complete().await;
         let now_ms = clock::calendar().unix_ms;
         let mut ids = BTreeSet::new();
         callbacks.retain(|it| self.registry.table().entry(&it.id).is_none() && ids.insert(it.id.clone()));
+
         let mut bytes: usize = self.registry.table().waiting().map(|(_, waiting)| waiting.size()).sum();
         let mut events = Vec::new();
         let mut entries = Vec::new();
@@ -79,6 +82,7 @@ impl Webhooks {
                 entries.push(Entry { id, version: 0, sender, queued_us, state: State::Waiting(Box::new(waiting)) });
             }
         }
+
         self.registry.publish_all(&entries).await;
         self.send(events);
         self.registry.store().await;

@@ -44,6 +44,7 @@ impl Webhooks {
             }
             tokio::task::consume_budget().await;
         }
+
         Ok(wanted)
     }
 

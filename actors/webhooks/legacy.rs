@@ -35,6 +35,7 @@ impl Copies {
             }
             BackupMessage::Forget { room } => drop(self.0.remove(&(from.clone(), room))),
         }
+
         true
     }
 

@@ -33,6 +33,7 @@ impl Webhooks {
             // Events of earlier rooms may still be on their way from the disk or the bucket. If those fail, new events go first.
             let _ = self.registry.complete().await;
         }
+
         let living = other_nodes(&*self.cluster);
         if !awaited.is_empty() {
             let answers = call_all(awaited, |node| self.ask_node(node, query)).await;
@@ -43,11 +44,13 @@ impl Webhooks {
                 return EarlierEvents::Waiting;
             }
         }
+
         let nodes: Vec<MemberId> = living.into_iter().chain([self.me.clone()]).collect();
         let answers = call_all(&nodes, |node| self.ask_node(node, query)).await;
         let answered = || answers.answered.iter();
         let with_events = answered().filter(|(_, answer)| answer.earlier != EarlierEvents::None);
         *awaited = with_events.map(|(node, _)| node.clone()).collect();
+
         // The events of a silent node are adopted once it counts as dead.
         let mut owners = answered().flat_map(|(_, answer)| &answer.copies_of);
         if owners.any(|owner| answered().all(|(node, _)| node != owner)) {

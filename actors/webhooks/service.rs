@@ -110,6 +110,7 @@ impl Webhooks {
                 let registry = Arc::clone(&self.registry);
                 tokio::spawn(async move { registry.publish_all(&entries).await });
             }
+
             sleep(((clock::now() - began) * PAUSE_FACTOR).min(CHECK_INTERVAL * 4)).await;
             // The interval ends this wait too.
             let _ = timeout(CHECK_INTERVAL, self.has_changed.notified()).await;
@@ -124,6 +125,7 @@ impl Webhooks {
             living: others().map(|it| it.id.clone()).chain([self.me.clone()]).collect(),
             released: others().filter(|it| it.predates_catalog()).map(|it| it.id.clone()).collect(),
         };
+
         // The lock is held until the sender has the adopted events, so that an `OrderQuery` finds them in one of both places.
         let mut outbox = self.outbox();
         // Regular calls show that the process is not frozen.
@@ -133,10 +135,12 @@ impl Webhooks {
         if !entries.is_empty() {
             self.registry.merge(entries.clone());
         }
+
         if !adopted.is_empty() {
             tracing::info!(count = adopted.len(), "sending webhooks that a lost or restarted node has not delivered");
             self.send(adopted);
         }
+
         yielded.into_iter().for_each(|(room_name, ids)| self.queue.push(WebhookMessage::Stop { room_name, ids }));
         for (to, message) in casts {
             if !matches!(
@@ -146,12 +150,14 @@ impl Webhooks {
                 tracing::debug!(%to, "cannot send the copy of a webhook");
             }
         }
+
         if unstored > 0 {
             tracing::warn!(
                 count = unstored,
                 "webhooks are not stored: the limits are 64 MiB for all and 700 kB for one"
             );
         }
+
         entries
     }
 }

@@ -164,6 +164,7 @@ impl Outbox {
         self.adopt(table, members, now, &mut effects);
         self.yield_events(table, members, &mut effects);
         self.write_waiting(table, members, now, &mut effects);
+
         for (id, state) in take(&mut self.ended) {
             let Some(known) = table.entry(&id).filter(|known| known.state != State::Done) else { continue };
             if state == State::Done || known.sender == self.me || !members.living.contains(&known.sender) {
@@ -176,6 +177,7 @@ impl Outbox {
                 });
             }
         }
+
         effects.casts = effects.entries.iter().flat_map(|entry| backup_messages(table, entry)).collect();
         effects
     }
@@ -185,12 +187,15 @@ impl Outbox {
         let senders: BTreeSet<&MemberId> = lost.iter().map(|(entry, _)| &entry.sender).collect();
         let since = |sender: &MemberId| (sender.clone(), self.lost_since.get(sender).copied().unwrap_or(now));
         self.lost_since = senders.into_iter().map(since).collect();
+
         if self.phase != Phase::Stopping {
             effects.adopted = self.copies.take_lost(&members.living);
         }
+
         if self.phase != Phase::Running || members.adopter() != Some(&self.me) {
             return;
         }
+
         lost.retain(|(entry, _)| !self.own.contains_key(&entry.id) && !self.ended.contains_key(&entry.id));
         lost.sort_by_key(|(entry, _)| entry.queued_us);
         for (entry, waiting) in lost {
@@ -235,6 +240,7 @@ impl Outbox {
                     true
                 }
             };
+
             if is_due {
                 effects.entries.push(Entry {
                     id: id.clone(),

@@ -81,11 +81,13 @@ fn one_node_adopts_the_events_of_a_lost_one_in_their_order() {
     cluster.nodes[0].delivered("z", "x");
     cluster.close(0);
     cluster.set_living(&[1, 2]);
+
     let expected = [PendingWebhook { delivered: ["x".to_owned()].into(), ..event("z") }, event("a")];
     assert_eq!((cluster.step(2).adopted, cluster.step(1).adopted), (vec![], expected.to_vec()));
     cluster.add(1, expected);
     cluster.deliver(1, "z");
     assert_eq!(cluster.close(1).adopted, []);
+
     cluster.set_living(&[2]);
     assert_eq!(cluster.step(2).adopted, [event("a")]);
 }
@@ -122,6 +124,7 @@ fn a_node_that_was_thought_dead_yields_and_its_disk_brings_nothing_back() {
     let mut cluster = Cluster::new();
     let disk = cluster.close(0).entries;
     cluster.set_living(&[1, 2]);
+
     let adopted = cluster.step(1).adopted;
     cluster.add(1, adopted);
     cluster.deliver(1, "z");
@@ -151,6 +154,7 @@ fn a_released_node_gets_copies_while_no_other_has_the_table() {
     let mut copies = Copies::default();
     cluster.members.released = vec![member(1)];
     assert_eq!(cluster.close(0).casts, []);
+
     cluster.set_living(&[0, 1]);
     let kept = cluster.step(0).casts;
     cluster.deliver(0, "z");
@@ -158,6 +162,7 @@ fn a_released_node_gets_copies_while_no_other_has_the_table() {
         assert!(to == member(1) && copies.receive(&member(0), message));
     }
     assert_eq!([&[member(0)][..], &[], &[]].map(|living| copies.take_lost(living)), [vec![], vec![event("a")], vec![]]);
+
     cluster.set_living(&[1, 2]);
     assert_eq!((cluster.step(2).adopted, cluster.table.waiting().count()), (vec![], 0));
 }

@@ -77,6 +77,7 @@ pub(crate) fn run(arguments: &CaptureArguments) -> Result<(), Box<dyn Error>> {
             people.add(identity, token, Publishes { camera: true, microphone: true }, None);
         }
     }
+
     people.run_until_connected()?;
     people.run_until("all rooms are being recorded", |_| recording_count(&recordings) == arguments.rooms)?;
     people.run_for(WARM_UP)?;
@@ -110,6 +111,7 @@ pub(crate) fn run(arguments: &CaptureArguments) -> Result<(), Box<dyn Error>> {
     );
     println!("{line}");
     append(arguments.output.as_deref(), &format!("{line}\n"))?;
+
     Ok(())
 }
 
@@ -156,5 +158,6 @@ fn read_back(recordings: &Path) -> Result<Totals, Box<dyn Error>> {
         totals.seconds += manifest.duration_us as f64 / 1e6;
         fs::remove_dir_all(folder)?;
     }
+
     Ok(totals)
 }

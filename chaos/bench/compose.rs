@@ -60,6 +60,7 @@ pub(crate) fn run(arguments: &ComposeArguments) -> Result<(), Box<dyn Error>> {
     let start = Instant::now();
     let before = children_cpu();
     recording.compose().map_err(|error| error as Box<dyn Error>)?;
+
     let wall = start.elapsed().as_secs_f64();
     let cpu = (children_cpu() - before).as_secs_f64();
     let seconds = arguments.seconds as f64;
@@ -70,9 +71,11 @@ pub(crate) fn run(arguments: &ComposeArguments) -> Result<(), Box<dyn Error>> {
         process_usage::machine(),
         process_usage::load_average(),
     );
+
     if arguments.rounds > 0 {
         text += &measure_live_room(&recording, arguments.rounds)?;
     }
+
     println!("{text}");
     append(arguments.output.as_deref(), &text)?;
     Ok(())
@@ -92,6 +95,7 @@ fn measure_live_room(recording: &Recording, rounds: usize) -> Result<String, Box
                 }
                 Ok::<_, Failure>(())
             });
+
             let windows = measure_window();
             is_over.store(true, Ordering::Relaxed);
             let composed = composer.join().unwrap_or_else(|_| Err("composition panicked".into()));
@@ -99,6 +103,7 @@ fn measure_live_room(recording: &Recording, rounds: usize) -> Result<String, Box
         })?;
         with.extend(windows);
     }
+
     let mut text = format!(
         "\nA live room on the same machine, {RATE} packets/s to each of {SUBSCRIBERS} subscribers, medians of {rounds} windows, measured in turn:\n\n\
          | | delay p50 | delay p99 | loss |\n|---|---|---|---|\n"
@@ -112,6 +117,7 @@ fn measure_live_room(recording: &Recording, rounds: usize) -> Result<String, Box
             figure(|window| window.loss) * 100.0,
         );
     }
+
     Ok(text)
 }
 
@@ -129,6 +135,7 @@ impl Recording {
         let tracks = recording.folder.join(TRACKS_FOLDER);
         let picture = format!("testsrc2=s=1280x720:r=30:d={seconds}");
         let sound = format!("sine=frequency=300:sample_rate=48000:duration={seconds}");
+
         let video = "-c:v libvpx -deadline realtime -cpu-used 8 -b:v 1500k -g 300 -auto-alt-ref 0";
         for (number, source, codec) in [(0, picture, video), (1, sound, "-c:a libopus -b:a 40k")] {
             let path = tracks.join(format!("track-1-{number}.webm"));
@@ -141,6 +148,7 @@ impl Recording {
                 fs::copy(&path, tracks.join(format!("track-1-{}.webm", 2 * person + number)))?;
             }
         }
+
         Ok(recording)
     }
 
@@ -157,6 +165,7 @@ fn manifest(seconds: u64) -> serde_json::Value {
         let name = format!("person-{number}");
         json!({ "sid": name, "identity": name, "name": name, "from_us": 0, "to_us": to_us })
     };
+
     let track = |number: usize| {
         let (codec, source) = if number.is_multiple_of(2) { ("vp8", "camera") } else { ("opus", "microphone") };
         json!({
@@ -164,6 +173,7 @@ fn manifest(seconds: u64) -> serde_json::Value {
             "codec": codec, "source": source, "from_us": 0, "to_us": to_us, "lost_packets": 0,
         })
     };
+
     json!({
         "version": 1, "started_unix_us": 0, "duration_us": to_us, "segments": [], "gaps": [], "speakers": [],
         "participants": (0..PARTICIPANTS).map(participant).collect::<Vec<_>>(),

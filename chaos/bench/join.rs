@@ -70,9 +70,11 @@ pub(crate) fn run(arguments: &JoinArguments) -> Result<(), Box<dyn Error>> {
         (None, Some(url)) => url.clone(),
         (None, None) => return Err("give --url or --starling".into()),
     };
+
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     let mut times = runtime.block_on(join_all(arguments, &url)).map_err(|error| error as Box<dyn Error>)?;
     times.sort_unstable();
+
     let percentile = |share: f64| {
         let rank = (times.len() as f64 * share).ceil() as usize;
         times.get(rank.saturating_sub(1)).copied().unwrap_or_default().as_secs_f64() * 1e3
@@ -88,6 +90,7 @@ pub(crate) fn run(arguments: &JoinArguments) -> Result<(), Box<dyn Error>> {
     );
     println!("{line}");
     append(arguments.output.as_deref(), &format!("{line}\n"))?;
+
     Ok(())
 }
 
@@ -110,14 +113,17 @@ async fn join_all(arguments: &JoinArguments, url: &str) -> Result<Vec<Duration>,
                 participants.push(participant);
             }
         }
+
         tokio::time::sleep(JOIN_PAUSE).await;
     }
+
     for client in clients {
         client.leave().await?;
     }
     for participant in participants {
         participant.abort();
     }
+
     Ok(times)
 }
 
@@ -140,6 +146,7 @@ pub(crate) async fn connect(
     let local = socket.local_addr()?;
     let mut rtc = Rtc::builder().build(Instant::now());
     rtc.add_local_candidate(Candidate::host(local, "udp")?);
+
     let (connected, connection) = oneshot::channel();
     let mut participant =
         tokio::spawn(Participant { signalling, socket, rtc, connected: Some(connected), updates }.run());
@@ -240,6 +247,7 @@ impl Participant {
             signal_response::Message::Leave(_) => return Ok(true),
             _ => {}
         }
+
         Ok(false)
     }
 }

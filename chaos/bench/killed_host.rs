@@ -57,6 +57,7 @@ pub(crate) fn run(arguments: &KilledHostArguments) -> Result<(), Box<dyn Error>>
     let line = line.map_err(|error| format!("{error}; the logs are in {}", folder.display()))?;
     println!("{line}");
     append(arguments.output.as_deref(), &format!("{line}\n"))?;
+
     // Ignore errors: nodes may still write into the folder while they end.
     let _ = std::fs::remove_dir_all(&folder);
     Ok(())
@@ -70,6 +71,7 @@ async fn measure(arguments: &KilledHostArguments, folder: &Path) -> Result<Strin
         TestbedOptions { binary, folder, nodes: 3, has_network: false, has_clocks: false, settings: Vec::new() };
     let mut testbed = Testbed::open(options)?;
     testbed.start_all(TIMEOUT).await?;
+
     let bot = |identity, tracks| BotOptions { identity, room: "hall".into(), tracks, is_migratable: true };
     let urls = testbed.nodes.iter().map(|node| (node.name.clone(), format!("ws://{}", node.http())));
     let mut probes = BotPool::start(testbed.clock, Arc::new(LoadBalancer::new(urls)))?;
@@ -77,21 +79,25 @@ async fn measure(arguments: &KilledHostArguments, folder: &Path) -> Result<Strin
     probes.join(bot("speaker".into(), &[MediaKind::Audio]));
     testbed.bots.set_chat_interval(NO_CHAT);
     testbed.bots.skip_updates_above(ROSTER_BYTES);
+
     for number in 0..listeners {
         sleep(JOIN_PAUSE).await;
         testbed.bots.join(bot(format!("listener-{number}"), &[]));
     }
+
     (0..PROBES).for_each(|number| probes.join(bot(format!("probe-{number}"), &[])));
     await_sound(&testbed, &probes, listeners + PROBES, "before the kill").await?;
     let reports = testbed.request_reports().await;
     let room = reports.iter().flat_map(|report| &report.rooms).next().ok_or("no node lists the room")?;
     let host = testbed.nodes.iter().position(|node| node.name == room.host).ok_or("the room has an unknown host")?;
     sleep(SETTLE).await;
+
     let killed_ms = testbed.clock.now_ms();
     testbed.unresponsive.insert(host);
     testbed.nodes[host].signal(Signal::Kill);
     sleep(SETTLE).await;
     await_sound(&testbed, &probes, listeners + PROBES, "after the kill").await?;
+
     Ok(format!(
         "\nKilled host of one speaker and {listeners} listeners, longest silence of each listener (0 below {GAP_MS} ms). Probes: {}. \
          Listeners that share a thread: {}. {}; load average {}.",
@@ -131,5 +137,6 @@ async fn await_sound(testbed: &Testbed, probes: &BotPool, listeners: u16, when: 
         }
     });
     let result = all.await;
+
     result.map_err(|_| format!("only {receiving} of {listeners} listeners receive sound {when}, within {TIMEOUT:?}"))
 }

@@ -93,6 +93,7 @@ pub(crate) fn run(arguments: &ListenersArguments) -> Result<(), Box<dyn Error>> 
         largest.ok_or(format!("each of --sizes must exceed the one before it by at least {joins} (--joins)"))?;
     allow_open_files(2 * largest + 1_000)?;
     str0m::crypto::from_feature_flags().install_process_default();
+
     let mut table = String::from(
         "\n| server | listeners | CPU for one more join | ratio to the first row | joins per second | memory | memory per listener | \
          idle, share of a core |\n|---|---|---|---|---|---|---|---|\n",
@@ -101,11 +102,13 @@ pub(crate) fn run(arguments: &ListenersArguments) -> Result<(), Box<dyn Error>> 
     let servers =
         [("Starling", &arguments.starling), ("baseline", &arguments.baseline), ("LiveKit", &arguments.livekit)];
     let only_largest = [largest];
+
     let layouts = match arguments.room_size {
         None => vec![(ONE_ROOM, sizes), (SMALL_ROOM, &only_largest)],
         Some(0) => vec![(ONE_ROOM, sizes)],
         Some(room_size) => vec![(room_size, sizes)],
     };
+
     for (server, binary) in servers {
         let Some(binary) = binary else { continue };
         let mut first_ms = None;
@@ -119,6 +122,7 @@ pub(crate) fn run(arguments: &ListenersArguments) -> Result<(), Box<dyn Error>> 
             failures.extend(result.err().map(|error| format!("{server}{layout} failed: {error}. ")));
         }
     }
+
     let failures = failures.concat();
     let machine = process_usage::machine();
     let load = process_usage::load_average();
@@ -157,6 +161,7 @@ fn measure(
         let list_all = format!("--set=room.listed_max={}", sizes.last().unwrap_or(&0));
         Server::starling(binary, &["--set=logging.level=warn", CAPACITY, &list_all])
     }?;
+
     let measured = runtime.block_on(async {
         let mut listeners = Listeners::start(&server.url, server.pid(), room_size).await?;
         for size in sizes {
@@ -198,17 +203,21 @@ impl Listeners {
         let start = Instant::now();
         let before = usage(self.pid);
         let first = self.tasks.len();
+
         self.grow(size, pause).await?;
         let joins = (size - first) as f64;
         let took = start.elapsed();
         sleep_until(start + PERIOD.mul_f64((took + SETTLE).div_duration_f64(PERIOD).ceil())).await;
+
         let window = start.elapsed();
         let joined = usage(self.pid);
         let idle_after = self.idle_cores().await;
         let idle = usage(self.pid);
         self.check().await?;
+
         let idle_before = idle_before + idle_after * joins / size as f64;
         let idle_cores = idle_before.midpoint(idle_after);
+
         // On average, half of the new listeners were missing while the others joined.
         let idle_ns = idle_cores * (window.as_nanos() as f64 - took.as_nanos() as f64 * joins / 2.0 / size as f64);
         Ok(Measurement {
@@ -238,6 +247,7 @@ impl Listeners {
             if joins.len() >= JOINS_AT_ONCE {
                 self.tasks.extend(joins.join_next().await.transpose()?.transpose()?);
             }
+
             sleep_until(due).await;
             due += pause;
             let url = self.url.clone();
@@ -249,6 +259,7 @@ impl Listeners {
                 joined.map_err(|error| format!("{} cannot join: {error}", identity(number)))
             });
         }
+
         while let Some(joined) = joins.join_next().await {
             self.tasks.push(joined??);
         }
@@ -262,6 +273,7 @@ impl Listeners {
             let reason = ended.await?.err().unwrap_or_else(|| "the server ended its session".into());
             return Err(format!("one of {size} listeners was dropped: {reason}").into());
         }
+
         for info in std::iter::from_fn(|| self.updates.try_recv().ok()).flat_map(|update| update.participants) {
             match info.state() {
                 State::Active => drop(self.roster.insert(info.identity)),
@@ -269,6 +281,7 @@ impl Listeners {
                 State::Joining | State::Joined => {}
             }
         }
+
         let known = self.roster.len();
         let expected = size.min(self.room_size);
         if known == expected {

@@ -92,9 +92,11 @@ pub(crate) fn run(arguments: &LoadArguments, mut report: impl FnMut(&Window)) ->
     let before = usage(arguments.sfu_pid);
     let mut load = Load::connect(arguments)?;
     load.drive_for(Duration::from_secs(1));
+
     let connected = usage(arguments.sfu_pid);
     let peers = arguments.subscribers as f64 + 1.0;
     let connect_ms_per_peer = (connected.cpu_ns - before.cpu_ns) as f64 / 1e6 / peers;
+
     let mut lossy_windows = 0;
     for rate in &arguments.rates {
         let window = load.measure(arguments, *rate, before, connect_ms_per_peer);
@@ -104,6 +106,7 @@ pub(crate) fn run(arguments: &LoadArguments, mut report: impl FnMut(&Window)) ->
             break;
         }
     }
+
     Ok(())
 }
 
@@ -134,6 +137,7 @@ impl Load {
             batch: ReceiveBatch::new(),
             next_timers: epoch,
         };
+
         // The publisher joins first, so that the forwarder has a track to offer to the subscribers.
         load.add(Client::join(arguments.signal, Role::Publisher, true, epoch)?);
         load.drive_until_connected()?;
@@ -142,6 +146,7 @@ impl Load {
             load.add(Client::join(arguments.signal, Role::Subscriber, decrypts, Instant::now())?);
             load.poll(Instant::now(), None);
         }
+
         load.drive_until_connected()?;
         Ok(load)
     }
@@ -161,6 +166,7 @@ impl Load {
             }
             self.poll(now + TIMER_INTERVAL, None);
         }
+
         Ok(())
     }
 
@@ -201,18 +207,22 @@ impl Load {
         let mut pace = Pace { next: Instant::now(), interval, burst: arguments.burst, sent: 0 };
         self.send_for(Duration::from_secs_f64(arguments.warm), &mut pace);
         self.drain();
+
         for client in &mut self.clients {
             client.received = crate::load_client::Received::default();
         }
+
         pace.sent = 0;
         let sfu_start = usage(arguments.sfu_pid);
         let load_start = usage(std::process::id());
         let start = Instant::now();
         self.send_for(Duration::from_secs_f64(arguments.seconds), &mut pace);
+
         let seconds = start.elapsed().as_secs_f64();
         let sfu_end = usage(arguments.sfu_pid);
         let load_end = usage(std::process::id());
         self.drain();
+
         // Include the CPU time for packets that were still in flight when the window ended.
         let sfu_drained = usage(arguments.sfu_pid);
 
@@ -222,12 +232,14 @@ impl Load {
         for client in &mut self.clients {
             delays.append(&mut client.received.delays_ns);
         }
+
         delays.sort_unstable();
         let percentile = |share: f64| {
             let rank = (delays.len() as f64 * share).ceil() as usize;
             delays.get(rank.saturating_sub(1)).map_or(0.0, |delay| *delay as f64 / 1e3)
         };
         let cpu_ns = |from: Usage, to: Usage| (to.cpu_ns.saturating_sub(from.cpu_ns)) as f64;
+
         Window {
             rate,
             forwarded_per_second: received as f64 / seconds,
@@ -250,12 +262,14 @@ impl Load {
         let wake = pace.as_ref().map_or(end, |pace| end.min(pace.next)).min(self.next_timers);
         self.waiter.wait(wake.saturating_duration_since(now));
         self.send_due(pace.as_deref_mut());
+
         for index in 0..self.clients.len() {
             if self.waiter.is_readable(index) {
                 self.receive(index);
                 self.send_due(pace.as_deref_mut());
             }
         }
+
         let now = Instant::now();
         if now >= self.next_timers {
             self.next_timers = now + TIMER_INTERVAL;

@@ -62,6 +62,7 @@ impl Client {
         let mut rtc = Rtc::builder().set_rtp_mode(true).clear_codecs().enable_vp8(true).build(now);
         let candidate = Candidate::host(local, "udp").map_err(io::Error::other)?;
         rtc.add_local_candidate(candidate);
+
         let direction = if role == Role::Publisher { Direction::SendOnly } else { Direction::RecvOnly };
         let mut changes = rtc.sdp_api();
         let id = (role == Role::Publisher).then(|| PUBLISHED_TRACK_ID.to_owned());
@@ -70,6 +71,7 @@ impl Client {
         let answer = join(signal, role, offer.to_sdp_string())?;
         let answer = SdpAnswer::from_sdp_string(&answer).map_err(io::Error::other)?;
         rtc.sdp_api().accept_answer(pending, answer).map_err(io::Error::other)?;
+
         let vp8 = rtc.codec_config().find(|params| params.spec().codec == Codec::Vp8).map(|params| params.pt());
         let pt = vp8.ok_or_else(|| io::Error::other("VP8 is not configured"))?;
         Ok(Self {
@@ -103,6 +105,7 @@ impl Client {
             }
             return;
         }
+
         let Ok(contents) = datagram.try_into() else { return };
         let receive = Receive { proto: Protocol::Udp, source, destination: self.local, contents };
         self.handle(Input::Receive(now, receive), epoch, now);
@@ -135,6 +138,7 @@ impl Client {
                 Err(_) => self.rtc.disconnect(),
             }
         }
+
         self.due = now + std::time::Duration::from_secs(3600);
     }
 
@@ -167,6 +171,7 @@ impl Client {
             stream.write_rtp(write);
             self.sent += 1;
         }
+
         self.frames += 1;
         self.handle(Input::Timeout(now), epoch, now);
     }
@@ -178,12 +183,14 @@ impl Client {
         payload[0] = if first { 0x90 } else { 0x80 };
         payload[1] = 0x80;
         payload[2..4].copy_from_slice(&picture.to_be_bytes());
+
         if first {
             payload[4] = if key_frame { 0x10 } else { 0x11 };
             if key_frame {
                 payload[7..14].copy_from_slice(&[0x9d, 0x01, 0x2a, 0x80, 0x02, 0x68, 0x01]);
             }
         }
+
         payload[STAMP_OFFSET..STAMP_OFFSET + 8].copy_from_slice(&stamp_ns.to_be_bytes());
         payload
     }

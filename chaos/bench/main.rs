@@ -127,6 +127,7 @@ fn main() -> Result<(), Box<dyn Error>> {
             })?;
         }
     }
+
     Ok(())
 }
 

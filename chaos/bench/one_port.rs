@@ -44,6 +44,7 @@ pub(crate) fn run(arguments: &OnePortArguments) -> Result<(), Box<dyn Error>> {
     let count = arguments.workers;
     println!("| CPU per packet that a client receives | one port | its steering | {count} ports | ratio | lost |");
     println!("|---|---|---|---|---|---|");
+
     let mut ratios = Vec::new();
     for run in 1..=arguments.runs {
         let ([one, range], steering_us) = measure_both(arguments, scenario)?;
@@ -53,6 +54,7 @@ pub(crate) fn run(arguments: &OnePortArguments) -> Result<(), Box<dyn Error>> {
                 format!("the nodes lost {lost} of the packets; use a quiet machine or a smaller scenario").into()
             );
         }
+
         // The steering of one datagram for each packet: a node receives about that many in `pairs`, and fewer otherwise.
         let one_us = one.cpu_us;
         let range_us = range.cpu_us;
@@ -60,6 +62,7 @@ pub(crate) fn run(arguments: &OnePortArguments) -> Result<(), Box<dyn Error>> {
         println!("| run {run} | {one_us:.2} µs | {steering_us:.2} µs | {range_us:.2} µs | {ratio:.3} × | {lost} |");
         ratios.push(ratio);
     }
+
     println!("| median | | | | {:.3} × | |", median(ratios).unwrap_or_default());
     println!("\n{}; load average {}.", process_usage::machine(), process_usage::load_average());
     Ok(())
@@ -76,6 +79,7 @@ fn measure_both(arguments: &OnePortArguments, scenario: &Scenario) -> Result<([M
     };
     let nodes = [start(first.to_string())?, start(format!("{}-{}", first + 1, first + count))?];
     let length = Duration::from_secs(arguments.seconds);
+
     let [one, range] = std::thread::scope(|scope| {
         let threads = nodes.each_ref().map(|node| {
             scope.spawn(move || measure(&node.url, node.pid(), scenario, length).map_err(|error| error.to_string()))
@@ -100,6 +104,7 @@ fn steering_us(ports: [u16; 2]) -> std::io::Result<f64> {
             }
         }
     }
+
     // The lowest tenth are calls that woke no worker.
     let [one, range] = times.map(|mut times| {
         times.sort_unstable();

@@ -61,6 +61,7 @@ impl People {
             microphone: publishes.microphone.then_some(MICROPHONE),
             camera: if publishes.camera { CAMERA } else { &[] },
         };
+
         let tiles = [Tile { width: 1_280, height: 720 }].into();
         let behaviour = Behaviour { tiles, layers: CAMERA, line_bps, ..Behaviour::default() };
         self.crowd.add(Guest {
@@ -70,6 +71,7 @@ impl People {
             client,
             behaviour,
         });
+
         self.count += 1;
         self.next_join += JOIN_PAUSE;
     }

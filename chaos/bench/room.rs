@@ -176,6 +176,7 @@ pub(crate) fn run(arguments: &RoomArguments) -> Result<(), Box<dyn Error>> {
         let names: Vec<&str> = SCENARIOS.iter().map(|scenario| scenario.name).collect();
         return Err(format!("no scenario is called {unknown:?}; there are {}", names.join(", ")).into());
     }
+
     let length = Duration::from_secs(arguments.seconds);
     let mut table = String::from(
         "\n| CPU per packet that a client receives | Starling | LiveKit | bare loop with GSO | Starling : loop | Starling : LiveKit | \
@@ -184,6 +185,7 @@ pub(crate) fn run(arguments: &RoomArguments) -> Result<(), Box<dyn Error>> {
     for scenario in SCENARIOS.iter().filter(is_wanted) {
         table.push_str(&row(scenario, &measure_in_turn(arguments, scenario, length)?));
     }
+
     write!(table, "\n{}; load average {}.", process_usage::machine(), process_usage::load_average())?;
     println!("{table}");
     append(arguments.output.as_deref(), &format!("{table}\n"))?;
@@ -198,15 +200,18 @@ fn measure_in_turn(arguments: &RoomArguments, scenario: &Scenario, length: Durat
         let before = room_floor::measure(scenario, length / 2)?;
         runs.starling.push(measure_starling(&arguments.starling, &[], scenario, length)?);
         runs.floor.push(before.midpoint(room_floor::measure(scenario, length / 2)?));
+
         if arguments.baseline.is_some() || !arguments.baseline_set.is_empty() {
             let binary = arguments.baseline.as_ref().unwrap_or(&arguments.starling);
             runs.baseline.push(measure_starling(binary, &arguments.baseline_set, scenario, length)?);
         }
+
         if let Some(binary) = &arguments.livekit {
             let server = Server::livekit(binary)?;
             runs.livekit.push(measure(&server.url, server.pid(), scenario, length)?);
         }
     }
+
     Ok(runs)
 }
 
@@ -244,6 +249,7 @@ pub(crate) fn measure(
             people.add(identity, token, publishes, line_bps);
         }
     }
+
     people.run_until_connected()?;
     people.run_for(WARM_UP)?;
     let before = usage(pid);
@@ -252,6 +258,7 @@ pub(crate) fn measure(
     let sent = counts.packets_sent;
     let received = counts.packets_received;
     let expected = (sent * (scenario.members as u64 - 1)).max(1) as f64;
+
     Ok(Measurement {
         cpu_us: (after.cpu_ns - before.cpu_ns) as f64 / 1_000.0 / received.max(1) as f64,
         loss: 1.0 - received as f64 / expected,
@@ -271,6 +278,7 @@ fn row(scenario: &Scenario, runs: &Runs) -> String {
     let us = |value| text(value, 1, " µs");
     let percent = |runs: &[Measurement]| text(of(runs, |run| run.loss * 100.0), 1, " %");
     let memory = |runs: &[Measurement]| text(of(runs, |run| run.memory_mb), 0, " MB");
+
     format!(
         "| {} | {} | {} | {} | {} | {} | {}, {} | {}, {} | {} | {} | {} |\n",
         scenario.description,

@@ -36,6 +36,7 @@ pub(crate) fn measure(scenario: &Scenario, length: Duration) -> io::Result<f64> 
     let sockets: Vec<UdpSocket> =
         (0..scenario.rooms * scenario.members).map(|_| UdpSocket::bind("127.0.0.1:0")).collect::<io::Result<_>>()?;
     sockets.iter().for_each(enlarge_buffers);
+
     let addresses: Vec<SocketAddr> = sockets.iter().map(UdpSocket::local_addr).collect::<io::Result<_>>()?;
     let sources = sources(scenario, &addresses);
     let is_over = Arc::new(AtomicBool::new(false));
@@ -44,6 +45,7 @@ pub(crate) fn measure(scenario: &Scenario, length: Duration) -> io::Result<f64> 
         move || receive(&sockets, &is_over)
     });
     let result = std::thread::spawn(move || send(sources, length)).join();
+
     is_over.store(true, Ordering::Relaxed);
     let ended = receivers.join();
     match (result, ended) {
@@ -67,6 +69,7 @@ fn sources(scenario: &Scenario, addresses: &[SocketAddr]) -> Vec<Source> {
                 bytes: AUDIO_BYTES + RTP_OVERHEAD_BYTES,
                 receivers: receivers(),
             };
+
             let video = Source {
                 next,
                 interval: FRAME_INTERVAL,
@@ -74,11 +77,13 @@ fn sources(scenario: &Scenario, addresses: &[SocketAddr]) -> Vec<Source> {
                 bytes: PACKET_BYTES + RTP_OVERHEAD_BYTES,
                 receivers: receivers(),
             };
+
             // Video first: a shorter datagram can end a GSO message, but not begin one.
             sources.extend(scenario.publishes.camera.then_some(video));
             sources.extend(scenario.publishes.microphone.then_some(audio));
         }
     }
+
     sources
 }
 
@@ -88,6 +93,7 @@ fn send(mut sources: Vec<Source>, length: Duration) -> io::Result<f64> {
     let mut batch = GsoBatch::new();
     let start = Instant::now();
     let before = thread_cpu_ns()?;
+
     let mut sent = 0;
     while start.elapsed() < length {
         let now = Instant::now();
@@ -96,6 +102,7 @@ fn send(mut sources: Vec<Source>, length: Duration) -> io::Result<f64> {
         let next = sources.iter().map(|source| source.next).min().unwrap_or(now + length);
         std::thread::sleep(next.max(now + TURN_INTERVAL).saturating_duration_since(Instant::now()));
     }
+
     Ok((thread_cpu_ns()? - before) as f64 / 1_000.0 / sent.max(1) as f64)
 }
 
@@ -111,6 +118,7 @@ fn queue_due(sources: &mut [Source], now: Instant, batch: &mut GsoBatch<&'static
             }
         }
     }
+
     count
 }
 
@@ -118,6 +126,7 @@ fn receive(sockets: &[UdpSocket], is_over: &AtomicBool) {
     let mut waiter = Waiter::default();
     let mut batch = ReceiveBatch::new();
     sockets.iter().for_each(|socket| waiter.add(socket));
+
     while !is_over.load(Ordering::Relaxed) {
         waiter.wait(RECEIVE_WAIT);
         for (index, socket) in

@@ -98,6 +98,7 @@ pub(crate) fn run(arguments: &RunArguments) -> io::Result<()> {
             }
         }
     }
+
     measure_ramp(arguments, &mut report)?;
     print_report(arguments, &report)
 }
@@ -124,8 +125,10 @@ fn measure_ramp(arguments: &RunArguments, report: &mut Report) -> io::Result<()>
                 window.load_core_share * 100.0,
             );
         }
+
         report.figures(*forwarder).ramp = windows;
     }
+
     Ok(())
 }
 
@@ -149,6 +152,7 @@ pub(crate) fn measure(forwarder: Forwarder, subscribers: usize, setting: Setting
     let (sfu, mut output) = start(&[forwarder.subcommand().into(), "--core".into(), SFU_CORE.to_string()])?;
     let mut signal = String::new();
     output.read_line(&mut signal)?;
+
     let rates: Vec<String> = setting.rates.iter().map(u64::to_string).collect();
     let mut load_arguments = vec![
         "load".to_owned(),
@@ -160,9 +164,11 @@ pub(crate) fn measure(forwarder: Forwarder, subscribers: usize, setting: Setting
         format!("--seconds={}", setting.seconds),
         format!("--core={LOAD_CORE}"),
     ];
+
     if setting.stop_at_loss {
         load_arguments.push("--stop-at-loss".into());
     }
+
     let (mut load, lines) = start(&load_arguments)?;
     let windows: Vec<Window> =
         lines.lines().map(|line| Ok(serde_json::from_str(&line?)?)).collect::<io::Result<_>>()?;

@@ -29,10 +29,12 @@ pub(crate) fn run(has_trunk: bool, announce: impl FnOnce(SocketAddr)) -> io::Res
         runtime.spawn(async move { while events.recv().await.is_some() {} });
         io::Result::Ok(plane)
     };
+
     let publishers = start_plane()?;
     let subscribers = if has_trunk { connect(&publishers, start_plane()?)? } else { publishers.clone() };
     let (address, joins) = listen()?;
     announce(address);
+
     // Keep the SDP state of all peers as a node does, because the benchmark measures memory.
     let mut descriptions = Vec::new();
     for join in joins {
@@ -48,6 +50,7 @@ fn connect(sender: &MediaPlane, receiver: MediaPlane) -> io::Result<MediaPlane> 
     let keys = TrunkKeys::random();
     let remote_worker = WORKER as u8;
     let addresses = sender.candidates(WORKER).iter().filter(|it| !it.tcp).map(|it| it.address).collect();
+
     let table = TrunkTable { open: [trunk].into(), routes: [(TRACK, TrunkRoute { worker: WORKER, trunk })].into() };
     for (plane, command) in [
         (sender, TrunkCommand::OpenOutgoing { trunk, keys: keys.clone(), remote_worker }),
@@ -57,6 +60,7 @@ fn connect(sender: &MediaPlane, receiver: MediaPlane) -> io::Result<MediaPlane> 
     ] {
         plane.send(WORKER, MediaCommand::Trunk(command)).map_err(io::Error::other)?;
     }
+
     Ok(receiver)
 }
 
@@ -85,6 +89,7 @@ fn serve(plane: &MediaPlane, index: u32, join: &Join) -> io::Result<Answerer> {
             may_build_red: false,
         }),
     }
+
     let certificate = plane.new_certificate();
     let local = LocalTransport {
         ice: plane.new_credentials(WORKER),
@@ -93,10 +98,12 @@ fn serve(plane: &MediaPlane, index: u32, join: &Join) -> io::Result<Answerer> {
         local_preference: FIRST_LOCAL_PREFERENCE,
         ice_lite: true,
     };
+
     let (answer, negotiated) = answerer.apply_offer(&local, &join.offer).map_err(io::Error::other)?;
     if negotiated.receivers.len() + negotiated.senders.len() != 1 {
         return Err(io::Error::other(format!("SDP offer has no matching section for the track: {negotiated:?}")));
     }
+
     let peer = PeerId(u64::from(index));
     let extensions = negotiated.extensions;
     for command in [
@@ -115,6 +122,7 @@ fn serve(plane: &MediaPlane, index: u32, join: &Join) -> io::Result<Answerer> {
     ] {
         plane.send(WORKER, command).map_err(io::Error::other)?;
     }
+
     // Sending fails only if the load has ended.
     let _ = join.answer.send(answer);
     Ok(answerer)

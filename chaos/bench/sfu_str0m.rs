@@ -27,6 +27,7 @@ pub(crate) fn run(announce: impl FnOnce(SocketAddr)) -> io::Result<()> {
     enlarge_buffers(&socket);
     let (address, joins) = listen()?;
     announce(address);
+
     let mut waiter = Waiter::default();
     waiter.add(&socket);
     let mut forwarder = Forwarder {
@@ -39,6 +40,7 @@ pub(crate) fn run(announce: impl FnOnce(SocketAddr)) -> io::Result<()> {
         outgoing: GsoBatch::new(),
         key_frame_wanted: false,
     };
+
     let mut batch = ReceiveBatch::new();
     loop {
         let now = Instant::now();
@@ -74,24 +76,28 @@ impl Forwarder {
         while let Ok(join) = self.joins.try_recv() {
             self.join(&join)?;
         }
+
         loop {
             let count = batch.receive(&self.socket, usize::MAX);
             for index in 0..count {
                 let (datagram, source) = batch.get(index);
                 self.receive(datagram, source);
             }
+
             self.forward();
             self.outgoing.flush(&self.socket);
             if count < RECEIVE_BATCH {
                 break;
             }
         }
+
         let now = Instant::now();
         for index in 0..self.peers.len() {
             if self.peers[index].due <= now {
                 self.handle(index, Input::Timeout(now));
             }
         }
+
         self.request_key_frame(now);
         self.outgoing.flush(&self.socket);
         Ok(())
@@ -102,6 +108,7 @@ impl Forwarder {
         let config = Rtc::builder().set_rtp_mode(true).set_ice_lite(true).clear_codecs().enable_vp8(true);
         let mut rtc = config.build(now);
         rtc.add_local_candidate(Candidate::host(self.local, "udp").map_err(io::Error::other)?);
+
         let offer = SdpOffer::from_sdp_string(&join.offer).map_err(io::Error::other)?;
         let answer = rtc.sdp_api().accept_offer(offer).map_err(io::Error::other)?;
         let vp8 = rtc.codec_config().find(|params| params.spec().codec == Codec::Vp8).map(|params| params.pt());
@@ -109,6 +116,7 @@ impl Forwarder {
         self.peers.push(Peer { rtc, role: join.role, mid: None, pt, due: now, connected: false });
         self.drain(self.peers.len() - 1);
         let _ = join.answer.send(answer.to_sdp_string());
+
         Ok(())
     }
 
@@ -155,6 +163,7 @@ impl Forwarder {
                 Err(_) => peer.rtc.disconnect(),
             }
         }
+
         peer.due = Instant::now() + Duration::from_secs(3600);
     }
 
@@ -162,6 +171,7 @@ impl Forwarder {
         if self.packets.is_empty() {
             return;
         }
+
         let packets = std::mem::take(&mut self.packets);
         let now = Instant::now();
         for index in 0..self.peers.len() {
@@ -172,6 +182,7 @@ impl Forwarder {
             let Some(mid) = peer.mid else { continue };
             let mut direct = peer.rtc.direct_api();
             let Some(stream) = direct.stream_tx_by_mid(mid, None) else { continue };
+
             for packet in &packets {
                 let write = RtpWrite::new(peer.pt, packet.seq_no, packet.header.timestamp, now, packet.payload.clone())
                     .marker(packet.header.marker)
@@ -179,6 +190,7 @@ impl Forwarder {
                     .nackable(true);
                 stream.write_rtp(write);
             }
+
             self.drain(index);
         }
     }
@@ -187,6 +199,7 @@ impl Forwarder {
         if !self.key_frame_wanted {
             return;
         }
+
         let publisher = self.peers.iter().position(|peer| peer.role == Role::Publisher && peer.connected);
         let Some((index, mid)) = publisher.and_then(|index| Some((index, self.peers[index].mid?))) else { return };
         let mut direct = self.peers[index].rtc.direct_api();
@@ -194,6 +207,7 @@ impl Forwarder {
             stream.request_keyframe(KeyframeRequestKind::Pli);
             self.key_frame_wanted = false;
         }
+
         self.handle(index, Input::Timeout(now));
     }
 }

@@ -45,6 +45,7 @@ pub(crate) fn listen() -> io::Result<(SocketAddr, Receiver<Join>)> {
             }
         }
     });
+
     Ok((address, receiver))
 }
 

@@ -73,6 +73,7 @@ pub(crate) fn run(arguments: &StandbyArguments) -> Result<(), Box<dyn Error>> {
         with.push(runtime.block_on(round(arguments, true))?);
         without.push(runtime.block_on(round(arguments, false))?);
     }
+
     let participants = arguments.participants as f64;
     let each =
         |rounds: &[Round], pick: fn(&Round) -> f64| median(rounds.iter().map(pick).collect()).unwrap_or_default();
@@ -93,6 +94,7 @@ pub(crate) fn run(arguments: &StandbyArguments) -> Result<(), Box<dyn Error>> {
     );
     println!("{line}");
     append(arguments.output.as_deref(), &format!("{line}\n"))?;
+
     Ok(())
 }
 
@@ -114,6 +116,7 @@ async fn measure(arguments: &StandbyArguments, takeover: bool, folder: &Path) ->
         settings: vec![format!("cluster.takeover={takeover}")],
     })?;
     testbed.start_all(TIMEOUT).await?;
+
     for number in 0..arguments.participants {
         let identity = identity(number);
         let room = format!("standby-{}", number / ROOM_PARTICIPANTS);
@@ -125,15 +128,18 @@ async fn measure(arguments: &StandbyArguments, takeover: bool, folder: &Path) ->
         });
         sleep(JOIN_PAUSE).await;
     }
+
     await_media(&testbed, arguments.participants).await?;
     sleep(WARM_UP).await;
     let before = read_counters(&testbed).await?;
     let start = Instant::now();
     sleep(Duration::from_secs(arguments.seconds)).await;
+
     let after = read_counters(&testbed).await?;
     let seconds = start.elapsed().as_secs_f64();
     (0..arguments.participants).for_each(|number| testbed.bots.leave(&identity(number)));
     testbed.stop(TIMEOUT).await;
+
     Ok(Round {
         cpu_ms: (after.cpu_ms - before.cpu_ms) / seconds,
         sent_bytes: (after.sent_bytes - before.sent_bytes) / seconds,
@@ -155,6 +161,7 @@ async fn await_media(testbed: &Testbed, participants: usize) -> Result<(), Box<d
         testbed
             .bots
             .for_each_log(|log| receiving += usize::from(log.recent_publishers(now_ms, RECENT_MS).next().is_some()));
+
         if receiving == participants {
             return Ok(());
         }
@@ -163,6 +170,7 @@ async fn await_media(testbed: &Testbed, participants: usize) -> Result<(), Box<d
                 format!("only {receiving} of {participants} participants receive media within {TIMEOUT:?}").into()
             );
         }
+
         sleep(POLL_INTERVAL).await;
     }
 }
@@ -181,5 +189,6 @@ async fn read_counters(testbed: &Testbed) -> Result<Round, Box<dyn Error>> {
         all.checkpoints += sum("starling_spares_sent_total ");
         all.protected_sessions += sum("starling_spares_kept ");
     }
+
     Ok(all)
 }

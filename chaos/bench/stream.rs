@@ -50,16 +50,19 @@ fn measure(folder: &Path, loops: u64) -> Result<String, Box<dyn Error>> {
     ffmpeg(folder, &format!("{CAMERA} camera.ivf"))?;
     ffmpeg(folder, &format!("{MICROPHONE} sound.ogg"))?;
     ffmpeg(folder, "-i sound.ogg -map 0 -c copy -f data sound.opus")?;
+
     let seconds = (loops * CLIP_S) as f64;
     let input = |file: &str| format!("-re -stream_loop {} -threads 1 -i {file} ", loops.saturating_sub(1));
     let before = children_cpu();
     ffmpeg(folder, &((input("camera.ivf") + &input("sound.ogg")).repeat(CAMERAS.into()) + GRAPH))?;
+
     let floor = (children_cpu() - before).as_secs_f64() / seconds;
     let before = children_cpu();
     let own_before = own_cpu()?;
     let (tags, memory) = stream(folder, loops)?;
     let children = (children_cpu() - before).as_secs_f64() / seconds;
     let own = (own_cpu()? - own_before) / seconds;
+
     Ok(format!(
         "\nA live stream of {CAMERAS} cameras of 360p with sound in 720p30, {seconds} s: {:.2} cores ({own:.2} of them outside of ffmpeg), \
          {:.2} x one ffmpeg graph ({floor:.2} cores). {:.0} tags/s; memory after each loop {memory:?} MB. {}; load average {}.\n",
@@ -100,6 +103,7 @@ fn stream(folder: &Path, loops: u64) -> Result<(usize, Vec<u64>), Box<dyn Error>
     let composition = Composition::new(Layout::Grid, Canvas::DEFAULT);
     let engine = Engine::start(composition, VideoEncoder::X264, folder.join("cards"), on_event)?;
     let start = Instant::now();
+
     let mut records = room();
     let mut memory = Vec::new();
     let mut picture = 0;
@@ -116,16 +120,20 @@ fn stream(folder: &Path, loops: u64) -> Result<(usize, Vec<u64>), Box<dyn Error>
             }
             picture += 1;
         }
+
         if !engine.feed(Feed { epoch: 1, records: std::mem::take(&mut records) }) {
             return Err("the composer is too slow".into());
         }
+
         memory.extend(
             (step % 500 == 499).then(|| own_field("statm", 1)).transpose()?.map(|pages| pages * 4_096 / 1_000_000),
         );
     }
+
     drop(engine);
     let mut events: Vec<Option<Result<(), String>>> = received.into_iter().collect();
     events.pop().flatten().transpose()?;
+
     // The decoders count once they have ended.
     std::thread::sleep(Duration::from_millis(500));
     Ok((events.len(), memory))
@@ -141,6 +149,7 @@ fn room() -> Vec<Record> {
             codec,
             source: Source::Unknown,
         };
+
         let participant = name.clone();
         let identity = name.clone();
         let joined = Event::Joined { participant, identity, name: name.clone(), is_agent: false, kind: 0 };

@@ -55,9 +55,11 @@ impl Report {
             if self.quick { "; quick run, not to be quoted" } else { "" },
         );
         text.push_str("| | Starling | str0m 0.25 with our GSO | ratio | goal |\n|---|---|---|---|---|\n");
+
         for row in self.rows() {
             text.push_str(&row.markdown());
         }
+
         let windows = |figures: &Figures, pick: fn(&Figures) -> &[Window]| {
             let values = pick(figures).iter().map(|window| format!("{:.2}", window.cpu_us_per_packet));
             values.collect::<Vec<_>>().join(" ")
@@ -69,6 +71,7 @@ impl Report {
             windows(&self.starling, |figures| &figures.slow),
             windows(&self.str0m, |figures| &figures.slow),
         ));
+
         text
     }
 

@@ -28,6 +28,7 @@ pub(crate) fn run(arguments: &TrunkArguments) -> io::Result<()> {
     let trunked = measure(Forwarder::StarlingTrunk, subscribers, setting)?;
     println!("| packets/s | path | delay p50 | delay p99 | CPU per packet that a client receives | lost |");
     println!("|---|---|---|---|---|---|");
+
     for (path, window) in direct.iter().zip(&trunked).flat_map(|(one, other)| [("one node", one), ("trunk", other)]) {
         let rate = window.rate;
         let p50 = window.delay_p50_us;
@@ -35,6 +36,7 @@ pub(crate) fn run(arguments: &TrunkArguments) -> io::Result<()> {
         let cpu = window.cpu_us_per_packet;
         println!("| {rate} | {path} | {p50:.0} µs | {p99:.0} µs | {cpu:.2} µs | {:.2} % |", window.loss * 100.0);
     }
+
     println!("\n{}; load average {}.", process_usage::machine(), process_usage::load_average());
     Ok(())
 }

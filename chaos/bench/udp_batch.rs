@@ -119,10 +119,12 @@ impl ReceiveBatch {
                 header.msg_name = (&raw mut self.names[index]).cast();
                 header.msg_namelen = size_of::<libc::sockaddr_in>() as libc::socklen_t;
             }
+
             let fd = socket.as_raw_fd();
             let limit = RECEIVE_BATCH as libc::c_uint;
             let count = libc::recvmmsg(fd, messages.as_mut_ptr(), limit, libc::MSG_DONTWAIT, ptr::null_mut());
             let count = usize::try_from(count).unwrap_or(0);
+
             for (length, message) in self.lengths.iter_mut().zip(&messages[..count]) {
                 *length = message.msg_len as usize;
             }
@@ -189,12 +191,14 @@ impl<B: Deref<Target = [u8]>> GsoBatch<B> {
                 closed = false;
             }
         }
+
         runs
     }
 
     fn send(&mut self, socket: &UdpSocket, runs: &[Run]) {
         let segments = runs.iter().map(|run| run.count).sum();
         let mut vectors: Vec<libc::iovec> = Vec::with_capacity(segments);
+
         // SAFETY: all pointers refer to the queue, to `vectors`, which never exceeds its capacity, or to local
         // variables, and all of these outlive the calls. The control buffers have the size and alignment for one
         // `cmsghdr` with a payload of two bytes.
@@ -208,12 +212,14 @@ impl<B: Deref<Target = [u8]>> GsoBatch<B> {
                     vectors
                         .push(libc::iovec { iov_base: datagram.as_ptr().cast_mut().cast(), iov_len: datagram.len() });
                 }
+
                 names[index] = to_name(self.queue[run.start].1);
                 let header = &mut messages[index].msg_hdr;
                 header.msg_iov = vectors.as_mut_ptr().add(first_vector);
                 header.msg_iovlen = run.count;
                 header.msg_name = (&raw mut names[index]).cast();
                 header.msg_namelen = size_of::<libc::sockaddr_in>() as libc::socklen_t;
+
                 if run.count > 1 {
                     let control: *mut libc::cmsghdr = (&raw mut controls[index]).cast();
                     header.msg_control = control.cast();
@@ -224,6 +230,7 @@ impl<B: Deref<Target = [u8]>> GsoBatch<B> {
                     libc::CMSG_DATA(control).cast::<u16>().write_unaligned(run.segment);
                 }
             }
+
             let mut sent = 0;
             while sent < runs.len() {
                 let left = (runs.len() - sent) as libc::c_uint;

@@ -73,6 +73,7 @@ impl Client {
             }
         };
         let took = tokio::time::timeout(CONNECT_TIMEOUT, connected).await.map_err(|_| JoinFailure::Timeout)??;
+
         Ok((client, took))
     }
 
@@ -82,6 +83,7 @@ impl Client {
                 self.subscriber.set_remote_description(RTCSessionDescription::offer(offer.sdp)?).await?;
                 let answer = self.subscriber.create_answer(None).await?;
                 self.subscriber.set_local_description(answer.clone()).await?;
+
                 let answer = proto::SessionDescription {
                     r#type: "answer".into(),
                     sdp: answer.sdp,
@@ -98,6 +100,7 @@ impl Client {
             }
             _ => {}
         }
+
         Ok(())
     }
 
@@ -113,6 +116,7 @@ async fn open(states: mpsc::UnboundedSender<RTCPeerConnectionState>) -> webrtc::
     let mut media = MediaEngine::default();
     media.register_default_codecs()?;
     let registry = register_default_interceptors(Registry::new(), &mut media)?;
+
     // The node is the DTLS server of all connections.
     let settings = SettingEngineBuilder::new().with_answering_dtls_role(RTCDtlsRole::Client).build();
     let runtime = default_runtime().ok_or_else(|| webrtc::error::Error::Other("no runtime compiled in".into()))?;

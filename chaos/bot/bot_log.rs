@@ -146,10 +146,12 @@ impl ReceivedTrack {
             self.last_number = number;
             return;
         }
+
         if number <= self.last_number {
             self.late += 1;
             return;
         }
+
         let missing = number - self.last_number - 1;
         if now_ms.saturating_sub(self.last_ms) >= GAP_MS && self.gaps.len() < GAPS_MAX {
             self.gaps.push(Gap { from_ms: self.last_ms, to_ms: now_ms, missing });

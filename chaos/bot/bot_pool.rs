@@ -78,12 +78,14 @@ impl BotPool {
         let stalls = Arc::new(Mutex::new(Vec::new()));
         let (end, ended) = oneshot::channel();
         let stall_measurement = measure_stalls(clock, Arc::clone(&stalls));
+
         let thread = std::thread::Builder::new().name("bots".into()).spawn(move || {
             raise_priority();
             runtime.block_on(async move {
                 tokio::select! { () = stall_measurement => {}, _ = ended => {} }
             });
         })?;
+
         let context = Arc::new(BotContext {
             clock,
             load_balancer,
@@ -113,6 +115,7 @@ impl BotPool {
             is_migratable: options.is_migratable,
             ..BotLog::new(&options.identity, &options.room)
         };
+
         let log = Arc::new(Mutex::new(log));
         let (leave, left) = oneshot::channel();
         let identity = options.identity.clone();
@@ -190,6 +193,7 @@ async fn measure_stalls(clock: Clock, stalls: Arc<Mutex<Vec<Stall>>>) {
                 stalls.push(Stall { from_ms, to_ms });
             }
         }
+
         last = now;
     }
 }

@@ -37,9 +37,11 @@ pub(super) fn write_packet(kind: MediaKind, ssrc: u32, number: u32, now_ms: u64)
     let marker = if kind == MediaKind::Video { 0x80 } else { 0 };
     packet.extend_from_slice(&[0x80, marker | kind.payload_type()]);
     packet.extend_from_slice(&(number as u16).to_be_bytes());
+
     let ticks = if kind == MediaKind::Video { 9_000 } else { 960 };
     packet.extend_from_slice(&number.wrapping_mul(ticks).to_be_bytes());
     packet.extend_from_slice(&ssrc.to_be_bytes());
+
     match kind {
         MediaKind::Audio => packet.push(OPUS_TOC),
         MediaKind::Video => {
@@ -49,12 +51,14 @@ pub(super) fn write_packet(kind: MediaKind, ssrc: u32, number: u32, now_ms: u64)
             packet.extend_from_slice(&[0x10, 0, 0, 0x9d, 0x01, 0x2a, 0x40, 0x01, 0xb4, 0, 0, 0]);
         }
     }
+
     packet.extend_from_slice(&MARK);
     packet.extend_from_slice(&number.to_be_bytes());
     packet.extend_from_slice(&(now_ms as u32).to_be_bytes());
     if kind == MediaKind::Video {
         packet.resize(HEADER_BYTES + FRAME_BYTES, 0x5a);
     }
+
     packet
 }
 
@@ -63,11 +67,13 @@ pub(super) fn read_packet(packet: &[u8]) -> Option<ReceivedPacket> {
     let (header, _) = packet.split_at_checked(HEADER_BYTES)?;
     let offset = if header[1] & 0x7f == MediaKind::Audio.payload_type() { 1 } else { VIDEO_OFFSET };
     let ssrc = u32::from_be_bytes(*header[8..].first_chunk()?);
+
     let mut start = HEADER_BYTES + 4 * usize::from(header[0] & 0x0f);
     if header[0] & 0x10 != 0 {
         let length = packet.get(start + 2..start + 4)?;
         start += 4 + 4 * usize::from(u16::from_be_bytes([length[0], length[1]]));
     }
+
     let body = packet.get(start + offset..)?.strip_prefix(&MARK)?;
     let (number, time) = body.split_first_chunk::<4>()?;
     Some(ReceivedPacket {

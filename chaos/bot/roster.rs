@@ -35,9 +35,11 @@ impl Roster {
             }
             return;
         }
+
         if self.sids.insert(sid.clone()) {
             log.note(now_ms, BotEvent::ParticipantJoined { identity: identity.clone(), sid });
         }
+
         for track in &participant.tracks {
             let kind = if track.r#type == TrackType::Video as i32 { MediaKind::Video } else { MediaKind::Audio };
             if self.sources.insert(track.sid.clone(), source(&identity, kind)).is_none() {

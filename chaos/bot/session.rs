@@ -82,6 +82,7 @@ pub(super) async fn run_bot(
     let mut ticks = interval(if options.tracks.is_empty() { LISTENER_TICK } else { TICK });
     let mut bot = Bot::new(options, context, log);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+
     let mut buffer = [0; DATAGRAM_BYTES];
     loop {
         bot.flush(&socket).await;
@@ -92,11 +93,13 @@ pub(super) async fn run_bot(
             _ = &mut leave => break,
         }
     }
+
     {
         let mut log = bot.log.lock();
         log.is_joined = false;
         log.note(bot.context.clock.now_ms(), BotEvent::Left);
     }
+
     if let Signal::Open(connection) = bot.signal {
         // Without the message the node notices the closed WebSocket.
         let _ = timeout(ATTEMPT_TIMEOUT, connection.leave()).await;
@@ -126,6 +129,7 @@ impl Bot {
         let token = self.context.token(&self.options);
         let dialer = Dialer { tls: None, rosters: Rosters::UpTo(self.context.update_bytes_max) };
         self.node = node;
+
         self.signal = Signal::Opening(Box::pin(async move {
             sleep(delay).await;
             let attempt = async {
@@ -168,6 +172,7 @@ impl Bot {
                 Event::SignalLost(_) | Event::Reconnecting(_) => log.is_joined = false,
                 _ => {}
             }
+
             let event = match event {
                 Event::Joined { sid, room_sid, took } => {
                     BotEvent::Joined { sid, room_sid, node, took_ms: millis(took) }
@@ -223,6 +228,7 @@ impl Bot {
         let mut log = self.log.lock();
         let client = &mut self.session.client;
         client.handle_timeout(now);
+
         for index in 0..client.local_tracks().len() {
             let kind = client.local_tracks()[index].kind;
             let ssrc = client.local_tracks()[index].ssrcs[0].0;
@@ -231,6 +237,7 @@ impl Bot {
             if now.saturating_duration_since(*due) > interval * CATCH_UP_MAX {
                 *due = now;
             }
+
             while *due <= now {
                 let packet = media::write_packet(kind, ssrc, *number, now_ms);
                 log.sent_packets += u64::from(client.send_media(&packet, &mut self.outbox));
@@ -238,6 +245,7 @@ impl Bot {
                 *due += interval;
             }
         }
+
         if now >= self.next_chat_at && !client.sid().is_empty() {
             self.next_chat_at = now + chat_interval(&self.context, &self.options);
             client.send_chat([CHAT_MARK, (log.sent_chat.len() as u32).to_be_bytes()].concat(), now);
@@ -252,6 +260,7 @@ impl Bot {
             // A datagram for a full socket buffer is dropped, as in a network.
             let _ = socket.try_send_to(datagram, to);
         }
+
         self.outbox.clear();
         while let Signal::Open(connection) = &mut self.signal
             && let Some(request) = self.session.client.poll_request()
@@ -262,6 +271,7 @@ impl Bot {
                 self.handle_signal(Err(error));
             }
         }
+
         self.handle_events(Instant::now());
         if let Some(dial) = self.session.poll_dial() {
             self.open(dial);

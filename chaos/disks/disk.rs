@@ -97,10 +97,12 @@ impl Disk {
         let mut after = disk.state();
         before.writes_left = Some(0);
         after.is_full = before.is_full;
+
         for (File { written, .. }, file) in before.files.iter().zip(&mut after.files) {
             if random.random() {
                 file.synced.length = written.length;
             }
+
             for (number, page) in
                 written.pages.iter().filter(|(number, page)| file.written.pages.get(number) != Some(page))
             {
@@ -111,14 +113,17 @@ impl Disk {
                     }
                 }
             }
+
             file.synced.pages.split_off(&(file.synced.length as usize).div_ceil(PAGE));
             file.written = file.synced.clone();
         }
+
         for (path, bytes) in &before.deleted {
             if random.random() {
                 after.objects.put_opts(path, bytes.clone().into(), PutMode::Create.into()).now_or_never();
             }
         }
+
         drop(after);
         disk
     }

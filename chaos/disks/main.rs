@@ -46,6 +46,7 @@ fn main() -> ExitCode {
             }
         }
     }
+
     println!("{seeds} seeds from {from}, {failed} failed: {totals:?}");
     ExitCode::from(u8::from(failed > 0))
 }

@@ -49,6 +49,7 @@ impl Network {
         let objects = Objects::new(config, Arc::new(storage), Arc::new(handle));
         let running = Arc::clone(&objects);
         let tasks = JoinSet::from_iter([async move { running.run(Box::new(|| Box::pin(async { None }))).await }]);
+
         network.lock().processes.insert(me.node_id, Process { objects, tasks, disk, view });
     }
 
@@ -79,6 +80,7 @@ impl Network {
             process.objects.serve(message);
             return Some(());
         }
+
         let call = decode::<BTreeMap<String, BTreeMap<String, StorageCall>>>(&message.body)
             .ok()?
             .remove("Storage")?
@@ -86,9 +88,11 @@ impl Network {
         let is_ignored = matches!(call, StorageCall::Keep { .. }) && process.disk.state().bug == Some(Bug::NoCopies);
         let objects = Arc::clone(&process.objects);
         let reply = message.reply?;
+
         if is_ignored {
             return None;
         }
+
         process.tasks.spawn(async move {
             drop(reply.send(Ok(encode(&objects.answer(&message.from, call).await).unwrap_or_default())))
         });
@@ -146,6 +150,7 @@ impl ClusterHandle for Handle {
             let answer = answer.await.ok()?.ok();
             self.travel(to).await.and(answer)
         };
+
         Box::pin(
             async move { timeout(limit, exchange).await.ok().flatten().ok_or_else(|| CallError::LinkLost(to.clone())) },
         )

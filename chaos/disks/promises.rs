@@ -33,6 +33,7 @@ pub(crate) async fn stored_entries(disks: &[Disk]) -> Vec<Entry> {
             log.iter().filter_map(|it| serde_json::from_slice::<Vec<Entry>>(&disk.object(&it.key)?).ok()).flatten(),
         );
     }
+
     entries
 }
 
@@ -107,11 +108,13 @@ impl Promise {
         let id = self.entry().id;
         let entry = objects.entry(&id).filter(|entry| !entry.is_deleted());
         let copies = self.copies(disks);
+
         let is_served = match (self, &entry) {
             (Self::File(key), Some(entry)) => objects.read(entry, 0).await.is_ok_and(|part| part.bytes == *key),
             (Self::Attended(..) | Self::Erased(..), _) => self.is_in(objects.report(&id).await.ok().flatten()),
             _ => entry.is_some(),
         };
+
         let verdict = match self {
             Self::Deleted(_) | Self::Erased(..) if is_served || copies > 0 => "has returned",
             Self::File(_) | Self::Attended(..) | Self::Row(_) if !is_served => "is lost",

@@ -48,6 +48,7 @@ pub(crate) fn simulate(seed: u64, bug: Option<Bug>, is_verbose: bool) -> Result<
         .start_paused(true)
         .build()
         .map_err(|it| it.to_string())?;
+
     let mut random = StdRng::seed_from_u64(seed);
     let nodes: Vec<_> =
         (0..random.random_range(1..=4)).filter_map(|number| NodeId::try_from(format!("n{number}")).ok()).collect();
@@ -57,6 +58,7 @@ pub(crate) fn simulate(seed: u64, bug: Option<Bug>, is_verbose: bool) -> Result<
         Network { processes: BTreeMap::new(), apart: BTreeSet::new(), loss, random: StdRng::from_rng(&mut random) };
     let network = Arc::new(Mutex::new(network));
     let (requested, acknowledged, excused, damaged) = Default::default();
+
     let world = World {
         random,
         network,
@@ -83,20 +85,24 @@ impl World {
             self.has_bucket = step >= bucket_from;
             let node = self.random.random_range(0..self.nodes.len());
             self.start_nodes(if step == 0 { 1.0 } else { 0.4 }).await;
+
             let action = if self.random.random_ratio(3, 5) { self.request(node, step) } else { self.fault(node).await };
             *counts.entry(action).or_default() += 1;
             if is_verbose {
                 let detail = if action == "request" { self.requested.last() } else { None };
                 println!("{} n{node} {action} {detail:?}, bucket: {}", clock::calendar().unix_ms, self.has_bucket);
             }
+
             if self.random.random_ratio(3, 4) {
                 self.network.lock().update_views();
             }
             sleep(Duration::from_millis([2, 20, 100, 500, 4_000][self.random.random_range(0..5)])).await;
         }
+
         self.heal().await;
         let mut promises = self.acknowledged.lock().clone();
         promises.retain(|promise| !self.requested.iter().any(|other| other.ends(promise)));
+
         let wanted_copies = if self.has_bucket { 1 } else { self.nodes.len().min(2) };
         for objects in (0..self.nodes.len()).filter_map(|node| self.objects(node)) {
             for promise in promises.difference(&self.excused) {
@@ -107,6 +113,7 @@ impl World {
                 verdict?;
             }
         }
+
         counts.extend([
             ("kept", promises.difference(&self.excused).count()),
             ("last copy destroyed", promises.intersection(&self.excused).count()),
@@ -134,10 +141,12 @@ impl World {
             (8.., _) => Promise::Row(format!("recordings/EG_{step:012}/result")),
             _ => Promise::File(format!("uploads/{:032}/FI_{step:020}/a.txt", 0)),
         };
+
         let mut network = self.network.lock();
         let disk = self.disks[node].clone();
         let acknowledged = Arc::clone(&self.acknowledged);
         let Some(process) = network.processes.get_mut(&self.nodes[node]) else { return "nothing" };
+
         let objects = Arc::clone(&process.objects);
         self.requested.push(promise.clone());
         process.tasks.spawn(async move {
@@ -145,6 +154,7 @@ impl World {
                 acknowledged.lock().insert(promise);
             }
         });
+
         "request"
     }
 
@@ -195,6 +205,7 @@ impl World {
         if kind < 4 {
             self.stop(node);
         }
+
         let elsewhere = stored_entries(&[&self.disks[..node], &self.disks[node + 1..]].concat()).await;
         let before = self.stored(node, elsewhere.clone()).await;
         match kind {
@@ -203,6 +214,7 @@ impl World {
             3 => self.damage_database(node),
             _ => self.damage_object(node),
         }
+
         let after = self.stored(node, elsewhere).await;
         let was_evacuated = |it: &Promise| {
             is_drained && matches!(it, Promise::File(key) | Promise::Attended(key, _) if !self.damaged.contains(key))
@@ -224,11 +236,13 @@ impl World {
         let found =
             self.requested.iter().filter_map(|it| Some((it.key(), self.disks[node].object(it.key())?.to_vec())));
         let Some((key, mut bytes)) = found.choose(&mut self.random) else { return };
+
         if self.random.random() {
             bytes.truncate(bytes.len() / 2)
         } else {
             bytes.iter_mut().skip(12).take(1).for_each(|byte| *byte = b'x')
         }
+
         self.disks[node].state().objects.put(&key.into(), bytes.into()).now_or_never();
         self.damaged.insert(key.into());
     }
@@ -253,17 +267,21 @@ impl World {
             if !self.disks[node].has_power() {
                 self.stop(node);
             }
+
             if self.objects(node).is_some() || !self.random.random_bool(share) {
                 continue;
             }
+
             let disk = self.disks[node].clone();
             self.boots += 1;
             disk.state().bug = self.bug;
+
             if self.bug == Some(Bug::ForgottenDeletions) {
                 let deleted = stored_entries(&self.disks[node..=node]).await.into_iter().filter(Entry::is_deleted);
                 let _ =
                     Database::in_directory(disk.clone()).write(TABLE, deleted.map(|it| (it.id, None)).collect()).await;
             }
+
             let me = MemberId { node_id: self.nodes[node].clone(), boot_id: BootId::after(None, self.boots) };
             let bucket = if self.has_bucket { self.disks.last().cloned() } else { None };
             Network::start(&self.network, me, disk, bucket);
@@ -282,6 +300,7 @@ impl World {
             state.writes_left = None;
             state.is_full = false;
         }
+
         self.start_nodes(1.0).await;
         {
             let mut network = self.network.lock();
@@ -289,6 +308,7 @@ impl World {
             network.loss = 0.0;
             network.update_views();
         }
+
         sleep(QUIET_TIME / 4).await;
         self.disks.iter().for_each(|disk| disk.state().names.retain(|name, _| !name.ends_with(".damaged")));
         sleep(QUIET_TIME).await;

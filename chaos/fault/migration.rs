@@ -35,6 +35,7 @@ impl InjectableFault for Migration {
         let Some(http) = testbed.responsive_node(None) else { return Ok(()) };
         let to = testbed.nodes[self.to].name.clone();
         let rooms = self.rooms.clone();
+
         // Other faults must not wait for the migrations.
         tokio::spawn(async move {
             for room in rooms {
@@ -42,6 +43,7 @@ impl InjectableFault for Migration {
                 let _ = post_admin(&http, &format!("rooms/{room}/move"), &json!({ "to": to }), TIMEOUT).await;
             }
         });
+
         Ok(())
     }
 

@@ -45,6 +45,7 @@ impl Partition {
             Some(blocked).filter(|blocked| !blocked.is_empty())
         };
         let centre = self.centre();
+
         match self {
             Self::Split(size) => others(&|node| node < size).map(DropRule::From),
             Self::Isolated(_) => others(&|node| node == centre).map(DropRule::From),

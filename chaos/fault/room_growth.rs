@@ -39,6 +39,7 @@ impl InjectableFault for RoomGrowth {
             });
             tokio::time::sleep(PACE).await;
         }
+
         Ok(())
     }
 

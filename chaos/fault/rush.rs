@@ -46,6 +46,7 @@ impl InjectableFault for Rush {
             let room = format!("{}-room-{}", self.name, number % self.rooms.max(1));
             testbed.bots.join(BotOptions { identity, room, tracks: &[], is_migratable: true });
         }
+
         Ok(())
     }
 

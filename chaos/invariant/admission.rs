@@ -16,6 +16,7 @@ pub(super) fn judge(history: &History) -> Vec<String> {
             }
         }
     }
+
     broken
 }
 

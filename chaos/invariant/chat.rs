@@ -27,6 +27,7 @@ pub(super) fn judge(history: &History) -> Vec<String> {
                 ));
             }
         }
+
         let others =
             history.bot_logs.iter().filter(|other| other.room == receiver.room && other.identity != receiver.identity);
         for sender in others {
@@ -42,6 +43,7 @@ pub(super) fn judge(history: &History) -> Vec<String> {
             }
         }
     }
+
     broken
 }
 
@@ -50,6 +52,7 @@ fn lost(history: &History, sender: &BotLog, receiver: &BotLog) -> Vec<(u32, u64)
     let nothing = Vec::new();
     let received: &Vec<Message> = receiver.received_chat.get(&sender.identity).unwrap_or(&nothing);
     let received: std::collections::BTreeSet<u32> = received.iter().map(|message| message.number).collect();
+
     let Some(present_ms) = history
         .faults_start_ms
         .max(connected_ms(receiver))
@@ -58,6 +61,7 @@ fn lost(history: &History, sender: &BotLog, receiver: &BotLog) -> Vec<(u32, u64)
     else {
         return Vec::new();
     };
+
     let numbered =
         sender.sent_chat.iter().enumerate().map(|(number, at_ms)| (u32::try_from(number).unwrap_or(u32::MAX), *at_ms));
     numbered

@@ -15,6 +15,7 @@ pub(super) fn judge(history: &History) -> Vec<String> {
             _ => None,
         });
         let Some((_, first)) = sids.next() else { continue };
+
         for (at_ms, sid) in sids.filter(|(_, sid)| *sid != first) {
             if !history.exceeds_single_failure(at_ms.saturating_sub(RESUME_ATTEMPTS_MS), at_ms) {
                 let why = log.events.iter().rev().find_map(|(when, event)| match event {
@@ -26,6 +27,7 @@ pub(super) fn judge(history: &History) -> Vec<String> {
             }
         }
     }
+
     broken.extend(wrong_sids(history));
     broken
 }
@@ -46,6 +48,7 @@ fn wrong_sids(history: &History) -> Vec<String> {
             }
         }
     }
+
     broken
 }
 

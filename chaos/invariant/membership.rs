@@ -17,6 +17,7 @@ pub(super) fn judge(history: &History) -> Vec<String> {
         }
         Some(_) => {}
     }
+
     let is_removal =
         |event: &&NodeEvent| event.kind == "member" && matches!(event.action.as_str(), "dead" | "restarted");
     for event in history.node_events.iter().filter(is_removal) {
@@ -29,11 +30,13 @@ pub(super) fn judge(history: &History) -> Vec<String> {
                 || fault.kind == "leave"
                 || matches!(fault.class, FaultClass::Network | FaultClass::NodeFailure)
         });
+
         // All nodes shut down at the end.
         if !is_explained && at_ms < history.ended_ms {
             broken.push(format!("{} was reported as {} at {at_ms} ms, but was running", event.to, event.action));
         }
     }
+
     broken
 }
 

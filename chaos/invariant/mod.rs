@@ -150,6 +150,7 @@ mod sample {
             epoch: 2,
             participants: participants.clone(),
         };
+
         let member = |name: &str| {
             let (rooms, participants) = if name == "n2" { (1, 3) } else { (0, 0) };
             MemberReport { name: name.into(), state: "serving".into(), rooms, participants }
@@ -160,6 +161,7 @@ mod sample {
             members: NODES.map(member).into(),
             rooms: vec![room.clone()],
         };
+
         History {
             scenario: "forged".into(),
             slack: 1.0,
@@ -199,6 +201,7 @@ mod sample {
         log.received_chat = others.map(|(other, _)| (other.clone(), received.clone())).collect();
         log.sent_chat = sent;
         log.is_joined = true;
+
         log
     }
 

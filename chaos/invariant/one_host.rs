@@ -27,6 +27,7 @@ pub(super) fn judge(history: &History) -> Vec<String> {
             }
         }
     }
+
     broken.extend(disagreements(&history.final_reports));
     broken
 }

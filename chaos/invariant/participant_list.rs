@@ -15,12 +15,14 @@ pub(super) fn judge(history: &History) -> Vec<String> {
         if unique.len() != listed.len() {
             broken.push(format!("{} lists a participant twice", report.reporter));
         }
+
         let left_recently =
             |who: &str| history.bot_logs.iter().any(|log| log.identity == who && has_just_left(log, report.at_ms));
         let stale = unique.difference(&joined).filter(|(_, who)| !left_recently(who));
         broken.extend(stale.map(|who| format!("{} lists {who:?}, who is not in the room", report.reporter)));
         broken.extend(joined.difference(&unique).map(|who| format!("{} does not list {who:?}", report.reporter)));
     }
+
     broken
         .extend(history.stale_participants.iter().map(|who| format!("{who} is still listed after all bots have left")));
     broken

@@ -10,6 +10,7 @@ pub(super) fn judge(history: &History) -> Vec<String> {
     let placed = history.node_events.iter().filter(|event| {
         matches!(event.kind.as_str(), "placed" | "replaced" | "rescued" | "moved") && !event.to.is_empty()
     });
+
     let mut broken = Vec::new();
     for event in placed {
         let at_ms = u64::try_from(event.at_ms).unwrap_or(0);
@@ -19,6 +20,7 @@ pub(super) fn judge(history: &History) -> Vec<String> {
                 && (fault.from_ms + history.with_slack(PROPAGATION_MS)..fault.to_ms).contains(&at_ms)
                 && !history.exceeds_single_failure(fault.from_ms, fault.to_ms)
         });
+
         if let Some(drain) = drains {
             let room = &event.room;
             let kind = &event.kind;
@@ -29,6 +31,7 @@ pub(super) fn judge(history: &History) -> Vec<String> {
             ));
         }
     }
+
     broken
 }
 

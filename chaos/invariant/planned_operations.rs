@@ -15,6 +15,7 @@ pub(super) fn judge(history: &History) -> Vec<String> {
         if !is_alone {
             continue;
         }
+
         let until_ms = operation.to_ms + RECOVERY_MS;
         for log in &history.bot_logs {
             let disconnect = log.events.iter().find(|(at_ms, event)| {
@@ -28,11 +29,13 @@ pub(super) fn judge(history: &History) -> Vec<String> {
                 ));
             }
         }
+
         let silence = percentile(&FaultCost::of(history, operation).gaps, 0.95).unwrap_or(0);
         if silence > history.with_slack(SILENCE_MS) {
             broken.push(format!("a {} at {} ms caused {silence} ms of silence", operation.kind, operation.from_ms));
         }
     }
+
     broken
 }
 

@@ -25,9 +25,11 @@ pub(super) fn judge(history: &History) -> Vec<String> {
                     recorded.room
                 ));
             }
+
             at_ms = at_ms.max(to_ms);
         }
     }
+
     broken
 }
 

@@ -15,6 +15,7 @@ pub(super) fn judge(history: &History) -> Vec<String> {
         if history.faults_at(fault.from_ms, fault.to_ms).count() > 1 {
             continue;
         }
+
         let of_all = silence(history, fault, &[]);
         let stranded: Vec<&BotLog> = history.bot_logs.iter().filter(|log| is_stranded(log, fault)).collect();
         let promised = if fault.kind == "freeze" { PAUSE_MS } else { CRASH_MS };
@@ -25,6 +26,7 @@ pub(super) fn judge(history: &History) -> Vec<String> {
             broken.push(format!("a {kind} of {nodes} at {} ms caused {silence} ms of silence", fault.from_ms));
         }
     }
+
     broken
 }
 

@@ -20,6 +20,7 @@ pub(super) fn judge(history: &History) -> Vec<String> {
             }
         }
     }
+
     let mismatches = history.node_events.iter().filter(|event| event.kind == "mismatch");
     broken.extend(
         mismatches.map(|event| format!("the audit of {} found a mismatch at {} ms", event.reporter, event.at_ms)),

@@ -30,6 +30,7 @@ pub(super) fn judge(history: &History) -> Vec<String> {
             broken.extend(leaks(node, used.before, used.after));
         }
     }
+
     broken
 }
 
@@ -40,6 +41,7 @@ fn leaks(node: &str, before: ResourceUsage, after: ResourceUsage) -> impl Iterat
         ("sockets", before.sockets, after.sockets),
         ("actors", before.actors, after.actors),
     ];
+
     let is_more = |(_, before, after): &(&str, u64, u64)| {
         *after as f64 > *before as f64 * (1.0 + CHURN_SHARE) && *after > before + CHURN_MINIMUM
     };

@@ -19,6 +19,7 @@ pub(super) fn judge(history: &History) -> Vec<String> {
             }
         }
     }
+
     broken
 }
 
@@ -37,6 +38,7 @@ fn first_signal_loss(log: &BotLog, from_ms: u64, until_ms: u64) -> Option<(u64, 
             _ => {}
         }
     }
+
     None
 }
 

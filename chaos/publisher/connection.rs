@@ -71,10 +71,12 @@ impl Publisher {
         let config = codec_config(media.codec(), media.has_red);
         let mut rtc = config.enable_bwe(Some(Bitrate::from(FIRST_ESTIMATE))).build(now);
         rtc.add_local_candidate(Candidate::host(local, "udp")?);
+
         let video: Vec<_> = sources.iter().map(|source| VideoTrack::new(media.files(*source))).collect();
         let mut changes = rtc.sdp_api();
         let name = "microphone".to_owned();
         let microphone = changes.add_media(MediaKind::Audio, Direction::SendOnly, Some(name.clone()), Some(name), None);
+
         let mids = sources.iter().map(|source| {
             let name = source.as_str_name().to_lowercase();
             let mut simulcast = Simulcast::new();
@@ -82,6 +84,7 @@ impl Publisher {
             rids.for_each(|rid| simulcast.add_send_layer(SimulcastLayer::new(rid)));
             changes.add_media(MediaKind::Video, Direction::SendOnly, Some(name.clone()), Some(name), Some(simulcast))
         });
+
         let mids = mids.collect();
         changes.add_channel("_reliable".into());
         let (offer, pending) = changes.apply().ok_or("no change to offer")?;
@@ -89,11 +92,13 @@ impl Publisher {
         let mut signalling = Dialer::default().open(&format!("ws://{server}"), token, &request).await?;
         let answer = await_answer(&mut signalling, &mut rtc).await?;
         rtc.sdp_api().accept_answer(pending, SdpAnswer::from_sdp_string(&answer)?)?;
+
         let desired: f64 = video.iter().flat_map(VideoTrack::bitrates).sum::<f64>() * 1.3 + 100e3;
         rtc.bwe().set_bitrate(Bitrate::ZERO, Bitrate::from(desired as u64));
         let pt = |codec| rtc.codec_config().find(|params| params.spec().codec == codec).map(|params| params.pt());
         let payload_types = pt(Codec::Opus).zip(pt(media.codec().of_str0m()));
         let payload_types = payload_types.ok_or("str0m does not have the codec")?;
+
         Ok(Self {
             identity,
             rtc,
@@ -116,6 +121,7 @@ impl Publisher {
         let mut buffer = vec![0; DATAGRAM_BYTES];
         let mut ping = interval(PING_INTERVAL);
         ping.set_missed_tick_behavior(MissedTickBehavior::Delay);
+
         loop {
             self.drain().await?;
             let wake = self.due.min(self.next_packet());
@@ -216,6 +222,7 @@ impl Publisher {
             }
             self.audio_packets += 1;
         }
+
         for track in 0..self.video.len() {
             while self.video[track].due() <= elapsed {
                 let is_late = is_late(self.video[track].due());
@@ -227,6 +234,7 @@ impl Publisher {
                 }
             }
         }
+
         Ok(())
     }
 
@@ -241,6 +249,7 @@ impl Publisher {
         };
         let mut direct = self.rtc.direct_api();
         let Some(stream) = direct.stream_tx_by_mid(self.microphone, None) else { return };
+
         let levels =
             ExtensionValues { audio_level: Some(AUDIO_LEVEL), voice_activity: Some(true), ..Default::default() };
         let time = number.wrapping_mul(AUDIO_TICKS);
@@ -314,6 +323,7 @@ fn join_request(sdp: String, media: &Media, sources: &[proto::TrackSource]) -> p
         disable_red: !media.has_red,
         ..Default::default()
     };
+
     let video = sources.iter().map(|source| add_video_request(media, *source));
     let client = proto::ClientInfo {
         sdk: proto::client_info::Sdk::Go as i32,
@@ -321,6 +331,7 @@ fn join_request(sdp: String, media: &Media, sources: &[proto::TrackSource]) -> p
         protocol: 17,
         ..Default::default()
     };
+
     proto::JoinRequest {
         client_info: Some(client),
         connection_settings: Some(proto::ConnectionSettings::default()),
@@ -342,6 +353,7 @@ fn add_video_request(media: &Media, source: proto::TrackSource) -> proto::AddTra
         rid: RIDS[index].into(),
         ..Default::default()
     };
+
     let layers: Vec<_> = files.iter().enumerate().map(layer).collect();
     let (width, height) = files.last().map_or((0, 0), |file| (file.width, file.height));
     let name = source.as_str_name().to_lowercase();
@@ -352,6 +364,7 @@ fn add_video_request(media: &Media, source: proto::TrackSource) -> proto::AddTra
         // By default, LiveKit takes VP9 and AV1 for scalable streams with all layers.
         video_layer_mode: proto::video_layer::Mode::OneSpatialLayerPerStream as i32,
     };
+
     proto::AddTrackRequest {
         cid: name.clone(),
         name,

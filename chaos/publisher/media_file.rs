@@ -45,10 +45,12 @@ pub(super) fn read_ivf(file: &[u8]) -> io::Result<VideoFile> {
     let header = header.ok_or_else(|| invalid("not an IVF file"))?;
     let codec = VideoCodec::from_code(&header[8..12]).ok_or_else(|| invalid("IVF file with an unknown codec"))?;
     let rate = long(header, 16);
+
     let scale = long(header, 20);
     if rate == 0 || scale == 0 {
         return Err(invalid("IVF file without a frame rate"));
     }
+
     let mut frames = Vec::new();
     let mut rest = &file[IVF_FILE_HEADER..];
     while !rest.is_empty() {
@@ -58,9 +60,11 @@ pub(super) fn read_ivf(file: &[u8]) -> io::Result<VideoFile> {
         rest = &rest[IVF_FRAME_HEADER + bytes.len()..];
         frames.push(Frame { is_key: codec.is_key(&bytes), bytes });
     }
+
     if !frames.first().is_some_and(|frame| frame.is_key) {
         return Err(invalid("IVF file does not begin with a key frame"));
     }
+
     Ok(VideoFile {
         codec,
         width: u16::from_le_bytes([header[12], header[13]]).into(),
@@ -80,6 +84,7 @@ pub(super) fn read_opus(file: &[u8]) -> io::Result<Vec<Vec<u8>>> {
         let segments = header.and_then(|header| rest.get(OGG_PAGE_HEADER..)?.get(..usize::from(header[26])));
         let segments = segments.ok_or_else(|| invalid("not an Ogg file"))?;
         rest = &rest[OGG_PAGE_HEADER + segments.len()..];
+
         for length in segments {
             let (segment, behind) =
                 rest.split_at_checked((*length).into()).ok_or_else(|| invalid("Ogg file ends within a page"))?;
@@ -91,6 +96,7 @@ pub(super) fn read_opus(file: &[u8]) -> io::Result<Vec<Vec<u8>>> {
             }
         }
     }
+
     if packets.len() <= OPUS_HEADERS {
         return Err(invalid("Ogg file without audio"));
     }
@@ -140,6 +146,7 @@ mod tests {
             file.extend(segments.iter().map(|segment| segment.len() as u8));
             segments.iter().for_each(|segment| file.extend_from_slice(segment));
         }
+
         assert_eq!(read_opus(&file).unwrap(), [vec![1, 2], long.to_vec()]);
     }
 

@@ -65,6 +65,7 @@ impl Media {
             names.iter().map(|name| Ok(Arc::new(read_ivf(&file(name)?)?))).collect()
         };
         let camera = video(&["camera-180.ivf", "camera-360.ivf", "camera-720.ivf"])?;
+
         let screen = video(&["screen-540.ivf", "screen-1080.ivf"])?;
         if camera.iter().chain(&screen).any(|file| file.codec != camera[0].codec) {
             return Err("the files have different codecs".into());
@@ -95,6 +96,7 @@ pub(crate) fn run(arguments: &Publish) -> Result<(), Failure> {
             } else {
                 &[TrackSource::Camera]
             };
+
             let server = arguments.server;
             let media = Arc::clone(&media);
             publishers.spawn(async move {
@@ -105,8 +107,10 @@ pub(crate) fn run(arguments: &Publish) -> Result<(), Failure> {
                 };
                 result.map_err(|error| format!("{identity}: {error}"))
             });
+
             tokio::time::sleep(JOIN_INTERVAL).await;
         }
+
         match publishers.join_next().await {
             Some(ended) => Ok(ended??),
             None => Ok(()),

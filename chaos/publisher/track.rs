@@ -56,6 +56,7 @@ impl VideoTrack {
             position: 0,
             sequence: 0,
         };
+
         Self {
             layers: files.iter().map(layer).collect(),
             frame_interval: files.first().map_or(Duration::from_secs(1), |file| file.frame_interval),
@@ -98,20 +99,24 @@ impl VideoTrack {
         let due = self.due();
         let is_key = self.needs_key_frame && due.saturating_sub(self.last_key_frame) >= KEY_FRAME_INTERVAL;
         let time = (due.as_secs_f64() * CLOCK_RATE) as u64 as u32;
+
         let mut packets = Vec::new();
         for (index, layer) in self.layers.iter_mut().enumerate() {
             if is_key {
                 layer.position = layer.video.next_key_frame(layer.position);
             }
+
             let frame = &layer.video.frames[layer.position];
             if frame.is_key {
                 self.needs_key_frame = false;
                 self.last_key_frame = due;
             }
+
             layer.position = (layer.position + 1) % layer.video.frames.len();
             if index >= self.active_layers {
                 continue;
             }
+
             let payloads = layer.packetizer.payloads(frame)?;
             let count = payloads.len();
             for (number, payload) in payloads.into_iter().enumerate() {
@@ -121,6 +126,7 @@ impl VideoTrack {
                 layer.sequence += 1;
             }
         }
+
         self.frames += 1;
         Ok(packets)
     }
@@ -132,6 +138,7 @@ pub(super) fn allocate(tracks: &mut [VideoTrack], estimate: f64) {
     let mut needed: f64 = tracks.iter().filter_map(|track| track.bitrates().next()).sum();
     let mut counts: Vec<usize> = tracks.iter().map(|_| 1).collect();
     let most = tracks.iter().map(|track| track.layers.len()).max().unwrap_or(0);
+
     for layer in 1..most {
         for (track, count) in tracks.iter().zip(&mut counts) {
             let Some(bitrate) = track.bitrates().nth(layer) else { continue };
@@ -145,6 +152,7 @@ pub(super) fn allocate(tracks: &mut [VideoTrack], estimate: f64) {
             }
         }
     }
+
     for (track, count) in tracks.iter_mut().zip(counts) {
         track.activate(count);
     }
@@ -169,11 +177,13 @@ mod tests {
         let mut track = VideoTrack::new(&[file(100), file(2_000)]);
         (0..4).for_each(|_| drop(track.next_frame().unwrap()));
         track.request_key_frame();
+
         let packets = track.next_frame().unwrap();
         assert_eq!(packets.iter().map(|packet| packet.layer).collect::<Vec<_>>(), [0, 1, 1]);
         assert_eq!(packets[2].time, 36_000);
         assert!(packets[2].is_last_of_frame && !packets[1].is_last_of_frame);
         assert_eq!(track.layers[1].position, 6);
+
         track.request_key_frame();
         track.next_frame().unwrap();
         assert_eq!(track.layers[1].position, 7, "requests within 300 ms wait");

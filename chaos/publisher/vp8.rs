@@ -28,8 +28,10 @@ impl Vp8Packetizer {
         if layer == 0 {
             self.base_frames = self.base_frames.wrapping_add(1);
         }
+
         let is_sync = frame.is_key || IS_SYNC[step];
         let picture_id = (0x8000 | self.picture_id).to_be_bytes();
+
         // Parts of equal size, as in libwebrtc: a short last packet would distort bandwidth estimation.
         let count = frame.bytes.len().div_ceil(PART_BYTES);
         let parts = frame.bytes.chunks(frame.bytes.len().div_ceil(count));
@@ -45,6 +47,7 @@ impl Vp8Packetizer {
                 layer << 6 | u8::from(is_sync) << 5,
             ];
             payload.extend_from_slice(part);
+
             payload
         };
         parts.enumerate().map(payload).collect()

@@ -20,13 +20,16 @@ pub(super) fn write(page: &mut String, runs: &[Judged]) {
             fault_cost.add(FaultCost::of(history, fault));
         }
     }
+
     if kinds.is_empty() {
         return;
     }
+
     page.push_str(
         "<h2>Cost of faults <small>milliseconds, p50 / p95 / longest</small></h2><table><tr><th>fault<th>count\
  <th>until detection<th>until a room was placed again<th>longest silence of a bot<th>until a bot had a WebSocket again",
     );
+
     for (kind, (count, fault_cost)) in kinds {
         let _ = write!(page, "<tr><td>{}<td>{count}", escape(kind));
         for list in [&fault_cost.detection, &fault_cost.room_recovery, &fault_cost.gaps, &fault_cost.reconnects] {
@@ -34,6 +37,7 @@ pub(super) fn write(page: &mut String, runs: &[Judged]) {
             cell(page, list);
         }
     }
+
     page.push_str("</table>");
 }
 
@@ -43,6 +47,7 @@ fn cell(page: &mut String, sorted: &[u64]) {
         page.push('–');
         return;
     };
+
     let _ = write!(page, "{half} / {most} / {longest} <small>{}</small>", sorted.len());
     let mut least = 0;
     let counts = BARS_MS.map(|bound| {
@@ -50,6 +55,7 @@ fn cell(page: &mut String, sorted: &[u64]) {
         least = bound;
         count
     });
+
     let highest = counts.iter().max().copied().unwrap_or(1).max(1);
     let _ = write!(page, "<svg class=bars width={} height={HEIGHT}>", BARS_MS.len() * WIDTH);
     for (place, count) in counts.iter().enumerate() {
@@ -60,5 +66,6 @@ fn cell(page: &mut String, sorted: &[u64]) {
         let _ =
             write!(page, "<rect x={x} y={y} width={} height={height}><title>{name}: {count}</title></rect>", WIDTH - 1);
     }
+
     page.push_str("</svg>");
 }

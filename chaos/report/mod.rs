@@ -40,6 +40,7 @@ pub fn page(runs: &[Judged]) -> String {
     );
     promises(&mut page, runs);
     costs::write(&mut page, runs);
+
     for run in runs {
         let history = &run.history;
         let bots = history.bot_logs.len();
@@ -51,8 +52,10 @@ pub fn page(runs: &[Judged]) -> String {
             history.nodes.len(),
             history.ended_ms / 1_000,
         );
+
         timeline::write(&mut page, history);
     }
+
     page
 }
 
@@ -66,18 +69,21 @@ fn promises(page: &mut String, runs: &[Judged]) {
                 .map(|verdict| verdict.broken.iter().map(|why| format!("{name}: {why}")).collect())
                 .unwrap_or_default()
         };
+
         let broken: Vec<String> = runs.iter().flat_map(report).collect();
         let _ = write!(page, "<tr><td><b>{}</b> {}<td>", invariant.name, escape(invariant.promise));
         if broken.is_empty() {
             page.push_str("<span class=kept>yes</span>");
             continue;
         }
+
         let _ = write!(page, "<details open><summary class=broken>{} violations</summary><ul>", broken.len());
         for why in broken.iter().take(BROKEN_MAX) {
             let _ = write!(page, "<li>{}", escape(why));
         }
         page.push_str("</ul></details>");
     }
+
     page.push_str("</table>");
 }
 
@@ -100,11 +106,13 @@ mod tests {
             (2_000, BotEvent::SignalLost { why: "closed".into() }),
             (2_400, BotEvent::Resumed { node: "n2".into(), took_ms: 400 }),
         ];
+
         let gaps = vec![Gap { from_ms: 2_000, to_ms: 2_600, missing: 30 }];
         log.tracks.insert(
             "bob/audio".into(),
             ReceivedTrack { first_ms: 100, last_ms: 9_000, gaps, ..ReceivedTrack::default() },
         );
+
         let fault = InjectedFault {
             kind: "death".into(),
             description: "kill -9".into(),
@@ -113,6 +121,7 @@ mod tests {
             from_ms: 1_990,
             to_ms: 4_000,
         };
+
         let history = History {
             scenario: "deaths".into(),
             ended_ms: 10_000,
@@ -120,6 +129,7 @@ mod tests {
             bot_logs: vec![log],
             ..History::default()
         };
+
         let verdicts = vec![Verdict { name: "chat", promise: "p", broken: vec!["a < b".into()] }];
         let page = page(&[Judged { history, verdicts }]);
         for part in ["1 promises broken", "a &lt; b", "&lt;ada&gt;", "kill -9", "<svg", "600", "400"] {

@@ -35,9 +35,11 @@ pub(super) fn write(page: &mut String, history: &History) {
     let lanes = history.nodes.len() + 1;
     let height = (lanes + history.bot_logs.len() + 2) * LINE;
     let _ = write!(page, "<div class=wide><svg viewBox=\"0 0 {WIDTH} {height}\" width={WIDTH}>");
+
     for (place, node) in history.nodes.iter().enumerate() {
         let _ = write!(page, "<text x=0 y={}>{}</text>", (place + 1) * LINE - 3, escape(node));
     }
+
     let _ = write!(page, "<text x=0 y={}>all</text>", lanes * LINE - 3);
     for fault in &history.faults {
         let class = match fault.class {
@@ -46,10 +48,12 @@ pub(super) fn write(page: &mut String, history: &History) {
             FaultClass::Network => "cut",
             FaultClass::Load => "load",
         };
+
         let time = (fault.from_ms, fault.to_ms);
         let title =
             format!("{} {}: {} ({} to {} ms)", fault.kind, fault.nodes.join(" "), fault.description, time.0, time.1);
         let of = |node: &String| fault.nodes.contains(node);
+
         let mut places: Vec<usize> =
             history.nodes.iter().enumerate().filter(|(_, node)| of(node)).map(|(place, _)| place).collect();
         if places.is_empty() {
@@ -57,9 +61,11 @@ pub(super) fn write(page: &mut String, history: &History) {
         }
         places.iter().for_each(|place| scale.bar(page, time, place * LINE, class, &title));
     }
+
     for (place, log) in history.bot_logs.iter().enumerate() {
         client(page, &scale, log, (lanes + 1 + place) * LINE);
     }
+
     for (at_ms, name) in [
         (Some(history.faults_end_ms), "faults reverted"),
         (history.agreed_ms, "members agreed"),
@@ -70,6 +76,7 @@ pub(super) fn write(page: &mut String, history: &History) {
             let _ = write!(page, "<line x1={x} x2={x} y1=0 y2={height}><title>{name} at {at_ms} ms</title></line>");
         }
     }
+
     page.push_str("</svg></div>");
 }
 
@@ -78,6 +85,7 @@ fn client(page: &mut String, scale: &Scale, log: &BotLog, y: usize) {
     let first = log.events.first().map_or(scale.0, |(at_ms, _)| *at_ms);
     let left = log.events.iter().find(|(_, event)| *event == BotEvent::Left).map_or(scale.0, |(at_ms, _)| *at_ms);
     scale.bar(page, (first, left), y, "there", &format!("{} in {}", log.identity, log.room));
+
     for (source, track) in &log.tracks {
         for gap in track.gaps.iter().filter(|gap| gap.length_ms() >= SHOWN_MS) {
             let title = format!("{source}: silence of {} ms, {} packets lost", gap.length_ms(), gap.missing);
@@ -85,6 +93,7 @@ fn client(page: &mut String, scale: &Scale, log: &BotLog, y: usize) {
             scale.bar(page, (gap.from_ms, gap.to_ms), y, class, &title);
         }
     }
+
     let mut since = None;
     for (at_ms, event) in &log.events {
         match event {

@@ -10,6 +10,7 @@ pub(super) fn draw(plan: &mut Plan) {
         |node| Partition::Public(node).into(),
         |node| Throttle { node }.into(),
     ];
+
     while plan.has_time_left() {
         for fault in faults {
             let duration_ms = plan.random_ms(2_000, 10_000);

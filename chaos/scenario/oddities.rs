@@ -35,6 +35,7 @@ pub(super) fn draw(plan: &mut Plan) {
                 plan.add(duration_ms, RoomGrowth { room, participants: PARTICIPANTS, name: format!("more-{turn}") });
             }
         }
+
         turn += 1;
     }
 }

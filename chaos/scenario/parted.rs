@@ -8,6 +8,7 @@ pub(super) fn draw(plan: &mut Plan) {
     if !plan.size.has_network {
         return;
     }
+
     while plan.has_time_left() {
         let node = plan.random_node();
         let duration_ms = plan.random_ms(2_000, 15_000);

@@ -74,6 +74,7 @@ impl World {
             return self.finish_call(application, None);
         }
         let Some((host, down_since)) = call.host.clone() else { return };
+
         let link = self.view(node).alive(&host).map(|member| member.link);
         let down_since = (!matches!(link, Some(LinkState::Up | LinkState::Own))).then(|| down_since.unwrap_or(now));
         if let Some(call) = &mut self.applications[application].call {
@@ -88,13 +89,16 @@ impl World {
         if self.is_quiet || self.applications[application].delegated_for.is_some() {
             return;
         }
+
         let node = self.random.random_range(0..self.nodes.len());
         if !self.nodes[node].runs(self.now) || self.now < self.nodes[node].ready_at {
             return;
         }
+
         self.numbered += 1;
         let number = self.numbered;
         let now = self.instant();
+
         let call = if self.has_subrooms() {
             self.call_for_large_room(&self.applications[application].room.clone(), number)
         } else if self.random.random() {
@@ -103,6 +107,7 @@ impl World {
             numbered_message(number)
         };
         let route = CallRoute::new(number.to_string(), &call, now);
+
         self.begin_call(application, node, number, call, route);
     }
 
@@ -140,11 +145,13 @@ impl World {
         self.numbered += 1;
         let room = self.applications[application].room.clone();
         let Some(call) = &mut self.applications[application].call else { return };
+
         call.request = API_REQUESTS + self.numbered;
         call.host = None;
         let node = call.node;
         let boot = call.boot;
         let request = call.request;
+
         match step {
             CallStep::Locate { pause, create, failed_host } => {
                 let input = Input::Locate { request, room, create, hints: RoomHints::default(), failed_host };
@@ -156,6 +163,7 @@ impl World {
                     attempt.id = request.to_string();
                     attempt.repeats_after_ms = None;
                 }
+
                 call.host = Some((host.clone(), None));
                 call.attempt = Some(attempt.clone());
                 let payload = Payload::Call { request, room, attempt, call: call.call.clone() };
@@ -241,9 +249,11 @@ impl World {
         if let HostReply::Answered(RoomAnswer::Delegated(subroom)) = reply {
             return self.delegate(node, application, request, subroom);
         }
+
         if reply == HostReply::Answered(RoomAnswer::Done) {
             self.judge_change(application, node);
         }
+
         if let Some(call) = &self.applications[application].call {
             let caller = call.node;
             let boot = call.boot;

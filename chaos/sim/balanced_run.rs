@@ -25,14 +25,17 @@ impl World {
             let node = self.random.random_range(0..self.nodes.len());
             self.schedule(at, Event::Crash { node });
         }
+
         // All clients start at the first node, before the others join.
         for node in 1..self.nodes.len() {
             self.crash(node);
         }
+
         self.run_until(LASTS_MS)?;
         if let Some(why) = self.inconsistency() {
             self.report_violation(BrokenInvariant::NotConverged(why));
         }
+
         self.judge_acknowledged();
         self.judge_ghosts();
         self.report.history = self.history.fingerprint();

@@ -75,6 +75,7 @@ impl Campaign {
                 scope.spawn(|| self.work(&next, &outcome));
             }
         });
+
         let mut outcome = outcome.into_inner().unwrap_or_else(std::sync::PoisonError::into_inner);
         outcome.failures.sort_by_key(|failure| failure.seed);
         outcome.converged_ms.sort_unstable();
@@ -89,6 +90,7 @@ impl Campaign {
             if number >= self.count {
                 return;
             }
+
             let seed = self.from + number;
             let plan = Plan { bug: self.bug, ..(self.plan)(seed) };
             let result = crate::run(seed, &plan);
@@ -96,6 +98,7 @@ impl Campaign {
             let is_same = !compares || crate::run(seed, &plan) == result;
             let mut outcome = outcome.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
             outcome.compared += u64::from(compares);
+
             let violation = result.map(|report| outcome.add(report)).err();
             if violation.is_some() || !is_same {
                 let failure = Failure { seed, violation: if is_same { violation } else { None } };
@@ -123,6 +126,7 @@ pub fn shrink(seed: u64, plan: &Plan) -> Option<(Plan, Violation)> {
     let fails = |plan: &Plan| crate::run(seed, plan).err().filter(|it| it.broken.name() == name);
     let mut kept = plan;
     let mishaps = kept.faults + kept.moves + kept.migration_faults;
+
     loop {
         let before = kept.skipped.len();
         for number in 0..mishaps {
@@ -131,16 +135,19 @@ pub fn shrink(seed: u64, plan: &Plan) -> Option<(Plan, Violation)> {
                 kept = less;
             }
         }
+
         for (rooms, clients) in [(3, 12), (2, 8), (1, 4), (1, 2)] {
             let less = Plan { rooms, clients, ..kept.clone() };
             if clients < kept.clients && fails(&less).is_some() {
                 kept = less;
             }
         }
+
         if kept.skipped.len() == before {
             break;
         }
     }
+
     let text = Plan { story: true, ..kept };
     let violation = fails(&text)?;
     Some((text, violation))
@@ -155,6 +162,7 @@ pub fn summary(outcome: &Outcome) -> String {
     let phases = ["requested", "replicating", "replicated", "freezing", "synced", "committed", "serving"];
     let migration_fault_hits: Vec<String> =
         phases.iter().zip(migration_fault_hits).map(|(phase, hits)| format!("{phase} {hits}")).collect();
+
     let lines = [
         format!(
             "{deaths} deaths, {partitions} partitions, {pauses} pauses, {links} broken links, {drains} drains and {duplicates} \
@@ -196,6 +204,7 @@ pub fn summary(outcome: &Outcome) -> String {
         format!("interruptions: {}", spread(&of.outages_ms)),
         format!("{} messages between nodes; {} seeds run twice and compared", of.messages, outcome.compared),
     ];
+
     let subrooms = (of.subrooms.started > 0).then(|| of.subrooms.to_string());
     lines.into_iter().chain(subrooms).collect::<Vec<_>>().join("\n")
 }

@@ -47,6 +47,7 @@ impl World {
         let now = self.now;
         let pace = if self.plan.balanced { SLOW } else { 1 };
         self.schedule(now + CHECK_MS * pace, Event::ClientTick { client });
+
         match self.clients[client].stage {
             Stage::Away { until } if now >= until => self.locate_room(client),
             Stage::Locating { until, request } if now >= until => {
@@ -81,6 +82,7 @@ impl World {
             self.maybe_send_request(client, host);
             return;
         }
+
         let since = *self.clients[client].bad_since.get_or_insert(now);
         if now >= since + SILENCE_MS {
             self.leave(client, host);
@@ -102,6 +104,7 @@ impl World {
             self.clients[client].stage = Stage::Away { until: self.now + REST_MS };
             return;
         }
+
         let signal_node = open[self.random.random_range(0..open.len())];
         let one = &mut self.clients[client];
         one.signal_node = signal_node;
@@ -136,6 +139,7 @@ impl World {
         let one = &mut self.clients[client];
         one.part = one.routing.ticket.as_ref().map_or(&one.room, |ticket| &ticket.subroom).clone();
         one.stage = Stage::Locating { request, until: self.now + TRY_MS };
+
         let is_new = |ticket: &Ticket| one.session.sid.is_none() && ticket.last_host.is_none();
         let create = one.routing.ticket.as_ref().is_none_or(is_new) || lost_host.is_some();
         let room = one.part.clone();
@@ -143,6 +147,7 @@ impl World {
         let failed_host = lost_host.or_else(|| one.failed_hosts.get(&room).cloned());
         let max_participants = if self.plan.crowded { PARTICIPANTS } else { 0 };
         let hints = RoomHints { max_participants, ..RoomHints::default() };
+
         self.input(signal_node, Input::Locate { request, room, create, hints, failed_host });
     }
 
@@ -159,11 +164,13 @@ impl World {
         if !current || self.clients[client].signal_node != signal_node {
             return;
         }
+
         let one = &mut self.clients[client];
         one.failed_hosts.remove(&one.part);
         let last_host = one.routing.ticket.as_ref().and_then(|ticket| ticket.last_host.clone());
         let part = one.part.clone();
         let is_join = one.session.sid.is_none();
+
         match result {
             Ok(Located { host, epoch }) => self.attach_client(client, &host, epoch),
             Err(LocateError::NoCapacity { .. }) if is_join => self.return_to_root(client),
@@ -185,6 +192,7 @@ impl World {
         let until = self.now + TRY_MS + if self.has_subrooms() { ATTACH_WAIT_MS } else { 0 };
         let signal_node = self.clients[client].signal_node;
         self.clients[client].stage = Stage::Attaching { request, host, member: member.clone(), until };
+
         let boot = member.boot_id.number();
         self.relay(
             signal_node,
@@ -201,6 +209,7 @@ impl World {
         if !current {
             return;
         }
+
         match result {
             Ok(epoch) => {
                 let one = &mut self.clients[client];
@@ -246,15 +255,18 @@ impl World {
             self.clients[client].stage = Stage::Away { until: now + REST_MS };
             return false;
         };
+
         actor.core.client_connected(&sid, instant);
         actor.participants.insert(client, sid);
         let one = &mut self.clients[client];
         one.stage = Stage::Connected { host, member };
         one.bad_since = None;
+
         if one.joined {
             let outage = now - one.good_at;
             self.report.outages_ms.push(outage);
         }
+
         one.joined = true;
         one.good_at = now;
         true
@@ -278,6 +290,7 @@ impl World {
                 return self.pause_client(client, 0);
             }
         }
+
         let one = &mut self.clients[client];
         if one.seen.get(&one.part).is_some_and(|seen| epoch <= *seen) {
             self.pause_client(client, REST_MS);

@@ -37,6 +37,7 @@ impl World {
         };
         let signal_node = one.signal_node;
         let boot = self.nodes[host].boot;
+
         let room = one.part.clone();
         if !self.relay(signal_node, host, boot, Payload::Request { room, request }) {
             self.refuse_client(client, number);
@@ -53,6 +54,7 @@ impl World {
             self.with_room(node, room, |core, now| core.request(request, now));
             return;
         }
+
         match request {
             RoomRequest::Join { number, .. } | RoomRequest::Resume { number, .. } => {
                 self.refuse_client(client_of(number), number)
@@ -102,6 +104,7 @@ impl World {
         let room = self.clients[client].part.clone();
         let at = self.now + self.random.random_range(30..80);
         let messages = repeated.into_iter().map(|sequence| RoomRequest::SendMessage { sid: sid.clone(), sequence });
+
         self.schedule(at, Event::DataChannelOpen { client, host: self.nodes[host].member() });
         for request in std::iter::once(RoomRequest::Open { sid: sid.clone(), has, is_new }).chain(messages) {
             let payload = Payload::Request { room: room.clone(), request };
@@ -134,9 +137,11 @@ impl World {
         if self.is_quiet || self.now <= self.clients[client].open_at || !self.random.random_ratio(1, REQUEST_ONE_IN) {
             return;
         }
+
         let now = self.now;
         self.clients[client].session.pending.retain(|_, (at, _)| now < *at + REQUEST_MS);
         let Some(sid) = self.clients[client].session.sid.clone() else { return };
+
         // A client has one request at a time, and only one client per room changes the room's metadata. Hence requests
         // complete in order, and the greatest number is the latest change.
         let is_free = self.clients[client].session.pending.is_empty();
@@ -144,9 +149,11 @@ impl World {
         let kind = self.random.random_range(0..8);
         let number = self.next_request(client);
         self.numbered += 1;
+
         let counted = self.numbered;
         let session = &mut self.clients[client].session;
         session.numbered += 1;
+
         let (request, pending) = match kind {
             0 if is_free && session.tracks.len() < TRACKS_MAX => {
                 let track = format!("TR_AM{client:04}n{counted:08}");
@@ -162,6 +169,7 @@ impl World {
             _ => return self.send_message(client, host, sid),
         };
         session.pending.insert(number, (now, pending));
+
         let signal_node = self.clients[client].signal_node;
         let boot = self.nodes[host].boot;
         let room = self.clients[client].part.clone();

@@ -34,9 +34,11 @@ fn run_command(arguments: &[String]) -> Result<bool, String> {
         value(name).map(read).transpose()
     };
     let has = |name: &str| arguments.iter().any(|word| word == name);
+
     if let Some(seeds) = number("--connections")? {
         return Ok(connections(seeds));
     }
+
     let bug = value("--bug").map(|name| name.parse::<Bug>()).transpose()?;
     let plan: fn(u64) -> Plan = match (has("--crowded"), has("--balanced"), has("--usual")) {
         (true, ..) => Plan::crowded,
@@ -47,9 +49,11 @@ fn run_command(arguments: &[String]) -> Result<bool, String> {
         _ if has("--applications") => Plan::with_applications,
         _ => Plan::mixed,
     };
+
     if let Some(seed) = number("--seed")? {
         return Ok(one(seed, &Plan { bug, trace: has("--tell"), ..plan(seed) }, has("--long")));
     }
+
     let count = number("--seeds")?.ok_or(USAGE)?;
     let threads = number("--threads")?.and_then(|threads| usize::try_from(threads).ok()).unwrap_or(2);
     let twice_one_in = if has("--once") { 0 } else { number("--twice-one-in")?.unwrap_or(1) };
@@ -59,6 +63,7 @@ fn run_command(arguments: &[String]) -> Result<bool, String> {
     };
     from.checked_add(count).ok_or("the last seed exceeds 2^64")?;
     println!("{count} seeds from {from}");
+
     Ok(many(&Campaign { from, count, threads, twice_one_in, bug, plan, failed: |failure| println!("{failure}") }))
 }
 
@@ -87,12 +92,14 @@ fn connections(seeds: u64) -> bool {
             }
         }
     }
+
     let FencingReport { packets, takeovers, beside, stopped, reconnects } = text;
     println!(
         "{packets} packets; another node took over the connections {takeovers} times, {beside} of them beside a living host"
     );
     println!("{stopped} steps without a permitted index; all clients reconnected {reconnects} times");
     println!("{seeds} seeds, {failed} failed");
+
     failed == 0
 }
 
@@ -116,11 +123,13 @@ fn print_story(seed: u64, plan: &Plan, long: bool) {
     let with_story = Plan { story: true, ..plan.clone() };
     let found = if long { crate::run(seed, &with_story).err().map(|it| (with_story, it)) } else { shrink(seed, plan) };
     let Some((plan, violation)) = found else { return };
+
     let mishaps = plan.faults + plan.moves + plan.migration_faults;
     println!("\nthe story of seed {seed}, without {} of its {mishaps} faults and moves,", plan.skipped.len());
     println!("{} nodes, {} rooms, {} clients:", plan.nodes, plan.rooms, plan.clients);
     for line in &violation.story {
         println!("{line}");
     }
+
     println!("{violation}");
 }

@@ -46,6 +46,7 @@ impl World {
         if !self.plan.crowded || !self.placing {
             return;
         }
+
         let now = self.now;
         let carried: u32 = self.nodes[node]
             .rooms
@@ -59,6 +60,7 @@ impl World {
                 if is_charged { streams.max(ROOM_TENTHS * 9 / 10) } else { streams }
             })
             .sum();
+
         let limit = self.crowded_capacity(node).egress_mbps * 10;
         if carried + ROOM_TENTHS > limit + UNSEEN_TENTHS {
             let why = format!(
@@ -90,11 +92,13 @@ impl World {
         let fits: usize =
             (0..self.nodes.len()).map(|node| self.crowded_capacity(node).egress_mbps / 8).sum::<u32>() as usize;
         let rooms = self.plan.rooms.min(fits / 2).max(1);
+
         for client in 0..self.clients.len() {
             if client % self.plan.rooms >= rooms {
                 self.release_client(client);
             }
         }
+
         let began = self.now;
         while let Some(why) = self.inconsistency() {
             if self.now >= began + RELIEVED_MS {
@@ -102,6 +106,7 @@ impl World {
             }
             self.run_until(self.now + 50)?;
         }
+
         self.report.relieved_ms = self.now - began;
         Ok(())
     }

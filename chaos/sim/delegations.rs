@@ -32,6 +32,7 @@ impl World {
         let call = outer.call.clone();
         let route = CallRoute::delegated(attempt, &outer.call, self.instant());
         self.report.subrooms.delegations += 1;
+
         let is_free = |it: &Application| it.delegated_for.is_some() && it.call.is_none();
         let delegate = self.applications.iter().position(is_free).unwrap_or_else(|| {
             self.schedule(self.now, Event::ApplicationTick { application: self.applications.len() });

@@ -17,6 +17,7 @@ impl World {
             self.schedule(self.now, Event::Local { node: to, boot, payload });
             return true;
         }
+
         let seen = self.nodes[from].peers[to].boot;
         // Links end with their process, so a later process does not receive its payloads.
         let lives = self.nodes[to].up && self.nodes[to].boot == boot;
@@ -24,6 +25,7 @@ impl World {
             self.undeliverable(&payload);
             return false;
         }
+
         let generation = self.network.generation(from, to);
         let at = self.network.arrival(from, to, self.now, &mut self.random);
         self.report.messages += 1;
@@ -37,6 +39,7 @@ impl World {
             self.undeliverable(&payload);
             return;
         }
+
         let is_first = self.network.held(from, to).is_empty();
         if !is_first || !self.network.same_side(from, to) {
             self.network.held(from, to).push_back((boot, generation, payload));
@@ -45,6 +48,7 @@ impl World {
             }
             return;
         }
+
         let held = |payload| Event::Deliver { from, to, boot, generation, payload };
         if let Some(payload) = self.hold_if_paused(to, boot, held, payload) {
             self.handle_payload(to, payload);

@@ -22,6 +22,7 @@ impl World {
         self.narrate_effect(node, &effect);
         self.history.note(&[self.now, node as u64, kind(&effect)]);
         self.trace(format_args!("node {node} {effect:?}"));
+
         match effect {
             Effect::Send { to, message, urgency } => self.send(node, &to, message, urgency),
             Effect::Located { request, result } if request >= API_REQUESTS => self.call_located(request, result),
@@ -79,6 +80,7 @@ impl World {
         if !self.plan.story {
             return;
         }
+
         let name = |member: &MemberId| {
             let place = self.nodes.iter().position(|node| node.node_id == member.node_id);
             place.map_or_else(|| member.to_string(), |place| format!("node {place}"))
@@ -118,17 +120,20 @@ impl World {
                 self.judge_view_capacity(&view, to, room, *participants);
             }
         }
+
         if let Message::Prepare { room, epoch, .. } = &message
             && !record_target(&mut self.migration_targets, room, epoch, to)
         {
             self.report_violation(BrokenInvariant::TwoHostsOneEpoch(format!("{room} has two targets under {epoch}")));
         }
+
         self.note_phase(node, to, &message);
         if urgency == Urgency::Droppable && self.random.random_ratio(1, DROPPED_ONE_IN) {
             return;
         }
         let Some(peer) = self.nodes.iter().position(|peer| peer.node_id == to.node_id) else { return };
         let from = self.nodes[node].member();
+
         self.relay(node, peer, to.boot_id.number(), Payload::Input(Input::Received { from, message }));
     }
 
@@ -172,6 +177,7 @@ impl World {
                 self.report.no_capacity += 1;
                 let view = self.view(node);
                 let may_fill = self.plan.crowded || self.plan.balanced;
+
                 // In other plans the load never fills a node, so capacity is no reason for a refusal.
                 if !may_fill
                     && why.contains("of its capacity")

@@ -19,6 +19,7 @@ impl World {
                 return Err(violation);
             }
         }
+
         self.now = end;
         Ok(())
     }
@@ -110,6 +111,7 @@ impl World {
             self.nodes[node].held.push(Event::Tick { node, boot });
             return;
         }
+
         if self.nodes[node].tick_at.is_some_and(|at| at <= self.now) {
             self.nodes[node].tick_at = None;
             self.input(node, Input::Tick);
@@ -126,10 +128,12 @@ impl World {
         if !matches!(input, Input::Tick | Input::View(_)) {
             self.trace(format_args!("node {node} <- {input:?}"));
         }
+
         self.placing = Self::places(&input);
         let now = self.start + Duration::from_millis(self.now);
         let mut effects = Vec::new();
         let Some(core) = self.nodes[node].core.as_mut() else { return };
+
         core.handle(input, now, &mut effects);
         let deadline = core.next_deadline();
         if let Some(deadline) = deadline {
@@ -141,6 +145,7 @@ impl World {
                 self.schedule(at, Event::Tick { node, boot });
             }
         }
+
         for effect in effects {
             self.perform(node, effect);
         }
@@ -151,10 +156,12 @@ impl World {
         if !self.nodes[node].up || self.nodes[node].boot != boot {
             return;
         }
+
         self.schedule(self.now + 500, Event::DetectLostClients { node, boot });
         if !self.nodes[node].runs(self.now) {
             return;
         }
+
         let clients = &self.clients;
         let mut lost = Vec::new();
         for (room, actor) in &mut self.nodes[node].rooms {
@@ -165,6 +172,7 @@ impl World {
             let gone = actor.participants.extract_if(.., |client, _| gone(client));
             lost.extend(gone.map(|(_, sid)| (room.clone(), sid)));
         }
+
         for (room, sid) in lost {
             self.report_client_lost(node, &room, &sid);
         }

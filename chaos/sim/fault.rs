@@ -43,10 +43,12 @@ impl World {
         if !self.nodes[node].up || up <= 1 {
             return;
         }
+
         self.report.faults[0] += 1;
         self.narrate(format_args!("node {node} crashes ({})", self.nodes[node].member()));
         let refused = self.random.random_bool(0.5);
         self.end_process(node, refused);
+
         // In a balanced plan nodes stay away for longer, so that loads become uneven.
         let late = if self.plan.balanced { 60_000 } else { 0 };
         let back = self.now + late + self.random.random_range(300..10_000);
@@ -59,6 +61,7 @@ impl World {
         self.judge_death(node);
         self.crashed_at = self.now;
         self.note_two_hosts(node);
+
         let dead = &mut self.nodes[node];
         dead.up = false;
         dead.refused = refused;
@@ -75,10 +78,12 @@ impl World {
         dead.retired = BTreeMap::new();
         dead.late_searches = BTreeMap::new();
         dead.connections = BTreeMap::new();
+
         let member = dead.member();
         for event in std::mem::take(&mut dead.held) {
             self.schedule(self.now, event);
         }
+
         for peer in (0..self.nodes.len()).filter(|peer| *peer != node) {
             self.network.break_link(node, peer, self.now);
             if refused && self.network.same_side(node, peer) && self.nodes[peer].up {
@@ -94,6 +99,7 @@ impl World {
         if self.nodes[node].up || !self.nodes[node].has_machine {
             return;
         }
+
         // A node that has just started has no replicas yet.
         self.record_fault(self.now, false);
         self.boots += 1;
@@ -114,14 +120,17 @@ impl World {
         (born.heartbeats, born.datagrams) = Default::default();
         born.generation = 1;
         born.core = Some(PlacementCore::new(born.member(), settings, seed));
+
         let boot = born.boot;
         self.narrate(format_args!("node {node} starts as {}", self.nodes[node].member()));
         self.nodes[node].peers[node].metadata = self.nodes[node].metadata(self.now);
+
         let view = self.view_for_core(node);
         self.input(node, Input::View(view));
         self.schedule(self.now + 1, Event::MembershipPoll { node, boot });
         self.schedule(self.now + 1, Event::Heartbeats { node, boot });
         self.schedule(self.now + 500, Event::DetectLostClients { node, boot });
+
         if self.has_subrooms() {
             self.schedule(self.now + MEDIA_MS, Event::MediaTick { node, boot });
         }
@@ -133,12 +142,14 @@ impl World {
         for node in 0..self.nodes.len() {
             self.network.side[node] = self.random.random_range(0..2);
         }
+
         for client in &mut self.clients {
             client.side = match self.random.random_range(0..3) {
                 0 => None,
                 side => Some(side - 1),
             };
         }
+
         self.schedule_healing();
     }
 
@@ -212,6 +223,7 @@ impl World {
         self.record_fault(until, true);
         self.narrate(format_args!("fault: link {node}-{peer} broken until {until}"));
         self.network.break_link(node, peer, until);
+
         for (one, other) in [(node, peer), (peer, node)] {
             let boot = self.nodes[one].boot;
             let member = self.nodes[other].member();
@@ -224,6 +236,7 @@ impl World {
         if !self.nodes[node].up {
             return;
         }
+
         self.report.faults[5] += 1;
         self.boots += 1;
         let copy =
@@ -246,6 +259,7 @@ impl World {
         self.network.private_until.fill(0);
         self.network.slow_until.fill(0);
         self.heal_partition();
+
         for node in 0..self.nodes.len() {
             self.boot(node);
             let healed = &mut self.nodes[node];
@@ -261,6 +275,7 @@ impl World {
         if self.disturbed_until < self.now {
             self.note_replicated();
         }
+
         let again = until + REPLICATED_AGAIN_MS;
         self.disturbed_until = self.disturbed_until.max(again);
         if splits {

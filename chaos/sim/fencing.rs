@@ -90,10 +90,12 @@ pub fn simulate_fencing(seed: u64, bug: Option<FencingBug>, start: Instant) -> R
         encrypted: BTreeSet::new(),
         report: FencingReport::default(),
     };
+
     for number in 0..NODES {
         let node = history.start_process(number, 1);
         history.nodes.push(node);
     }
+
     history.nodes[0].connections.host(0);
     while history.step < STEPS {
         history.step += 1;
@@ -104,6 +106,7 @@ pub fn simulate_fencing(seed: u64, bug: Option<FencingBug>, start: Instant) -> R
             history.act(node)?;
         }
     }
+
     Ok(history.report)
 }
 
@@ -195,6 +198,7 @@ impl History {
         if self.nodes[number].frozen_until > self.step {
             return Ok(());
         }
+
         let packets = self.random.random_range(0..PACKETS_MAX);
         let sends_checkpoint = self.random.random_bool(0.05);
         let is_lost = self.random.random_bool(0.01);
@@ -205,6 +209,7 @@ impl History {
                 self.nodes[number].connections.set_candidates(standby, witness, now);
             }
         }
+
         // A frozen node first sends the packets in its sockets, and then reads its messages.
         self.send_packets(number, packets)?;
         while let Some((from, message)) = self.nodes[number].waiting.pop_front() {
@@ -213,6 +218,7 @@ impl History {
         if sends_checkpoint || is_lost {
             self.nodes[number].connections.send_checkpoint(is_lost);
         }
+
         self.nodes[number].connections.tick(now);
         for (to, message) in self.nodes[number].connections.take_messages() {
             self.send(number, &to, message);
@@ -229,6 +235,7 @@ impl History {
             }
             sent += 1;
         }
+
         if sent > 0 {
             let recent = self.step.saturating_sub(10);
             if self.nodes[number].sent_at.is_none() {
@@ -238,6 +245,7 @@ impl History {
             }
             self.nodes[number].sent_at = Some(self.step);
         }
+
         self.report.packets += sent;
         self.report.stopped += u64::from(sent < packets && self.nodes[number].connections.hosts());
         Ok(())
@@ -249,9 +257,11 @@ impl History {
         if self.cut.get(&(from.min(place), from.max(place))).is_some_and(|until| *until > self.step) {
             return;
         }
+
         let delay = self.random.random_range(1..30);
         let free = self.link_free.entry((from, place)).or_default();
         let arrival = (*free).max(self.step + delay);
+
         // The link is replaced, and the messages on the new one overtake this one.
         let late = if self.random.random_ratio(1, OVERTAKEN_ONE_IN) { self.random.random_range(30..300) } else { 0 };
         *free = arrival;

@@ -18,15 +18,18 @@ impl World {
         if !self.plan.heartbeats || !self.nodes[node].up || self.nodes[node].boot != boot {
             return;
         }
+
         self.schedule(self.now + STEP_MS, Event::Heartbeats { node, boot });
         if self.is_held(node) {
             return;
         }
+
         let now = self.instant();
         let this = &mut self.nodes[node];
         for (from, message) in this.datagrams.drain(..) {
             this.heartbeats.receive(&from, message, now);
         }
+
         this.heartbeats.tick(now);
         while let Some(effect) = self.nodes[node].heartbeats.poll_effect() {
             let Effect::Send(to, message) = effect else {
@@ -37,6 +40,7 @@ impl World {
                 continue;
             };
             let Some(peer) = self.nodes.iter().position(|peer| peer.up && peer.is(&to)) else { continue };
+
             let arrives = self.network.same_side(node, peer) && !self.random.random_ratio(1, LOST_ONE_IN);
             if arrives && self.nodes[peer].datagrams.len() < DATAGRAMS_MAX {
                 let from = self.nodes[node].member();

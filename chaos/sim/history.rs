@@ -18,6 +18,7 @@ impl World {
         for node in 0..self.plan.nodes {
             self.schedule(0, Event::Boot { node });
         }
+
         // Clients join once the nodes are ready. Faults start at the same time.
         let come = 3_000;
         for client in 0..self.plan.clients {
@@ -25,23 +26,27 @@ impl World {
             self.clients.push(Client::new(format!("room-{}", client % self.plan.rooms), comes_at));
             self.schedule(come + client as u64, Event::ClientTick { client });
         }
+
         if self.plan.balanced {
             return self.run_balanced();
         }
         if self.plan.scaled {
             return self.run_scaled();
         }
+
         self.schedule_faults(come);
         self.start_applications(come);
         if self.has_subrooms() {
             self.schedule_absences(come);
         }
+
         // Keep at least two clients per room.
         let first = self.plan.clients.saturating_sub(VANISHING_CLIENTS).max(2 * self.plan.rooms);
         for client in first..self.plan.clients {
             let at = come + self.random.random_range(5_000..self.plan.faults_ms);
             self.schedule(at, Event::ClientVanishes { client });
         }
+
         self.run_until(come + self.plan.faults_ms + self.plan.unrest_ms)?;
         self.heal_everything();
         if self.plan.crowded {
@@ -54,6 +59,7 @@ impl World {
             }
             self.judge_documents()?;
         }
+
         if self.has_subrooms() {
             self.judge_parts()?;
         }
@@ -70,6 +76,7 @@ impl World {
             if self.plan.skipped.contains(&number) {
                 continue;
             }
+
             self.with_own_random(number, |world| {
                 let from = if (faults..faults + moves).contains(&number) { 2_000 } else { 0 };
                 let at = come + world.random.random_range(from..world.plan.faults_ms);
@@ -90,6 +97,7 @@ impl World {
         while !self.membership_is_healed() && self.now < limit {
             self.run_until(self.now + 20)?;
         }
+
         let healed = self.now;
         while let Some(why) = self.inconsistency() {
             if self.now >= healed + self.plan.converge_ms {
@@ -98,17 +106,20 @@ impl World {
             }
             self.run_until(self.now + 20)?;
         }
+
         self.report.converged_ms = self.now - healed;
         for round in 0..10 {
             self.run_until(self.now + self.plan.calm_ms / 10)?;
             // A directory node that has just returned learns of a room only once the link to its host is back.
             let is_early = round < 9 && self.now < healed + self.plan.converge_ms;
+
             // A merge applies the removals of the other host, whose clients notice the silence and join again.
             let has_removed = self
                 .clients
                 .iter()
                 .filter_map(|it| it.removed_by.as_ref())
                 .any(|(_, at)| self.now < at + SILENCE_MS + 500);
+
             let has_late_host = self.now < healed + LATE_DECISION_MS && self.room_with_two_hosts().is_some();
             let is_excused = |why: &String| {
                 is_early && (has_removed || has_late_host || self.wrong_directory_entry().as_ref() == Some(why))
@@ -117,6 +128,7 @@ impl World {
                 self.report_violation(BrokenInvariant::NotConverged(format!("clients diverged again: {why}")));
             }
         }
+
         self.violation.take().map_or(Ok(()), Err)
     }
 

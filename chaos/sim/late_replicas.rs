@@ -35,21 +35,25 @@ impl World {
         this.late_searches.retain(|room, late| {
             now < late.ends_at && (this.rooms.contains_key(room) || late.replicas.moved_to.is_some())
         });
+
         if this.late_searches.is_empty() {
             return;
         }
+
         let is_linked = |peer: &usize| {
             let seen = &self.nodes[node].peers[*peer];
             *peer != node && seen.linked && seen.boot == Some(self.nodes[*peer].boot)
         };
         let linked = (0..self.nodes.len()).filter(is_linked);
         let linked: Vec<(usize, MemberId)> = linked.map(|peer| (peer, self.nodes[peer].member())).collect();
+
         let mut requests = Vec::new();
         for (room, late) in &self.nodes[node].late_searches {
             let nodes = late.replicas.unasked(linked.iter().map(|(_, member)| member.clone()));
             let peers = linked.iter().filter(|(_, member)| nodes.contains(member));
             requests.extend(peers.map(|(peer, _)| (*peer, room.clone(), late.epoch.clone())));
         }
+
         let from = self.nodes[node].member();
         for (peer, room, epoch) in requests {
             self.relay(node, peer, self.nodes[peer].boot, Payload::Fetch { from: from.clone(), room, epoch });
@@ -69,6 +73,7 @@ impl World {
         let Some(late) = self.nodes[node].late_searches.get_mut(room).filter(|late| late.epoch == *epoch) else {
             return;
         };
+
         let age = theirs.as_ref().map(|replica| (replica.age().0.clone(), replica.age().1));
         let moved_to = late.replicas.moved_to.clone();
         if late.replicas.answered(peer, age)

@@ -54,11 +54,13 @@ impl World {
         if !self.has_subrooms() {
             return;
         }
+
         let from = self.nodes[node].member();
         let bug = (self.plan.bug == Some(Bug::ReusesIndices)).then_some(FencingBug::NoReserve);
         let connections =
             self.nodes[node].connections.entry(part.to_owned()).or_insert_with(|| Connections::new(from.clone(), bug));
         act(connections);
+
         for (to, message) in connections.take_messages() {
             if let Some(peer) = self.node_of(&to) {
                 let payload = Payload::Fencing { from: from.clone(), part: part.to_owned(), message };
@@ -76,10 +78,12 @@ impl World {
         if !self.nodes[node].up || self.nodes[node].boot != boot {
             return;
         }
+
         self.schedule(self.now + MEDIA_MS, Event::MediaTick { node, boot });
         if self.is_held(node) || self.is_quiet {
             return;
         }
+
         for part in self.nodes[node].connections.keys().cloned().collect::<Vec<_>>() {
             let this = &self.nodes[node];
             if this.rooms.contains_key(&part) {
@@ -98,6 +102,7 @@ impl World {
         let this = &self.nodes[node];
         let now = self.instant();
         let Some((actor, connections)) = this.rooms.get(part).zip(this.connections.get(part)) else { return };
+
         let reconnects = !connections.is_usable() && self.now >= actor.began + RECONNECT_MS;
         let keys = reconnects.then(|| self.used_indices.new_keys());
         let candidates = actor.core.hosted().standby().and_then(|standby| {
@@ -105,6 +110,7 @@ impl World {
             let mut others = others.filter_map(|(peer, seen)| Some(self.nodes[peer].member_of(seen.boot?)));
             Some((standby.clone(), others.find(|other| other != standby)?))
         });
+
         self.with_connections(node, part, |connections| {
             if let Some(first_index) = keys {
                 connections.cancel_takeover();
@@ -126,12 +132,14 @@ impl World {
             used = connections.encrypt_many(count);
             connections.tick(now);
         });
+
         let Some(used) = used else { return };
         self.report.subrooms.packets += count;
         if !self.used_indices.insert(&used) {
             let why = format!("{part} at {}: {used:?}", self.nodes[node].member());
             self.report_violation(BrokenInvariant::IndexReused(why));
         }
+
         let before = self.used_indices.users.insert(used.start / INDICES_PER_KEY, node);
         if let Some(actor) = self.nodes[node].rooms.get(part)
             && before.is_some_and(|before| before != node)

@@ -32,13 +32,16 @@ impl World {
             self.nodes[me].held.push(Event::MembershipPoll { node: me, boot });
             return;
         }
+
         let pace = if self.plan.balanced { SLOW } else { 1 };
         self.schedule(self.now + POLL_MS * pace, Event::MembershipPoll { node: me, boot });
         self.judge_frozen(me);
+
         let mut changed = false;
         for peer in 0..self.nodes.len() {
             changed |= self.update_peer(me, peer);
         }
+
         if changed {
             let view = self.view_for_core(me);
             let now = self.instant();
@@ -54,9 +57,11 @@ impl World {
         if me == peer {
             return changed;
         }
+
         let reaches = self.reaches(me, peer);
         let now = self.now;
         let linked = reaches && self.network.is_linked(me, peer, now);
+
         // A node with a working link stays the member. To other nodes its duplicate looks like the node after a
         // restart.
         let copy =
@@ -70,10 +75,12 @@ impl World {
         seen.silent_since = silent_since;
         seen.silent = silent;
         seen.linked = linked;
+
         if seen.boot == truth {
             seen.differs = None;
             return changed;
         }
+
         // A returning node announces itself, even if its loss was not detected yet.
         let known = seen.differs.filter(|differs| differs.truth == truth);
         let differs = known.unwrap_or(Differs { truth, seen_at: now + threshold });
@@ -81,9 +88,11 @@ impl World {
         if now < differs.seen_at {
             return changed;
         }
+
         seen.differs = None;
         let before = std::mem::replace(&mut seen.boot, truth);
         self.nodes[me].generation += 1;
+
         if let Some(before) = before {
             // Links follow the membership: payloads in transit are lost.
             let lost = self.nodes[peer].member_of(before);
@@ -92,6 +101,7 @@ impl World {
             }
             self.schedule(now, Event::Lost { node: me, boot: self.nodes[me].boot, member: lost });
         }
+
         true
     }
 
@@ -111,10 +121,12 @@ impl World {
         if !heard || now < self.nodes[me].peers[peer].metadata_at {
             return false;
         }
+
         let metadata = self.nodes[peer].metadata(now);
         let late = if me == peer { 0 } else { self.random.random_range(100..1_000) };
         let seen = &mut self.nodes[me].peers[peer];
         seen.metadata_at = now + late;
+
         let changed = seen.metadata != metadata;
         if seen.metadata.draining != metadata.draining {
             self.nodes[me].generation += 1;
@@ -151,6 +163,7 @@ impl World {
         if self.plan.bug != Some(Bug::IgnoresDrain) {
             return view;
         }
+
         let mut text = View::clone(&view);
         for member in text.members.values_mut() {
             if member.state == MemberState::Draining {
@@ -160,6 +173,7 @@ impl World {
                 metadata.draining = false;
             }
         }
+
         Arc::new(text)
     }
 
@@ -176,12 +190,14 @@ impl World {
     fn seen_member(&self, me: usize, peer: usize) -> Option<Member> {
         let seen = &self.nodes[me].peers[peer];
         let boot = if me == peer { Some(self.nodes[me].boot) } else { seen.boot };
+
         // A node that was never seen has no entry; a lost one is listed as dead.
         let (boot, dead) = match boot {
             Some(boot) => (boot, false),
             None if seen.metadata.boot > 0 => (seen.metadata.boot, true),
             None => return None,
         };
+
         let id = self.nodes[peer].member_of(boot);
         let metadata = (seen.metadata.boot == boot).then(|| self.member_metadata(peer, id.clone(), seen.metadata));
         let draining = metadata.as_ref().is_some_and(|metadata| metadata.draining);
@@ -192,12 +208,14 @@ impl World {
             (_, _, true) => MemberState::Suspect,
             _ => MemberState::Serving,
         };
+
         let link = match (me == peer, seen.linked, seen.silent) {
             (true, ..) => LinkState::Own,
             (_, true, _) => LinkState::Up,
             (_, _, true) => LinkState::Silent,
             _ => LinkState::Down,
         };
+
         Some(Member {
             round_trip: std::time::Duration::ZERO,
             id,

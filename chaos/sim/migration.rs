@@ -32,10 +32,12 @@ impl World {
         let client = self.random.random_range(0..self.clients.len());
         let to = self.random.random_bool(0.5).then(|| self.random.random_range(0..self.nodes.len()));
         let to = to.map(|to| self.nodes[to].member());
+
         if self.random.random_bool(0.5) {
             let at = self.now + self.random.random_range(0..600);
             self.schedule(at, Event::ExtraFault);
         }
+
         if self.nodes[node].runs(self.now) {
             self.requested_moves += 1;
             let moves_part = self.has_subrooms() && self.random.random_ratio(2, 3);
@@ -68,6 +70,7 @@ impl World {
                 at += late;
             }
         }
+
         let boot = self.nodes[node].boot;
         self.schedule(at, Event::Local { node, boot, payload: Payload::Input(answer) });
     }
@@ -163,6 +166,7 @@ impl World {
                 "{member} serves {room} under {epoch}, its replica is for {copy:?}"
             )));
         }
+
         if !from_replica && replica_at.is_none() && !self.nodes[node].rooms.contains_key(&room) {
             self.judge_host_capacity(node, &room);
         }
@@ -206,6 +210,7 @@ impl World {
         let outages = self.report.outages_ms.len();
         self.nodes[node].draining = true;
         self.nodes[node].reported_drained = false;
+
         let began = self.now;
         while !self.nodes[node].reported_drained || self.inconsistency().is_some() {
             if self.now >= began + DRAINED_MS {
@@ -215,22 +220,27 @@ impl World {
             }
             self.run_until(self.now + 20)?;
         }
+
         self.report.drained_ms = self.now - began;
         self.report.drained_rooms = self.report.moved - before;
         self.report.drain_outage_ms = self.report.outages_ms.iter().skip(outages).copied().max().unwrap_or(0);
+
         if self.report.drain_outage_ms > DRAIN_OUTAGE_MS {
             let why = format!("a client was disconnected for {} ms", self.report.drain_outage_ms);
             self.report_violation(BrokenInvariant::NotDrained(why));
         }
+
         self.run_until(self.now + FORGOTTEN_MS)?;
         if self.hosted(node) > 0 {
             self.report_violation(BrokenInvariant::NotDrained("a room returned".to_owned()));
         }
+
         if let Some(left) = self.nodes.iter().find(|node| !(node.prepared.is_empty() && node.frozen.is_empty())) {
             let why =
                 format!("{} still has replicas {:?}, frozen rooms {:?}", left.member(), left.prepared, left.frozen);
             self.report_violation(BrokenInvariant::Move(why));
         }
+
         match self.inconsistency() {
             Some(why) => {
                 self.report_violation(BrokenInvariant::NotConverged(why));

@@ -27,11 +27,13 @@ impl World {
             5 => Phase::Committed,
             _ => Phase::Serving,
         };
+
         let victim = match self.random.random_range(0..3) {
             0 => Victim::DirectoryNode,
             1 => Victim::Source,
             _ => Victim::Target,
         };
+
         let kind = match self.random.random_range(0..5) {
             0 | 1 => FaultKind::Crash,
             2 => FaultKind::Pause,
@@ -57,6 +59,7 @@ impl World {
         let Some((source, target)) = self.migration_nodes.get(&(room.to_owned(), epoch.clone())).cloned() else {
             return;
         };
+
         let MigrationFault { victim, kind, .. } = self.migration_faults.swap_remove(found);
         let directory_node = epoch.decider.clone();
         let (hit, other) = match victim {
@@ -64,6 +67,7 @@ impl World {
             Victim::Source => (source, target),
             Victim::Target => (target, directory_node),
         };
+
         // Either at once, or while the next message is in transit.
         let at = if self.random.random_bool(0.5) { now } else { now + self.random.random_range(1..30) };
         self.report.migration_fault_hits[phase as usize] += 1;
@@ -75,6 +79,7 @@ impl World {
         if self.healed {
             return;
         }
+
         self.narrate(format_args!("node {node}: {kind:?} during a migration"));
         match kind {
             FaultKind::Crash => self.crash(node),
@@ -99,6 +104,7 @@ impl World {
         if let Some(epoch) = self.last_migrations.get(&key) {
             self.cancelled_epochs.insert((room.to_owned(), epoch.clone()));
         }
+
         let Some(source) = self.node_of(from).filter(|source| self.hosts(*source, room)) else { return };
         let ends = self.nodes[source].ends.get(room).copied().unwrap_or_default();
         let boot = self.nodes[source].boot;
@@ -117,6 +123,7 @@ impl World {
             self.schedule(self.now + SERVES_AGAIN_MS, Event::JudgeAborted { source, boot, room, ends, since });
             return;
         }
+
         let frozen = node.frozen.get(&room).is_some_and(|frozen| *frozen <= since);
         self.report.aborted_judged += 1;
         if frozen || !self.hosts(source, &room) {

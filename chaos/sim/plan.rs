@@ -246,6 +246,7 @@ impl Report {
         self.faults.iter_mut().zip(other.faults).for_each(|(sum, of)| *sum += of);
         self.waiting = self.waiting.max(other.waiting);
         self.subrooms.add(other.subrooms);
+
         let sums: [(&mut u64, u64); 34] = [
             (&mut self.unresponsive, other.unresponsive),
             (&mut self.needless_takeovers, other.needless_takeovers),
@@ -282,6 +283,7 @@ impl Report {
             (&mut self.calls_unavailable, other.calls_unavailable),
             (&mut self.relieved_ms, other.relieved_ms),
         ];
+
         for (sum, of) in sums {
             *sum += of;
         }

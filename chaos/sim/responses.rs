@@ -37,16 +37,19 @@ impl World {
         if !self.nodes[host].up || self.nodes[host].boot != boot {
             return;
         }
+
         let client = client_of(number);
         let signal_node = self.clients[client].signal_node;
         let is_reachable =
             self.client_reaches(client, signal_node) && (signal_node == host || self.reaches(host, signal_node));
+
         let waits = matches!(&self.clients[client].stage,
             Stage::Attaching { request, host: at, .. } if *request == number && *at == host);
         if waits && !is_reachable && self.nodes[signal_node].up {
             self.schedule(self.now + HELD_MS, Event::Response(response));
             return;
         }
+
         let room = response.room;
         // The host sent the response just before it retired the room.
         let is_exempt = !self.nodes[host].rooms.contains_key(&room) && self.was_contested(&room);
@@ -54,15 +57,18 @@ impl World {
         if waits {
             self.trace(format_args!("client-{client} receives {:?} from {room} at node {host}", response.answer));
         }
+
         // The standby may have crashed since.
         let lost_at =
             response.replica_store.filter(|replica_store| self.node_of(replica_store).is_none()).map(|_| self.now);
+
         // A session is rebuilt even if its client misses this answer.
         if let Answer::Resumed { sid, is_rebuilt: true, .. } = &response.answer
             && self.clients[client].session.sid.as_ref() == Some(sid)
         {
             self.clients[client].session.joined_at = self.now;
         }
+
         let facts = match response.answer {
             Answer::Joined { sid } if waits && is_reachable => self.joined(client, host, sid),
             Answer::Resumed { sid, last_sequence, is_rebuilt } if waits && is_reachable => {
@@ -87,6 +93,7 @@ impl World {
             Answer::Done if is_reachable => self.done(client, &room, number).into_iter().collect(),
             _ => Vec::new(),
         };
+
         for fact in facts {
             self.record_acknowledged(Acknowledged { room: room.clone(), fact, is_acknowledged, is_exempt, lost_at });
         }
@@ -100,6 +107,7 @@ impl World {
             joined_at: self.now,
             ..ClientSession::default()
         };
+
         if !self.connect_client(client, host, sid.clone()) {
             return Vec::new();
         }
@@ -116,12 +124,14 @@ impl World {
             self.drop_session_facts(&room, &sid);
             self.clients[client].session.joined_at = self.now;
         }
+
         let member = self.nodes[host].member();
         let Client { session, part, .. } = &mut self.clients[client];
         session.part.clone_from(part);
         if session.channels.take_if(|channels| *channels != member).is_some() {
             session.in_transit.clear();
         }
+
         if !self.connect_client(client, host, sid.clone()) {
             return Vec::new();
         }

@@ -24,23 +24,27 @@ impl World {
         if let Some(Starting { found: Some(replica), .. }) = self.nodes[node].starting.remove(room) {
             self.forward_replica(node, room, winner, &epoch, replica);
         }
+
         let Some(actor) = self.nodes[node].rooms.remove(room) else { return };
         self.note_rival(room, winner);
         if let Some(late) = self.nodes[node].late_searches.get_mut(room) {
             late.replicas.moved_to.get_or_insert_with(|| winner.clone());
         }
+
         let number = self.next_call();
         let room = room.to_owned();
         let is_migration = actor.core.hosted().is_frozen();
         if let Some(counts) = self.report.subrooms.of(actor.core.hosted().room()) {
             *if is_migration { &mut counts.moves } else { &mut counts.conflicts } += 1;
         }
+
         if is_migration {
             let now = self.instant();
             self.with_connections(node, &room, |connections| connections.migrate(winner.clone(), now));
         } else {
             self.exempt_contested(&room);
         }
+
         self.nodes[node].retired.insert(number, Retired { room, actor, is_transferred: false });
         self.with_retired(node, number, |core, now| {
             core.input(RoomInput::ServedElsewhere { winner: winner.clone(), epoch }, now)
@@ -77,6 +81,7 @@ impl World {
         let links = self.links(node);
         retired.actor.core.set_links(links);
         act(&mut retired.actor.core, self.instant());
+
         let outputs = retired.actor.core.take_outputs();
         let deadline = retired.actor.core.next_deadline().map(|at| self.time_of(at));
         let room = retired.room.clone();
@@ -84,6 +89,7 @@ impl World {
         let mut goes_on = true;
         let now = self.instant();
         let participants: Vec<usize> = retired.actor.participants.keys().copied().collect();
+
         for output in outputs {
             match output {
                 Output::Cast { to, message } => self.cast(node, &to, message),
@@ -111,6 +117,7 @@ impl World {
                 _ => {}
             }
         }
+
         if goes_on {
             self.nodes[node].retired.insert(number, retired);
             if let Some(at) = deadline {
@@ -140,6 +147,7 @@ impl World {
         let payload = Payload::Merge { from, call: number, room: room.to_owned(), replica };
         let sent = peer.is_some_and(|peer| self.relay(node, peer, winner.boot_id.number(), payload));
         let at = self.now + if sent { MERGE_MS } else { 0 };
+
         self.schedule(at, Event::Local { node, boot, payload: Payload::Merged { call: number } });
     }
 

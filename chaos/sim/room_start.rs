@@ -31,6 +31,7 @@ impl World {
             starting.epochs.push(epoch);
             return;
         }
+
         let me = self.nodes[node].member();
         let found = self.nodes[node].replica_store.take(&room, replica_at == Some(&me));
         let starting = Starting {
@@ -43,6 +44,7 @@ impl World {
             is_rescued: replica_at.is_some(),
         };
         self.nodes[node].starting.insert(room.clone(), starting);
+
         if let Some(replica_at) = replica_at {
             self.request_replicas(node, &room, &epoch, replica_at);
         }
@@ -75,6 +77,7 @@ impl World {
 
         let Some(peer) = peer else { return };
         let answer = Payload::Fetched { from: node, room: room.clone(), epoch, replica };
+
         // Without a link in both directions, a real call fails at once.
         if !self.relay(node, peer, from.boot_id.number(), answer)
             && let Some(starting) = self.nodes[peer].starting.get_mut(&room)
@@ -92,6 +95,7 @@ impl World {
         if starting.epochs.first() != Some(epoch) || !starting.awaited.remove(&from) {
             return;
         }
+
         starting.answered.insert(peer);
         let both = starting.found.take().into_iter().chain(theirs);
         starting.found = both.max_by(|one, other| one.age().cmp(&other.age()));
@@ -118,9 +122,11 @@ impl World {
         let linked: Vec<bool> = self.nodes.iter().map(is_linked).collect();
         let starting = self.nodes[node].starting.get_mut(room);
         let Some(starting) = starting.filter(|it| it.epochs.first() == Some(epoch)) else { return };
+
         let replica_at = starting.replica_at;
         let is_needed = starting.found.is_none() && self.now < starting.gives_up_at;
         starting.awaited.retain(|peer| (!is_last && Some(*peer) == replica_at) || (is_needed && linked[*peer]));
+
         if starting.awaited.is_empty() {
             self.start_room_actor(node, room);
         } else {
@@ -134,6 +140,7 @@ impl World {
         let Some(starting) = self.nodes[node].starting.remove(room) else { return };
         let Starting { epochs, found, answered, is_rescued, .. } = starting;
         let Some(greatest) = epochs.iter().max().cloned() else { return };
+
         let refuses = found.is_none() && !self.calm && self.random.random_ratio(1, 100);
         if refuses {
             *self.nodes[node].ends.entry(room.to_owned()).or_default() += 1;
@@ -145,6 +152,7 @@ impl World {
                 self.search_late_replicas(node, room, first.clone(), found.as_ref(), answered);
             }
         }
+
         let boot = self.nodes[node].boot;
         for epoch in epochs {
             let room = room.to_owned();
@@ -167,6 +175,7 @@ impl World {
         let seed = self.random.random();
         self.report.restored += u64::from(found.is_some());
         self.judge_start(room, &epoch, found.as_ref());
+
         let is_restored = found.is_some();
         let found = found.map(|mut replica| {
             if self.plan.bug == Some(crate::bug::Bug::RenamesSessions) {
@@ -174,21 +183,25 @@ impl World {
             }
             replica
         });
+
         let mut core = Room::start(&self.kind, &me, room, epoch, RoomOrigin { replica: found, is_rescued }, seed, now);
         core.withholds_answers = self.plan.bug == Some(crate::bug::Bug::NeverAnswers);
         core.keeps_sources = self.plan.bug == Some(crate::bug::Bug::KeepsSources);
+
         if !is_restored {
             self.report.subrooms.started += u64::from(is_subroom(room));
             self.blank_restarts.entry(room.to_owned()).and_modify(|at| *at = Some(self.now)).or_default();
         } else if let Some(counts) = self.report.subrooms.of(core.hosted().room()) {
             counts.failovers += u64::from(is_rescued);
         }
+
         self.with_connections(node, room, |connections| {
             connections.cancel_migration();
             if is_rescued {
                 connections.take_over(now);
             }
         });
+
         let actor = RoomActor {
             is_restored,
             participants: std::collections::BTreeMap::new(),
@@ -198,6 +211,7 @@ impl World {
         };
         self.nodes[node].rooms.insert(room.to_owned(), Box::new(actor));
         let view = self.view(node);
+
         self.with_room(node, room, |core, now| core.input(RoomInput::View(view), now));
     }
 }

@@ -38,10 +38,12 @@ impl World {
         let links = self.links(node);
         actor.core.set_links(links);
         act(&mut actor.core, self.instant());
+
         let outputs = actor.core.take_outputs();
         self.set_room_timer(node, room, &mut actor);
         self.judge_bounds(node, room, &actor);
         self.nodes[node].rooms.insert(name, actor);
+
         for output in outputs {
             self.room_output(node, room, output);
         }
@@ -65,6 +67,7 @@ impl World {
             return;
         }
         let Some(actor) = self.nodes[node].rooms.get_mut(&room) else { return };
+
         if actor.timer_at.is_some_and(|at| at <= self.now) {
             actor.timer_at = None;
             self.with_room(node, &room, |core, now| core.tick(now));
@@ -135,9 +138,11 @@ impl World {
         if message.is_acknowledgement() && !self.calm && self.random.random_ratio(1, ACK_LOST_ONE_IN) {
             return;
         }
+
         if self.plan.bug == Some(crate::bug::Bug::LosesAcknowledged) {
             message.remove_changes();
         }
+
         let from = self.nodes[node].member();
         self.history.note(&[self.now, node as u64, peer as u64]);
         self.trace(format_args!("node {node} -> node {peer} {message}"));
@@ -151,6 +156,7 @@ impl World {
             self.perform_replica_store(node);
             return;
         }
+
         let room = message.0.room().to_owned();
         if self.nodes[node].rooms.contains_key(&room) {
             self.with_room(node, &room, |core, now| {
@@ -172,6 +178,7 @@ impl World {
                 self.replica_store_output(node, output);
             }
         }
+
         let Some(at) = self.nodes[node].replica_store.next_deadline().map(|at| self.time_of(at)) else { return };
         let known = self.nodes[node].replica_store_timer_at;
         if known.is_none_or(|known| at < known || known <= self.now) {
@@ -214,6 +221,7 @@ impl World {
             self.nodes[node].held.push(Event::ReplicaStoreTimer { node, boot });
             return;
         }
+
         if self.nodes[node].replica_store_timer_at.is_some_and(|at| at <= self.now) {
             self.nodes[node].replica_store_timer_at = None;
             let now = self.instant();

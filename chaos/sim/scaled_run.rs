@@ -60,6 +60,7 @@ impl World {
             quiet_time: Duration::from_secs(10),
             ..PoolPolicy::new([Role::Room].into(), u32::try_from(self.nodes.len()).unwrap_or(u32::MAX))
         };
+
         let mut scaling = Scaling {
             policy: Arc::new(Policy { pools: [("main".to_owned(), pool)].into(), ..Policy::default() }),
             advisors: BTreeMap::new(),
@@ -68,6 +69,7 @@ impl World {
             partitioned_since: None,
             recent_formulas: VecDeque::new(),
         };
+
         let calm_at = self.plan.faults_ms + GROWTH_MS;
         while self.now < calm_at || self.machines() > MINIMUM {
             self.run_until(self.now + 1_000)?;
@@ -77,10 +79,12 @@ impl World {
                 self.misjudged(format!("{} machines where the formula gives {}", self.machines(), self.formula()));
             }
         }
+
         self.judge_documents()?;
         if let Some(why) = self.inconsistency() {
             self.report_violation(BrokenInvariant::NotConverged(why));
         }
+
         self.report.history = self.history.fingerprint();
         let Self { violation, report, .. } = self;
         violation.map_or(Ok(report), Err)
@@ -115,19 +119,23 @@ impl World {
             let advisor = scaling.advisors.entry(self.nodes[node].boot).or_default();
             advisor.update(Arc::clone(&scaling.policy), self.view(node), now, unix_ms);
         }
+
         scaling.recent_formulas.push_front(self.formula());
         scaling.recent_formulas.truncate((NOTICED_MS / 1_000) as usize);
         let is_partitioned = (0..self.nodes.len()).any(|node| self.nodes[node].up && !self.network.same_side(0, node));
         scaling.partitioned_since = is_partitioned.then(|| scaling.partitioned_since.unwrap_or(self.now));
+
         if self.now < self.plan.faults_ms && self.random.random_ratio(1, 40) {
             scaling.autoscaler = Autoscaler::new(OPTIONS);
         }
+
         let answers = self.nodes[..SOURCES].iter().map(|node| {
             let advisor = if node.runs(self.now) { scaling.advisors.get(&node.boot) } else { None };
             advisor.and_then(Advisor::advice).ok_or_else(|| "no answer".to_owned())
         });
         let answers: Vec<_> = answers.collect();
         let source = answers.iter().position(Result::is_ok).unwrap_or(0);
+
         let mut inputs = VecDeque::from([Input::Advice(answers)]);
         while let Some(input) = inputs.pop_front() {
             for effect in scaling.autoscaler.handle(input, now) {
@@ -152,15 +160,18 @@ impl World {
             }
             Effect::Call(call) => return Some(Input::Called { result: self.call(&call, scaling), call }),
         };
+
         let index = self.node_with(&id)?;
         if !self.reaches(source, index) {
             return Some(Input::Drain { node: id, result: Err("no answer".to_owned()) });
         }
+
         let node = &mut self.nodes[index];
         if !node.draining {
             scaling.drains.remove(&node.boot);
             scaling.drains.extend((is_draining == Some(true)).then_some(node.boot));
         }
+
         node.draining = is_draining.unwrap_or(node.draining);
         let placed = node.core.as_ref()?.snapshot();
         let state = match (node.draining, scaling.drains.contains(&node.boot)) {
@@ -205,6 +216,7 @@ impl World {
         if !self.nodes[node].has_machine {
             return;
         }
+
         let wrong = [
             (!self.nodes[node].rooms.is_empty(), "it has rooms"),
             (
@@ -216,9 +228,11 @@ impl World {
                 "the cluster is partitioned",
             ),
         ];
+
         if let Some((_, why)) = wrong.into_iter().find(|(is_wrong, _)| *is_wrong) {
             self.misjudged(format!("node {node} is removed although {why}"));
         }
+
         self.nodes[node].has_machine = false;
         self.report.machines_removed += 1;
         if self.nodes[node].up {

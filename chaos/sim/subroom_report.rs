@@ -53,6 +53,7 @@ impl SubroomReport {
             sum.conflicts += of.conflicts;
             sum.takeovers += of.takeovers;
         }
+
         self.started += other.started;
         self.attachments += other.attachments;
         self.tickets += other.tickets;
@@ -72,6 +73,7 @@ impl std::fmt::Display for SubroomReport {
             formatter,
             "  {tickets} tickets, {refusals} refused for lack of a place; {delegations} calls delegated"
         )?;
+
         for (kind, PartCounts { failovers, moves, conflicts, takeovers }) in [("roots", roots), ("subrooms", subrooms)]
         {
             writeln!(
@@ -79,6 +81,7 @@ impl std::fmt::Display for SubroomReport {
                 "  {kind}: {failovers} failovers, {moves} moves, {conflicts} conflicts, {takeovers} takeovers of SRTP keys"
             )?;
         }
+
         write!(
             formatter,
             "  {remote_tracks} subscriptions across parts at the end; {packets} SRTP indices, each used once"

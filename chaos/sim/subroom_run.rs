@@ -28,10 +28,12 @@ impl World {
         if self.clients[client].stage == (Stage::Away { until: u64::MAX }) {
             return;
         }
+
         self.narrate(format_args!("client {client} leaves for a while"));
         if self.random.random() && self.connected_node(client).is_some_and(|host| self.client_reaches(client, host)) {
             self.release_client(client);
         }
+
         self.remove_client(client);
         let longest = if self.random.random() { 500 } else { self.plan.unrest_ms };
         self.clients[client].stage = Stage::Away { until: self.now + self.random.random_range(0..longest) };
@@ -42,6 +44,7 @@ impl World {
         self.run_until(self.now + COUNT_DELAY_MS)?;
         self.judge_one_room();
         (0..self.clients.len()).for_each(|client| self.release_client(client));
+
         let began = self.now;
         while let Some(why) = self.remaining_part() {
             if self.now >= began + ENDED_MS {
@@ -49,6 +52,7 @@ impl World {
             }
             self.run_until(self.now + 500)?;
         }
+
         self.violation.take().map_or(Ok(()), Err)
     }
 

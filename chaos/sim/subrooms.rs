@@ -36,6 +36,7 @@ impl World {
         let peer = if is_congested { None } else { self.nodes.iter().position(|peer| peer.node_id == to.node_id) };
         self.history.note(&[self.now, node as u64, to.boot_id.number()]);
         self.trace(format_args!("node {node} -> {to} {message}"));
+
         if !peer.is_some_and(|peer| self.relay(node, peer, to.boot_id.number(), Payload::ToPart { from, message }))
             && let Some(refusal) = refusal
         {

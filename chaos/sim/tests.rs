@@ -117,6 +117,7 @@ fn no_history_of_faults_breaks_a_promise() {
         of.moved > 3 * SEEDS && of.aborted > SEEDS && of.drained_rooms > SEEDS,
         "too few moves for a meaningful result"
     );
+
     assert!(
         of.migration_fault_hits.iter().all(|hits| *hits > SEEDS / 5),
         "not every phase was hit: {:?}",
@@ -175,6 +176,7 @@ fn seeds_that_once_broke_a_promise_keep_it() {
 fn each_deliberate_bug_is_caught_by_the_invariant_that_is_for_it() {
     // The rarest violation occurs in one of ten histories.
     const SEEDS: u64 = 60;
+
     for bug in Bug::ALL {
         let caught = (0..SEEDS).find_map(|seed| {
             let plan = if bug.needs_subrooms() { Plan::with_subrooms(seed) } else { Plan::of_seed(seed) };

@@ -55,11 +55,13 @@ async fn poll(
             let node = node.clone();
             let address = address.clone();
             let answers = Arc::clone(&answers);
+
             requests.spawn(async move {
                 let names = if has_name { vec![&room] } else { Vec::new() };
                 let body = json!({ "room": room, "identity": identity, "names": names });
                 let from_ms = clock.now_ms();
                 let response = call_room_service(&address, method, &body, TIMEOUT).await;
+
                 let mut answers = answers.lock();
                 match is_found(response, &room, &identity) {
                     Some(true) => answers.found += 1,
@@ -71,6 +73,7 @@ async fn poll(
                     None => answers.unavailable += 1,
                 }
             });
+
             while requests.try_join_next().is_some() {}
             sleep(INTERVAL).await;
         }

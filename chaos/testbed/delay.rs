@@ -49,12 +49,14 @@ impl LinkDelay {
     pub fn start(cable: &str, bridge: &str, delay: Duration, near: Vec<Ipv4Addr>) -> io::Result<Self> {
         let tap = format!("{cable}t");
         let ends = [open_cable(cable)?, open_tap(&tap)?];
+
         // By default a bridge takes the lowest address of its ports. A new address would make nodes answer to the old
         // one for half a minute.
         let address = std::fs::read_to_string(format!("/sys/class/net/{bridge}/address"))?;
         ip(&format!("link set {bridge} address {}", address.trim()))?;
         ip(&format!("link set {cable} nomaster"))?;
         ip(&format!("link set {tap} master {bridge} up"))?;
+
         let is_over = Arc::new(AtomicBool::new(false));
         let end = Arc::clone(&is_over);
         let thread = std::thread::Builder::new().name("delay".into()).spawn(move || relay(ends, delay, &near, &end))?;
@@ -83,6 +85,7 @@ fn relay(mut ends: [File; 2], delay: Duration, near: &[Ipv4Addr], is_over: &Atom
             .front()
             .map_or(POLL_INTERVAL, |(due, ..)| due.saturating_duration_since(Instant::now()).min(POLL_INTERVAL));
         await_frame(&ends, wait);
+
         for from in [0, 1] {
             while let Ok(length) = ends[from].read(&mut buffer) {
                 if is_between(&buffer[..length], near) {
@@ -93,6 +96,7 @@ fn relay(mut ends: [File; 2], delay: Duration, near: &[Ipv4Addr], is_over: &Atom
                 }
             }
         }
+
         while delayed.front().is_some_and(|(due, ..)| *due <= Instant::now()) {
             if let Some((_, to, frame)) = delayed.pop_front() {
                 // A frame for a full device is dropped.
@@ -123,11 +127,13 @@ fn open_cable(name: &str) -> io::Result<File> {
         libc::socket(libc::AF_PACKET, libc::SOCK_RAW | libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC, every_kind.into())
     };
     let socket = owned(fd)?;
+
     let options = [
         (libc::SOL_PACKET, PACKET_VNET_HDR, 1),
         (libc::SOL_PACKET, PACKET_IGNORE_OUTGOING, 1),
         (libc::SOL_SOCKET, libc::SO_RCVBUFFORCE, BUFFER_BYTES),
     ];
+
     for (level, option, value) in options {
         // SAFETY: `value` outlives the call, and its size is passed.
         let result = unsafe {
@@ -135,14 +141,17 @@ fn open_cable(name: &str) -> io::Result<File> {
         };
         check(result)?;
     }
+
     let name = CString::new(name)?;
     // SAFETY: the name ends with a zero and outlives the call.
     let index = unsafe { libc::if_nametoindex(name.as_ptr()) };
+
     // SAFETY: all zeros are a valid address of this family.
     let mut address: libc::sockaddr_ll = unsafe { std::mem::zeroed() };
     address.sll_family = libc::AF_PACKET as u16;
     address.sll_protocol = every_kind;
     address.sll_ifindex = i32::try_from(index).map_err(io::Error::other)?;
+
     // SAFETY: the address outlives the call, and its size is passed.
     let result =
         unsafe { libc::bind(fd, (&raw const address).cast(), size_of::<libc::sockaddr_ll>() as libc::socklen_t) };
@@ -155,11 +164,13 @@ fn open_tap(name: &str) -> io::Result<File> {
     // SAFETY: the path ends with a zero.
     let fd = unsafe { libc::open(c"/dev/net/tun".as_ptr(), libc::O_RDWR | libc::O_NONBLOCK | libc::O_CLOEXEC) };
     let device = owned(fd)?;
+
     // SAFETY: all zeros are a valid request.
     let mut request: libc::ifreq = unsafe { std::mem::zeroed() };
     for (place, byte) in request.ifr_name.iter_mut().zip(name.bytes().take(libc::IFNAMSIZ - 1)) {
         *place = byte as libc::c_char;
     }
+
     request.ifr_ifru.ifru_flags = (libc::IFF_TAP | libc::IFF_NO_PI | libc::IFF_VNET_HDR) as libc::c_short;
     // SAFETY: the request outlives the call and is what this ioctl reads and writes.
     check(unsafe { libc::ioctl(fd, libc::TUNSETIFF, &raw mut request) })?;

@@ -57,6 +57,7 @@ impl FdStore {
             command
         };
         command.args(&arguments[1..]).env("NOTIFY_SOCKET", &self.path).env("FDSTORE", CAPACITY.to_string());
+
         let mappings = (FIRST..).zip(descriptors).map(|(child_fd, parent_fd)| FdMapping { parent_fd, child_fd });
         command.fd_mappings(mappings.collect())?;
         Ok(command)
@@ -81,6 +82,7 @@ fn handle_message(socket: &UnixDatagram, stored: &Stored) -> io::Result<usize> {
         RecvAncillaryMessage::ScmRights(descriptors) => descriptors.collect(),
         _ => Vec::new(),
     });
+
     let text = String::from_utf8_lossy(&text[..message.bytes]);
     if text.lines().any(|line| line == "FDSTORE=1") {
         let mut stored = stored.lock();
@@ -91,6 +93,7 @@ fn handle_message(socket: &UnixDatagram, stored: &Stored) -> io::Result<usize> {
         // descriptors leave the store with the next process.
         drop(descriptors.collect::<Vec<_>>());
     }
+
     Ok(message.bytes)
 }
 
@@ -109,14 +112,17 @@ mod tests {
         let (mut ours, theirs) = io::pipe().expect("pipe");
         fd_store.stored.lock().push(theirs.as_fd().try_clone_to_owned().expect("descriptor"));
         drop(theirs);
+
         let script = "test \"$LISTEN_PID\" = $$ && echo $LISTEN_FDS >&3";
         let status = fd_store.command(&arguments(script)).expect("command").status().expect("process");
         let mut output = String::new();
         ours.read_to_string(&mut output).expect("the store has closed its end of the pipe");
         assert_eq!((status.success(), output.as_str()), (true, "1\n"));
+
         let second = fd_store.command(&arguments("echo \"$LISTEN_FDS\"")).expect("command").output().expect("process");
         std::io::stdout().write_all(&second.stderr).expect("output");
         assert_eq!(second.stdout, b"\n");
+
         drop(fd_store);
         std::fs::remove_dir_all(folder).expect("folder");
     }

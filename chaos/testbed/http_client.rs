@@ -87,6 +87,7 @@ async fn exchange(address: &str, path: &str, body: Option<&Value>) -> std::io::R
         room,
         ..VideoGrants::default()
     };
+
     let claims =
         Claims { sub: "chaos".into(), exp: TOKEN_EXPIRY, admin: "operator".into(), video, ..Claims::default() };
     let token = crate::bot::development_token(&claims);
@@ -96,6 +97,7 @@ async fn exchange(address: &str, path: &str, body: Option<&Value>) -> std::io::R
          Content-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
         body.len()
     );
+
     let mut stream = TcpStream::connect(address).await?;
     stream.write_all(request.as_bytes()).await?;
     let mut response = Vec::new();

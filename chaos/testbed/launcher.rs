@@ -34,6 +34,7 @@ impl Ports {
         let tcp = bind()?;
         let udp = UdpSocket::bind("127.0.0.1:0")?;
         let [http, cluster, tcp] = [http.local_addr()?, cluster.local_addr()?, tcp.local_addr()?].map(|at| at.port());
+
         Ok(Self { ip: "127.0.0.1".into(), http, cluster, udp: udp.local_addr()?.port(), tcp })
     }
 
@@ -106,6 +107,7 @@ impl Server {
             }
             std::thread::sleep(POLL_INTERVAL);
         }
+
         Ok(Self { process, url: format!("ws://{}:{}", ports.ip, ports.http) })
     }
 

@@ -119,18 +119,21 @@ impl Testbed {
         std::fs::create_dir_all(&options.folder)?;
         let namespaces = options.has_network.then(|| Namespaces::open(options.nodes)).transpose()?;
         let key = options.folder.join("cluster.key");
+
         // Nodes refuse a key that others can read.
         let file = OpenOptions::new().create(true).truncate(true).write(true).mode(0o600).open(&key)?;
         let status = Command::new(&options.binary).arg("cluster-key").stdout(file).status()?;
         if !status.success() {
             return Err(std::io::Error::other(format!("cluster-key ended with {status}")).into());
         }
+
         let nodes: Vec<Node> =
             (0..options.nodes).map(|number| Node::new(number, &options)).collect::<Result<_, _>>()?;
         let addresses: Vec<(String, String)> = nodes.iter().map(|node| (node.name.clone(), node.http())).collect();
         let url = |(name, http): &(String, String)| (name.clone(), format!("ws://{http}"));
         let load_balancer = Arc::new(LoadBalancer::new(addresses.iter().map(url)));
         let clock = Clock::start();
+
         Ok(Self {
             clock,
             bots: BotPool::start(clock, Arc::clone(&load_balancer))?,

@@ -96,6 +96,7 @@ impl Namespaces {
         ip(&format!("link add {BRIDGE} type bridge"))?;
         ip(&format!("addr add {outside}/24 dev {BRIDGE}"))?;
         ip(&format!("link set {BRIDGE} up"))?;
+
         for node in 0..count {
             let name = namespace(node);
             let link = cable(node);
@@ -105,9 +106,11 @@ impl Namespaces {
             ip(&format!("-n {name} addr add {}/24 dev eth0", address(node)))?;
             ip(&format!("-n {name} link set lo up"))?;
             ip(&format!("-n {name} link set eth0 up"))?;
+
             // Clients also send from other addresses of this machine, and responses need a route to them.
             ip(&format!("-n {name} route add default via {outside}"))?;
         }
+
         Ok(namespaces)
     }
 
@@ -130,6 +133,7 @@ impl Namespaces {
                 let _ = writeln!(outgoing, "{}", rule.rule());
             }
         }
+
         let table = format!(
             "add table inet chaos\ndelete table inet chaos\ntable inet chaos {{\nchain input {{\ntype filter hook input \
              priority 0;\n{rules}}}\nchain output {{\ntype filter hook output priority 0;\n{outgoing}}}\n}}\n"
@@ -179,9 +183,11 @@ fn run_with_input(arguments: &[&str], text: Option<&str>) -> io::Result<()> {
         .stdout(Stdio::null())
         .stderr(Stdio::piped())
         .spawn()?;
+
     if let (Some(mut input), Some(text)) = (child.stdin.take(), text) {
         input.write_all(text.as_bytes())?;
     }
+
     let done = child.wait_with_output()?;
     if done.status.success() {
         return Ok(());

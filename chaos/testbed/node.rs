@@ -71,6 +71,7 @@ impl Node {
         let faketime = options.has_clocks.then(faketime).flatten();
         let slow_disk_library = slow_disk_library(&options.folder)?;
         let settings = options.settings.clone();
+
         fs::create_dir_all(&folder)?;
         let fd_store = Some(FdStore::open(&folder)?);
         let child = None;
@@ -89,6 +90,7 @@ impl Node {
             is_stopping,
         };
         fs::create_dir_all(node.data_folder())?;
+
         if has_namespace {
             let data_folder = node.data_folder().display().to_string();
             run(&["mount", "-t", "tmpfs", "-o", &format!("size={DISK}"), "starling-chaos", &data_folder])?;
@@ -108,6 +110,7 @@ impl Node {
             None if self.has_namespace => Ports::in_namespace(self.number, DUPLICATE_PORT_OFFSET),
             None => Ports::free()?,
         };
+
         let duplicate = Self {
             name: self.name.clone(),
             number: place.unwrap_or(self).number,
@@ -122,6 +125,7 @@ impl Node {
             is_stopping: false,
         };
         fs::create_dir_all(duplicate.data_folder())?;
+
         for file in ["node.json", "members.json"] {
             // A node that started without its data folder may not have saved its members yet.
             let _ = fs::copy(self.data_folder().join(file), duplicate.data_folder().join(file));
@@ -209,6 +213,7 @@ impl Node {
             // A mounted disk cannot be removed, but its files are.
             let _ = fs::remove_dir_all(&data_folder);
         }
+
         let log = self.log_file()?;
         let mut arguments: Vec<String> =
             if self.has_namespace { Namespaces::prefix(self.number).to_vec() } else { Vec::new() };
@@ -219,6 +224,7 @@ impl Node {
         arguments.push(format!("--cluster-key-file={}", key.display()));
         arguments.push(format!("--cluster-port={}", self.ports.cluster));
         arguments.push("--set=rtc.workers=1".into());
+
         // Bots publish no real video, so nodes cannot compose recordings.
         arguments.push("--roles=room,record".into());
         arguments.extend(self.settings.iter().map(|setting| format!("--set={setting}")));
@@ -226,6 +232,7 @@ impl Node {
         if self.has_namespace {
             arguments.push(format!("--bind={}", self.ports.ip));
         }
+
         arguments.extend(seeds.iter().filter(|seed| **seed != self.cluster()).map(|seed| format!("--seed={seed}")));
         let mut command = match &self.fd_store {
             Some(fd_store) => fd_store.command(&arguments).map_err(std::io::Error::other)?,
@@ -235,6 +242,7 @@ impl Node {
                 command
             }
         };
+
         let mut libraries = self.slow_disk_library.display().to_string();
         command.env("STARLING_CHAOS_DISK", self.sync_delay_file());
         if let Some(library) = &self.faketime {
@@ -243,6 +251,7 @@ impl Node {
             command.env("FAKETIME_TIMESTAMP_FILE", self.clock());
             command.env("FAKETIME_CACHE_DURATION", "1").env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
         }
+
         command.env("LD_PRELOAD", libraries);
         command.env("RUST_BACKTRACE", "1").current_dir(&self.folder).stdin(Stdio::null());
         self.child = Some(Process(command.stdout(log.try_clone()?).stderr(log).spawn()?));
@@ -278,6 +287,7 @@ impl Node {
             Signal::Pause => libc::SIGSTOP,
             Signal::Continue => libc::SIGCONT,
         };
+
         self.is_stopping |= matches!(signal, Signal::Kill | Signal::Terminate);
         // SAFETY: the process is a child that has not been waited for, so the number is still its own.
         unsafe { libc::kill(pid, number) };
@@ -340,6 +350,7 @@ fn slow_disk_library(folder: &Path) -> std::io::Result<PathBuf> {
             return Err(std::io::Error::other(format!("cc ended with {status}")));
         }
     }
+
     Ok(library)
 }
 

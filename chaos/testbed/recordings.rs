@@ -35,6 +35,7 @@ impl Testbed {
             let mut times: Vec<u64> = folders.flat_map(|folder| packet_times(&folder)).collect();
             times.sort_unstable();
             times.dedup();
+
             let times =
                 times.into_iter().map(|at_ms| self.clock.from_unix_ms(i64::try_from(at_ms).unwrap_or(i64::MAX)));
             let mut periods: Vec<(u64, u64)> = Vec::new();
@@ -44,6 +45,7 @@ impl Testbed {
                     None => periods.push((at_ms, at_ms)),
                 }
             }
+
             RecordedPeriods { room: room.clone(), periods }
         };
         self.recordings.iter().map(read).collect()
@@ -64,5 +66,6 @@ fn packet_times(folder: &Path) -> Vec<u64> {
             _ => None,
         }));
     }
+
     times
 }

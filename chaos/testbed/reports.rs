@@ -24,6 +24,7 @@ impl Testbed {
                 return false;
             }
         }
+
         true
     }
 
@@ -33,6 +34,7 @@ impl Testbed {
         let is_running = |number: &usize| !self.unresponsive.contains(number) && self.nodes[*number].pid().is_some();
         let running: Vec<usize> = (0..self.nodes.len()).filter(is_running).collect();
         let Some(number) = running.get(self.request_count % running.len().max(1)) else { return };
+
         let node = &self.nodes[*number];
         if self.request_count.is_multiple_of(4)
             && let Ok(events) = get_admin(&node.http(), "events", TIMEOUT).await
@@ -48,6 +50,7 @@ impl Testbed {
                 action: text(&event["action"]),
             }));
         }
+
         if let Ok(report) = report(node, self.clock.now_ms()).await {
             self.reports.push(report);
         }
@@ -65,6 +68,7 @@ impl Testbed {
             });
             all.insert((node.name.clone(), pid), ResourceUsage { actors, ..resource_usage });
         }
+
         all
     }
 

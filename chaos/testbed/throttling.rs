@@ -28,11 +28,13 @@ impl Throttling {
             };
             stopped.recv_timeout(time) == Err(RecvTimeoutError::Timeout)
         };
+
         std::thread::spawn(move || {
             while signal_and_wait(libc::SIGCONT, RUNNING) {
                 signal_and_wait(libc::SIGSTOP, PAUSED);
             }
         });
+
         Some(Self { _stop: stop })
     }
 }

@@ -171,10 +171,12 @@ impl Decryptor {
         if datagram.len() > DATAGRAM_BYTES_MAX {
             return Err(DecryptError::TooLong(datagram.len()));
         }
+
         let too_short = || DecryptError::TooShort(datagram.len());
         let (plain, encrypted) = datagram.split_first_chunk::<HEADER_BYTES>().ok_or_else(too_short)?;
         let length = encrypted.len().checked_sub(TAG_BYTES).ok_or_else(too_short)?;
         debug_assert_eq!(length + OVERHEAD_BYTES, datagram.len());
+
         let header = Header::read(plain).map_err(|error| match error {
             HeaderError::Version(version) => DecryptError::Version(version),
             HeaderError::Kind(kind) => DecryptError::Kind(kind),
@@ -182,9 +184,11 @@ impl Decryptor {
         if self.this_process == Some(header.sender) {
             return Err(DecryptError::Own);
         }
+
         self.remove_if_silent(header.sender, now);
         self.check_header(&header)?;
         self.plain.resize(length, 0);
+
         let encrypted = Encrypted { header: &header, plain, bytes: encrypted };
         match self.senders.get(&header.sender) {
             Some(known) if known.key_id == header.key_id => {
@@ -198,6 +202,7 @@ impl Decryptor {
             }
             _ => self.try_unknown_sender(&encrypted, now)?,
         }
+
         Ok(header)
     }
 
@@ -230,14 +235,17 @@ impl Decryptor {
         if only_one_key && known.is_some_and(|known| known.key_id == header.key_id) {
             return Err(DecryptError::Forged);
         }
+
         for key in self.keys.iter().filter(|key| key.id == header.key_id) {
             if !self.unknown_senders.may_try(now) {
                 return Err(DecryptError::Busy);
             }
+
             let derived = key.for_sender(header.sender);
             if !encrypted.decrypt(&derived, &mut self.plain) {
                 continue;
             }
+
             let window = match known {
                 Some(known) => {
                     let mut window = known.window.clone();
@@ -246,10 +254,12 @@ impl Decryptor {
                 }
                 None => ReplayWindow::starting_with(header.counter),
             };
+
             let sender = Sender { key: derived, key_id: header.key_id, window, last_received: now };
             self.remember(header.sender, sender);
             return Ok(());
         }
+
         Err(DecryptError::Forged)
     }
 
@@ -258,6 +268,7 @@ impl Decryptor {
         if self.senders.len() <= SENDERS_MAX {
             return;
         }
+
         let longest_silent = self
             .senders
             .iter()

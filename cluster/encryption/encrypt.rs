@@ -83,11 +83,13 @@ impl Encryptor {
         if payload.len() > limit {
             return Err(EncryptError::TooLarge { bytes: payload.len(), limit });
         }
+
         let header = Header { kind, key_id: self.key_id, sender: self.sender, counter: self.next_counter };
         self.next_counter = self.next_counter.checked_add(1).ok_or(EncryptError::Exhausted)?;
         let plain = header.to_bytes();
         datagram.extend_from_slice(&plain);
         datagram.extend_from_slice(payload);
+
         let tag = self.encrypt_in_place(&header, plain, &mut datagram[HEADER_BYTES..]);
         datagram.extend_from_slice(tag.as_ref());
         Ok(())

@@ -55,6 +55,7 @@ impl ReplayWindow {
             }
             self.newest = counter;
         }
+
         self.set(counter);
     }
 
@@ -91,9 +92,11 @@ mod tests {
         let oldest = 5_000 - REPLAY_WINDOW + 1;
         assert_eq!(window.check(oldest - 1), Err(ReplayError::TooOld));
         assert_eq!(window.check(oldest), Ok(()));
+
         window.accept(oldest);
         assert_eq!(window.check(oldest), Err(ReplayError::Replayed));
         assert_eq!(window.check(u64::MAX), Ok(()));
+
         window.accept(u64::MAX);
         assert_eq!(window.check(5_000), Err(ReplayError::TooOld));
         assert_eq!(window.check(u64::MAX - 1), Ok(()));
@@ -118,6 +121,7 @@ mod tests {
                     Ok(())
                 };
                 prop_assert_eq!(window.check(counter), expected);
+
                 if expected.is_ok() {
                     window.accept(counter);
                     all.insert(counter);

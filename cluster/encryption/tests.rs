@@ -83,10 +83,12 @@ proptest! {
         if known {
             decrypt(&mut decryptor, &encrypted(&mut encryptor, b"before")).unwrap();
         }
+
         let mut datagram = encrypted(&mut encryptor, &payload);
         let bit = place.index(datagram.len() * 8);
         datagram[bit / 8] ^= 1 << (bit % 8);
         prop_assert!(decrypt(&mut decryptor, &datagram).is_err());
+
         datagram[bit / 8] ^= 1 << (bit % 8);
         prop_assert_eq!(decrypt(&mut decryptor, &datagram), Ok(payload));
     }
@@ -121,9 +123,11 @@ fn a_datagram_older_than_the_replay_window_is_refused() {
     let first = encrypted(&mut encryptor, b"first");
     let second = encrypted(&mut encryptor, b"second");
     let mut decryptor = Decryptor::new(&keys(), NAME);
+
     for _ in 2..REPLAY_WINDOW {
         encrypted(&mut encryptor, b"lost");
     }
+
     let newest = encrypted(&mut encryptor, b"newest");
     assert_eq!(decrypt(&mut decryptor, &newest), Ok(b"newest".to_vec()));
     assert_eq!(decrypt(&mut decryptor, &first), Err(DecryptError::TooOld(encryptor.sender())));
@@ -136,6 +140,7 @@ fn datagrams_of_two_processes_of_one_node_are_accepted() {
     let mut new = encryptor(1, 11);
     let mut decryptor = Decryptor::new(&keys(), NAME);
     assert!(decrypt(&mut decryptor, &encrypted(&mut old, b"a")).is_ok());
+
     let forged_process = {
         let mut datagram = encrypted(&mut old, b"b");
         datagram[18] = 99;
@@ -143,6 +148,7 @@ fn datagrams_of_two_processes_of_one_node_are_accepted() {
     };
     assert_eq!(decrypt(&mut decryptor, &forged_process), Err(DecryptError::Forged));
     assert_eq!(decrypt(&mut decryptor, &encrypted(&mut new, b"c")), Ok(b"c".to_vec()));
+
     let original = encrypted(&mut old, b"d");
     assert_eq!(
         decrypt(&mut decryptor, &original),
@@ -185,6 +191,7 @@ fn refused_datagrams_are_counted_by_reason() {
         datagram[place] = byte;
         datagram
     };
+
     let mut decryptor = Decryptor::new(&keys(), NAME);
     assert_eq!(decrypt(&mut decryptor, &good[..OVERHEAD_BYTES - 1]), Err(DecryptError::TooShort(OVERHEAD_BYTES - 1)));
     let long = vec![1; DATAGRAM_BYTES_MAX + 1];
@@ -195,6 +202,7 @@ fn refused_datagrams_are_counted_by_reason() {
     assert_eq!(decrypt(&mut decryptor, &changed(26, 9)), Err(DecryptError::Forged));
     assert_eq!(decrypt(&mut decryptor, &good), Ok(Vec::new()));
     assert_eq!(decrypt(&mut decryptor, &good).unwrap_err().label(), "replayed");
+
     let counts = decryptor.counts();
     assert_eq!(counts.decrypted, 1);
     let labels: Vec<_> = counts.refused.iter().map(|(label, count)| (*label, *count)).collect();
@@ -212,6 +220,7 @@ fn keys_are_rotated_without_an_interruption() {
         ClusterKeys { primary: new.clone(), secondary: Some(old) },
         ClusterKeys::only(new),
     ];
+
     for (behind, ahead) in steps.iter().zip(&steps[1..]) {
         for (sender, receiver) in [(behind, ahead), (ahead, behind), (ahead, ahead)] {
             let mut encryptor = Encryptor::starting_at(sender, NAME, &member(1, 1), 0);
@@ -221,6 +230,7 @@ fn keys_are_rotated_without_an_interruption() {
             );
         }
     }
+
     let first = encrypted(&mut Encryptor::starting_at(&steps[0], NAME, &member(1, 1), 0), b"x");
     assert!(decrypt(&mut Decryptor::new(&steps[3], NAME), &first).is_err());
 }
@@ -234,6 +244,7 @@ fn two_keys_with_the_same_id_are_both_tried() {
         .map(|(number, other)| ClusterKey::from_bytes(std::array::from_fn(|index| [number, other][index % 2])))
         .find(|key| id(key) == id(&first))
         .expect("one in 256 has the same id");
+
     let both = ClusterKeys { primary: first.clone(), secondary: Some(twin.clone()) };
     let mut decryptor = Decryptor::new(&both, NAME);
     for (node, key) in [(1, first), (2, twin)] {
@@ -252,6 +263,7 @@ fn remembered_senders_are_limited() {
         assert!(decryptor.decrypt(&encrypted(&mut encryptor(node, 1), b""), at).is_ok());
     }
     assert_eq!(decryptor.senders(), SENDERS_MAX);
+
     // The five senders that were silent for longest have been removed: replays of their datagrams are accepted again,
     // replays of the others are not.
     assert!(decrypt(&mut decryptor, &encrypted(&mut encryptor(SENDERS_MAX + 4, 1), b"")).is_err());
@@ -264,6 +276,7 @@ fn a_flood_of_unknown_senders_does_not_affect_others() {
     let mut known = encryptor(1, 1);
     let mut decryptor = Decryptor::new(&keys(), NAME);
     assert!(decryptor.decrypt(&encrypted(&mut known, b""), now).is_ok());
+
     let mut forged = encrypted(&mut encryptor(2, 1), b"");
     let mut forge = |number: u64| {
         forged[3..11].copy_from_slice(&number.to_be_bytes());
@@ -275,6 +288,7 @@ fn a_flood_of_unknown_senders_does_not_affect_others() {
     assert_eq!(decryptor.decrypt(&forge(0), now), Err(DecryptError::Busy));
     assert!(decryptor.decrypt(&encrypted(&mut known, b""), now).is_ok());
     assert_eq!(decryptor.senders(), 1);
+
     let later = now + Duration::from_secs(1);
     assert!(decryptor.decrypt(&encrypted(&mut encryptor(3, 1), b""), later).is_ok());
 }

@@ -107,6 +107,7 @@ impl LinkEndpoint {
         if inner.ended {
             return Err(CastError::NoLink(self.member.clone()));
         }
+
         let now = clock::now();
         let mut effects = Vec::new();
         let call = inner.state.call(topic, body, timeout, now, &mut effects);
@@ -115,6 +116,7 @@ impl LinkEndpoint {
             inner.callers.insert(call, caller);
             answer
         });
+
         self.perform(&mut inner, effects);
         answer
     }
@@ -132,6 +134,7 @@ impl LinkEndpoint {
             inner.state.receive(envelope, now, &mut effects);
             self.perform(&mut inner, effects)
         };
+
         for (topic, body, call) in received {
             let reply = call.map(|call| self.answer_later(call));
             self.handler.handle_message(IncomingMessage { from: self.member.clone(), topic, body, reply });
@@ -150,6 +153,7 @@ impl LinkEndpoint {
             self.perform(&mut inner, effects);
             inner.transport = None;
         }
+
         self.timer.notify_one();
         self.handler.link_lost(&self.member);
     }
@@ -170,6 +174,7 @@ impl LinkEndpoint {
                 endpoint.perform(&mut inner, effects);
             }
         });
+
         reply
     }
 
@@ -195,6 +200,7 @@ impl LinkEndpoint {
                 Effect::Dropped(dropped) => count(dropped),
             }
         }
+
         let next = inner.state.next_deadline();
         if inner.timer_due.is_some_and(|until| next < until) {
             self.timer.notify_one();
@@ -225,15 +231,18 @@ async fn run_timer(endpoint: Arc<LinkEndpoint>) {
             inner.timer_due = Some(next);
             next
         };
+
         tokio::select! {
             biased;
             () = endpoint.timer.notified() => continue,
             () = tokio::time::sleep_until(next.into()) => {}
         }
+
         let mut inner = endpoint.lock();
         if inner.ended {
             return;
         }
+
         let mut effects = Vec::new();
         inner.state.tick(clock::now(), &mut effects);
         endpoint.perform(&mut inner, effects);
@@ -338,13 +347,16 @@ mod tests {
         let (right, _handler, _statuses) = endpoint("ND_left");
         connect(&left, &right);
         connect(&right, &left);
+
         let timeout = Duration::from_millis(70);
         let answer = left.call(TOPIC, Bytes::new(), timeout).unwrap();
         let to = member("ND_right", 1);
         assert_eq!(answer.await.unwrap(), Err(CallError::Timeout { to: to.clone(), timeout }));
+
         let answer = left.call(TOPIC, Bytes::new(), limits::CALL_TIMEOUT_MAX).unwrap();
         right.end();
         assert!(matches!(statuses.recv().await, Some(StatusChange { link: 9, status: LinkStatus::Silent })));
+
         left.end();
         assert_eq!(answer.await.unwrap(), Err(CallError::LinkLost(to.clone())));
         handler.lost.notified().await;

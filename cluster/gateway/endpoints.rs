@@ -105,6 +105,7 @@ impl Endpoints {
             .find(|cell| matches!(cell.get_id(), ActorId::Remote { node_id, .. } if node_id == session));
         let Some(cell) = found else { return false };
         self.open(endpoint, Box::new(RemoteGateway(cell.into())));
+
         true
     }
 

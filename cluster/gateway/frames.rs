@@ -33,8 +33,10 @@ pub(super) async fn exchange(
             Err(error) = read(&mut stream, &mut received, &deliver) => return Err(error),
         };
         let Some(first) = first else { return Ok(()) };
+
         stream.set_idle(false)?;
         let (mut reader, mut writer) = tokio::io::split(&mut stream);
+
         // Not biased, so that a flood in one direction cannot use up the task's budget and starve the other.
         tokio::select! {
             written = write_until_idle(&mut writer, first, &mut queue) => written?,
@@ -57,6 +59,7 @@ async fn read(
                 return Err(io::Error::new(io::ErrorKind::InvalidData, why));
             }
             let Some(envelope) = received.get(LENGTH_BYTES..LENGTH_BYTES + length) else { break };
+
             deliver(envelope.to_vec());
             received.advance(LENGTH_BYTES + length);
             if length > READ_BYTES && received.is_empty() {
@@ -64,6 +67,7 @@ async fn read(
                 *received = BytesMut::new();
             }
         }
+
         received.reserve(READ_BYTES);
         if stream.read_buf(received).await? == 0 {
             return Err(io::ErrorKind::UnexpectedEof.into());
@@ -85,11 +89,13 @@ async fn write_until_idle(
             frames.extend_from_slice(&envelope);
             next = if frames.len() < PART_BYTES { queue.try_recv().ok() } else { None };
         }
+
         stream.write_all(&frames).await?;
         stream.flush().await?;
         drop(frames);
         next = tokio::time::timeout(TCP_IDLE_AFTER, queue.recv()).await.ok().flatten();
     }
+
     Ok(())
 }
 
@@ -112,6 +118,7 @@ mod tests {
         let (_open, far_queue) = unbounded_channel();
         let (deliver, mut arrived) = unbounded_channel();
         tokio::spawn(exchange(near, queue, drop));
+
         let far = tokio::spawn(exchange(far, far_queue, move |envelope| deliver.send(envelope).unwrap()));
         for _ in 0..2 {
             let envelopes = [vec![1; 3], Vec::new(), vec![2; 3 * READ_BYTES], vec![3]];
@@ -121,6 +128,7 @@ mod tests {
             }
             tokio::time::sleep(2 * TCP_IDLE_AFTER).await;
         }
+
         drop(send);
         assert_eq!(far.await.unwrap().unwrap_err().kind(), io::ErrorKind::UnexpectedEof);
     }

@@ -33,16 +33,19 @@ impl Reassembly {
             self.clear();
             return Err(PartError::TooLarge { total, limit });
         }
+
         if offset == 0 {
             self.clear();
             self.total = total;
         }
+
         let expected = self.bytes.len();
         let announced = self.total;
         if offset != expected || total != announced || part.is_empty() || offset + part.len() > total {
             self.clear();
             return Err(PartError::Misplaced { offset, total, expected, announced });
         }
+
         self.bytes.extend_from_slice(part);
         Ok((self.bytes.len() == total).then(|| std::mem::take(self).bytes.freeze()))
     }

@@ -74,8 +74,10 @@ impl Sessions {
             Some(NodeConnectionMode::Isolated),
         )
         .with_listen_addr(Ipv4Addr::LOCALHOST.into());
+
         let (server, _) = Actor::spawn(None, server, ()).await?;
         let events = SessionEvents { endpoints: Arc::clone(&endpoints), status_changes: status_changes.clone() };
+
         // A server that has just started accepts messages.
         let _ =
             server.cast(NodeServerMessage::SubscribeToEvents { id: "links".into(), subscription: Box::new(events) });
@@ -92,6 +94,7 @@ impl Sessions {
             Arc::clone(&self.handler),
             self.status_changes.clone(),
         ));
+
         let stream = Box::new(stream);
         let opened = NodeServerMessage::ConnectionOpenedExternal { stream, is_server };
         if self.server.cast(opened).is_err() {
@@ -110,6 +113,7 @@ impl Sessions {
         let (transport, queue) = mpsc::unbounded_channel::<bytes::Bytes>();
         let endpoint = LinkEndpoint::open(member, link, Arc::clone(&self.handler), self.status_changes.clone());
         self.endpoints.insert_framed(&endpoint, Box::new(transport));
+
         // The gateway runs until the process ends.
         let deliver = |envelope| drop(self.gateway.cast(GatewayMessage::Deliver(envelope)));
         let result = tokio::select! {
@@ -117,6 +121,7 @@ impl Sessions {
             result = frames::exchange(stream, queue, deliver) => result,
             _ = closed => Ok(()),
         };
+
         let report = |status| drop(self.status_changes.send(StatusChange { link, status }));
         if let Err(error) = result {
             tracing::debug!(member = %endpoint.member, %error, "link ended");
@@ -126,6 +131,7 @@ impl Sessions {
                 report(LinkStatus::Silent);
             }
         }
+
         report(LinkStatus::Ended);
     }
 
@@ -204,6 +210,7 @@ impl SessionEvents {
                     wait = backoff.next(wait);
                 }
             };
+
             // The link manager closes a link that does not open in time.
             let _ = tokio::time::timeout(limits::LINK_OPEN_TIMEOUT, search).await;
         });

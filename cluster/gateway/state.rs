@@ -181,6 +181,7 @@ impl EndpointState {
             effects.push(Effect::Dropped(Dropped::Congested));
             return Err(CastError::Congested(self.to.clone()));
         }
+
         let call = self.last_call + 1;
         let timeout = timeout.min(limits::CALL_TIMEOUT_MAX);
         let timeout_ms = u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX);
@@ -189,6 +190,7 @@ impl EndpointState {
         self.last_call = call;
         self.calls.insert(call, Waiting { deadline: now + timeout, timeout });
         self.deadlines.insert((now + timeout, call));
+
         Ok(call)
     }
 
@@ -203,6 +205,7 @@ impl EndpointState {
         if !self.received_calls.remove(&call) {
             return;
         }
+
         match result {
             Some(Ok(body)) if body.len() > limits::BODY_BYTES_MAX => {
                 let why = format!("answer of {} bytes exceeds the limit of {}", body.len(), limits::BODY_BYTES_MAX);
@@ -220,11 +223,13 @@ impl EndpointState {
         if std::mem::take(&mut self.silent) {
             effects.push(Effect::Recovered);
         }
+
         match self.window.acknowledge(envelope.ack) {
             None => return effects.push(Effect::Close(CloseReason::Broken)),
             Some(true) => self.full_since = None,
             Some(false) => {}
         }
+
         if envelope.seq != 0 {
             if envelope.seq <= self.handled {
                 return effects.push(Effect::Dropped(Dropped::Duplicate));
@@ -232,11 +237,13 @@ impl EndpointState {
             if envelope.seq != self.handled + 1 {
                 return effects.push(Effect::Close(CloseReason::Broken));
             }
+
             self.handled = envelope.seq;
             self.unacknowledged_messages += 1;
             self.unacknowledged_bytes += envelope.content.len();
             self.ack_at.get_or_insert(now + limits::ACK_DELAY);
         }
+
         self.handle_content(&envelope, &envelope.content, true, now, effects);
         self.send_waiting(now, effects);
         self.acknowledge_if_due(now, effects);
@@ -250,19 +257,23 @@ impl EndpointState {
                 effects.push(Effect::Answered { call, result });
             }
         }
+
         if !self.silent && !self.is_resting && self.received_at + limits::LINK_SILENCE <= now {
             self.silent = true;
             effects.push(Effect::Silent);
         }
+
         if self.full_since.is_some_and(|since| since + limits::WINDOW_STALL_TIMEOUT <= now) {
             self.full_since = None;
             effects.push(Effect::Close(CloseReason::Stalled));
         }
+
         let is_unused = self.calls.is_empty() && self.window.is_empty();
         if self.may_rest && !self.is_watched && !self.silent && is_unused && !self.is_resting {
             self.is_resting = true;
             self.ping_at = now + limits::RESTING_PING_INTERVAL;
         }
+
         self.acknowledge_if_due(now, effects);
         if self.ping_at <= now {
             self.ping(now, effects);
@@ -405,6 +416,7 @@ impl EndpointState {
             effects.push(Effect::Dropped(Dropped::Congested));
             return Err(CastError::Congested(self.to.clone()));
         }
+
         self.window.push(outgoing);
         self.send_waiting(now, effects);
         Ok(())

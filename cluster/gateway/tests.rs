@@ -91,10 +91,12 @@ impl Link {
             if next > end {
                 break;
             }
+
             self.now = self.now.max(next);
             let mut effects = Vec::new();
             self.left.state.tick(self.now, &mut effects);
             self.collect_left(effects);
+
             if !self.right_is_frozen {
                 let mut effects = Vec::new();
                 self.right.state.tick(self.now, &mut effects);
@@ -103,6 +105,7 @@ impl Link {
                 break;
             }
         }
+
         self.now = end;
         self.deliver_all();
     }
@@ -172,12 +175,15 @@ fn answers_are_matched_to_calls_by_number() {
     let mut link = Link::new();
     let second = (link.call(b"a", limits::CALL_TIMEOUT_MAX), link.call(b"b", limits::CALL_TIMEOUT_MAX));
     assert_eq!(second, (Ok(1), Ok(2)));
+
     link.deliver_all();
     let calls: Vec<u64> = link.delivered().into_iter().filter_map(|(_, call)| Some(call?.call)).collect();
     assert_eq!(calls, [1, 2]);
+
     link.answer(2, Ok(Bytes::from_static(b"B")));
     link.answer(1, Err(Unreadable { why: "odd".into() }));
     link.deliver_all();
+
     let unreadable = CallError::Unreadable { to: member("ND_right", 1), why: "odd".into() };
     let expected = [
         Effect::Answered { call: 2, result: Ok(Bytes::from_static(b"B")) },
@@ -192,11 +198,13 @@ fn an_answer_after_the_timeout_is_dropped() {
     let timeout = Duration::from_secs(1);
     link.call(b"a", timeout).unwrap();
     link.advance(timeout);
+
     let result = Err(CallError::Timeout { to: member("ND_right", 1), timeout });
     assert_eq!(link.left_effects(), [Effect::Answered { call: 1, result }]);
     link.answer(1, Ok(Bytes::new()));
     link.deliver_all();
     assert_eq!(link.left_effects(), [Effect::Dropped(Dropped::LateAnswer)]);
+
     link.answer(1, Ok(Bytes::new()));
     link.deliver_all();
     assert_eq!(link.left_effects(), [], "a second answer is not sent");
@@ -220,14 +228,17 @@ fn unanswered_calls_are_limited_on_both_sides() {
         link.call(b"a", limits::CALL_TIMEOUT_MAX).unwrap();
         link.deliver_all();
     }
+
     let congested = Err(CastError::Congested(member("ND_right", 1)));
     assert_eq!(link.call(b"a", limits::CALL_TIMEOUT_MAX), congested);
+
     // A peer that exceeds the limit gets an error, and its call is not carried out.
     link.delivered();
     let seq = limits::CALLS_MAX as u64 + 1;
     let content = Content::Call { topic: TOPIC, timeout_ms: 1, body: Bytes::new() };
     let effects = link.inject(Envelope { call: 5_000, ..envelope_of(seq, &content) });
     let [Effect::Send(bytes)] = &effects[..] else { panic!("{effects:?}") };
+
     let answer = envelope::decode_envelope(bytes).unwrap();
     assert_eq!(
         (answer.answer, envelope::decode_content(&answer.content).unwrap()),
@@ -242,12 +253,15 @@ fn a_frozen_peer_fills_one_window_and_loses_its_link() {
     link.right_is_frozen = true;
     link.advance(limits::LINK_SILENCE);
     assert_eq!(link.left_effects(), [Effect::Silent]);
+
     let taken = |link: &mut Link, urgency| (0..5_000).map(|_| link.cast(urgency, b"x")).filter(Result::is_ok).count();
     assert_eq!(taken(&mut link, Urgency::Droppable), limits::WINDOW_MESSAGES / 2);
     assert_eq!(taken(&mut link, Urgency::Needed), limits::WINDOW_MESSAGES / 2);
+
     link.left_effects();
     link.advance(limits::WINDOW_STALL_TIMEOUT - Duration::from_millis(1));
     assert_eq!(link.left_effects(), []);
+
     link.advance(Duration::from_millis(1));
     assert_eq!(link.left_effects(), [Effect::Close(CloseReason::Stalled)]);
 }
@@ -262,6 +276,7 @@ fn a_peer_that_recovers_in_time_empties_the_window() {
     link.left_effects();
     link.advance(limits::WINDOW_STALL_TIMEOUT * 2);
     assert_eq!(link.left_effects(), [Effect::Recovered]);
+
     let delivered = std::mem::take(&mut link.right.effects);
     assert_eq!(
         delivered.iter().filter(|effect| matches!(effect, Effect::Deliver { .. })).count(),
@@ -291,11 +306,13 @@ fn small_messages_overtake_a_large_body() {
     let mut link = Link::new();
     let large: Vec<u8> = (0..limits::BODY_BYTES_MAX).map(|number| number.to_le_bytes()[0]).collect();
     link.cast(Urgency::Needed, &large).unwrap();
+
     let mut effects = Vec::new();
     let small = Bytes::from_static(b"small");
     link.left.state.cast(Topic(2), Urgency::Needed, small.clone(), link.now, &mut effects).unwrap();
     link.collect_left(effects);
     link.deliver_all();
+
     let delivered: Vec<(Topic, usize)> = std::mem::take(&mut link.right.effects)
         .into_iter()
         .map(|effect| match effect {
@@ -308,6 +325,7 @@ fn small_messages_overtake_a_large_body() {
         })
         .collect();
     assert_eq!(delivered, [(Topic(2), small.len()), (TOPIC, large.len())]);
+
     let too_large = vec![0; limits::BODY_BYTES_MAX + 1];
     let bytes = too_large.len();
     let limit = limits::BODY_BYTES_MAX;
@@ -337,13 +355,16 @@ fn a_message_of_another_version_does_not_close_the_link() {
     enum Later {
         Teleport { place: u8 },
     }
+
     let later = Later::Teleport { place: 3 };
     let mut link = Link::new();
     assert_eq!(link.inject(envelope_of(1, &later)), [Effect::Dropped(Dropped::Unreadable)]);
+
     let effects = link.inject(Envelope { version: 2, call: 7, ..envelope_of(2, &later) });
     let [Effect::Dropped(Dropped::Unreadable), Effect::Send(bytes)] = &effects[..] else { panic!("{effects:?}") };
     let answer = envelope::decode_envelope(bytes).unwrap();
     assert_eq!(answer.answer, 7);
+
     let Ok(Content::Answer(AnswerBody::Unreadable { why })) = envelope::decode_content(&answer.content) else {
         panic!("{answer:?}")
     };
@@ -422,6 +443,7 @@ fn a_message_to_a_frozen_peer_makes_a_resting_link_silent() {
     link.cast(Urgency::Needed, b"news").unwrap();
     link.advance(limits::LINK_SILENCE - Duration::from_millis(1));
     assert_eq!(link.left_effects(), []);
+
     link.advance(3 * A_WHILE);
     assert_eq!(link.left_effects(), [Effect::Silent]);
     link.right_is_frozen = false;

@@ -92,9 +92,11 @@ impl Window {
             if !is_blocked && is_large && !large_seen && self.parts_in_flight < limits::PARTS_IN_FLIGHT {
                 return self.part(index);
             }
+
             large_seen |= is_large;
             blocked.extend(outgoing.topic);
         }
+
         None
     }
 
@@ -115,10 +117,12 @@ impl Window {
         let small = |number: usize| u32::try_from(number).expect("bodies are smaller than 4 GiB");
         let content = envelope::encode(&Content::Part { offset: small(self.offset), total: small(total), bytes });
         let ends = end == total;
+
         self.offset = if ends { 0 } else { end };
         if ends {
             self.waiting.remove(index);
         }
+
         self.parts_in_flight += 1;
         let seq = self.record_sent(length, ends, true);
         Some(Frame { seq, call, answer, content })
@@ -136,6 +140,7 @@ impl Window {
         if ack > self.sent_seq {
             return None;
         }
+
         let mut is_progress = false;
         while let Some(first) = self.unacked.front().copied().filter(|first| first.seq <= ack) {
             self.unacked.pop_front();
@@ -144,6 +149,7 @@ impl Window {
             self.parts_in_flight -= usize::from(first.part);
             is_progress = true;
         }
+
         self.check();
         Some(is_progress)
     }
@@ -178,6 +184,7 @@ mod tests {
             assert!(window.has_room(1, Urgency::Needed));
             window.push(outgoing(1, 1));
         }
+
         assert!(!window.has_room(1, Urgency::Needed));
         assert_eq!(frames(&mut window).len(), limits::WINDOW_MESSAGES);
         assert_eq!(window.acknowledge(1), Some(true));
@@ -201,11 +208,13 @@ mod tests {
         let large = limits::PART_BYTES * (limits::PARTS_IN_FLIGHT + 1);
         window.push(outgoing(1, large));
         assert_eq!(frames(&mut window).len(), limits::PARTS_IN_FLIGHT);
+
         window.push(outgoing(1, 5));
         window.push(outgoing(2, 6));
         let passing = frames(&mut window);
         assert_eq!(passing.iter().map(|frame| frame.content.len()).collect::<Vec<_>>(), [6]);
         assert_eq!(window.acknowledge(1), Some(true));
+
         let rest = frames(&mut window);
         assert_eq!(rest.len(), 2, "the last part, then the message behind it");
         assert_eq!(rest[1].content.len(), 5);
@@ -218,6 +227,7 @@ mod tests {
         let mut window = Window::default();
         window.push(outgoing(1, limits::PART_BYTES + 1));
         window.push(outgoing(2, limits::PART_BYTES + 2));
+
         let offsets: Vec<_> = frames(&mut window)
             .iter()
             .map(|frame| match envelope::decode_content(&frame.content) {
@@ -256,6 +266,7 @@ mod tests {
                     let mut content = vec![0xc1; bytes.max(4)];
                     content[1] = topic;
     content[2] = number;
+
                     let mut outgoing = outgoing(topic.into(), 0);
                     outgoing.content = content.into();
                     pushed.push(outgoing.content.clone());
@@ -264,16 +275,19 @@ mod tests {
                     acknowledged = (acknowledged + progress).min(window.sent_seq);
                     prop_assert!(window.acknowledge(acknowledged).is_some());
                 }
+
                 while !window.waiting.is_empty() || !window.unacked.is_empty() {
                     arrived.extend(received(&frames(&mut window), &mut reassembly));
                     window.acknowledge(window.sent_seq);
                 }
+
                 for topic in 0..3 {
                     let of = |all: &[Bytes]| -> Vec<u8> {
                         all.iter().filter(|content| content[1] == topic).map(|content| content[2]).collect()
                     };
                     prop_assert_eq!(of(&pushed), of(&arrived));
                 }
+
                 prop_assert_eq!((window.messages, window.bytes, window.parts_in_flight), (0, 0, 0));
             }
         }

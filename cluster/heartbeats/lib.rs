@@ -112,6 +112,7 @@ impl Heartbeats {
                 }
             }
         }
+
         view
     }
 
@@ -123,6 +124,7 @@ impl Heartbeats {
             }
             return;
         };
+
         match message {
             Message::Probe => {
                 let answer = if self.watchers.contains(from) { Message::Beat } else { Message::Alive };
@@ -168,14 +170,17 @@ impl Heartbeats {
             *at = now + BEAT_INTERVAL;
             effects.extend(watchers.iter().map(|watcher| Effect::Send(watcher.clone(), Message::Beat)));
         }
+
         for (host, watch) in watches.iter_mut().filter(|(_, watch)| watch.probe_at <= now) {
             let report_to = |to: &MemberId| Effect::Send(to.clone(), Message::Silent(host.clone()));
             let allowed = patience.get(host).copied().unwrap_or_default().probes(now);
+
             // Reports may be lost, so they are repeated, less and less often.
             if watch.is_watcher && watch.unanswered.saturating_add(1).saturating_sub(allowed).is_power_of_two() {
                 let others = view.living().filter(|member| member.id != view.me && member.id != *host);
                 effects.extend(others.map(|member| report_to(&member.id)));
             }
+
             if let Some((reporter, confirmed_at)) = &watch.report
                 && watch.unanswered >= *confirmed_at
                 && !std::mem::replace(&mut watch.is_unresponsive, true)
@@ -183,6 +188,7 @@ impl Heartbeats {
                 // The reporter may be the only watcher that is left, and needs a second node's report too.
                 effects.extend([report_to(reporter), Effect::Unresponsive(host.clone())]);
             }
+
             let is_slow = watch.is_unresponsive || watch.unanswered >= FAST_PROBES_MAX;
             watch.probe_at = now + if is_slow { SLOW_PROBE_INTERVAL } else { PROBE_INTERVAL };
             watch.unanswered = watch.unanswered.saturating_add(1);

@@ -26,6 +26,7 @@ impl Cluster {
                 NodeId::deserialize(format!("n{number:03}").into_deserializer());
             MemberId { node_id: id.unwrap(), boot_id: BootId::after(None, 1) }
         };
+
         let mut cluster = Self {
             ids: (0..size).map(id).collect(),
             nodes: (0..size).map(|_| Heartbeats::default()).collect(),
@@ -53,6 +54,7 @@ impl Cluster {
             let metadata = Some(metadata);
             (id.node_id.clone(), Member { id: id.clone(), address, state, link, round_trip, metadata })
         };
+
         let members: BTreeMap<_, _> = self.ids.iter().enumerate().map(member).collect();
         for (node, me) in self.nodes.iter_mut().zip(&self.ids) {
             node.set_view(&Arc::new(View { me: me.clone(), generation: 1, members: members.clone() }), self.start);
@@ -69,6 +71,7 @@ impl Cluster {
                 while let Some((_, from, message)) = self.inboxes[me].pop_front_if(|(at, ..)| *at <= self.now_ms) {
                     node.receive(&self.ids[from], message, now);
                 }
+
                 node.tick(now);
                 while let Some(effect) = node.poll_effect() {
                     marks += usize::from(matches!(effect, Effect::Unresponsive(_)));
@@ -81,6 +84,7 @@ impl Cluster {
                 }
             }
         }
+
         marks
     }
 

@@ -39,6 +39,7 @@ pub fn check(greeting: &Greeting, context: &AdmissionContext<'_>) -> Result<(), 
     if greeting.member.node_id == context.me.node_id && greeting.member.boot_id > context.me.boot_id {
         return Err(Refusal::DuplicateNodeId { address: context.address });
     }
+
     match context.id_holder {
         Some((id_holder, address)) if *id_holder != greeting.member && id_holder.node_id == greeting.member.node_id => {
             Err(Refusal::DuplicateNodeId { address })

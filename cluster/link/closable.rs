@@ -57,6 +57,7 @@ mod tests {
         let (closer, closed) = pair();
         let (mut read, _write) = split(near, closed);
         far.write_all(b"ab").await.unwrap();
+
         let mut buffer = [0; 8];
         assert_eq!(read.read(&mut buffer).await.unwrap(), 2);
         let waiting = tokio::spawn(async move {

@@ -185,6 +185,7 @@ mod tests {
             members: vec![(member("ND_b", 8), ([10, 0, 0, 2], 7946).into())],
         };
         let refusal = Answer::Refused(Refusal::DuplicateNodeId { address: ([10, 0, 0, 2], 7946).into() });
+
         assert_eq!(
             crate::hex(&encode(&greeting("ND_a", 7))),
             "0000002d97920101a4626c756592a44e445f610781a2563492940a000001cd1f0ace000f4240a5302e312e30a44c696e6b"

@@ -71,6 +71,7 @@ pub(crate) async fn accept(
         write(&mut stream, &answer).await?;
         Ok(AuthenticatedStream { stream, link, round_trip })
     };
+
     let mut connection = with_timeout(prove).await?;
     let answered = clock::now();
     let greeting = receive(&mut connection, limits::GREETING_BYTES_MAX).await?;
@@ -94,10 +95,12 @@ pub(crate) async fn dial(
         let first_exchange = since(began);
         let proved = clock::now();
         let (mut stream, secret, link) = export_secrets(TlsStream::Client(connected))?;
+
         // A node that closes the connection here has rejected the proof.
         let proof_rejected = |_| HandshakeError::WrongKey;
         stream.write_all(&proof::dialler_proofs(keys, &secret)).await.map_err(proof_rejected)?;
         stream.flush().await.map_err(proof_rejected)?;
+
         let mut answer = [0; proof::PROOF_BYTES];
         stream.read_exact(&mut answer).await.map_err(proof_rejected)?;
         if !proof::is_valid_acceptor_proof(keys, &secret, &answer) {
@@ -105,6 +108,7 @@ pub(crate) async fn dial(
         }
         Ok(AuthenticatedStream { stream, link, round_trip: first_exchange.min(since(proved)) })
     };
+
     let mut connection = with_timeout(prove).await?;
     send(&mut connection, greeting).await?;
     match receive(&mut connection, limits::WELCOME_BYTES_MAX).await? {
@@ -191,6 +195,7 @@ fn export_secrets(
         };
         done.map_err(|error| HandshakeError::Unreadable(error.to_string()))
     };
+
     let mut secret = [0; proof::EXPORTED_BYTES];
     let mut number = [0; 8];
     export(proof::EXPORT_LABEL, &mut secret)?;

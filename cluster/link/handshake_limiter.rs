@@ -29,10 +29,12 @@ impl HandshakeLimiter {
         if self.all >= limits::HANDSHAKES_MAX {
             return Err(LimitReached::All);
         }
+
         let here = self.by_ip.get(&ip).copied().unwrap_or(0);
         if here >= limits::HANDSHAKES_PER_IP_MAX {
             return Err(LimitReached::ThisIp);
         }
+
         self.by_ip.insert(ip, here + 1);
         self.all += 1;
         Ok(())

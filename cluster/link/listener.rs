@@ -43,6 +43,7 @@ pub(crate) async fn listen(
                 continue;
             }
         };
+
         match HandshakeSlot::acquire(&limiter, from.ip()) {
             Ok(slot) => {
                 tokio::spawn(admit(stream, from, tls.clone(), keys.clone(), connections.clone(), slot));
@@ -78,6 +79,7 @@ async fn admit(
             }
         }
     }
+
     drop(slot);
 }
 

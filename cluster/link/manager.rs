@@ -96,6 +96,7 @@ impl LinkManager {
                     None => pending().await,
                 }
             };
+
             tokio::select! {
                 biased;
                 changed = inputs.desired.changed() => {
@@ -110,8 +111,10 @@ impl LinkManager {
                 Some(connection) = inputs.connections.recv() => self.handle_connection(connection),
                 () = alarm => self.table.tick(clock::now()),
             }
+
             self.perform_effects().await;
         }
+
         // Dropping the closers ends the readers; the sessions then fail everything that waits for an answer.
         for link in std::mem::take(&mut self.open).into_keys() {
             self.sessions.ended(link);
@@ -225,6 +228,7 @@ impl LinkManager {
                 Effect::Event(event) => self.report(event).await,
             }
         }
+
         metrics::links_up(self.table.links_up());
     }
 
@@ -260,6 +264,7 @@ impl LinkManager {
         let sessions = self.sessions.clone();
         let (closer, closed) = closable::pair();
         self.open.insert(link, closer);
+
         tokio::spawn(async move {
             if accepted && handshake::send(&mut connection, &answer).await.is_err() {
                 return sessions.report_not_opened(link);

@@ -67,6 +67,7 @@ impl Links {
         if RUNNING.swap(true, Ordering::SeqCst) {
             return Err(LinksError::AlreadyRunning);
         }
+
         let LinkConfig { me, cluster, advertise, version, keys, listener, handler, events, admit } = config;
         let (status_sender, status_changes) = mpsc::unbounded_channel();
         let sessions = match Sessions::start(&me, closed_port, handler, status_sender).await {
@@ -76,12 +77,14 @@ impl Links {
                 return Err(LinksError::Gateway(error.to_string()));
             }
         };
+
         let local = Arc::new(LocalNode { me, cluster, advertise, version, keys, tls });
         let (accepted, connections) = mpsc::channel(limits::LINK_COMMANDS_MAX);
         let listening = tokio::spawn(listener::listen(listener, local.tls.clone(), local.keys.clone(), accepted));
         let (desired, desired_receiver) = watch::channel(DesiredLinks::default());
         let manager = LinkManager::new(Arc::clone(&local), sessions.clone(), admit, events, rand::random());
         let (ran, running) = watch::channel(true);
+
         tokio::spawn(async move {
             manager.run(ManagerInputs { desired: desired_receiver, connections, status_changes }).await;
             listening.abort();
@@ -90,6 +93,7 @@ impl Links {
             RUNNING.store(false, Ordering::SeqCst);
             let _ = ran.send(false);
         });
+
         Ok(Self { local, sessions, desired: Arc::new(desired), running })
     }
 

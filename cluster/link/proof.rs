@@ -69,9 +69,11 @@ fn prove(key: &ClusterKey, side: Side, exported: &Exported) -> [u8; PROOF_BYTES]
         .expand(&[b"link proof"], hkdf::HKDF_SHA256)
         .and_then(|expanded| expanded.fill(&mut derived))
         .expect("HKDF can always expand to one hash length");
+
     let mut context = hmac::Context::with_key(&hmac::Key::new(hmac::HMAC_SHA256, &derived));
     context.update(exported);
     context.update(&[side as u8]);
+
     let mut proof = [0; PROOF_BYTES];
     proof.copy_from_slice(context.sign().as_ref());
     proof

@@ -98,6 +98,7 @@ impl LinkTable {
         for member in removed {
             self.remove_member(&member, now);
         }
+
         for (member, address) in wanted {
             let next = self.is_dialler(&member).then_some(now);
             let peer = self.peers.entry(member).or_insert_with(|| Peer {
@@ -111,6 +112,7 @@ impl LinkTable {
             peer.is_member = true;
             peer.address = address;
         }
+
         self.tick(now);
     }
 
@@ -142,6 +144,7 @@ impl LinkTable {
         if dials {
             return Err(Refusal::RefuserDials);
         }
+
         peer.phase = match peer.phase {
             Phase::Idle { .. } | Phase::Attempting => {
                 self.effects.push_back(Effect::Open { link });
@@ -160,6 +163,7 @@ impl LinkTable {
                 Phase::Closing { link: old, until, next: Some(link) }
             }
         };
+
         Ok(())
     }
 
@@ -180,6 +184,7 @@ impl LinkTable {
             }
             (None, Err(_)) => {}
         }
+
         self.remove_if_no_member(member);
     }
 
@@ -244,6 +249,7 @@ impl LinkTable {
             Phase::Opening { .. } | Phase::Closing { next: None, .. } => self.back_off(&member, now),
             Phase::Idle { .. } | Phase::Attempting => {}
         }
+
         self.remove_if_no_member(&member);
         self.tick(now);
     }

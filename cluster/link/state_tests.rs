@@ -115,6 +115,7 @@ fn failed_dials_back_off_up_to_the_limit() {
         fixture.table.dialled(&low(), Err(DialFailure::Other), fixture.now);
         waits.push(fixture.wait());
     }
+
     assert!(waits[0] >= limits::DIAL_BACKOFF.first / 2 && waits[0] <= limits::DIAL_BACKOFF.first);
     assert!(waits.iter().all(|wait| *wait <= limits::DIAL_BACKOFF.max));
     assert!(waits.iter().skip(7).all(|wait| *wait >= limits::DIAL_BACKOFF.max / 2));
@@ -159,9 +160,11 @@ fn the_accepting_side_probes_a_member_after_a_lost_link() {
     fixture.table.ended(5, fixture.now);
     let probe = Effect::Probe { member: high(), address: address() };
     assert_eq!(fixture.effects(), [Effect::Event(LinkEvent::Lost(high())), probe.clone()]);
+
     fixture.table.probed(&high(), false, fixture.now);
     fixture.wait();
     assert_eq!(fixture.effects(), [probe], "an ending process closes its port last");
+
     fixture.table.probed(&high(), true, fixture.now);
     assert_eq!(fixture.effects(), [Effect::Event(LinkEvent::Refused(high()))]);
     assert_eq!(fixture.table.next_deadline(), None);
@@ -197,6 +200,7 @@ fn a_replacement_opens_after_a_timeout() {
     fixture.effects();
     assert_eq!(fixture.wait(), limits::LINK_REPLACE_TIMEOUT);
     assert_eq!(fixture.effects(), [Effect::Open { link: 6 }]);
+
     fixture.table.ended(5, fixture.now);
     fixture.table.opened(6);
     assert_eq!(

@@ -47,6 +47,7 @@ impl Tls {
             .with_protocol_versions(&[&TLS13])?
             .with_no_client_auth()
             .with_single_cert(vec![certificate.der().clone()], key.into())?;
+
         // Links are rarely re-established, so session tickets would have no use.
         server.send_tls13_tickets = 0;
         let client = ClientConfig::builder_with_provider(Arc::clone(&provider))
@@ -65,11 +66,13 @@ pub(crate) const NAME: &str = "starling";
 pub(crate) fn acceptor_without_certificate() -> Result<TlsAcceptor, TlsError> {
     #[derive(Debug)]
     struct NoCertificate;
+
     impl ResolvesServerCert for NoCertificate {
         fn resolve(&self, _: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
             None
         }
     }
+
     let server = ServerConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
         .with_protocol_versions(&[&TLS13])?
         .with_no_client_auth()

@@ -124,6 +124,7 @@ impl PublishedMembers {
         let may_differ = |member: &&foca::Member<SwimIdentity>| {
             member.state() == State::Suspect || notified.binary_search(&member.id().address).is_ok()
         };
+
         let mut differs = Vec::new();
         let mut gone = Vec::new();
         let mut late_farewells = Vec::new();
@@ -144,6 +145,7 @@ impl PublishedMembers {
                 differs.push(PublishedMember { identity: identity.clone(), suspected });
             }
         }
+
         differs.sort_by_key(|published| published.identity.address);
         gone.sort_unstable();
         let mut changes = Vec::new();
@@ -153,6 +155,7 @@ impl PublishedMembers {
             self.by_address.insert(address, published);
             self.dead.remove(&address);
         }
+
         for (address, on_purpose) in gone {
             let Some(published) = self.by_address.remove(&address) else { continue };
             let id = published.identity.member();
@@ -161,6 +164,7 @@ impl PublishedMembers {
             }
             changes.push(if on_purpose { MembershipChange::Left { id } } else { MembershipChange::Down { id } });
         }
+
         late_farewells.sort_unstable();
         let late = late_farewells.into_iter().filter_map(|address| self.dead.remove(&address));
         changes.extend(late.map(|id| MembershipChange::Left { id }));
@@ -187,10 +191,12 @@ fn difference(before: Option<&PublishedMember>, after: &PublishedMember) -> Vec<
             }
         }
     }
+
     match (suspected_before, after.suspected) {
         (false, true) => changes.push(MembershipChange::Suspected { id }),
         (true, false) => changes.push(MembershipChange::Refuted { id }),
         (false, false) | (true, true) => {}
     }
+
     changes
 }

@@ -38,6 +38,7 @@ impl Ended {
             let old = ranked.into_iter().filter(|(_, since, _)| *since + SWIM_ENDED_KEPT_MIN <= now);
             expired.extend(old.filter_map(|(_, _, address)| self.0.remove(&address)).map(|(_, identity)| identity));
         }
+
         expired
     }
 

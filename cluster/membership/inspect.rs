@@ -61,6 +61,7 @@ pub(super) fn inspect<'a>(
     if payload.len() > SWIM_PAYLOAD_BYTES_MAX {
         return Err(DatagramError::TooLarge { bytes: payload.len(), limit: SWIM_PAYLOAD_BYTES_MAX });
     }
+
     let unreadable =
         |error: <PostcardCodec as foca::Codec<SwimIdentity>>::Error| DatagramError::Unreadable(error.to_string());
     let header = PostcardCodec.decode_header(&mut payload).map_err(unreadable)?;
@@ -68,6 +69,7 @@ pub(super) fn inspect<'a>(
     if source.address == own.address {
         return Err(DatagramError::OurAddress(source.member().to_string()));
     }
+
     let mut named = vec![(source.address, true)];
     if payload.remaining() >= 2 {
         let members = payload.get_u16();
@@ -76,12 +78,14 @@ pub(super) fn inspect<'a>(
             named.push((member.id().address, member.state() != State::Down));
         }
     }
+
     if payload.has_remaining() {
         return Err(DatagramError::Unreadable(format!("{} unexpected bytes at the end", payload.remaining())));
     }
     if let Some((address, _)) = named.iter().find(|(address, _)| !is_reachable_address(address)) {
         return Err(DatagramError::NoAddress(*address));
     }
+
     // The upper bound is checked first, so that a table far below its limit is not counted.
     if living + named.len() > SWIM_MEMBERS_MAX || table.len() + named.len() > SWIM_ENTRIES_MAX {
         let known: BTreeMap<_, _> = table.map(|member| (member.id().address, member.state() != State::Down)).collect();
@@ -94,6 +98,7 @@ pub(super) fn inspect<'a>(
             return Err(DatagramError::TooManyMembers);
         }
     }
+
     Ok(())
 }
 

@@ -171,9 +171,11 @@ impl Membership {
         if self.has_left {
             return false;
         }
+
         let down = foca::Member::new(known.id().clone(), known.incarnation(), State::Down);
         let result = self.swim.apply_many(std::iter::once(down), true, &mut self.runtime);
         self.count_fault(result);
+
         let result = self.swim.gossip(&mut self.runtime);
         self.count_fault(result);
         self.collect_outputs(now);
@@ -189,6 +191,7 @@ impl Membership {
         let suspect = foca::Member::new(member_id.clone(), incarnation, State::Suspect);
         self.timers
             .insert(now + suspicion(self.sized_for), Timer::ChangeSuspectToDown { member_id, incarnation, token });
+
         let result = self.swim.apply_many(std::iter::once(suspect), true, &mut self.runtime);
         self.count_fault(result);
         self.collect_outputs(now);
@@ -199,17 +202,20 @@ impl Membership {
         if self.has_left {
             return;
         }
+
         let leaving = self.swim.identity().leaving();
         // The datagrams that the change of identity produces still call the node alive, so they are dropped.
         let mut unsent = AccumulatingRuntime::new();
         let result = self.swim.change_identity(leaving, &mut unsent);
         self.count_fault(result);
+
         let result = self.swim.leave_cluster(&mut self.runtime);
         self.count_fault(result);
         for _ in 1..FAREWELL_BURSTS {
             let result = self.swim.gossip(&mut self.runtime);
             self.count_fault(result);
         }
+
         while self.runtime.to_notify().is_some() {}
         self.collect_outputs(now);
         self.has_left = true;
@@ -227,6 +233,7 @@ impl Membership {
         if self.has_left {
             return;
         }
+
         while let Some(timer) = self.timers.pop_due(now) {
             if self.is_refuted_suspicion(&timer) {
                 self.counts.guarded += 1;
@@ -236,10 +243,12 @@ impl Membership {
                 self.timers.park(timer);
                 continue;
             }
+
             let result = self.swim.handle_timer(timer, &mut self.runtime);
             self.count_fault(result);
             self.schedule(now);
         }
+
         self.collect_outputs(now);
         if now >= self.next_isolated_announce {
             self.next_isolated_announce = now + ISOLATED_ANNOUNCE_INTERVAL;
@@ -248,10 +257,12 @@ impl Membership {
             self.announce_to_latest_dead(now);
             self.remove_ended(now);
         }
+
         if now >= self.next_absent_seed_announce {
             self.next_absent_seed_announce = now + ABSENT_SEED_ANNOUNCE_INTERVAL;
             self.announce_to_absent_seeds(now);
         }
+
         if self.next_heal.is_some_and(|due| now >= due) {
             self.next_heal = None;
             self.last_heal = Some(now);
@@ -353,9 +364,11 @@ impl Membership {
         if self.ended.len() <= SWIM_ENDED_FEW {
             return;
         }
+
         let mut dead = self.ended.latest_dead();
         dead.truncate(HEAL_ANNOUNCEMENTS_MAX);
         let Some((last, earlier)) = dead.split_first() else { return };
+
         self.dead_asked += 1;
         for address in earlier.get(self.dead_asked % earlier.len().max(1)).into_iter().chain([last]) {
             self.announce(*address, now);
@@ -381,9 +394,11 @@ impl Membership {
             self.sends_waiting += 1;
             self.outputs.push_back(Output::Send { to: to.address, payload });
         }
+
         if self.swim.updates_backlog() > 0 {
             self.timers.resume(now + SWIM_GOSSIP_DELAY);
         }
+
         let notifications: Vec<_> = std::iter::from_fn(|| self.runtime.to_notify()).collect();
         let notified = notifications.iter().filter_map(|notification| match notification {
             OwnedNotification::MemberUp(member)
@@ -391,6 +406,7 @@ impl Membership {
             | OwnedNotification::Rename(_, member) => Some(member.address),
             _ => None,
         });
+
         let changes = self.published.update(self.swim.iter_membership_state(), notified.collect());
         let all_left_on_purpose = !changes.iter().any(|change| matches!(change, MembershipChange::Down { .. }));
         self.outputs.extend(changes.into_iter().map(Output::Changed));
@@ -440,10 +456,12 @@ impl Membership {
                 OwnedNotification::MemberDown(_) => {}
             }
         }
+
         if this_node_returned {
             self.cut_off = false;
             self.outputs.push_back(Output::Changed(MembershipChange::Rejoined));
         }
+
         if this_node_returned || another_returned {
             self.next_heal = Some(self.last_heal.map_or(now, |last| now.max(last + HEAL_PAUSE)));
         }

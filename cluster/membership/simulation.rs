@@ -98,6 +98,7 @@ impl Net {
             sent: 0,
         };
         net.nodes = (0..nodes).map(|node| Node { alive: false, ..net.boot(node, 0, nodes) }).collect();
+
         net
     }
 
@@ -159,6 +160,7 @@ impl Net {
                 }
             }
         }
+
         self.schedule(node);
         result
     }
@@ -188,20 +190,24 @@ impl Net {
     pub fn run_until(&mut self, time: Duration, done: impl Fn(&Self) -> bool) -> Option<Duration> {
         let begin = self.now;
         let end = self.now + time;
+
         // The caller may have changed any node.
         self.wakes.clear();
         for node in 0..self.nodes.len() {
             self.nodes[node].wake_at = None;
             self.schedule(node);
         }
+
         loop {
             if done(self) {
                 return Some(self.now - begin);
             }
+
             let next_flight = self.in_flight.first_key_value().map(|((at, _), _)| *at);
             let next_wake = self.wakes.first().copied();
             let next = [next_flight, next_wake.map(|(at, _)| at)].into_iter().flatten().min();
             let Some(next) = next.filter(|next| *next <= end) else { break };
+
             self.now = self.now.max(next);
             if let Some((_, node)) = next_wake.filter(|(at, _)| *at == next) {
                 self.wake(node);
@@ -209,6 +215,7 @@ impl Net {
                 self.deliver(node, packet);
             }
         }
+
         self.now = end;
         None
     }
@@ -255,6 +262,7 @@ impl Net {
         if address(number) != to {
             return;
         }
+
         let lost = self.rng.random::<f64>() < self.loss;
         let delay = Duration::from_micros(self.rng.random_range(100..2_000));
         if !lost && self.nodes[from].side == receiver.side {

@@ -109,15 +109,18 @@ impl Joiner {
                 Verdict::Refused(refusal) => return Err(refusal),
                 Verdict::NoAnswer => {}
             }
+
             if Instant::now() >= deadline && !has_duplicate {
                 break;
             }
+
             tokio::select! {
                 biased;
                 () = self.wait_for_others(JOIN_PAUSE_AT_START) => {}
                 Ok(()) = callers.changed() => {}
             }
         }
+
         if self.is_alone() && !self.seeds.is_empty() {
             tracing::warn!(waited = ?start.elapsed(), "no seed answers: this node serves alone and goes on trying to join");
         }
@@ -139,8 +142,10 @@ impl Joiner {
                 has_joined |= !self.is_alone();
                 let pause = if self.is_alone() { JOIN_PAUSE_ALONE } else { JOIN_PAUSE_JOINED };
                 tokio::time::sleep(pause).await;
+
                 let alone = self.is_alone();
                 let verdict = evaluate(&self.run_round(alone).await);
+
                 // A node that has already been a member meets a duplicate by gossip, which shows which process started
                 // first.
                 if !has_joined && let Verdict::Refused(GreetError::DuplicateNodeId { holder, .. }) = verdict {
@@ -168,9 +173,11 @@ impl Joiner {
         for (address, answer) in &answers {
             self.record_result(*address, answer);
         }
+
         if evaluate(&answers) != Verdict::Accepted {
             return answers;
         }
+
         let welcomes: Vec<&Welcome> = answers.values().flatten().collect();
         let to: Vec<SocketAddr> = welcomes.iter().map(|welcome| welcome.address).collect();
         let members = welcomes.iter().flat_map(|welcome| welcome.members.iter().map(|(_, address)| *address));
@@ -179,6 +186,7 @@ impl Joiner {
                 self.contacts.insert(point);
             }
         }
+
         self.announce(to).await;
         answers
     }
@@ -202,6 +210,7 @@ impl Joiner {
         all.sort();
         all.dedup();
         all.truncate(JOIN_ADDRESSES_MAX);
+
         all
     }
 
@@ -213,6 +222,7 @@ impl Joiner {
             let links = self.links.clone();
             greetings.spawn(async move { (address, links.greet(address).await) });
         }
+
         let mut answers = Answers::new();
         let mut end = Instant::now() + JOIN_ROUND_TIMEOUT;
         while let Ok(Some(Ok((address, answer)))) = tokio::time::timeout_at(end.into(), greetings.join_next()).await {
@@ -221,6 +231,7 @@ impl Joiner {
             }
             answers.insert(address, answer);
         }
+
         answers
     }
 
@@ -237,6 +248,7 @@ impl Joiner {
                 error.to_string()
             }
         };
+
         if self.last_results.get(&address) != Some(&text) {
             match answer {
                 Ok(_) => tracing::info!(%address, "{text}"),
@@ -244,6 +256,7 @@ impl Joiner {
                 Err(error) => tracing::warn!(%address, %error, "node does not answer"),
             }
         }
+
         // The addresses behind names change; results of addresses that are no longer greeted are discarded.
         if self.last_results.len() > JOIN_ADDRESSES_MAX * 2 {
             self.last_results.clear();

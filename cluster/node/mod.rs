@@ -81,6 +81,7 @@ impl Cluster {
             alone.update(|metadata| metadata.ready = true);
             return Ok(Self(Kind::SingleNode(alone)));
         };
+
         let ports = Ports::open(config.listen, config.advertise).await?;
         let (callers, caller_addresses) = watch::channel(BTreeSet::new());
         let (joined, joiner) = start_tasks(&config, keys, ports, handler, callers).await?;
@@ -241,6 +242,7 @@ async fn start_tasks(
     let Ports { udp, tcp, address } = ports;
     let saved = saved_members::load(config.data_dir.as_deref()).await;
     let (events, link_events) = mpsc::channel(LINK_EVENTS_QUEUED);
+
     let link_config = LinkConfig {
         me: me.clone(),
         cluster: config.name.clone(),
@@ -255,6 +257,7 @@ async fn start_tasks(
             Ok(())
         }),
     };
+
     let links = Links::start(link_config).await?;
     let gossip_config = GossipConfig { cluster_name: config.name.clone(), address, metadata: metadata.clone() };
     let (gossip, port) = ChitchatMetadata::start(gossip_config).await?;
@@ -262,6 +265,7 @@ async fn start_tasks(
     let (commands, inbox) = mpsc::channel(COMMANDS_QUEUED);
     let own = watch::Sender::new(metadata);
     let duplicate_id = DuplicateId::new(me.node_id.clone());
+
     let views = thread::start(run::Parts {
         cluster_name: config.name.clone(),
         keys,
@@ -278,6 +282,7 @@ async fn start_tasks(
         duplicate_id: duplicate_id.clone(),
     })
     .await?;
+
     tracing::info!(node = %me, %address, cluster = config.name, "cluster port opened");
     let joiner =
         Joiner::new(config, address, saved, links.clone(), commands.downgrade(), views.clone(), duplicate_id.clone());
@@ -328,9 +333,11 @@ mod tests {
         let cluster =
             Cluster::start(without_keys(), Arc::new(IgnoreMessages)).await.expect("a single node always starts");
         assert_eq!(cluster.address(), None);
+
         let view = cluster.view();
         assert!(view.borrow().living().all(crate::member::Member::takes_rooms));
         assert_eq!(view.borrow().members.len(), 1);
+
         let generation = view.borrow().generation;
         cluster.set_draining(true);
         assert_eq!(view.borrow().generation, generation + 1);

@@ -20,12 +20,14 @@ impl Ports {
         if advertise.is_none() && listen.ip().is_unspecified() {
             return Err(JoinError::NoAddress { listen });
         }
+
         let (udp, tcp) = bind_both(listen).await.map_err(|error| JoinError::Port { listen, error })?;
         let opened = udp.local_addr().map_err(|error| JoinError::Port { listen, error })?;
         let mut address = advertise.unwrap_or(opened);
         if address.port() == 0 {
             address.set_port(opened.port());
         }
+
         Ok(Self { udp, tcp, address })
     }
 }

@@ -136,6 +136,7 @@ impl Runner {
             encrypted: Vec::new(),
             effects: Vec::new(),
         };
+
         let inputs = Inputs {
             own: parts.own,
             others: parts.others,
@@ -194,6 +195,7 @@ impl Runner {
                 }
             },
         }
+
         Next::Continue
     }
 }
@@ -208,6 +210,7 @@ impl Core {
             self.load.next_deadline(),
             saving,
         ];
+
         // foca always has a deadline until it leaves; the fallback is only for the type.
         deadlines.into_iter().flatten().min().unwrap_or_else(|| Instant::now() + SAVE_INTERVAL)
     }
@@ -216,14 +219,17 @@ impl Core {
         let now = Instant::now();
         self.heartbeats.tick(now);
         self.membership.tick(now);
+
         let counts = self.membership.counts();
         if self.counts.replace(counts) != Some(counts) {
             metrics::membership(counts);
         }
+
         if let Some(load) = self.load.due(now) {
             let metadata = NodeMetadata { load, ..self.published.clone() };
             self.publish_metadata(metadata);
         }
+
         if let Some(saving) = &mut self.saving {
             saving.save_if_due(&self.roster.view(), now);
         }
@@ -246,6 +252,7 @@ impl Core {
         if !self.has_joined {
             return metrics::datagram_dropped("joining");
         }
+
         let now = Instant::now();
         let decrypted = match self.decryptor.decrypt(datagram, now) {
             Ok(decrypted) => decrypted,
@@ -255,6 +262,7 @@ impl Core {
                 return;
             }
         };
+
         match decrypted.kind {
             Kind::Foca => {
                 metrics::gossip("in", "foca", datagram.len());
@@ -283,6 +291,7 @@ impl Core {
             metrics::datagram_dropped("seal_failed");
             return;
         }
+
         // A full socket buffer loses the datagram, as a network may; gossip repeats itself.
         match self.udp.try_send_to(&self.encrypted, to) {
             Ok(length) => metrics::gossip("out", kind_label(kind), length),
@@ -412,6 +421,7 @@ impl Core {
         while let Some(effect) = self.heartbeats.poll_effect() {
             self.heartbeat_effect(effect);
         }
+
         while let Some(output) = self.membership.poll_output() {
             match output {
                 Output::Send { to, payload } => self.send(Kind::Foca, to, &payload),

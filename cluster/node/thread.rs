@@ -21,12 +21,14 @@ pub(super) async fn start(parts: Parts) -> Result<watch::Receiver<Arc<View>>, Jo
     let node = Handle::current();
     let failed = move |error| JoinError::Port { listen, error };
     let (started, views) = oneshot::channel();
+
     let prepare = move |mut parts: Parts| {
         let runtime = Builder::new_current_thread().enable_all().build().map_err(failed)?;
         let _entered = runtime.enter();
         parts.udp = parts.udp.into_std().and_then(UdpSocket::from_std).map_err(failed)?;
         Ok((Runner::new(parts)?, runtime))
     };
+
     let run = move || match prepare(parts) {
         Ok((runner, runtime)) => {
             let _ = started.send(Ok(runner.views()));
@@ -35,6 +37,7 @@ pub(super) async fn start(parts: Parts) -> Result<watch::Receiver<Arc<View>>, Jo
         Err(error) => drop(started.send(Err(error))),
     };
     std::thread::Builder::new().name("cluster".into()).spawn(run).map_err(failed)?;
+
     views.await.map_err(|error| failed(std::io::Error::other(error)))?
 }
 

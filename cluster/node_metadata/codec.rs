@@ -59,6 +59,7 @@ pub fn encode(metadata: &NodeMetadata) -> Result<Vec<(&'static str, String)>, Me
         (TELEPHONE, format_flag(metadata.has_telephone).to_owned()),
         (READY, format_flag(metadata.ready).to_owned()),
     ];
+
     match pairs.iter().find(|(_, value)| value.len() > METADATA_VALUE_BYTES_MAX) {
         Some((key, value)) => Err(MetadataTooLarge { key, bytes: value.len() }),
         None => Ok(pairs),
@@ -81,6 +82,7 @@ pub fn decode<'a>(
         ready: false,
         ..NodeMetadata::new(member.clone())
     };
+
     let mut complete = false;
     for (key, value) in pairs {
         let readable = match key {
@@ -106,6 +108,7 @@ pub fn decode<'a>(
         };
         *unreadable += u64::from(!readable);
     }
+
     complete.then_some(metadata)
 }
 
@@ -214,6 +217,7 @@ fn format_load(load: Load) -> String {
         shedding,
         calls,
     } = load;
+
     let RecordingLoad {
         capturing,
         waiting,
@@ -225,6 +229,7 @@ fn format_load(load: Load) -> String {
         stream_millicores,
         waiting_stream_millicores,
     } = recordings;
+
     let numbers = [
         [cpu_millicores, egress_mbps, rooms, participants, control_lag_ms],
         [media_lag_ms, capturing, waiting, composing, slots],
@@ -247,6 +252,7 @@ fn load(value: &str) -> Option<Load> {
     let [.., ffmpeg_millicores] = numbers::<12>(value).unwrap_or_default();
     let [.., capture_slots, unstarted, noticing_participants, refused_rooms] = numbers::<16>(value).unwrap_or_default();
     let [.., stream_millicores, waiting_stream_millicores] = numbers::<18>(value).unwrap_or_default();
+
     let recordings = RecordingLoad {
         capturing,
         waiting,
@@ -258,6 +264,7 @@ fn load(value: &str) -> Option<Load> {
         stream_millicores,
         waiting_stream_millicores,
     };
+
     let [.., egress_kbps] = numbers::<11>(value).unwrap_or_default();
     let [.., shedding] = numbers::<19>(value).unwrap_or_default();
     let [.., calls] = numbers::<20>(value).unwrap_or_default();

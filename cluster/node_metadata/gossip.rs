@@ -69,6 +69,7 @@ impl ChitchatMetadata {
         let handle = spawn_chitchat(chitchat_config(&config, &me), initial, &transport)
             .await
             .map_err(MetadataError::Chitchat)?;
+
         slot.get_or_init(|| handle.chitchat());
         let handle = Arc::new(handle);
         let changes = Arc::new(Changes::default());
@@ -79,6 +80,7 @@ impl ChitchatMetadata {
             })
         });
         subscription.await.forever();
+
         let own = watch::Sender::new(config.metadata.clone());
         let (others_sender, others) = watch::channel(Arc::default());
         let state = ChitchatState {
@@ -91,12 +93,14 @@ impl ChitchatMetadata {
             others: others_sender,
         };
         tokio::spawn(run(state, own.subscribe(), members.subscribe(), changes));
+
         let ended = handle.termination_watcher();
         tokio::spawn(async move {
             if let Err(error) = ended.await {
                 tracing::debug!(%error, "chitchat has ended");
             }
         });
+
         Ok((Self { handle, own, members, others }, port))
     }
 }
@@ -176,6 +180,7 @@ async fn run(
             () = changes.load.notified() => state.pacing.load_received(rand::random_range(0.5..1.0), clock::now()),
             () = tokio::time::sleep_until(state.pacing.next_deadline().into()) => {}
         }
+
         while let Some(task) = state.pacing.due(clock::now()) {
             match task {
                 Task::Push => state.push(state.addresses().collect()).await,
@@ -248,11 +253,13 @@ impl ChitchatState {
         let chitchat = state.lock().await;
         let nodes = chitchat.node_states();
         let me = &self.own.member;
+
         for (id, _) in versions.extract_if(.., |id, _| !nodes.contains_key(id)) {
             if let Some(member) = member_id(&id) {
                 Arc::make_mut(&mut table).remove(&(member, id.gossip_advertise_addr));
             }
         }
+
         for (id, node) in nodes {
             let known = versions.get(id);
             if known == Some(&node.max_version()) || (known.is_none() && versions.len() >= METADATA_NODES_MAX) {
@@ -264,6 +271,7 @@ impl ChitchatState {
                 Arc::make_mut(&mut table).insert((member, id.gossip_advertise_addr), metadata);
             }
         }
+
         drop(chitchat);
         if unreadable > 0 {
             metrics::metadata_unreadable(unreadable);

@@ -67,6 +67,7 @@ pub fn check(message: &[u8], me: &MemberId) -> Result<(), MessageError> {
     if reader.u16()? != MAGIC || reader.u8()? != VERSION {
         return Err(MessageError::Malformed);
     }
+
     match reader.u8()? {
         SYN => {
             digest(&mut reader)?;
@@ -93,6 +94,7 @@ pub(super) fn retain_in_digest(message: Vec<u8>, keep: impl Fn(&str, u64) -> boo
     if !matches!(header[3], SYN | SYN_ACK) {
         return Ok(message);
     }
+
     let mut count = 0_u16;
     let mut kept = Vec::with_capacity(message.len());
     for _ in 0..reader.u16()? {
@@ -104,6 +106,7 @@ pub(super) fn retain_in_digest(message: Vec<u8>, keep: impl Fn(&str, u64) -> boo
             count += 1;
         }
     }
+
     Ok([&header[..], &count.to_le_bytes(), &kept, reader.0].concat())
 }
 
@@ -136,10 +139,12 @@ fn delta(reader: &mut Reader<'_>, me: &MemberId) -> Result<(), MessageError> {
             }
             _ => return Err(MessageError::Malformed),
         }
+
         if plain.len() > METADATA_DELTA_BYTES_MAX {
             return Err(MessageError::TooLarge);
         }
     }
+
     operations(&mut Reader(&plain), me)
 }
 
@@ -147,6 +152,7 @@ fn delta(reader: &mut Reader<'_>, me: &MemberId) -> Result<(), MessageError> {
 fn operations(reader: &mut Reader<'_>, me: &MemberId) -> Result<(), MessageError> {
     let mut nodes = 0;
     let mut operations = 0;
+
     // Highest version so far of the node whose operations are being read.
     let mut version: Option<u64> = None;
     while !reader.0.is_empty() {
@@ -178,11 +184,13 @@ fn operations(reader: &mut Reader<'_>, me: &MemberId) -> Result<(), MessageError
             }
             _ => return Err(MessageError::Malformed),
         }
+
         operations += 1;
         if nodes > METADATA_NODES_MAX || operations > METADATA_OPERATIONS_MAX {
             return Err(MessageError::TooLarge);
         }
     }
+
     Ok(())
 }
 
@@ -232,6 +240,7 @@ impl<'a> Reader<'a> {
         };
         self.take(address_bytes)?;
         self.u16()?;
+
         Ok((node_id, generation))
     }
 }

@@ -112,6 +112,7 @@ mod tests {
         pacing.set_other_members(nodes - 1);
         change(&mut after);
         pacing.own_changed(&before, &after, start);
+
         let is_pushed = |ms: &u64| {
             let tasks: Vec<_> = std::iter::from_fn(|| pacing.due(start + Duration::from_millis(*ms))).collect();
             tasks.contains(&Task::Push)

@@ -11,10 +11,12 @@ const STATUS_SET: u8 = 0;
 pub(super) fn encode(state: &NodeState) -> Vec<u8> {
     let mut operations = vec![OPERATION_NODE];
     state.chitchat_id().serialize(&mut operations);
+
     // The last garbage-collected version, and the version after which the delta starts.
     operations.extend([0; 2 * 8]);
     let mut keys: Vec<_> = state.key_values_including_deleted().collect();
     keys.sort_unstable_by_key(|(_, value)| value.version);
+
     for (key, value) in keys {
         operations.push(OPERATION_KEY);
         key.serialize(&mut operations);
@@ -22,6 +24,7 @@ pub(super) fn encode(state: &NodeState) -> Vec<u8> {
         value.version.serialize(&mut operations);
         operations.push(STATUS_SET);
     }
+
     let length = u16::try_from(operations.len()).expect("a node has few keys, and their values are limited");
     [&MAGIC.to_le_bytes()[..], &[VERSION, ACK, BLOCK_PLAIN], &length.to_le_bytes(), &operations, &[BLOCK_END]].concat()
 }

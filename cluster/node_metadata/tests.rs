@@ -165,11 +165,13 @@ fn load_is_published_rounded_and_once_a_second() {
     let mut limiter = LoadLimiter::new(load(0), start);
     limiter.set(load(24));
     assert_eq!(limiter.next_deadline(), None, "less than half a step");
+
     limiter.set(load(140));
     assert_eq!(limiter.due(start), Some(load(150)));
     limiter.set(load(300));
     assert_eq!(limiter.next_deadline(), Some(start + LOAD_INTERVAL));
     assert_eq!(limiter.due(start + LOAD_INTERVAL / 2), None);
+
     limiter.set(load(500));
     assert_eq!(limiter.due(start + LOAD_INTERVAL), Some(load(500)), "the newest");
     limiter.set(load(600));
@@ -250,15 +252,18 @@ fn messages_above_the_limits_are_refused() {
     let me = id("a", 1);
     let long = ack(&[node(&id("b", 2)), key("x", &"v".repeat(METADATA_VALUE_BYTES_MAX + 1), 1)].concat());
     assert_eq!(check(&long, &me), Err(MessageError::TooLarge));
+
     let nodes: Vec<u8> = (0..=METADATA_NODES_MAX as u64).flat_map(|boot| node(&id("b", boot))).collect();
     assert_eq!(check(&ack(&nodes), &me), Err(MessageError::TooLarge));
     let bomb = zstd::bulk::compress(&vec![0; usize::from(u16::MAX)], 0).expect("zeroes compress");
+
     let mut blocks = vec![0x53, 0xb0, 0, 2];
     for _ in 0..20 {
         blocks.push(1);
         blocks.extend((bomb.len() as u16).to_le_bytes());
         blocks.extend(&bomb);
     }
+
     blocks.push(0);
     assert!(blocks.len() < 1_000);
     assert_eq!(check(&blocks, &me), Err(MessageError::TooLarge));
@@ -285,6 +290,7 @@ async fn nodes(count: u8) -> Vec<(ChitchatMetadata, SocketAddr)> {
         metadata_of.push((metadata, address));
         ports.insert(address, port);
     }
+
     let (delivered, mut wire) = tokio::sync::mpsc::channel::<(SocketAddr, Datagram)>(1_024);
     let mut inboxes = BTreeMap::new();
     for (from, mut port) in ports {
@@ -306,6 +312,7 @@ async fn nodes(count: u8) -> Vec<(ChitchatMetadata, SocketAddr)> {
             }
         });
     }
+
     tokio::spawn(async move {
         while let Some((to, datagram)) = wire.recv().await {
             if let Some(inbox) = inboxes.get(&to) {
@@ -313,6 +320,7 @@ async fn nodes(count: u8) -> Vec<(ChitchatMetadata, SocketAddr)> {
             }
         }
     });
+
     metadata_of
 }
 
@@ -330,6 +338,7 @@ async fn pushes_reach_all_members_before_any_exchange() {
     for (listener, _) in &nodes {
         wait_for_metadata(listener, |others| others.values().flatten().count() == 19).await;
     }
+
     let mut changed = metadata(&id("n1", 1));
     changed.load.participants = 99;
     nodes[0].0.publish(&changed).expect("small metadata");
@@ -351,6 +360,7 @@ async fn ended_nodes_are_not_passed_from_one_new_node_to_the_next() {
         }
         tokio::time::sleep(Duration::from_secs(5)).await;
     }
+
     let known: Vec<_> = nodes[15].0.others().borrow().keys().map(|(id, _)| id.node_id.to_string()).collect();
     assert_eq!(known, ["n14", "n15"]);
 }
@@ -371,9 +381,11 @@ async fn every_node_receives_the_changes_of_all_others() {
     for (listener, _) in &nodes {
         wait_for_metadata(listener, |others| others.values().flatten().count() == 2).await;
     }
+
     let mut changed = metadata(&id("n3", 1));
     changed.draining = true;
     nodes[2].0.publish(&changed).expect("small metadata");
+
     for (listener, _) in &nodes[..2] {
         wait_for_metadata(listener, |others| others.get(&(id("n3", 1), nodes[2].1)) == Some(&Some(changed.clone())))
             .await;
@@ -394,6 +406,7 @@ async fn invalid_messages_are_dropped_and_later_ones_processed() {
     for message in [vec![9; 40], bomb, packed(&forged), packed(&honest)] {
         port.deliver(Datagram { peer: address, payload: message });
     }
+
     wait_for_metadata(&gossip, |others| others.get(&(id("n2", 1), address)).is_some_and(Option::is_some)).await;
     // If chitchat had accepted the forged metadata, publishing would fail one of its assertions.
     let mut own = metadata(&id("n1", 1));

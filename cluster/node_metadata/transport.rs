@@ -116,6 +116,7 @@ impl Socket for ChannelSocket {
                 }
             }
         }
+
         anyhow::bail!("the task that owns the UDP socket has ended")
     }
 }
@@ -135,12 +136,14 @@ impl ChannelSocket {
         check(&bytes, &self.me)?;
         let message = ChitchatMessage::deserialize(&mut bytes.as_slice()).map_err(|_| MessageError::Malformed)?;
         let Some(state) = self.state.get() else { return Ok(message) };
+
         let mut chitchat = state.lock().await;
         let nodes = chitchat.node_states();
         let digest_bytes = || nodes.keys().map(|id| id.serialized_len() + NODE_DIGEST_BYTES).sum::<usize>();
         if matches!(message, ChitchatMessage::Syn { .. }) && digest_bytes() > METADATA_DIGEST_BYTES_MAX {
             return Err(MessageError::TooLarge);
         }
+
         // chitchat ignores a delta about a node that it does not have. The sender of a datagram has not ended.
         let sender = push::origin(&bytes).filter(|id| id.gossip_advertise_addr == peer);
         if let Some(sender) = sender.filter(|id| !nodes.contains_key(id) && nodes.len() < METADATA_NODES_MAX) {

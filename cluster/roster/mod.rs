@@ -75,6 +75,7 @@ impl Roster {
             is_duplicate: false,
             view: Arc::new(view),
         };
+
         let members = roster.members();
         roster.view = Arc::new(View { me: roster.me.clone(), generation: 1, members });
         roster
@@ -103,6 +104,7 @@ impl Roster {
             Input::Forget(node) => self.processes.forget(&node),
             Input::Tick => {}
         }
+
         self.forget_gone(now);
         self.want_links(effects);
         self.repair_discovery(now, effects);
@@ -139,6 +141,7 @@ impl Roster {
             MembershipChange::CutOff => {}
             MembershipChange::Rejoined => return true,
         }
+
         false
     }
 
@@ -235,6 +238,7 @@ impl Roster {
         {
             effects.push(Effect::NodeIdTaken(*address));
         }
+
         let earlier = earlier.into_iter().map(|(id, address, _)| (id, address));
         effects.extend(
             self.earlier_processes.due(earlier, Duration::ZERO, now).into_iter().map(Effect::AskEarlierProcess),
@@ -266,6 +270,7 @@ impl Roster {
             round_trip: Duration::ZERO,
             metadata: Some(self.own_metadata.clone()),
         };
+
         let others =
             self.processes.members(&self.me, &self.links).into_iter().map(|(id, process)| self.member(id, process));
         others.chain([own]).map(|member| (member.id.node_id.clone(), member)).collect()
@@ -277,6 +282,7 @@ impl Roster {
         let draining = metadata.as_ref().is_some_and(|metadata| metadata.draining);
         let link = self.links.get(id).copied();
         let link = link.filter(|link| process.is_alive() || *link == LinkState::Closed).unwrap_or(LinkState::Down);
+
         let state = match process.state {
             ProcessState::Left { .. } => MemberState::Left,
             ProcessState::Dead { .. } => MemberState::Dead,
@@ -287,6 +293,7 @@ impl Roster {
             ProcessState::Alive { suspected, .. } if suspected || link == LinkState::Silent => MemberState::Suspect,
             ProcessState::Alive { .. } => MemberState::Serving,
         };
+
         let round_trip = self.round_trips.get(id).copied().unwrap_or_default();
         Member { id: id.clone(), address: process.address, state, link, round_trip, metadata }
     }

@@ -181,14 +181,17 @@ impl Processes {
                 process.state = ProcessState::Forgotten { since: None };
             }
         }
+
         self.0.retain(|id, process| {
             process.is_alive() || process.gone_since().is_some() || is_in_chitchat(id, process.address)
         });
+
         let is_dead = |process: &Process| matches!(process.state, ProcessState::Dead { .. });
         let gone =
             self.0.iter().filter_map(|(id, process)| Some((is_dead(process), process.gone_since()?, id.clone())));
         let mut gone: Vec<_> = gone.collect();
         gone.sort_unstable();
+
         for (_, _, id) in gone.iter().take(gone.len().saturating_sub(DEAD_MEMBERS_MAX)) {
             self.0.remove(id);
         }

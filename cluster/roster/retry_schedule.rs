@@ -46,6 +46,7 @@ impl RetrySchedule {
             };
             attempts.insert(process, entry);
         }
+
         self.attempts = attempts;
         due
     }

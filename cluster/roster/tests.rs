@@ -74,16 +74,19 @@ fn a_restarted_node_is_a_new_member_without_old_state() {
     let old = id("b", 10);
     let new = id("b", 11);
     fixture.serve(&old, 2);
+
     let before = fixture.generation();
     fixture.input(Input::Membership(MembershipChange::Restarted {
         old: old.clone(),
         new: new.clone(),
         address: address(2),
     }));
+
     assert_eq!(fixture.generation(), before + 1);
     assert_eq!(fixture.member(&new).metadata, None, "metadata of the previous process does not apply");
     assert_eq!(fixture.member(&new).link, LinkState::Down, "neither does its link");
     assert!(fixture.roster.view().alive(&old).is_none());
+
     fixture.input(Input::Link(LinkEvent::Lost(old.clone())));
     fixture.input(Input::Membership(MembershipChange::Down { id: old }));
     assert_eq!(fixture.member(&new).state, MemberState::Serving, "changes of the previous process do not apply");
@@ -97,11 +100,13 @@ fn a_node_whose_address_was_taken_over_is_dead() {
     let b = id("b", 10);
     let c = id("c", 20);
     fixture.serve(&b, 2);
+
     fixture.input(Input::Membership(MembershipChange::Restarted {
         old: b.clone(),
         new: c.clone(),
         address: address(2),
     }));
+
     assert_eq!((fixture.member(&b).state, fixture.member(&c).state), (MemberState::Dead, MemberState::Serving));
 }
 
@@ -132,10 +137,12 @@ fn a_node_only_in_chitchat_gets_announcements() {
     fixture.set_metadata(&[(&b, 2, Some(metadata(&b)))]);
     assert_eq!(fixture.effects, [Effect::Announce(address(2))]);
     assert!(!fixture.roster.view().members.contains_key(&b.node_id));
+
     fixture.advance(Duration::from_millis(999));
     assert_eq!(fixture.effects, [], "the first pause is one second");
     fixture.advance(Duration::from_millis(1));
     assert_eq!(fixture.effects, [Effect::Announce(address(2))]);
+
     fixture.advance(Duration::from_millis(1_999));
     assert_eq!(fixture.effects, [], "pauses double");
     fixture.up(&b, 2);
@@ -161,14 +168,17 @@ fn a_member_takes_no_rooms_before_its_metadata_is_ready() {
     let b = id("b", 10);
     fixture.up(&b, 2);
     assert!(fixture.effects.contains(&Effect::GossipWith(address(2))), "chitchat gossips with it at once");
+
     fixture.input(Input::Link(LinkEvent::Up(b.clone())));
     assert!(fixture.member(&b).is_alive() && !fixture.member(&b).takes_rooms());
     fixture.advance(Duration::from_secs(1));
     assert_eq!(fixture.effects, [Effect::GossipWith(address(2))], "again while its metadata is missing");
+
     fixture.set_metadata(&[(&b, 2, Some(NodeMetadata { ready: false, ..metadata(&b) }))]);
     assert!(!fixture.member(&b).takes_rooms());
     fixture.set_metadata(&[(&b, 2, Some(metadata(&b)))]);
     assert!(fixture.member(&b).takes_rooms());
+
     fixture.advance(Duration::from_secs(60));
     assert_eq!(fixture.effects, []);
 }
@@ -181,12 +191,15 @@ fn links_follow_living_members_and_survive_a_renewal() {
     fixture.up(&b, 2);
     fixture.up(&c, 3);
     assert!(fixture.effects.contains(&Effect::WantLinks(vec![(b.clone(), address(2)), (c.clone(), address(3))])));
+
     fixture.input(Input::Link(LinkEvent::Up(b.clone())));
     fixture.input(Input::Membership(MembershipChange::Renewed { id: b.clone() }));
     assert_eq!(fixture.effects, [], "the same process keeps its link");
+
     let later = id("b", 11);
     fixture.input(Input::Membership(MembershipChange::Restarted { old: b, new: later.clone(), address: address(2) }));
     assert!(fixture.effects.contains(&Effect::WantLinks(vec![(later.clone(), address(2)), (c.clone(), address(3))])));
+
     fixture.input(Input::Membership(MembershipChange::Down { id: later }));
     assert!(fixture.effects.contains(&Effect::WantLinks(vec![(c, address(3))])));
 }
@@ -207,17 +220,21 @@ fn only_a_refused_link_reports_a_member_as_down() {
     let mut fixture = fixture();
     let b = id("b", 10);
     fixture.serve(&b, 2);
+
     let before = fixture.generation();
     fixture.input(Input::Link(LinkEvent::Lost(b.clone())));
     assert!(!fixture.effects.contains(&Effect::DownHint(b.clone())));
     assert!(fixture.member(&b).is_alive() && !fixture.member(&b).takes_rooms());
+
     fixture.input(Input::Link(LinkEvent::Refused(b.clone())));
     assert_eq!(fixture.effects, [Effect::DownHint(b.clone())]);
     assert!(fixture.member(&b).is_alive());
     assert_eq!(fixture.generation(), before);
+
     fixture.input(Input::Membership(MembershipChange::Down { id: b.clone() }));
     assert_eq!(fixture.member(&b).state, MemberState::Dead);
     assert_eq!(fixture.generation(), before + 1);
+
     fixture.input(Input::Link(LinkEvent::Refused(b)));
     assert_eq!(fixture.effects, [], "no hint about a dead member");
 }
@@ -227,15 +244,18 @@ fn a_silent_or_suspected_member_gets_no_new_rooms() {
     let mut fixture = fixture();
     let b = id("b", 10);
     fixture.serve(&b, 2);
+
     let before = fixture.generation();
     assert!(fixture.member(&b).takes_rooms());
     fixture.input(Input::Link(LinkEvent::Silent(b.clone())));
     assert_eq!((fixture.member(&b).state, fixture.member(&b).link), (MemberState::Suspect, LinkState::Silent));
     assert!(!fixture.member(&b).takes_rooms());
+
     fixture.input(Input::Link(LinkEvent::Recovered(b.clone())));
     assert!(fixture.member(&b).takes_rooms());
     fixture.input(Input::Membership(MembershipChange::Suspected { id: b.clone() }));
     assert_eq!(fixture.member(&b).state, MemberState::Suspect);
+
     fixture.input(Input::Membership(MembershipChange::Refuted { id: b.clone() }));
     assert!(fixture.member(&b).takes_rooms());
     assert_eq!(fixture.generation(), before, "suspicion does not change the generation");
@@ -259,15 +279,18 @@ fn only_membership_and_draining_raise_the_generation() {
     let mut fixture = fixture();
     let b = id("b", 10);
     fixture.serve(&b, 2);
+
     let before = fixture.generation();
     let busy = NodeMetadata { load: Load { rooms: 3, ..Load::default() }, ..metadata(&b) };
     fixture.set_metadata(&[(&b, 2, Some(busy))]);
     assert!(matches!(fixture.effects[..], [Effect::View(_)]), "load is published");
     assert_eq!(fixture.generation(), before);
+
     fixture.set_metadata(&[(&b, 2, Some(NodeMetadata { draining: true, ..metadata(&b) }))]);
     assert_eq!((fixture.generation(), fixture.member(&b).state), (before + 1, MemberState::Draining));
     fixture.input(Input::Membership(MembershipChange::Suspected { id: b.clone() }));
     assert_eq!((fixture.generation(), fixture.member(&b).state), (before + 1, MemberState::Draining));
+
     fixture.input(Input::OwnMetadata(NodeMetadata { draining: true, ..metadata(&id("a", 1)) }));
     assert_eq!((fixture.generation(), fixture.member(&id("a", 1)).state), (before + 2, MemberState::Draining));
     fixture.input(Input::OwnMetadata(NodeMetadata { draining: true, ..metadata(&id("a", 1)) }));
@@ -281,10 +304,12 @@ fn dead_members_are_listed_for_ten_minutes() {
     fixture.serve(&b, 2);
     fixture.set_metadata(&[]);
     fixture.input(Input::Membership(MembershipChange::Down { id: b.clone() }));
+
     let generation = fixture.generation();
     assert_eq!(fixture.roster.next_deadline(), Some(fixture.now + DEAD_MEMBER_KEPT));
     fixture.advance(DEAD_MEMBER_KEPT - Duration::from_millis(1));
     assert_eq!(fixture.member(&b).state, MemberState::Dead);
+
     fixture.advance(Duration::from_millis(1));
     assert!(!fixture.roster.view().members.contains_key(&b.node_id));
     assert_eq!(fixture.generation(), generation);
@@ -300,6 +325,7 @@ fn a_member_that_left_is_listed_for_one_minute() {
     fixture.input(Input::Membership(MembershipChange::Left { id: b.clone() }));
     assert_eq!(fixture.member(&b).state, MemberState::Left);
     assert!(!fixture.member(&b).is_alive());
+
     fixture.advance(LEFT_MEMBER_KEPT);
     assert!(!fixture.member(&b).is_listed());
     fixture.advance(Duration::from_secs(60));
@@ -314,10 +340,12 @@ fn operators_can_remove_dead_members_only() {
     fixture.serve(&b, 2);
     fixture.up(&c, 3);
     fixture.input(Input::Membership(MembershipChange::Down { id: b.clone() }));
+
     for node in [&b, &c] {
         fixture.input(Input::Forget(node.node_id.clone()));
     }
     assert!(!fixture.member(&b).is_listed() && fixture.member(&c).is_listed());
+
     fixture.advance(Duration::from_secs(60));
     assert!(!fixture.effects.contains(&Effect::Announce(address(2))), "chitchat's old entry does not bring it back");
     fixture.up(&b, 2);
@@ -333,6 +361,7 @@ fn the_earliest_deaths_beyond_the_limit_are_removed() {
         fixture.input(Input::Membership(MembershipChange::Down { id: member }));
         fixture.now += Duration::from_millis(1);
     }
+
     let view = fixture.roster.view();
     assert_eq!(view.members.len(), DEAD_MEMBERS_MAX + 1, "and this node");
     assert!(!view.members.contains_key(&id("n0000", 1).node_id));
@@ -365,17 +394,21 @@ fn a_duplicate_does_not_replace_a_linked_member() {
     let original = id("b", 10);
     let duplicate = id("b", 11);
     fixture.serve(&original, 2);
+
     let before = fixture.generation();
     fixture.up(&duplicate, 3);
     assert_eq!(fixture.effects, [], "no other link is requested, and nothing published");
+
     for event in [LinkEvent::Silent(original.clone()), LinkEvent::Recovered(original.clone())] {
         fixture.input(Input::Link(event));
         assert_eq!(current_process(&fixture), original);
     }
+
     fixture.input(Input::Membership(MembershipChange::Down { id: duplicate }));
     fixture.advance(Duration::from_secs(1));
     assert!(fixture.member(&original).takes_rooms());
     assert_eq!(fixture.generation(), before);
+
     fixture.input(Input::Membership(MembershipChange::Down { id: original.clone() }));
     assert_eq!(fixture.member(&original).state, MemberState::Dead, "the duplicate's death is not listed instead");
 }
@@ -390,6 +423,7 @@ fn a_node_restarted_elsewhere_replaces_its_ended_process() {
     fixture.up(&new, 3);
     assert_eq!(current_process(&fixture), new, "even before the previous process is declared dead");
     assert!(fixture.effects.contains(&Effect::WantLinks(vec![(new.clone(), address(3))])));
+
     fixture.input(Input::Membership(MembershipChange::Down { id: old }));
     assert_eq!(fixture.member(&new).state, MemberState::Serving);
 }
@@ -404,6 +438,7 @@ fn an_original_is_the_member_again_when_its_duplicate_ends() {
     fixture.input(Input::Link(LinkEvent::Lost(original.clone())));
     fixture.serve(&duplicate, 3);
     assert_eq!(current_process(&fixture), duplicate);
+
     fixture.up(&original, 2);
     assert_eq!(current_process(&fixture), duplicate, "the member does not change while both run");
     fixture.input(Input::Membership(MembershipChange::Left { id: duplicate }));
@@ -429,12 +464,14 @@ fn a_duplicate_ends_after_the_timeout() {
     let mut fixture = fixture();
     fixture.up(&id("a", 0), 9);
     assert!(fixture.effects.contains(&Effect::AskEarlierProcess(address(9))), "{:?}", fixture.effects);
+
     let begin = fixture.now;
     while !fixture.effects.contains(&Effect::NodeIdTaken(address(9))) {
         assert!(fixture.now < begin + EARLIER_PROCESS_TIMEOUT * 2, "the duplicate never ends");
         let due = fixture.roster.next_deadline().expect("the duplicate continues to ask");
         fixture.advance(due - fixture.now);
     }
+
     assert!(fixture.now >= begin + EARLIER_PROCESS_TIMEOUT);
     fixture.advance(Duration::from_secs(60));
     assert!(!fixture.effects.contains(&Effect::NodeIdTaken(address(9))), "reported once");
@@ -460,12 +497,14 @@ fn a_dead_member_keeps_its_place_and_metadata_while_many_leave() {
     fixture.serve(&dead, 2);
     fixture.input(Input::Membership(MembershipChange::Down { id: dead.clone() }));
     fixture.set_metadata(&[]);
+
     for number in 0..DEAD_MEMBERS_MAX + 10 {
         fixture.now += Duration::from_millis(1);
         let member = id(&format!("n{number:04}"), 1);
         fixture.up(&member, 3);
         fixture.input(Input::Membership(MembershipChange::Left { id: member }));
     }
+
     assert_eq!(fixture.roster.view().members.len(), DEAD_MEMBERS_MAX + 1, "and this node");
     assert_eq!(
         (fixture.member(&dead).state, fixture.member(&dead).metadata),

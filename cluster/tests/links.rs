@@ -121,6 +121,7 @@ impl Other {
             .stdout(Stdio::piped())
             .spawn()
             .expect("the test executable starts again");
+
         let stdin = process.stdin.take().expect("piped");
         let mut lines = BufReader::new(process.stdout.take().expect("piped")).lines();
         let address = lines
@@ -177,6 +178,7 @@ async fn expect(node: &mut Node, wanted: &LinkEvent) -> Duration {
         panic!("links ended");
     };
     tokio::time::timeout(TIMEOUT, found).await.unwrap_or_else(|_| panic!("{wanted:?} never came"));
+
     began.elapsed()
 }
 
@@ -222,11 +224,13 @@ async fn links_carry_messages_and_detect_ended_nodes() {
     unproved_connections_are_limited_and_closed(&node, &other).await;
     greetings_report_why_they_fail(&node, &other).await;
     a_killed_peer_is_lost_and_then_refused(&mut node, &mut other).await;
+
     let mut dialler = Other::start("ND_z", 7, "blue");
     println!("link up (accepted) in {:?}", link(&mut node, &me, &mut dialler).await);
     a_frozen_peer_is_silent_and_uses_no_memory(&mut node, &dialler).await;
     a_killed_peer_is_lost_and_then_refused(&mut node, &mut dialler).await;
     node.links.stop().await;
+
     let closed = TcpStream::connect(node.address).await;
     assert!(closed.is_err(), "the port is closed after the end");
     links_can_start_again_after_a_stop(&me).await;
@@ -239,13 +243,16 @@ async fn calls_are_answered(node: &Node, other: &MemberId) {
         assert_eq!(call(node, other, ECHO, vec![7; 64]).await.expect("an answer").len(), 64);
         took.push(began.elapsed());
     }
+
     took.sort();
     println!("call of 64 bytes: p50 {:?}, p99 {:?}", percentile(&took, 50), percentile(&took, 99));
     let unreadable = CallError::Unreadable { to: other.clone(), why: "unknown message".into() };
     assert_eq!(call(node, other, UNDECODABLE, "").await, Err(unreadable));
+
     let timeout = Duration::from_millis(50);
     let late = node.links.call(other, MUTE, Bytes::new(), timeout).await;
     assert_eq!(late, Err(CallError::Timeout { to: other.clone(), timeout }));
+
     let too_large = vec![0; limits::BODY_BYTES_MAX + 1];
     assert!(matches!(call(node, other, ECHO, too_large).await, Err(CallError::Cast(CastError::TooLarge { .. }))));
     let later_life = member("ND_a", 2);
@@ -257,12 +264,14 @@ async fn casts_arrive_in_order(node: &Node, other: &MemberId) {
     for number in 0..100_000_u64 {
         cast(node, other, &Bytes::copy_from_slice(&number.to_be_bytes())).await;
     }
+
     let [numbers, out_of_order, ..] = loop {
         let report = report(node, other).await;
         if report[0] >= 100_000 {
             break report;
         }
     };
+
     println!("100,000 casts in {:?}", began.elapsed());
     assert_eq!((numbers, out_of_order), (100_000, 0));
 }
@@ -272,12 +281,14 @@ async fn small_calls_overtake_large_bodies(node: &Node, other: &MemberId) {
     let began = Instant::now();
     let transfer = call(node, other, ECHO, large.clone());
     tokio::pin!(transfer);
+
     let mut took = Vec::new();
     let answer = loop {
         let small = Instant::now();
         // Another topic than that of the large call, behind which this one would have to wait.
         let ask = call(node, other, REPORT, "");
         tokio::pin!(ask);
+
         tokio::select! {
             biased;
             answer = &mut transfer => break answer,
@@ -288,6 +299,7 @@ async fn small_calls_overtake_large_bodies(node: &Node, other: &MemberId) {
         }
     };
     assert_eq!(answer.expect("the echo"), large);
+
     took.sort();
     assert!(!took.is_empty(), "small calls pass between the parts");
     println!(
@@ -312,6 +324,7 @@ async fn unproved_connections_are_limited_and_closed(node: &Node, other: &Other)
             received.len()
         });
     }
+
     let during = report(node, &other.id).await[3];
     let received =
         tokio::time::timeout(TIMEOUT, connections.join_all()).await.expect("all unproved connections are closed");
@@ -340,12 +353,15 @@ async fn greetings_report_why_they_fail(node: &Node, other: &Other) {
     let wrong_key = Other::start("ND_b", 8, "blue");
     let address = wrong_key.address;
     assert_eq!(node.links.greet(address).await, Err(GreetError::WrongKey { address }));
+
     let red = Other::start("ND_c", 7, "red");
     let address = red.address;
     assert_eq!(node.links.greet(address).await, Err(GreetError::OtherCluster { address, name: "red".into() }));
+
     let same_identity = Other::start("ND_m", 7, "blue");
     let this_node = node.links.greet(same_identity.address).await;
     assert_eq!(this_node, Err(GreetError::ThisNode { address: same_identity.address }), "the same node id and boot id");
+
     drop((wrong_key, red, same_identity));
     assert!(matches!(node.links.greet(address).await, Err(GreetError::Unreachable { .. })));
 
@@ -358,19 +374,23 @@ async fn a_killed_peer_is_lost_and_then_refused(node: &mut Node, other: &mut Oth
     let links = node.links.clone();
     let to = other.id.clone();
     let mut pending = std::pin::pin!(links.call(&to, MUTE, Bytes::new(), TIMEOUT));
+
     // The call has been sent once a later one is answered.
     tokio::select! {
         biased;
         answer = &mut pending => panic!("the call has ended early: {answer:?}"),
         _ = report(node, &other.id) => {}
     }
+
     let began = Instant::now();
     other.kill();
     expect(node, &LinkEvent::Lost(other.id.clone())).await;
+
     let lost = began.elapsed();
     expect(node, &LinkEvent::Refused(other.id.clone())).await;
     println!("killed: lost after {lost:?}, refused after {:?}", began.elapsed());
     assert_eq!(pending.await, Err(CallError::LinkLost(other.id.clone())));
+
     let gone = node.links.cast(&other.id, NUMBERS, Urgency::Needed, Bytes::new());
     assert_eq!(gone, Err(CastError::NoLink(other.id.clone())));
 }
@@ -381,6 +401,7 @@ async fn a_frozen_peer_is_silent_and_uses_no_memory(node: &mut Node, other: &Oth
     other.signal("-STOP");
     let silent = expect(node, &LinkEvent::Silent(other.id.clone())).await;
     let before = resident_kib();
+
     let mut taken = 0_u64;
     let mut droppable = 0;
     for urgency in [Urgency::Droppable, Urgency::Needed] {
@@ -393,11 +414,13 @@ async fn a_frozen_peer_is_silent_and_uses_no_memory(node: &mut Node, other: &Oth
         }
         droppable = if urgency == Urgency::Droppable { taken } else { droppable };
     }
+
     let after = resident_kib();
     println!("frozen: silent after {silent:?}; {droppable} then {taken} casts taken; memory {before} → {after} KiB");
     let window = limits::WINDOW_MESSAGES as u64;
     assert_eq!((droppable, taken), (window / 2, window));
     assert!(after < before + 24 * 1_024, "memory stays flat: {before} → {after} KiB");
+
     other.signal("-CONT");
     println!("resumed: data after {:?}", expect(node, &LinkEvent::Recovered(other.id.clone())).await);
     let [numbers, out_of_order, ..] = report_when_window_allows(node, &other.id).await;

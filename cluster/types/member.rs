@@ -161,6 +161,7 @@ impl MediaAddresses {
                 _ => ranges.push(Self { ip: address.ip(), first: address.port(), last: address.port() }),
             }
         }
+
         ranges
     }
 

@@ -24,6 +24,7 @@ impl AcknowledgedRate {
             self.buckets[place(bucket)] = u32::from(bytes);
             return;
         };
+
         let ahead = bucket.saturating_sub(newest);
         if ahead >= BUCKETS as i64 || ahead <= -(BUCKETS as i64) {
             // After a pause or a clock change the earlier buckets are meaningless.
@@ -34,6 +35,7 @@ impl AcknowledgedRate {
             }
             self.newest = Some(newest.max(bucket));
         }
+
         let sum = &mut self.buckets[place(bucket)];
         *sum = sum.saturating_add(u32::from(bytes));
     }
@@ -46,9 +48,11 @@ impl AcknowledgedRate {
         if full < 3 {
             return None;
         }
+
         let buckets = || (newest - full..newest).map(|bucket| u64::from(self.buckets[place(bucket)]));
         let bytes: u64 = buckets().sum();
         let busy = if bytes < STALL_BYTES { full } else { buckets().filter(|bytes| *bytes > 0).count() as i64 };
+
         // `busy` is 1 to 4.
         Some(bytes * 8 * 1_000_000 / (busy * BUCKET_MICROS).unsigned_abs())
     }

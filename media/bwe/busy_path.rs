@@ -40,6 +40,7 @@ impl Run {
             self.packets /= 2;
             self.bytes /= 2;
         }
+
         self.time += gap;
         self.sending_time += sending_gap;
         self.longest_gap = self.longest_gap.max(gap);
@@ -79,6 +80,7 @@ impl BusyPath {
             *self = Self { last: self.last, ..Self::default() };
             return;
         }
+
         let gap = (arrival - before).max(0);
         let sending_gap = (sent - sent_before).max(0);
         if self.run.is_slower(gap, size) {
@@ -86,6 +88,7 @@ impl BusyPath {
         } else {
             self.slower = Run::default();
         }
+
         self.run.add(gap, sending_gap, size);
         if self.slower.steady_time() >= SLOWER_TIME_MIN {
             self.run = std::mem::take(&mut self.slower);
@@ -156,6 +159,7 @@ mod tests {
         };
         assert_eq!(run(|packet| packet * 13_000), (true, Some(600_000.0)), "four packets after the fall");
         assert_eq!(run(|packet| packet.min(1) * 80_000), (false, None), "a longer route");
+
         let mut path = BusyPath::default();
         for (packet, arrival_ms) in (0..).zip([10, 15, 20, 25, 30, 35, 40, 100, 101]) {
             path.add(packet * 5_000, arrival_ms * 1_000, 1_200, 0);

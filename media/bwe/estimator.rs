@@ -257,6 +257,7 @@ impl BandwidthEstimator {
                 _ => {}
             }
         }
+
         let round_trip = self.rtt.and_then(|rtt| u32::try_from(rtt.as_micros()).ok());
         self.flight.finish_feedback(now_micros, round_trip);
         if let Some(age) = newest {
@@ -266,6 +267,7 @@ impl BandwidthEstimator {
                 Some(self.rtt.map_or(sample, |rtt| if sample < rtt { sample } else { (rtt * 15 + sample) / 16 }));
             self.queue.finish_feedback(elapsed);
         }
+
         self.update(now);
     }
 
@@ -273,11 +275,13 @@ impl BandwidthEstimator {
         let bandwidth = self.losses.finish_feedback(now);
         self.loss = self.losses.loss();
         self.policed_at = bandwidth.map(|_| now).or(self.policed_at);
+
         if let Some(result) =
             self.prober.finish_feedback(now, self.rtt.unwrap_or_default(), self.loss, self.queue.millis())
         {
             self.apply_probe(result, now);
         }
+
         // Without an increase before, loss is random as long as it is moderate.
         let is_raised = self.limit.is_raised(now);
         if let Some(bandwidth) = bandwidth
@@ -292,6 +296,7 @@ impl BandwidthEstimator {
         } else if self.queue.is_congested(self.estimate, self.prober.is_running(), now) {
             self.reduce(self.acknowledged.bps().map(|bps| bps as f64), now);
         }
+
         self.start_probe(now);
     }
 
@@ -313,6 +318,7 @@ impl BandwidthEstimator {
         if self.has_feedback {
             return;
         }
+
         self.loss = fraction.clamp(0.0, 1.0);
         let before = self.grown_at.replace(now).unwrap_or(now);
         if self.loss > REPORT_LOSS_REDUCE {
@@ -341,17 +347,20 @@ impl BandwidthEstimator {
         let reduced = bandwidth * BACKOFF_FACTOR;
         let interval = REDUCE_INTERVAL + self.rtt.unwrap_or_default();
         self.limit.record_congestion(bandwidth, reduced.max(self.need.allocated as f64), now);
+
         let is_repeated = self.congested_at.is_some_and(|at| now.saturating_duration_since(at) < interval);
         // The measured bandwidth still includes the time before a sudden drop, so it may be corrected at once.
         if is_repeated && reduced > self.estimate * REDUCE_STEEP {
             return;
         }
+
         tracing::debug!(
             bandwidth = bandwidth as u64,
             queue_ms = self.queue.millis(),
             loss = self.loss,
             "path is congested"
         );
+
         self.set_estimate(self.estimate.min(reduced));
         self.is_reduced = true;
         self.record_congestion(now);
@@ -384,11 +393,13 @@ impl BandwidthEstimator {
         if self.prober.is_running() || is_idle || self.queue.is_noticeable() || !self.schedule.is_due(now) {
             return;
         }
+
         let target = match self.limit.latest() {
             Some(bandwidth) => bandwidth.max(self.need.allocated as f64) * PROBE_ABOVE_LIMIT,
             // Seek the bandwidth for all layers at once.
             None => (next.max(self.need.requested as f64) * PROBE_MARGIN).min(self.estimate * PROBE_GROWTH),
         };
+
         let step = if self.schedule.is_confirming() { self.limit.failures().max(1) } else { 0 };
         self.prober.start(target.clamp(ESTIMATE_MIN_BPS as f64, ESTIMATE_MAX_BPS as f64), step, now);
     }
@@ -416,6 +427,7 @@ impl BandwidthEstimator {
             // The rate includes a policer's burst.
             ProbeResult::Dropped(rate) => self.record_limit(self.limit.latest().unwrap_or(rate * BACKOFF_FACTOR), now),
         }
+
         self.schedule.record_result(result, now);
     }
 
@@ -469,14 +481,17 @@ mod tests {
         bwe.set_need(need(900_000), now);
         assert!(bwe.allows_redundancy(now), "the path has shown no limit");
         assert_eq!(bwe.congested_spare_bps(now), None);
+
         bwe.reduce(Some(600_000.0), now);
         assert!(!bwe.allows_redundancy(now));
         assert_eq!(bwe.congested_spare_bps(now), None, "the queue is empty");
+
         for delay in [0, 100_000] {
             bwe.queue.add(0, delay, 1_000);
             bwe.queue.finish_feedback(0);
         }
         assert_eq!(bwe.congested_spare_bps(now), Some(0));
+
         bwe.set_need(need(300_000), now);
         assert!(bwe.allows_redundancy(now));
         assert_eq!(bwe.congested_spare_bps(now), Some(210_000));

@@ -163,18 +163,21 @@ impl Flight {
         if matches!(sent.state, PacketState::Unused | PacketState::Arrived) {
             return None;
         }
+
         if arrived {
             sent.state = PacketState::Arrived;
             self.arrivals = self.arrivals.saturating_add(1);
             self.last_arrived = Some(sent.at);
             return Some(StatusChange::Arrived(Arrived { age: now.wrapping_sub(sent.at), size: sent.size }));
         }
+
         let size = sent.size;
         let repairable = sent.ssrc != 0 && sent.copy < COPIES_MAX;
         if sent.state == PacketState::InFlight && repairable && self.suspects.len() < SUSPECTS_MAX {
             sent.state = PacketState::Suspected;
             self.suspects.push(Suspect { sequence, arrived_before: Some(self.arrivals) });
         }
+
         Some(StatusChange::Missing(size))
     }
 
@@ -188,6 +191,7 @@ impl Flight {
         let ring = &mut self.ring;
         let lost = &mut self.lost;
         lost.clear();
+
         self.suspects.retain_mut(|suspect| {
             let sent = ring.get_mut(usize::from(suspect.sequence) & mask);
             let Some(sent) =
@@ -195,6 +199,7 @@ impl Flight {
             else {
                 return false;
             };
+
             let before = suspect.arrived_before.take();
             let later = last_arrived.map_or(0, |last| last.wrapping_sub(sent.at).cast_signed());
             let after = before.map_or(arrivals, |before| arrivals - before);
@@ -209,8 +214,10 @@ impl Flight {
                     lost.push(suspect.sequence);
                 }
             }
+
             !is_lost
         });
+
         lost.reverse();
     }
 
@@ -316,11 +323,13 @@ mod tests {
         let mut flight = flight(10, 20);
         flight.sent(20, 1_000, packet_id(12, 1), 0);
         flight.sent(21, 1_000, packet_id(13, 1), 0);
+
         assert_eq!(
             feedback(&mut flight, 10..21, &[12, 13, 14], 0),
             [14],
             "the copy of 12 has arrived, the copy of 13 may arrive"
         );
+
         for sequence in 22..30 {
             flight.sent(sequence, 1_000, packet_id(sequence, 0), 0);
         }

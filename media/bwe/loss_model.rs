@@ -77,6 +77,7 @@ impl LossModel {
         if passed < INTERVAL || self.current.packets < INTERVAL_PACKETS {
             return None;
         }
+
         self.current.sent_bps = (self.bytes as f64 * 8.0 / passed.as_secs_f64()) as f32;
         let newest = std::mem::take(&mut self.current);
         self.intervals[self.count % INTERVALS] = newest;
@@ -93,6 +94,7 @@ impl LossModel {
                 .map(|random| intervals.iter().map(|interval| interval.likelihood(random, bandwidth)).sum::<f64>());
             sums.into_iter().fold(f64::NEG_INFINITY, f64::max)
         };
+
         let unlimited = best(f64::INFINITY);
         let arrived = f64::from(newest.sent_bps) * (1.0 - newest.loss());
         let limits = BANDWIDTHS.map(|factor| (best(arrived * factor), arrived * factor));
@@ -124,6 +126,7 @@ mod tests {
                 result = model.finish_feedback(now).or(result);
             }
         }
+
         result
     }
 

@@ -76,6 +76,7 @@ impl<T> Pacer<T> {
             self.credit = f64::INFINITY;
             return;
         };
+
         let needed = self.bytes as f64 / DELAY_MAX.as_secs_f64();
         let rate = (rate as f64 / 8.0).max(needed);
         let burst = rate * PACING_INTERVAL.as_secs_f64();
@@ -106,12 +107,14 @@ mod tests {
         let mut pacer = Pacer::default();
         pacer.refill(Some(800_000), now);
         (0..20).for_each(|packet| pacer.push(packet, 1000));
+
         let mut sent = Vec::new();
         for _ in 0..20 {
             now += PACING_INTERVAL;
             pacer.refill(Some(800_000), now);
             sent.extend(std::iter::from_fn(|| pacer.pop()));
         }
+
         assert!((9..=12).contains(&sent.len()), "{sent:?} in 100 ms at 100 packets per second");
         pacer.retain(|packet| packet % 2 == 0);
         pacer.refill(None, now);
@@ -129,12 +132,15 @@ mod tests {
         };
         is_open_at(&mut pacer, 0);
         assert!(is_open_at(&mut pacer, 100));
+
         pacer.spend(3_600);
         assert!(!is_open_at(&mut pacer, 105) && is_open_at(&mut pacer, 107), "the frame takes 36 ms, less the burst");
         assert!(!pacer.is_open(false), "after congestion");
+
         pacer.push(0, 1_000);
         assert!(!is_open_at(&mut pacer, 130), "the packet would overtake another");
         assert_eq!(pacer.pop(), None, "the burst is still in the path's queue");
+
         is_open_at(&mut pacer, 132);
         assert_eq!(pacer.pop(), Some(0));
     }

@@ -81,11 +81,13 @@ impl Arrivals {
             self.shortest_delay = packet.delay();
             self.first_sent = packet.sent;
         }
+
         self.count += 1;
         self.shortest_delay = self.shortest_delay.min(packet.delay());
         if self.burst.is_none_or(|burst| burst.sent < packet.sent) {
             self.burst = Some(packet);
         }
+
         let before = self.newest.replace((place, packet));
         match before.filter(|(_, before)| before.arrived > packet.sent + self.shortest_delay) {
             // Lost packets, and those of a lost feedback, count with the size of the next one.
@@ -200,6 +202,7 @@ impl Prober {
         let Some(first) = running.first else { return };
         let place = sequence.wrapping_sub(first);
         let length = running.last.wrapping_sub(first);
+
         // Half of the number space lies ahead.
         running.reported |= running.complete.is_some() && place >= length && place < 1 << 15;
         match arrival {
@@ -222,22 +225,26 @@ impl Prober {
         let arrivals = running.arrivals;
         let is_lossy = arrivals.is_lossy(random_loss);
         let is_exceeded = is_lossy || queue_ms > QUEUE_MAX_MS && arrivals.count > PACKETS_MIN;
+
         let is_over = running.complete.is_some_and(|complete| {
             running.reported || now.saturating_duration_since(complete) >= rtt + FEEDBACK_TIMEOUT
         });
         if !is_over && !is_exceeded {
             return None;
         }
+
         let running = self.running.take()?;
         let sending = now.saturating_duration_since(running.since).clamp(SEND_INTERVAL, running.duration);
         let sent_bps = running.bytes as f64 * 8.0 / sending.as_secs_f64();
         if !is_exceeded && (arrivals.count < PACKETS_MIN || sent_bps < running.target_bps * SENT_MIN) {
             return Some(ProbeResult::NotSent(running.target_bps));
         }
+
         let share = arrivals.delay_share();
         if !is_exceeded && share >= ARRIVED_MIN {
             return Some(ProbeResult::Carried(sent_bps.min(running.target_bps)));
         }
+
         let bandwidth = arrivals.busy_bps().unwrap_or(sent_bps * share).min(running.target_bps);
         let received = f64::from(arrivals.count) / f64::from((arrivals.count + arrivals.lost).max(1));
         Some(if is_lossy { ProbeResult::Dropped(bandwidth * received) } else { ProbeResult::Exceeded(bandwidth) })

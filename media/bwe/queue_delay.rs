@@ -35,6 +35,7 @@ impl QueueDelay {
             self.previous = if is_recent { self.smallest } else { None };
             self.smallest = None;
         }
+
         let smallest = self.smallest.map_or(delay, |smallest| smallest.min(delay));
         self.smallest = Some(smallest);
         self.standing = delay - self.previous.map_or(smallest, |previous| previous.min(smallest));
@@ -74,6 +75,7 @@ mod tests {
         assert_eq!(feedback(0, &[20_000, 21_000]), 0.0);
         assert_eq!(feedback(50_000, &[80_000, 40_000, 20_500]), 0.5, "a burst has drained");
         assert_eq!(feedback(100_000, &[80_000, 90_000]), 60.0);
+
         for second in 1..40 {
             feedback(second * 1_000_000, &[50_000]);
         }

@@ -90,12 +90,14 @@ impl QueueMonitor {
             self.long_since = None;
             return false;
         }
+
         let passed = now.saturating_duration_since(*self.long_since.get_or_insert(now));
         if passed > QUEUE_TIME_MAX {
             self.delay.rebase();
             self.long_since = None;
             return false;
         }
+
         // After a stall of a wireless path, the first feedback alone reports a long queue.
         !passed.is_zero() && (passed >= QUEUE_TIME_MIN || self.millis() >= QUEUE_FULL_MS)
     }

@@ -83,6 +83,7 @@ impl Trendline {
         if sent < group.first_sent {
             return;
         }
+
         let burst =
             arrival - group.last_arrival <= GROUP_MICROS && arrival - group.last_arrival < sent - group.last_sent;
         if sent - group.first_sent <= GROUP_MICROS || burst {
@@ -90,12 +91,14 @@ impl Trendline {
             group.last_arrival = group.last_arrival.max(arrival);
             return;
         }
+
         let complete = *group;
         *group = Group { first_sent: sent, last_sent: sent, last_arrival: arrival };
         let Some(previous) = self.previous.replace(complete) else {
             self.origin = complete.last_arrival;
             return;
         };
+
         let sent_delta = complete.last_sent - previous.last_sent;
         let arrival_delta = complete.last_arrival - previous.last_arrival;
         if arrival_delta.abs() > RESET_MICROS || arrival_delta < 0 {
@@ -103,6 +106,7 @@ impl Trendline {
             *self = Self { current: self.current, threshold, ..Self::new() };
             return;
         }
+
         self.update(complete.last_arrival, sent_delta as f64 / 1000.0, arrival_delta as f64 / 1000.0);
     }
 
@@ -112,6 +116,7 @@ impl Trendline {
         let point = (((arrival - self.origin) as f64 / 1000.0) as f32, self.smoothed as f32);
         self.points[self.count as usize % GROUPS] = point;
         self.count = self.count.wrapping_add(1).max(GROUPS as u32 * u32::from(self.count == u32::MAX));
+
         if self.count < GROUPS as u32 {
             return;
         }
@@ -124,12 +129,14 @@ impl Trendline {
         let mean = |pick: fn(&(f32, f32)) -> f32| self.points.iter().map(|it| f64::from(pick(it))).sum::<f64>() / count;
         let x_mean = mean(|it| it.0);
         let y_mean = mean(|it| it.1);
+
         let mut above = 0.0;
         let mut below = 0.0;
         for (x, y) in &self.points {
             above += (f64::from(*x) - x_mean) * (f64::from(*y) - y_mean);
             below += (f64::from(*x) - x_mean).powi(2);
         }
+
         if below > 0.0 { above / below } else { 0.0 }
     }
 
@@ -147,6 +154,7 @@ impl Trendline {
             self.over_count = 0;
             self.usage = if trend < -self.threshold { Usage::Under } else { Usage::Normal };
         }
+
         self.trend = trend;
         if trend.abs() <= self.threshold + THRESHOLD_REACH {
             let follow = if trend.abs() < self.threshold { THRESHOLD_DOWN } else { THRESHOLD_UP };
@@ -167,10 +175,12 @@ mod tests {
             trendline.add(group * 20_000, group * 20_000 + 7_000_000);
         }
         assert_eq!(trendline.usage(), Usage::Normal);
+
         for group in 100..160 {
             trendline.add(group * 20_000, 9_000_000 + (group - 100) * 24_000);
         }
         assert_eq!(trendline.usage(), Usage::Over);
+
         for group in 160..260 {
             trendline.add(group * 20_000, 9_000_000 + 60 * 24_000 + (group - 160) * 17_000);
         }

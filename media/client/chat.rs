@@ -55,6 +55,7 @@ impl Chat {
             value: Some(value),
             ..Default::default()
         };
+
         let message = packet.encode_to_vec();
         if self.unacked.len() >= UNACKED_MAX {
             self.unacked.pop_front();
@@ -102,6 +103,7 @@ impl Chat {
             skipped = packet.sequence.checked_sub(*last)?.checked_sub(1)?;
             *last = packet.sequence;
         }
+
         match packet.value? {
             Value::User(user) => Some(Received::Chat(ChatMessage {
                 sender: packet.participant_identity,
@@ -125,6 +127,7 @@ mod tests {
             (0..3).map(|number| chat.create("ada", vec![number]).expect("the chat is not paused")).collect();
         chat.pause();
         assert_eq!(chat.create("ada", vec![3]), None);
+
         chat.acknowledge(2);
         let again = chat.take_unacked();
         assert_eq!((again.len(), &again[0]), (2, &sent[2]));

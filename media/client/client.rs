@@ -100,6 +100,7 @@ impl Client {
             track.request.cid.clone_from(&known.cid);
             self.published.extend(known.track.is_some().then_some(known));
         }
+
         let empty = ClientOptions { tracks: Vec::new(), subscribes: false, ..self.options.clone() };
         let sdp = Sections::new(&empty).offer(self.transport.local(), 0);
         let description =
@@ -128,18 +129,21 @@ impl Client {
             version: env!("CARGO_PKG_VERSION").into(),
             ..Default::default()
         };
+
         let settings = proto::ConnectionSettings {
             auto_subscribe: self.options.subscribes,
             adaptive_stream: self.options.feedback == Feedback::Browser,
             subscriber_allow_pause: Some(false),
             ..Default::default()
         };
+
         let request =
             proto::JoinRequest { client_info: Some(client), connection_settings: Some(settings), ..Default::default() };
         if self.sid.is_empty() {
             let add_track_requests = self.sections.published.iter().map(|track| track.request.clone()).collect();
             return proto::JoinRequest { add_track_requests, publisher_offer: Some(self.make_offer()), ..request };
         }
+
         let reconnect_reason = proto::ReconnectReason::RrSignalDisconnected as i32;
         proto::JoinRequest { reconnect: true, reconnect_reason, participant_sid: self.sid.clone(), ..request }
     }
@@ -233,6 +237,7 @@ impl Client {
             id: stream.into(),
             target: proto::SignalTarget::Publisher as i32,
         });
+
         self.requests.push_back(Request::SyncState(proto::SyncState {
             offer,
             answer,
@@ -242,12 +247,14 @@ impl Client {
             datachannel_receive_states: self.chat.receive_states(),
             ..Default::default()
         }));
+
         let tracks = self.sections.published.iter().map(|track| &track.request);
         let unanswered = tracks.filter(|track| self.published.iter().all(|known| known.cid != track.cid));
         self.requests.extend(unanswered.cloned().map(Request::AddTrack));
         self.transport.restart();
         self.early_candidates.clear();
         let offer = self.make_offer();
+
         self.requests.push_back(Request::Offer(offer));
     }
 
@@ -255,20 +262,24 @@ impl Client {
         if description.id != self.offer.id {
             return;
         }
+
         self.awaits_answer = false;
         let Some(mut answer) = read_answer(&description.sdp, |mid| description.mid_to_track_id.get(mid).cloned())
         else {
             self.leave_action = Some(LeaveAction::Reconnect("the SDP answer cannot be parsed".into()));
             return;
         };
+
         answer.remote.candidates.append(&mut self.early_candidates);
         self.received = answer.tracks;
         self.accepts_red = answer.accepts_red;
         self.events.push_back(Event::Negotiated);
         self.accepted = answer.accepted;
+
         if self.transport.handle_answer(&answer.remote, now) {
             self.resend_unacked(now);
         }
+
         self.last_negotiation = Some((self.offer.clone(), description.clone()));
         if self.needs_offer {
             self.offer_when_stable();
@@ -346,6 +357,7 @@ impl Client {
         self.transport.handle_timeout(now);
         self.handle_transport_events(now);
         let Some(last_response) = self.last_response else { return };
+
         let (interval, timeout) = self.ping;
         if now.saturating_duration_since(last_response) > timeout {
             self.leave_action.get_or_insert_with(|| LeaveAction::Resume("no response to pings".into()));
@@ -353,6 +365,7 @@ impl Client {
             self.last_ping = Some(now);
             self.requests.push_back(Request::PingReq(proto::Ping::default()));
         }
+
         if self.transport.silence(now).is_some_and(|silence| silence > MEDIA_SILENCE) && !self.awaits_answer {
             self.leave_action.get_or_insert_with(|| LeaveAction::Resume("no media from the server for 15 s".into()));
         }

@@ -111,6 +111,7 @@ impl Sections {
         for (mid, _) in &self.all {
             let _ = write!(text, " {mid}");
         }
+
         let transport = format!(
             "c=IN IP4 0.0.0.0\r\na=ice-ufrag:{ufrag}\r\na=ice-pwd:{pwd}\r\na=fingerprint:sha-256 {fingerprint}\r\na=setup:active\r\n"
         );
@@ -119,6 +120,7 @@ impl Sections {
             "\r\na=ice-options:trickle\r\na=msid-semantic: WMS *\r\nm=application 9 UDP/DTLS/SCTP webrtc-datachannel\r\n\
              {transport}a=mid:0\r\na=sctp-port:5000\r\na=max-message-size:262144\r\n"
         );
+
         for &(mid, codec) in &self.all {
             let kind = codec.kind();
             let track = self.published.get(mid - 1);
@@ -131,35 +133,42 @@ impl Sections {
             let repair = if self.feedback == Feedback::Browser { repair } else { None };
             let listed = repair.map(|repair| format!(" {repair}")).unwrap_or_default();
             let g711 = if kind == MediaKind::Audio && track.is_none() { " 0 8" } else { "" };
+
             let encoding = match codec {
                 Codec::Opus => "opus/48000/2",
                 Codec::Vp8 => "VP8/90000",
                 Codec::H264 => "H264/90000",
             };
+
             let _ = write!(
                 text,
                 "m={name} 9 UDP/TLS/RTP/SAVPF {payload_type}{listed}{g711}\r\n{transport}a=mid:{mid}\r\na=rtcp-mux\r\n\
                  a=rtpmap:{payload_type} {encoding}\r\n"
             );
+
             if !g711.is_empty() {
                 text.push_str("a=rtpmap:0 PCMU/8000\r\na=rtpmap:8 PCMA/8000\r\n");
             }
+
             if codec == Codec::H264 {
                 let _ = write!(
                     text,
                     "a=fmtp:{payload_type} level-asymmetry-allowed=1;packetization-mode=1;profile-level-id=42e01f\r\n"
                 );
             }
+
             match self.feedback {
                 Feedback::None => {}
                 Feedback::Nack => write_feedback(&mut text, codec, &["nack"]),
                 Feedback::Browser => write_like_browser(&mut text, codec, repair, track.is_some()),
             }
+
             match track {
                 Some(track) => write_sources(&mut text, track, repair == Some(RTX)),
                 None => text.push_str("a=recvonly\r\n"),
             }
         }
+
         text
     }
 }
@@ -186,15 +195,18 @@ fn write_like_browser(text: &mut String, codec: Codec, repair: Option<u8>, is_se
         MediaKind::Video => &["transport-cc", "goog-remb", "nack", "nack pli", "ccm fir"],
     };
     write_feedback(text, codec, feedback);
+
     let _ = match repair {
         Some(RED) => write!(text, "a=rtpmap:{RED} red/48000/2\r\na=fmtp:{RED} {media}/{media}\r\n"),
         Some(_) => write!(text, "a=rtpmap:{RTX} rtx/90000\r\na=fmtp:{RTX} apt={media}\r\n"),
         None => Ok(()),
     };
+
     let _ = write!(
         text,
         "a=extmap:{TRANSPORT_SEQUENCE} http://www.ietf.org/id/draft-holmer-rmcat-transport-wide-cc-extensions-01\r\n"
     );
+
     let _ = match kind {
         MediaKind::Audio => write!(text, "a=fmtp:{media} minptime=10;useinbandfec=1\r\n"),
         MediaKind::Video => write!(
@@ -260,6 +272,7 @@ pub(super) fn read_answer(text: &str, sid_of: impl Fn(&str) -> Option<String>) -
                 _ => {}
             }
         }
+
         answer.accepted += usize::from(direction == "recvonly");
         answer.accepts_red |= has_red && direction == "recvonly";
         if direction.is_empty()
@@ -270,6 +283,7 @@ pub(super) fn read_answer(text: &str, sid_of: impl Fn(&str) -> Option<String>) -
             answer.tracks.push(RemoteTrack { kind, sid, ssrc, rtx_ssrc });
         }
     }
+
     (!answer.remote.fingerprint.is_empty() && !answer.remote.pwd.is_empty()).then_some(answer)
 }
 
@@ -301,6 +315,7 @@ mod tests {
         let mut sections = Sections::new(&options);
         let ice = IceCredentials { ufrag: "clnt".into(), pwd: "pwd".into() };
         let first = sections.offer((&ice, "AB:CD".into()), 1);
+
         sections.add(2, 1);
         sections.publish(track(Codec::H264, 1));
         let second = sections.offer((&ice, "AB:CD".into()), 2);
@@ -312,6 +327,7 @@ mod tests {
         assert!(
             second.contains("a=group:BUNDLE 0 1 2 12 13 14 15 3\r\n") && second.contains("a=simulcast:send q;h;f\r\n")
         );
+
         sections.add(u32::MAX, u32::MAX);
         assert_eq!(sections.all.len() + 1, SECTIONS_MAX);
     }
@@ -323,9 +339,11 @@ mod tests {
                     typ host tcptype passive\r\nm=audio 9 x\r\na=mid:3\r\na=rtpmap:63 red/48000/2\r\na=ssrc:99 cname:a\r\n\
                     m=video 9 x\r\na=mid:4\r\na=ssrc:8 cname:a\r\na=ssrc:7 cname:a\r\na=ssrc-group:FID 7 8\r\n\
                     m=video 9 x\r\na=mid:5\r\na=ssrc:6 cname:a\r\na=inactive\r\n";
+
         let Answer { remote, tracks, accepts_red, .. } = read_answer(text, |mid| Some(format!("TR_{mid}"))).unwrap();
         assert_eq!((remote.ufrag.as_str(), remote.fingerprint.as_str(), accepts_red), ("0srv", "AB", false));
         assert_eq!(remote.candidates, [(77, ([127, 0, 0, 1], 7882).into())]);
+
         let audio = RemoteTrack { kind: MediaKind::Audio, sid: "TR_3".into(), ssrc: 99, rtx_ssrc: None };
         let video = RemoteTrack { kind: MediaKind::Video, sid: "TR_4".into(), ssrc: 7, rtx_ssrc: Some(8) };
         assert_eq!(tracks, [audio, video]);

@@ -60,6 +60,7 @@ impl Session {
             Response::Reconnect(_) => Some(Event::Resumed { took }),
             _ => None,
         };
+
         if let Some(event) = event {
             self.attempts = 0;
             self.client.events.push_back(event);
@@ -74,12 +75,14 @@ impl Session {
             self.client.leave_action.get_or_insert_with(|| LeaveAction::Resume(error.to_string()));
             return;
         }
+
         self.attempts = self.attempts.saturating_add(1);
         if self.client.sid().is_empty() {
             self.client.events.push_back(Event::Refused(error));
         } else if self.attempts >= ATTEMPTS_MAX {
             return self.reconnect(format!("{ATTEMPTS_MAX} failed attempts to resume: {error}"), Duration::ZERO, now);
         }
+
         let delay = DIAL_BACKOFF.pause(self.attempts);
         self.dial_after = Some(delay.mul_f64(0.5 + rand::random::<f64>()));
     }
@@ -113,6 +116,7 @@ impl Session {
             }
             None => {}
         }
+
         self.client.events.pop_front()
     }
 
@@ -138,6 +142,7 @@ mod tests {
             feedback: crate::Feedback::Browser,
             is_migratable: true,
         };
+
         let mut session = Session::new(options, Arc::new(Certificate::generate().unwrap()), now);
         assert!(session.poll_dial().unwrap().request.publisher_offer.is_some());
         let participant = Some(proto::ParticipantInfo { sid: "PA_1".into(), ..Default::default() });
@@ -151,11 +156,13 @@ mod tests {
         let (mut session, now) = joined();
         session.handle_signal_error(SignalError::Closed, now);
         assert!(matches!(session.poll_event(now), Some(Event::SignalLost(_))));
+
         for _ in 0..ATTEMPTS_MAX {
             assert!(session.poll_event(now).is_none());
             assert_eq!(session.poll_dial().unwrap().request.participant_sid, "PA_1");
             session.handle_signal_error(SignalError::Closed, now);
         }
+
         assert!(matches!(session.poll_event(now), Some(Event::Reconnecting(_))));
         assert!(!session.poll_dial().unwrap().request.reconnect);
     }

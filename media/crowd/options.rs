@@ -60,6 +60,7 @@ impl Equipment {
             disable_red: !self.microphone.is_some_and(|microphone| microphone.has_red),
             ..Default::default()
         };
+
         let simulcast = if self.camera.len() > 1 { self.camera } else { &[] };
         let layers = simulcast.iter().zip(RIDS).zip(0..).map(|((layer, rid), index)| proto::VideoLayer {
             quality: index,
@@ -70,6 +71,7 @@ impl Equipment {
             rid: rid.into(),
             ..Default::default()
         });
+
         let video = self.camera.last().map(|highest| proto::AddTrackRequest {
             name: "video".into(),
             r#type: proto::TrackType::Video as i32,
@@ -79,6 +81,7 @@ impl Equipment {
             layers: layers.collect(),
             ..audio.clone()
         });
+
         let audio = self.microphone.map(|_| Publication { codec: Codec::Opus, request: audio });
         let tracks = audio.into_iter().chain(video.map(|request| Publication { codec: Codec::Vp8, request })).collect();
         let identity = self.identity.clone();

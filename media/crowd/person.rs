@@ -130,9 +130,11 @@ impl Person {
             self.next_timers = turn.now + TIMER_INTERVAL;
             self.session.client.handle_timeout(turn.now);
         }
+
         self.handle_events(turn.now_us, turn);
         let client = &mut self.session.client;
         self.receiver.request_tiles(&self.behaviour, |settings| client.send_request(Request::TrackSetting(settings)));
+
         if self.sender.is_some() && self.next_chat.is_some_and(|at| at <= turn.now) {
             self.next_chat = self.behaviour.chat_interval.map(|interval| turn.now + interval);
             let mut payload = vec![b' '; CHAT_BYTES - Stamp::BYTES];
@@ -140,6 +142,7 @@ impl Person {
             client.send_chat(payload, turn.now);
             turn.counts.chat_sent += 1;
         }
+
         client.transmit(&mut turn.outbox);
         let Some(sender) = &mut self.sender else { return };
         let accepts_red = client.accepts_red();

@@ -48,6 +48,7 @@ impl Header<'_> {
             count += 1;
             two_byte |= id > ONE_BYTE_MAX_ID || value.len() > ONE_BYTE_MAX_LENGTH || value.is_empty();
         });
+
         let elements = bytes + count * if two_byte { 2 } else { 1 };
         let block = if count == 0 { 0 } else { 4 + elements.next_multiple_of(4) };
         Layout { length: 12 + block, two_byte }
@@ -61,12 +62,15 @@ impl Header<'_> {
         out[2..4].copy_from_slice(&self.sequence.to_be_bytes());
         out[4..8].copy_from_slice(&self.timestamp.to_be_bytes());
         out[8..12].copy_from_slice(&self.ssrc.to_be_bytes());
+
         if !extended {
             return;
         }
+
         out[12..14].copy_from_slice(&if layout.two_byte { [0x10, 0x00] } else { [0xbe, 0xde] });
         let words = u16::try_from((layout.length - 16) / 4).expect("a few elements of at most 255 bytes");
         out[14..16].copy_from_slice(&words.to_be_bytes());
+
         let mut at = 16;
         self.elements(ids, |id, value| {
             // Lengths are at most 255: forwarded values had a one-byte length, and our own values are short.
@@ -77,6 +81,7 @@ impl Header<'_> {
                 out[at] = (id << 4) | (value.len() as u8 - 1);
                 at += 1;
             }
+
             let place = &mut out[at..at + value.len()];
             place.copy_from_slice(value);
             if Some(id) == ids.dependency_descriptor
@@ -84,8 +89,10 @@ impl Header<'_> {
             {
                 place[FRAME_NUMBER].copy_from_slice(&number.to_be_bytes());
             }
+
             at += value.len();
         });
+
         out[at..layout.length].fill(0);
     }
 
@@ -96,14 +103,17 @@ impl Header<'_> {
         if let Some(id) = ids.abs_send_time {
             each(id, &self.abs_send_time.to_be_bytes()[1..]);
         }
+
         if let Some(id) = ids.mid
             && !self.mid.is_empty()
         {
             each(id, self.mid);
         }
+
         if let (Some(id), Some(value)) = (ids.playout_delay, self.playout_delay) {
             each(id, &value);
         }
+
         let Some(packet) = self.forwarded else { return };
         for (kind, value) in packet.extensions() {
             let id = match kind {
@@ -119,6 +129,7 @@ impl Header<'_> {
                     }
                 }
             };
+
             if let Some(id) = id {
                 each(id, value);
             }
@@ -158,6 +169,7 @@ mod tests {
             audio_level: Some(1),
             ..ExtensionIds::default()
         };
+
         let packet = SourcePacket { extension_bytes: &[0, 1, 0x9e, 2, 1, 7], ..audio(1, b"") };
         let header = header(b"10", &packet);
         let layout = header.layout(&ids);
@@ -173,6 +185,7 @@ mod tests {
         let ids = ExtensionIds { transport_cc: Some(3), dependency_descriptor: Some(12), ..ExtensionIds::default() };
         let mut forwarded = vec![1, 20];
         forwarded.extend([5; 20]);
+
         let packet = SourcePacket { extension_bytes: &forwarded, ..audio(1, b"") };
         let header = header(b"", &packet);
         let layout = header.layout(&ids);

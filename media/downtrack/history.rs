@@ -77,13 +77,16 @@ impl History {
         if packet.payload.len() + packet.extension_bytes.len() > MAX_PACKET_BYTES {
             return false;
         }
+
         let place = self.place(packet.sequence);
         if packet.sequence < self.slots[place].sequence || packet.sequence == 0 {
             return false;
         }
+
         if matches!(packet.codec, Codec::H264 | Codec::H265 | Codec::Av1) {
             self.keep_key_frame(place, packet);
         }
+
         let slot = &mut self.slots[place];
         slot.sequence = packet.sequence;
         slot.timestamp = packet.timestamp;
@@ -94,11 +97,13 @@ impl History {
         slot.bytes.clear();
         slot.bytes.extend_from_slice(packet.payload);
         slot.bytes.extend_from_slice(packet.extension_bytes);
+
         if !packet.marker && self.slots.len() == VIDEO_HISTORY_PACKETS {
             // The frame's next packet follows at once, and its slot was last used seconds ago.
             prefetch_slice(&self.slots[self.place(packet.sequence.wrapping_add(1))].bytes);
             prefetch(&self.slots[self.place(packet.sequence.wrapping_add(2))]);
         }
+
         true
     }
 
@@ -141,9 +146,11 @@ impl History {
         if slot.sequence != sequence {
             slot = self.key_slots.get(sequence.checked_sub(self.key_frame?.first)? as usize)?;
         }
+
         if slot.sequence != sequence || sequence == 0 {
             return None;
         }
+
         let (payload, extension_bytes) = slot.bytes.split_at(usize::from(slot.payload_length));
         Some(SourcePacket {
             sequence,

@@ -195,6 +195,7 @@ impl Numbering {
             Some(tl0) if self.length > 0 => self.last_tl0.wrapping_add(1).wrapping_sub(tl0),
             _ => 0,
         };
+
         self.push(Segment {
             first_position: self.window.newest() + 1,
             first_source: packet.sequence,
@@ -204,6 +205,7 @@ impl Numbering {
             layer,
             frames: self.newest_frame.start(packet),
         });
+
         self.current = Some(layer);
         self.spatial = target.spatial;
         self.temporal = target.temporal;
@@ -217,6 +219,7 @@ impl Numbering {
             self.count_stale(segment.first_source - packet.sequence);
             return PacketOutput::Drop;
         };
+
         self.stale = 0;
         let mut position = segment.first_position.saturating_add(offset);
         let newest = self.window.newest();
@@ -226,10 +229,12 @@ impl Numbering {
                 position = newest + JUMP_GAP + 1;
                 self.push(Segment { first_position: position, first_source: packet.sequence, ..segment });
             }
+
             self.switch_layers(packet, target);
             self.newest_frame.record(packet, segment.frames);
             let (keep, picture) = self.picture(packet, keep, true);
             self.window.advance_to(position);
+
             if !keep {
                 self.window.skip_newest();
                 return PacketOutput::Drop;
@@ -270,6 +275,7 @@ impl Numbering {
             let tl0 = packet.info.tl0_picture_index.map(|tl0| tl0.wrapping_add(segment.tl0_offset));
             return Some((segment.frames.vp9_picture_id(packet), tl0));
         };
+
         match self.pictures.find(segment.picture, id, width) {
             _ if !segment.picture.is_set() => Some((None, packet.info.tl0_picture_index)),
             (PictureState::Kept, position) => Some((
@@ -303,14 +309,17 @@ impl Numbering {
         if !picture_start && packet.timestamp == self.last_source_timestamp {
             return;
         }
+
         self.last_source_timestamp = packet.timestamp;
         if info.key_frame && picture_start {
             self.spatial = target.spatial;
             self.temporal = target.temporal;
             return;
         }
+
         self.spatial = self.spatial.min(target.spatial);
         self.temporal = self.temporal.min(target.temporal);
+
         // Temporal layers rise one at a time: a switching point to layer n does not cover the layers in between.
         if info.temporal_switch && info.temporal == self.temporal + 1 && info.temporal <= target.temporal {
             self.temporal = if info.temporal == target.temporal { target.temporal } else { info.temporal };
@@ -324,11 +333,13 @@ impl Numbering {
         let (Codec::Vp8, Some((id, width)), false) = (packet.codec, info.picture_id, packet.payload.is_empty()) else {
             return (wanted, None);
         };
+
         let last = usize::from(self.length) - 1;
         let anchor = &mut self.segments[last].picture;
         if !anchor.is_set() {
             return (wanted, None);
         }
+
         match self.pictures.find(*anchor, id, width) {
             (PictureState::New, position) if newest => {
                 self.pictures.append(anchor, id, position, !wanted);
@@ -347,6 +358,7 @@ impl Numbering {
         {
             self.last_tl0 = tl0;
         }
+
         Numbers {
             index: self.window.output_of(position),
             timestamp: packet.timestamp.wrapping_add(segment.timestamp_offset),

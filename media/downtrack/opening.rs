@@ -27,11 +27,13 @@ impl Subscription {
             return;
         }
         let Some(codec) = self.payloads.outgoing(codec) else { return };
+
         let elapsed = now.saturating_duration_since(self.last_at).as_secs_f64() * f64::from(codec.clock_rate());
         let timestamp = self.numbering.last_timestamp.wrapping_add(elapsed as u32);
         let index = self.numbering.take_index();
         self.numbering.last_timestamp = timestamp;
         self.last_at = now;
+
         let numbers = Numbers { index, timestamp, picture_id: None, tl0: None, frame_number: None, marker: false };
         let info = PayloadInfo::default();
         let source =
@@ -69,9 +71,11 @@ mod tests {
             now += Duration::from_secs(1);
         }
         assert!(subscription.forward(now, 0, &audio(65_536, b"one"), &mut peer_sender, &mut sink).sent);
+
         subscription.send_opening(now, Codec::Opus, &mut peer_sender, &mut sink);
         let sent: Vec<_> = sink.sent.iter().map(|packet| read(packet)).collect();
         assert_eq!(sent.len() as u64, PACKETS_MAX + 1);
+
         for (packet, next) in sent.iter().zip(&sent[1..]) {
             assert!(packet.padding && packet.payload_type == 111);
             assert_eq!(next.sequence, packet.sequence.wrapping_add(1));

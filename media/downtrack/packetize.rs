@@ -38,6 +38,7 @@ impl PayloadTable {
             may_build_red: section.may_build_red,
             strips_trailers: section.strips_trailers,
         };
+
         // In reverse order, so that the first payload type of a codec wins.
         for payload in section.payloads.iter().rev() {
             table.media[payload.codec as usize] = payload.pt & 0x7f;
@@ -129,29 +130,34 @@ pub(super) fn write_packet<S: EncryptRtp, K: PacketSink>(
     let OutgoingPacket { mut header, index, original_sequence, transport_cc, packet_id, body, picture_ids, copy } =
         outgoing;
     header.transport_cc = if transport_cc { peer_sender.extensions.transport_cc.map(|_| 0) } else { None };
+
     let layout = header.layout(&peer_sender.extensions);
     let start = layout.length + if original_sequence.is_some() { 2 } else { 0 };
     let total = start + body.len() + peer_sender.encryptor.overhead();
     if header.transport_cc.is_some() {
         header.transport_cc = peer_sender.next_transport_sequence(total, packet_id, now);
     }
+
     header.abs_send_time = peer_sender.abs_send_time(now);
     let slot = sink.slot(total);
     header.write(&peer_sender.extensions, layout, slot);
     if let Some(sequence) = original_sequence {
         slot[layout.length..start].copy_from_slice(&sequence.to_be_bytes());
     }
+
     let payload = &mut slot[start..start + body.len()];
     payload.copy_from_slice(body);
     if let Some(picture_ids) = picture_ids {
         picture_ids.write(payload);
     }
+
     peer_sender.encryptor.encrypt(slot, layout.length, index);
     if let Some(copy) = copy {
         copy.clear();
         copy.extend_from_slice(slot);
     }
     sink.commit(&peer_sender.destination, total);
+
     header.transport_cc
 }
 
@@ -167,6 +173,7 @@ mod tests {
             let packet = SourcePacket { sequence: 1, timestamp: 1, marker, codec, info, payload, extension_bytes: &[] };
             body(&packet, codec, strips_trailers).unwrap()
         };
+
         let whole = b"frame12\xf8LKTS";
         assert_eq!(sent(whole, true, true), b"frame");
         assert_eq!([sent(whole, false, true), sent(whole, true, false)], [whole; 2]);

@@ -182,12 +182,14 @@ impl<S: EncryptRtp, D> PeerSender<S, D> {
                 (self.bwe.estimate_bps() as f64 / 8.0 * share).max(RETRANSMIT_MIN_BYTES_PER_SECOND)
             }
         };
+
         let elapsed = now.saturating_duration_since(self.retransmit_at).as_secs_f64();
         self.retransmit_at = now;
         self.retransmit_bytes = (self.retransmit_bytes + elapsed * rate).min(rate * RETRANSMIT_BURST_SECONDS);
         if self.retransmit_bytes < bytes as f64 + kept * rate * RETRANSMIT_BURST_SECONDS {
             return false;
         }
+
         self.retransmit_bytes -= bytes as f64;
         true
     }

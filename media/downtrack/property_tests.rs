@@ -96,11 +96,13 @@ impl World {
         if key && self.key_wanted == Some(layer) {
             self.key_wanted = None;
         }
+
         let (temporal, sync) = if key { (0, false) } else { TEMPORAL[(frame % 4) as usize] };
         let place = usize::from(layer);
         if temporal == 0 {
             self.tl0[place] = self.tl0[place].wrapping_add(1);
         }
+
         let picture_id = (frame + 32_000 + 5_000 * u64::from(layer)) as u16 & 0x7fff;
         let count = 1 + self.random.below(3);
         (0..count)
@@ -109,6 +111,7 @@ impl World {
                 self.next_source[place] += 1;
                 let mut body = vec![layer];
                 body.extend(sequence.to_be_bytes());
+
                 let first = part == 0;
                 Owned {
                     layer,
@@ -147,6 +150,7 @@ impl World {
                     self.arrive(&packet);
                 }
             }
+
             let (due, later) = std::mem::take(&mut self.late).into_iter().partition(|(at, _)| *at <= frame);
             self.late = later;
             let due: Vec<(u64, Owned)> = due;
@@ -155,6 +159,7 @@ impl World {
                 // A duplicate that passed ingress must not be encrypted again.
                 self.arrive(&packet);
             }
+
             self.act();
             if let Some(layer) = self.subscription.wants_key_frame(self.now) {
                 self.key_wanted = Some(layer);
@@ -171,18 +176,22 @@ impl World {
         let forwarded =
             self.subscription.forward(self.now, packet.layer, &packet.packet(), &mut self.peer_sender, &mut self.sink);
         assert_eq!(forwarded.sent, self.sink.sent.len() > before);
+
         if !forwarded.sent {
             return;
         }
+
         let received = read(self.sink.sent.last().unwrap());
         let newest =
             self.peer_sender.encryptor.encrypted.borrow().keys().filter(|key| key.0 == 0x1111).map(|key| key.1).max();
         let newest = newest.unwrap();
         let index = newest - u64::from((newest as u16).wrapping_sub(received.sequence));
+
         if received.padding {
             self.outputs.insert(index, (Vec::new(), received.timestamp, true));
             return;
         }
+
         assert_eq!(received.payload[7..], packet.payload[7..], "the payload itself is not touched");
         assert_eq!((received.payload_type, received.marker), (96, packet.marker));
         self.outputs.insert(index, (received.payload, received.timestamp, false));
@@ -210,9 +219,11 @@ impl World {
         if is_checkpoint {
             self.subscription.reserve_for_checkpoint(&mut state);
         }
+
         let state = rmp_serde::from_slice(&rmp_serde::to_vec(&state).unwrap()).unwrap();
         let next = self.outputs.keys().next_back().map_or(0, |last| last + 1);
         self.subscription = Subscription::import(&section(Kind::Video), state, Duration::ZERO, self.now).unwrap();
+
         if is_checkpoint {
             // The import also skips the numbers that waited for late packets.
             self.skipped.extend(next.saturating_sub(2000)..self.subscription.numbering_for_tests().next_output());
@@ -232,13 +243,16 @@ impl World {
             &mut self.sink,
         );
         assert_eq!(sent, self.sink.sent.len() > before);
+
         if !sent {
             return;
         }
+
         self.retransmitted += 1;
         let received = read(self.sink.sent.last().unwrap());
         assert_eq!((received.payload_type, received.ssrc), (97, 0x2222));
         assert_eq!(received.payload[..2], (index as u16).to_be_bytes());
+
         if let Some((payload, timestamp, _)) = self.outputs.get(&index) {
             assert_eq!(&received.payload[2..], payload, "a NACK brings back what was sent under the number");
             assert!(payload.is_empty() || received.timestamp == *timestamp);
@@ -257,6 +271,7 @@ impl World {
                 assert!(self.loss > 0, "only eight segments are remembered, but hole {index} has no reason at all");
                 continue;
             };
+
             assert_eq!(origin.output, index);
             // A segment that starts at a recovered key frame lacks the packets before it. NACKs fetch them.
             let layer = origin.segment.layer;
@@ -305,9 +320,11 @@ proptest! {
         world.subscription.set_target(Some(LayerTarget::simulcast(2, 1)));
         world.run(300);
         world.check_order();
+
         let indices: Vec<u64> = world.outputs.keys().copied().collect();
         let whole = |pair: &[u64]| (pair[0] + 1..pair[1]).all(|index| world.skipped.contains(&index));
         prop_assert!(indices.windows(2).all(whole));
+
         let ids: Vec<(u64, (u16, u8))> = world.outputs.iter().map(|(index, it)| (*index, vp8_ids(&it.0))).collect();
         for pair in ids.windows(2) {
             let (before, (id, tl0)) = pair[0];

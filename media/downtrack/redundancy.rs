@@ -48,21 +48,25 @@ impl Redundancy {
             rest -= if fits { length } else { 0 };
             fits
         };
+
         // The newest frames come first in the choice, and last in the payload.
         let mut chosen = [None; REPEATED];
         for (place, earlier) in chosen.iter_mut().rev().zip(self.frames.iter().rev().filter(fits)) {
             *place = Some(earlier);
         }
+
         for earlier in chosen.iter().flatten() {
             let header = timestamp.wrapping_sub(earlier.timestamp) << 10 | earlier.payload.len() as u32;
             self.payload.push(0x80 | opus);
             self.payload.extend_from_slice(&header.to_be_bytes()[1..]);
         }
+
         let is_redundant = !self.payload.is_empty();
         self.payload.push(opus);
         for earlier in chosen.iter().flatten() {
             self.payload.extend_from_slice(&earlier.payload);
         }
+
         self.payload.extend_from_slice(frame);
         self.keep(timestamp, frame);
         is_redundant.then_some(self.payload.as_slice())
@@ -93,6 +97,7 @@ impl Subscription {
         if !may_build || self.payloads.red().is_none() {
             return None;
         }
+
         let mut redundancy = self.redundancy.take();
         if bwe.loss() >= LOSSY_PATH {
             let new = || Box::new(Redundancy { until: now, frames: Default::default(), payload: Vec::new() });

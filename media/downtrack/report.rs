@@ -94,10 +94,12 @@ impl Subscription {
             let elapsed = now.saturating_duration_since(last.1).as_secs_f64();
             (ntp, last.0.wrapping_add((elapsed * f64::from(clock_rate)) as u64 as u32))
         };
+
         out.extend_from_slice(&[0x80, 200, 0, 6]);
         out.extend_from_slice(&self.ssrc.to_be_bytes());
         out.extend_from_slice(&ntp.to_be_bytes());
         out.extend_from_slice(&timestamp.to_be_bytes());
+
         // Both counters have 32 bits in the packet and wrap.
         out.extend_from_slice(&(self.counters.packets as u32).to_be_bytes());
         out.extend_from_slice(&(self.counters.octets as u32).to_be_bytes());
@@ -117,6 +119,7 @@ impl Subscription {
             }
             _ => None,
         };
+
         ReceptionReport {
             rtt,
             loss: f32::from(block.fraction_lost) / 256.0,

@@ -63,6 +63,7 @@ mod tests {
                 assert_eq!((tick - 90 * (answers - 1)) % 90, 0);
             }
         }
+
         assert_eq!(answers, 8);
         assert!(limiter.allows(501, rtt, start));
     }

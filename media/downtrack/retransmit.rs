@@ -72,6 +72,7 @@ impl Subscription {
             self.counters.retransmissions += u64::from(sent);
             return sent;
         }
+
         let sent = self.retransmit_packet(now, sequence, Reason::Requested, &history, peer_sender, sink).is_some();
         let twice = sent
             && peer_sender.bwe.loss() >= LOSSY_PATH
@@ -121,6 +122,7 @@ impl Subscription {
         if !self.reserved.allows_rtx(self.numbering.next_rtx) {
             return None;
         }
+
         self.repeat_mid();
         let header = Header {
             payload_type,
@@ -136,6 +138,7 @@ impl Subscription {
             frame_number: None,
             forwarded: None,
         };
+
         let index = self.numbering.next_rtx;
         let outgoing = OutgoingPacket {
             header,
@@ -149,6 +152,7 @@ impl Subscription {
         };
         write_packet(now, outgoing, peer_sender, sink);
         self.numbering.next_rtx += 1;
+
         Some(PADDING.len())
     }
 
@@ -170,14 +174,17 @@ impl Subscription {
         if reason.is_limited() && !self.limiter.allows(origin.output, peer_sender.rtt_or_default(), now) {
             return None;
         }
+
         // The key frame of the new layer replaces the old layer's packets, for which a congested path has no bandwidth.
         let is_replaced = self.numbering.current() != Some(origin.segment.layer);
         if is_replaced && peer_sender.bwe.is_congested(now) {
             return None;
         }
+
         let packet = history(origin.segment.layer, origin.source)?;
         let codec = self.payloads.outgoing(packet.codec)?;
         let payload_type = self.payloads.rtx(codec)?;
+
         let mut body = body(&packet, codec, self.payloads.strips_trailers)?;
         let mut ids = None;
         if origin.state == PositionState::Padded {
@@ -185,6 +192,7 @@ impl Subscription {
         } else {
             ids = Some(self.numbering.picture_ids_of(&origin.segment, &packet)?);
         }
+
         let kept = if matches!(reason, Reason::Lost(_)) { RESERVED_FOR_NACKS } else { 0.0 };
         let is_probe = reason == Reason::Probe;
         if !is_probe
@@ -192,6 +200,7 @@ impl Subscription {
         {
             return None;
         }
+
         let numbers = Numbers {
             index: self.numbering.next_rtx,
             timestamp: packet.timestamp.wrapping_add(origin.segment.timestamp_offset),
@@ -200,9 +209,11 @@ impl Subscription {
             frame_number: origin.segment.frame_number(&packet),
             marker: self.numbering.ends_picture(&packet),
         };
+
         self.repeat_mid();
         let mut header = self.header(payload_type, &packet, &numbers, false);
         header.ssrc = self.rtx_ssrc;
+
         let outgoing = OutgoingPacket {
             header,
             index: numbers.index,
@@ -213,12 +224,14 @@ impl Subscription {
             picture_ids: ids.map(|(picture_id, tl0)| PictureIds { codec, picture_id, tl0 }),
             copy: None,
         };
+
         let bytes = outgoing.body.len();
         write_packet(now, outgoing, peer_sender, sink);
         self.numbering.next_rtx += 1;
         if reason.is_limited() {
             self.limiter.sent(origin.output, now);
         }
+
         Some(bytes)
     }
 }

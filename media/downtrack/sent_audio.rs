@@ -64,6 +64,7 @@ impl Subscription {
         let new = || Box::new(SentAudio { until: now, packets: vec![SentPacket::default(); PACKETS] });
         let sent = self.sent_audio.get_or_insert_with(new);
         sent.until = now + LIFETIME;
+
         let packet = &sent.packets[output as usize % PACKETS];
         let length = packet.bytes.len();
         if packet.index != output
@@ -73,12 +74,14 @@ impl Subscription {
         {
             return None;
         }
+
         sink.slot(length)[..length].copy_from_slice(&packet.bytes);
         sink.commit(&peer_sender.destination, length);
         if let Some(number) = packet.transport_number {
             peer_sender.bwe.forget(number);
         }
         self.limiter.sent(output, now);
+
         Some(())
     }
 }

@@ -75,6 +75,7 @@ impl SequenceWindow {
                 self.high[word] &= !bit;
             }
         }
+
         self.newest = position;
         self.next_output += count;
     }
@@ -142,9 +143,11 @@ impl SequenceWindow {
                 let found = position - bit + u64::from(63 - numbered.leading_zeros());
                 return self.contains(found).then_some(found);
             }
+
             remaining -= count;
             position = (position - bit).checked_sub(1)?;
         }
+
         None
     }
 
@@ -159,6 +162,7 @@ impl SequenceWindow {
             count += u64::from((self.high[word] & !self.low[word] & mask).count_ones());
             at += span;
         }
+
         count
     }
 }
@@ -185,6 +189,7 @@ mod tests {
                 expected.push(first + offset);
             }
         }
+
         assert_eq!(window.next_output(), 10 + expected.len() as u64);
         for (count, position) in expected.iter().enumerate() {
             let output = 10 + count as u64;
@@ -195,6 +200,7 @@ mod tests {
                 assert_eq!(window.position_of(output), None);
             }
         }
+
         assert!(window.is_valid());
     }
 
@@ -206,6 +212,7 @@ mod tests {
         assert_eq!(window.position_of(9), None);
         assert_eq!(window.position_of(10), Some(WINDOW + 1));
         assert_eq!(window.position_of(14), None);
+
         window.skip_ahead(100);
         window.advance_to(window.newest() + 1);
         assert_eq!(window.position_of(50), None, "skipped");

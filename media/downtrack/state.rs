@@ -146,6 +146,7 @@ impl Subscription {
         if !state.numbering.is_valid() {
             return Err(ImportError::Unsound);
         }
+
         let mut subscription = Self::new(section, now);
         subscription.target = state.target;
         subscription.paused = state.paused;
@@ -153,6 +154,7 @@ impl Subscription {
         subscription.counters = state.counters;
         subscription.reserved = state.reserved;
         subscription.last_at = now.checked_sub(age).unwrap_or(now);
+
         Ok(subscription)
     }
 }

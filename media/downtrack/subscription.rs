@@ -119,6 +119,7 @@ impl Subscription {
             sent_audio: None,
         };
         subscription.set_mid(&section.mid);
+
         subscription
     }
 
@@ -129,6 +130,7 @@ impl Subscription {
             self.rtx_ssrc = section.rtx_ssrc;
             self.numbering.next_rtx = u64::from(first_indices(section).1);
         }
+
         if section.ssrc != self.ssrc {
             let target = self.target;
             let paused = self.paused;
@@ -137,6 +139,7 @@ impl Subscription {
             self.paused = paused;
             return;
         }
+
         if section.track != self.track {
             self.track = section.track;
             self.redundancy = None;
@@ -145,6 +148,7 @@ impl Subscription {
             }
             self.numbering.end_segment();
         }
+
         self.payloads = PayloadTable::new(section);
         self.playout_delay = section.playout_delay.map(PlayoutDelay::encode);
         self.set_mid(&section.mid);
@@ -253,6 +257,7 @@ impl Subscription {
         if self.kind != Kind::Video || self.paused {
             return None;
         }
+
         let started = self.numbering.current() == Some(target.layer);
         if started && !self.numbering.needs_higher_spatial_layer(target) {
             self.key_frame_due = None;
@@ -261,6 +266,7 @@ impl Subscription {
         if self.key_frame_due.is_some_and(|due| now < due) {
             return None;
         }
+
         self.key_frame_due = Some(now + KEY_FRAME_INTERVAL);
         Some(target.layer)
     }
@@ -298,6 +304,7 @@ impl Subscription {
         }
         let Some(codec) = self.payloads.outgoing(packet.codec) else { return nothing };
         let Some(body) = body(packet, codec, self.payloads.strips_trailers) else { return nothing };
+
         if self.numbering.current() != Some(layer) || self.changes_codec(packet, codec) {
             if layer != target.layer || !self.can_start(packet) {
                 return nothing;
@@ -306,17 +313,20 @@ impl Subscription {
             self.numbering.start_segment(layer, packet, timestamp, target);
             self.codec = Some(codec);
         }
+
         let (numbers, padding) = match self.numbering.number_packet(packet, target, !body.is_empty()) {
             PacketOutput::Send(numbers) => (numbers, false),
             PacketOutput::Pad(numbers) => (numbers, true),
             PacketOutput::Drop => return nothing,
         };
+
         // A late packet can have the newest timestamp too, if the packets after it were filtered out.
         let ahead = numbers.timestamp.wrapping_sub(self.numbering.last_timestamp).cast_signed() > 0;
         if ahead || self.counters.packets == 0 {
             self.numbering.last_timestamp = numbers.timestamp;
             self.last_at = now;
         }
+
         let repairable = !padding && self.payloads.rtx(codec).is_some();
         // Both stay `None` for subscribers without losses.
         let mut redundancy = None;
@@ -326,6 +336,7 @@ impl Subscription {
             redundancy = self.take_redundancy(now, packet, &peer_sender.bwe);
             sent_audio = self.sent_audio.take().filter(|sent| sent.is_wanted(now));
         }
+
         let red = redundancy.as_mut().zip(self.payloads.red()).and_then(|(redundancy, (red, opus))| {
             Some((red, redundancy.build(numbers.timestamp, opus, opus_frame(packet)?)?))
         });
@@ -340,15 +351,18 @@ impl Subscription {
             picture_ids: (!padding).then_some(PictureIds { codec, picture_id: numbers.picture_id, tl0: numbers.tl0 }),
             copy: sent_audio.as_mut().map(|sent| sent.buffer(numbers.index)),
         };
+
         let octets = outgoing.body.len();
         let transport_number = write_packet(now, outgoing, peer_sender, sink);
         if let Some(sent) = &mut sent_audio {
             sent.set_transport_number(numbers.index, transport_number);
         }
+
         if is_audio {
             self.redundancy = redundancy;
             self.sent_audio = sent_audio;
         }
+
         self.counters.packets += 1;
         self.counters.octets += octets as u64;
         Forwarded { sent: true }
@@ -442,10 +456,12 @@ impl Subscription {
         if self.counters.packets == 0 {
             return packet.timestamp;
         }
+
         let rate = packet.codec.clock_rate();
         let newest = self.numbering.last_timestamp;
         let passed = now.saturating_duration_since(self.last_at).as_secs_f64() * f64::from(rate);
         let slack = TIMESTAMP_SLACK.as_secs_f64() * f64::from(rate);
+
         // Without a segment only padding was sent.
         let by_source = self.numbering.segment().and_then(|last| {
             if last.layer == layer {
@@ -457,11 +473,13 @@ impl Subscription {
             let source_newest = newest.wrapping_sub(last.timestamp_offset);
             Some((new.ntp_of(packet.timestamp, rate) - old.ntp_of(source_newest, rate)) * f64::from(rate))
         });
+
         let step = by_source.filter(|step| (step - passed).abs() <= slack).unwrap_or(passed);
         let frame = match self.kind {
             Kind::Video => rate / SWITCH_FRAME_RATE,
             Kind::Audio => 1,
         };
+
         // Below 2³¹, so that the receiver sees the timestamp increase.
         newest.wrapping_add((step.clamp(f64::from(frame), f64::from(i32::MAX))) as u32)
     }

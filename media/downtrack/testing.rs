@@ -117,6 +117,7 @@ pub(crate) fn read(packet: &[u8]) -> Received {
     if packet[0] & 0x10 != 0 {
         start += 4 + 4 * usize::from(u16::from_be_bytes([packet[14], packet[15]]));
     }
+
     Received {
         payload_type: packet[1] & 0x7f,
         marker: packet[1] & 0x80 != 0,

@@ -15,10 +15,12 @@ fn audio_starts_at_once_and_needs_rtx_for_retransmission() {
     let mut subscription = Subscription::new(&section(Kind::Audio), now);
     assert!(subscription.forward(now, 0, &audio(65_536, b"one"), &mut peer_sender, &mut sink).sent);
     assert_eq!(subscription.wants_key_frame(now), None);
+
     let first = read(&sink.sent[0]);
     assert_eq!((first.payload_type, first.payload.as_slice()), (111, &b"one"[..]));
     let again = |_, _| Some(audio(65_536, b"one"));
     assert!(!subscription.retransmit(now, first.sequence, again, &mut peer_sender, &mut sink));
+
     subscription.pause();
     assert!(!subscription.forward(now, 0, &audio(65_537, b"two"), &mut peer_sender, &mut sink).sent);
     subscription.resume();
@@ -34,14 +36,17 @@ fn congested_path_carries_no_repairs_of_a_replaced_layer() {
     let mut subscription = Subscription::new(&section(Kind::Video), now);
     let info = PayloadInfo { key_frame: true, frame_start: true, frame_end: true, ..PayloadInfo::default() };
     let packet = || SourcePacket { codec: Codec::H264, info, ..audio(65_536, b"picture") };
+
     for layer in [1, 0] {
         subscription.set_target(Some(LayerTarget::simulcast(layer, LayerTarget::ALL)));
         assert!(subscription.forward(now, layer, &packet(), &mut peer_sender, &mut sink).sent);
     }
+
     let [replaced, current] = [0, 1].map(|sent: usize| read(&sink.sent[sent]).sequence);
     peer_sender.bwe.congest(now);
     assert!(!subscription.retransmit(now, replaced, |_, _| Some(packet()), &mut peer_sender, &mut sink));
     assert!(subscription.retransmit(now, current, |_, _| Some(packet()), &mut peer_sender, &mut sink));
+
     let later = now + Duration::from_secs(5);
     assert!(subscription.retransmit(later, replaced, |_, _| Some(packet()), &mut peer_sender, &mut sink));
 }
@@ -66,6 +71,7 @@ fn filtered_spatial_layer_moves_the_marker_and_returns_at_key_frame() {
     let mut sink = RecordingSink::default();
     let mut subscription = Subscription::new(&section(Kind::Video), now);
     subscription.set_target(Some(LayerTarget::scalable(1, LayerTarget::ALL)));
+
     let mut sequence = 65_536;
     let mut picture = |subscription: &mut Subscription, sink: &mut RecordingSink, timestamp, key| {
         for spatial in 0..3 {
@@ -83,10 +89,12 @@ fn filtered_spatial_layer_moves_the_marker_and_returns_at_key_frame() {
     subscription.set_target(Some(LayerTarget::scalable(2, LayerTarget::ALL)));
     picture(&mut subscription, &mut sink, 3, false);
     assert_eq!(subscription.wants_key_frame(now), Some(0));
+
     picture(&mut subscription, &mut sink, 4, true);
     assert_eq!(subscription.wants_key_frame(now), None);
     subscription.set_target(Some(LayerTarget::scalable(0, LayerTarget::ALL)));
     picture(&mut subscription, &mut sink, 5, false);
+
     let received: Vec<_> = sink.sent.iter().map(|packet| read(packet)).collect();
     let shape: Vec<(u32, u8, bool)> = received.iter().map(|it| (it.timestamp, it.payload[0], it.marker)).collect();
     assert_eq!(
@@ -120,6 +128,7 @@ fn subscription_follows_a_source_with_new_numbering() {
         subscription.forward(now, 0, &audio(sequence, b"b"), &mut peer_sender, &mut sink);
     }
     assert_eq!(sink.sent.len(), 10 + 36, "after 64 packets from long ago");
+
     let sequences: Vec<u16> = sink.sent.iter().map(|packet| read(packet).sequence).collect();
     assert!(sequences.windows(2).all(|pair| pair[1] == pair[0].wrapping_add(1)));
 }
@@ -133,15 +142,18 @@ fn sender_reports_use_the_publishers_clock_and_measure_rtt() {
     let mut report = Vec::new();
     subscription.sender_report(now, 1 << 40, &mut report);
     assert!(report.is_empty(), "nothing was sent");
+
     subscription.forward(now, 0, &audio(65_536, b"one"), &mut peer_sender, &mut sink);
     subscription.sender_report(now, 1 << 40, &mut report);
     assert!(report.is_empty(), "the publisher's clock is waited for");
+
     subscription.handle_source_report(now, 0, 7 << 32, 65_536 * 960);
     let later = now + Duration::from_secs(1);
     subscription.sender_report(later, 1 << 40, &mut report);
     assert_eq!(report.len(), 28);
     assert_eq!(u64::from_be_bytes(report[8..16].try_into().unwrap()), 8 << 32);
     assert_eq!(u32::from_be_bytes(report[16..20].try_into().unwrap()), 65_536 * 960 + 48_000);
+
     let block = ReportBlock { fraction_lost: 64, last_sr: 8 << 16, delay: 65_536 / 2, ..ReportBlock::default() };
     let reported = subscription.handle_report_block(later + Duration::from_millis(580), &block);
     assert_eq!(reported.rtt, Some(Duration::from_millis(80)));
@@ -171,15 +183,18 @@ fn subscription_stops_before_the_indices_of_its_checkpoint() {
             std::ops::Range::map(numbers, sent).filter(|sent| *sent).count()
         };
     assert_eq!(send(&mut subscription, &mut peer_sender, &mut sink, 65_536..65_546), 10);
+
     let mut checkpoint = subscription.export();
     subscription.reserve_for_checkpoint(&mut checkpoint);
     assert_eq!(send(&mut subscription, &mut peer_sender, &mut sink, 65_546..69_000), 3_454);
     assert!(!subscription.needs_checkpoint());
+
     let sent = send(&mut subscription, &mut peer_sender, &mut sink, 69_000..90_000);
     assert!(subscription.needs_checkpoint() && (3_000..5_000).contains(&sent), "{sent}");
     let ends = subscription.numbering_for_tests().next_output();
     let other = Subscription::import(&section(Kind::Audio), checkpoint, Duration::ZERO, now).unwrap();
     assert!(other.numbering_for_tests().next_output() >= ends);
+
     subscription.clear_reservation();
     assert_eq!(send(&mut subscription, &mut peer_sender, &mut sink, 90_000..90_010), 10);
 }
@@ -201,6 +216,7 @@ fn section_without_transport_feedback_gets_no_transport_numbers() {
         (peer_sender.export().transport_sequence, sink.sent.last().unwrap().len())
     };
     let (numbered, length) = sent(&section);
+
     section.ssrc += 1;
     section.payloads[0].transport_cc = false;
     let (unnumbered, shorter) = sent(&section);
@@ -217,6 +233,7 @@ fn vp9_frame(number: u64, key: bool, sent: impl FnOnce(&SourcePacket<'_>)) {
     let mut info = crate::packet::vp9::info(&payload).unwrap();
     info.frame_end = true;
     info.frame_number = Some(number as u16);
+
     sent(&SourcePacket {
         codec: Codec::Vp9,
         info,
@@ -232,6 +249,7 @@ fn frame_numbers_continue_after_a_long_pause_and_keep_gaps() {
     let mut sink = RecordingSink::default();
     peer_sender.extensions =
         crate::codec::ExtensionIds { dependency_descriptor: Some(12), ..crate::codec::ExtensionIds::default() };
+
     let mut subscription = Subscription::new(&section(Kind::Video), now);
     // Frame number of the descriptor, picture id and TL0PICIDX of the newest packet.
     let ids = |sink: &RecordingSink| {
@@ -240,29 +258,35 @@ fn frame_numbers_continue_after_a_long_pause_and_keep_gaps() {
         let id = u16::from_be_bytes([payload[1] & 0x7f, payload[2]]);
         (u16::from_be_bytes([packet[18], packet[19]]), id, payload[4])
     };
+
     let mut frame = |subscription: &mut Subscription, number, key| {
         vp9_frame(number, key, |packet| {
             subscription.forward(now, 0, packet, &mut peer_sender, &mut sink);
         });
         ids(&sink)
     };
+
     subscription.set_target(Some(LayerTarget::WHOLE));
     assert_eq!(frame(&mut subscription, 100, true), (100, 100, 100));
     assert_eq!(frame(&mut subscription, 102, false), (102, 102, 102), "the gap of a filtered frame stays");
+
     subscription.set_target(None);
     frame(&mut subscription, 103, false);
     subscription.set_target(Some(LayerTarget::WHOLE));
+
     // With the source's numbers, this frame would look older than the last one.
     assert_eq!(frame(&mut subscription, 102 + 40_000, true), (103, 103, 103));
     assert_eq!(frame(&mut subscription, 103 + 40_000, false), (104, 104, 104));
     let state = subscription.export();
     let mut subscription = Subscription::import(&section(Kind::Video), state, Duration::ZERO, now).unwrap();
     assert_eq!(frame(&mut subscription, 105 + 40_000, false), (106, 106, 106));
+
     vp9_frame(103 + 40_000, false, |packet| {
         let sequence = subscription.numbering_for_tests().next_output() as u16;
         let history = |_, source| (source == packet.sequence).then_some(*packet);
         assert!(subscription.retransmit(now, sequence.wrapping_sub(3), history, &mut peer_sender, &mut sink));
     });
+
     let retransmission = sink.sent.last().unwrap();
     assert_eq!(retransmission[18..20], 104_u16.to_be_bytes());
     assert_eq!(read(retransmission).payload[3..7], [0x80, 104, 0, 104]);
@@ -275,11 +299,13 @@ fn late_rtx_packets_and_the_media_after_them_have_the_mid() {
     let mut sink = RecordingSink::default();
     let mut subscription = Subscription::new(&section(Kind::Video), now);
     subscription.set_target(Some(LayerTarget::WHOLE));
+
     let picture = |sequence| SourcePacket { codec: Codec::H264, ..audio(sequence, b"picture") };
     let last_has_mid = |sink: &RecordingSink| {
         let packet = sink.sent.last().unwrap();
         crate::packet::rtp::parse(packet).unwrap().extension(packet, 4) == Some(b"3")
     };
+
     for (round, has_history) in [(1_000, true), (1_001, false), (1_002, true)] {
         for count in 0..100 {
             assert!(subscription.forward(now, 0, &picture(100 * round + count), &mut peer_sender, &mut sink).sent);

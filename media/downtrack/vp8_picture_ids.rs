@@ -135,12 +135,15 @@ mod tests {
         let mut window = PictureWindow::new();
         let mut anchor = window.start(32_766);
         assert_eq!(window.output_id(anchor.position), Some(32_766));
+
         let (picture, position) = window.find(anchor, 32_767, 15);
         assert_eq!(picture, PictureState::New);
         window.append(&mut anchor, 32_767, position, true);
+
         let (_, next) = window.find(anchor, 1, 15);
         window.append(&mut anchor, 1, next, false);
         assert_eq!(window.output_id(next), Some(0), "32767 dropped, 0 missing keeps 32767");
+
         let (late, at) = window.find(anchor, 0, 15);
         assert_eq!((late, window.output_id(at)), (PictureState::Kept, Some(32_767)));
         assert_eq!(window.find(anchor, 32_767, 15).0, PictureState::Dropped);
@@ -151,11 +154,13 @@ mod tests {
         let mut window = PictureWindow::new();
         let mut anchor = window.start(126);
         let first = anchor;
+
         for id in [127, 0, 1] {
             let (picture, position) = window.find(anchor, id, 7);
             assert_eq!(picture, PictureState::New);
             window.append(&mut anchor, id, position, false);
         }
+
         assert_eq!(anchor.position - first.position, 3);
         let other = window.start(90);
         assert_eq!(window.output_id(other.position), Some(130), "the writer keeps seven bits");

@@ -76,10 +76,12 @@ pub fn allocate(budget: &Budget, demands: &[Demand]) -> Allocation {
     let mut order: Vec<usize> = (0..demands.len()).collect();
     order.sort_by_key(|&index| (std::cmp::Reverse(class(&demands[index])), index));
     let current: u64 = demands.iter().map(|demand| cost(demand, demand.current)).sum();
+
     let mut total = budget.estimate_bps.saturating_sub(budget.audio_bps);
     if !budget.is_reduced {
         total = total.max(current);
     }
+
     let mut remainder = Remainder { total: total as f64, left: total as f64, next: None };
     let mut choices = vec![None; demands.len()];
     for &index in &order {
@@ -94,6 +96,7 @@ pub fn allocate(budget: &Budget, demands: &[Demand]) -> Allocation {
             remainder.left -= cost;
         }
     }
+
     for members in order.chunk_by(|a, b| class(&demands[*a]) == class(&demands[*b])) {
         let refused = remainder.next;
         for keep in [true, false] {
@@ -103,9 +106,11 @@ pub fn allocate(budget: &Budget, demands: &[Demand]) -> Allocation {
             {
             }
         }
+
         // Probes seek the bandwidth for the highest class that lacks some.
         remainder.next = refused.or(remainder.next);
     }
+
     let video: u64 = demands.iter().zip(&choices).map(|(demand, choice)| cost(demand, *choice)).sum();
     let best: u64 = demands.iter().map(|demand| cost(demand, demand.options.len().checked_sub(1))).sum();
     let need = BandwidthNeed {
@@ -134,12 +139,14 @@ fn raise(demand: &Demand, choice: &mut Option<usize>, remainder: &mut Remainder,
     if keep && !is_current {
         return false;
     }
+
     let margin = if is_current { 0.0 } else { RAISE_MARGIN - 1.0 };
     let more = next.bitrate_bps as f64 - cost(demand, *choice) as f64;
     let is_raised = remainder.take(more, next.bitrate_bps as f64 * margin);
     if is_raised {
         *choice = Some(now + 1);
     }
+
     is_raised
 }
 
@@ -156,6 +163,7 @@ mod tests {
             bitrates: [Some(150_000), Some(450_000), Some(1_700_000)],
             temporal_layers: 1,
         };
+
         Demand {
             options: options(&Preference::default(), &source),
             current: None,
@@ -203,11 +211,13 @@ mod tests {
         let kept = Demand { current: Some(1), ..fresh };
         assert_eq!(allocate(&budget(460_000, 0), &[fresh]).choices, [Some(0)]);
         assert_eq!(allocate(&budget(460_000, 0), &[kept]).choices, [Some(1)]);
+
         assert_eq!(
             allocate(&budget(610_000, 0), &[fresh, kept]).choices,
             [Some(0), Some(1)],
             "tracks do not alternate"
         );
+
         let paused = Demand { was_paused: true, ..fresh };
         assert_eq!(allocate(&budget(160_000, 0), &[fresh]).choices, [Some(0)]);
         assert_eq!(allocate(&budget(160_000, 0), &[paused]).choices, [None]);

@@ -33,10 +33,12 @@ impl BitRate {
             *self = Self { before_stop: self.before_stop, ..Self::default() };
             return;
         }
+
         self.intervals = self.intervals.saturating_add(1);
         let equal = 1.0 / f64::from(self.intervals);
         self.short += (bps - self.short) * equal.max(SHORT_WEIGHT);
         self.long += (bps - self.long) * equal.max(LONG_WEIGHT);
+
         if self.silent == 0 {
             self.before_stop = self.bps();
         }

@@ -82,14 +82,17 @@ pub fn options(preference: &Preference, source: &SourceLayers) -> LayerOptions {
     if !preference.enabled {
         return options;
     }
+
     let flowing = || source.bitrates.iter().enumerate().filter_map(|(layer, bps)| bps.map(|bps| (layer, bps)));
     let Some((lowest, _)) = flowing().next() else { return options };
     let highest = usize::from(preference.spatial_max).max(lowest);
+
     let temporal = if preference.temporal_max >= source.temporal_layers.saturating_sub(1) {
         LayerTarget::ALL
     } else {
         preference.temporal_max
     };
+
     for (layer, measured) in flowing().filter(|(layer, _)| *layer <= highest) {
         let bitrate_bps = if measured == 0 { NOMINAL_BPS[layer] } else { measured };
         // `layer` is below LAYERS_MAX.
@@ -101,12 +104,14 @@ pub fn options(preference: &Preference, source: &SourceLayers) -> LayerOptions {
             let bitrate_bps = (bitrate_bps as f64 * temporal_share(source.temporal_layers, temporal)) as u64;
             LayerOption { target: make(temporal), bitrate_bps }
         };
+
         if layer == lowest {
             let reduced = 0..temporal.min(source.temporal_layers.saturating_sub(1)).min(REDUCED_MAX);
             reduced.for_each(|temporal| options.push(option(temporal)));
         }
         options.push(option(temporal));
     }
+
     options
 }
 

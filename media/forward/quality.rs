@@ -65,12 +65,15 @@ impl QualityMonitor {
         if now < self.due {
             return None;
         }
+
         self.due = now + QUALITY_INTERVAL;
         let worst = streams.into_iter().filter(|stream| !stream.muted).map(|stream| score(&stream)).reduce(f64::min);
+
         // Without any stream the quality is excellent.
         let score = worst.unwrap_or(SCORE_MAX);
         let weight = if score > self.score { RISE_WEIGHT } else { FALL_WEIGHT };
         self.score = weight * score + (1.0 - weight) * self.score;
+
         if score <= SCORE_LOST {
             // No packet arrived at all: report this without smoothing.
             self.score = score;
@@ -84,6 +87,7 @@ fn score(stream: &StreamStats) -> f64 {
     if stream.expected == 0 || stream.lost >= stream.expected {
         return SCORE_LOST;
     }
+
     // https://www.pingman.com/kb/article/how-is-mos-calculated-in-pingplotter-pro-50.html
     let delay = stream.rtt.as_secs_f64() * 1000.0 / 2.0 + stream.jitter.as_secs_f64() * 1000.0 * 2.0;
     let delay_effect = if delay > 160.0 { (delay - 120.0) / 10.0 } else { delay / 40.0 };

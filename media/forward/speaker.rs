@@ -53,6 +53,7 @@ impl SpeakerMeter {
         if gap > PACKET_MILLIS_MAX {
             self.advance(gap);
         }
+
         let millis = millis.min(PACKET_MILLIS_MAX);
         if level <= self.threshold.active_level {
             self.active_millis += millis;
@@ -68,6 +69,7 @@ impl SpeakerMeter {
         if self.observed_millis < interval {
             return;
         }
+
         let linear = if self.active_millis >= (interval * u32::from(self.threshold.min_percentile) / 100).max(1) {
             let weight = 20.0 * (f64::from(self.active_millis) / f64::from(interval)).log10();
             linear(f64::from(self.loudest) - weight)
@@ -75,6 +77,7 @@ impl SpeakerMeter {
             0.0
         };
         self.smooth(linear);
+
         self.loudest = SILENCE;
         self.active_millis = 0;
         self.observed_millis -= interval;
@@ -196,6 +199,7 @@ impl SpeakerReporter {
         if now < self.due {
             return None;
         }
+
         self.due = now + UPDATE_INTERVAL;
         let mut speakers = Vec::new();
         for (track, meter) in meters {
@@ -205,6 +209,7 @@ impl SpeakerReporter {
                 speakers.push(SpeakerLevel { track: *track, level: level as f32 });
             }
         }
+
         speakers.extend(remote_speakers);
         speakers.sort_by(|a, b| b.level.total_cmp(&a.level).then(a.track.cmp(&b.track)));
         let spoke = std::mem::replace(&mut self.spoke, !speakers.is_empty());
@@ -244,11 +249,13 @@ mod tests {
         ]);
         speak(meters.get_mut(&TrackKey(1)).unwrap(), 20, 50, start);
         speak(meters.get_mut(&TrackKey(2)).unwrap(), 5, 50, start);
+
         let mut now = speak(meters.get_mut(&TrackKey(3)).unwrap(), 60, 50, start);
         let speakers = reporter.poll(now, &mut meters, []).unwrap();
         assert_eq!(speakers.iter().map(|it| it.track.0).collect::<Vec<_>>(), [2, 1]);
         assert!(speakers.iter().all(|it| it.level > 0.0 && it.level <= 1.0 && it.level * 8.0 % 1.0 == 0.0));
         assert_eq!(reporter.poll(now, &mut meters, []), None, "not due");
+
         let mut reports = Vec::new();
         for _ in 0..20 {
             now += UPDATE_INTERVAL;

@@ -46,33 +46,40 @@ impl Arrivals {
         if self.times_us.is_empty() {
             self.times_us = vec![NOT_RECEIVED; WINDOW];
         }
+
         self.media_ssrc = ssrc;
         if self.highest == 0 {
             self.highest = sequence::first(wire);
             self.next = self.highest;
         }
+
         let number = sequence::unwrap(self.highest, wire);
         if number + WINDOW as u64 <= self.highest {
             return;
         }
+
         if number >= self.highest + WINDOW as u64 {
             self.times_us.fill(NOT_RECEIVED);
             self.next = number;
             self.highest = number;
         }
+
         for skipped in self.highest + 1..=number {
             self.put(skipped, NOT_RECEIVED);
         }
+
         self.highest = self.highest.max(number);
         if self.time_us(number).is_some() {
             return;
         }
+
         if number < self.next {
             if number + LATE_PACKETS_MAX < self.next {
                 return;
             }
             self.next = number;
         }
+
         self.put(number, at_us);
         self.due_us.get_or_insert(at_us + INTERVAL_US);
     }
@@ -82,20 +89,24 @@ impl Arrivals {
         if self.due_us.is_none_or(|due| due > at_us) {
             return;
         }
+
         let oldest = (self.highest + 1).saturating_sub(WINDOW as u64);
         let mut from = self.next.max(oldest);
+
         // Skip a gap longer than one feedback packet can cover; missing numbers count as lost.
         if let Some(first) = (from..=self.highest).find(|number| self.time_us(*number).is_some())
             && first - from >= rtcp::FEEDBACK_STATUSES_MAX as u64
         {
             from = first;
         }
+
         let mut statuses = [None; rtcp::FEEDBACK_STATUSES_MAX];
         let mut count = 0;
         for (slot, number) in statuses.iter_mut().zip(from..=self.highest) {
             *slot = self.time_us(number);
             count += 1;
         }
+
         let written = rtcp::transport_feedback(
             out,
             sender,
@@ -105,6 +116,7 @@ impl Arrivals {
             statuses.get(..count).unwrap_or_default(),
             bytes_max,
         );
+
         if written.statuses == 0 {
             // Either the compound has too little room left and the feedback goes into the next one, or no packet has
             // arrived.
@@ -114,6 +126,7 @@ impl Arrivals {
             }
             return;
         }
+
         self.feedback_count = self.feedback_count.wrapping_add(1);
         self.next = from + written.statuses as u64;
         if (self.next..=self.highest).all(|number| self.time_us(number).is_none()) {
@@ -147,6 +160,7 @@ mod tests {
             }
         })
         .unwrap();
+
         all
     }
 
@@ -186,6 +200,7 @@ mod tests {
         for index in 0..1500u16 {
             arrivals.record(i64::from(index) * 10, index, 9);
         }
+
         let mut named = 0;
         let mut rounds = 0;
         while arrivals.due_us().is_some() {
@@ -193,6 +208,7 @@ mod tests {
             rounds += 1;
             assert!(rounds < 5);
         }
+
         assert_eq!(named, 1500);
         assert!(rounds >= 2);
     }

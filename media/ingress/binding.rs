@@ -36,6 +36,7 @@ impl Ingress {
             if let Some(found) = sections.find_map(|(index, section)| Some((index, announced(section, header.ssrc)?))) {
                 return Some(found);
             }
+
             // Without a MID, the payload type identifies the section only if no other section uses it.
             let mut candidates = self.sections.iter().enumerate().filter_map(|(index, section)| {
                 (section.rids.is_empty() && section.ssrcs.len() <= 1)
@@ -43,6 +44,7 @@ impl Ingress {
                     .flatten()
                     .map(|role| (index, role))
             });
+
             let only = candidates.next()?;
             let is_shared = self
                 .sections
@@ -51,6 +53,7 @@ impl Ingress {
                 .any(|(index, section)| index != only.0 && by_payload_type(section, header.payload_type).is_some());
             return (!is_shared).then_some(only);
         };
+
         let index = self.sections.iter().position(|section| section.mid.as_bytes() == mid)?;
         let section = self.sections.get(index)?;
         let role = if section.rids.is_empty() {
@@ -82,14 +85,17 @@ impl Ingress {
             self.counters.streams_refused += 1;
             return None;
         }
+
         let stream = Stream::new(at_us, ssrc, section, table.track, layer, table.mid.clone(), table.kind);
         if index == self.streams.len() {
             self.streams.push(None);
         }
+
         if let Some(old) = self.remove(index) {
             self.ignore_ssrc(at_us, old.ssrc);
             old.rtx_ssrc.into_iter().for_each(|ssrc| self.ignore_ssrc(at_us, ssrc));
         }
+
         *self.streams.get_mut(index)? = Some(stream);
         let route = Route { stream: index, repair: false };
         self.routes.insert(ssrc, route);
@@ -107,6 +113,7 @@ impl Ingress {
         if let Some(old) = stream.rtx_ssrc.replace(ssrc) {
             self.ignore_ssrc(at_us, old);
         }
+
         let route = Route { stream: index, repair: true };
         self.routes.insert(ssrc, route);
         Some(route)

@@ -72,10 +72,12 @@ impl Ingress {
         if self.next_report_us.is_none_or(|due| due > at_us) {
             return;
         }
+
         let mut blocks = Vec::with_capacity(self.streams.len());
         for stream in self.streams.iter_mut().flatten() {
             blocks.extend(stream.reception.report(at_us, stream.ssrc, &stream.window));
         }
+
         if !blocks.is_empty() {
             rtcp::receiver_report(out, FEEDBACK_SSRC, &blocks);
             rtcp::rrtr(out, FEEDBACK_SSRC, reference_time(at_us));
@@ -99,6 +101,7 @@ impl Ingress {
             if room == 0 {
                 return;
             }
+
             self.due.clear();
             let highest = stream.window.highest();
             let result =

@@ -37,12 +37,14 @@ impl FlexFecDecoder {
     pub(super) fn add_media(&mut self, ids: &ExtensionIds, header: &RtpHeader, packet: &[u8]) {
         let Some(stored) = self.packets.get_mut(usize::from(header.sequence % PACKETS)) else { return };
         packet.clone_into(stored);
+
         // libwebrtc computes the XOR before its pacer fills in these extensions.
         let late = [ids.transport_cc, ids.abs_send_time];
         for (_, value) in header.extensions(packet).filter(|(id, _)| late.contains(&Some(*id))) {
             let start = value.as_ptr().addr() - packet.as_ptr().addr();
             stored.iter_mut().skip(start).take(value.len()).for_each(|byte| *byte = 0);
         }
+
         self.waiting.retain_mut(|repair| {
             let offset = header.sequence.wrapping_sub(repair.base);
             repair.missing &= !1_u128.checked_shl(offset.into()).unwrap_or(0);
@@ -56,6 +58,7 @@ impl FlexFecDecoder {
         let Some(repair) = Repair::parse(payload).filter(|repair| repair.ssrc == self.streams.protected_ssrc) else {
             return false;
         };
+
         let lost = repair.protected().filter(|sequence| self.received(*sequence).is_none());
         let missing = lost.fold(0, |mask, sequence| mask | 1 << sequence.wrapping_sub(repair.base));
         if missing != 0 {
@@ -64,6 +67,7 @@ impl FlexFecDecoder {
             }
             self.waiting.push_back(Waiting { payload: payload.to_vec(), base: repair.base, missing });
         }
+
         true
     }
 

@@ -72,6 +72,7 @@ mod tests {
         assert!(frames.take_due(0, 0));
         assert!(!frames.take_due(499_999, 0));
         assert!(!frames.take_due(500_000, 0), "the layer may have stopped");
+
         frames.media_arrived();
         assert!(frames.take_due(500_000, 0));
         frames.arrived();
@@ -91,6 +92,7 @@ mod tests {
         let sent = sent.count();
         assert_eq!(sent, 10);
         assert_eq!(frames.due_us(2), None);
+
         frames.request(100_000_000);
         assert!(frames.take_due(100_000_000, 2));
         assert!(!frames.take_due(102_999_999, 2));

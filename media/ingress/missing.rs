@@ -75,6 +75,7 @@ impl Missing {
             self.entries.push_back(Entry { sequence, due_us, tries: 0, requested_us: 0 });
             self.earliest_us = Some(self.earliest_us.map_or(due_us, |earliest| earliest.min(due_us)));
         }
+
         lost
     }
 
@@ -102,16 +103,19 @@ impl Missing {
         if self.earliest_us.is_none_or(|earliest| earliest > at_us) {
             return result;
         }
+
         let repeat_us = (rtt_us.unwrap_or(RTT_DEFAULT_US) * 3 / 2).clamp(REPEAT_US.start, REPEAT_US.end);
         let (age_max, doublings_max) = match kind {
             Kind::Audio => (AUDIO_AGE_MAX, 0),
             Kind::Video => (VIDEO_AGE_MAX, VIDEO_DOUBLINGS_MAX),
         };
         let before = self.entries.len();
+
         self.entries
             .retain(|entry| entry.due_us > at_us || (entry.tries < NACKS_MAX && entry.sequence + age_max >= highest));
         result.lost = before - self.entries.len();
         self.earliest_us = None;
+
         for entry in &mut self.entries {
             if entry.due_us <= at_us && result.requested < limit {
                 entry.requested_us = at_us;
@@ -122,6 +126,7 @@ impl Missing {
             }
             self.earliest_us = Some(self.earliest_us.map_or(entry.due_us, |earliest| earliest.min(entry.due_us)));
         }
+
         result
     }
 }
@@ -195,6 +200,7 @@ mod tests {
             requested += out.len();
             lost += gone;
         }
+
         assert_eq!((requested, lost, missing.len()), (10, 1, 0));
         missing.add(0, 200..201);
         assert_eq!(due(&mut missing, 8_000, 1101), (vec![], 1));

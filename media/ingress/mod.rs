@@ -150,6 +150,7 @@ impl Ingress {
         if !protected.clone().eq(self.flexfec.iter().map(|decoder| decoder.streams)) {
             self.flexfec = protected.map(FlexFecDecoder::new).collect();
         }
+
         self.sections = sections;
         for index in 0..self.streams.len() {
             let Some(stream) = self.streams.get_mut(index).and_then(Option::as_mut) else { continue };
@@ -211,16 +212,19 @@ impl Ingress {
                 return None;
             }
         }
+
         let known = self.routes.get(&header.ssrc).copied();
         let Some(route) = known.or_else(|| self.bind(at_us, header, &wire.extensions)) else {
             self.counters.unbound += 1;
             return None;
         };
+
         let section = self.sections.get(self.streams.get(route.stream)?.as_ref()?.section)?;
         let Ok(payload) = header.payload(packet) else {
             self.counters.malformed += 1;
             return None;
         };
+
         let table = section.payloads.iter().find(|payload| {
             if route.repair { payload.rtx_pt == Some(header.payload_type) } else { payload.pt == header.payload_type }
         });
@@ -231,6 +235,7 @@ impl Ingress {
             }
             return None;
         };
+
         let codec = table.codec;
         let nack = self.requests(table);
         let mut media = MediaPacket { sequence: header.sequence, payload, codec, nack, recovered: is_restored };
@@ -242,11 +247,13 @@ impl Ingress {
             media.sequence = u16::from_be_bytes(*original);
             media.payload.start += 2;
             media.recovered = true;
+
             if media.payload.is_empty() {
                 self.counters.padding += 1;
                 return None;
             }
         }
+
         // A restored packet is no answer to a NACK, so its delay is no round-trip time.
         let rtt_us = if is_restored { &mut None } else { &mut self.rtt_us };
         let stream = self.streams.get_mut(route.stream)?.as_mut()?;

@@ -70,6 +70,7 @@ impl Reception {
         self.received = 0;
         self.recovered = 0;
         self.last = None;
+
         for mark in [&mut self.last_report, &mut self.last_statistics] {
             mark.expected = 0;
             mark.arrived = 0;
@@ -97,6 +98,7 @@ impl Reception {
                 self.jitter_16 += difference - ((self.jitter_16 + 8) >> 4);
             }
         }
+
         self.last = Some((at_us, timestamp));
     }
 
@@ -130,15 +132,18 @@ impl Reception {
             self.rate_bps = bitrate(self.bytes - self.last_rate.bytes, elapsed);
             self.last_rate = mark;
         }
+
         let expected = mark.expected.saturating_sub(self.last_report.expected);
         if expected == 0 && mark.arrived == self.last_report.arrived {
             return None;
         }
+
         let lost = expected.saturating_sub(mark.arrived.saturating_sub(self.last_report.arrived));
         self.last_report = mark;
         let (last_sr, delay) = self.sender_report.map_or((0, 0), |report| {
             ((report.ntp >> 16) as u32, ((at_us - report.at_us).max(0) * 65_536 / 1_000_000) as u32)
         });
+
         Some(ReportBlock {
             ssrc,
             fraction_lost: (lost * 256).checked_div(expected).unwrap_or(0).min(255) as u8,
@@ -183,6 +188,7 @@ mod tests {
         let mut window = ReceiveWindow::new();
         let mut reception = Reception::default();
         reception.start_intervals(0);
+
         for wire in 0..8 {
             let recovered = wire == 3 || wire == 5;
             if wire != 6 {
@@ -190,9 +196,11 @@ mod tests {
                 reception.count(1000, recovered);
             }
         }
+
         let block = reception.report(1_000_000, 7, &window).unwrap();
         assert_eq!((block.fraction_lost, block.cumulative_lost, block.highest), (96, 3, 7));
         assert_eq!(reception.rate_bps(), 56_000);
+
         let interval = reception.interval(1_000_000, &window);
         assert_eq!((interval.expected, interval.lost, interval.bitrate_bps), (8, 1, 56_000));
         assert_eq!((reception.packets(), reception.recovered(), reception.missing(&window)), (7, 2, 1));
@@ -217,6 +225,7 @@ mod tests {
             reception.update_jitter(index * 20_000, (index * 960) as u32, 48_000);
         }
         assert_eq!(reception.jitter(), 0);
+
         reception.update_jitter(100 * 20_000, 90_000_000, 48_000);
         assert_eq!(reception.jitter(), 0);
         for index in 101..300i64 {

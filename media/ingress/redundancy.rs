@@ -14,6 +14,7 @@ impl Ingress {
         if accepted.codec != Codec::Red {
             return None;
         }
+
         let stream = self.streams.get_mut(accepted.stream)?.as_mut()?;
         let red = packet.get(accepted.payload.clone())?;
         for block in red::redundant(red) {
@@ -23,6 +24,7 @@ impl Ingress {
             if !matches!(stream.window.insert(sequence::low(lost), true), Arrival::New { .. }) {
                 continue;
             }
+
             stream.missing.arrived(0, lost);
             stream.reception.count(range.len(), true);
             return Some(Accepted {
@@ -40,6 +42,7 @@ impl Ingress {
                 ..*accepted
             });
         }
+
         None
     }
 }

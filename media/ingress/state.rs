@@ -67,6 +67,7 @@ impl Ingress {
         if state.streams.len() > STREAMS_MAX {
             return Err(IngressStateError::TooManyStreams(state.streams.len()));
         }
+
         let mut ingress = Self::new(now);
         for (index, stream) in state.streams.iter().enumerate() {
             let Some(stream) = stream else { continue };
@@ -76,11 +77,13 @@ impl Ingress {
             if !stream.window.is_valid() {
                 return Err(IngressStateError::Window(stream.ssrc));
             }
+
             ingress.routes.insert(stream.ssrc, Route { stream: index, repair: false });
             if let Some(ssrc) = stream.rtx_ssrc {
                 ingress.routes.insert(ssrc, Route { stream: index, repair: true });
             }
         }
+
         let clock_us = state.clock_us.saturating_add(i64::try_from(age.as_micros()).unwrap_or(i64::MAX));
         ingress.clock_offset_us = clock_us;
         ingress.rtt_us = state.rtt_us;
@@ -89,6 +92,7 @@ impl Ingress {
         ingress.arrivals = state.arrivals;
         ingress.next_report_us =
             ingress.streams.iter().any(Option::is_some).then_some(clock_us + super::feedback::REPORT_INTERVAL_US);
+
         Ok(ingress)
     }
 }

@@ -55,6 +55,7 @@ impl<'a> Extensions<'a> {
                 *slot = Some(value);
             }
         }
+
         found
     }
 
@@ -215,24 +216,29 @@ impl Stream {
                 return None;
             }
         };
+
         self.key_frames.media_arrived();
         if restarted {
             self.missing.clear();
             self.reception.restart(expected);
         }
+
         let sample = self.missing.arrived(at_us, sequence);
         if let Some(sample) = sample
             && media.recovered
         {
             smooth(rtt_us, sample);
         }
+
         if !gap.is_empty() && media.nack {
             let lost = self.missing.add(at_us, gap);
             self.is_broken |= lost > 0 && self.kind == Kind::Video;
         }
+
         self.codec = Some(media.codec);
         self.reception.count(packet.len(), media.recovered);
         let bytes = packet.get(media.payload.clone()).unwrap_or_default();
+
         let mut accepted = Accepted {
             stream: 0,
             track: self.track,
@@ -250,13 +256,16 @@ impl Stream {
             ssrc: self.ssrc,
             recovered: media.recovered,
         };
+
         if bytes.is_empty() {
             counters.padding += 1;
             return self.announced.then_some(accepted);
         }
+
         if newest && !media.recovered {
             self.reception.update_jitter(at_us, header.timestamp, media.codec.clock_rate());
         }
+
         accepted.info = match self.info(header, bytes, Place { sequence, newest }, media.codec, extensions, counters) {
             Ok(info) => info,
             Err(_) => {
@@ -264,10 +273,12 @@ impl Stream {
                 return None;
             }
         };
+
         if accepted.info.key_frame && accepted.info.frame_start {
             self.key_frames.arrived();
             self.is_broken = false;
         }
+
         accepted.first = !self.announced;
         self.announced = true;
         accepted.audio = extensions.audio_level();
@@ -289,6 +300,7 @@ impl Stream {
         if codec.kind() == Kind::Audio {
             return Ok(info);
         }
+
         info.frame_end |= header.marker;
         if matches!(codec, Codec::H264 | Codec::H265) && newest {
             // Parameter sets and the slices after them share a timestamp: only the first packet starts the frame.
@@ -296,11 +308,14 @@ impl Stream {
             let follows = self.last_timestamp.is_some() && self.window.is_seen(sequence.wrapping_sub(1));
             info.frame_start = !same && (info.frame_start || follows);
         }
+
         if newest {
             self.last_timestamp = Some(header.timestamp);
         }
+
         let descriptor = extensions.get(ForwardedExtension::DependencyDescriptor);
         info.frame_number = descriptor.and_then(frame_number);
+
         // VP8 and VP9 have the layers in their payload descriptors.
         if let Some(descriptor) = descriptor
             && !matches!(codec, Codec::Vp8 | Codec::Vp9)
@@ -318,6 +333,7 @@ impl Stream {
                 Err(_) => counters.descriptors_refused += 1,
             }
         }
+
         Ok(info)
     }
 }

@@ -71,6 +71,7 @@ impl ReceiveWindow {
             self.restart(sequence::first(wire));
             return Arrival::New { sequence: self.highest, gap: 0..0, newest: true, restarted: false };
         }
+
         let number = sequence::unwrap(self.highest, wire);
         if number > self.highest {
             return self.advance(number, recovered);
@@ -84,6 +85,7 @@ impl ReceiveWindow {
         if self.is_seen(number) {
             return Arrival::Duplicate;
         }
+
         self.set(number, true);
         Arrival::New { sequence: number, gap: 0..0, newest: false, restarted: false }
     }
@@ -97,9 +99,11 @@ impl ReceiveWindow {
             self.restart(number);
             return Arrival::New { sequence: number, gap: 0..0, newest: true, restarted: true };
         }
+
         for skipped in gap.clone() {
             self.set(skipped, false);
         }
+
         self.set(number, true);
         self.highest = number;
         self.resync = None;
@@ -114,6 +118,7 @@ impl ReceiveWindow {
             self.resync = Some(wire.wrapping_add(1));
             return Arrival::Old;
         }
+
         // The highest number must never decrease, so continue one cycle of 2¹⁶ higher.
         let number = number + (1 << 16);
         self.restart(number);

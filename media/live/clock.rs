@@ -28,6 +28,7 @@ impl TrackClock {
     pub(crate) fn packet(&mut self, timestamp_us: i64, now_us: i64) {
         let offset = now_us - timestamp_us;
         let is_late = self.offset_us().is_some_and(|known| offset - known > LATE_US);
+
         // After a silence, late timestamps have stood still.
         self.late_since_us = is_late.then(|| self.late_since_us.unwrap_or(self.last_arrival_us));
         self.last_arrival_us = now_us;
@@ -35,12 +36,14 @@ impl TrackClock {
             self.fastest_us = None;
             self.reported_us = None;
         }
+
         let [previous, present] = self.fastest_us.get_or_insert([offset; 2]);
         if now_us >= self.window_ends_us {
             *previous = *present;
             *present = offset;
             self.window_ends_us = now_us + WINDOW_US;
         }
+
         *present = offset.min(*present);
     }
 
@@ -119,6 +122,7 @@ mod tests {
         video.packet(777 * MS, 130 * MS);
         video.report(5 << 32, 777 * MS);
         assert_eq!(video.picture_at_us(777 * MS, audio.sound_transit_us()), 30 * MS);
+
         video.report(1 << 32, 777 * MS);
         assert_eq!(video.picture_at_us(777 * MS, audio.sound_transit_us()), 130 * MS);
     }

@@ -162,11 +162,13 @@ impl Composer {
         if feed.epoch < self.epoch {
             return;
         }
+
         if feed.epoch > self.epoch {
             self.epoch = feed.epoch;
             self.grace_ends_us = Some(now_us + EPOCH_GRACE_US);
             self.room.begin_epoch(feed.epoch);
         }
+
         for record in feed.records {
             match record {
                 Record::Rtp { track, packet } => {
@@ -184,6 +186,7 @@ impl Composer {
                 }
             }
         }
+
         self.advance(now_us);
     }
 
@@ -199,6 +202,7 @@ impl Composer {
             self.composition.audio_mixing.channel(sid, publisher, &mut self.heard)
         });
         self.heard.truncate(HEARD_MAX);
+
         let earlier = self.tracks.remove(sid);
         let decoder = earlier.as_ref().and_then(|track| track.decoder);
         let receiver = earlier.map(|track| track.receiver).filter(|receiver| receiver.codec == codec);
@@ -211,10 +215,12 @@ impl Composer {
         if self.room.follow_speaker(now_us) | std::mem::take(&mut self.is_changed) {
             self.plan(now_us);
         }
+
         let transit = |(sid, published): (&String, &'_ Published)| {
             Some((published.participant.clone(), self.tracks.get(sid)?.receiver.clock.sound_transit_us()?))
         };
         let transits: BTreeMap<String, i64> = self.room.tracks.iter().filter_map(transit).collect();
+
         let mut due = Vec::new();
         for (sid, Track { receiver, .. }) in &mut self.tracks {
             let transit = self.room.tracks.get(sid).and_then(|it| transits.get(&it.participant)).copied();
@@ -222,6 +228,7 @@ impl Composer {
             if !self.wanted.contains_key(sid) {
                 continue;
             }
+
             for frame in frames {
                 let timestamp_us = receiver.to_us(frame.timestamp);
                 let clock = &mut receiver.clock;
@@ -231,6 +238,7 @@ impl Composer {
                 due.push((sid.clone(), frame, at_us + DELAY_US));
             }
         }
+
         due.into_iter().for_each(|(sid, frame, due_us)| self.decode(&sid, &frame, due_us, now_us));
     }
 
@@ -251,19 +259,23 @@ impl Composer {
         let codec = track.receiver.codec;
         let decoding = track.decoder.and_then(|decoder| self.decoders.get(&decoder)).map(|(decoding, _)| decoding);
         let is_usable = decoding.is_some_and(|decoding| decoding.codec == codec && !decoding.is_stuck());
+
         let may_start = frame.key && now_us >= track.may_restart_at_us;
         if !is_usable || may_start && decoding.is_some_and(|decoding| decoding.size != size) {
             self.effects.extend(track.decoder.take().map(Effect::StopDecoder));
             let parameters = || codec.is_video().then(|| video_parameters(codec, &frame.data)).transpose().ok();
             let Some(parameters) = may_start.then(parameters).flatten() else { return };
+
             self.decoders_started += 1;
             let decoder = self.decoders_started;
             track.decoder = Some(decoder);
             track.may_restart_at_us = now_us + RESTART_US_MIN;
             self.decoders.insert(decoder, (Decoding::new(sid.to_owned(), codec, size), track.channel));
             let header = encoded_header(codec, parameters.as_ref());
+
             self.effects.push_back(Effect::StartDecoder { decoder, size, header });
         }
+
         if let Some((decoder, (decoding, _))) = track.decoder.and_then(|id| Some((id, self.decoders.get_mut(&id)?))) {
             self.effects.push_back(Effect::Decode { decoder, bytes: decoding.encode(frame, due_us) });
         }

@@ -82,12 +82,14 @@ impl Compositor {
         if tiles == self.latest_tiles() {
             return Vec::new();
         }
+
         self.scenes.push_back((from_us, tiles));
         let used: Vec<Card> = self.scenes.iter().flat_map(|(_, tiles)| tiles).filter_map(Card::of).collect();
         if self.cards.len() > used.len() + SPARE_CARDS_MAX {
             self.cards.retain(|card, _| used.contains(card));
         }
         let is_new = |card: &Card| !self.cards.contains_key(card) && self.cards.insert(card.clone(), None).is_none();
+
         used.into_iter().filter(is_new).collect()
     }
 
@@ -112,6 +114,7 @@ impl Compositor {
             self.scenes.pop_front();
             self.needs_redraw = true;
         }
+
         let planned = || self.scenes.iter().flat_map(|(_, tiles)| tiles).filter_map(|tile| tile.track.as_ref());
         self.videos.retain(|track, _| planned().any(|planned| planned == track));
         let is_redrawn = std::mem::take(&mut self.needs_redraw);
@@ -119,12 +122,14 @@ impl Compositor {
             let size = Size { width: self.canvas.width(), height: self.canvas.height() };
             self.picture = Arc::new(Picture::background(size));
         }
+
         for tile in &self.scenes[0].1 {
             let video = tile.track.as_ref().and_then(|track| self.videos.get_mut(track));
             let (is_new, shown) = video.map_or((false, None), |video| (video.advance(at_us), video.shown.as_ref()));
             if !is_new && !is_redrawn {
                 continue;
             }
+
             let picture = Arc::make_mut(&mut self.picture);
             shown.into_iter().for_each(|shown| picture.draw(shown, tile.rect));
             if let Some((card, Some(drawn))) = Card::of(tile).and_then(|card| self.cards.get_key_value(&card)) {
@@ -132,6 +137,7 @@ impl Compositor {
                 picture.draw(drawn, TileRect { x: tile.rect.x + area.x, y: tile.rect.y + area.y, ..area });
             }
         }
+
         Arc::clone(&self.picture)
     }
 }

@@ -74,17 +74,20 @@ impl Engine {
             let header = raw_header(composition.canvas, composition.encoding.frame_rate());
             spawn(move || pipe.map(|pipe| write_frames(pipe, &header, &waiting)))?;
             spawn(move || read_tags(encoder, &log, on_event))?;
+
             let (inputs, received) = sync_channel(INPUTS_MAX);
             let (cards, undrawn) = sync_channel(QUEUE_MAX);
             let canvas = composition.canvas;
             let drawn = inputs.clone();
             spawn(move || draw_cards(&folder, canvas, undrawn, &drawn))?;
+
             let engine = Self { inputs: inputs.clone(), shared: Arc::default() };
             let shared = Arc::clone(&engine.shared);
             let composer = Composer::new(composition);
             spawn(move || {
                 Shell { inputs, frames, cards, decoders: BTreeMap::new() }.run(composer, &received, &shared)
             })?;
+
             Ok(engine)
         };
         start().map_err(|error: io::Error| start_error(&error))
@@ -132,6 +135,7 @@ impl Shell {
                     ends_us = ends_us.min(now_us() + DELAY_US);
                 }
             }
+
             composer.handle(input, now_us());
             while let Some(effect) = composer.poll_effect() {
                 match effect {
@@ -164,6 +168,7 @@ impl Shell {
             }
             inputs.send(Input::DecoderEnded(decoder))
         })?;
+
         self.decoders.insert(decoder, frames);
         Ok(())
     }
@@ -189,6 +194,7 @@ fn decode(
             inputs.send(Input::Decoded { decoder, at_us, bytes }).map_err(|_| io::ErrorKind::BrokenPipe)?;
         }
     });
+
     // A decoder that has crashed closes its pipe.
     let written = [header].into_iter().chain(frames).try_for_each(|bytes| pipe.write_all(&bytes));
     drop(pipe);
@@ -214,6 +220,7 @@ fn read_tags(mut encoder: Child, log: &Log, mut on_event: impl FnMut(EngineEvent
     {
         std::iter::from_fn(|| Tag::read(&mut output).ok()).for_each(|tag| on_event(EngineEvent::Tag(tag)));
     }
+
     on_event(EngineEvent::Ended(match encoder.wait() {
         Ok(status) if status.success() => Ok(()),
         Ok(status) => Err(log.explain(&format!("the encoder ended with {status}"))),
@@ -237,6 +244,7 @@ fn draw_cards(folder: &std::path::Path, canvas: Canvas, cards: Receiver<Card>, i
             Err(error) => tracing::warn!(%error, "name not drawn"),
         }
     }
+
     // The folder does not exist if no name was drawn.
     let _ = std::fs::remove_dir_all(folder);
 }

@@ -55,6 +55,7 @@ impl VideoEncoder {
         ));
         let output = command.and_then(|mut command| command.output()).map_err(|error| start_error(&error))?;
         let log = String::from_utf8_lossy(&output.stderr);
+
         output
             .status
             .success()
@@ -86,6 +87,7 @@ pub(crate) fn decoder(size: Option<Size>) -> io::Result<(Child, Log)> {
             )
         },
     );
+
     start(&format!(
         "{INPUT} -flags low_delay -max_pixels {PIXELS_MAX} -copyts -f matroska -i - {output} -write_index 0 -flush_packets 1 -f nut -"
     ))
@@ -102,6 +104,7 @@ pub(crate) fn encoder(composition: &Composition, encoder: VideoEncoder) -> io::R
     let threads = pixels.ceil();
     let audio_kbps = encoding.audio_kbps.unwrap_or(128);
     let audio_hz = encoding.audio_hz.unwrap_or(48_000);
+
     start(&format!(
         "{INPUT} -f matroska -i - -fps_mode cfr -r {rate} -af aresample=async=1 {} -threads {threads} -profile:v {profile} -bf 0 -g {key_frames} \
          -b:v {kbps}k -minrate {kbps}k -maxrate {kbps}k -bufsize {kbps}k -c:a aac -aac_coder fast -b:a {audio_kbps}k -ar {audio_hz} \
@@ -124,5 +127,6 @@ pub(crate) fn card(folder: &Path, canvas: Canvas, area: TileRect, is_opaque: boo
         canvas.height()
     ))?;
     command.current_dir(folder);
+
     Ok(command)
 }

@@ -92,11 +92,13 @@ impl FlvWriter {
             out.extend(FILE_HEADER);
             self.headers.drain(..).for_each(|header| header.append(0, &mut out));
         }
+
         match self.start_ms {
             Some(start_ms) => tag.append(tag.at_ms().saturating_sub(start_ms), &mut out),
             None if tag.is_header() => self.headers.push(tag.clone()),
             None => {}
         }
+
         out
     }
 }
@@ -123,6 +125,7 @@ mod tests {
             [headers[1].clone(), tag(VIDEO, start - 33, delta), tag(VIDEO, start, key), tag(AUDIO, start + 9, sound)];
         let written: Vec<u8> = tags.iter().flat_map(|tag| writer.write(tag)).collect();
         let expected = [&headers[0], &headers[1], &tag(VIDEO, 0, key), &tag(AUDIO, 9, sound)].map(|tag| tag.0.to_vec());
+
         assert_eq!(written, [FILE_HEADER.to_vec(), expected.concat()].concat());
     }
 }

@@ -29,6 +29,7 @@ impl Mixer {
                 Channel::Left => [i32::midpoint(left, right), 0],
                 Channel::Right => [0, i32::midpoint(left, right)],
             };
+
             let index = index as usize;
             if index >= self.sums.len() {
                 self.sums.resize(index + 1, [0; 2]);

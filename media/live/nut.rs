@@ -62,17 +62,21 @@ impl<R: Read> NutReader<R> {
                 code => break *self.codes.get(usize::from(code)).ok_or_else(malformed)?,
             }
         };
+
         let input = &mut self.input;
         let flags = code.flags ^ if code.flags & flag::CODED == 0 { 0 } else { unsigned(input)? };
         let mut field = |flag: u64| (flags & flag != 0).then(|| unsigned(input)).transpose();
         field(flag::STREAM_ID)?;
+
         let pts = field(flag::CODED_PTS)?;
         let size_msb = field(flag::SIZE_MSB)?;
         field(flag::MATCH_TIME)?;
+
         let elided = field(flag::HEADER_INDEX)?.unwrap_or(code.elided);
         for _ in 0..field(flag::RESERVED)?.unwrap_or(code.reserved) {
             unsigned(input)?;
         }
+
         bytes(input, if flags & flag::CHECKSUM == 0 { 0 } else { 4 })?;
         let range = 1 << self.pts_bits;
         self.pts = match pts.map(u64::cast_signed) {
@@ -83,12 +87,14 @@ impl<R: Read> NutReader<R> {
                 (low_bits.wrapping_sub(least) & (range - 1)).wrapping_add(least)
             }
         };
+
         let size = size_msb.unwrap_or(0).saturating_mul(code.size_factor).saturating_add(code.size);
         let elided = if size > SHORT_BYTES_MAX { 0 } else { elided as usize };
         let start = self.elided.get(elided).ok_or_else(malformed)?;
         let mut frame = bytes(input, size.checked_sub(start.len() as u64).ok_or_else(malformed)?)?;
         frame.splice(..0, start.iter().copied());
         let us = i128::from(self.pts).saturating_mul(i128::from(self.time_base.0) * 1_000_000);
+
         Ok(((us / i128::from(self.time_base.1)) as i64, frame))
     }
 
@@ -96,6 +102,7 @@ impl<R: Read> NutReader<R> {
         let start_code = bytes(&mut self.input, 7)?;
         let length = unsigned(&mut self.input)?;
         bytes(&mut self.input, if length > SHORT_BYTES_MAX { 4 } else { 0 })?;
+
         let body = bytes(&mut self.input, length)?;
         let body = &mut body.as_slice();
         match start_code[0] {
@@ -109,6 +116,7 @@ impl<R: Read> NutReader<R> {
             SYNCPOINT => self.pts = unsigned(body)?.cast_signed(),
             _ => {}
         }
+
         Ok(())
     }
 
@@ -117,6 +125,7 @@ impl<R: Read> NutReader<R> {
         let [3, 1, _max_distance, 1, numerator, denominator @ 1..=u64::MAX] = numbers(body)? else {
             return Err(malformed());
         };
+
         self.time_base = (numerator, denominator);
         self.codes.clear();
         let mut code = FrameCode { size_factor: 1, ..FrameCode::default() };
@@ -132,6 +141,7 @@ impl<R: Read> NutReader<R> {
                 reserved: field(4).unwrap_or(0),
                 elided: field(7).unwrap_or(code.elided),
             };
+
             for step in 0..field(5).unwrap_or(code.size_factor.saturating_sub(code.size)).min(256) {
                 if self.codes.len() == usize::from(b'N') {
                     self.codes.push(FrameCode::default());
@@ -139,6 +149,7 @@ impl<R: Read> NutReader<R> {
                 self.codes.push(FrameCode { size: code.size.saturating_add(step), ..code });
             }
         }
+
         self.elided.truncate(1);
         for _ in 0..unsigned(body)? {
             let length = unsigned(body)?;

@@ -64,6 +64,7 @@ impl Picture {
             let side = |pixels: u32| pixels as usize / divisor;
             let (width, height) = (side(area.width), side(area.height));
             let (from_width, from_height) = (side(other.size.width), side(other.size.height));
+
             for row in 0..height {
                 let to = to_start + (side(area.y) + row) * side(self.size.width) + side(area.x);
                 let to = &mut self.bytes[to..to + width];

@@ -162,9 +162,11 @@ impl Room {
             }
             visible.extend(videos.map(|(sid, video)| (person, Some(sid), video.is_screen)));
         }
+
         if visible.len() > self.layout.tiles_max() {
             visible.sort_by_key(|(_, track, _)| track.is_none());
         }
+
         if self.layout.follows_speaker() {
             let is_leading = |person: &Person| self.leading.as_ref().is_some_and(|(sid, _)| *sid == person.sid);
             let main = visible.iter().rposition(|(.., is_screen)| *is_screen);
@@ -173,6 +175,7 @@ impl Room {
                 front.rotate_right(1);
             }
         }
+
         let rects = tile_rects(self.layout, canvas, visible.len());
         let tile = |((person, track, _), rect): ((&Person, Option<&String>, bool), TileRect)| {
             let name = if person.name.is_empty() { &person.identity } else { &person.name };

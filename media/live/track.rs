@@ -81,18 +81,21 @@ impl Receiver {
                     self.depacketizer.packet(packet.timestamp, packet.marker, &packet.payload, &mut frames).is_err()
                 }
             };
+
             for frame in frames.drain(..) {
                 self.awaits_key &= !frame.key;
                 self.frames.extend((!self.awaits_key).then_some(frame));
             }
             self.awaits_key |= is_damaged && self.codec.is_video();
         }
+
         let wait_us = match self.codec.is_video() {
             true if has_sound && self.clock.has_report() => 0,
             true => REORDER_US,
             false => SETTLE_US,
         };
         let waits = self.first_packet_at_us.is_some_and(|first| now_us < first + wait_us);
+
         if waits { Vec::new() } else { std::mem::take(&mut self.frames) }
     }
 

@@ -55,6 +55,7 @@ pub(crate) fn http_url(flag: &str, text: &str) -> Result<String, Error> {
         url.username().is_empty() && url.password().is_none() && url.query().is_none() && url.fragment().is_none()
     };
     let url = Url::parse(&text).ok().filter(|url| ["http", "https"].contains(&url.scheme()) && is_plain(url));
+
     // The text is not repeated: it may contain a password or a token.
     let wrong = || {
         Error::Flag(format!("{flag} must begin with http://, https://, ws:// or wss://, and have no user and no query"))
@@ -123,6 +124,7 @@ impl Api {
         self.access
             .entrances
             .set_named(serving.filter_map(|member| http_url("", member["http"].as_str()?).ok()).collect());
+
         let cores = |part: &Value| Some(part["cpu_millicores"].as_f64()? / 1_000.0);
         let node = |member: &Value| {
             Some(NodeCpu {
@@ -131,6 +133,7 @@ impl Api {
                 capacity: cores(&member["capacity"]),
             })
         };
+
         Ok(members
             .iter()
             .filter(|member| member["state"] != "dead" && member["state"] != "left")
@@ -153,6 +156,7 @@ impl Api {
                 break;
             }
         }
+
         result
     }
 
@@ -166,6 +170,7 @@ impl Api {
             Some(body) => self.http.post(&address).header("content-type", "application/protobuf").body(body.to_vec()),
             None => self.http.get(&address),
         };
+
         send(&address, request.bearer_auth(token)).await
     }
 }
@@ -175,6 +180,7 @@ async fn send(url: &str, request: RequestBuilder) -> Result<Vec<u8>, Failure> {
         let cause = std::iter::successors(Some(&error as &dyn std::error::Error), |error| error.source()).last();
         Failure { status: None, text: format!("no answer from {url}: {}", cause.unwrap_or(&error)) }
     };
+
     let mut response = request.send().await.map_err(failed)?;
     let mut body = Vec::new();
     while let Some(chunk) = response.chunk().await.map_err(failed)? {
@@ -183,10 +189,12 @@ async fn send(url: &str, request: RequestBuilder) -> Result<Vec<u8>, Failure> {
             return Err(Failure { status: None, text: format!("the answer of {url} is longer than 64 MiB") });
         }
     }
+
     let status = response.status();
     if status.is_success() {
         return Ok(body);
     }
+
     let text: String =
         String::from_utf8_lossy(&body).chars().filter(|letter| !letter.is_control()).take(REFUSAL_CHARS_MAX).collect();
     Err(Failure { status: Some(status), text: format!("{url} answered {}: {text}", status.as_u16()) })

@@ -76,10 +76,12 @@ pub(crate) async fn watch_cpu(
     let note = note.map(|error| format!("The servers' CPU is unknown without --metrics-url or --server-pid: {error}"));
     let has_members = no_members.is_none();
     let (sender, receiver) = watch::channel(Vec::new());
+
     tokio::spawn(async move {
         let mut ticks = interval(Duration::from_secs(1));
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         ticks.reset();
+
         while !sender.is_closed() {
             ticks.tick().await;
             let readings = read_all(&sources, &api).await.unwrap_or_default();
@@ -88,9 +90,11 @@ pub(crate) async fn watch_cpu(
                 // The counter of a restarted server falls.
                 (cores >= 0.0).then(|| NodeCpu { cores, ..now.node.clone() })
             };
+
             if !sources.is_empty() {
                 sender.send_replace(readings.iter().zip(&before).map(rate).collect::<Option<_>>().unwrap_or_default());
             }
+
             before = readings;
             let members = if has_members { api.members().await.unwrap_or_default() } else { Vec::new() };
             if sources.is_empty() {
@@ -98,6 +102,7 @@ pub(crate) async fn watch_cpu(
             }
         }
     });
+
     Ok((receiver, note))
 }
 

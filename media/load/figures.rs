@@ -89,10 +89,12 @@ impl Period {
         self.silent_tracks = sample.silent_tracks;
         self.tracks.add(sample.tracks as f64);
         self.busy.add(sample.busy_permille as f64 / 10.0);
+
         if !nodes.is_empty() {
             self.cores.add(nodes.iter().map(|node| node.cores).sum());
             self.capacity = nodes.iter().map(|node| node.capacity).sum();
         }
+
         for node in nodes {
             if self.nodes.len() < NODES_MAX || self.nodes.contains_key(&node.name) {
                 self.nodes.entry(node.name.clone()).or_default().add(node.cores);
@@ -206,6 +208,7 @@ impl Figures {
             Some(NodeFigures { name: name.clone(), cores: cores.mean()?, peak_cores: cores.peak })
         };
         let packets = counts.packets_received + counts.packets_lost;
+
         Self {
             people,
             rooms: plan.rooms_of(people),
@@ -272,6 +275,7 @@ impl Figures {
         let frames = self.frames_percent.filter(|share| *share < FRAMES_MIN);
         let loss = self.loss_percent.filter(|loss| *loss > max_loss);
         let delay = self.delay_ms.map(|delay| delay.p95).filter(|delay| *delay > max_delay);
+
         let faults = [
             tracks.map(|share| format!("{share:.1} % of the tracks arrive, less than {TRACKS_MIN} %")),
             frames.map(|share| {

@@ -56,6 +56,7 @@ impl Generator {
         let now = Instant::now();
         let before = std::mem::replace(&mut self.people, people);
         self.crowd.remove_from(people);
+
         let valid = self.plan.join_time(people) + self.plan.duration + TOKEN_MARGIN;
         for number in (before..people).filter(|number| *number % self.share.count == self.share.index) {
             let (room, client, behaviour) = self.plan.person(number);
@@ -65,6 +66,7 @@ impl Generator {
             let start = now + self.plan.join_time(number - before);
             self.crowd.add(Guest { number, start, token: Secret::new(token), client, behaviour });
         }
+
         Ok(())
     }
 

@@ -52,16 +52,19 @@ pub fn page(report: &Report) -> String {
         if report.passed { "passed" } else { "" },
         escape(&report.headline()),
     );
+
     let remarks = report.failures.iter().chain(&report.notes).map(|remark| format!("<li>{}</li>", escape(remark)));
     let _ = writeln!(page, "<ul>{}</ul>", remarks.collect::<String>());
     if !report.steps.is_empty() {
         page += &table("Steps", &report.step_rows(), |row, _| row == 0);
     }
+
     page += &table(
         if report.steps.is_empty() { "Result" } else { "Result of the best step" },
         &report.rows(),
         |_, column| column == 0,
     );
+
     page += "<h2>Over time</h2><div class=\"plots\">\n";
     page.extend(PLOTS.iter().filter_map(|(title, lines)| plot(title, lines, &report.timeline)));
     page + "</div></html>\n"
@@ -81,6 +84,7 @@ fn table(title: &str, rows: &[Vec<String>], is_head: fn(usize, usize) -> bool) -
         }
         text += "</tr>\n";
     }
+
     text + "</table></div>\n"
 }
 
@@ -102,10 +106,12 @@ fn plot(title: &str, lines: &[Line], timeline: &[Point]) -> Option<String> {
     let marks = (highest / distance).ceil();
     let x = |second: f64| LEFT + WIDTH * second / end;
     let y = |value: f64| BOTTOM - HEIGHT * value / (marks * distance);
+
     let mut text = format!("<figure><figcaption><b>{title}</b>");
     for (index, (name, _)) in lines.iter().enumerate() {
         let _ = write!(text, "<span><i class=\"series-{index}\"></i>{name}</span>");
     }
+
     let _ = write!(text, "</figcaption><svg viewBox=\"0 0 520 200\" role=\"img\" aria-label=\"{title}\">");
     let digits = (-distance.log10().floor()).max(0.0) as usize;
     for value in (0..=marks as u32).map(|mark| f64::from(mark) * distance) {
@@ -118,9 +124,11 @@ fn plot(title: &str, lines: &[Line], timeline: &[Point]) -> Option<String> {
              <text x=\"{label}\" y=\"{at:.1}\" dy=\"4\" text-anchor=\"end\">{value:.digits$}</text>"
         );
     }
+
     for second in (0..=5).map(|mark| f64::from(mark) * mark_distance(end)).filter(|second| *second <= end) {
         let _ = write!(text, "<text x=\"{:.1}\" y=\"195\" text-anchor=\"middle\">{second:.0} s</text>", x(second));
     }
+
     for (index, (_, value)) in lines.iter().enumerate() {
         let mut path = String::new();
         let mut is_drawing = false;
@@ -132,7 +140,9 @@ fn plot(title: &str, lines: &[Line], timeline: &[Point]) -> Option<String> {
             }
             is_drawing = value.is_some();
         }
+
         let _ = write!(text, "<path class=\"series-{index}\" d=\"{path}\"/>");
     }
+
     Some(text + "</svg></figure>\n")
 }

@@ -78,13 +78,16 @@ impl Plan {
         within("--duration", self.duration, SECOND..=DAY)?;
         within("--max-loss", self.max_loss, 0.0..=100.0)?;
         within("--max-delay", self.max_delay, Duration::from_millis(1)..=DAY)?;
+
         if !self.chat_interval.is_zero() {
             within("--chat-interval", self.chat_interval, Duration::from_millis(10)..=DAY)?;
         }
+
         if self.until_limit {
             within("--step-time", self.step_time, SECOND..=DAY)?;
             within("--duration", self.duration, self.step_time + 5 * SECOND..=DAY)?;
         }
+
         if self.publishers > 0 && self.tracks_of(self.people) == 0 {
             return Err(Error::Flag(
                 "nobody receives media in rooms of one: add --people, or set --publishers 0".into(),
@@ -93,6 +96,7 @@ impl Plan {
         if self.preset == Preset::Audio && !self.tiles.is_empty() {
             return Err(Error::Flag("--tiles needs cameras, and the preset audio has none".into()));
         }
+
         within("the length of --room-prefix", self.room_prefix.len(), 1..=64)?;
         if !self.room_prefix.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte)) {
             return Err(Error::Flag("--room-prefix may have only letters, digits, - and _".into()));
@@ -152,6 +156,7 @@ impl Plan {
             }),
             camera: if publishes && !self.tiles.is_empty() { SIMULCAST } else { &[] },
         };
+
         let tile = |height: &u16| Tile { width: (u32::from(*height) * 16 / 9) as u16, height: *height };
         let behaviour = Behaviour {
             seat: seat as u32,

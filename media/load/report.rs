@@ -111,9 +111,11 @@ impl Report {
         if schedule.steps.is_empty() && failures.is_empty() {
             failures.push("--duration ended before the first measurement".into());
         }
+
         failures.extend(faults);
         let failed = schedule.first_failed();
         let overload = failed.map_or(&figures, |step| &step.figures).generator_overload.as_ref();
+
         // A generator without people is not why the test has failed.
         let overload = if figures.connected > 0 { overload } else { None };
         if let Some(Step { figures, faults }) = failed
@@ -121,9 +123,11 @@ impl Report {
         {
             notes.push(format!("With {} people: {}.", figures.people, faults.join("; ")));
         }
+
         notes.extend(overload.map(|signs| {
             format!("The generator was at its limit: {signs}. The servers may carry more; give it more cores, or add --generators.")
         }));
+
         let passed = failures.is_empty();
         let steps = if plan.until_limit { schedule.steps.clone() } else { Vec::new() };
         Self {
@@ -156,6 +160,7 @@ impl Report {
             Some(Limit::People) => " The search ended at --people, before quality fell.",
             Some(Limit::Time) => " The search ended at --duration, before quality fell.",
         };
+
         let per_core =
             if self.passed { people_per_core.map(|people| format!(", {people:.0} people per core")) } else { None };
         format!(
@@ -178,16 +183,19 @@ impl Report {
         let mut rows = Vec::new();
         let mut row = |name: &str, value: String| rows.push(vec![name.to_owned(), value]);
         row("preset", format!("{}, measured for {:.0} s", self.preset.name(), figures.measured_seconds));
+
         row(
             "people",
             format!(
                 "{connected} of {people} connected, {refused} refused, {dropped} dropped, {rejoined} back with new ids"
             ),
         );
+
         figures.reasons.iter().for_each(|(reason, count)| row("", format!("{count} × {reason}")));
         row("sessions", format!("{resumed} resumed, {moved} moved to another address"));
         row("join time", percentiles(figures.join_ms));
         row("tracks received", number(figures.tracks_percent, 1, " %"));
+
         row(
             "loss",
             format!(
@@ -196,9 +204,11 @@ impl Report {
                 number(figures.repaired_percent, 2, " %")
             ),
         );
+
         row("delay", percentiles(figures.delay_ms));
         row("sound", format!("{}; {} tracks silent", media(figures.audio), figures.silent_tracks));
         row("sound, with the joins", media(figures.audio_with_joins));
+
         if let Some(share) = figures.frames_percent {
             row("video", media(figures.video));
             let layers = SIMULCAST.iter().zip(figures.layers_percent);
@@ -207,6 +217,7 @@ impl Report {
             row("layers received", layers.join(", "));
             row("frames", format!("{share:.1} % in their tile's size, {} key frames on request", figures.key_frames));
         }
+
         row("chat", format!("{chat_received} received, {chat_lost} lost; {}", percentiles(figures.chat_delay_ms)));
         let Figures { received_mbps, sent_mbps, packets_per_second, generator_cores, generator_busy_percent, .. } =
             figures;
@@ -216,6 +227,7 @@ impl Report {
                 "{received_mbps:.1} Mbit/s and {packets_per_second:.0} packets/s received, {sent_mbps:.1} Mbit/s sent"
             ),
         );
+
         let capacity = figures.server_capacity_cores.map(|cores| format!(" of {cores:.2}")).unwrap_or_default();
         row(
             "CPU of the nodes",
@@ -225,6 +237,7 @@ impl Report {
             .nodes
             .iter()
             .for_each(|node| row("", format!("{}: {:.2}, at most {:.2}", node.name, node.cores, node.peak_cores)));
+
         let generators =
             if self.generators == 1 { "generator".into() } else { format!("{} generators", self.generators) };
         row(&generators, format!("{generator_cores:.2} cores, busiest thread {generator_busy_percent:.0} %"));
@@ -245,6 +258,7 @@ impl Report {
             "generator",
             "result",
         ];
+
         let row = |Step { figures, faults }: &Step| {
             vec![
                 figures.people.to_string(),
@@ -259,6 +273,7 @@ impl Report {
                 faults.first().map_or("passed", String::as_str).to_owned(),
             ]
         };
+
         let heads = (!self.steps.is_empty()).then(|| heads.map(String::from).into());
         heads.into_iter().chain(self.steps.iter().map(row)).collect()
     }
@@ -276,6 +291,7 @@ impl Display for Report {
             }
             writeln!(out)?;
         }
+
         self.notes.iter().try_for_each(|note| writeln!(out, "{note}"))?;
         writeln!(out, "{}", self.headline())
     }
@@ -294,6 +310,7 @@ mod tests {
         let report = Report::new(&search(), &schedule, Log::default());
         let text = report.to_string();
         let page = crate::page(&report);
+
         assert!(
             text.ends_with(
                 "Passed: 120 people in 6 rooms, 0.0 Mbit/s, 1000 people per core. The limit was the generator.\n"

@@ -69,6 +69,7 @@ pub async fn run(
     let ended = test.drive(stop, &mut progress).await;
     let Test { plan, generator, mut followers, schedule, mut log, .. } = test;
     let ((), left) = tokio::join!(generator.leave(), ask_all(&mut followers, &Order::Leave));
+
     log.failures.extend(ended.and(left).err().map(|error| error.to_string()));
     let cleaned = timeout(CLEAN_UP_TIME, delete_rooms(&api, &plan)).await;
     let cleaned = cleaned.unwrap_or_else(|_| Err(Error::Request(format!("it took more than {CLEAN_UP_TIME:?}"))));
@@ -92,6 +93,7 @@ impl Test {
         let mut notes = check_cluster(api, &urls, &plan, options.allow_busy).await?;
         let (cpu, note) = watch_cpu(Arc::clone(api), options.cpu).await?;
         notes.extend(note);
+
         let followers = match options.generators {
             Some((count, address)) => gather(address, count, &access, &plan, progress).await?,
             None => Vec::new(),
@@ -123,6 +125,7 @@ impl Test {
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         ticks.reset();
         self.resize(self.schedule.people(), progress).await?;
+
         loop {
             ticks.tick().await;
             let now = start.elapsed();
@@ -130,6 +133,7 @@ impl Test {
             let (own, others) = tokio::join!(self.generator.sample(), ask_all(&mut self.followers, &order));
             let mut sample = own?;
             sample.add(&others?);
+
             let tick =
                 Tick { length: now - std::mem::replace(&mut before, now), sample, nodes: self.cpu.borrow().clone() };
             let point = Point::new(
@@ -137,6 +141,7 @@ impl Test {
                 &Figures::new(&self.plan, self.schedule.people(), &Period::of(&tick), &tick.sample.counts),
             );
             self.log.timeline.push(point);
+
             let phase = self.schedule.phase_name();
             let effect = self.schedule.handle(&tick, now);
             if self.log.timeline.len().is_multiple_of(PROGRESS_TICKS) || phase != self.schedule.phase_name() {
@@ -145,6 +150,7 @@ impl Test {
                 let phase = self.schedule.phase_name();
                 progress(&format!("{second:4.0} s  {phase:9}  {point}{}", refused.unwrap_or_default()));
             }
+
             match effect {
                 Effect::Finish => return Ok(()),
                 _ if (&mut stop).now_or_never().is_some() => return Err(Error::Stopped),
@@ -170,6 +176,7 @@ async fn check_cluster(api: &Api, urls: &[String], plan: &Plan, allow_busy: bool
             return Err(Error::RoomExists(room.name.clone()));
         }
     }
+
     if has_answer {
         Ok(errors.iter().map(|error| format!("At the start: {error}")).collect())
     } else {

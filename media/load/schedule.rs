@@ -108,6 +108,7 @@ impl Schedule {
             self.steps.push(self.current_step());
             return Effect::Finish;
         }
+
         let length = if self.plan.until_limit { self.plan.step_time } else { self.plan.duration };
         match &mut self.phase {
             Phase::Joining { until } => {
@@ -140,6 +141,7 @@ impl Schedule {
                 }
             }
         }
+
         if self.plan.until_limit && now + SLACK >= self.plan.duration {
             return self.finish(Limit::Time);
         }
@@ -182,10 +184,12 @@ impl Schedule {
             }
             (None, _) => return self.finish(Limit::People),
         };
+
         // A smaller step that ends in time is worth more than a larger one that does not.
         let Some(spare) = self.plan.duration.checked_sub(now + 2 * SETTLE_MIN + self.plan.step_time) else {
             return self.finish(Limit::Time);
         };
+
         let people = wanted.min(self.people + (spare.as_secs_f64() * self.plan.join_rate) as usize);
         if people < 2
             || (people < self.plan.people && people as f64 <= good as f64 * (1.0 + RESOLUTION))
@@ -193,6 +197,7 @@ impl Schedule {
         {
             return self.finish(Limit::Time);
         }
+
         let until = now + self.plan.join_time(people.saturating_sub(self.people)) + JOIN_PATIENCE;
         self.people = people;
         self.phase = Phase::Joining { until };
@@ -238,6 +243,7 @@ pub(crate) mod tests {
                 busy_permille: 100,
             };
             change(people, second, &mut sample);
+
             let nodes = vec![NodeCpu { name: "<one>".into(), cores: people as f64 / 1_000.0, capacity: Some(1.0) }];
             if schedule.handle(&Tick { length: Duration::from_secs(1), sample, nodes }, Duration::from_secs(second))
                 == Effect::Finish
@@ -245,6 +251,7 @@ pub(crate) mod tests {
                 return (schedule, second);
             }
         }
+
         unreachable!()
     }
 
@@ -280,6 +287,7 @@ pub(crate) mod tests {
                 sample.tracks /= 2;
             },
         ];
+
         for sign in signs {
             let (schedule, _) = play(&search(), |people, _, sample| {
                 if people > 500 {

@@ -112,6 +112,7 @@ pub(crate) async fn gather(
     let listener = TcpListener::bind(address).await.map_err(failed)?;
     let mut followers = Vec::new();
     progress(&format!("waiting for the other generators on {}", listener.local_addr().map_err(failed)?));
+
     let all = async {
         while followers.len() + 1 < count.get() {
             let (stream, from) = listener.accept().await.map_err(failed)?;
@@ -123,10 +124,12 @@ pub(crate) async fn gather(
         }
         Ok::<_, Error>(())
     };
+
     let gathered = timeout(GATHER_TIME, all).await;
     gathered.map_err(|_| {
         Error::Sharing(format!("{} of {count} generators started within {GATHER_TIME:?}", followers.len() + 1))
     })??;
+
     for (link, index) in followers.iter_mut().zip(1..) {
         link.ask(&Order::Start(plan.clone(), Share { index, count })).await?;
     }
@@ -165,6 +168,7 @@ async fn connect(leader: &str) -> Result<Link, Error> {
             sleep(RETRY_INTERVAL).await;
         }
     };
+
     let stream = timeout(GATHER_TIME, attempts).await.unwrap_or(Err(cause));
     let stream = stream.map_err(|why| Error::Sharing(format!("cannot connect to --follow {leader}: {why}")))?;
     Ok(Link::new(stream, format!("the leader at {leader}")))
@@ -182,6 +186,7 @@ async fn obey(
     if !link.receive::<bool>(ANSWER_TIME).await? {
         return Err(link.failed("it has another API secret"));
     }
+
     loop {
         let order = link.receive(if generator.is_some() { 2 * ANSWER_TIME } else { 2 * GATHER_TIME }).await?;
         let is_last = matches!(order, Order::Leave);
@@ -204,6 +209,7 @@ async fn obey(
             _ => Err(link.failed("its orders are out of sequence")),
         };
         link.send(&result.as_ref().map_err(ToString::to_string)).await?;
+
         if result.map(|_| is_last)? {
             return Ok(());
         }

@@ -15,10 +15,12 @@ pub fn info(payload: &[u8]) -> Result<PayloadInfo, PayloadError> {
     let header = cursor.byte()?;
     let continues = header & 0x80 != 0;
     let announced = usize::from(header >> 4 & 0x03);
+
     let starts = header & 0x08 != 0;
     if continues && starts {
         return Err(PayloadError::Malformed("an av1 packet that both continues and starts a sequence"));
     }
+
     for index in 1..=ELEMENTS_MAX {
         if index == announced || cursor.rest().is_empty() {
             break;
@@ -26,6 +28,7 @@ pub fn info(payload: &[u8]) -> Result<PayloadInfo, PayloadError> {
         let length = leb128(&mut cursor)?;
         cursor.take(length)?;
     }
+
     if payload.len() < 2 {
         return Err(PayloadError::Truncated { length: payload.len(), needed: 2 });
     }

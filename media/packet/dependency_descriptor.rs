@@ -89,9 +89,11 @@ impl DependencyReader {
         let frame_end = bits.flag()?;
         let template_id = bits.byte(6)?;
         let frame_number = bits.read(16)? as u16;
+
         let mut flags = [false; 5];
         let mut fresh = None;
         let mut active_decode_targets = None;
+
         if descriptor.len() > 3 {
             for flag in &mut flags {
                 *flag = bits.flag()?;
@@ -100,12 +102,14 @@ impl DependencyReader {
                 fresh = Some(read_structure(&mut bits)?);
             }
         }
+
         let [_, active, custom_indications, custom_differences, custom_chains] = flags;
         let structure = fresh.as_ref().or(self.structure.as_ref());
         let structure = structure.ok_or(DependencyError::UnknownTemplate(template_id))?;
         if active {
             active_decode_targets = Some(bits.read(structure.targets.len() as u32)?);
         }
+
         let index = usize::from((template_id + 64 - structure.offset) % 64);
         let mut template = *structure.templates.get(index).ok_or(DependencyError::UnknownTemplate(template_id))?;
         if custom_indications {
@@ -114,20 +118,24 @@ impl DependencyReader {
         if custom_differences {
             skip_differences(&mut bits)?;
         }
+
         if custom_chains {
             for _ in 0..structure.chains {
                 bits.read(8)?;
             }
         }
+
         let layer = (template.spatial, template.temporal);
         let switch = structure.targets.iter().enumerate().any(|(target, highest)| {
             template.switch >> target & 1 != 0 && (*highest == layer || (highest.0 > layer.0 && highest.1 == layer.1))
         });
+
         let referenced_above = structure
             .targets
             .iter()
             .enumerate()
             .any(|(target, highest)| highest.0 > template.spatial && template.present >> target & 1 != 0);
+
         let dependency = Dependency {
             frame_start,
             frame_end,
@@ -139,6 +147,7 @@ impl DependencyReader {
             key_frame: fresh.is_some(),
             active_decode_targets,
         };
+
         if fresh.is_some() {
             self.structure = fresh;
         }
@@ -151,11 +160,13 @@ fn read_structure(bits: &mut Bits<'_>) -> Result<Structure, DependencyError> {
     let target_count = usize::from(bits.byte(5)?) + 1;
     let mut templates = Vec::new();
     let mut spatial = 0;
+
     let mut temporal = 0;
     loop {
         if templates.len() == TEMPLATES_MAX {
             return Err(DependencyError::TooMany("templates"));
         }
+
         templates.push(Template { spatial, temporal, present: 0, switch: 0 });
         match bits.read(2)? {
             0 => {}
@@ -166,13 +177,16 @@ fn read_structure(bits: &mut Bits<'_>) -> Result<Structure, DependencyError> {
             }
             _ => break,
         }
+
         if spatial > SPATIAL_MAX || temporal > TEMPORAL_MAX {
             return Err(DependencyError::TooMany("layers"));
         }
     }
+
     for template in &mut templates {
         (template.present, template.switch) = read_indications(bits, target_count)?;
     }
+
     for _ in &templates {
         let mut count = 0;
         while bits.flag()? {
@@ -183,6 +197,7 @@ fn read_structure(bits: &mut Bits<'_>) -> Result<Structure, DependencyError> {
             }
         }
     }
+
     let chains = bits.non_symmetric(target_count as u32 + 1)?;
     if chains > 0 {
         for _ in 0..target_count {
@@ -194,11 +209,13 @@ fn read_structure(bits: &mut Bits<'_>) -> Result<Structure, DependencyError> {
             }
         }
     }
+
     if bits.flag()? {
         for _ in 0..=spatial {
             bits.read(32)?;
         }
     }
+
     let targets = (0..target_count)
         .map(|target| {
             let used = templates.iter().filter(|template| template.present >> target & 1 != 0);

@@ -30,6 +30,7 @@ impl<'a> Repair<'a> {
         if head[0] & 0xc0 != 0 || streams != 1 {
             return None;
         }
+
         let mut mask = 0;
         let mut offset = 0;
         for length in MASK_PARTS {
@@ -37,16 +38,19 @@ impl<'a> Repair<'a> {
             body = rest;
             let mut bits = part.iter().flat_map(|byte| (0..8).rev().map(move |shift| byte >> shift & 1));
             let is_last = bits.next() == Some(1);
+
             for bit in bits {
                 mask |= u128::from(bit) << offset;
                 offset += 1;
             }
+
             if is_last {
                 let ssrc = u32::from_be_bytes([s0, s1, s2, s3]);
                 let base = u16::from_be_bytes([b0, b1]);
                 return Some(Self { ssrc, base, mask, head, body });
             }
         }
+
         None
     }
 
@@ -66,6 +70,7 @@ impl<'a> Repair<'a> {
             xor(&mut head, &[first, second, l0, l1, t0, t1, t2, t3]);
             xor(&mut body, rest);
         }
+
         let [first, second, l0, l1, timestamp @ ..] = head;
         let body = body.get(..usize::from(u16::from_be_bytes([l0, l1])))?;
         let start: &[u8] = &[0x80 | first & 0x3f, second];

@@ -38,6 +38,7 @@ pub fn fuzz_payload(bytes: &[u8]) {
     if let Some(restored) = flexfec::Repair::parse(bytes).and_then(|repair| repair.restore(0, |_| Some(bytes))) {
         assert!(restored.len() < bytes.len(), "a restored packet is shorter than its repair packet");
     }
+
     let mut reader = DependencyReader::default();
     let _ = reader.read(bytes);
     let _ = reader.read(bytes);

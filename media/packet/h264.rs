@@ -33,6 +33,7 @@ pub fn info(payload: &[u8]) -> Result<PayloadInfo, PayloadError> {
         }
         _ => return Err(PayloadError::Malformed("an h264 packet type other than single nal, stap-a and fu-a")),
     }
+
     Ok(info)
 }
 

@@ -19,6 +19,7 @@ pub fn info(payload: &[u8]) -> Result<PayloadInfo, PayloadError> {
     let mut cursor = Cursor::new(payload);
     let first = cursor.byte()?;
     let second = cursor.byte()?;
+
     let mut info = PayloadInfo { temporal: (second & 0x07).saturating_sub(1), ..PayloadInfo::default() };
     match first >> 1 & 0x3f {
         AGGREGATION => {
@@ -38,6 +39,7 @@ pub fn info(payload: &[u8]) -> Result<PayloadInfo, PayloadError> {
         nal @ 0..=47 => note(&mut info, nal, cursor.rest()),
         _ => return Err(PayloadError::Malformed("an h265 packet type other than single nal, ap and fu")),
     }
+
     Ok(info)
 }
 

@@ -36,6 +36,7 @@ impl<'a> Iterator for Blocks<'a> {
             self.headers = &[];
             return Some(Block { payload_type, timestamp_offset: 0, payload: self.data });
         }
+
         let (&[_, a, b, c], headers) = self.headers.split_first_chunk::<4>()?;
         let (payload, data) = self.data.split_at_checked(block_length(b, c))?;
         self.headers = headers;
@@ -63,6 +64,7 @@ pub fn blocks(payload: &[u8]) -> Result<Blocks<'_>, PayloadError> {
         let &[_, b, c] = cursor.take(3)? else { return Err(PayloadError::Malformed("a short red block header")) };
         redundant += block_length(b, c);
     }
+
     Err(PayloadError::Malformed("more than 32 red blocks"))
 }
 

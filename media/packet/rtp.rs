@@ -68,10 +68,12 @@ pub fn parse(packet: &[u8]) -> Result<RtpHeader, RtpError> {
     let Some((fixed, _)) = packet.split_first_chunk::<FIXED_HEADER_LENGTH>() else {
         return Err(truncated(FIXED_HEADER_LENGTH));
     };
+
     let [first, second, s0, s1, t0, t1, t2, t3, c0, c1, c2, c3] = *fixed;
     if first >> 6 != 2 {
         return Err(RtpError::Version(first >> 6));
     }
+
     let mut length = FIXED_HEADER_LENGTH + 4 * usize::from(first & 0x0f);
     let mut extensions_start = length;
     let mut form = ExtensionForm::None;
@@ -85,9 +87,11 @@ pub fn parse(packet: &[u8]) -> Result<RtpHeader, RtpError> {
             _ => ExtensionForm::None,
         };
     }
+
     if length > packet.len() {
         return Err(truncated(length));
     }
+
     Ok(RtpHeader {
         payload_type: second & 0x7f,
         marker: second & 0x80 != 0,
@@ -119,6 +123,7 @@ impl RtpHeader {
             ExtensionForm::None => &[][..],
             _ => packet.get(self.extensions_start..self.length).unwrap_or_default(),
         };
+
         std::iter::from_fn(move || {
             loop {
                 let (&first, tail) = rest.split_first()?;
@@ -126,6 +131,7 @@ impl RtpHeader {
                     rest = tail;
                     continue;
                 }
+
                 let (id, length, tail) = match form {
                     ExtensionForm::None => return None,
                     ExtensionForm::OneByte => (first >> 4, usize::from(first & 0x0f) + 1, tail),
@@ -142,6 +148,7 @@ impl RtpHeader {
                     rest = &[];
                     return None;
                 };
+
                 rest = tail;
                 return Some((id, value));
             }
@@ -239,6 +246,7 @@ mod tests {
                 bytes[14] = 0;
                 bytes[15] %= 12;
             }
+
             if let Ok(header) = parse(&bytes) {
                 prop_assert!(header.length <= bytes.len());
                 prop_assert!(header.extensions(&bytes).count() <= bytes.len());

@@ -21,10 +21,12 @@ fn read(payload: &[u8]) -> Result<Descriptor, PayloadError> {
             descriptor.picture_id_at = Some(cursor.position());
             info.picture_id = Some(picture_id::read(&mut cursor)?);
         }
+
         if flags & 0x40 != 0 {
             descriptor.tl0_at = Some(cursor.position());
             info.tl0_picture_index = Some(cursor.byte()?);
         }
+
         if flags & 0x30 != 0 {
             let byte = cursor.byte()?;
             if flags & 0x20 != 0 {
@@ -36,6 +38,7 @@ fn read(payload: &[u8]) -> Result<Descriptor, PayloadError> {
             }
         }
     }
+
     info.frame_start = first & 0x10 != 0 && first & 0x07 == 0;
     // The lowest bit of the VP8 payload header is 0 in key frames (RFC 7741 §4.3).
     let header = cursor.byte()?;
@@ -55,11 +58,13 @@ pub fn rewrite(payload: &mut [u8], picture_id: Option<u16>, tl0: Option<u8>) -> 
     if let (Some(id), Some(at), Some((_, width))) = (picture_id, descriptor.picture_id_at, descriptor.info.picture_id) {
         picture_id::write(payload, at, id, width);
     }
+
     if let (Some(tl0), Some(at)) = (tl0, descriptor.tl0_at)
         && let Some(field) = payload.get_mut(at)
     {
         *field = tl0;
     }
+
     Ok(())
 }
 

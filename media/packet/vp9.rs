@@ -23,11 +23,13 @@ pub fn rewrite(payload: &mut [u8], picture_id: Option<u16>, tl0: Option<u8>) -> 
     if let (Some(id), Some((_, width))) = (picture_id, descriptor.info.picture_id) {
         picture_id::write(payload, 1, id, width);
     }
+
     if let (Some(tl0), Some(at)) = (tl0, descriptor.tl0_at)
         && let Some(field) = payload.get_mut(at)
     {
         *field = tl0;
     }
+
     Ok(())
 }
 
@@ -35,15 +37,18 @@ fn read(payload: &[u8]) -> Result<Descriptor, PayloadError> {
     let mut cursor = Cursor::new(payload);
     let flags = cursor.byte()?;
     let [picture_id, predicted, layers, flexible] = [0x80, 0x40, 0x20, 0x10].map(|bit| flags & bit != 0);
+
     let mut info = PayloadInfo {
         frame_start: flags & 0x08 != 0,
         frame_end: flags & 0x04 != 0,
         not_referenced_above: flags & 0x01 != 0,
         ..PayloadInfo::default()
     };
+
     if picture_id {
         info.picture_id = Some(picture_id::read(&mut cursor)?);
     }
+
     let mut tl0_at = None;
     if layers {
         let byte = cursor.byte()?;
@@ -55,6 +60,7 @@ fn read(payload: &[u8]) -> Result<Descriptor, PayloadError> {
             info.tl0_picture_index = Some(cursor.byte()?);
         }
     }
+
     if flexible && predicted {
         let mut count = 0;
         while cursor.byte()? & 1 != 0 {
@@ -64,9 +70,11 @@ fn read(payload: &[u8]) -> Result<Descriptor, PayloadError> {
             }
         }
     }
+
     if flags & 0x02 != 0 {
         skip_structure(&mut cursor)?;
     }
+
     cursor.take(1)?;
     info.key_frame = !predicted && info.spatial == 0;
     Ok(Descriptor { info, tl0_at })
@@ -77,12 +85,14 @@ fn skip_structure(cursor: &mut Cursor<'_>) -> Result<(), PayloadError> {
     if header & 0x10 != 0 {
         cursor.take(4 * (usize::from(header >> 5) + 1))?;
     }
+
     if header & 0x08 != 0 {
         for _ in 0..cursor.byte()? {
             let references = cursor.byte()? >> 2 & 0x03;
             cursor.take(usize::from(references))?;
         }
     }
+
     Ok(())
 }
 
@@ -97,9 +107,11 @@ mod tests {
         let mut payload = vec![0xaa, 0x81, 0x02, 0x00, 0x07, 0b0011_1000];
         payload.extend([0; 8]);
         payload.extend([2, 0b0000_0100, 1, 0b0010_1000, 1, 2, 0xaa]);
+
         let info = info(&payload).unwrap();
         assert!(info.key_frame && info.frame_start && !info.frame_end);
         assert_eq!(info.picture_id, Some((0x0102, 15)));
+
         payload.truncate(payload.len() - 1);
         assert!(super::info(&payload).is_err());
     }

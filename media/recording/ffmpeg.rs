@@ -33,6 +33,7 @@ fn command_after(shell_code: &str) -> io::Result<Command> {
     let folders = std::env::var_os("PATH").unwrap_or_else(|| "/usr/local/bin:/usr/bin:/bin".into());
     let program = std::env::split_paths(&folders).map(|folder| folder.join("ffmpeg")).find(|path| path.is_file());
     let program = program.ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, "ffmpeg is not installed"))?;
+
     // A lower limit that the node has stays in force.
     let script = format!(
         "ulimit -d {MEMORY_MAX_KIB} 2>/dev/null; PATH=$PATH:/usr/bin; {shell_code} exec nice -n {NICENESS} \"$@\""
@@ -40,6 +41,7 @@ fn command_after(shell_code: &str) -> io::Result<Command> {
     let mut command = Command::new("/bin/sh");
     command.args(["-c", &script, "ffmpeg"]).arg(std::path::absolute(program)?).arg("-nostdin");
     command.stdin(Stdio::piped()).stdout(Stdio::piped());
+
     Ok(command)
 }
 
@@ -70,6 +72,7 @@ impl Log {
         let (mut reader, writer) = io::pipe()?;
         let log = Self::default();
         command.stderr(writer);
+
         let shared = Arc::clone(&log.0);
         std::thread::Builder::new().name("ffmpeg log".to_owned()).spawn(move || {
             let mut end = Vec::new();
@@ -79,6 +82,7 @@ impl Log {
             *shared.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(last_lines(&end));
             shared.1.notify_all();
         })?;
+
         Ok(log)
     }
 
@@ -103,10 +107,12 @@ mod tests {
         let mut child =
             command().unwrap().args("-v error -f lavfi -i anullsrc -t 60 -f s16le -".split(' ')).spawn().unwrap();
         child.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
+
         let read = |name| std::fs::read_to_string(format!("/proc/{}/{name}", child.id())).unwrap();
         let limits = read("limits");
         let stat = read("stat");
         child.kill().and_then(|()| child.wait()).unwrap();
+
         let niceness =
             |stat: &str| stat.rsplit(") ").next().unwrap().split(' ').nth(16).unwrap().parse::<i32>().unwrap();
         assert_eq!(niceness(&stat), (niceness(&std::fs::read_to_string("/proc/self/stat").unwrap()) + 10).min(19));

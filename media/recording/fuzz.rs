@@ -15,6 +15,7 @@ pub fn fuzz_log(bytes: &[u8]) {
     let Ok(reader) = SegmentReader::new(bytes) else { return };
     let mut scan = LogScan::default();
     scan.segment(reader.header(), bytes.len() as u64);
+
     let mut until = 0;
     for item in reader {
         match item {
@@ -29,6 +30,7 @@ pub fn fuzz_log(bytes: &[u8]) {
             }
         }
     }
+
     assert!(scan.finish().is_some(), "a readable segment gives a scan result");
 }
 
@@ -46,6 +48,7 @@ pub fn fuzz_depacketize(bytes: &[u8]) {
         }
         let _ = depacketizer.packet(timestamp, flags & 2 != 0, payload, &mut frames);
     }
+
     for frame in frames {
         assert!(frame.data.len() <= FRAME_BYTES_MAX + 1024, "a frame exceeds its limit");
         let _ = video_parameters(codec, &frame.data);
@@ -63,6 +66,7 @@ pub fn fuzz_remux(bytes: &[u8]) {
         let content = Content::Event(Event::Published { track, sid, participant, codec, source });
         scan.record(&Record { elapsed: Duration::ZERO, track: 0, content });
     }
+
     let mut elapsed = Duration::ZERO;
     let records: Vec<_> = chunks(bytes)
         .map(|(flags, payload)| {
@@ -80,6 +84,7 @@ pub fn fuzz_remux(bytes: &[u8]) {
         })
         .collect();
     records.iter().for_each(|record| scan.record(record));
+
     let Some(scan) = scan.finish() else { return };
     for ((_, number), (track, clock)) in scan.tracks {
         let mut writer = TrackWriter::new(track.codec, clock);
@@ -92,6 +97,7 @@ pub fn fuzz_remux(bytes: &[u8]) {
                 written += writer.take().len();
             }
         }
+
         written += writer.finish().map_or(0, |end| end.rest.len());
         // Generated silence is 50 packets per second of a few bytes each; 4096 bytes cover the file's headers.
         let bound = 4096 + 64 * bytes.len() as u64 + 2000 * (elapsed.as_secs() + 1);
@@ -109,6 +115,7 @@ pub fn fuzz_manifest(bytes: &[u8]) {
             .sum();
         assert!(frames >= 0, "a scene ends before it starts");
     }
+
     let _ = speaker_subtitles(&manifest);
     assert_eq!(Manifest::parse(&manifest.to_json()).ok(), Some(manifest), "a written manifest reads back unchanged");
 }

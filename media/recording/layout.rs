@@ -151,6 +151,7 @@ pub fn tile_rects(layout: Layout, canvas: Canvas, count: usize) -> Vec<TileRect>
                 width: canvas.width - width,
                 height: even(canvas.height * 3 / 4),
             };
+
             let others = 0..(count - 1).min(SIDE_TILES_MAX) as u32;
             let column = others.map(|index| TileRect { x: canvas.width - width, y: index * height, width, height });
             [main].into_iter().chain(column).collect()

@@ -79,6 +79,7 @@ impl ReorderBuffer {
         let first = self.waiting.first_entry()?;
         let is_late = self.is_over || self.newest_us - first.get().arrival_us > self.wait_us;
         let missing = self.next.map_or(0, |next| first.key() - next);
+
         // The first packets may be reordered too, so wait before returning the first one.
         let is_due = if self.next.is_some() { missing == 0 || is_late } else { is_late || self.starts_at_once };
         if !is_due && self.waiting.len() <= WAITING_MAX {
@@ -88,6 +89,7 @@ impl ReorderBuffer {
             self.next = self.next.map(|next| next + missing);
             return Some(BufferOutput::Missing(missing as u64));
         }
+
         let (sequence, packet) = self.waiting.pop_first()?;
         self.next = Some(sequence + 1);
         Some(BufferOutput::Packet(packet))
@@ -109,11 +111,13 @@ mod tests {
                 });
             }
         };
+
         for &(sequence, arrival_us) in packets {
             let packet = RtpPacket { marker: false, sequence: 0, timestamp: 0, payload: &[] };
             buffer.packet(sequence, sequence, &packet, arrival_us);
             drain(&mut buffer);
         }
+
         buffer.finish();
         drain(&mut buffer);
         out

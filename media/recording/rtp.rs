@@ -43,17 +43,20 @@ impl<'a> RtpPacket<'a> {
         if fixed[0] >> 6 != 2 {
             return Err(PayloadError::Malformed("RTP version is not 2"));
         }
+
         let mut payload = rest.get(4 * usize::from(fixed[0] & 0x0f)..).ok_or(PayloadError::Truncated)?;
         if fixed[0] & 0x10 != 0 {
             let (extension, rest) = payload.split_first_chunk::<4>().ok_or(PayloadError::Truncated)?;
             let words = usize::from(u16::from_be_bytes([extension[2], extension[3]]));
             payload = rest.get(4 * words..).ok_or(PayloadError::Truncated)?;
         }
+
         if fixed[0] & 0x20 != 0 {
             let padding = usize::from(*payload.last().ok_or(PayloadError::Truncated)?);
             let length = payload.len().checked_sub(padding).ok_or(PayloadError::Truncated)?;
             payload = &payload[..length];
         }
+
         Ok(Self {
             marker: fixed[1] & 0x80 != 0,
             sequence: u16::from_be_bytes([fixed[2], fixed[3]]),
@@ -98,6 +101,7 @@ impl Unwrapper {
                 (last.extended_sequence + step, self.timestamp(last, packet.timestamp, arrival_us))
             }
         };
+
         let Self { last, .. } = self;
         let sequence = packet.sequence;
         let timestamp = packet.timestamp;

@@ -55,12 +55,15 @@ impl ChunkReader {
             let mut rest = *input;
             let Some((id, header)) = self.read_header(&mut rest) else { return Ok(None) };
             within("message size", header.length, bytes_max)?;
+
             let waiting: usize = self.streams.values().map(|(_, body)| body.len()).sum();
             within("unfinished messages' size", waiting, bytes_max)?;
             within("number of chunk streams", self.streams.len(), CHUNK_STREAMS_MAX)?;
+
             let (known, body) = self.streams.entry(id).or_default();
             let missing = header.length.checked_sub(body.len()).ok_or(RtmpError::Malformed("a message has shrunk"))?;
             let Some(payload) = take(&mut rest, missing.min(self.chunk_bytes)) else { return Ok(None) };
+
             body.extend_from_slice(payload);
             *known = header;
             *input = rest;
@@ -78,19 +81,23 @@ impl ChunkReader {
             1 => (first >> 6, 64 + take_number(bytes, 1)? + 256 * take_number(bytes, 1)?),
             id => (first >> 6, id),
         };
+
         let known = self.streams.get(&id);
         let (mut header, is_first) = known.map_or((Header::default(), true), |(it, body)| (*it, body.is_empty()));
         if format <= 2 {
             header.delta_ms = take_number(bytes, 3)?;
             header.is_extended = header.delta_ms == EXTENDED;
         }
+
         if format <= 1 {
             header.length = take_number(bytes, 3)? as usize;
             header.kind = take_number(bytes, 1)? as u8;
         }
+
         if format == 0 {
             take(bytes, 4)?;
         }
+
         if header.is_extended {
             // Older versions of librtmp do not repeat the timestamp in the further chunks of a message.
             let mut rest = *bytes;
@@ -100,6 +107,7 @@ impl ChunkReader {
                 *bytes = rest;
             }
         }
+
         if is_first {
             header.at_ms = if format == 0 { header.delta_ms } else { header.at_ms.wrapping_add(header.delta_ms) };
         }

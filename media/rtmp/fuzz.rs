@@ -13,6 +13,7 @@ pub fn fuzz_session(data: &[u8]) {
     let mut session = Session::default();
     let mut packetizer = Packetizer::default();
     session.receive(&[3; 1 + 2 * HANDSHAKE_BYTES]);
+
     for piece in bytes.chunks(usize::from(*size) + 1) {
         session.receive(piece);
         loop {
@@ -28,6 +29,7 @@ pub fn fuzz_session(data: &[u8]) {
                 Err(_) => return,
             }
         }
+
         session.take_output();
     }
 }

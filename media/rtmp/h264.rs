@@ -59,11 +59,13 @@ impl Packetizer {
             [_, 1, _, _, _, rest @ ..] if self.length_bytes > 0 => rest,
             _ => return Ok(Vec::new()),
         };
+
         let mut units = Vec::new();
         while !rest.is_empty() {
             let unit = take_unit(&mut rest, self.length_bytes).ok_or(TRUNCATED)?;
             units.extend(unit.first().filter(|header| !matches!(*header & 0x1f, DELIMITER | FILLER)).map(|_| unit));
         }
+
         let has = |kind| units.iter().any(|unit| unit[0] & 0x1f == kind);
         let sets =
             self.parameter_sets.iter().map(Vec::as_slice).take(if has(IDR) && !has(SPS) { usize::MAX } else { 0 });
@@ -93,6 +95,7 @@ fn fragments(unit: &[u8]) -> Vec<Vec<u8>> {
     if unit.len() <= PAYLOAD_BYTES_MAX {
         return vec![unit.to_vec()];
     }
+
     let parts = body.chunks(PAYLOAD_BYTES_MAX - 2);
     let last = parts.len() - 1;
     let flags = |index| u8::from(index == 0) << 7 | u8::from(index == last) << 6;

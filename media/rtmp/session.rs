@@ -178,22 +178,26 @@ impl Session {
             self.output.extend([3].iter().chain(&[0; HANDSHAKE_BYTES]).chain(&hello[1..]));
             self.stage = Stage::Echo;
         }
+
         if self.stage == Stage::Echo {
             let Some(_) = take(input, HANDSHAKE_BYTES) else { return Ok(None) };
             self.stage = Stage::Commands;
         }
+
         let bytes_max = if self.stage == Stage::Publishing { MEDIA_BYTES_MAX } else { COMMAND_BYTES_MAX };
         while let Some(message) = self.chunks.read(input, bytes_max)? {
             if let Some(event) = self.handle(message)? {
                 return Ok(Some(event));
             }
         }
+
         Ok(None)
     }
 
     fn handle(&mut self, Message { kind, at_ms, body }: Message) -> Result<Option<Event>, RtmpError> {
         let number = || take_number(&mut &body[..], 4).ok_or(RtmpError::Malformed("a control message is cut off"));
         let is_publishing = self.stage == Stage::Publishing;
+
         // A running stream needs none of these messages, and encoders send cue points and statistics in formats of their own.
         let values = |bytes: &[u8]| {
             let values = within("command size", bytes.len(), COMMAND_BYTES_MAX).and_then(|_| amf::read_all(bytes));
@@ -217,6 +221,7 @@ impl Session {
             AGGREGATE => return Err(RtmpError::Unsupported("an aggregate message")),
             _ => {}
         }
+
         Ok(None)
     }
 
@@ -254,6 +259,7 @@ impl Session {
             }
             _ => {}
         }
+
         Ok(None)
     }
 

@@ -31,6 +31,7 @@ fn play(bytes: &[u8], piece: usize) -> Result<Vec<Event>, RtmpError> {
             events.push(event);
         }
     }
+
     Ok(events)
 }
 
@@ -41,6 +42,7 @@ fn times_and_bodies_do_not_depend_on_how_tcp_cuts_the_bytes() {
             .concat();
     let deltas = [0x44, 0, 0, 33, 0, 0, 1, 9, 7, 0xc4, 7];
     let bytes = [&message(4, 9, &[1]), &publish("key?a=b"), &extended, &deltas[..]].concat();
+
     for piece in [1, 7, 10_000] {
         let events = play(&bytes, piece).unwrap();
         assert_eq!(events[0], Event::Publish("key".into()), "media before the key are dropped");
@@ -74,6 +76,7 @@ fn a_key_frame_gets_its_parameter_sets_and_is_fragmented() {
     let mut packetizer = Packetizer::default();
     let config = [0x17, 0, 0, 0, 0, 1, 0x42, 0, 0x1f, 0xff, 0xe1, 0, 2, 0x67, 1, 1, 0, 2, 0x68, 2];
     assert_eq!(packetizer.payloads(&config), Ok(Vec::new()));
+
     let key = [&[0x17, 1, 0, 0, 0, 0, 0, 0, 1, 9, 0, 0, 8, 0, 0x65][..], &[3; 2_047]].concat();
     let payloads = packetizer.payloads(&key).unwrap();
     let starts: Vec<_> = payloads.iter().map(|it| (it[0], it[1], it.len())).collect();

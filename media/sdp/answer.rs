@@ -89,20 +89,24 @@ impl Answerer {
         if self.remote.is_some() {
             return Err(SdpError::Mismatch { reason: "an offer has already been answered" });
         }
+
         let read = previous_description::read(last_answer, tracks)?;
         let of = |(section, track): &(Section, Option<TrackKey>)| Some(((*track)?, section.mid.clone()));
         self.resumed = read.iter().filter_map(of).collect();
+
         let stream_of = |(section, track): &(Section, Option<TrackKey>)| {
             Some(((*track)?, section.msids.first().map(|(stream, _)| stream.clone())?))
         };
         self.previous_streams = read.iter().filter_map(stream_of).collect();
         self.sections = read.into_iter().map(|(section, _)| AnsweredSection::resumed(section)).collect();
+
         for subscription in &mut self.subscriptions {
             subscription.mid = self.resumed.get(&subscription.track.track).cloned();
             if let Some(stream) = self.previous_streams.get(&subscription.track.track) {
                 subscription.track.keep_stream_id(stream);
             }
         }
+
         Ok(())
     }
 
@@ -128,12 +132,14 @@ impl Answerer {
             ("offers without sections", self.offers_without_sections.into(), MAX_OFFERS_WITHOUT_SECTIONS.into()),
             ("versions", usize::try_from(self.version).unwrap_or(usize::MAX), import::MAX_VERSION),
         ])?;
+
         self.policy = policy;
         self.tracks.retain_mut(|known| import::renumber(&mut known.track.track, tracks));
         self.subscriptions.retain_mut(|known| import::renumber(&mut known.track.track, tracks));
         for section in &mut self.sections {
             section.publishing.binding.take_if(|binding| !import::renumber(&mut binding.track, tracks));
         }
+
         let resumed = std::mem::take(&mut self.resumed).into_iter();
         self.resumed = resumed.filter_map(|(track, mid)| Some((tracks(track)?, mid))).collect();
         let streams = std::mem::take(&mut self.previous_streams).into_iter();
@@ -196,6 +202,7 @@ impl Answerer {
         if !self.single || self.remote.is_none() {
             return None;
         }
+
         let wanted = missing_sections(&self.subscriptions, &self.sections, self.may_reuse_sections());
         let room = MAX_SECTIONS.saturating_sub(self.sections.len());
         let room = u32::try_from(room).unwrap_or(0).saturating_sub(self.requested.0 + self.requested.1);
@@ -204,6 +211,7 @@ impl Answerer {
         if audios + videos == 0 && (self.offer_requested || !wanted.offer) {
             return None;
         }
+
         self.requested = (self.requested.0 + audios, self.requested.1 + videos);
         self.offer_requested = true;
         Some((audios, videos))
@@ -264,6 +272,7 @@ impl Answerer {
         if offer.sections.is_empty() {
             return Err(SdpError::Missing { what: "an m= section" });
         }
+
         let remote = offer.remote()?;
         let ice_restart = self.remote.as_ref().is_some_and(|before| before.ice != remote.ice);
 
@@ -271,6 +280,7 @@ impl Answerer {
         self.sections = (0..offer.sections.len()).map(|index| self.update_section(&offer, index, &before)).collect();
         self.subtract_new_sections(&before);
         bind_all(&mut self.sections, &mut self.tracks);
+
         let may_reuse = self.may_reuse_sections();
         assign_sections(&mut self.subscriptions, &self.sections, &self.resumed, may_reuse);
 
@@ -278,6 +288,7 @@ impl Answerer {
         self.data = data.is_some();
         let taken: Vec<bool> = self.sections.iter().map(|section| section.kind.is_some()).collect();
         self.extensions = extensions::bundle_map(&offer, |index| taken.get(index) == Some(&true));
+
         let mut sections = Vec::with_capacity(offer.sections.len());
         for (index, section) in offer.sections.iter().enumerate() {
             let body = if data == Some(index) { LocalBody::Data } else { self.answer_section(index, section) };
@@ -293,6 +304,7 @@ impl Answerer {
             allow_mixed: offer.allow_mixed,
             bundle: offer.bundle.is_some(),
         };
+
         let text = write_description(&head, &sections);
         self.remote = Some(remote);
         let negotiated = self.current().map(|tables| Negotiated { ice_restart, ..tables });
@@ -309,10 +321,12 @@ impl Answerer {
         let section = &offer.sections[index];
         let before = before.get(&section.mid);
         let wanted = !section.rejected && section.is_rtp() && offer.bundled(index);
+
         let mut usable = if wanted { codec_selection::usable(section, &self.policy) } else { Vec::new() };
         if section.direction.sends() {
             usable.retain(|accepted| !self.policy.receive_only.contains(&accepted.payload.codec));
         }
+
         let receivable = !codec_selection::for_publisher(usable.clone(), None, None).is_empty();
         let active = section.direction.sends() && receivable;
         let sdp_cid = section.msid_track().to_owned();
@@ -323,6 +337,7 @@ impl Answerer {
             retired: same.is_some_and(|b| b.publishing.retired),
             sdp_cid,
         };
+
         // `addTrack` takes over a receiving section, which then carries its subscription and the new track.
         let is_shared = section.direction == Direction::SendRecv && before.is_some_and(|b| b.receiving.needs_inactive);
         AnsweredSection {
@@ -349,12 +364,14 @@ impl Answerer {
                 |s: &&AnsweredSection| s.receiving.available && s.kind == Some(kind) && !before.contains_key(&s.mid);
             u32::try_from(self.sections.iter().filter(fresh).count()).unwrap_or(u32::MAX)
         };
+
         let audios = new(Kind::Audio);
         let videos = new(Kind::Video);
         self.offer_requested = false;
         self.requested = (self.requested.0.saturating_sub(audios), self.requested.1.saturating_sub(videos));
         self.offers_without_sections =
             if audios + videos > 0 || self.requested == (0, 0) { 0 } else { self.offers_without_sections + 1 };
+
         if self.offers_without_sections >= MAX_OFFERS_WITHOUT_SECTIONS {
             self.requested = (0, 0);
             self.offers_without_sections = 0;
@@ -369,12 +386,14 @@ impl Answerer {
             answered.receiving.needs_inactive = false;
             return LocalBody::Rejected { media: offered.media_name.clone() };
         };
+
         let subscription = self.subscriptions.iter().find(|s| s.mid.as_ref() == Some(&answered.mid)).map(|s| &s.track);
         let binding = answered.publishing.binding.clone();
         let track = binding.as_ref().and_then(|b| self.tracks.iter().find(|known| known.track.track == b.track));
         let track = track.map(|announced| &announced.track);
         let publishes = answered.publishing.active && !answered.publishing.retired;
         let sent = if publishes { None } else { subscription };
+
         let list = match sent {
             Some(subscription) => codec_selection::for_subscriber(&answered.usable, subscription),
             None => codec_selection::for_publisher(
@@ -383,18 +402,21 @@ impl Answerer {
                 binding.and_then(|binding| binding.codec),
             ),
         };
+
         let direction = match (subscription, publishes) {
             (Some(_), true) => Direction::SendRecv,
             (Some(_), false) => Direction::SendOnly,
             (None, true) => Direction::RecvOnly,
             (None, false) => Direction::Inactive,
         };
+
         let rids: Vec<String> =
             if publishes { offered.streams().into_iter().take(MAX_ACCEPTED_LAYERS).collect() } else { Vec::new() };
         answered.receiving.needs_inactive = subscription.is_some();
         answered.receiving.was_used |= subscription.is_some();
         answered.rids = lowest_first(rids.clone());
         answered.payloads = list.iter().map(|accepted| accepted.payload.clone()).collect();
+
         let single = self.single;
         LocalBody::Rtp {
             kind,

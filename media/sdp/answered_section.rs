@@ -71,6 +71,7 @@ impl AnsweredSection {
                 codecs.push(payload.codec);
             }
         }
+
         Some(PublishedSection {
             track: self.publishing.binding.as_ref()?.track,
             mid: self.mid.clone(),

@@ -55,6 +55,7 @@ pub fn candidate_line(candidate: &Candidate, index: u16, local_preference: u16) 
     let port = candidate.address.port();
     let transport = if candidate.tcp { "tcp" } else { "udp" };
     let priority = priority(candidate, index, local_preference);
+
     let mut line = format!("candidate:{} 1 {transport} {priority} {ip} {port} typ ", index + 1);
     match (candidate.reflexive, ip) {
         (false, _) => line.push_str("host"),
@@ -62,6 +63,7 @@ pub fn candidate_line(candidate: &Candidate, index: u16, local_preference: u16) 
         (true, IpAddr::V4(_)) => line.push_str("srflx raddr 0.0.0.0 rport 0"),
         (true, IpAddr::V6(_)) => line.push_str("srflx raddr :: rport 0"),
     }
+
     if candidate.tcp {
         line.push_str(" tcptype passive");
     }

@@ -61,21 +61,25 @@ pub(super) fn usable(section: &Section, policy: &CodecPolicy) -> Vec<UsablePaylo
     if !section.is_rtp() {
         return list;
     }
+
     let numbered = section.extensions.iter().any(|(_, uri)| uri == extensions::TRANSPORT_CC);
     for codec in &policy.enabled {
         for format in section.formats.iter().filter(|format| codec_of(format) == Some(*codec)) {
             if Some(codec.kind()) != section.media.kind() || list.iter().any(|known| known.payload.pt == format.pt) {
                 continue;
             }
+
             let feedback: Vec<String> = section.feedback.iter().chain(&format.feedback).cloned().collect();
             let nack = feedback.iter().any(|message| message == "nack");
             let rtx_pt = rtx_of(section, format);
             let transport_cc = numbered && feedback.iter().any(|message| message == "transport-cc");
             let fmtp = format.fmtp.clone();
             let payload = Payload { pt: format.pt, rtx_pt, codec: *codec, fmtp, nack, transport_cc };
+
             list.push(UsablePayload { payload, feedback });
         }
     }
+
     let opus: Vec<u8> = list.iter().filter(|a| a.payload.codec == Codec::Opus).map(|a| a.payload.pt).collect();
     list.retain(|accepted| {
         let mut blocks = accepted.payload.fmtp.split('/').map(|pt| pt.trim().parse::<u8>());
@@ -131,9 +135,11 @@ fn mismatch(wanted: &str, offered: &Payload) -> Option<u8> {
     if offered.codec != Codec::H264 || wanted.is_empty() {
         return Some(0);
     }
+
     let (want, want_mode) = h264(wanted);
     let (have, have_mode) = h264(&offered.fmtp);
     let mode = if want_mode == have_mode { 0 } else { 1 };
+
     // Decoders of a higher profile also decode the lower ones. Chromium's decoders accept all of them, whatever profile
     // they name.
     let class = match (want.as_str(), have.as_str()) {
@@ -154,9 +160,11 @@ pub(super) fn for_subscriber(list: &[UsablePayload], track: &SubscribedTrack) ->
         // RED contains Opus, which is sent to subscribers without RED.
         wanted.push((Codec::Opus, String::new()));
     }
+
     if track.may_build_red && !wanted.iter().any(|(codec, _)| *codec == Codec::Red) {
         wanted.push((Codec::Red, String::new()));
     }
+
     for (codec, fmtp) in &wanted {
         if chosen.iter().any(|accepted| accepted.payload.codec == *codec) {
             continue;
@@ -168,6 +176,7 @@ pub(super) fn for_subscriber(list: &[UsablePayload], track: &SubscribedTrack) ->
             .min_by_key(|(mismatch, _)| *mismatch);
         chosen.extend(best.map(|(_, accepted)| accepted.clone()));
     }
+
     if track.is_receivable(chosen.iter().map(|accepted| accepted.payload.codec)) { chosen } else { Vec::new() }
 }
 
@@ -191,9 +200,11 @@ pub(super) fn opus_fmtp(offered: &str, dtx: bool, stereo: bool) -> String {
         .filter(|part| !part.is_empty() && !ours.contains(&part.split('=').next().unwrap_or_default().trim()))
         .map(str::to_owned)
         .collect();
+
     if dtx {
         parts.push("usedtx=1".to_owned());
     }
+
     if stereo {
         // LiveKit's value for stereo in bit/s, which is the maximum of Opus.
         parts.extend(["stereo=1".to_owned(), "maxaveragebitrate=510000".to_owned()]);

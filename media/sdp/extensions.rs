@@ -92,11 +92,13 @@ pub(super) fn bundle_map(description: &Description, accepted: impl Fn(usize) -> 
         if !accepted(index) {
             continue;
         }
+
         for (id, uri) in &section.extensions {
             let Some(extension) = EXTENSIONS.iter().find(|extension| extension.uri == uri && fits(extension, kind))
             else {
                 continue;
             };
+
             let slot = (extension.slot)(&mut ids);
             let carried = *id < FIRST_TWO_BYTE_ID || (description.allow_mixed && *id != FIRST_TWO_BYTE_ID);
             if slot.is_none() && carried && !used[usize::from(*id)] {
@@ -105,6 +107,7 @@ pub(super) fn bundle_map(description: &Description, accepted: impl Fn(usize) -> 
             }
         }
     }
+
     ids
 }
 
@@ -121,6 +124,7 @@ pub(super) fn answered(section: &Section, mut ids: ExtensionIds) -> Vec<(u8, &'s
             list.push((*id, extension.uri));
         }
     }
+
     list
 }
 

@@ -49,11 +49,13 @@ pub fn fuzz_resume(data: &[u8]) {
     let tracks = |sid: &str| sid.starts_with("TR_").then_some(TrackKey(1));
     let mut answerer = Answerer::new(policy(), true);
     answerer.subscribe(subscription());
+
     let _ = answerer.resume(&text, &tracks);
     let _ = answerer.apply_offer(&local(), &text);
     let _ = answerer.sections_requirement();
     let mut offerer = Offerer::new(policy());
     offerer.subscribe(subscription());
+
     let _ = offerer.resume(&text, &tracks);
     let _ = offerer.create_offer(&local());
     let _ = highest_local_preference(&text);

@@ -100,19 +100,23 @@ pub(super) fn write_description(head: &SessionHeader<'_>, sections: &[LocalSecti
         }
         out.push_str("\r\n");
     }
+
     if head.local.ice_lite {
         out.push_str("a=ice-lite\r\n");
     }
+
     out.push_str("a=ice-options:trickle\r\n");
     if head.allow_mixed {
         out.push_str("a=extmap-allow-mixed\r\n");
     }
+
     out.push_str("a=msid-semantic: WMS *\r\n");
     let mut first = true;
     for section in sections {
         write_section(&mut out, head, section, first);
         first &= matches!(section.body, LocalBody::Rejected { .. });
     }
+
     debug_assert_eq!(crate::sdp::validate_local(&out), Ok(()), "{out}");
     out
 }
@@ -139,21 +143,25 @@ fn write_section(out: &mut String, head: &SessionHeader<'_>, section: &LocalSect
             for pt in types.chain([*flexfec_pt]).flatten() {
                 let _ = write!(out, " {pt}");
             }
+
             out.push_str("\r\nc=IN IP4 0.0.0.0\r\na=rtcp:9 IN IP4 0.0.0.0\r\n");
             write_transport(out, head, mid, first);
             for (id, uri) in extensions {
                 let _ = write!(out, "a=extmap:{id} {uri}\r\n");
             }
+
             let _ = write!(out, "a={}\r\n", direction.name());
             if let Some(source) = source {
                 let _ = write!(out, "a=msid:{} {}\r\n", token(&source.stream_id), token(&source.track_sid));
             }
+
             out.push_str("a=rtcp-mux\r\na=rtcp-rsize\r\n");
             payloads.iter().for_each(|payload| write_payload(out, payload));
             if let Some(pt) = flexfec_pt {
                 // The format requires a repair window, in microseconds. This is libwebrtc's value.
                 let _ = write!(out, "a=rtpmap:{pt} flexfec-03/90000\r\na=fmtp:{pt} repair-window=10000000\r\n");
             }
+
             write_streams(out, rids, *simulcast);
             if let Some(source) = source {
                 write_source(out, source, payloads.iter().any(|payload| payload.rtx_pt.is_some()));

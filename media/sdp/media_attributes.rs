@@ -29,6 +29,7 @@ pub(super) fn rtpmap(section: &mut Section, value: &str, line: usize) -> Result<
     let (true, Ok(clock_rate)) = (is_token(name), clock_rate) else {
         return Err(SdpError::Malformed { line, reason: "a=rtpmap needs a name and a clock rate" });
     };
+
     name.clone_into(&mut format.name);
     format.clock_rate = clock_rate;
     format.channels = parts.next().and_then(|channels| channels.parse().ok()).unwrap_or(1);
@@ -49,6 +50,7 @@ pub(super) fn feedback(section: &mut Section, value: &str, line: usize) -> Resul
     let Some((pt, message)) = value.split_once(' ') else {
         return Err(SdpError::Malformed { line, reason: "a=rtcp-fb needs a message" });
     };
+
     let list = match pt {
         "*" => &mut section.feedback,
         _ => match format_of(section, pt) {
@@ -58,6 +60,7 @@ pub(super) fn feedback(section: &mut Section, value: &str, line: usize) -> Resul
     };
     at_most("feedback messages of a format", list.len() + 1, MAX_FEEDBACK)?;
     list.push(message.split_ascii_whitespace().collect::<Vec<_>>().join(" "));
+
     Ok(())
 }
 
@@ -69,6 +72,7 @@ pub(super) fn rid(section: &mut Section, value: &str, line: usize) -> Result<(),
     if !is_rid(id) {
         return Err(SdpError::Malformed { line, reason: "id of a=rid contains characters that RFC 8851 forbids" });
     }
+
     if direction == "send" && !section.rids.iter().any(|known| known == id) {
         at_most("rids of a section", section.rids.len() + 1, MAX_RIDS)?;
         section.rids.push(id.to_owned());
@@ -87,6 +91,7 @@ pub(super) fn simulcast(section: &mut Section, value: &str, line: usize) -> Resu
         if *direction != "send" {
             continue;
         }
+
         section.simulcast.clear();
         for stream in streams.split(';') {
             let first = stream.split(',').next().unwrap_or_default();
@@ -100,6 +105,7 @@ pub(super) fn simulcast(section: &mut Section, value: &str, line: usize) -> Resu
             }
         }
     }
+
     Ok(())
 }
 
@@ -116,10 +122,12 @@ pub(super) fn ssrc(section: &mut Section, value: &str, line: usize) -> Result<()
     let Ok(id) = id.parse::<u32>() else {
         return Err(SdpError::Malformed { line, reason: "a=ssrc is not a number" });
     };
+
     if !section.ssrcs.contains(&id) {
         at_most("SSRCs of a section", section.ssrcs.len() + 1, MAX_SSRCS)?;
         section.ssrcs.push(id);
     }
+
     if section.msids.is_empty()
         && let Some(msid) = attribute.trim().strip_prefix("msid:")
     {
@@ -128,6 +136,7 @@ pub(super) fn ssrc(section: &mut Section, value: &str, line: usize) -> Result<()
             push_msid(section, stream, words.next().unwrap_or_default())?;
         }
     }
+
     Ok(())
 }
 

@@ -101,6 +101,7 @@ impl Offerer {
         if !self.sections.is_empty() {
             return Err(SdpError::Mismatch { reason: "an offer has already been made" });
         }
+
         let read = previous_description::read(last_offer, tracks)?;
         for (index, (section, _)) in read.iter().enumerate() {
             let is_ours = section.mid == index.to_string() || (section.rejected && section.mid.is_empty());
@@ -108,6 +109,7 @@ impl Offerer {
                 return Err(SdpError::Mismatch { reason: "the previous offer was not made by a Starling server" });
             }
         }
+
         let sections = read.into_iter().enumerate();
         self.sections =
             sections.map(|(index, (old, track))| OfferedSection::resumed(index, &old, track, &self.policy)).collect();
@@ -133,9 +135,11 @@ impl Offerer {
             ("refused subscriptions", self.refused.len(), MAX_TRACKS),
             ("versions", usize::try_from(self.version).unwrap_or(usize::MAX), import::MAX_VERSION),
         ])?;
+
         self.policy = policy;
         self.waiting.retain_mut(|known| import::renumber(&mut known.track, tracks));
         self.refused.retain_mut(|known| import::renumber(&mut known.track, tracks));
+
         for section in &mut self.sections {
             if section.track.take_if(|known| !import::renumber(&mut known.track, tracks)).is_some() {
                 section.accepted.clear();
@@ -145,6 +149,7 @@ impl Offerer {
             }
             section.previous_track.take_if(|(track, _)| !import::renumber(track, tracks));
         }
+
         Ok(self)
     }
 
@@ -157,12 +162,14 @@ impl Offerer {
             self.refused.push(track);
             return;
         }
+
         let held = self.sections.iter_mut().filter_map(|section| section.track.as_mut());
         if let Some(known) = held.chain(&mut self.waiting).find(|known| known.track == track.track) {
             known.replace_with(track);
         } else if self.waiting.len() < MAX_TRACKS {
             self.waiting.push(track);
         }
+
         self.changed = true;
     }
 
@@ -202,18 +209,22 @@ impl Offerer {
         if self.outstanding || !self.changed {
             return None;
         }
+
         if self.sections.is_empty() {
             self.sections.push(OfferedSection::new(0, Media::Application));
         }
+
         let waiting = std::mem::take(&mut self.waiting);
         for track in waiting {
             self.assign(track);
         }
+
         let sections: Vec<LocalSection> = self.sections.iter_mut().map(|s| s.compose(&self.policy)).collect();
         self.resumed = false;
         self.changed = false;
         self.outstanding = true;
         self.version += 1;
+
         let head = SessionHeader {
             local,
             setup: "actpass",
@@ -238,6 +249,7 @@ impl Offerer {
             section.track = Some(track);
             return;
         }
+
         let may_reuse = !self.avoids_section_reuse || count >= MAX_SECTIONS;
         let is_free = |section: &&mut OfferedSection| section.is_free(media) && (may_reuse || !section.reused);
         let section = match self.sections.iter_mut().find(is_free) {
@@ -272,10 +284,12 @@ impl Offerer {
         if !self.outstanding {
             return Err(SdpError::Mismatch { reason: "no offer awaits an answer" });
         }
+
         let answer = parse(sdp)?;
         if answer.sections.len() != self.sections.len() {
             return Err(SdpError::Mismatch { reason: "the number of sections differs" });
         }
+
         for (theirs, ours) in answer.sections.iter().zip(&self.sections) {
             if theirs.media != ours.media {
                 return Err(SdpError::Mismatch { reason: "the media type of a section differs" });
@@ -284,12 +298,14 @@ impl Offerer {
                 return Err(SdpError::Mismatch { reason: "the a=mid of a section differs" });
             }
         }
+
         let remote = answer.remote()?;
         let ice_restart = self.remote.as_ref().is_some_and(|before| before.ice != remote.ice);
         self.outstanding = false;
         for index in 0..self.sections.len() {
             self.apply_section(&answer, index);
         }
+
         // Sections that have become free can carry waiting subscriptions in the next offer.
         let free = |kind| self.sections.iter().any(|section| section.is_free(Media::of(kind)));
         self.changed |= self.waiting.iter().any(|track| free(track.kind));
@@ -303,9 +319,11 @@ impl Offerer {
         let refused = theirs.rejected || (theirs.media.kind().is_some() && !answer.bundled(index));
         ours.needs_inactive = ours.offered_sending;
         ours.rejected |= refused;
+
         if !ours.offered_track {
             return;
         }
+
         ours.accepted.clear();
         if !refused && theirs.direction.receives() {
             let usable = codec_selection::usable(theirs, &self.policy);
@@ -316,6 +334,7 @@ impl Offerer {
                 }
             }
         }
+
         let accepted = ours.accepted.iter().map(|payload| payload.codec);
         if !ours.track.as_ref().is_some_and(|track| track.is_receivable(accepted)) {
             ours.accepted.clear();
@@ -334,6 +353,7 @@ impl Offerer {
             let count = self.waiting.iter().filter(|track| track.kind == kind).count();
             u32::try_from(count).unwrap_or(u32::MAX)
         };
+
         Negotiated {
             remote,
             ice_restart,
@@ -422,9 +442,11 @@ impl OfferedSection {
                 if let Some(track) = &self.track {
                     self.payloads = offered_payloads::for_track(track, policy);
                 }
+
                 self.offered_track = self.track.is_some();
                 self.offered_sending = self.offered_track;
                 self.needs_inactive = self.needs_inactive || self.offered_sending;
+
                 LocalBody::Rtp {
                     kind,
                     direction: if self.offered_track { Direction::SendOnly } else { Direction::Inactive },
@@ -454,6 +476,7 @@ impl OfferedSection {
                 .to_owned(),
             },
         };
+
         let protocol = if self.media == Media::Application { "UDP/DTLS/SCTP" } else { "UDP/TLS/RTP/SAVPF" };
         LocalSection { mid: self.mid.clone(), protocol: protocol.to_owned(), body }
     }

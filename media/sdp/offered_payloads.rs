@@ -75,9 +75,11 @@ fn of_codecs(kind: Kind, mut wanted: Vec<(Codec, String)>, stereo: bool, policy:
             wanted.push((other, String::new()));
         }
     }
+
     if wanted.iter().any(|(codec, _)| *codec == Codec::H264) {
         wanted.extend(H264_FORMATS.map(|format| (Codec::H264, format.to_owned())));
     }
+
     let mut payloads: Vec<LocalPayload> = Vec::new();
     for (codec, fmtp) in wanted.iter().filter(|(codec, _)| codec.kind() == kind && policy.enabled.contains(codec)) {
         let Some((pt, rtx_pt, mut parameters)) = payload_types(*codec, fmtp) else { continue };
@@ -85,9 +87,11 @@ fn of_codecs(kind: Kind, mut wanted: Vec<(Codec, String)>, stereo: bool, policy:
         if payloads.iter().any(is_known) {
             continue;
         }
+
         if *codec == Codec::Opus && stereo {
             parameters.push_str(";sprop-stereo=1");
         }
+
         let feedback = match (kind, codec) {
             (_, Codec::Red) => Vec::new(),
             (Kind::Audio, _) => vec!["transport-cc", "nack"],
@@ -95,6 +99,7 @@ fn of_codecs(kind: Kind, mut wanted: Vec<(Codec, String)>, stereo: bool, policy:
         };
         payloads.push(LocalPayload { pt, codec: *codec, fmtp: parameters, feedback, rtx_pt });
     }
+
     // RED needs Opus for its blocks.
     let opus = payloads.iter().any(|payload| payload.codec == Codec::Opus);
     payloads.retain(|payload| opus || payload.codec != Codec::Red);

@@ -42,6 +42,7 @@ pub(super) fn parse(sdp: &str) -> Result<Description, SdpError> {
     if sdp.len() > MAX_BYTES {
         return Err(SdpError::TooLarge { bytes: sdp.len(), limit: MAX_BYTES });
     }
+
     let mut reader = Reader::default();
     let mut begun = false;
     for (index, raw) in sdp.split('\n').enumerate() {
@@ -57,6 +58,7 @@ pub(super) fn parse(sdp: &str) -> Result<Description, SdpError> {
         if text.trim().is_empty() {
             continue;
         }
+
         if !begun {
             if text.trim_end() != "v=0" {
                 return reader.malformed("a description begins with v=0");
@@ -69,6 +71,7 @@ pub(super) fn parse(sdp: &str) -> Result<Description, SdpError> {
             reader.attribute(key.trim(), value.trim())?;
         }
     }
+
     if !begun {
         return Err(SdpError::Missing { what: "v=0" });
     }
@@ -128,12 +131,14 @@ impl Reader {
         if !is_token(media_name) || protocol.len() > MAX_TOKEN_BYTES || !protocol.split('/').all(is_token) {
             return self.malformed("media or protocol of m= is not a token");
         }
+
         let media = match media_name {
             "audio" => Media::Audio,
             "video" => Media::Video,
             "application" => Media::Application,
             _ => Media::Other,
         };
+
         let mut section = Section {
             media,
             media_name: media_name.to_owned(),
@@ -142,6 +147,7 @@ impl Reader {
             direction: self.session_direction,
             ..Section::default()
         };
+
         if section.is_rtp() {
             for (index, word) in words.enumerate() {
                 at_most("formats of a section", index + 1, MAX_FORMATS)?;
@@ -155,6 +161,7 @@ impl Reader {
                 }
             }
         }
+
         self.description.sections.push(section);
         Ok(())
     }
@@ -191,6 +198,7 @@ impl Reader {
             Some(section) => &mut section.transport,
             None => &mut self.description.transport,
         };
+
         match key {
             "ice-ufrag" if is_ice(value, 4) => level.ufrag = Some(value.to_owned()),
             "ice-pwd" if is_ice(value, 22) => level.pwd = Some(value.to_owned()),
@@ -216,6 +224,7 @@ impl Reader {
                 });
             }
         }
+
         Ok(())
     }
 
@@ -224,15 +233,18 @@ impl Reader {
         let (Some(id), Some(uri)) = (words.next(), words.next()) else {
             return self.malformed("a=extmap needs an id and a URI");
         };
+
         // Ids from 4096 on are placeholders in offers (RFC 8285 §7). Everything above 255 is ignored.
         let Ok(id) = id.split('/').next().unwrap_or_default().parse::<u16>() else {
             return self.malformed("id of a=extmap is not a number");
         };
+
         let list = match self.description.sections.last_mut() {
             Some(section) => &mut section.extensions,
             None => &mut self.session_extensions,
         };
         at_most("header extensions of a section", list.len() + 1, MAX_EXTENSIONS)?;
+
         if let Some(id) = u8::try_from(id).ok().filter(|id| *id > 0) {
             list.push((id, uri.to_owned()));
         }
@@ -254,6 +266,7 @@ impl Reader {
         let malformed = |reason| Err(SdpError::Malformed { line, reason });
         let index = self.description.sections.len();
         let Some(section) = self.description.sections.last_mut() else { return Ok(()) };
+
         match key {
             "mid" if is_token(value) => value.clone_into(&mut section.mid),
             "mid" => return malformed("a=mid is not a token of up to 64 characters"),
@@ -277,6 +290,7 @@ impl Reader {
             },
             _ => {}
         }
+
         Ok(())
     }
 
@@ -286,6 +300,7 @@ impl Reader {
                 section.rejected = false;
             }
         }
+
         let print = |level: &TransportAttributes| level.fingerprint.is_some();
         let sections = &mut self.description.sections;
         if self.other_fingerprint
@@ -294,6 +309,7 @@ impl Reader {
         {
             return Err(SdpError::Missing { what: "a=fingerprint with sha-256 (others are not supported)" });
         }
+
         for section in sections.iter_mut() {
             for (id, uri) in &self.session_extensions {
                 if section.extensions.len() < MAX_EXTENSIONS && !section.extensions.iter().any(|(_, u)| u == uri) {
@@ -301,17 +317,20 @@ impl Reader {
                 }
             }
         }
+
         let mut mids: Vec<&str> =
             sections.iter().map(|section| section.mid.as_str()).filter(|mid| !mid.is_empty()).collect();
         let named = mids.len();
         mids.sort_unstable();
         mids.dedup();
+
         if mids.len() != named {
             return Err(SdpError::Mismatch { reason: "two sections have the same a=mid" });
         }
         if sections.iter().any(|section| section.mid.is_empty() && !section.rejected) {
             return Err(SdpError::Missing { what: "a=mid" });
         }
+
         Ok(self.description)
     }
 }

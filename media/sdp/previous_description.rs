@@ -18,12 +18,14 @@ pub(super) fn read(
     if sections.is_empty() {
         return Err(SdpError::Missing { what: "an m= section" });
     }
+
     let mut claimed = BTreeSet::new();
     let track_of = |section: &Section| {
         let carried = section.is_rtp() && !section.rejected && section.direction.sends();
         let sid = Some(section.msid_track()).filter(|sid| carried && !sid.is_empty())?;
         tracks(sid)
     };
+
     let with_track = |section: Section| {
         let track = track_of(&section).filter(|track| claimed.insert(*track));
         (section, track)

@@ -44,6 +44,7 @@ fn find_by_cid(tracks: &[Announced], kind: Kind, cid: &str) -> Option<Binding> {
         Some(Binding { track: track.track, codec: Some(*codec), by_cid: true })
     });
     let by_track = || of_kind().find(|track| track.cid == cid).map(|track| track.track);
+
     if cid.is_empty() {
         return None;
     }
@@ -75,6 +76,7 @@ pub(super) fn bind(sections: &mut [(Kind, &mut Publishing)], tracks: &mut [Annou
             section.binding = None;
         }
     }
+
     let known: Vec<TrackKey> =
         sections.iter().filter_map(|(_, s)| s.binding.as_ref().filter(|b| b.by_cid).map(|b| b.track)).collect();
     for (_, section) in sections.iter_mut() {
@@ -82,6 +84,7 @@ pub(super) fn bind(sections: &mut [(Kind, &mut Publishing)], tracks: &mut [Annou
             section.binding = None;
         }
     }
+
     let mut taken: Vec<TrackKey> = sections.iter().filter_map(|(_, s)| s.binding.as_ref().map(|b| b.track)).collect();
     for (kind, section) in sections.iter_mut() {
         if !section.active || section.retired || section.binding.is_some() {
@@ -93,6 +96,7 @@ pub(super) fn bind(sections: &mut [(Kind, &mut Publishing)], tracks: &mut [Annou
             section.binding = Some(Binding { track: announced.track.track, codec: None, by_cid: false });
         }
     }
+
     for track in taken {
         set_had_section(tracks, track, true);
     }

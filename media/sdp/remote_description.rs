@@ -190,9 +190,11 @@ impl Description {
             .map(|section| &section.transport)
             .chain([&self.transport])
             .collect();
+
         let ice = levels.iter().find_map(|level| Some((level.ufrag.as_ref()?, level.pwd.as_ref()?)));
         let (ufrag, pwd) = ice.ok_or(SdpError::Missing { what: "a=ice-ufrag and a=ice-pwd" })?;
         let fingerprint = levels.iter().find_map(|level| level.fingerprint.as_ref());
+
         let setup = match levels.iter().find_map(|level| level.setup) {
             Some(SetupAttribute::Passive) if self.sections.iter().any(Section::is_data) => {
                 return Err(SdpError::UnsupportedSetup);
@@ -202,6 +204,7 @@ impl Description {
             // The default is `active` (RFC 4145 §4.1).
             None | Some(SetupAttribute::Active | SetupAttribute::ActPass | SetupAttribute::HoldConn) => Setup::Active,
         };
+
         Ok(RemoteTransport {
             ice: IceCredentials { ufrag: ufrag.clone(), pwd: pwd.clone() },
             fingerprint: fingerprint.ok_or(SdpError::Missing { what: "a=fingerprint with sha-256" })?.clone(),

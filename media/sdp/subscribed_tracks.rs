@@ -63,6 +63,7 @@ pub(super) fn assign_sections(
         subscription.mid = sections.iter().find(keeps).map(|section| section.mid.clone());
         taken.extend(subscription.mid.clone());
     }
+
     for subscription in subscriptions.iter_mut().filter(|subscription| subscription.mid.is_none()) {
         let kind = subscription.track.kind;
         let had = previous.get(&subscription.track.track);
@@ -71,9 +72,11 @@ pub(super) fn assign_sections(
             let is_usable = available && !needs_inactive && (may_reuse || !was_used || Some(&s.mid) == had);
             is_usable && s.kind == Some(kind) && !taken.contains(&s.mid)
         };
+
         let can = || sections.iter().filter(free).filter(|section| fits(section, subscription));
         let chosen = can().find(|section| Some(&section.mid) == had).or_else(|| can().next());
         subscription.mid = chosen.map(|section| section.mid.clone());
+
         // Further sections of this kind could not carry the track either: do not request any.
         subscription.incompatible = subscription.mid.is_none() && sections.iter().any(|section| free(&section));
         taken.extend(subscription.mid.clone());
@@ -105,6 +108,7 @@ pub(super) fn missing_sections(
         let unused = free().filter(|section| section.kind == Some(kind)).count();
         (u32::try_from(waiting.saturating_sub(unused)).unwrap_or(u32::MAX), waiting > 0 && unused > 0)
     };
+
     let (audios, audio_offer) = of(Kind::Audio);
     let (videos, video_offer) = of(Kind::Video);
     let leaving = sections.iter().any(|section| section.receiving.needs_inactive && !taken.contains(&section.mid));

@@ -68,6 +68,7 @@ pub fn validate_local(sdp: &str) -> Result<(), String> {
     if !sdp.ends_with("\r\n") {
         return Err("does not end with CRLF".to_owned());
     }
+
     let mut head: Vec<(&str, &str)> = Vec::new();
     let mut sections: Vec<CheckedSection<'_>> = Vec::new();
     for (number, line) in sdp.trim_end_matches("\r\n").split("\r\n").enumerate() {
@@ -76,6 +77,7 @@ pub fn validate_local(sdp: &str) -> Result<(), String> {
         if line.chars().any(char::is_control) || line.ends_with(' ') {
             return wrong("control character or trailing space");
         }
+
         let (key, text) = value.split_once(':').unwrap_or((value, ""));
         match (kind, number) {
             ("v", 0) if value == "0" => {}
@@ -99,6 +101,7 @@ pub fn validate_local(sdp: &str) -> Result<(), String> {
             _ => return wrong("unknown or misplaced line"),
         }
     }
+
     check_session(&head, &sections)?;
     sections
         .iter()
@@ -118,6 +121,7 @@ fn parse_media(value: &str) -> Option<CheckedSection<'_>> {
     let port = words.next()?.parse::<u16>().ok()?;
     let protocol = words.next()?;
     let formats: Vec<&str> = words.collect();
+
     // A rejected section repeats the protocol of its offer (RFC 3264 §6), which may have no slash, for example `udp`
     // (RFC 8866 §5.14).
     let protocol_is_ours = protocol.contains('/') || (port == 0 && !protocol.is_empty());
@@ -133,11 +137,13 @@ fn check_session(head: &[(&str, &str)], sections: &[CheckedSection<'_>]) -> Resu
     if every.iter().collect::<BTreeSet<_>>().len() != every.len() {
         return Err("two sections have the same mid".to_owned());
     }
+
     let groups: Vec<&str> = head.iter().filter(|(key, _)| *key == "group").map(|(_, value)| *value).collect();
     let members: Option<Vec<&str>> = groups.first().map(|group| group.split(' ').skip(1).collect());
     if groups.len() > 1 || members.is_some_and(|members| members != mids) || (groups.is_empty() && mids.len() > 1) {
         return Err(format!("BUNDLE {groups:?} is not the list of mids {mids:?}"));
     }
+
     let mut by_id: BTreeMap<&str, &str> = BTreeMap::new();
     let mut by_uri: BTreeMap<&str, &str> = BTreeMap::new();
     for value in sections.iter().flat_map(|s| s.all("extmap")) {
@@ -147,6 +153,7 @@ fn check_session(head: &[(&str, &str)], sections: &[CheckedSection<'_>]) -> Resu
             return Err(format!("extension map differs between sections: {value}"));
         }
     }
+
     let mut ssrcs = BTreeSet::new();
     for section in sections {
         let own: BTreeSet<&str> = section.all("ssrc").filter_map(|value| value.split(' ').next()).collect();
@@ -154,12 +161,14 @@ fn check_session(head: &[(&str, &str)], sections: &[CheckedSection<'_>]) -> Resu
             return Err(format!("SSRC {twice} is in two sections"));
         }
     }
+
     for key in ["ice-ufrag", "ice-pwd", "fingerprint", "setup"] {
         let values: BTreeSet<&str> = sections.iter().filter(|s| !s.rejected).filter_map(|s| s.one(key)).collect();
         if values.len() > 1 {
             return Err(format!("bundled sections differ in {key}"));
         }
     }
+
     Ok(())
 }
 
@@ -170,18 +179,22 @@ fn check_section(section: &CheckedSection<'_>) -> Result<(), String> {
     if section.rejected {
         return Ok(());
     }
+
     for key in ["mid", "ice-ufrag", "ice-pwd", "fingerprint", "setup"] {
         if section.one(key).is_none_or(str::is_empty) {
             return Err(format!("no {key}"));
         }
     }
+
     if !matches!(section.one("setup"), Some("active" | "passive" | "actpass")) {
         return Err("bad setup".to_owned());
     }
+
     section.all("candidate").try_for_each(check_candidate)?;
     if section.media == "application" {
         return section.one("sctp-port").map(|_| ()).ok_or_else(|| "no sctp-port".to_owned());
     }
+
     let directions = ["sendrecv", "sendonly", "recvonly", "inactive"];
     if directions.iter().filter(|key| section.one_of(key)).count() != 1 {
         return Err("not exactly one direction".to_owned());
@@ -189,6 +202,7 @@ fn check_section(section: &CheckedSection<'_>) -> Result<(), String> {
     if !section.one_of("rtcp-mux") {
         return Err("no rtcp-mux".to_owned());
     }
+
     check_formats(section)?;
     check_source(section)
 }
@@ -198,6 +212,7 @@ fn check_formats(section: &CheckedSection<'_>) -> Result<(), String> {
     if maps != section.formats || maps.iter().any(|pt| pt.parse::<u8>().is_ok_and(|pt| pt > 127)) {
         return Err(format!("rtpmap of {maps:?}, formats {:?}", section.formats));
     }
+
     for value in section.all("fmtp").chain(section.all("rtcp-fb")) {
         let (pt, rest) = value.split_once(' ').ok_or("fmtp or rtcp-fb without value")?;
         let repaired = rest.strip_prefix("apt=").is_none_or(|apt| section.formats.contains(&apt));
@@ -205,6 +220,7 @@ fn check_formats(section: &CheckedSection<'_>) -> Result<(), String> {
             return Err(format!("refers to no format of the section: {value}"));
         }
     }
+
     Ok(())
 }
 
@@ -214,22 +230,26 @@ fn check_source(section: &CheckedSection<'_>) -> Result<(), String> {
     if msids.len() != usize::from(sending) || msids.iter().any(|msid| msid.split(' ').count() != 2) {
         return Err(format!("msid {msids:?} in a section that {}", if sending { "sends" } else { "does not send" }));
     }
+
     let ssrcs: Vec<&str> = section.all("ssrc").filter_map(|value| value.split(' ').next()).collect();
     if sending == ssrcs.is_empty() || ssrcs.iter().any(|ssrc| ssrc.parse::<u32>().is_err()) {
         return Err(format!("SSRCs {ssrcs:?}"));
     }
+
     for group in section.all("ssrc-group") {
         let mut members = group.split(' ').skip(1).peekable();
         if members.peek().is_none() || members.any(|member| !ssrcs.contains(&member)) {
             return Err(format!("group of unknown SSRCs: {group}"));
         }
     }
+
     let rids: Vec<&str> = section.all("rid").filter_map(|value| value.split(' ').next()).collect();
     let streams =
         section.one("simulcast").map(|value| value.trim_start_matches("recv ").split(';').collect::<Vec<_>>());
     if streams.is_some_and(|streams| streams != rids) {
         return Err("simulcast is not the list of rids".to_owned());
     }
+
     Ok(())
 }
 

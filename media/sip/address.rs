@@ -133,6 +133,7 @@ impl Uri {
         if text.contains(|it: char| it <= ' ' || "<>\"".contains(it)) {
             return None;
         }
+
         let (user, uri) = match scheme.to_ascii_lowercase().as_str() {
             "tel" => (rest, Self::default()),
             "sip" | "sips" => {
@@ -142,6 +143,7 @@ impl Uri {
             _ => return None,
         };
         let user = percent_decode_str(user.split([';', ':']).next()?).decode_utf8_lossy().replace(char::is_control, "");
+
         Some(Self { user, ..uri })
     }
 
@@ -154,6 +156,7 @@ impl Uri {
         };
         let is_name = (1..=253).contains(&host.len())
             && host.bytes().all(|it| it.is_ascii_alphanumeric() || b"-._".contains(&it));
+
         (is_name || format!("{host}:1").parse::<SocketAddr>().is_ok()).then(|| Self {
             user: String::new(),
             host: host.into(),

@@ -33,6 +33,7 @@ impl Credentials {
             Some("SHA-256") => |text| format!("{:x}", Sha256::digest(text)),
             _ => return None,
         };
+
         let secret = hash(format!("{}:{}:{}", self.username, field(header, "realm")?, self.password));
         let nonce = field(header, "nonce")?;
         let request = hash(format!("{method}:{}", field(header, "uri")?));
@@ -52,11 +53,13 @@ impl Credentials {
             407 => ("Proxy-Authenticate", "Proxy-Authorization"),
             _ => return None,
         };
+
         refusal.all(asking).find_map(|challenge| {
             let mut value = format!("Digest username={}, uri={}", quoted(&self.username), quoted(&request.uri));
             for name in ["realm", "nonce", "opaque"] {
                 value.extend(field(challenge, name).map(|text| format!(", {name}={}", quoted(&text))));
             }
+
             value.extend(field(challenge, "algorithm").map(|name| format!(", algorithm={name}")));
             value.extend(
                 field(challenge, "qop")

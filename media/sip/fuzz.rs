@@ -27,12 +27,14 @@ pub fn fuzz_call(mut bytes: &[u8], now: Instant) {
         bytes = &bytes[length..];
         message.mark_source(peer.source);
         let _ = Credentials::default().verify(&message, &["nonce".into()]);
+
         if call.is_established() {
             call.handle(&peer, &message, now);
         } else {
             call.ring(message, now);
             call.answer(Headers::new(), now);
         }
+
         while let Some(sent) = call.poll_transmit(now).map(|(_, sent)| sent.encode()) {
             assert!(
                 Message::parse(&sent, false)

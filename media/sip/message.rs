@@ -129,6 +129,7 @@ impl Message {
         let Some(end) = bytes.windows(4).take(MESSAGE_BYTES_MAX).position(|it| it == b"\r\n\r\n") else {
             return Err(if bytes.len() < MESSAGE_BYTES_MAX { ParseError::Incomplete } else { ParseError::TooLarge });
         };
+
         let mut message = Self::parse_head(&text(&bytes[..end])).ok_or(ParseError::Malformed)?;
         let start = end + 4;
         let end = match message.header("Content-Length") {
@@ -139,6 +140,7 @@ impl Message {
         if end > MESSAGE_BYTES_MAX {
             return Err(ParseError::TooLarge);
         }
+
         message.body = text(bytes.get(start..end).ok_or(ParseError::Incomplete)?);
         message.remove("Content-Length");
         Ok((message, end))
@@ -148,6 +150,7 @@ impl Message {
         let mut lines = head.trim_start().split("\r\n");
         let mut message = Self::default();
         let first = lines.next()?;
+
         for line in lines {
             if line.starts_with([' ', '\t']) {
                 let value = &mut message.headers.last_mut()?.1;
@@ -158,12 +161,14 @@ impl Message {
             let long = COMPACT_NAMES.iter().find(|(short, _)| name.trim_end().eq_ignore_ascii_case(short));
             message = message.with(long.map_or(name.trim_end(), |(_, long)| long), value.trim());
         }
+
         let (sequence, method) = message.header("CSeq")?.split_once([' ', '\t'])?;
         let sequence = sequence.parse().ok()?;
         message.method = method.trim().to_owned();
         message.sequence = sequence;
         message.remove("CSeq");
         message.status = Status::parse(first);
+
         if message.status.is_none() {
             message.uri = first.strip_prefix(&message.method)?.strip_prefix(' ')?.strip_suffix(" SIP/2.0")?.into();
         }

@@ -120,6 +120,7 @@ impl Negotiation {
         self.agreement = Some(agreement);
         self.is_savp = sections[at].protocol == "RTP/SAVP";
         self.crypto_tag = sections[at].crypto.map_or(1, |(tag, _)| tag);
+
         Some(self.describe(match sections[at].direction {
             "sendonly" => "recvonly",
             "recvonly" => "sendonly",
@@ -146,10 +147,12 @@ impl Negotiation {
             "RTP/SAVP" => crypto.is_some(),
             _ => false,
         };
+
         let ip = section.ip?;
         if !is_usable || section.kind != "audio" || section.port == 0 {
             return None;
         }
+
         let codec = section.codecs().find(|(_, codec)| self.policy.codecs.contains(codec))?;
         let codecs = section.codecs().map(|(number, codec)| (number, Some(codec)));
         Some(Agreement {
@@ -171,17 +174,21 @@ impl Negotiation {
         let mut text =
             format!("s=-\r\nc=IN {family} {ip}\r\nt=0 0\r\n{}m=audio {port} RTP/{protocol}", self.rejected.0);
         text.extend(formats.iter().map(|(number, ..)| format!(" {number}")));
+
         text.extend(formats.iter().map(|(number, codec, rate)| match codec {
             Some(Codec::Opus) => format!("\r\na=rtpmap:{number} opus/48000/2"),
             Some(codec) => format!("\r\na=rtpmap:{number} {}/{rate}", codec.name()),
             None => format!("\r\na=rtpmap:{number} telephone-event/{rate}\r\na=fmtp:{number} 0-15"),
         }));
+
         if self.agreement.as_ref().map_or(self.policy.encryption != Encryption::Disable, |it| it.keys.is_some()) {
             let _ = write!(text, "\r\na=crypto:{} {SUITE} inline:{}", self.crypto_tag, STANDARD.encode(self.key));
         }
+
         let _ = write!(text, "\r\na=ptime:20\r\na={direction}\r\n{}", self.rejected.1);
         self.version += u32::from(text != self.last);
         self.last = text;
+
         // The origin must stay the same at another node (RFC 3264 §8).
         format!("v=0\r\no=- {} {} IN IP4 0.0.0.0\r\n{}", self.session_id, self.version, self.last)
     }

@@ -63,12 +63,14 @@ impl Registration {
             let seconds = granted.and_then(|text| text.parse().ok()).unwrap_or(self.expires_s);
             return Some(Ok(Duration::from_secs(seconds.clamp(10, self.expires_s).into())));
         }
+
         let least = response.header("Min-Expires").and_then(|text| text.parse().ok());
         if let Some(least) = least.filter(|least| response.code() == 423 && *least > self.expires_s) {
             self.expires_s = least;
             self.start(pending.peer, true, now);
             return None;
         }
+
         self.sequence += 1;
         self.pending =
             pending.repeated(self.local, self.sequence, now).and_then(|it| it.authorized(response, &self.credentials));

@@ -94,6 +94,7 @@ pub(crate) fn parse(text: &str) -> Option<Vec<Section<'_>>> {
             let protocol = words.next()?;
             sections.push(Section { kind, port, protocol, formats: words.collect(), ..session.clone() });
         }
+
         let section = sections.last_mut().unwrap_or(&mut session);
         if let Some(connection) = line.strip_prefix("c=") {
             section.ip = connection.split_whitespace().nth(2).and_then(|ip| ip.parse().ok());
@@ -105,6 +106,7 @@ pub(crate) fn parse(text: &str) -> Option<Vec<Section<'_>>> {
             section.direction = direction;
         }
     }
+
     Some(sections)
 }
 

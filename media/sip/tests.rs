@@ -45,6 +45,7 @@ impl Pair {
                     std::iter::from_fn(|| side.poll_transmit(self.now)).map(|(_, message)| (1 - at, message.encode())),
                 );
             }
+
             for (to, bytes) in flying {
                 let mut message = Message::parse(&bytes, true).unwrap().0;
                 let peer = self.sides[to].state().peer.clone();
@@ -76,6 +77,7 @@ fn call_is_set_up_moved_and_ended_although_messages_are_lost() {
         pair.run(30, &mut network);
         pair.sides[1].answer(Headers::new(), pair.now);
         pair.run(40, &mut network);
+
         let keys = pair.sides[0].agreement().unwrap().keys.unwrap();
         let address = "192.0.2.9:9".parse().unwrap();
         pair.sides[1] = Dialog::take_over(
@@ -84,6 +86,7 @@ fn call_is_set_up_moved_and_ended_although_messages_are_lost() {
             address,
             pair.now,
         );
+
         pair.run(40, &mut network);
         let agreement = pair.sides[0].agreement().unwrap();
         assert_eq!(
@@ -91,6 +94,7 @@ fn call_is_set_up_moved_and_ended_although_messages_are_lost() {
             (address, Some(keys), address)
         );
         assert_eq!(pair.are_established(), [true; 2], "seed {seed}");
+
         pair.sides[0].hang_up(0, Headers::new(), pair.now);
         pair.run(40, &mut network);
         assert_eq!(pair.events[1].last(), Some(&DialogEvent::Ended(End::HungUp)));
@@ -156,6 +160,7 @@ fn invite_without_an_offer_takes_the_answer_from_the_ack() {
         true
     };
     pair.run(1, &mut delay);
+
     pair.sides[1].answer(Headers::new(), pair.now);
     assert!(pair.sides[1].agreement().is_none());
     pair.run(1, &mut delay);
@@ -219,20 +224,24 @@ fn call_tries_the_next_address_until_it_has_rung() {
         assert_eq!((message.method.as_str(), to), (method, peer(port)));
         message
     };
+
     call.invite(Invitation::default(), now);
     let slow = expect(&mut call, "INVITE", 2);
     call.handle_timeout(later);
+
     let refused = expect(&mut call, "INVITE", 3);
     call.handle_unreachable(peer(2).address, "late news", later);
     call.handle(&peer(3), &refused.response(503, "a"), later);
     expect(&mut call, "ACK", 3);
     expect(&mut call, "INVITE", 4);
     call.handle_unreachable(peer(4).address, "closed", later);
+
     let ringing = expect(&mut call, "INVITE", 5);
     for (code, methods) in [(180, &["CANCEL"][..]), (200, &["ACK", "BYE"])] {
         call.handle(&peer(2), &slow.response(code, "b"), later);
         methods.iter().for_each(|method| drop(expect(&mut call, method, 2)));
     }
+
     for code in [180, 503] {
         call.handle(&peer(5), &ringing.response(code, "c"), later);
     }
@@ -251,12 +260,14 @@ fn cancel_to_a_slow_address_is_repeated_until_it_is_answered() {
         let all = std::iter::from_fn(|| call.poll_transmit(at(seconds)));
         Vec::from_iter(all.filter(|(to, _)| *to == slow).map(|(_, message)| message))
     };
+
     call.invite(Invitation::default(), began);
     let invite = sent(&mut call, 0).remove(0);
     assert!(sent(&mut call, 4).is_empty());
     for code in [100, 180] {
         call.handle(&slow, &invite.response(code, "a"), at(5));
     }
+
     let cancels = [5, 6].map(|seconds| sent(&mut call, seconds));
     assert!(cancels.iter().all(|sent| sent.len() == 1 && sent[0].method == "CANCEL"), "{cancels:?}");
     call.handle(&slow, &cancels[1][0].response(200, "a"), at(6));

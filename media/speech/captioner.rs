@@ -61,6 +61,7 @@ impl Captioner {
                 microphone.packet(&bytes, now_ms);
             }
         }
+
         self.microphones.retain(|(track, _), microphone| {
             let ended = microphone.take_utterances(now_ms).into_iter();
             self.waiting.extend(ended.map(|it| Waiting {
@@ -70,6 +71,7 @@ impl Captioner {
             }));
             now_ms - microphone.last_packet_ms < IDLE_MS
         });
+
         self.waiting.extract_if(.., |it| now_ms - it.ended_ms > AGE_MS_MAX).count()
     }
 
@@ -79,6 +81,7 @@ impl Captioner {
         if self.requested.len() >= REQUESTS_MAX {
             return None;
         }
+
         let track = next?.track.clone();
         let mut length = 0;
         let joined = self.waiting.extract_if(.., |it| {
@@ -87,6 +90,7 @@ impl Captioner {
         });
         let samples = joined.flat_map(|it| it.samples).collect();
         self.requested.insert(track.clone());
+
         Some((track, samples))
     }
 

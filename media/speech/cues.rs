@@ -22,6 +22,7 @@ pub(crate) fn cues(text: &str, utterances: &[Interval]) -> Vec<(Interval, String
         let own;
         (own, rest) = rest.split_at(words_within(rest, utterance.length_ms(), rest_ms));
         rest_ms -= utterance.length_ms();
+
         let at = |passed: i64| utterance.start_ms + utterance.length_ms() * passed / letters(own).max(1);
         let mut passed = 0;
         for line in lines(own) {
@@ -30,6 +31,7 @@ pub(crate) fn cues(text: &str, utterances: &[Interval]) -> Vec<(Interval, String
             passed += letters(line);
         }
     }
+
     cues
 }
 
@@ -60,12 +62,14 @@ fn words_within(words: &[&str], first_ms: i64, total_ms: i64) -> usize {
     if first_ms >= total_ms {
         return words.len();
     }
+
     let total = letters(words).max(1);
     let mut passed = 0;
     let costs = words.iter().zip(1..).map(|(word, count)| {
         passed += letters(&[word]);
         ((total_ms * passed / total - first_ms).abs() - pull_ms(word), count)
     });
+
     // An utterance may be a noise without words.
     costs.chain([(first_ms - CLAUSE_PULL_MS, 0)]).min().map_or(0, |(_, count)| count)
 }

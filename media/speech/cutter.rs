@@ -83,6 +83,7 @@ impl Cutter {
             let peak = frame.iter().map(|sample| sample.unsigned_abs()).max().unwrap_or(0);
             let is_speech = peak > SILENT_PEAK && self.detector.predict_i16(frame) >= SPEECH_SCORE;
             self.frames.push(Frame { is_speech, peak });
+
             let count = self.frames.len();
             ended.extend(match self.frames.iter().rposition(|frame| frame.is_speech) {
                 None => self.cut(count.saturating_sub(MARGIN)),
@@ -91,6 +92,7 @@ impl Cutter {
                 Some(_) => None,
             });
         }
+
         ended
     }
 

@@ -30,6 +30,7 @@ impl Transcript {
             let cues = cues(&answer.text, &answer.utterances).into_iter().filter(|(_, text)| !text.is_empty());
             lines.extend(cues.map(|(time, text)| (time, &answer.speaker, Ok(text))));
         }
+
         lines.sort_by_key(|(time, ..)| *time);
         match format {
             Format::Json => {

@@ -59,6 +59,7 @@ impl Microphone {
             if self.played_at_ms > now_ms + AHEAD_MS_MAX {
                 continue;
             }
+
             let at_ms = packet.timestamp / i64::from(self.codec.clock_rate() / 1_000);
             let gap_ms = self.decoded_until_ms.map_or(0, |until| (at_ms - until).clamp(0, STOPPED_MS));
             let samples = self.decoder.decode(self.codec, &packet.payload);
@@ -68,6 +69,7 @@ impl Microphone {
             self.decoded_until_ms = Some(at_ms + length_ms);
             self.played_at_ms = (self.played_at_ms + gap_ms + length_ms).max(now_ms);
         }
+
         if now_ms - self.last_packet_ms >= STOPPED_MS {
             ended.extend(self.cutter.flush());
         }

@@ -52,6 +52,7 @@ pub fn pieces(mut spoken: Vec<Spoken>) -> Vec<Piece> {
                 && (0..=PAUSE_MS_MAX).contains(&(time.start_ms - last.time.end_ms))
                 && last.samples.len() + samples.len() <= PIECE_MS_MAX * SAMPLES_PER_MS
         };
+
         if let Some(last) = pieces.last_mut().filter(continues) {
             last.time.end_ms = time.end_ms;
             last.samples.end = samples.end;
@@ -60,5 +61,6 @@ pub fn pieces(mut spoken: Vec<Spoken>) -> Vec<Piece> {
             pieces.push(Piece { speaker, time, samples, utterances: vec![time] });
         }
     }
+
     pieces
 }

@@ -17,6 +17,7 @@ pub fn body(boundary: &str, model: &str, language: &str, samples: &[i16]) -> Vec
             body.extend(format!("{part}\"{name}\"\r\n\r\n{value}\r\n").bytes());
         }
     }
+
     body.extend(format!("{part}\"file\"; filename=\"speech.wav\"\r\nContent-Type: audio/wav\r\n\r\n").bytes());
     body.extend(wav_header(2 * samples.len() as u32));
     body.extend(to_bytes(samples));

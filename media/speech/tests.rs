@@ -73,6 +73,7 @@ fn a_track_file_with_gaps_has_its_utterances_at_their_times() {
     for start_ms in [0, 600_000] {
         payloads().iter().zip(0..).for_each(|(payload, number)| muxer.frame(start_ms + 20 * number, true, payload));
     }
+
     let mut add = |it: Utterance| {
         starts.push(it.time.start_ms);
         Ok(())
@@ -102,6 +103,7 @@ fn damaged_packets_leave_the_decoder_usable() {
         payload.truncate(length);
         assert!(decoder.decode(Codec::Opus, &payload).len() <= 1_920);
     }
+
     assert_eq!(decoder.decode(Codec::Opus, &payloads()[0]).len(), 320);
 }
 
@@ -133,9 +135,11 @@ fn a_slow_endpoint_gets_joined_speech_and_loses_the_old() {
     say(&mut captioner, &["a", "b", "c", "d"], 0);
     let first = Vec::from_iter(std::iter::from_fn(|| captioner.poll_request()));
     assert_eq!(Vec::from_iter(first.iter().map(|it| &it.0)), ["a", "b", "c"]);
+
     say(&mut captioner, &["a"], 8_000);
     say(&mut captioner, &["a"], 12_000);
     assert_eq!(captioner.feed(Vec::new(), 20_000), 1, "the sentence of d");
+
     captioner.answered("b");
     assert!(captioner.poll_request().is_none(), "a has a request under way");
     captioner.answered("a");
@@ -164,6 +168,7 @@ fn sentences_keep_their_utterances_at_any_pace() {
         let expected = [(seconds(0, 2), one.to_owned()), (seconds(4, 6), two.trim().to_owned())];
         assert_eq!(cues(&format!("{one}{two}"), &[seconds(0, 2), seconds(4, 6)]), expected);
     }
+
     for text in ["word ".repeat(70), "ก".repeat(280)] {
         let lengths =
             Vec::from_iter(cues(&text, &[seconds(0, 20)]).iter().map(|it| it.1.replace(' ', "").chars().count()));
@@ -178,10 +183,12 @@ fn a_repetition_requests_only_gaps_and_never_loses_text() {
     let first = transcript.plan(all.clone(), Vec::new()).remove(0);
     transcript.answered(first, Ok("x --> <b>&".into()));
     transcript.abandon(Failure::Timeout);
+
     let lost = Missing { speaker: Speaker::default(), time: seconds(0, 9), reason: Failure::NoSound };
     assert_eq!(transcript.plan(Vec::new(), vec![lost]), []);
     let gap = "[00:00:03] b: [missing until 00:00:05: the captured sound was unavailable]\n";
     assert_eq!(transcript.file(Format::Text, false), format!("[00:00:00] <a>: x --> <b>&\n{gap}"));
+
     let cue = "00:00:00.000 --> 00:00:02.000\n<v &lt;a&gt;>x --&gt; &lt;b&gt;&amp;\n";
     assert_eq!(transcript.file(Format::Vtt, false), format!("WEBVTT\n\n{cue}\nNOTE {gap}"));
     let [second] = transcript.plan(all, Vec::new()).try_into().unwrap();

@@ -35,6 +35,7 @@ pub fn read_utterances(
         if matches!(id, SEGMENT | CLUSTER) {
             continue;
         }
+
         body.clear();
         Read::take(&mut *file, size).read_to_end(&mut body)?;
         match (id, &body[..]) {
@@ -46,6 +47,7 @@ pub fn read_utterances(
                     &[0; SAMPLES_PER_MS][..],
                     if gap_ms > DRIFT_MS_MAX { gap_ms as usize } else { 0 },
                 );
+
                 let decoded = if gap_ms < -DRIFT_MS_MAX { Vec::new() } else { decoder.decode(codec, frame) };
                 for samples in silence.chain([&decoded[..]]) {
                     pushed += samples.len();
@@ -55,6 +57,7 @@ pub fn read_utterances(
             _ => {}
         }
     }
+
     cutter.flush().map_or(Ok(()), add)
 }
 

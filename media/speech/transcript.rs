@@ -56,10 +56,12 @@ impl Transcript {
         let pieces = crate::pieces::pieces(spoken);
         let is_first = *self == Self::default();
         let earlier = std::mem::take(&mut self.missing);
+
         // Sound that has gone since an earlier attempt matters only where that attempt left a gap.
         let gaps = earlier.iter().flat_map(|gap| unread.iter().filter_map(|it| it.within(gap)));
         self.missing = if is_first { unread.clone() } else { gaps.collect() };
         self.missing.dedup();
+
         let pending = |it: &Piece| Missing { speaker: it.speaker.clone(), time: it.time, reason: Failure::Pending };
         self.missing.extend(pieces.iter().map(pending));
         pieces

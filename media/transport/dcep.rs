@@ -61,10 +61,12 @@ impl<'a> Message<'a> {
         if *bytes.first()? == ACK {
             return Some(Self::Ack);
         }
+
         let (header, names) = bytes.split_at_checked(OPEN_HEADER)?;
         if header[0] != OPEN {
             return None;
         }
+
         let value = u32::from_be_bytes(*header[4..].first_chunk()?);
         let limit = match header[1] & !UNORDERED {
             0 => RetryLimit::Never,
@@ -72,6 +74,7 @@ impl<'a> Message<'a> {
             2 => RetryLimit::Lifetime(value),
             _ => return None,
         };
+
         let label = names.get(..usize::from(u16::from_be_bytes([header[8], header[9]])))?;
         let reliability = Reliability { unordered: header[1] & UNORDERED != 0, limit };
         Some(Self::Open { reliability, label })
@@ -84,6 +87,7 @@ impl<'a> Message<'a> {
             RetryLimit::Retransmissions(count) => (1, count),
             RetryLimit::Lifetime(milliseconds) => (2, milliseconds),
         };
+
         let mut bytes = vec![OPEN, kind | if reliability.unordered { UNORDERED } else { 0 }, 0, 0];
         bytes.extend_from_slice(&value.to_be_bytes());
         bytes.extend_from_slice(&(label.len() as u16).to_be_bytes());

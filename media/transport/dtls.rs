@@ -199,6 +199,7 @@ impl Dtls {
                 self.dropped += 1;
                 continue;
             };
+
             match record.content_type {
                 dtls_record::APPLICATION_DATA => {
                     // The client sends data only after it has received the last flight.
@@ -213,6 +214,7 @@ impl Dtls {
                 _ => self.dropped += 1,
             }
         }
+
         // Records of epoch 0 are not authenticated, so the number of responses is limited.
         if repeats_flight {
             session.late_handshake += 1;

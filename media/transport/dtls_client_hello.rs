@@ -36,15 +36,18 @@ impl ClientHelloReader {
         if self.held.len() >= limits::MAX_HELLO_FRAGMENTS || self.received.len() >= limits::MAX_HELLO_FRAGMENTS {
             *self = Self::default();
         }
+
         let before = self.received.len();
         for record in records(datagram) {
             if record.content_type == dtls_record::HANDSHAKE && record.epoch == 0 {
                 self.add_fragment(record.fragment);
             }
         }
+
         if self.received.len() == before {
             return None;
         }
+
         self.held.push(datagram.to_vec());
         if !self.is_complete() {
             return None;
@@ -64,10 +67,12 @@ impl ClientHelloReader {
         if !sane || offset + length > total || self.received.len() >= limits::MAX_HELLO_FRAGMENTS {
             return None;
         }
+
         if self.message.len() != total {
             // This fragment belongs to another ClientHello: start over with the newer one.
             *self = Self { message: vec![0; total], ..Self::default() };
         }
+
         self.message[offset..offset + length].copy_from_slice(body);
         self.received.push((offset, offset + length));
         Some(())
@@ -89,6 +94,7 @@ fn offered_profiles(message: &[u8]) -> Option<Vec<u16>> {
     at += 1 + byte(at)?; // cookie
     at += 2 + short(at)?; // cipher suites
     at += 1 + byte(at)?; // compression methods
+
     let end = at + 2 + short(at)?;
     at += 2;
     while at + 4 <= end {
@@ -100,6 +106,7 @@ fn offered_profiles(message: &[u8]) -> Option<Vec<u16>> {
         }
         at += 4 + length;
     }
+
     None
 }
 

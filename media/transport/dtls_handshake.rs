@@ -121,6 +121,7 @@ impl Handshake {
         let (Some(fingerprint), true, None) = (&self.fingerprint, self.is_client, &self.endpoint) else {
             return Outcome::Pending;
         };
+
         let mut endpoint = Endpoint::new(VIRTUAL_PEER, TransportProtocol::UDP, None);
         let gcm =
             (profile == SrtpProfile::AeadAes128Gcm).then_some(SrtpProtectionProfile::Srtp_Aead_Aes_128_Gcm as u16);
@@ -128,6 +129,7 @@ impl Handshake {
         if config.and_then(|config| endpoint.connect(now, VIRTUAL_PEER, Arc::new(config), None)).is_err() {
             return Outcome::Ended(PeerEnd::HandshakeFailed);
         }
+
         self.endpoint = Some(endpoint);
         let sent = self.drain(out);
         self.keep_flight(now, sent);
@@ -141,12 +143,14 @@ impl Handshake {
         if self.bytes > limits::HANDSHAKE_BYTES || self.records > limits::HANDSHAKE_RECORDS {
             return Outcome::Ended(PeerEnd::HandshakeFailed);
         }
+
         let mut datagrams = vec![datagram.to_vec()];
         if self.endpoint.is_none() {
             if self.is_client {
                 return Outcome::Dropped;
             }
             let Some(hello) = self.hello.feed(datagram) else { return Outcome::Pending };
+
             datagrams = hello.datagrams;
             match self.config(&hello.profiles, fingerprint.clone()) {
                 Ok(config) => {
@@ -155,12 +159,14 @@ impl Handshake {
                 Err(_) => return Outcome::Ended(PeerEnd::HandshakeFailed),
             }
         }
+
         for datagram in datagrams {
             match self.read(now, &datagram, &fingerprint, out) {
                 Outcome::Pending => {}
                 other => return other,
             }
         }
+
         Outcome::Pending
     }
 
@@ -196,6 +202,7 @@ impl Handshake {
         } else {
             SrtpProtectionProfile::Srtp_Aes128_Cm_Hmac_Sha1_80
         };
+
         let mismatch = self.mismatch.clone();
         let verify: VerifyPeerCertificateFn = Arc::new(move |chain, _| {
             if chain.first().is_some_and(|der| certificate::fingerprint(der) == expected) {
@@ -204,6 +211,7 @@ impl Handshake {
             mismatch.store(true, Ordering::Relaxed);
             Err(Error::ErrNoMatchingCertificateFingerprint)
         });
+
         let provider = rtc_crypto::default_provider().map_err(|error| Error::Other(error.to_string()))?;
         ConfigBuilder::default()
             .with_crypto_provider(provider)
@@ -227,9 +235,11 @@ impl Handshake {
             catch_unwind(AssertUnwindSafe(|| endpoint.read(now, VIRTUAL_PEER, None, BytesMut::from(datagram))));
         let Ok(result) = result else { return self.fault() };
         let sent = self.drain(out);
+
         if self.mismatch.load(Ordering::Relaxed) {
             return Outcome::Ended(PeerEnd::HandshakeFailed);
         }
+
         let Ok(events) = result else {
             // Ignore a few malformed datagrams, since any sender on the path can inject them. A fatal alert from
             // rtc-dtls means that the handshake has failed.
@@ -237,6 +247,7 @@ impl Handshake {
             let lost = self.errors > limits::HANDSHAKE_ERRORS || sent.iter().any(|sent| has_fatal_alert(sent));
             return if lost { Outcome::Ended(PeerEnd::HandshakeFailed) } else { Outcome::Dropped };
         };
+
         self.keep_flight(now, sent);
         let mut complete = false;
         let mut early = Vec::new();
@@ -248,9 +259,11 @@ impl Handshake {
                 _ => {}
             }
         }
+
         if !complete {
             return Outcome::Pending;
         }
+
         match self.session(fingerprint) {
             Some(session) => Outcome::Complete { session: Box::new(session), early },
             None => Outcome::Ended(PeerEnd::HandshakeFailed),
@@ -308,16 +321,19 @@ impl Handshake {
         if self.fingerprint.is_some() && self.early_at.is_some() {
             return self.handle_early(now, out);
         }
+
         if self.repeat_at.is_some_and(|at| at <= now) {
             self.repeats += 1;
             let interval = limits::FLIGHT_BACKOFF.pause(self.repeats + 1);
             self.repeat_at = (self.repeats < limits::FLIGHT_REPEATS).then(|| now + interval);
             out.extend(self.flight.iter().cloned());
         }
+
         let Some(endpoint) = &mut self.endpoint else { return Outcome::Pending };
         if endpoint.poll_timeout(&VIRTUAL_PEER).is_none_or(|at| at > now) {
             return Outcome::Pending;
         }
+
         let result = catch_unwind(AssertUnwindSafe(|| endpoint.handle_timeout(VIRTUAL_PEER, now)));
         let Ok(result) = result else { return self.fault() };
         let repeats = self.repeats;
@@ -328,6 +344,7 @@ impl Handshake {
             self.flight = sent;
             self.repeats = repeats;
         }
+
         if result.is_err() { Outcome::Ended(PeerEnd::HandshakeFailed) } else { Outcome::Pending }
     }
 }
@@ -358,6 +375,7 @@ fn secrets(state: &State) -> Option<(Secrets, u64)> {
     let blob = state.marshal_binary().ok()?;
     let mut aligned = rkyv::util::AlignedVec::<16>::with_capacity(blob.len());
     aligned.extend_from_slice(&blob);
+
     let state = rkyv::from_bytes::<SerializedState, rkyv::rancor::Error>(&aligned).ok()?;
     let sound = state.local_epoch == 1
         && state.cipher_suite_id == CipherSuiteId::Tls_Ecdhe_Ecdsa_With_Aes_128_Gcm_Sha256 as u16;
@@ -366,5 +384,6 @@ fn secrets(state: &State) -> Option<(Secrets, u64)> {
     let is_client = state.is_client;
     let (client_random, server_random) = if is_client { (local, remote) } else { (remote, local) };
     let secrets = Secrets { master: state.master_secret, client_random, server_random, is_client };
+
     sound.then_some((secrets, state.sequence_number))
 }

@@ -56,6 +56,7 @@ impl Secrets {
             out.extend_from_slice(hmac::sign(&key, &block).as_ref());
             step = hmac::sign(&key, step.as_ref());
         }
+
         out.truncate(length);
         out
     }
@@ -78,6 +79,7 @@ pub(super) fn records(mut datagram: &[u8]) -> impl Iterator<Item = RawRecord<'_>
         let length = usize::from(u16::from_be_bytes([header[11], header[12]]));
         let (fragment, rest) = rest.split_at_checked(length)?;
         datagram = rest;
+
         let number = u64::from_be_bytes(*header[3..11].first_chunk()?);
         Some(RawRecord {
             content_type: header[0],
@@ -174,6 +176,7 @@ impl RecordLayer {
         record.extend_from_slice(&((EXPLICIT_NONCE + payload.len() + TAG) as u16).to_be_bytes());
         record.extend_from_slice(&explicit);
         record.extend_from_slice(payload);
+
         let ciphertext = &mut record[HEADER + EXPLICIT_NONCE..];
         let nonce = self.outbound.nonce(explicit);
         let tag = self.outbound.key.seal_in_place_separate_tag(nonce, Aad::from(data), ciphertext).ok()?;
@@ -186,6 +189,7 @@ impl RecordLayer {
         if record.epoch != 1 || !self.window.is_fresh(record.sequence) {
             return None;
         }
+
         let (explicit, ciphertext) = record.fragment.split_first_chunk::<EXPLICIT_NONCE>()?;
         let plain = ciphertext.len().checked_sub(TAG)?;
         let mut bytes = ciphertext.to_vec();
@@ -193,6 +197,7 @@ impl RecordLayer {
         self.inbound.key.open_in_place(self.inbound.nonce(*explicit), Aad::from(data), &mut bytes).ok()?;
         self.window.accept(record.sequence);
         bytes.truncate(plain);
+
         Some(bytes)
     }
 }

@@ -15,10 +15,12 @@ fn imported_transport_continues_without_reusing_an_index() {
     net.server.encrypt_rtcp(&mut control).unwrap();
     net.client.write(net.now, 0, b"before", Protocol::Binary);
     assert!(net.run(1, |net| net.received(Channel::Reliable) == [b"before"]));
+
     let state = net.server.export(net.now).unwrap();
     let bytes = rmp_serde::to_vec(&state).unwrap();
     let read: TransportState = rmp_serde::from_slice(&bytes).unwrap();
     assert_eq!(read, state);
+
     let mut spare = read;
     net.server.reserve_for_checkpoint(&mut spare);
     let mut moved = Transport::import(spare, net.now).unwrap();
@@ -28,10 +30,12 @@ fn imported_transport_continues_without_reusing_an_index() {
         moved.dtls.session().unwrap().record.next_sequence,
         state.next_record + u64::from(limits::RESERVED_PACKETS)
     );
+
     // Messages sent before the SCTP restart is complete wait for it.
     moved.send_data(net.now, Channel::Reliable, b"early").unwrap();
     assert!(moved.poll_transmit().is_none(), "no datagram is sent without a path");
     assert_eq!(moved.redirect_peer(net.now, |_| vec![0]), 1);
+
     let (to, request) = moved.poll_transmit().unwrap();
     assert_eq!((to, classify(&request)), (path(), DatagramClass::Stun));
     let answer = Writer::new(MessageType::Success, request[8..20].try_into().unwrap())
@@ -40,15 +44,18 @@ fn imported_transport_continues_without_reusing_an_index() {
     moved.handle_stun(net.now, path(), &answer);
     check(net.now, &mut moved, path());
     assert_eq!(moved.selected_path(), Some(path()));
+
     net.server = moved;
     net.client.messages.clear();
     net.events.clear();
     assert!(net.run(5, |net| net.client.messages.contains(&(0, Protocol::Binary, b"early".to_vec()))));
+
     net.server.send_data(net.now, Channel::Lossy, b"after").unwrap();
     net.client.write(net.now, 0, b"up", Protocol::Binary);
     assert!(net.run(5, |net| net.received(Channel::Reliable) == [b"up"]));
     assert!(net.client.messages.contains(&(2, Protocol::Binary, b"after".to_vec())));
     assert!(net.client.messages.iter().all(|(_, kind, _)| *kind != Protocol::Dcep), "there is no further DCEP message");
+
     let mut again = vec![0x80, 201, 0, 1, 0, 0, 0, 9];
     net.server.encrypt_rtcp(&mut again).unwrap();
     let index = |packet: &[u8]| u32::from_be_bytes(*packet.last_chunk().unwrap()) & 0x7fff_ffff;
@@ -63,6 +70,7 @@ fn imported_receive_state_refuses_replayed_packets() {
     let (client, _) = Keys::from_keying_material(SrtpProfile::AeadAes128Gcm, material.as_ref()).unwrap();
     let (other, _) = Keys::from_keying_material(SrtpProfile::AeadAes128Gcm, material.as_ref()).unwrap();
     let encryptor = Srtp::new((other, client)).encryptor();
+
     let seal = |index: u64| {
         let mut packet = vec![0x80, 96, 0, 0, 0, 0, 0, 0, 0, 0, 0, 9, 1, 2, 3];
         packet[2..4].copy_from_slice(&(index as u16).to_be_bytes());
@@ -70,11 +78,14 @@ fn imported_receive_state_refuses_replayed_packets() {
         encryptor.encrypt(&mut packet, 12, index);
         packet
     };
+
     for index in [60_000, 70_000, 70_002] {
         net.server.decrypt_rtp(&mut seal(index), 12).unwrap();
     }
+
     let mut moved = Transport::import(net.server.export(net.now).unwrap(), net.now).unwrap();
     assert_eq!(moved.decrypt_rtp(&mut seal(70_000), 12), Err(SrtpError::Replayed));
+
     // The rollover counter is 1; without it these packets could not be decrypted.
     assert!(moved.decrypt_rtp(&mut seal(70_001), 12).is_ok());
     assert!(moved.decrypt_rtp(&mut seal(70_003), 12).is_ok());
@@ -100,11 +111,13 @@ fn incomplete_and_reordered_messages_survive_an_import() {
     for message in [&b"first"[..], b"second", &long] {
         net.client.write(net.now, 0, message, Protocol::Binary);
     }
+
     let mut sent = std::mem::take(&mut net.client.out);
     assert!(sent.len() >= 4, "{} datagrams", sent.len());
     let first = sent.remove(0);
     let last = sent.pop().unwrap();
     let mut received = Vec::new();
+
     let mut deliver = |server: &mut Transport, datagram: &[u8]| {
         server.handle_dtls(net.now, path(), datagram);
         while let Some(event) = server.poll_event() {
@@ -114,9 +127,11 @@ fn incomplete_and_reordered_messages_survive_an_import() {
             });
         }
     };
+
     for datagram in &sent {
         deliver(&mut net.server, datagram);
     }
+
     let mut moved = Transport::import(net.server.export(net.now).unwrap(), net.now).unwrap();
     deliver(&mut moved, &last);
     deliver(&mut moved, &first);
@@ -129,12 +144,14 @@ fn sctp_restart_waits_for_the_retransmission_of_lost_messages() {
         let mut net = with_channels();
         net.client.write(net.now, 0, b"lost", Protocol::Binary);
         net.client.out.clear();
+
         let mut expected = vec![b"lost"];
         if has_gap {
             net.client.write(net.now, 0, b"next", Protocol::Binary);
             net.step();
             expected.push(b"next");
         }
+
         net.events.clear();
         net.server = Transport::import(net.server.export(net.now).unwrap(), net.now).unwrap();
         net.server.use_imported_path(net.now, path());
@@ -155,6 +172,7 @@ fn sctp_restart_ignores_the_answer_to_the_previous_host() {
         net.exchange();
         assert!(!net.client.out.is_empty(), "the client's INIT ACK is on its way");
     }
+
     assert!(net.run(5, |net| net.client.messages.contains(&(0, Protocol::Binary, b"down".to_vec()))));
 }
 
@@ -164,6 +182,7 @@ fn data_stop_before_the_record_numbers_of_a_checkpoint() {
     let mut checkpoint = net.server.export(net.now).unwrap();
     net.server.reserve_for_checkpoint(&mut checkpoint);
     assert!(!net.server.needs_checkpoint());
+
     let dtls = &mut net.server.dtls;
     while dtls.poll_transmit().is_some() {}
     dtls.record_mut().unwrap().next_sequence = checkpoint.next_record - 1;
@@ -171,6 +190,7 @@ fn data_stop_before_the_record_numbers_of_a_checkpoint() {
     dtls.send(b"too many");
     assert!(dtls.poll_transmit().is_some() && dtls.poll_transmit().is_none());
     assert!(net.server.needs_checkpoint());
+
     net.server.clear_reservation();
     net.server.dtls.send(b"again");
     assert!(net.server.dtls.poll_transmit().is_some() && !net.server.needs_checkpoint());

@@ -154,6 +154,7 @@ impl Ice {
                 remotes.push(remote);
             }
         }
+
         IceState {
             local: self.local.clone(),
             previous: self.previous.clone(),
@@ -242,6 +243,7 @@ impl Ice {
         if !request.is_authentic(&password) {
             return None;
         }
+
         let was_selected = self.selected == Some(path);
         self.record_message(now, path, from);
         if self.resolve_role_conflict(request) {
@@ -249,11 +251,13 @@ impl Ice {
             self.out.push_back((path, reply.finish(&password)));
             return Some(());
         }
+
         let reply = Writer::new(MessageType::Success, request.transaction).xor_mapped_address(path.remote());
         self.out.push_back((path, reply.finish(&password)));
         if self.record_check(now, path) && was_selected {
             self.events.push_back(TransportEvent::PathChanged(path));
         }
+
         if self.controlling {
             if current {
                 self.previous = None;
@@ -269,6 +273,7 @@ impl Ice {
         {
             self.follow_nomination(now, path, current);
         }
+
         Some(())
     }
 
@@ -299,6 +304,7 @@ impl Ice {
             }
             return;
         }
+
         if self.paths.len() >= limits::MAX_PATHS {
             let oldest = (0..self.paths.len())
                 .filter(|at| Some(self.paths[*at].path) != self.selected)
@@ -308,6 +314,7 @@ impl Ice {
                 self.events.push_back(TransportEvent::PathExpired(entry.path));
             }
         }
+
         self.paths.push(AuthenticatedPath {
             path,
             last_received: now,
@@ -315,6 +322,7 @@ impl Ice {
             answered: false,
             checked_since: None,
         });
+
         self.events.push_back(TransportEvent::PathAuthenticated(path));
     }
 
@@ -362,12 +370,14 @@ impl Ice {
             self.events.push_back(TransportEvent::Closed(PeerEnd::ConsentExpired));
             return;
         }
+
         let expired: Vec<Path> = self
             .paths
             .iter()
             .filter(|entry| is_over(entry.last_received, limits::PATH_LIFETIME))
             .map(|entry| entry.path)
             .collect();
+
         for path in expired {
             self.close_path(path);
             self.events.push_back(TransportEvent::PathExpired(path));

@@ -51,10 +51,12 @@ fn authentic_check_is_answered_and_its_nomination_followed() {
     ice.handle(now, path(1), &check(&credentials("server"), 1, false));
     assert_eq!(events(&mut ice), [TransportEvent::PathAuthenticated(path(1))]);
     assert_eq!(ice.selected(), None);
+
     let (to, answer) = reply(&mut ice);
     let answer = Message::parse(&answer).unwrap();
     assert_eq!((to, answer.kind), (path(1), MessageType::Success));
     assert!(answer.is_authentic(&credentials("server").pwd));
+
     ice.handle(now, path(1), &check(&credentials("server"), 2, true));
     assert_eq!(events(&mut ice), [TransportEvent::PathChanged(path(1))]);
 }
@@ -76,11 +78,13 @@ fn forged_check_adds_no_path_and_gets_no_response() {
 fn use_candidate_after_message_integrity_is_ignored() {
     let (mut ice, now) = server();
     let signed = check(&credentials("server"), 1, false);
+
     // Insert USE-CANDIDATE before FINGERPRINT and correct length and checksum, as any sender on the path could.
     let mut forged = Writer::new(MessageType::Request, [1; 12]).finish("");
     forged.clear();
     forged.extend_from_slice(&signed[..signed.len() - 8]);
     forged.extend_from_slice(&[0, 0x25, 0, 0]);
+
     let length = (forged.len() - 20 + 8) as u16;
     forged[2..4].copy_from_slice(&length.to_be_bytes());
     let sum = !forged.iter().fold(!0u32, |sum, byte| {
@@ -99,13 +103,16 @@ fn old_credentials_stay_valid_until_the_first_new_nomination() {
     ice.handle(now, path(1), &check(&credentials("server"), 1, true));
     ice.restart(credentials("second"));
     ice.handle(now, path(2), &check(&credentials("server"), 2, true));
+
     // A nomination with the old credentials is answered, but not followed.
     assert_eq!(ice.selected(), Some(path(1)));
     ice.handle(now, path(3), &check(&credentials("second"), 3, false));
     assert!(ice.previous.is_some());
+
     ice.handle(now, path(3), &check(&credentials("second"), 4, true));
     assert_eq!(ice.selected(), Some(path(3)));
     assert_eq!(ice.out.len(), 4);
+
     ice.handle(now, path(1), &check(&credentials("server"), 5, true));
     assert_eq!((ice.out.len(), ice.selected()), (4, Some(path(3))));
 }
@@ -130,10 +137,12 @@ fn silent_path_expires_and_silence_on_all_paths_ends_consent() {
     ice.handle(now + Duration::from_secs(20), path(2), &check(&credentials("server"), 2, true));
     events(&mut ice);
     assert_eq!(ice.poll_timeout(), Some(now + limits::PATH_LIFETIME));
+
     ice.handle_timeout(now + Duration::from_secs(30));
     assert_eq!(events(&mut ice), [TransportEvent::PathExpired(path(1))]);
     ice.handle_timeout(now + Duration::from_secs(49));
     assert!(events(&mut ice).is_empty());
+
     ice.handle_timeout(now + Duration::from_secs(50));
     assert_eq!(events(&mut ice), [TransportEvent::Closed(PeerEnd::ConsentExpired)]);
 }
@@ -146,13 +155,16 @@ fn controlled_client_is_nominated_though_its_check_came_first() {
     ice.handle(now, path(1), &request.finish(&credentials("server").pwd));
     assert_eq!(Message::parse(&reply(&mut ice).1).unwrap().kind, MessageType::Success);
     assert_eq!(ice.out.len(), 0, "a request needs the client's password");
+
     ice.set_remote(credentials("client"));
     assert!(ice.poll_timeout().is_some_and(|at| at <= now));
     ice.handle_timeout(now);
+
     let (to, ours) = reply(&mut ice);
     let ours_read = Message::parse(&ours).unwrap();
     assert!(ours_read.use_candidate && ours_read.controlling.is_some());
     assert_eq!(to, path(1));
+
     ice.handle(now, path(1), &answer(&ours, false));
     assert_eq!(ice.selected(), Some(path(1)));
 }
@@ -174,12 +186,15 @@ fn role_conflict_is_refused_with_487_or_accepted_from_the_client() {
     ice.out.clear();
     ice.controlling = true;
     ice.redirect_peer(now, |_| vec![0]);
+
     let (_, request) = reply(&mut ice);
     ice.handle(now, path(1), &check(&credentials("server"), 2, true));
     assert_eq!(Message::parse(&reply(&mut ice).1).unwrap().error_code, Some(487));
+
     ice.handle(now, path(1), &answer(&request, true));
     assert!(!ice.controlling);
     ice.handle_timeout(now);
+
     let (_, request) = reply(&mut ice);
     assert!(Message::parse(&request).unwrap().controlled.is_some());
     ice.handle(now, path(1), &check(&credentials("server"), 3, true));
@@ -197,9 +212,11 @@ fn controlling_server_follows_a_changed_client_address() {
             .finish(&credentials("server").pwd)
     };
     ice.handle(now, path(1), &controlled(1));
+
     let request = ice.out.drain(..).find(|(_, bytes)| bytes[..2] == [0, 1]).expect("a nomination").1;
     ice.handle(now, path(1), &answer(&request, false));
     assert_eq!(ice.selected(), Some(path(1)));
+
     let later = now + limits::PATH_SILENCE;
     ice.handle(later, path(2), &controlled(2));
     let request = ice.out.drain(..).find(|(to, bytes)| *to == path(2) && bytes[..2] == [0, 1]).expect("a nomination").1;
@@ -263,15 +280,18 @@ fn working_path_is_left_once_the_nominated_one_answers() {
     let (mut ice, now) = server();
     ice.handle(now, path(1), &check(&credentials("server"), 1, true));
     assert_eq!(asked(&mut ice), [], "the first nomination is followed without a check");
+
     ice.handle(now, path(2), &check(&credentials("server"), 2, true));
     let request =
         ice.out.drain(..).find(|(to, bytes)| *to == path(2) && bytes[..2] == [0, 1]).expect("a check by the server").1;
     assert!(Message::parse(&request).unwrap().controlled.is_some());
     assert_eq!(ice.selected(), Some(path(1)));
+
     ice.handle(now, path(3), &check(&credentials("server"), 3, true));
     ice.handle(now, path(1), &check(&credentials("server"), 4, true));
     ice.handle(now, path(2), &answer(&request, false));
     assert_eq!(ice.selected(), Some(path(2)), "the third path has not answered");
+
     for (number, port) in [(5, 1), (6, 2)] {
         ice.handle(now, path(port), &check(&credentials("server"), number, true));
         let requests = asked(&mut ice).len();
@@ -287,6 +307,7 @@ fn tcp_nomination_is_ignored_while_a_udp_path_is_new() {
     ice.handle(now, path(1), &check(&credentials("server"), 1, true));
     ice.handle(now, tcp, &check(&credentials("server"), 2, true));
     assert_eq!((ice.selected(), ice.out.len()), (Some(path(1)), 2), "there are two responses and no request");
+
     let later = now + limits::NEW_PATH_PERIOD;
     for (number, there) in [(3, tcp), (4, path(1))] {
         ice.out.clear();
@@ -321,6 +342,7 @@ let mut highest = 0;
             preference += rise;
             let (mut ice, mut now) = server();
             ice.set_generation(preference);
+
             let mut of_this = Vec::new();
 let mut last = None::<(Path, Vec<u8>)>;
             for (number, step) in (0..).zip(steps) {
@@ -334,10 +356,12 @@ let mut last = None::<(Path, Vec<u8>)>;
                         ice.handle(now, to, &answer(&request, false));
                     },
                 }
+
                 ice.handle_timeout(now);
                 last = ice.out.iter().rfind(|(_, bytes)| bytes[..2] == [0, 1]).cloned().or(last);
                 of_this.extend(nominations(&mut ice));
             }
+
             prop_assert!(of_this.iter().all(|nomination| *nomination > highest));
             prop_assert!(of_this.is_sorted());
             highest = of_this.last().copied().unwrap_or(highest);
@@ -359,14 +383,17 @@ fn stun_messages_round_trip_with_rtc_stun() {
     theirs.set_type(BINDING_REQUEST);
     theirs.transaction_id.0 = [5; 12];
     theirs.write_header();
+
     let setters: Vec<Box<dyn Setter>> = vec![
         Box::new(TextAttribute::new(ATTR_USERNAME, "server:client".to_owned())),
         Box::new(MessageIntegrity::new_short_term_integrity_with_provider("secret".to_owned(), provider.crypto())),
         Box::new(FINGERPRINT),
     ];
+
     for setter in &setters {
         setter.add_to(&mut theirs).unwrap();
     }
+
     let ours = Message::parse(&theirs.raw).unwrap();
     assert!(ours.is_authentic("secret") && !ours.is_authentic("Secret"));
     assert_eq!(super::super::local_ufrag(&theirs.raw), Some(b"server".as_slice()));

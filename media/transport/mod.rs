@@ -146,6 +146,7 @@ impl Transport {
         if self.ended {
             return;
         }
+
         self.ice.set_remote(remote.ice);
         let is_client = remote.setup == Setup::Passive;
         if is_client && remote.sctp_port.is_some() {
@@ -252,15 +253,18 @@ impl Transport {
         if self.ended {
             return;
         }
+
         if self.connect_by.is_some() && !self.ice.has_remote_credentials() {
             // The v0 publisher connection is negotiated once the client publishes, which may be never. Its timeout
             // starts with the remote description; until then the session's end closes it.
             self.connect_by = Some(now + limits::CONNECT_TIMEOUT);
         }
+
         if self.connect_by.is_some_and(|at| at <= now) {
             self.end(PeerEnd::ConsentExpired);
             return;
         }
+
         self.ice.handle_timeout(now);
         self.dtls.handle_timeout(now, &mut self.dtls_events);
         self.handle_dtls_events(Some(now));
@@ -465,15 +469,18 @@ impl Transport {
         for (path, datagram) in std::mem::take(&mut self.ice.out) {
             self.transmit(path, datagram);
         }
+
         while let Some(event) = self.ice.events.pop_front() {
             match event {
                 TransportEvent::Closed(reason) => self.end(reason),
                 event => self.events.push_back(event),
             }
         }
+
         if self.is_connected() {
             self.sctp.restart_kept_association(now);
         }
+
         while let Some(event) = self.sctp.poll_event() {
             match event {
                 SctpEvent::Open(channel) => self.events.push_back(TransportEvent::ChannelOpen(channel)),
@@ -484,6 +491,7 @@ impl Transport {
                 SctpEvent::Fault => self.end(PeerEnd::Fault),
             }
         }
+
         // SCTP keeps its packets while there is no path: after an import the INIT would be lost.
         if self.is_connected() && self.path().is_some() {
             self.sctp.poll_transmit(now, &mut self.packets);
@@ -491,6 +499,7 @@ impl Transport {
                 self.dtls.send(&packet);
             }
         }
+
         self.send_dtls();
     }
 

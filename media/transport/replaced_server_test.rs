@@ -35,6 +35,7 @@ fn existing_channels_open_with_dtls_on_their_streams() {
         net.seed(seed);
         assert!(net.run(20, both_open), "seed {seed}");
         assert!(net.server.is_connected());
+
         // The message waits for the association.
         net.server.send_data(net.now, Channel::Reliable, b"early").unwrap();
         assert_flows(&mut net);
@@ -48,12 +49,14 @@ fn existing_channels_can_be_restored_later() {
         let mut net = with_channels();
         net.replace_server(Channels::OpenedByClient);
         net.client.up = false;
+
         if connected {
             assert!(net.run(5, |net| net.server.is_connected() && net.client.complete));
             net.client.write(net.now, 0, b"to an association that nobody knows", Protocol::Binary);
             net.run(1, |_| false);
             assert!(net.events.iter().all(|event| !matches!(event, TransportEvent::Data { .. })));
         }
+
         net.server.restore_channels(net.now, KNOWN.to_vec());
         assert!(net.run(5, both_open));
         assert_flows(&mut net);
@@ -77,11 +80,13 @@ fn restoring_channels_keeps_an_established_association() {
     let mut net = connected();
     net.client.open(net.now, 0, "_reliable", Reliability::RELIABLE);
     assert!(net.run(5, |net| net.has(&TransportEvent::ChannelOpen(Channel::Reliable))));
+
     net.server.restore_channels(net.now, KNOWN.to_vec());
     assert!(net.run(1, both_open));
     net.client.write(net.now, 2, b"lossy", Protocol::Binary);
     assert!(net.run(1, |net| net.received(Channel::Lossy) == [b"lossy"]));
     assert!(net.client.up);
+
     // The client can still open further channels.
     net.client.open(net.now, 4, "_data_track", Reliability::LOSSY);
     assert!(net.run(1, |net| net.has(&TransportEvent::ChannelOpen(Channel::DataTrack))));
@@ -94,6 +99,7 @@ fn client_with_a_new_association_gets_its_channels() {
     net.client.association = None;
     net.client.up = false;
     assert!(net.run(20, |net| net.client.up));
+
     net.client.open(net.now, 0, "_reliable", Reliability::RELIABLE);
     net.client.write(net.now, 0, b"anew", Protocol::Binary);
     assert!(net.run(5, |net| net.received(Channel::Reliable) == [b"anew"]));
@@ -121,6 +127,7 @@ fn unconnected_config_contains_the_existing_channels() {
         channels: Channels::OpenedByClient,
         gcm: true,
     };
+
     let mut transport = Transport::new(config, start());
     transport.restore_channels(start(), KNOWN.to_vec());
     assert_eq!(

@@ -187,10 +187,12 @@ impl Sctp {
             // Without an acknowledgement, the client retransmits it.
             return;
         }
+
         let verdict = self.filter.check(&packet);
         if verdict == Verdict::Pass && previous_association::has_data(&packet) {
             self.last_data_at = Some(now);
         }
+
         match verdict {
             Verdict::Drop => {
                 self.dropped += 1;
@@ -219,6 +221,7 @@ impl Sctp {
                 receive_window::halve_if_small(&mut packet, &mut self.small_window);
             }
         }
+
         self.catch_panics(|sctp| {
             match sctp.endpoint.handle(now, VIRTUAL_PEER, None, Bytes::from(packet)) {
                 Some((handle, DatagramEvent::NewAssociation(association))) => {
@@ -233,6 +236,7 @@ impl Sctp {
                 }
                 _ => sctp.dropped += 1,
             }
+
             sctp.handle_events(now);
         });
     }
@@ -276,6 +280,7 @@ impl Sctp {
                 _ => {}
             }
         }
+
         while let Some((handle, event)) = self
             .association
             .as_mut()
@@ -283,6 +288,7 @@ impl Sctp {
         {
             self.endpoint.handle_event(handle, event);
         }
+
         if self.up {
             self.read_streams(now);
         }
@@ -302,6 +308,7 @@ impl Sctp {
             for (id, message) in std::mem::take(&mut self.queued) {
                 self.write_message(now, id, &message);
             }
+
             self.queued_bytes = 0;
         } else {
             self.start_channels(now);
@@ -316,6 +323,7 @@ impl Sctp {
             ChannelStart::Server => Channels::SERVER_STREAMS,
             ChannelStart::Negotiated => [100, 101, 102],
         };
+
         for (channel, id) in Channel::ALL.into_iter().zip(streams) {
             let reliability = Reliability::of(channel);
             self.open_stream(id, reliability);
@@ -352,6 +360,7 @@ impl Sctp {
                 self.readable.remove(&id);
                 continue;
             };
+
             let protocol = message.ppi;
             match message.to_payload(limits::MAX_MESSAGE) {
                 Ok(payload) if protocol == Protocol::Dcep => self.receive_dcep(now, id, &payload),
@@ -377,6 +386,7 @@ impl Sctp {
         if payload.len() > limits::MAX_MESSAGE {
             return Err(SendDataError::TooLarge { size: payload.len() });
         }
+
         let (id, state) =
             self.stream_of(channel).filter(|(_, state)| state.open).ok_or(SendDataError::NotOpen(channel))?;
         let reliable = state.reliability == Reliability::RELIABLE;
@@ -385,16 +395,19 @@ impl Sctp {
             (false, None) => limits::LOSSY_BUFFER,
             (false, Some(_)) => limits::SLOW_LOSSY_BUFFER.max(payload.len()),
         };
+
         let waiting = self.buffered_amount(channel).ok_or(SendDataError::NotOpen(channel))?;
         if waiting + payload.len() > limit {
             return Err(SendDataError::Full { channel, limit });
         }
+
         if !self.up {
             // A restart takes one or two round trips; the message waits for it.
             self.queued_bytes += payload.len();
             self.queued.push_back((id, Bytes::copy_from_slice(payload)));
             return Ok(());
         }
+
         let message = Bytes::copy_from_slice(payload);
         let mut sent = false;
         self.catch_panics(|sctp| sent = sctp.write_message(now, id, &message));
@@ -415,6 +428,7 @@ impl Sctp {
                     out.extend(packets.into_iter().map(|packet| receive_window::limit(packet, window)));
                 }
             }
+
             if sctp.restarting {
                 out.iter().for_each(|packet| sctp.filter.record_sent(packet));
             }
@@ -436,6 +450,7 @@ impl Sctp {
         if self.restart_at.is_some_and(|at| at <= now) {
             self.connect(now);
         }
+
         if self.poll_timeout().is_some_and(|at| at <= now) {
             self.catch_panics(|sctp| {
                 if let Some((_, association)) = &mut sctp.association {

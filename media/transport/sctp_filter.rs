@@ -83,6 +83,7 @@ impl PacketFilter {
         {
             return Verdict::Drop;
         }
+
         let highest = self.highest;
         let verdict = self.check_chunks(packet);
         if verdict == Verdict::Pass
@@ -92,6 +93,7 @@ impl PacketFilter {
             progress.tag = tag;
             progress.track(packet);
         }
+
         verdict
     }
 
@@ -105,6 +107,7 @@ impl PacketFilter {
             if length < 4 || length > rest.len() || chunks > limits::MAX_CHUNKS {
                 return Verdict::Drop;
             }
+
             verdict = match self.check_chunk(rest[0], &rest[..length]) {
                 // An INIT must be the only chunk of its packet.
                 Some(init @ Verdict::PassInit(_)) if chunks == 1 && length.next_multiple_of(4) >= rest.len() => init,
@@ -112,8 +115,10 @@ impl PacketFilter {
                 Some(Verdict::Aborted) => return Verdict::Aborted,
                 _ => return Verdict::Drop,
             };
+
             rest = rest.get(length.next_multiple_of(4)..).unwrap_or_default();
         }
+
         verdict
     }
 
@@ -127,11 +132,13 @@ impl PacketFilter {
                 if self.awaits_init_ack || chunk.len() <= DATA_HEADER {
                     return None;
                 }
+
                 let tsn = word(4)?;
                 let stream = (word(8)? >> 16) as u16;
                 if !self.streams.contains(&stream) && self.streams.len() >= limits::MAX_STREAMS {
                     return None;
                 }
+
                 let highest = self.highest.unwrap_or(tsn.wrapping_sub(1));
                 let ahead = tsn.wrapping_sub(highest);
                 if ahead < 1 << 31 {
@@ -140,6 +147,7 @@ impl PacketFilter {
                     }
                     self.highest = Some(tsn);
                 }
+
                 self.streams.insert(stream);
                 Some(Verdict::Pass)
             }
@@ -236,6 +244,7 @@ mod tests {
         let init = init(1);
         assert_eq!(PacketFilter::default().check(&packet(&[(INIT, &init), (10, &[])])), Verdict::Drop);
         assert_eq!(PacketFilter::default().check(&packet(&[(10, &[]), (INIT, &init)])), Verdict::Drop);
+
         let many: Vec<(u8, &[u8])> = vec![(10, &[]); limits::MAX_CHUNKS + 1];
         assert_eq!(PacketFilter::default().check(&packet(&many)), Verdict::Drop);
         let mut guard = PacketFilter::default();

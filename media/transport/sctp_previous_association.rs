@@ -108,6 +108,7 @@ impl PreviousAssociation {
             } else {
                 self.receive_chunk(kind, flags, chunk, &mut delivered);
             }
+
             if self.out_of_order.len() >= OUT_OF_ORDER_MAX {
                 self.deliver(OUT_OF_ORDER_MAX, &mut delivered);
             }
@@ -125,17 +126,20 @@ impl PreviousAssociation {
             if chunk.flags & BEGINS != 0 || *ahead != before + 1 {
                 parts.clear();
             }
+
             before = *ahead;
             parts.push(*ahead);
             let begins = self.out_of_order.get(&parts[0]).is_some_and(|first| first.flags & BEGINS != 0);
             if !begins || chunk.flags & ENDS == 0 {
                 continue;
             }
+
             let next = next.entry(chunk.message.stream).or_default();
             let is_ordered = chunk.flags & UNORDERED == 0;
             if is_ordered && chunk.sequence != *next {
                 continue;
             }
+
             *next = next.wrapping_add(u16::from(is_ordered));
             for ahead in parts.drain(..) {
                 if let Some(delivered) = exported.out_of_order.get_mut(&ahead) {
@@ -144,6 +148,7 @@ impl PreviousAssociation {
                 }
             }
         }
+
         exported
     }
 
@@ -200,6 +205,7 @@ impl PreviousAssociation {
             messages.extend((chunk.flags & WHOLE == WHOLE).then_some(chunk.message));
             return;
         }
+
         let ahead = tsn.wrapping_sub(self.highest_tsn);
         // The next expected chunk is always accepted, since it releases those that wait.
         let has_room = ahead == 1 || self.out_of_order.len() < OUT_OF_ORDER_MAX;
@@ -221,12 +227,14 @@ impl PreviousAssociation {
         if ahead == 0 || ahead > limits::MAX_FORWARD_TSN {
             return;
         }
+
         self.deliver(self.out_of_order.range(..=ahead).count(), messages);
         let rest = tsn.wrapping_sub(self.highest_tsn);
         if rest > 0 {
             self.partial = None;
             self.advance(rest);
         }
+
         self.deliver(self.contiguous(), messages);
     }
 
@@ -255,6 +263,7 @@ impl PreviousAssociation {
             before = ahead;
             messages.extend(self.reassemble(chunk));
         }
+
         self.advance(passed);
     }
 
@@ -274,10 +283,12 @@ impl PreviousAssociation {
         if flags & ENDS != 0 {
             self.record_delivered(flags, (u32::from(message.stream) << 16) | u32::from(sequence));
         }
+
         if is_delivered {
             self.partial = None;
             return None;
         }
+
         let whole = match self.partial.take() {
             _ if flags & BEGINS != 0 => message,
             Some(mut begun) if begun.payload.len() + message.payload.len() <= limits::MAX_MESSAGE => {
@@ -286,6 +297,7 @@ impl PreviousAssociation {
             }
             _ => return None,
         };
+
         if flags & ENDS == 0 {
             self.partial = Some(whole);
             return None;
@@ -352,6 +364,7 @@ mod tests {
             bytes.extend_from_slice(payload);
             bytes.resize(bytes.len().next_multiple_of(4), 0);
         }
+
         bytes
     }
 
@@ -450,6 +463,7 @@ mod tests {
                     }
                     delivered.extend(payloads(before.receive(&packet(7, &[(*tsn, WHOLE, &tsn.to_be_bytes())]))));
                 }
+
                 delivered.extend(payloads(before.finish()));
                 if settled >= order.len() {
                     prop_assert!(delivered.is_sorted());

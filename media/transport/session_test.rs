@@ -18,12 +18,14 @@ fn reliable_messages_arrive_in_order_at_10_percent_loss() {
         net.loss = 10;
         net.seed(seed);
         assert!(net.run(20, |net| net.client.up && net.server.is_connected()), "seed {seed}");
+
         net.client.open(net.now, 0, "_reliable", Reliability::RELIABLE);
         assert!(net.run(20, |net| net.has(&TransportEvent::ChannelOpen(Channel::Reliable))), "seed {seed}");
         for number in 0..40u8 {
             net.client.write(net.now, 0, &vec![number; 3_000], Protocol::Binary);
             net.server.send_data(net.now, Channel::Reliable, &vec![number; 3_000]).unwrap();
         }
+
         let of_client = |net: &Net| net.client.messages.iter().filter(|(_, kind, _)| *kind == Protocol::Binary).count();
         assert!(net.run(60, |net| net.received(Channel::Reliable).len() == 40 && of_client(net) == 40), "seed {seed}");
         assert!(net.received(Channel::Reliable).iter().zip(0..).all(|(bytes, number)| **bytes == vec![number; 3_000]));
@@ -36,10 +38,12 @@ fn server_opens_its_channels_on_odd_streams() {
     assert!(net.run(5, |net| Channel::ALL.iter().all(|channel| net.has(&TransportEvent::ChannelOpen(*channel)))));
     let opens: Vec<u16> = net.client.messages.iter().filter(|(_, _, bytes)| bytes[0] == 3).map(|one| one.0).collect();
     assert_eq!(opens, [1, 3, 5]);
+
     net.server.send_data(net.now, Channel::DataTrack, b"hello").unwrap();
     net.server.send_data(net.now, Channel::Lossy, b"").unwrap();
     assert!(net.run(2, |net| net.client.messages.contains(&(3, Protocol::BinaryEmpty, vec![0]))));
     assert!(net.client.messages.contains(&(5, Protocol::Binary, b"hello".to_vec())));
+
     net.client.write(net.now, 1, b"up", Protocol::Binary);
     assert!(net.run(2, |net| net.received(Channel::Reliable) == [b"up"]));
 }
@@ -56,6 +60,7 @@ fn handshakes_complete_at_25_percent_loss() {
         assert!(net.run(30, |net| net.client.complete && net.server.is_connected()), "seed {seed}");
         slowest = slowest.max(net.now - begin);
     }
+
     assert!(slowest < Duration::from_secs(15), "{slowest:?}");
 }
 
@@ -78,6 +83,7 @@ fn srtp_profile_matches_the_offer_even_in_a_fragmented_hello() {
         (&[SHA1], 1_200, true, SrtpProfile::Aes128CmSha1_80),
         (&[SHA1, GCM], 1_200, false, SrtpProfile::Aes128CmSha1_80),
     ];
+
     for (profiles, mtu, gcm, expected) in cases {
         let mut net = Net::with(profiles, mtu, false, gcm);
         if mtu == 120 {
@@ -105,6 +111,7 @@ fn packets_may_be_repeated_if_the_client_offers_a_cipher_for_that() {
 fn srtp_flows(net: &mut Net, profile: SrtpProfile) {
     use rtc_srtp::context::Context;
     use rtc_srtp::protection_profile::ProtectionProfile;
+
     let (theirs, salt) = match profile {
         SrtpProfile::AeadAes128Gcm => (ProtectionProfile::AeadAes128Gcm, 12),
         SrtpProfile::Aes128CmSha1_80 => (ProtectionProfile::Aes128CmHmacSha1_80, 14),
@@ -121,12 +128,14 @@ fn srtp_flows(net: &mut Net, profile: SrtpProfile) {
     let packet = [&[0x80, 96, 0, 1, 0, 0, 0, 0, 0, 0, 0, 9][..], b"payload"].concat();
     let mut inbound = local.encrypt_rtp(&packet).unwrap().to_vec();
     let length = net.server.decrypt_rtp(&mut inbound, 12).unwrap();
+
     assert_eq!(inbound[..length], packet);
     let encryptor = net.server.rtp_encryptor().unwrap();
     let mut outbound = packet.clone();
     outbound.resize(packet.len() + encryptor.overhead(), 0);
     encryptor.encrypt(&mut outbound, 12, 1);
     assert_eq!(remote.decrypt_rtp(&outbound).unwrap().to_vec(), packet);
+
     let mut control = vec![0x80, 201, 0, 1, 0, 0, 0, 9];
     net.server.encrypt_rtcp(&mut control).unwrap();
     assert_eq!(remote.decrypt_rtcp(&control).unwrap().to_vec(), [0x80, 201, 0, 1, 0, 0, 0, 9]);
@@ -141,6 +150,7 @@ fn handshake_fails_with_another_certificate_than_signalled() {
         setup: Setup::Active,
         sctp_port: None,
     });
+
     assert!(net.run(5, |net| net.has(&TransportEvent::Closed(PeerEnd::HandshakeFailed))));
     assert!(!net.has(&TransportEvent::Connected) && !net.server.is_connected());
     assert_eq!(net.server.poll_timeout(), None);
@@ -151,6 +161,7 @@ fn changed_fingerprint_or_passive_client_ends_the_transport() {
     let mut net = connected();
     net.answer();
     assert!(net.server.is_connected(), "an unchanged description has no effect");
+
     let mut remote = RemoteTransport {
         ice: credentials("client"),
         fingerprint: server_certificate().fingerprint(),
@@ -158,6 +169,7 @@ fn changed_fingerprint_or_passive_client_ends_the_transport() {
         sctp_port: None,
     };
     net.server.set_remote(remote.clone());
+
     assert_eq!(net.server.poll_event(), Some(TransportEvent::Closed(PeerEnd::HandshakeFailed)));
     let mut net = Net::with(&[GCM], 1_200, false, true);
     remote.setup = Setup::Passive;
@@ -177,6 +189,7 @@ fn close_notify_ends_the_transport_and_later_input_is_ignored() {
     }
     assert_eq!(net.server.poll_event(), Some(TransportEvent::Closed(PeerEnd::Closed)));
     assert!(net.server.poll_transmit().is_some(), "our close_notify");
+
     let mut fresh = Client::new(net.now, &[GCM], 1_200);
     for datagram in std::mem::take(&mut fresh.out) {
         net.server.handle_dtls(net.now, path(), &datagram);
@@ -217,6 +230,7 @@ fn handshake_records_after_completion_get_few_responses() {
     }
     assert!(sent <= 2 * limits::LATE_HANDSHAKE_DATAGRAMS as usize, "{sent}");
     assert!(net.server.drops().dtls - before > 2_000);
+
     net.client.open(net.now, 0, "_reliable", Reliability::RELIABLE);
     net.client.write(net.now, 0, b"still here", Protocol::Binary);
     assert!(net.run(5, |net| net.received(Channel::Reliable) == [b"still here"]));
@@ -240,11 +254,13 @@ fn unconnected_and_silent_transports_time_out() {
     let mut net = Net::with(&[GCM], 1_200, false, true);
     let begin = net.now;
     net.loss = 100;
+
     // The connection timeout starts with the remote description.
     let remote = credentials("client");
     net.server.ice.set_remote(remote);
     assert!(net.run(70, |net| net.has(&TransportEvent::Closed(PeerEnd::ConsentExpired))));
     assert_eq!((net.now - begin).as_secs(), limits::CONNECT_TIMEOUT.as_secs());
+
     let mut net = connected();
     let mut now = net.now;
     while let Some(at) = net.server.poll_timeout() {
@@ -253,6 +269,7 @@ fn unconnected_and_silent_transports_time_out() {
         net.server.handle_timeout(now);
         while net.server.poll_transmit().is_some() {}
     }
+
     let last = std::iter::from_fn(|| net.server.poll_event()).last();
     assert_eq!(last, Some(TransportEvent::Closed(PeerEnd::ConsentExpired)));
 }
@@ -265,13 +282,16 @@ fn custom_channels_carry_data_and_excess_channels_are_ignored() {
     for id in 1..=20 {
         net.client.open(net.now, id, "_lossy", Reliability::LOSSY);
     }
+
     net.client.write(net.now, 1, b"y", Protocol::Binary);
     assert!(net.run(5, |net| net.received(Channel::Lossy) == [b"y"]));
     net.run(1, |_| false);
+
     let acks = net.client.messages.iter().filter(|(_, _, bytes)| bytes[..] == [2]).count();
     assert_eq!(acks, limits::MAX_CHANNELS);
     assert_eq!(net.received(Channel::Custom), [b"x"]);
     assert!(net.server.drops().sctp >= 1);
+
     let opened = net.events.iter().filter(|event| matches!(event, TransportEvent::ChannelOpen(_))).count();
     assert_eq!(opened, 1);
 }
@@ -282,11 +302,13 @@ fn send_errors_name_the_limit() {
     let now = net.now;
     let server = &mut net.server;
     assert_eq!(server.send_data(now, Channel::DataTrack, b"x"), Err(SendDataError::NotOpen(Channel::DataTrack)));
+
     let large = vec![0; limits::MAX_MESSAGE + 1];
     assert_eq!(
         server.send_data(now, Channel::Reliable, &large),
         Err(SendDataError::TooLarge { size: limits::MAX_MESSAGE + 1 })
     );
+
     for (channel, limit) in [(Channel::Lossy, limits::LOSSY_BUFFER), (Channel::Reliable, limits::RELIABLE_BUFFER)] {
         let full = (0..1_000).find_map(|_| server.send_data(now, channel, &large[..60_000]).err());
         assert_eq!(full, Some(SendDataError::Full { channel, limit }));
@@ -302,9 +324,11 @@ fn sctp_abort_closes_channels_and_allows_a_new_association() {
     assert!(net.run(1, |net| net.has(&TransportEvent::ChannelClosed(Channel::Reliable))));
     assert!(net.server.is_connected());
     assert!(net.server.send_data(net.now, Channel::Reliable, b"x").is_err());
+
     net.events.clear();
     net.client.begin_sctp(net.now);
     assert!(net.run(5, |net| net.client.up));
+
     net.client.open(net.now, 0, "_reliable", Reliability::RELIABLE);
     assert!(net.run(5, |net| net.has(&TransportEvent::ChannelOpen(Channel::Reliable))));
     net.server.send_data(net.now, Channel::Reliable, b"again").unwrap();
@@ -320,11 +344,13 @@ fn mutated_sctp_packets_cause_no_panic_in_rtc_sctp() {
         state ^= state << 17;
         (state >> 20) as usize % limit
     };
+
     let mut hits = 0;
     for _ in 0..60 {
         let mut net = with_channels();
         net.client.write(net.now, 0, &[5; 3_000], Protocol::Binary);
         net.run(1, |_| false);
+
         let samples = net.client.packets.clone();
         let tag: [u8; 4] = samples.last().unwrap()[4..8].try_into().unwrap();
         for round in 0..300 {
@@ -334,9 +360,11 @@ fn mutated_sctp_packets_cause_no_panic_in_rtc_sctp() {
                 let at = 12 + random(packet.len() - 12);
                 packet[at] = [0, 1, 4, 255, 192, 130, 7, 8, 9, random(256) as u8][random(10)];
             }
+
             if packet[12] != 1 {
                 packet[4..8].copy_from_slice(&tag);
             }
+
             packet[8..12].fill(0);
             let sum = crc32c(&packet).to_le_bytes();
             packet[8..12].copy_from_slice(&sum);
@@ -344,6 +372,7 @@ fn mutated_sctp_packets_cause_no_panic_in_rtc_sctp() {
             net.now += Duration::from_millis(1);
             net.server.handle_timeout(net.now);
             while net.server.poll_transmit().is_some() {}
+
             let fault = TransportEvent::Closed(PeerEnd::Fault);
             assert!(std::iter::from_fn(|| net.server.poll_event()).all(|event| event != fault), "round {round}");
             if net.server.sctp.export().is_none() {
@@ -352,6 +381,7 @@ fn mutated_sctp_packets_cause_no_panic_in_rtc_sctp() {
             hits += 1;
         }
     }
+
     assert!(hits > 3_000, "too few packets reached a live association: {hits}");
 }
 
@@ -360,6 +390,7 @@ fn repeated_init_does_not_replace_the_association() {
     let mut net = with_channels();
     let init = net.client.packets[0].clone();
     assert_eq!(init[12], 1);
+
     let before = net.server.drops().sctp;
     net.client.inject(net.now, &init);
     net.client.write(net.now, 0, b"on", Protocol::Binary);
@@ -371,6 +402,7 @@ fn repeated_init_does_not_replace_the_association() {
     while !net.client.complete {
         net.exchange();
     }
+
     let init = net.client.packets[0].clone();
     for _ in 0..50 {
         net.client.inject(net.now, &init);
@@ -398,6 +430,7 @@ proptest! {
             let bytes = [&[22, 254, 253, 0][..], bytes].concat();
             net.server.handle_dtls(net.now, path(), &bytes);
         }
+
         for _ in 0..10 {
             for datagram in &mut net.client.out {
                 let length = datagram.len();
@@ -405,6 +438,7 @@ proptest! {
             }
             net.step();
         }
+
         prop_assert!(!net.has(&TransportEvent::Closed(PeerEnd::Fault)));
         let mut net = connected();
         for bytes in &random {

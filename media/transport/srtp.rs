@@ -218,16 +218,19 @@ impl Srtp {
         if header_length < RTP_HEADER || plain < header_length {
             return Err(SrtpError::TooShort(length));
         }
+
         let ssrc = ssrc_at(packet, 8).ok_or(SrtpError::TooShort(length))?;
         let sequence = u16::from_be_bytes([packet[2], packet[3]]);
         if !self.rtp_sources.has_room(ssrc, self.max_sources) {
             return Err(SrtpError::TooManySources);
         }
+
         let window = self.rtp_sources.window(ssrc);
         let index = estimate_index(window.and_then(ReplayWindow::highest), sequence).ok_or(SrtpError::Replayed)?;
         if window.is_some_and(|window| !window.is_fresh(index)) {
             return Err(SrtpError::Replayed);
         }
+
         let (header, payload) = packet.split_at_mut(header_length);
         self.inbound_rtp.decrypt_rtp(header, payload, ssrc, index)?;
         self.rtp_sources.accept(ssrc, index, self.max_sources);
@@ -255,10 +258,12 @@ impl Srtp {
         if !self.rtcp_sources.has_room(ssrc, self.max_sources) {
             return Err(SrtpError::TooManySources);
         }
+
         let index = u64::from(word & !ENCRYPTED);
         if self.rtcp_sources.window(ssrc).is_some_and(|window| !window.is_fresh(index)) {
             return Err(SrtpError::Replayed);
         }
+
         self.inbound_rtcp.decrypt_rtcp(packet, plain, ssrc, word)?;
         self.rtcp_sources.accept(ssrc, index, self.max_sources);
         Ok(plain)
@@ -269,10 +274,12 @@ impl Srtp {
         if packet.len() < RTCP_HEADER {
             return Err(SrtpError::TooShort(packet.len()));
         }
+
         let ssrc = ssrc_at(packet, 4).ok_or(SrtpError::TooShort(packet.len()))?;
         if self.next_rtcp_index >= ENCRYPTED || !self.reserved.allows(self.next_rtcp_index.into()) {
             return Err(SrtpError::IndexUsedUp);
         }
+
         let word = ENCRYPTED | self.next_rtcp_index;
         self.next_rtcp_index += 1;
         self.outbound_rtcp.encrypt_rtcp(packet, ssrc, word);
@@ -297,6 +304,7 @@ fn estimate_index(highest: Option<u64>, sequence: u16) -> Option<u64> {
         _ => rollover.checked_sub(1)?,
     };
     let index = rollover << 16 | u64::from(sequence);
+
     (index < INDEX_LIMIT).then_some(index)
 }
 

@@ -68,6 +68,7 @@ impl Cipher {
         let label = purpose as u8;
         let mut session = [0; 16];
         derive_key(&master, salt, label, &mut session);
+
         match profile {
             SrtpProfile::AeadAes128Gcm => {
                 let mut session_salt = [0; 12];
@@ -126,6 +127,7 @@ impl Cipher {
                 apply_counter_mode(key, cm_iv(salt, ssrc, index), payload);
             }
         }
+
         Ok(())
     }
 
@@ -177,6 +179,7 @@ impl Cipher {
                 apply_counter_mode(key, cm_iv(salt, ssrc, index), &mut message[RTCP_HEADER..plain]);
             }
         }
+
         Ok(())
     }
 }
@@ -241,6 +244,7 @@ mod tests {
         };
         assert_eq!(derive(0, 16), bytes("C61E7A93744F39EE10734AFE3FF7A087"));
         assert_eq!(derive(2, 14), bytes("30CBBC08863D8C85D49DB34A9AE1"));
+
         let authentication = bytes(
             "CEBE321F6FF7716B6FD4AB49AF256A156D38BAA48F0A0ACF3C34E2359E6CDBCEE049646C43D9327AD175578EF72270986371C10C9A369AC2F94A8C5FBCDDDC256D6E919A48B610EF17C2041E474035766B68642C59BBFC2F34DB60DBDFB2DC68",
         );

@@ -77,6 +77,7 @@ fn srtp_packets_round_trip_with_rtc_srtp() {
             let length = ours.decrypt_rtp(&mut theirs, HEADER).unwrap();
             assert_eq!(theirs[..length], packet);
         }
+
         for _ in 0..3 {
             let packet = rtcp(77);
             let mut bytes = packet.clone();
@@ -137,11 +138,13 @@ fn a_wrong_header_length_or_tag_fails_authentication() {
         if gcm {
             assert_eq!(ours.decrypt_rtp(&mut bytes.clone(), 12), Err(SrtpError::Unauthenticated));
         }
+
         for at in [1, 13, 22, bytes.len() - 1] {
             let mut bad = bytes.clone();
             bad[at] ^= 1;
             assert_eq!(ours.decrypt_rtp(&mut bad, HEADER), Err(SrtpError::Unauthenticated), "byte {at}");
         }
+
         assert!(matches!(ours.decrypt_rtp(&mut bytes.clone(), 11), Err(SrtpError::TooShort(_))));
         assert!(matches!(ours.decrypt_rtp(&mut bytes.clone(), bytes.len()), Err(SrtpError::TooShort(_))));
     }
@@ -169,16 +172,20 @@ fn forged_sources_are_not_stored_and_others_are_limited() {
         assert_eq!(ours.decrypt_rtp(&mut forged, HEADER), Err(SrtpError::Unauthenticated));
     }
     assert!(ours.rtp_sources.entries.is_empty());
+
     let limit = limits::MAX_SOURCES as u32;
     for ssrc in 0..limit {
         ours.decrypt_rtp(&mut encrypted(&theirs, &rtp(1, ssrc, b"x"), 1), HEADER).unwrap();
     }
+
     let mut more = encrypted(&theirs, &rtp(1, limit, b"x"), 1);
     assert_eq!(ours.decrypt_rtp(&mut more, HEADER), Err(SrtpError::TooManySources));
+
     // Only source 0 continues, so that one of the others is replaced.
     for index in 2..2 + limits::SOURCE_IDLE_PACKETS {
         ours.rtp_sources.accept(0, index, limits::MAX_SOURCES);
     }
+
     let mut more = encrypted(&theirs, &rtp(1, limit, b"x"), 1);
     assert!(ours.decrypt_rtp(&mut more, HEADER).is_ok());
     assert!(ours.rtp_sources.window(0).is_some() && ours.rtp_sources.window(1).is_none());

@@ -61,6 +61,7 @@ impl TransportState {
         if self.version != STATE_VERSION {
             return Err(ImportError::Version { found: self.version, expected: STATE_VERSION });
         }
+
         let credentials = [Some(&self.ice.local), self.ice.previous.as_ref(), self.ice.remote.as_ref()];
         let short = |text: &str| !text.is_empty() && text.len() <= limits::MAX_ICE_CREDENTIAL;
         let checks = [
@@ -73,6 +74,7 @@ impl TransportState {
             ("number of remote addresses", self.ice.remotes.len() <= limits::MAX_PATHS),
             ("number of channels", self.channels.as_ref().is_none_or(|all| all.len() <= limits::MAX_CHANNELS)),
         ];
+
         match checks.into_iter().find(|(_, holds)| !holds) {
             Some((part, _)) => Err(ImportError::Invalid(part)),
             None => Ok(()),
@@ -160,12 +162,14 @@ impl Transport {
         state.check()?;
         let mut record = RecordLayer::new(&state.secrets, state.next_record, state.record_window);
         record.reserved = state.reserved_records;
+
         let keys = srtp_keys(&state.secrets, state.profile).ok_or(ImportError::Invalid("keying material"))?;
         let mut srtp = Srtp::new(keys);
         srtp.rtp_sources = state.rtp_sources;
         srtp.rtcp_sources = state.rtcp_sources;
         srtp.next_rtcp_index = state.next_rtcp_index;
         srtp.reserved = state.reserved;
+
         let session = Session::new(state.secrets, state.profile, state.fingerprint, record);
         let channels = if state.opens_channels { Channels::OpenedByServer } else { Channels::OpenedByClient };
         let sctp = match state.channels {
@@ -175,6 +179,7 @@ impl Transport {
         let ice = Ice::import(state.ice, Some(now));
         let mut transport = Self::assemble(ice, Dtls::established(session), sctp, channels, None);
         transport.srtp = Some(srtp);
+
         Ok(transport)
     }
 }

@@ -109,6 +109,7 @@ impl<'a> Message<'a> {
         if usize::from(u16::from_be_bytes([bytes[2], bytes[3]])) != bytes.len() - HEADER {
             return None;
         }
+
         let mut message = Message {
             bytes,
             integrity: None,
@@ -123,6 +124,7 @@ impl<'a> Message<'a> {
             nomination: None,
             error_code: None,
         };
+
         for (offset, kind, value) in attributes(bytes) {
             if kind == FINGERPRINT {
                 let right = (crc32(&bytes[..offset]) ^ FINGERPRINT_XOR).to_be_bytes();
@@ -133,6 +135,7 @@ impl<'a> Message<'a> {
                 message.read(offset, kind, value)?;
             }
         }
+
         None
     }
 
@@ -154,6 +157,7 @@ impl<'a> Message<'a> {
             MESSAGE_INTEGRITY => return None,
             _ => {}
         }
+
         Some(())
     }
 
@@ -235,6 +239,7 @@ impl Writer {
         let port = address.port() ^ u16::from_be_bytes([COOKIE[0], COOKIE[1]]);
         let mut value = vec![0, 1];
         value.extend_from_slice(&port.to_be_bytes());
+
         match address.ip().to_canonical() {
             IpAddr::V4(ip) => value.extend(ip.octets().iter().zip(COOKIE).map(|(byte, mask)| byte ^ mask)),
             IpAddr::V6(ip) => {
@@ -243,6 +248,7 @@ impl Writer {
                 value.extend(ip.octets().iter().zip(mask).map(|(byte, mask)| byte ^ mask));
             }
         }
+
         self.attribute(XOR_MAPPED_ADDRESS, &value)
     }
 
@@ -277,7 +283,9 @@ fn crc32(bytes: &[u8]) -> u32 {
             table[index] = value;
             index += 1;
         }
+
         table
     };
+
     !bytes.iter().fold(!0, |sum: u32, byte| TABLE[usize::from(sum as u8 ^ byte)] ^ (sum >> 8))
 }

@@ -25,6 +25,7 @@ pub fn mapped_address(answer: &[u8], transaction: &[u8; 12]) -> Option<SocketAdd
     if header[..2] != BINDING_SUCCESS.to_be_bytes() || header[4..8] != COOKIE || header[8..] != transaction[..] {
         return None;
     }
+
     while let Some((head, rest)) = attributes.split_at_checked(4) {
         let kind = u16::from_be_bytes([head[0], head[1]]);
         let length = usize::from(u16::from_be_bytes([head[2], head[3]]));
@@ -34,6 +35,7 @@ pub fn mapped_address(answer: &[u8], transaction: &[u8; 12]) -> Option<SocketAdd
         }
         attributes = rest.get(length.next_multiple_of(4)..)?;
     }
+
     None
 }
 

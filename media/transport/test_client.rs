@@ -83,6 +83,7 @@ impl Client {
             .with_mtu(mtu)
             .build(true, None)
             .unwrap();
+
         let mut dtls = Endpoint::new(VIRTUAL_PEER, TransportProtocol::UDP, None);
         dtls.connect(now, VIRTUAL_PEER, Arc::new(config), None).unwrap();
         let sctp = rtc_sctp::Endpoint::new(
@@ -91,6 +92,7 @@ impl Client {
             Arc::new(EndpointConfig::default()),
             Some(Arc::new(ServerConfig::default())),
         );
+
         let mut client = Self {
             dtls,
             complete: false,
@@ -104,6 +106,7 @@ impl Client {
             packets: Vec::new(),
         };
         client.drain(now);
+
         client
     }
 
@@ -140,6 +143,7 @@ impl Client {
                 _ => {}
             }
         }
+
         self.flush(now);
     }
 
@@ -176,6 +180,7 @@ impl Client {
             }
             _ => {}
         }
+
         self.read(now);
     }
 
@@ -193,6 +198,7 @@ impl Client {
                 self.messages.push((id, message.ppi, bytes));
             }
         }
+
         for id in opened {
             self.write(now, id, &Message::Ack.write(), Protocol::Dcep);
         }
@@ -230,6 +236,7 @@ impl Client {
                 }
             }
         }
+
         for packet in packets {
             self.dtls.write(now, VIRTUAL_PEER, &packet).unwrap();
             self.packets.push(packet);
@@ -242,6 +249,7 @@ impl Client {
             self.out.extend(self.flight.iter().cloned());
             self.repeat_at = Some(now + Duration::from_millis(400));
         }
+
         // A repeated flight has new record numbers, as in browsers.
         let _ = self.dtls.handle_timeout(VIRTUAL_PEER, now);
         self.drain(now);
@@ -322,6 +330,7 @@ impl Net {
                 self.server.handle_dtls(self.now, path(), &datagram);
             }
         }
+
         while let Some((_, datagram)) = self.server.poll_transmit() {
             if classify(&datagram) == DatagramClass::Dtls && !self.lost() {
                 self.client.handle(self.now, &datagram);
@@ -335,11 +344,13 @@ impl Net {
         while let Some(event) = self.server.poll_event() {
             self.events.push(event);
         }
+
         self.now += Duration::from_millis(10);
         if self.now - self.last_check >= Duration::from_secs(2) {
             self.last_check = self.now;
             check(self.now, &mut self.server, path());
         }
+
         if self.server.poll_timeout().is_some_and(|at| at <= self.now) {
             self.server.handle_timeout(self.now);
         }

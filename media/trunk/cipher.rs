@@ -88,19 +88,23 @@ impl Sealer {
         if counter >= COUNTER_END {
             return false;
         }
+
         let (header, rest) = datagram.split_at_mut(HEADER_BYTES);
         header[..2].copy_from_slice(&[to.direction as u8, to.worker]);
         header[2..6].copy_from_slice(&to.trunk.0.to_be_bytes());
         header[6..].copy_from_slice(&counter.to_be_bytes()[2..]);
+
         let mut length = 0;
         for part in content {
             rest[length..length + part.len()].copy_from_slice(part);
             length += part.len();
         }
+
         let (body, place) = rest.split_at_mut(length);
         let Ok(tag) = self.key.seal_in_place_separate_tag(nonce(counter), Aad::from(&*header), body) else {
             return false;
         };
+
         place.copy_from_slice(tag.as_ref());
         self.next += 1;
         if self.next >> EPOCH_SHIFT != counter >> EPOCH_SHIFT {
@@ -138,9 +142,11 @@ impl Opener {
         let counter = header[6..].iter().fold(0, |sum, byte| sum << 8 | u64::from(*byte));
         let place = (counter >> EPOCH_SHIFT).checked_sub(self.first_epoch)?;
         let key = self.keys.get(place as usize)?;
+
         if !self.window.is_fresh(counter) {
             return None;
         }
+
         let content = key.open_in_place(nonce(counter), Aad::from(&*header), body).ok()?;
         self.window.accept(counter);
         if place == 2 {
@@ -148,6 +154,7 @@ impl Opener {
             self.keys.rotate_left(1);
             self.keys[2] = key_of(&self.secret, self.first_epoch + 2);
         }
+
         Some((counter, content))
     }
 }
@@ -169,11 +176,13 @@ mod tests {
         let datagram = sealed(&mut Sealer::new(&[1; 16]));
         let mut opener = Opener::new(&[1; 16]);
         assert_eq!(Address::parse(&datagram), Some(TO));
+
         for place in 0..datagram.len() {
             let mut changed = datagram.clone();
             changed[place] ^= 1;
             assert_eq!(opener.open(&mut changed), None, "byte {place}");
         }
+
         assert_eq!(Opener::new(&[2; 16]).open(&mut datagram.clone()), None);
         assert_eq!(opener.open(&mut datagram.clone()), Some((0, &b"media"[..])));
         assert_eq!(opener.open(&mut { datagram }), None);
@@ -192,6 +201,7 @@ mod tests {
             assert!(former.open_in_place(nonce(epoch << EPOCH_SHIFT), Aad::from(header), &mut body.to_vec()).is_err());
             assert!(opener.open(&mut first).is_some() && opener.open(&mut last).is_some(), "epoch {epoch}");
         }
+
         sealer.next = COUNTER_END;
         assert!(!sealer.seal(TO, &[], &mut [0; OVERHEAD]));
     }

@@ -85,17 +85,20 @@ impl Congestion {
         if length < WINDOW {
             return None;
         }
+
         self.window = Some((now, *feedback));
         let queue_us = self.window_delay_us.take().map(|delay_us| self.queue_us(now, delay_us))?;
         if length > WINDOW_MAX || now < self.settled_at {
             self.had_heavy_loss = false;
             return None;
         }
+
         let expected = feedback.expected.saturating_sub(before.expected);
         let lost = expected.saturating_sub(feedback.received.saturating_sub(before.received));
         let loss = if lost < LOST_MIN { 0.0 } else { lost as f64 / expected as f64 };
         let lowest_us = self.lowest_queue_us.map_or(queue_us, |lowest| lowest.min(queue_us));
         self.lowest_queue_us = Some(lowest_us);
+
         let is_full = queue_us > QUEUE_MAX_US;
         let is_lossy = loss > HEAVY_LOSS;
         let stays_lossy = std::mem::replace(&mut self.had_heavy_loss, is_lossy) && is_lossy;
@@ -104,9 +107,11 @@ impl Congestion {
             let bytes = feedback.bytes.saturating_sub(before.bytes);
             return Some(Advice::Reduce { delivered_bps: (bytes as f64 * 8.0 / length.as_secs_f64()) as u64 });
         }
+
         if is_full || is_lossy {
             self.calm_since = now;
         }
+
         (now >= self.calm_since + self.wait).then(|| {
             if self.increased_at.replace(now).is_some() {
                 self.wait = WAITS.first;

@@ -10,12 +10,14 @@ pub fn fuzz_trunk(bytes: &[u8]) {
     if Address::parse(bytes).is_some() {
         assert!(Opener::new(&[7; 16]).open(&mut bytes.to_vec()).is_none(), "only the key's owner can seal");
     }
+
     let messages = decode::<Request>(bytes).count() + decode::<Notice>(bytes).count();
     assert!(messages <= bytes.len(), "each message takes bytes");
     if let Some(parity) = Parity::parse(bytes) {
         let restored = ParityDecoder::default().restore(u64::from(bytes[6]) + 1, &parity);
         assert!(restored.iter().all(|(_, content)| content.len() < bytes.len()));
     }
+
     let Some((parsed, rest)) = ParsedMedia::parse(bytes) else { return };
     let mut joined = Vec::new();
     if let Some(packet) =

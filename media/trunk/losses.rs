@@ -40,9 +40,11 @@ impl Losses {
         if next <= self.next {
             return;
         }
+
         let first = self.next.max(next.saturating_sub(MISSING_MAX as u64));
         let new = (first..next).map(|number| Missing { number, since: now, request_at: now, is_pair_open: false });
         self.missing.extend(new);
+
         let excess = self.missing.len().saturating_sub(MISSING_MAX);
         self.missing.drain(..excess);
         self.unrepaired = self.unrepaired.saturating_add(first - self.next + excess as u64);
@@ -65,6 +67,7 @@ impl Losses {
         } else {
             return false;
         }
+
         self.repaired += u64::from(is_repeated);
         true
     }
@@ -80,6 +83,7 @@ impl Losses {
         let late = self.missing.partition_point(|missing| missing.since + patience <= now);
         self.missing.drain(..late);
         self.unrepaired = self.unrepaired.saturating_add(late as u64);
+
         let request = |missing: &mut Missing| {
             missing.is_pair_open = !missing.is_pair_open;
             missing.request_at = now + if missing.is_pair_open { PAIR_DISTANCE } else { round_trip + ANSWER_SLACK };

@@ -60,6 +60,7 @@ impl MediaHeader {
             info.key_index.is_some(),
             info.frame_number.is_some(),
         ];
+
         let codec = CODECS.iter().position(|codec| *codec == packet.codec).unwrap_or(0xf) as u64;
         let fields: [(u64, usize); 14] = [
             (self.part as u64, 1),
@@ -77,12 +78,14 @@ impl MediaHeader {
             (info.frame_number.unwrap_or(0).into(), 2),
             (packet.payload.len() as u64, 2),
         ];
+
         let mut bytes = [0; MEDIA_HEADER_BYTES];
         let mut place = 0;
         for (value, length) in fields {
             bytes[place..place + length].copy_from_slice(&value.to_be_bytes()[8 - length..]);
             place += length;
         }
+
         bytes
     }
 }
@@ -96,6 +99,7 @@ impl ParsedMedia {
         let [part, number, track, numbering_id, sequence, timestamp, flags] = [1, 6, 8, 8, 6, 4, 2].map(&mut read);
         let [stream, layers, picture_id, tl0, key_index, frame_number, length] = [1, 1, 2, 1, 1, 2, 2].map(&mut read);
         let flag = |bit: u32| flags >> bit & 1 == 1;
+
         let header = MediaHeader {
             part: [Part::Whole, Part::First, Part::Second].into_iter().find(|one| *one as u64 == part)?,
             number,
@@ -104,6 +108,7 @@ impl ParsedMedia {
             numbering_id,
             layer: Some(stream as u8 & 0xf).filter(|layer| *layer < LAYERS_MAX)?,
         };
+
         let width = if flag(8) { 15 } else { 7 };
         let info = PayloadInfo {
             key_frame: flag(2),
@@ -118,6 +123,7 @@ impl ParsedMedia {
             key_index: flag(10).then_some(key_index as u8),
             frame_number: flag(11).then_some(frame_number as u16),
         };
+
         let codec = *CODECS.get(stream as usize >> 4)?;
         let timestamp = timestamp as u32;
         let packet =
@@ -167,6 +173,7 @@ impl Reassembly {
                 return None;
             }
         };
+
         *name = None;
         joined.clear();
         parts.iter().for_each(|part| joined.extend_from_slice(part));
@@ -202,6 +209,7 @@ mod tests {
             key_index: Some(17),
             frame_number: Some(65_000),
         };
+
         let short = PayloadInfo { frame_start: true, picture_id: Some((100, 7)), ..PayloadInfo::default() };
         for (codec, info) in CODECS.into_iter().zip([full, short, PayloadInfo::default()].into_iter().cycle()) {
             let payload = &b"payload"[..];

@@ -156,6 +156,7 @@ mod tests {
             supply: Supply::Available,
             report: Some((!0, !0, !0)),
         };
+
         let track = TrackKey(!0);
         let sources = vec![source; SOURCES_PER_MESSAGE];
         let state = TrackState { track, at_ms: !0, muted: true, speech_ms: Some((i64::MIN, i64::MIN)), sources };

@@ -33,6 +33,7 @@ fn parities_for(datagrams: usize, loss: f64) -> usize {
         };
         1.0 - (0..=*parities).scan((1.0 - loss).powf(all), next).sum::<f64>() <= FAILURE_SHARE
     };
+
     let most = datagrams / 2 + 2;
     (1..most).find(is_enough).unwrap_or(most)
 }
@@ -127,22 +128,26 @@ impl ParityDecoder {
         let oldest = newest.saturating_sub(KEPT_COUNTERS);
         self.shards = self.shards.split_off(&oldest);
         self.parities = self.parities.split_off(&(oldest, 0));
+
         let Parity { first, members, count, index, shard } = *parity;
         let counters: Vec<u64> = (0..64).filter(|bit| members >> bit & 1 == 1).map(|bit| first + bit).collect();
         let missing = counters.iter().filter(|counter| !self.shards.contains_key(counter)).count();
         if missing == 0 || !(oldest..counter).contains(&first) {
             return Vec::new();
         }
+
         self.parities.insert((first, index), shard.to_vec());
         let parities = self.parities.range((first, 0)..(first, count));
         if parities.clone().count() < missing {
             return Vec::new();
         }
+
         let known = counters.iter().enumerate().filter_map(|(place, counter)| {
             let mut known = self.shards.get(counter)?.clone();
             known.resize(shard.len(), 0);
             Some((place, known))
         });
+
         let parities = parities.map(|((_, index), shard)| (usize::from(*index), shard));
         let restored = reed_solomon_simd::decode(counters.len(), count.into(), known, parities).unwrap_or_default();
         let contents = restored.into_iter().filter_map(|(place, shard)| {
@@ -172,6 +177,7 @@ mod tests {
         let datagrams: Vec<_> = lengths.iter().zip(1..).map(|(length, at)| (at * 3, vec![at as u8; *length])).collect();
         let mut encoder = ParityEncoder::default();
         datagrams.iter().for_each(|(counter, content)| encoder.add(Instant::now(), *counter, &[content]));
+
         let parities = encoder.finish(0.02);
         assert!(parities.iter().all(|content| content.len() <= CONTENT_BYTES_MAX));
         for (lost, restored) in [(0, 0), (1, 1), (3, 3), (4, 0)] {

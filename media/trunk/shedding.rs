@@ -60,6 +60,7 @@ pub(crate) fn shed(videos: &mut [Video], excess_bps: u64) -> Vec<Step> {
         saved += saved_bps;
         steps.push(Step { track: video.track, from, to, saved_bps });
     }
+
     steps
 }
 
@@ -75,11 +76,13 @@ mod tests {
             limit: LAYERS_MAX,
             bps: [low, medium, high, 0, 0, 0, 0],
         };
+
         let videos = [
             video(1, 0b100, [100, 400, 1_500]),
             video(2, SCREEN_BIT | 0b10, [200, 2_000, 0]),
             video(3, 1, [900, 0, 0]),
         ];
+
         let order =
             |excess| shed(&mut { videos }, excess).iter().map(|step| (step.track.0, step.to)).collect::<Vec<_>>();
         assert_eq!(order(u64::MAX), [(1, 2), (1, 1), (2, 1), (3, 0), (1, 0), (2, 0)]);

@@ -88,6 +88,7 @@ impl Clients {
         if datagram.get(TRANSACTION) == Some(&client.transaction[..]) {
             return (self.send)(path, &client.response);
         }
+
         let effect = client.session.lock().handle(datagram, now);
         match effect {
             Some(Effect::Forward { peer, payload }) => client.relay.forward(peer, &payload),
@@ -109,6 +110,7 @@ impl Clients {
         let peers = Arc::clone(peers);
         let crypto = Arc::clone(crypto);
         let nonce = self.nonce(path, now.unix_s);
+
         let mut session = Session::new(credentials, peers, crypto, path.remote, nonce, now.instant);
         match session.handle(datagram, now) {
             Some(Effect::Reply(response)) => (self.send)(path, &response),
@@ -118,9 +120,11 @@ impl Clients {
                 } else {
                     Err(INSUFFICIENT_CAPACITY)
                 };
+
                 let address = opened.as_ref().map(|relay| relay.address).map_err(|refusal| *refusal);
                 let response = session.relay_opened(request, address, now.instant);
                 (self.send)(path, &response);
+
                 if let (Ok(relay), Some(transaction)) = (opened, datagram.get(TRANSACTION)) {
                     let transaction = transaction.to_vec();
                     let client = Arc::new(Client { session: Mutex::new(session), relay, transaction, response });
@@ -158,6 +162,7 @@ async fn relay_to_client(client: Arc<Client>, path: ClientPath, send: SendToClie
                 }
             }
         }
+
         for _ in 0..DATAGRAMS_PER_TURN {
             let Some((length, peer)) = client.relay.receive(&mut datagram) else { break };
             message.clear();
@@ -166,6 +171,7 @@ async fn relay_to_client(client: Arc<Client>, path: ClientPath, send: SendToClie
                 send(path, &message);
             }
         }
+
         tokio::task::yield_now().await;
     }
 }
@@ -228,6 +234,7 @@ mod tests {
         let udp = |message: &mut Message| message.add(ATTR_REQUESTED_TRANSPORT, &[17, 0, 0, 0]);
         let refused = client.ask(&request(&server, "", METHOD_ALLOCATE, udp)).await;
         let nonce = text(&refused, ATTR_NONCE).expect("a nonce");
+
         client.path.remote.set_port(4001);
         let elsewhere = client.ask(&request(&server, &nonce, METHOD_ALLOCATE, udp)).await;
         assert_eq!(elsewhere.typ.class, CLASS_ERROR_RESPONSE, "the nonce belongs to another address");
@@ -242,6 +249,7 @@ mod tests {
             crate::message::add_address(message, ATTR_XOR_PEER_ADDRESS, peer.local_addr().unwrap());
         });
         assert_eq!(client.ask(&permission).await.typ.class, CLASS_SUCCESS_RESPONSE);
+
         peer.send_to(b"from the peer", address(&allocated, ATTR_XOR_RELAYED_ADDRESS).unwrap()).await.unwrap();
         assert!(client.receive().await.windows(13).any(|part| part == b"from the peer"));
 

@@ -30,6 +30,7 @@ pub(crate) async fn read_message(reader: &mut (impl AsyncRead + Unpin)) -> Optio
     if padded > MESSAGE_BYTES_MAX {
         return None;
     }
+
     let mut message = vec![0; padded];
     message[..CHANNEL_HEADER].copy_from_slice(&head);
     reader.read_exact(&mut message[CHANNEL_HEADER..]).await.ok()?;

@@ -102,12 +102,14 @@ impl TurnServer {
             tracing::debug!(%remote, limit = CONNECTIONS_MAX, "too many TURN connections");
             return;
         };
+
         let nonce = format!("{:032x}", rand::random::<u128>());
         let Shared { credentials, peers, crypto, .. } = &*self.0;
         let session = Session::new(credentials.clone(), peers.clone(), crypto.clone(), remote, nonce, Instant::now());
         let session = Mutex::new(session);
         let (reader, writer) = tokio::io::split(stream);
         let (outgoing, queue) = mpsc::channel(RESPONSES_MAX);
+
         // The writing half ends after the last response, when the reading half has dropped its sender.
         let reading = async {
             self.read(reader, &session, outgoing).await;
@@ -178,12 +180,14 @@ impl TurnServer {
                 },
                 () = readable(relay.as_deref()) => {}
             }
+
             while let Some(relay) = &relay
                 && batch.len() < BATCH_BYTES
                 && let Some((length, peer)) = relay.receive(&mut datagram)
             {
                 session.lock().append_from_peer(&mut batch, peer, &datagram[..length], Instant::now());
             }
+
             if !batch.is_empty() {
                 let written = async {
                     writer.write_all(&batch).await?;
@@ -204,15 +208,18 @@ impl Shared {
             IpAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
             IpAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
         };
+
         let bound = async {
             let socket = UdpSocket::bind(SocketAddr::new(any, 0)).await?;
             let port = socket.local_addr()?.port();
             std::io::Result::Ok((socket, port))
         };
+
         let (socket, port) = bound.await.map_err(|error| {
             tracing::warn!(%error, "no socket for a TURN relay");
             INSUFFICIENT_CAPACITY
         })?;
+
         if !self.reserve(username) {
             return Err(QUOTA_REACHED);
         }
@@ -302,9 +309,11 @@ pub(crate) mod tests {
         message.transaction_id = TransactionId(rand::random());
         message.write_header();
         add(&mut message);
+
         for (kind, value) in [(ATTR_USERNAME, USERNAME), (ATTR_REALM, "starling"), (ATTR_NONCE, nonce)] {
             message.add(kind, value.as_bytes());
         }
+
         let crypto = server.crypto.crypto();
         let password = server.credentials.password(USERNAME, 1).unwrap();
         let key = MessageIntegrity::long_term_integrity_key(USERNAME.into(), "starling".into(), password, crypto);
@@ -325,6 +334,7 @@ pub(crate) mod tests {
         let nonce = text(&refused, ATTR_NONCE).expect("a nonce");
         let allocated = ask(&mut client, &request(&server.0, &nonce, METHOD_ALLOCATE, udp)).await;
         assert_eq!(allocated.typ.class, CLASS_SUCCESS_RESPONSE);
+
         let permission = request(&server.0, &nonce, METHOD_CREATE_PERMISSION, |message| {
             crate::message::add_address(message, ATTR_XOR_PEER_ADDRESS, address);
         });
@@ -335,6 +345,7 @@ pub(crate) mod tests {
         let received = read_message(&mut client).await.expect("a Data indication");
         assert!(received.windows(13).any(|part| part == b"from the peer"));
         assert_eq!(server.0.users.lock().get(USERNAME), Some(&1));
+
         drop(client);
         serving.await.unwrap();
         assert!(server.0.users.lock().is_empty(), "the relay is closed");

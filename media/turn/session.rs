@@ -129,6 +129,7 @@ impl Session {
             let (peer, expires) = *self.allocation.as_ref()?.channels.get(&channel)?;
             return (expires > now.instant).then(|| self.forward(peer, payload.to_vec(), now.instant))?;
         }
+
         let mut message = Message::new();
         message.unmarshal_binary(bytes).ok()?;
         match (message.typ.class, message.typ.method) {
@@ -159,6 +160,7 @@ impl Session {
         if !is_permitted || !self.peers.has_address(peer) {
             return;
         }
+
         let mut channels = allocation.channels.iter();
         match channels.find(|(_, (bound, expires))| *bound == peer && *expires > now) {
             Some((channel, _)) => append_channel_data(out, *channel, payload),
@@ -185,6 +187,7 @@ impl Session {
             METHOD_CHANNEL_BIND => self.bind_channel(&message, now.instant).map(|()| None),
             _ => Err(BAD_REQUEST),
         };
+
         Effect::Reply(match handled {
             Ok(lifetime) => self.accept(&message, lifetime, &key),
             Err(refusal) => self.refuse(&message, refusal, Some(&key)),
@@ -197,12 +200,14 @@ impl Session {
         if !message.contains(ATTR_MESSAGE_INTEGRITY) {
             return Err(UNAUTHENTICATED);
         }
+
         let [username, realm, nonce] = [ATTR_USERNAME, ATTR_REALM, ATTR_NONCE].map(|kind| text(message, kind));
         let username = username.ok_or(BAD_REQUEST)?;
         let realm = realm.ok_or(BAD_REQUEST)?;
         if nonce.ok_or(BAD_REQUEST)? != self.nonce {
             return Err(STALE_NONCE);
         }
+
         let crypto = self.crypto.crypto();
         let key = match &self.allocation {
             Some(allocation) if allocation.username == username => allocation.key.clone(),
@@ -214,6 +219,7 @@ impl Session {
             }
         };
         MessageIntegrity::check(message, &key, crypto).map_err(|_| BAD_REQUEST)?;
+
         Ok((username, key))
     }
 
@@ -222,11 +228,13 @@ impl Session {
         if self.allocation.is_some() {
             return Err(ALLOCATION_MISMATCH);
         }
+
         match message.get(ATTR_REQUESTED_TRANSPORT).ok().as_deref() {
             Some([UDP, ..]) => {}
             Some(_) => return Err(UNSUPPORTED_TRANSPORT),
             None => return Err(BAD_REQUEST),
         }
+
         let relay = self.peers.relay_ip().ok_or(INSUFFICIENT_CAPACITY)?;
         // Families are 1 for IPv4 and 2 for IPv6.
         let family = message.get(ATTR_REQUESTED_ADDRESS_FAMILY).ok();
@@ -250,6 +258,7 @@ impl Session {
         add_address(&mut success, ATTR_XOR_RELAYED_ADDRESS, relayed);
         add_address(&mut success, ATTR_XORMAPPED_ADDRESS, self.client);
         success.add(ATTR_LIFETIME, &seconds(lifetime));
+
         let success = finish(success, Some(&key), self.crypto.crypto());
         let permissions = BTreeMap::new();
         let channels = BTreeMap::new();
@@ -278,6 +287,7 @@ impl Session {
         if peer.is_ipv4() != allocation.relayed.is_ipv4() {
             return Err(PEER_FAMILY);
         }
+
         allocation.permissions.retain(|_, expires| *expires > now);
         if allocation.permissions.len() >= PERMISSIONS_MAX && !allocation.permissions.contains_key(&peer.ip()) {
             return Err(INSUFFICIENT_CAPACITY);
@@ -293,11 +303,14 @@ impl Session {
             _ => return Err(BAD_REQUEST),
         };
         let allocation = self.allocation.as_mut().ok_or(ALLOCATION_MISMATCH)?;
+
         if !self.peers.has_address(peer) {
             return Err(FORBIDDEN);
         }
+
         allocation.channels.retain(|_, (_, expires)| *expires > now);
         let mut channels = allocation.channels.iter();
+
         // A channel and its peer stay together until they expire (RFC 8656 §12.1).
         let is_taken = channels.any(|(channel, (bound, _))| (*channel == number) != (*bound == peer));
         if is_taken || !(0x4000..0x5000).contains(&number) {
@@ -306,6 +319,7 @@ impl Session {
         if allocation.channels.len() >= CHANNELS_MAX && !allocation.channels.contains_key(&number) {
             return Err(INSUFFICIENT_CAPACITY);
         }
+
         self.permit(peer, now)?;
         let allocation = self.allocation.as_mut().ok_or(ALLOCATION_MISMATCH)?;
         allocation.channels.insert(number, (peer, now + CHANNEL_LIFETIME));

@@ -96,6 +96,7 @@ impl Client {
             }
             Effect::Forward { .. } => panic!("a request is not forwarded"),
         };
+
         let mut message = Message::new();
         message.unmarshal_binary(&response).unwrap();
         message
@@ -154,6 +155,7 @@ fn client_allocates_after_it_received_realm_and_nonce() {
         (Some(REALM), Some("nonce"))
     );
     assert_eq!(client.session.deadline(), client.start + ALLOCATE_TIMEOUT);
+
     let request = client.signed(METHOD_ALLOCATE, &[UDP]);
     let second = client.answer(&request);
     assert_eq!(address(&second, ATTR_XOR_RELAYED_ADDRESS), Some(RELAYED.parse().unwrap()));
@@ -169,6 +171,7 @@ fn refused_allocations_have_the_code_of_the_rfc() {
         ("IPv6", &[UDP, (ATTR_REQUESTED_ADDRESS_FAMILY, &[2, 0, 0, 0])], 440),
         ("IPv4", &[UDP, (ATTR_REQUESTED_ADDRESS_FAMILY, &[1, 0, 0, 0])], 0),
     ];
+
     for (name, attributes, code) in cases {
         assert_eq!(Client::new().request(METHOD_ALLOCATE, attributes), code, "{name}");
     }
@@ -184,6 +187,7 @@ fn requests_without_valid_credentials_are_refused() {
         ("malformed", "ada", "nonce", 400),
         ("other nonce", USERNAME, "other", 438),
     ];
+
     for (name, username, nonce, code) in cases {
         let mut client = Client::new();
         let attributes =
@@ -204,6 +208,7 @@ fn relay_reaches_only_media_ports() {
         ("169.254.169.254:80", 403, 403),
         ("[2001:db8::1]:7882", 443, 443),
     ];
+
     for (number, (peer, permission, channel)) in (0x4000..).zip(cases) {
         assert_eq!((client.permit(peer), client.bind(number, peer)), (permission, channel), "{peer}");
         assert_eq!((client.sends(peer), !client.receives(peer).is_empty()), (channel == 0, channel == 0), "{peer}");
@@ -216,13 +221,16 @@ fn datagrams_use_the_channel_in_both_directions() {
     assert!(client.receives("10.0.0.2:7882").is_empty(), "no permission");
     assert_eq!(client.bind(0x4001, "10.0.0.2:7882"), 0);
     assert_eq!(channel_data(&client.receives("10.0.0.2:7882")), Some((0x4001, &b"data"[..])));
+
     let mut sent = Vec::new();
     append_channel_data(&mut sent, 0x4001, b"data");
     let Some(Effect::Forward { peer, payload }) = client.handle(&sent) else { panic!("not forwarded") };
+
     assert_eq!((peer, payload), ("10.0.0.2:7882".parse().unwrap(), b"data".to_vec()));
     assert_eq!(client.bind(0x4001, "10.0.0.3:7882"), 400, "the channel has another peer");
     assert_eq!(client.bind(0x4002, "10.0.0.2:7882"), 400, "the peer has another channel");
     assert_eq!(client.bind(0x3fff, "10.0.0.3:7882"), 400, "not a channel number");
+
     client.elapsed = Duration::from_secs(301);
     assert!(client.handle(&sent).is_none() && client.receives("10.0.0.2:7882").is_empty(), "the permission expired");
 }
@@ -258,6 +266,7 @@ proptest! {
         let bind = [(ATTR_CHANNEL_NUMBER, &[0x40, 0, 0, 0][..]), (ATTR_XOR_PEER_ADDRESS, &peer_value("10.0.0.2:7882"))];
         let mut error = message(MessageType::new(METHOD_SEND, CLASS_INDICATION), &bind);
         add_error(&mut error, 400, "x");
+
         for mut bytes in [client.signed(METHOD_CHANNEL_BIND, &bind), client.signed(METHOD_ALLOCATE, &[UDP]), error.raw] {
             let length = bytes.len();
             bytes[at % length] = value;

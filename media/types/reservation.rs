@@ -55,13 +55,16 @@ mod tests {
         assert!(reservation.allows(u64::MAX) && !reservation.is_low(u64::MAX, 1));
         reservation.reserve_until(100);
         assert!(reservation.allows(99) && !reservation.allows(100));
+
         reservation.reserve_until(200);
         assert!(!reservation.allows(100), "the standby may still have the first checkpoint");
         assert!(reservation.is_low(60, 50) && !reservation.is_low(40, 50));
+
         reservation.extend();
         assert!(reservation.allows(199) && !reservation.allows(200));
         reservation.clear();
         assert!(reservation.allows(200));
+
         reservation.extend();
         assert!(reservation.allows(200), "a late acknowledgement sets no limit");
     }

@@ -51,6 +51,7 @@ impl Encoder {
             opus.complexity = 1;
             Some(opus)
         };
+
         let opus = (codec == Codec::Opus).then(opus).flatten();
         let itu = itu(codec).map(audio_codec::create_encoder);
         Self { codec, opus, itu, resampler: resampler(codec, RATE, RATE / 2) }
@@ -109,6 +110,7 @@ impl Decoder {
             let count = self.decode_opus(payload, SAMPLES_MAX).unwrap_or(0);
             self.last.truncate(count);
         }
+
         &self.last
     }
 

@@ -44,6 +44,7 @@ impl Line {
         if let Some((srtp, (ssrc, index))) = srtp.as_mut().zip(received) {
             srtp.continue_after(ssrc, index);
         }
+
         Self {
             encoder: Encoder::new(agreement.codec.1),
             agreement,
@@ -69,6 +70,7 @@ impl Line {
         if agreement.codec.1 != self.encoder.codec {
             self.encoder = Encoder::new(agreement.codec.1);
         }
+
         self.source.take_if(|_| agreement.remote != self.agreement.remote);
         self.agreement = agreement;
         self.peer = peer;
@@ -97,15 +99,18 @@ impl Line {
             || self.source.map_or(is_hidden, |source| source.ip() == from.ip());
         let is_free = self.source.is_none_or(|source| source == from || self.silent_frames >= RELEARN_FRAMES);
         let header = rtp::parse(datagram).ok()?;
+
         if from != self.agreement.remote && !(is_related && is_free) {
             return None;
         }
+
         let (_, codec) = *self.agreement.received.iter().find(|(number, _)| *number == header.payload_type)?;
         let length = match &mut self.srtp {
             Some(srtp) => srtp.decrypt(datagram, header.length)?,
             None => datagram.len(),
         };
         let payload = &datagram[header.payload(&datagram[..length]).ok().filter(|range| !range.is_empty())?];
+
         self.source = Some(from);
         self.silent_frames = 0;
         if let Some(codec) = codec {
@@ -113,6 +118,7 @@ impl Line {
             self.playout.get_or_insert_with(|| Playout::new(header.ssrc, codec)).push(header.timestamp, payload);
             return None;
         }
+
         let press = Some((header.timestamp, payload[0])).filter(|press| !self.presses.contains(press))?;
         self.presses.truncate(PRESSES_MAX - 1);
         self.presses.push_front(press);
@@ -151,6 +157,7 @@ impl Line {
             Some((press, (number, _))) => (press.age == 0, number, self.timestamp.wrapping_sub(press.age * ticks)),
             None => (!self.has_sent, self.agreement.codec.0, self.timestamp),
         };
+
         self.index += 1;
         self.has_sent = true;
         packet.clear();
@@ -158,11 +165,13 @@ impl Line {
         packet.extend(
             (self.index as u16).to_be_bytes().into_iter().chain(timestamp.to_be_bytes()).chain(self.ssrc.to_be_bytes()),
         );
+
         match (event, &press) {
             (Some((press, (_, rate))), _) => packet.extend(press.event(rate / 50)),
             (None, Some(press)) => self.encoder.encode(&press.tone(), packet),
             (None, None) => self.encoder.encode(if self.agreement.is_held { &[0; FRAME] } else { frame }, packet),
         }
+
         if let Some(srtp) = &self.srtp {
             srtp.encrypt(packet, self.index);
         }

@@ -31,6 +31,7 @@ impl Mixer {
         if payload.len() <= SILENT_BYTES_MAX {
             return;
         }
+
         let level = f32::from(level.unwrap_or(SPEECH_LEVEL));
         self.voices.retain(|(_, voice)| voice.ssrc != ssrc || voice.decoder.codec == codec);
         if self.voices.iter().all(|(_, voice)| voice.ssrc != ssrc) {
@@ -41,6 +42,7 @@ impl Mixer {
             self.voices.truncate(VOICES_MAX - 1);
             self.voices.push((level, Playout::new(ssrc, codec)));
         }
+
         if let Some((peak, voice)) = self.voices.iter_mut().find(|(_, voice)| voice.ssrc == ssrc) {
             *peak = peak.min(level);
             voice.push(timestamp, payload);
@@ -73,6 +75,7 @@ impl Mixer {
             *peak += DECAY;
             *peak < SILENCE + MARGIN
         });
+
         if let Some(prompt) = self.prompts.front() {
             sums.iter_mut().zip(&prompt[self.played..]).for_each(|(sum, sample)| *sum = *sum / 3 + i32::from(*sample));
             self.played += FRAME;
@@ -81,6 +84,7 @@ impl Mixer {
                 self.played = 0;
             }
         }
+
         sums.map(starling_live::limit)
     }
 }

@@ -72,6 +72,7 @@ impl Playout {
             self.next = at - STEP;
             self.stalled = 0;
         }
+
         self.late = 0;
         if self.packets.len() >= PACKETS_MAX {
             self.packets.pop_first();
@@ -87,6 +88,7 @@ impl Playout {
     pub(crate) fn pull(&mut self) -> Frame {
         let mut frame = self.next_frame();
         self.frames = (self.frames + 1) % WINDOW;
+
         // Music has no pauses, so the second half of a window does not wait for one.
         if self.excess >= STEP && !self.packets.is_empty() && (self.frames > WINDOW / 2 || level(&frame) >= PAUSE_LEVEL)
         {
@@ -98,10 +100,12 @@ impl Playout {
             self.excess -= STEP;
             self.least_waiting -= STEP;
         }
+
         // A loss or a pause empties the buffer too, and shows nothing about the jitter.
         if self.stalled == 0 {
             self.least_waiting = self.least_waiting.min(self.waiting());
         }
+
         if self.frames == 0 {
             self.excess = std::mem::replace(&mut self.least_waiting, i64::MAX).min(self.waiting()) - STEP;
             while self.excess > DELAY_MAX && !self.packets.is_empty() {
@@ -109,6 +113,7 @@ impl Playout {
                 self.excess -= STEP;
             }
         }
+
         frame
     }
 
@@ -119,6 +124,7 @@ impl Playout {
                 self.conceal(STEP);
                 continue;
             };
+
             let at = *first.key();
             let gap = first.key() - self.next - std::mem::take(&mut self.stalled);
             if (STEP / 4..=DELAY_MAX).contains(&gap) {
@@ -131,6 +137,7 @@ impl Playout {
                 self.samples.extend(samples);
             }
         }
+
         let mut frame = [0; FRAME];
         frame.iter_mut().zip(self.samples.drain(..FRAME)).for_each(|(place, sample)| *place = sample);
         frame

@@ -54,15 +54,18 @@ impl Prompts {
         let unreadable = |error: hound::Error| format!("not a WAV file with PCM samples ({error})");
         let mut reader = WavReader::new(wav).map_err(unreadable)?;
         let spec = reader.spec();
+
         let rate = reader.spec().sample_rate as usize;
         if !(8_000..=192_000).contains(&rate) {
             return Err(format!("the sample rate is {rate} Hz, and must be from 8 to 192 kHz"));
         }
+
         let channels = usize::from(spec.channels);
         let scale = 2_f32.powi(16 - i32::from(spec.bits_per_sample));
         if reader.duration() as usize > SECONDS_MAX * rate {
             return Err(format!("a prompt may last {SECONDS_MAX} s at most"));
         }
+
         let samples: Result<Vec<f32>, _> = match spec.sample_format {
             SampleFormat::Float => reader.samples::<f32>().map(|sample| Ok(sample? * 32_767.0)).collect(),
             SampleFormat::Int => reader.samples::<i32>().map(|sample| Ok(sample? as f32 * scale)).collect(),
@@ -73,6 +76,7 @@ impl Prompts {
             .map(|all| (all.iter().sum::<f32>() / channels as f32) as i16)
             .collect();
         self.0[at] = audio_codec::resample(&mono, spec.sample_rate, RATE as u32).into();
+
         Ok(())
     }
 }

@@ -28,6 +28,7 @@ fn tone_and_keys_cross_a_line_in_each_codec() {
         let mut packet = Vec::new();
         let mut keys = String::new();
         one.press("11w#");
+
         for number in 0..400 {
             one.send(&tone([500; 2], 4_000.0, number), &mut packet);
             assert_eq!(other.handle("198.51.100.1:4000".parse().unwrap(), &mut packet), None, "a stranger");
@@ -35,6 +36,7 @@ fn tone_and_keys_cross_a_line_in_each_codec() {
             let heard = amplitude(&other.pull(), 500);
             assert!(number < 90 || (6_500.0..9_500.0).contains(&heard), "{codec:?} {number} {heard}");
         }
+
         assert_eq!(keys, "11#");
     }
 }
@@ -45,6 +47,7 @@ fn phone_behind_a_nat_is_answered_at_its_first_address() {
     let mut packet = Vec::new();
     node.agreement.remote = "10.0.0.1:4000".parse().unwrap();
     assert_eq!(node.send(&[0; FRAME], &mut packet), None);
+
     line(Codec::Pcma, None, None).send(&[0; FRAME], &mut packet);
     let [public, stranger] = ["198.51.100.1:1", "198.51.100.2:1"].map(|it| it.parse().unwrap());
     for source in [public, stranger] {
@@ -66,6 +69,7 @@ fn successor_decrypts_after_the_sequence_numbers_have_rolled_over() {
             node.handle(PHONE, &mut packet);
         }
     }
+
     phone.press("5");
     phone.send(&[0; FRAME], &mut packet);
     assert_eq!(
@@ -83,6 +87,7 @@ fn delay_stays_bounded_for_20_minutes_of_jitter_loss_and_drift() {
         let arrival = |number: u32| {
             random.random_bool(0.98).then(|| (number * interval_us + random.random_range(0..60_000), number))
         };
+
         let mut flying: std::collections::BTreeSet<_> = (0..61_000).filter_map(arrival).collect();
         let mut longest = 0;
         let mut gaps = 0;
@@ -93,6 +98,7 @@ fn delay_stays_bounded_for_20_minutes_of_jitter_loss_and_drift() {
             gaps += u32::from(level(&playout.pull()) > 19);
             longest = longest.max(playout.waiting() / 16);
         }
+
         // Two losses in a row, which happen 24 times, fade that far.
         assert!(longest <= 140 && gaps < 60, "{longest} ms wait, {gaps} frames fade");
     }
@@ -112,6 +118,7 @@ fn sound_goes_on_after_pauses_bursts_and_jumps_of_the_clock() {
                 assert!(level(&playout.pull()) < 19 || number < 55, "{pause} {burst} {jump}: frame {number}");
             }
         }
+
         assert!(playout.waiting() / 16 <= 40, "{pause} {burst} {jump}");
     }
 }
@@ -132,7 +139,9 @@ fn mixer_plays_the_three_loudest_tracks() {
                 &encoded(encoder, &tone([*hertz; 2], 2_000.0, number)),
             );
         }
+
         mixed = mixer.pull();
     }
+
     assert_eq!(tracks.map(|((hertz, _), _)| amplitude(&mixed, hertz) > 1_000.0), [false, true, false, true, true]);
 }

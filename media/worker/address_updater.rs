@@ -69,6 +69,7 @@ impl AddressUpdater {
             if self.bound.iter().any(|bound| bound.ip == *ip) {
                 continue;
             }
+
             match self.bind(*ip, bind).await {
                 Ok(()) => tracing::info!(address = %ip, "media use a new address of this machine"),
                 Err(error) if self.refused.insert(*ip) => {
@@ -77,6 +78,7 @@ impl AddressUpdater {
                 Err(_) => {}
             }
         }
+
         for (worker, addresses) in workers.iter().zip(&self.addresses) {
             let candidates = self.present(addresses, bind).candidates(node);
             *worker.candidates.write().unwrap_or_else(PoisonError::into_inner) = candidates.into();
@@ -101,6 +103,7 @@ impl AddressUpdater {
         if is_full && gone.is_none() {
             return Err(io::Error::other(format!("{SOCKETS_PER_WORKER_MAX} addresses are in use")));
         }
+
         let bind = |port: &UdpPort| {
             let first = BatchSocket::bind(SocketAddr::new(ip, port.number))?.with_feedback_socket();
             port.distribute(first, self.sinks.len(), &self.ports.steering)
@@ -108,15 +111,18 @@ impl AddressUpdater {
         let sockets = self.ports.udp.iter().map(bind).collect::<io::Result<Vec<_>>>()?;
         let listener = self.ports.tcp.map(|port| listen_at(SocketAddr::new(ip, port))).transpose()?;
         let gone = gone.map(|place| self.release(place));
+
         for (worker, socket) in sockets.into_iter().flat_map(|sockets| sockets.into_iter().enumerate()) {
             self.add_socket(worker, socket, gone).await;
         }
+
         let listener = listener.map(|listener| {
             let local = SocketAddr::new(ip, self.ports.tcp.unwrap_or_default());
             self.addresses.iter_mut().for_each(|worker| worker.tcp.push(local));
             tokio::spawn(accept(listener, Arc::clone(&self.sinks), Arc::clone(&self.ports.routes))).abort_handle()
         });
         self.bound.push(BoundAddress { ip, listener });
+
         Ok(())
     }
 
@@ -181,6 +187,7 @@ mod tests {
         let (plane, mut updater, _events) = start(config).await.unwrap();
         let first = addresses(&plane, false);
         let node = NodeAddresses::default();
+
         for host in 2..=12 {
             assert!(updater.update(&[loopback(1), loopback(host)], &node).await);
             let expected = first.iter().flat_map(|own| [*own, SocketAddr::new(loopback(host), own.port())]);
@@ -188,10 +195,12 @@ mod tests {
             assert!(addresses(&plane, true).iter().any(|address| address.ip() == loopback(host)));
             assert!(reaches(&mut requests, SocketAddr::new(loopback(host), first[1].port())).await, "host {host}");
         }
+
         assert!(updater.update(&[loopback(12)], &node).await);
         assert!(addresses(&plane, false).iter().all(|address| address.ip() == loopback(12)));
         let tcp = addresses(&plane, true)[0];
         assert!(std::net::TcpStream::connect(tcp).is_ok());
+
         drop(plane);
         assert!(!updater.update(&[loopback(12)], &node).await);
     }

@@ -145,9 +145,11 @@ impl SendArena {
             }
             return;
         }
+
         if self.impairer.drops(Direction::Out, &self.buffer[self.position..self.position + length]) {
             return;
         }
+
         #[cfg(test)]
         if let Some(captured) = &mut self.captured {
             captured.push((*destination, self.buffer[self.position..self.position + length].to_vec()));
@@ -155,15 +157,18 @@ impl SendArena {
             self.counters.bytes += length as u64;
             return;
         }
+
         let (socket, to) = match destination {
             Destination::Udp { socket, to } => (*socket, to),
             Destination::Tcp(connection) => return self.write_connection(*connection, length),
             Destination::Recorder(_) => return,
         };
+
         let offset = self.position;
         self.position += length;
         self.counters.datagrams += 1;
         self.counters.bytes += length as u64;
+
         if let (Some(message), Some(last)) = (self.messages.last_mut(), self.message_sockets.last())
             && *last == socket
             && message.length == message.count * message.segment
@@ -177,6 +182,7 @@ impl SendArena {
             message.count += 1;
             return;
         }
+
         self.messages.push(Message { to: *to, offset, length, segment: length, count: 1 });
         self.message_sockets.push(socket);
     }
@@ -215,6 +221,7 @@ impl SendArena {
         if !self.backlog.is_empty() {
             self.flush_backlog();
         }
+
         let mut start = 0;
         while start < self.messages.len() {
             let socket = self.message_sockets[start];
@@ -223,6 +230,7 @@ impl SendArena {
             self.flush_run(socket, start, end);
             start = end;
         }
+
         self.discard();
     }
 
@@ -274,15 +282,18 @@ fn send_until_full(
         if outcome.is_full {
             break;
         }
+
         if outcome.segmentation_refused {
             socket.disable_segmentation();
         }
+
         if outcome.sent == 0 {
             let message = messages[done];
             counters.refused += if outcome.split { send_split(socket, bytes, message) } else { message.count as u64 };
             done += 1;
         }
     }
+
     done
 }
 
@@ -319,20 +330,24 @@ mod tests {
             client.send(b"request").unwrap();
             wait_readable(&mut [readable(arena.sockets[0].descriptor())], Duration::from_secs(5));
             assert_eq!(arena.sockets[0].receive(Inbox::Media, &mut buffers), 1);
+
             let socket = arena.sockets.socket_for(0, buffers.destination(0));
             assert_eq!(arena.sockets.local_of(socket), Some(SocketAddr::new(address.parse().unwrap(), port)));
             let path = Path::Udp { socket, remote: client.local_addr().unwrap() };
             assert!(!arena.sockets.is_shared(path));
+
             // Two datagrams of one size are one segmented message.
             arena.send(path, b"first");
             arena.send(path, b"other");
             arena.flush();
+
             let mut answer = [0; 16];
             for expected in [b"first", b"other"] {
                 let length = client.recv(&mut answer).unwrap();
                 assert_eq!(&answer[..length], expected, "from {address}");
             }
         }
+
         assert_eq!(arena.sockets.local_of(3), None, "one entry for each address");
     }
 

@@ -62,12 +62,14 @@ impl CaptureWriter {
         if self.has_ended() {
             return false;
         }
+
         let mut waiting = match self.waiting.try_lock() {
             Ok(waiting) => waiting,
             Err(TryLockError::Poisoned(poisoned)) => poisoned.into_inner(),
             Err(TryLockError::WouldBlock) if self.batch.len() < CAPTURE_BYTES_MAX => return true,
             Err(TryLockError::WouldBlock) => self.waiting.lock().unwrap_or_else(PoisonError::into_inner),
         };
+
         if waiting.bytes.len() + BATCH_HEADER + self.batch.len() > CAPTURE_BYTES_MAX {
             waiting.lost += self.packets;
         } else {
@@ -77,6 +79,7 @@ impl CaptureWriter {
             waiting.bytes.extend_from_slice(&(self.batch.len() as u32).to_le_bytes());
             waiting.bytes.extend_from_slice(&self.batch);
         }
+
         drop(waiting);
         self.batch.clear();
         self.packets = 0;
@@ -123,6 +126,7 @@ impl<'a> Iterator for Packets<'a> {
             let length = u32::from_le_bytes(*length.first_chunk()?);
             (self.batch, self.rest) = rest.split_at_checked(length as usize)?;
         }
+
         let (length, rest) = self.batch.split_first_chunk::<PACKET_HEADER>()?;
         let (packet, rest) = rest.split_at_checked(u16::from_le_bytes(*length).into())?;
         self.batch = rest;
@@ -144,6 +148,7 @@ mod tests {
         writer.push(b"one");
         writer.push(b"");
         assert!(writer.is_due() && writer.flush(start + 3 * MS) && !writer.is_due());
+
         writer.push(b"three");
         writer.flush(start + 5 * MS);
         let (packets, lost) = capture.take();
@@ -161,6 +166,7 @@ mod tests {
             writer.push(&[7; 1_000]);
             writer.flush(start);
         }
+
         let (packets, lost) = capture.take();
         assert_eq!(packets.count() as u64 + lost, CAPTURE_BYTES_MAX as u64 / 1_000);
         assert!(lost > 0);
@@ -172,11 +178,13 @@ mod tests {
         let start = start();
         let (mut writer, mut capture) = capture(start);
         writer.push(b"one");
+
         let held = capture.waiting.lock().unwrap();
         assert!(writer.flush(start) && writer.is_due());
         drop(held);
         assert!(writer.flush(start));
         assert_eq!(capture.take().0.count(), 1);
+
         drop(capture);
         assert!(!writer.flush(start), "the recorder has ended");
     }

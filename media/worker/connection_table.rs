@@ -42,6 +42,7 @@ impl ConnectionTable {
         if id.is_relayed() {
             return false;
         }
+
         let waiting = connection.writer.max_capacity() - connection.writer.capacity();
         if waiting < BEHIND_DATAGRAMS {
             connection.waiting_since = None;
@@ -67,12 +68,14 @@ mod tests {
         let (writer, mut queue) = mpsc::channel(64);
         let mut table = ConnectionTable::default();
         table.open(ConnectionId(1), writer);
+
         let destination = Destination::Tcp(ConnectionId(1));
         for _ in 0..BEHIND_DATAGRAMS {
             assert!(table.write(ConnectionId(1), &[0x80; 20]));
         }
         assert!(!table.is_behind(&destination, start), "a burst");
         assert!(table.is_behind(&destination, start + BEHIND_TIME * 2));
+
         queue.try_recv().unwrap();
         assert!(!table.is_behind(&destination, start + BEHIND_TIME * 3));
     }

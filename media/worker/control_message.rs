@@ -24,6 +24,7 @@ pub(super) fn write(buffer: &mut ControlBuffer, source: Option<IpAddr>, segment:
         }
         None => {}
     }
+
     if let Some(segment) = segment {
         append(buffer, &mut length, libc::SOL_UDP, libc::UDP_SEGMENT, segment);
     }
@@ -35,6 +36,7 @@ fn append<T>(buffer: &mut ControlBuffer, length: &mut usize, level: i32, kind: i
     // SAFETY: CMSG_SPACE and CMSG_LEN only compute sizes.
     let (space, used) = unsafe { (libc::CMSG_SPACE(size) as usize, libc::CMSG_LEN(size) as usize) };
     assert!(*length + space <= size_of::<ControlBuffer>(), "the buffer has room for an address and a segment size");
+
     // SAFETY: the assertion keeps the message within the buffer. Lengths are multiples of eight, so the header is aligned.
     unsafe {
         let header: *mut libc::cmsghdr = buffer.as_mut_ptr().cast::<u8>().add(*length).cast();
@@ -43,6 +45,7 @@ fn append<T>(buffer: &mut ControlBuffer, length: &mut usize, level: i32, kind: i
         (*header).cmsg_len = used;
         libc::CMSG_DATA(header).cast::<T>().write_unaligned(value);
     }
+
     *length += space;
 }
 

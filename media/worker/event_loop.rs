@@ -80,26 +80,32 @@ impl EventLoop {
             began = Some(self.await_turn(began, &mut coalescing, feedback.deadline(), &mut descriptors));
             self.is_idle.store(false, Ordering::Relaxed);
             self.turns.fetch_add(1, Ordering::Relaxed);
+
             if descriptors.is_woken() {
                 self.waker.reset();
                 self.channels.clear_wake_flag();
             }
+
             self.receive_from_workers();
             self.read_ready(&descriptors, Inbox::Media, &mut buffers);
             self.read_feedback(&mut descriptors, &mut feedback, &mut buffers);
             self.process_connection_input();
+
             if std::mem::take(&mut self.has_new_sockets) {
                 descriptors = self.descriptors();
             }
+
             stopped = self.process_commands();
             if self.core.process_backlog(Instant::now(), &mut self.arena) {
                 self.waker.wake();
             }
+
             self.core.handle_timeout(Instant::now(), ntp_now(), &mut self.arena);
             self.arena.flush();
             self.relay();
             self.channels.wake_packet_receivers(&mut self.core);
             self.channels.send_messages(&mut self.core);
+
             if self.core.poll_steering_update() {
                 self.steering.update();
             }
@@ -132,6 +138,7 @@ impl EventLoop {
             std::thread::sleep(until - now);
             now = Instant::now();
         }
+
         let sleep_max =
             if self.core.has_events() || self.core.has_worker_messages() { EVENTS_RETRY } else { SLEEP_MAX };
         let wait = due.map_or(sleep_max, |due| due.saturating_duration_since(now).min(sleep_max));
@@ -159,6 +166,7 @@ impl EventLoop {
                 let _ = requests.try_send(TurnRequest { local, remote, datagram: datagram.freeze() });
             }
         }
+
         while let Some(RelayedDatagram { peer, to, path, datagram }) = self.core.poll_relayed() {
             match (to, path) {
                 (RelayTarget::Worker(worker), Path::Udp { socket, remote }) => {
@@ -201,6 +209,7 @@ impl EventLoop {
                 let (remote, datagram) = buffers.datagram(position)?;
                 Some((Path::Udp { socket, remote }, classify(datagram)))
             }));
+
             for position in 0..count {
                 let socket = self.arena.sockets.socket_for(own, buffers.destination(position));
                 if let Some((remote, datagram)) = buffers.datagram(position) {
@@ -208,14 +217,17 @@ impl EventLoop {
                     self.core.handle_datagram(now, path, datagram, &mut self.arena);
                 }
             }
+
             self.core.forward_due(now, &mut self.arena);
             self.arena.flush();
             self.channels.wake_packet_receivers(&mut self.core);
             total += count;
+
             if count < RECEIVE_BATCH {
                 return total;
             }
         }
+
         self.has_input_left = true;
         total
     }
@@ -247,6 +259,7 @@ impl EventLoop {
                 Err(_) => return,
             }
         }
+
         self.waker.wake();
     }
 
@@ -262,9 +275,11 @@ impl EventLoop {
                         // Publish the peer's events of this worker before its next worker can produce any.
                         self.publish_events();
                     }
+
                     if matches!(command, MediaCommand::MeasurePressure { .. }) {
                         self.core.set_cpu_time(thread_cpu_time());
                     }
+
                     let is_idle =
                         matches!(command, MediaCommand::Measure { .. }) && self.core.poll_timeout(false).is_none();
                     self.is_idle.store(is_idle, Ordering::Relaxed);
@@ -274,6 +289,7 @@ impl EventLoop {
                 Err(mpsc::error::TryRecvError::Disconnected) => return true,
             }
         }
+
         self.waker.wake();
         false
     }

@@ -86,6 +86,7 @@ async fn query(workers: &[Vec<BatchSocket>], servers: &[SocketAddr], within: Dur
         tokio::time::sleep(STEP).await;
         queries.iter_mut().filter(|query| query.is_open()).for_each(|query| query.receive(&mut buffers));
     }
+
     let mut answers = queries.into_iter().map(|query| query.answer);
     workers.iter().map(|sockets| answers.by_ref().take(sockets.len()).collect()).collect()
 }
@@ -120,6 +121,7 @@ mod tests {
             answer.extend([0x00, 0x20, 0x00, 0x08, 0x00, 0x01, 0xa1, 0x47, 0xe1, 0x12, 0xa6, 0x43]);
             socket.send_to(&answer, from).unwrap();
         });
+
         address
     }
 

@@ -20,6 +20,7 @@ pub(super) fn bind_beside(media: &Socket, feedback: &Socket) -> io::Result<()> {
     media.set_reuse_port(true)?;
     feedback.set_reuse_port(true)?;
     feedback.bind(&media.local_addr()?)?;
+
     // The program reads the UDP payload, and returns the position of a socket in the order of binding.
     let mut program = [
         instruction(libc::BPF_LD | libc::BPF_H | libc::BPF_ABS, (0, 0), 0),
@@ -49,6 +50,7 @@ mod tests {
                 received.push(buffers.datagram(index).unwrap().1.to_vec());
             }
         }
+
         received
     }
 
@@ -66,6 +68,7 @@ mod tests {
             let client = UdpSocket::bind("127.0.0.1:0").unwrap();
             client.send_to(datagram, socket.local()).unwrap();
         }
+
         assert_eq!(receive(&socket, Inbox::Feedback, 2), feedback);
         assert_eq!(receive(&socket, Inbox::Media, 6), others);
     }

@@ -34,6 +34,7 @@ impl FeedbackWait {
         let window = self.window.get_or_insert(Window { since: now, turns: 0, datagrams: 0 });
         window.turns += 1;
         let Some(datagrams) = read else { return };
+
         window.datagrams += datagrams;
         let mut is_waiting = self.read_at.is_some();
         if now.saturating_duration_since(window.since) >= WINDOW {
@@ -41,6 +42,7 @@ impl FeedbackWait {
             is_waiting = window.datagrams > 0 && window.turns + window.datagrams >= events_min;
             self.window = None;
         }
+
         self.read_at = is_waiting.then_some(now);
     }
 
@@ -71,10 +73,12 @@ mod tests {
             now
         };
         run(&mut wait, 10, 1);
+
         assert_eq!(wait.deadline(), None, "one speaker and five viewers");
         let last = run(&mut wait, 10, 12);
         assert_eq!(wait.deadline(), Some(last + INTERVAL_MAX), "60 viewers");
         assert!(!wait.is_due(last + INTERVAL_MIN / 2) && wait.is_due(last + INTERVAL_MIN));
+
         run(&mut wait, 2, 1);
         assert!(wait.deadline().is_some(), "many publishers");
         run(&mut wait, 2, 0);

@@ -171,6 +171,7 @@ impl MediaPlane {
             allow_pause: Some(false),
         };
         self.send(worker, MediaCommand::Batch(vec![open, MediaCommand::Record { peer, capture: writer }]))?;
+
         Ok(reader)
     }
 
@@ -185,10 +186,12 @@ impl MediaPlane {
         if is_data && handle.commands.capacity() < CONTROL_TO_WORKER_CAPACITY / 2 {
             return Err(SendCommandError::Busy { worker });
         }
+
         handle.commands.try_send(command).map_err(|error| match error {
             mpsc::error::TrySendError::Full(_) => SendCommandError::Busy { worker },
             mpsc::error::TrySendError::Closed(_) => SendCommandError::Ended { worker },
         })?;
+
         if let Some(WakeOnDrop(waker)) = &handle.waker {
             waker.wake();
         }
@@ -212,6 +215,7 @@ impl MediaPlane {
                 )
             })
             .unzip();
+
         let fallback_certificate = Arc::new(Certificate::generate().expect("a certificate"));
         #[expect(clippy::disallowed_methods, reason = "a table without routes needs no particular time")]
         let routes = Arc::new(RouteTable::new(0, Vec::new(), Instant::now()));

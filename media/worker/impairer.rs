@@ -35,6 +35,7 @@ pub(crate) enum Direction {
 fn share_of(impairment: &Impairment, datagram: &[u8], direction: Direction) -> f64 {
     /// TLS content type of application data (RFC 5246 §6.2.1).
     const APPLICATION_DATA: u8 = 23;
+
     match classify(datagram) {
         DatagramClass::Rtp | DatagramClass::Rtcp => match direction {
             Direction::In => impairment.media_in,

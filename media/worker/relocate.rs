@@ -32,6 +32,7 @@ impl MediaPlane {
         if to >= self.worker_count() {
             return Err(SendCommandError::Ended { worker: to });
         }
+
         let mut exports = Vec::new();
         let mut commands = Vec::new();
         for peer in peers {
@@ -39,6 +40,7 @@ impl MediaPlane {
             commands.push(MediaCommand::ExportPeer { peer: *peer, reply });
             exports.push((*peer, state));
         }
+
         self.send(from, MediaCommand::Batch(commands))?;
         let mut states = Vec::new();
         let mut relocation = Relocation::default();
@@ -48,6 +50,7 @@ impl MediaPlane {
                 None => relocation.lost.push(peer),
             }
         }
+
         let mut imports = Vec::new();
         let mut commands = Vec::new();
         for (peer, state) in states {
@@ -55,6 +58,7 @@ impl MediaPlane {
             commands.push(MediaCommand::ImportPeer { peer, room, state, context: None, reply });
             imports.push((peer, done));
         }
+
         self.send(to, MediaCommand::Batch(commands))?;
         for (peer, done) in imports {
             match done.await {
@@ -69,6 +73,7 @@ impl MediaPlane {
                 Err(_) => relocation.lost.push(peer),
             }
         }
+
         Ok(relocation)
     }
 }

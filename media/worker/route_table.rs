@@ -144,6 +144,7 @@ impl RouteTable {
                 return if is_changed && is_steered { Claim::NeedsSteering } else { Claim::Accepted };
             }
         }
+
         // The peer's next ICE check repeats the claim of a path.
         if !self.slots.is_empty() && !self.was_full.swap(true, SeqCst) {
             tracing::warn!(
@@ -151,6 +152,7 @@ impl RouteTable {
                 "the table of media routes is full; some clients cannot use UDP"
             );
         }
+
         Claim::Accepted
     }
 
@@ -180,6 +182,7 @@ impl RouteTable {
                 routes[family as usize].push(SteeredRoute { key, worker: worker_of(entry), rank });
             }
         }
+
         routes
     }
 
@@ -244,6 +247,7 @@ mod tests {
     fn path_stays_with_its_worker_while_it_is_protected() {
         let (table, start) = table(3);
         let key = path(&table, "10.0.0.1:7882", "192.0.2.1:5000");
+
         // The last times are those at which the ticks wrap.
         for now in [0, 100, 8_185, 8_190].map(|seconds| start + SECOND * seconds) {
             assert_eq!(table.claim(now, key, route(1, Some(now + SECOND * 6))), Claim::NeedsSteering);
@@ -254,6 +258,7 @@ mod tests {
             assert_eq!(table.find(key), Some(2));
             table.remove(key, 2);
         }
+
         assert!(table.is_empty());
     }
 
@@ -276,6 +281,7 @@ mod tests {
             assert_eq!(table.claim(now, table.ufrag_key(ufrag.as_bytes()), route(1, None)), Claim::Accepted);
         }
         assert_eq!(found(["2abc", "Zabc", "2xyz"]), [Some(1), Some(1), Some(2)]);
+
         table.remove_worker(1);
         assert!(table.is_empty());
         assert_eq!(RouteTable::new(1, Vec::new(), now).worker_of_ufrag(b"Zabc"), Some(0));
@@ -288,6 +294,7 @@ mod tests {
         for (worker, (local, remote)) in (59..).zip(paths) {
             table.claim(now, path(&table, local, remote), route(worker, None));
         }
+
         let steered = |worker, remote: &str| {
             vec![SteeredRoute {
                 key: steering_key(table.seed(), remote.parse().unwrap()),
@@ -314,6 +321,7 @@ mod tests {
                 });
             }
         });
+
         assert!((0..20_000).all(|port| table.find(key(port)) == Some(port % 4)));
     }
 }

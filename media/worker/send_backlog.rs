@@ -54,6 +54,7 @@ impl SendBacklog {
             self.dropped += message.count as u64;
             return;
         }
+
         self.bytes += message.length;
         let bytes = arena[message.offset..message.offset + message.length].into();
         let waiting = Waiting { message: Message { offset: 0, ..message }, bytes, expires: now + wait };
@@ -72,6 +73,7 @@ impl SendBacklog {
                 self.bytes -= waiting.message.length;
                 queue.pop_front();
             }
+
             false
         });
     }

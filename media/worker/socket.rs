@@ -137,6 +137,7 @@ impl ReceiveBuffers {
         for (index, header) in self.headers.iter_mut().enumerate().take(std::mem::take(&mut self.used)) {
             let header = &mut header.msg_hdr;
             let slot = self.slots.as_mut_ptr().wrapping_add(index);
+
             // SAFETY: there is a slot for each header.
             unsafe {
                 (*slot).vector = libc::iovec { iov_base: (&raw mut (*slot).bytes).cast(), iov_len: DATAGRAM_BYTES_MAX };
@@ -144,6 +145,7 @@ impl ReceiveBuffers {
                 header.msg_name = (&raw mut (*slot).name).cast();
                 header.msg_control = (&raw mut (*slot).control).cast();
             }
+
             header.msg_iovlen = 1;
             header.msg_namelen = size_of::<libc::sockaddr_in6>() as u32;
             header.msg_controllen = size_of::<ControlBuffer>();
@@ -168,6 +170,7 @@ impl ReceiveBuffers {
             _ => return None,
         };
         let from = RawAddress { storage, length }.address();
+
         Some((from, &mut slot.bytes[..(header.msg_len as usize).min(DATAGRAM_BYTES_MAX)]))
     }
 }
@@ -236,6 +239,7 @@ impl BatchSocket {
             socket.bind(&self.local.into())?;
             Ok(socket)
         };
+
         // The steering program depends on the order of binding.
         let member = |_| -> io::Result<Self> {
             let socket = Arc::new(join()?);
@@ -243,6 +247,7 @@ impl BatchSocket {
         };
         let mut sockets = (1..workers).map(member).collect::<io::Result<Vec<Self>>>()?;
         sockets.insert(0, self);
+
         Ok(sockets)
     }
 
@@ -349,6 +354,7 @@ impl BatchSocket {
     pub(crate) fn send(&self, arena: &mut [u8], messages: &mut [Message]) -> SendOutcome {
         let count = messages.len().min(SEND_BATCH);
         let batch = &mut messages[..count];
+
         // SAFETY: iovecs point into `arena` at ranges checked by the slice below, names into `batch`, control blocks
         // into a local array; all outlive the call. The kernel reads only the headers that are written.
         unsafe {
@@ -363,6 +369,7 @@ impl BatchSocket {
                 header.msg_iovlen = 1;
                 header.msg_name = (&raw mut message.to.storage).cast();
                 header.msg_namelen = u32::from(message.to.length);
+
                 let segment = (message.count > 1).then_some(message.segment as u16);
                 if segment.is_some() || self.source.is_some() {
                     let control = controls[index].write([0; 8]);
@@ -370,6 +377,7 @@ impl BatchSocket {
                     header.msg_control = (&raw mut *control).cast();
                 }
             }
+
             let sent = libc::sendmmsg(self.descriptor(), headers.as_mut_ptr().cast(), batch.len() as u32, 0);
             if sent > 0 {
                 return SendOutcome { sent: sent as usize, ..SendOutcome::default() };
@@ -401,6 +409,7 @@ fn open(address: SocketAddr) -> io::Result<socket2::Socket> {
     if address.is_ipv6() {
         socket.set_only_v6(true)?;
     }
+
     socket.set_nonblocking(true)?;
     socket_buffers::enlarge(&socket);
     if address.ip().is_unspecified() {
@@ -467,6 +476,7 @@ mod tests {
         let mut messages =
             [Message { to: RawAddress::new(receiver.local()), offset: 0, length: 250, segment: 100, count: 3 }];
         assert_eq!(sender.send(&mut arena, &mut messages).sent, 1);
+
         let mut buffers = ReceiveBuffers::new();
         wait_readable(&mut [readable(receiver.descriptor())], std::time::Duration::from_secs(5));
         let count = receiver.receive(Inbox::Media, &mut buffers);

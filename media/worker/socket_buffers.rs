@@ -38,6 +38,7 @@ pub(super) fn warn_if_small(socket: &Socket) {
 pub(super) fn receive_drops(socket: &Socket) -> u32 {
     let mut values = [0_u32; libc::SK_MEMINFO_DROPS as usize + 1];
     let mut length = size_of_val(&values) as u32;
+
     // SAFETY: the kernel writes at most `length` bytes. After a failure the values stay zero.
     unsafe {
         libc::getsockopt(
@@ -48,6 +49,7 @@ pub(super) fn receive_drops(socket: &Socket) -> u32 {
             &raw mut length,
         )
     };
+
     values[libc::SK_MEMINFO_DROPS as usize]
 }
 

@@ -61,6 +61,7 @@ impl SocketTable {
             self.sockets[place] = socket;
             return;
         }
+
         // A path stores the index in one byte. Peers that migrate from a further socket receive nothing until they use this
         // worker's address.
         let Ok(index) = u8::try_from(self.sockets.len()) else { return };
@@ -98,11 +99,13 @@ impl SocketTable {
         if let Some(socket) = self.sockets.iter().position(|socket| socket.local() == local) {
             return Some(socket as u8);
         }
+
         let is_bound_to_all = |socket: &&BatchSocket| {
             let bound = socket.local();
             bound.ip().is_unspecified() && bound.is_ipv4() == local.is_ipv4() && bound.port() == local.port()
         };
         let socket = self.sockets.iter().find(is_bound_to_all)?.with_source(local.ip());
+
         // A path stores the index in one byte.
         let index = u8::try_from(self.sockets.len()).ok()?;
         self.sockets.push(socket);
@@ -118,6 +121,7 @@ impl SocketTable {
         {
             return found;
         }
+
         let port = self.sockets[usize::from(socket)].local().port();
         // Without a further entry the kernel chooses the source address by the route.
         let found = self.socket_at(SocketAddr::new(asked, port)).unwrap_or(socket);
@@ -132,6 +136,7 @@ impl SocketTable {
         if self.is_imitated {
             return vec![0];
         }
+
         let those = |fits: &dyn Fn(SocketAddr) -> bool| -> Vec<u8> {
             self.own().filter(|(_, socket)| fits(socket.local())).map(|(index, _)| index).collect()
         };

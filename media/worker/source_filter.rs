@@ -22,6 +22,7 @@ pub(crate) fn accept_only_from(descriptor: i32, sources: &[Ipv4Addr]) -> io::Res
     }));
     program.push(instruction(libc::BPF_RET | libc::BPF_K, (0, 0), 0));
     program.push(instruction(libc::BPF_RET | libc::BPF_K, (0, 0), u32::MAX));
+
     attach(descriptor, libc::SO_ATTACH_FILTER, &mut program)
 }
 
@@ -38,10 +39,12 @@ mod tests {
         receiver.set_read_timeout(Some(Duration::from_secs(5))).unwrap();
         let sources = [Ipv4Addr::new(127, 0, 0, 3), Ipv4Addr::new(127, 0, 0, 4)];
         accept_only_from(receiver.as_raw_fd(), &sources).unwrap();
+
         for source in ["127.0.0.2", "127.0.0.3", "127.0.0.4"] {
             let sender = UdpSocket::bind((source, 0)).unwrap();
             sender.send_to(source.as_bytes(), receiver.local_addr().unwrap()).unwrap();
         }
+
         let mut received = [0; 16];
         for expected in ["127.0.0.3", "127.0.0.4"] {
             let length = receiver.recv(&mut received).unwrap();

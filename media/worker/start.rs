@@ -43,9 +43,11 @@ pub async fn start(
     if config.udp_ports.is_empty() {
         return Err(MediaStartError::NoPort);
     }
+
     if !config.unbound_addresses().is_empty() {
         tracing::warn!(addresses = ?config.unbound_addresses(), "too many local addresses, media is not bound to these");
     }
+
     let fallback_certificate = Certificate::generate().map(Arc::new)?;
     let listeners = listen(&config)?;
     let own_tcp = listeners.iter().filter_map(|listener| listener.local_addr().ok());
@@ -53,6 +55,7 @@ pub async fn start(
     let (events, event_receiver) = mpsc::channel(WORKER_TO_CONTROL_CAPACITY);
     let (udp_ports, first_sockets): (Vec<UdpPort>, Vec<Vec<BatchSocket>>) = bind_ports(&config)?.into_iter().unzip();
     first_sockets.iter().flatten().take(1).for_each(BatchSocket::warn_of_small_buffers);
+
     // Before the other workers have sockets, which might receive the responses.
     let external = external_addresses(&first_sockets, &config.stun_servers).await;
     check_external(&config, &first_sockets, &external)?;
@@ -62,6 +65,7 @@ pub async fn start(
     #[expect(clippy::disallowed_methods, reason = "the shell reads the clock")]
     let routes = Arc::new(RouteTable::new(count, shared_ports, std::time::Instant::now()));
     let steering = Steering::start(Arc::clone(&routes)).map_err(MediaStartError::Worker)?;
+
     let mut sockets: Vec<Vec<BatchSocket>> = (0..count).map(|_| Vec::new()).collect();
     let mut addresses = vec![WorkerAddresses { udp: Vec::new(), tcp }; count];
     for ((port, firsts), external) in udp_ports.iter().zip(first_sockets).zip(external) {
@@ -73,6 +77,7 @@ pub async fn start(
             }
         }
     }
+
     let mut handles = Vec::new();
     let mut sinks = Vec::new();
     let mut queues = Vec::new();
@@ -82,6 +87,7 @@ pub async fn start(
         sinks.push(sink);
         queues.push(worker_queues);
     }
+
     let sinks = Arc::new(sinks);
     let wakers: Vec<Waker> = queues.iter().map(|worker_queues| worker_queues.waker.clone()).collect();
     let places = cores(&config, &routes).into_iter().zip(WorkerChannels::for_workers(&wakers));
@@ -103,15 +109,18 @@ pub async fn start(
             has_new_sockets: false,
             has_input_left: false,
         };
+
         std::thread::Builder::new()
             .name(format!("media-{index}"))
             .spawn(move || event_loop.run())
             .map_err(MediaStartError::Worker)?;
     }
+
     let tcp_port = listeners.first().and_then(|listener| listener.local_addr().ok()).map(|local| local.port());
     for listener in listeners {
         tokio::spawn(accept(listener, sinks.clone(), Arc::clone(&routes)));
     }
+
     let workers = Arc::new(handles);
     let ports = MediaPorts { udp: udp_ports, tcp: tcp_port, routes: Arc::clone(&routes), steering };
     let updater = AddressUpdater::new(&workers, Arc::clone(&sinks), ports, addresses, config.bound_addresses());
@@ -130,6 +139,7 @@ fn bind_ports(config: &MediaConfig) -> Result<Vec<(UdpPort, Vec<BatchSocket>)>, 
         let number = sockets.first().map_or(*number, |socket| socket.local().port());
         ports.push((UdpPort { number, owner: (!is_shared).then_some(worker) }, sockets));
     }
+
     ports.sort_by_key(|(port, _)| port.owner.is_none());
     if let Some(number) = config.common_udp_port.filter(|number| !numbers.contains(number)) {
         match bind(&MediaConfig { same_machine: Vec::new(), ..config.clone() }, number) {
@@ -140,6 +150,7 @@ fn bind_ports(config: &MediaConfig) -> Result<Vec<(UdpPort, Vec<BatchSocket>)>, 
             }
         }
     }
+
     Ok(ports)
 }
 
@@ -166,6 +177,7 @@ fn bind(config: &MediaConfig, port: u16) -> Result<Vec<BatchSocket>, MediaStartE
         let address = SocketAddr::new(*address, port);
         let mut socket =
             BatchSocket::bind(address).map_err(|source| MediaStartError::Bind { protocol: "udp", address, source })?;
+
         // All addresses of a worker use one port number, also if the configuration allows any.
         port = socket.local().port();
         if let Some(advertised) =
@@ -173,8 +185,10 @@ fn bind(config: &MediaConfig, port: u16) -> Result<Vec<BatchSocket>, MediaStartE
         {
             socket.prefer_source(*advertised);
         }
+
         sockets.push(socket.with_feedback_socket());
     }
+
     sockets.extend(bind_same_machine(&config.same_machine, port));
     Ok(sockets)
 }
@@ -211,6 +225,7 @@ fn listen(config: &MediaConfig) -> Result<Vec<TcpListener>, MediaStartError> {
         port = listener.local_addr().map_err(failed)?.port();
         listeners.push(listener);
     }
+
     Ok(listeners)
 }
 
@@ -220,6 +235,7 @@ pub(super) fn listen_at(address: SocketAddr) -> std::io::Result<TcpListener> {
         // Otherwise a listener on all IPv6 addresses also takes the port of the IPv4 addresses.
         socket.set_only_v6(true)?;
     }
+
     socket.set_reuse_address(true)?;
     socket.set_nonblocking(true)?;
     socket.bind(&address.into())?;
@@ -246,6 +262,7 @@ fn worker_queues(
     let candidates = RwLock::new(addresses.candidates(node).into());
     let is_idle = Arc::<AtomicBool>::default();
     let turns = Arc::<AtomicU64>::default();
+
     let handle = WorkerHandle {
         commands,
         candidates,
@@ -253,6 +270,7 @@ fn worker_queues(
         turns: Arc::clone(&turns),
         waker: Some(WakeOnDrop(waker.clone())),
     };
+
     let sink = ConnectionSink { inputs, waker: waker.clone() };
     Ok((handle, sink, WorkerQueues { commands: command_receiver, connections, waker, is_idle, turns }))
 }
@@ -349,12 +367,14 @@ mod tests {
         let (reply, load) = tokio::sync::oneshot::channel();
         plane.send(0, MediaCommand::Measure { reply }).unwrap();
         load.await.unwrap();
+
         // The wake-up for the command may come after the worker has found it, and then takes another measurement.
         until(|| {
             plane.is_idle(0)
                 || plane.send(0, MediaCommand::Measure { reply: tokio::sync::oneshot::channel().0 }).is_err()
         })
         .await;
+
         UdpSocket::bind("127.0.0.1:0").unwrap().send_to(b"input", plane.candidates(0)[0].address).unwrap();
         until(|| !plane.is_idle(0)).await;
     }

@@ -86,8 +86,10 @@ fn run(changes: &Receiver<()>, table: &RouteTable, groups: &Mutex<Vec<Group>>) {
                     &mut program.instructions(table.seed(), is_ipv4),
                 )
             });
+
             true
         });
+
         std::thread::sleep((began.elapsed() * PAUSE_FACTOR).clamp(PAUSE_MIN, PAUSE_MAX));
     }
 }
@@ -108,6 +110,7 @@ impl Group {
             if self.attached.as_ref() == Some(&program) {
                 break None;
             }
+
             match attach(&program) {
                 Ok(()) => {
                     self.attached = Some(program);
@@ -121,6 +124,7 @@ impl Group {
                 Err(error) => break Some(error),
             }
         };
+
         if (error.is_some() || count < routes.len()) && !std::mem::replace(&mut self.has_warned, true) {
             tracing::warn!(
                 address = %self.local,
@@ -195,6 +199,7 @@ mod tests {
             let source = |client: usize| SocketAddr::from(([127, 1, (client >> 8) as u8, client as u8], number));
             let routes = routes((0..clients).map(source), workers);
             port.attach(&routes);
+
             for (client, route) in routes.iter().enumerate().step_by(3) {
                 let client = UdpSocket::bind(source(client)).unwrap();
                 assert_eq!(port.deliver(&client, RTP), (route.worker, Inbox::Media));
@@ -213,6 +218,7 @@ mod tests {
             let mut port = Port::new(address, 5);
             let routes = routes(clients.iter().map(|client| client.local_addr().unwrap()), 5);
             port.attach(&routes);
+
             for (client, route) in clients.iter().zip(routes) {
                 assert_eq!(port.deliver(client, RTP), (route.worker, Inbox::Media), "{address}");
             }
@@ -237,6 +243,7 @@ mod tests {
         let mut group = Group { socket: Weak::new(), local, attached: None, limit: None, has_warned: false };
         let routes = routes((0..3_000).map(|number| ([192, 0, 2, 1], number).into()), 4);
         let start = Instant::now();
+
         let mut attempts = |now, length_max| {
             let mut lengths = Vec::new();
             group.update(now, &routes, 4, |program| {
@@ -246,6 +253,7 @@ mod tests {
             });
             lengths
         };
+
         let first = attempts(start, 400);
         assert!(first[0] > 500 && (340..=400).contains(first.last().unwrap()), "{first:?}");
         assert_eq!(attempts(start + LIMIT_TIME / 2, 4_096), [0; 0], "the program is unchanged");

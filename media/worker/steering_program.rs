@@ -105,6 +105,7 @@ impl SteeringProgram {
             routes.sort_unstable_by_key(|route| (Reverse(route.rank), route.key));
             routes.truncate(limit);
         }
+
         routes.sort_unstable_by_key(|route| (route.key, Reverse(route.rank)));
         routes.dedup_by_key(|route| route.key);
         let mut buckets = Vec::new();
@@ -118,6 +119,7 @@ impl SteeringProgram {
                 equations.add(mix(route.key), route.worker);
             }
         }
+
         buckets.push(equations.solve(first_key));
         buckets.truncate(buckets_max(bits_of(workers)));
         Self { workers, buckets }
@@ -128,6 +130,7 @@ impl SteeringProgram {
     pub(crate) fn instructions(&self, seed: u32, is_ipv4: bool) -> Vec<sock_filter> {
         let bits = bits_of(self.workers);
         let mut code = key_code(seed, is_ipv4);
+
         // X keeps the key while the fingerprint is computed.
         code.extend([COPY_TO_X, compute(BPF_MUL, MULTIPLIER), store(FINGERPRINT), COPY_TO_A]);
         code.extend(search_code(&self.buckets, bits, 0));
@@ -135,6 +138,7 @@ impl SteeringProgram {
         code.extend(fold(15));
         code.extend([store(FINGERPRINT), constant(0), store(WORKER)]);
         code.extend((0..bits as u32).flat_map(bit_code));
+
         code.extend([
             // A TURN client has no route. It stays with one worker when the buckets change, so that its datagrams stay in order.
             operation(BPF_LD | BPF_H | BPF_ABS, 0),
@@ -156,6 +160,7 @@ impl SteeringProgram {
             compute(BPF_OR, 1),
             RETURN_A,
         ]);
+
         code
     }
 }
@@ -176,6 +181,7 @@ impl Equations {
             fingerprint ^= row.0;
             worker ^= row.1;
         }
+
         worker == 0
     }
 
@@ -201,6 +207,7 @@ fn key_code(seed: u32, is_ipv4: bool) -> Vec<sock_filter> {
         code.extend([COPY_TO_X, read, with_x(BPF_XOR), compute(BPF_MUL, MULTIPLIER)]);
         code.extend(fold(15));
     }
+
     code.push(compute(BPF_RSH, 1));
     code
 }
@@ -214,6 +221,7 @@ fn search_code(buckets: &[Bucket], bits: usize, following: usize) -> Vec<sock_fi
         code.push(operation(BPF_JMP | BPF_JA, following as u32));
         return code;
     }
+
     let (lower, upper) = buckets.split_at(buckets.len() / 2);
     let upper_code = search_code(upper, bits, following);
     let lower_code = search_code(lower, bits, following + upper_code.len());
@@ -222,6 +230,7 @@ fn search_code(buckets: &[Bucket], bits: usize, following: usize) -> Vec<sock_fi
         Ok(distance) => vec![compare((distance, 0))],
         Err(_) => vec![compare((0, 1)), operation(BPF_JMP | BPF_JA, lower_code.len() as u32)],
     };
+
     [branch, lower_code, upper_code].concat()
 }
 

@@ -160,10 +160,12 @@ impl ConnectionServer {
 
     fn spawn(&self, stream: TcpStream, remote: SocketAddr, place: OwnedSemaphorePermit) {
         static NEXT: AtomicU64 = AtomicU64::new(1);
+
         let Some(address_slot) = self.addresses.take(remote.ip()) else {
             tracing::debug!(%remote, limit = CONNECTIONS_PER_ADDRESS_MAX, "too many ICE-TCP connections of one address");
             return;
         };
+
         let connection = ConnectionId(NEXT.fetch_add(1, Ordering::Relaxed));
         let workers = self.workers.clone();
         let routes = self.routes.clone();
@@ -184,6 +186,7 @@ pub(crate) async fn accept(listener: TcpListener, workers: Arc<Vec<ConnectionSin
                 worker.inputs.closed().await;
             }
         };
+
         let accepted = tokio::select! {
             accepted = listener.accept() => accepted,
             () = closed => return,
@@ -193,6 +196,7 @@ pub(crate) async fn accept(listener: TcpListener, workers: Arc<Vec<ConnectionSin
             tokio::time::sleep(Duration::from_millis(100)).await;
             continue;
         };
+
         server.spawn(stream, remote, place);
     }
 }
@@ -214,6 +218,7 @@ async fn serve(
     let worker = workers.get(routes.worker_of_ufrag(local_ufrag(&first)?)?)?;
     let (outgoing, frames) = mpsc::channel(WORKER_TO_CONNECTION_CAPACITY);
     worker.put(ConnectionInput::Opened { connection, writer: outgoing }).await?;
+
     let reading = async {
         let mut next = Some(first);
         while let Some(datagram) = next {
@@ -222,6 +227,7 @@ async fn serve(
         }
         Some(())
     };
+
     tokio::select! {
         _ = reading => {}
         _ = write_frames(writer, frames, first_answer) => {}
@@ -261,6 +267,7 @@ async fn write_frames(
         tokio::time::timeout(WRITE_TIMEOUT, writer.write_all(&batch)).await.ok()?.ok()?;
         next = frames.recv().await;
     }
+
     Some(())
 }
 
@@ -356,16 +363,19 @@ mod tests {
         let (mut client, server, remote) = pair().await;
         let (sink, mut received) = worker();
         client.write_all(&check()).await.unwrap();
+
         let first_answer = Duration::from_millis(50);
         let serving =
             tokio::spawn(
                 async move { serve(server, remote, ConnectionId(1), &[sink], &routes(1), first_answer).await },
             );
         let ConnectionInput::Opened { writer, .. } = received.recv().await.unwrap() else { panic!("not opened") };
+
         writer.try_send(Bytes::from_static(b"answer")).unwrap();
         assert_eq!(read_frame(&mut client).await.unwrap(), b"answer"[..]);
         let wait = tokio::time::timeout(first_answer * 4, client.read_u8()).await;
         assert!(wait.is_err(), "closed in spite of the answer");
+
         drop(client);
         serving.await.unwrap().unwrap();
     }
@@ -376,10 +386,12 @@ mod tests {
         let address = listener.local_addr().unwrap();
         let (sink, _received) = worker();
         tokio::spawn(accept(listener, Arc::new(vec![sink]), routes(1)));
+
         let mut clients = Vec::new();
         for _ in 0..CONNECTIONS_PER_ADDRESS_MAX {
             clients.push(TcpStream::connect(address).await.unwrap());
         }
+
         let mut further = TcpStream::connect(address).await.unwrap();
         assert_eq!(further.read(&mut [0; 10]).await.unwrap(), 0, "the first beyond the limit is closed");
         let open = tokio::time::timeout(Duration::from_millis(20), clients[0].read(&mut [0; 10])).await;
@@ -394,6 +406,7 @@ mod tests {
             (0..CONNECTIONS_PER_ADDRESS_MAX).map(|_| take("2001:db8::1").unwrap()).collect();
         assert!(take("2001:db8::2").is_none(), "the same /64");
         assert!(take("2001:db8:0:1::1").is_some() && take("192.0.2.1").is_some());
+
         places.pop();
         assert!(take("2001:db8::2").is_some());
         places.clear();

@@ -26,6 +26,7 @@ impl UdpPort {
             sockets.insert(owner, first);
             return Ok(sockets);
         }
+
         let can_steer = first.has_feedback_socket();
         let sockets = first.into_group(workers)?;
         match &sockets[..] {
@@ -37,6 +38,7 @@ impl UdpPort {
             ),
             _ => {}
         }
+
         Ok(sockets)
     }
 }

@@ -40,11 +40,13 @@ impl WorkerAddresses {
                 candidates.push(candidate);
             }
         };
+
         let mut external = Vec::new();
         for UdpAddress { local, external: found } in &self.udp {
             for (ip, reflexive) in node.addresses_of(*local) {
                 add(Candidate { tcp: false, address: SocketAddr::new(ip, local.port()), reflexive });
             }
+
             if let Some(found) = found {
                 // A NAT that forwards the media ports keeps them when the public address changes.
                 let ip = node.external.iter().find(|ip| ip.is_ipv4() == found.is_ipv4()).copied();
@@ -53,17 +55,20 @@ impl WorkerAddresses {
                 external.push(address.ip());
             }
         }
+
         for local in &self.tcp {
             for (ip, _) in node.addresses_of(*local) {
                 add(Candidate { tcp: true, address: SocketAddr::new(ip, local.port()), reflexive: false });
             }
         }
+
         // The operator must forward the TCP ports, as with LiveKit.
         for port in self.tcp.iter().map(SocketAddr::port) {
             for ip in &external {
                 add(Candidate { tcp: true, address: SocketAddr::new(*ip, port), reflexive: false });
             }
         }
+
         candidates
     }
 }
@@ -126,6 +131,7 @@ mod tests {
         let mut worker = worker("10.0.0.1", Some("192.0.2.1:7882"));
         worker.tcp.push("0.0.0.0:443".parse().unwrap());
         let node = NodeAddresses { machine: ips(&["10.0.0.1"]), ..NodeAddresses::default() };
+
         let expected = [
             "udp 10.0.0.1:7882",
             "udp 192.0.2.1:7882 srflx",

@@ -64,6 +64,7 @@ impl WorkerChannels {
             })
             .unzip();
         let channels = |(worker, messages)| Self { worker, messages, inputs: inputs.clone() };
+
         receivers.into_iter().enumerate().map(channels).collect()
     }
 
@@ -97,6 +98,7 @@ impl WorkerChannels {
         if !core.has_worker_messages() {
             return;
         }
+
         for (worker, input) in self.inputs.iter().enumerate() {
             let mut sent = false;
             while let Ok(place) = input.messages.try_reserve() {
@@ -116,6 +118,7 @@ pub(crate) fn connect_cores(cores: &mut [WorkerCore]) {
     for core in cores.iter_mut() {
         core.seed_numbering_ids(rand::rng().random());
     }
+
     for one in 0..cores.len() {
         for other in one + 1..cores.len() {
             let (up, up_end) = packet_ring();
@@ -143,9 +146,11 @@ mod tests {
         let wake_flag = &channels[0].inputs[1].wake_flag;
         wake_flag.set();
         assert!(is_awake(&wakers[1]) && !is_awake(&wakers[0]));
+
         wakers[1].reset();
         wake_flag.set();
         assert!(!is_awake(&wakers[1]), "the worker has not read its input yet");
+
         channels[1].clear_wake_flag();
         wake_flag.set();
         assert!(is_awake(&wakers[1]));

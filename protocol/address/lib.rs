@@ -58,6 +58,7 @@ pub fn contains(block: &str, address: IpAddr) -> bool {
     let (address_bits, _) = bits(address);
     let length: u32 = if length.is_empty() { full } else { length.parse().unwrap_or(full).min(full) };
     let mask = u128::MAX.checked_shl(128 - length).unwrap_or(0);
+
     network.is_ipv4() == address.is_ipv4() && network_bits & mask == address_bits & mask
 }
 

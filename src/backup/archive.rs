@@ -158,6 +158,7 @@ impl<'a> Reader<'a> {
                 ));
             }
         }
+
         let summary: Summary = reader.json().await?;
         if summary.format != FORMAT {
             return Err(invalid(&format!(
@@ -165,6 +166,7 @@ impl<'a> Reader<'a> {
                 summary.format
             )));
         }
+
         Ok((reader, summary))
     }
 
@@ -176,13 +178,16 @@ impl<'a> Reader<'a> {
         while (block.len() as u64) < skipped + BLOCK {
             block.extend_from_slice(&self.take(skipped + BLOCK - block.len() as u64).await?);
         }
+
         let header = Header::from_byte_slice(&block[skipped as usize..]);
         let name = String::from_utf8_lossy(&header.path_bytes()).into_owned();
         self.left = header.size().map_err(|_| damaged())?;
+
         if name != LAST_FILE {
             self.hasher.update(name.as_bytes());
             return Ok(Item::File(name));
         }
+
         let checksum = self.hasher.clone().finalize();
         let ending = self.json::<Ending>().await?;
         while self.input.next().await.transpose()?.is_some() {}
@@ -197,10 +202,12 @@ impl<'a> Reader<'a> {
         if self.left > JSON_BYTES_MAX {
             return Err(damaged());
         }
+
         let mut whole = Vec::with_capacity(self.left as usize);
         while let Some(part) = self.part().await? {
             whole.extend_from_slice(&part);
         }
+
         check_json_within(&whole, JSON_COMPLEXITY_MAX)
             .map_err(|error| invalid(&format!("a file of the backup has {error}")))?;
         Ok(whole)

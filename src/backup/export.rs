@@ -27,6 +27,7 @@ pub(crate) async fn export(
         let numbered = table.export().await?.into_iter().enumerate();
         pages.extend(numbered.map(|(number, page)| (format!("tables/{}/{number}.json", table.name()), page)));
     }
+
     let running = rooms.egress().archive_all().await?;
     let objects = rooms.objects().select(|it| Some((it.id.clone(), it.bytes()))).await;
     let summary = Summary {
@@ -35,6 +36,7 @@ pub(crate) async fn export(
         keys,
         ..Summary::default()
     };
+
     let (output, mut archive) = mpsc::channel(4);
     tokio::spawn(async move {
         let written = async {
@@ -42,19 +44,23 @@ pub(crate) async fn export(
             for (name, page) in pages {
                 writer.file(&name, page).await?;
             }
+
             let unfinished =
                 running.into_iter().filter(|it| !it.file_results.is_empty()).map(|it| it.egress_id).collect();
             let mut ending = Ending { unfinished, ..Ending::default() };
             for (id, _) in objects {
                 add_object(&mut writer, &rooms, &id, &mut ending).await?;
             }
+
             writer.finish(ending).await
         };
+
         if let Err(error) = written.await {
             tracing::warn!(%error, "backup not completed");
             let _ = output.send(Err(error)).await;
         }
     });
+
     Ok(futures_util::stream::poll_fn(move |context| archive.poll_recv(context)))
 }
 
@@ -69,12 +75,14 @@ async fn add_object(writer: &mut Writer, rooms: &Rooms, id: &str, ending: &mut E
         ending.missing.extend((!objects.catalog().is_deleted(id)).then(|| id.to_owned()));
         return Ok(());
     };
+
     let lacks_file = |info: EgressInfo| info.status() == EgressStatus::EgressFailed && !info.file_results.is_empty();
     ending
         .unfinished
         .extend((entry.content.is_none() && entry.egress().is_some_and(lacks_file)).then(|| id.to_owned()));
     writer.file(&format!("entries/{id}.json"), serde_json::to_vec(&entry.clone().without_copies())?).await?;
     writer.begin(&format!("objects/{id}"), entry.bytes()).await?;
+
     let mut hasher = crc32fast::Hasher::new();
     let mut written = 0;
     loop {
@@ -86,6 +94,7 @@ async fn add_object(writer: &mut Writer, rooms: &Rooms, id: &str, ending: &mut E
         }
         part = read_patiently(rooms, &entry, written).await?;
     }
+
     // The archive stays usable: a restore skips an object that does not match its checksum.
     let is_good = entry.content.and_then(|it| it.checksum).is_none_or(|wanted| wanted == hasher.finalize());
     if !is_good {
@@ -93,6 +102,7 @@ async fn add_object(writer: &mut Writer, rooms: &Rooms, id: &str, ending: &mut E
     } else if !entry.is_deleted() {
         ending.counts.add(entry.kind());
     }
+
     Ok(())
 }
 

@@ -48,6 +48,7 @@ pub(crate) async fn import(
             return Err(invalid(&format!("the backup has {name:?}, which needs a later version")).into());
         }
     };
+
     objects.store_catalog().await?;
     result.missing.extend(ending.missing);
     result.missing.sort();
@@ -62,17 +63,20 @@ async fn add_object(objects: &Objects, reader: &mut Reader<'_>, result: &mut Res
     if !entry.is_valid() || !matches!(reader.advance().await?, Item::File(name) if name == format!("objects/{id}")) {
         return Err(damaged().into());
     }
+
     let counted = usize::from(!kind.is_part() && !entry.is_deleted());
     // Its deletion would be final, also after the operator has corrected the setting.
     if !entry.is_deleted() && objects.is_expired(&entry) {
         result.expired += counted;
         return Ok(());
     }
+
     match objects.restore(entry, &mut reader.content()).await {
         Ok(true) => result.counts.add(kind),
         Ok(false) => result.deleted += counted,
         Err(PutError::Body(error)) if error.kind() == io::ErrorKind::InvalidData => result.missing.push(id),
         Err(error) => return Err(error),
     }
+
     Ok(())
 }

@@ -107,10 +107,12 @@ impl AdminClient {
             (url, source) if source.is_connect() => AdminError::Connect { url, source },
             (url, source) => AdminError::Http { url, source },
         };
+
         let target = self.target(path).ok_or_else(|| AdminError::Url(self.url.clone()))?;
         if target.starts_with("https") {
             root_certificates().map_err(|source| AdminError::Tls { url: self.url.clone(), source })?;
         }
+
         let client = http_client().no_proxy().redirect(redirect::Policy::none()).build().map_err(failed)?;
         let mut request = match body {
             Some((content_type, body)) => client.post(target).header(header::CONTENT_TYPE, content_type).body(body),
@@ -121,12 +123,14 @@ impl AdminClient {
         } else if let Some(token) = &self.token {
             request = request.bearer_auth(token.reveal());
         }
+
         let response = Response::from(request.send().await.map_err(failed)?);
         let status = response.status();
         let body = Body::new(response.into_body());
         if status.is_success() {
             return Ok(body);
         }
+
         let text = String::from_utf8_lossy(&to_bytes(body, ANSWER_BYTES_MAX).await.unwrap_or_default()).into_owned();
         Err(AdminError::Status { url: self.url.clone(), status: status.as_u16(), text })
     }

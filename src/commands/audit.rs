@@ -53,6 +53,7 @@ impl AuditFlags {
             ("since_ms", self.since.map(|ms| ms.to_string())),
             ("before_ms", self.before.map(|ms| ms.to_string())),
         ];
+
         parameters
             .into_iter()
             .filter_map(|(name, value)| Some(format!("&{name}={}", encode_segment(&value?))))
@@ -73,6 +74,7 @@ pub(crate) fn run(arguments: &AuditFlags, now_s: fn() -> i64) -> Result<(), AnyE
         let heads = ["TIME", "ACTOR", "ACTION", "ROOM", "OBJECT", "DETAIL", "ADDRESS", "COUNT"];
         print!("{}", table(&heads, entries.iter().map(table_row).collect()));
     }
+
     Ok(())
 }
 

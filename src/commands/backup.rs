@@ -39,15 +39,18 @@ pub(crate) fn backup(BackupFile { file, flags }: &BackupFile, now_s: fn() -> i64
     if file == Path::new("-") || file.exists() && !file.is_file() {
         return Err(format!("{} is not the name of an ordinary file", file.display()).into());
     }
+
     let partial = file.with_added_extension("partial");
     let output =
         File::options().write(true).create(true).truncate(false).mode(0o600).open(&partial).map_err(at(&partial))?;
     output.try_lock().map_err(|_| format!("another backup is writing {}", partial.display()))?;
+
     let result = run(flags, now_s, async |client| download(&client, &output, file).await);
     let ending = result.inspect_err(|_| drop(std::fs::remove_file(&partial)))?;
     let file = if ending.missing.is_empty() { file.clone() } else { file.with_added_extension("incomplete") };
     std::fs::rename(&partial, &file).map_err(at(&file))?;
     File::open(std::path::absolute(&file)?.with_file_name("."))?.sync_all()?;
+
     let answer = json!({ "file": file.to_string_lossy(), "counts": ending.counts, "missing": ending.missing, "unfinished": ending.unfinished });
     let unfinished = note("Recordings that have no file yet are left out", &answer["unfinished"]);
     print_answer(flags, &answer, &format!("{} has {}.{unfinished}", file.display(), contents(&answer)));
@@ -63,6 +66,7 @@ pub(crate) fn restore(BackupFile { file, flags }: &BackupFile, now_s: fn() -> i6
         let answer = client.open("/admin/api/v1/restore", Some(("application/x-tar", archive))).await;
         client.read_json(answer.inspect_err(|_| report("the restore may be partial, and can be repeated"))?).await
     })?;
+
     let skipped = [("deleted", "they were deleted since"), ("expired", "this cluster's retention has passed")];
     let skipped = skipped
         .iter()
@@ -71,6 +75,7 @@ pub(crate) fn restore(BackupFile { file, flags }: &BackupFile, now_s: fn() -> i6
     let notes = skipped.collect::<String>()
         + &note("Links work again once the nodes have these API keys", &answer["missing_keys"]);
     print_answer(flags, &answer, &format!("Restored {}.{notes}", contents(&answer)));
+
     refuse_missing(&answer)
 }
 
@@ -82,6 +87,7 @@ async fn download(client: &AdminClient, mut output: &File, name: &Path) -> Resul
         let part = timeout(SILENCE_MAX, body.next()).await.map_err(|_| broken())?.transpose().map_err(|_| broken())?;
         Ok::<_, io::Error>(part.map(|part| (part, body)))
     });
+
     let total = AtomicU64::new(0);
     let mut progress = Progress::new("written");
     let saved = parts.map(|part| {
@@ -90,6 +96,7 @@ async fn download(client: &AdminClient, mut output: &File, name: &Path) -> Resul
         progress.add(part.len(), total.load(Ordering::Relaxed));
         Ok(part)
     });
+
     let ending = verify(saved.boxed(), |bytes| total.store(bytes, Ordering::Relaxed)).await?;
     output.sync_all().map_err(at(name))?;
     Ok(ending)
@@ -111,6 +118,7 @@ fn read(path: &Path, verb: &'static str) -> io::Result<BoxStream<'static, io::Re
         .filter(|it| it.is_file())
         .ok_or_else(|| at(path)(io::Error::other("not an ordinary file")))?
         .len();
+
     let parts = stream::try_unfold(
         (tokio::fs::File::from_std(file), Progress::new(verb)),
         move |(mut file, mut progress)| async move {
@@ -172,6 +180,7 @@ impl Progress {
                 self.verb,
                 self.bytes * 100 / total
             );
+
             // The backup does not depend on its progress being read.
             let _ = write!(io::stderr(), "{line:40}{end}");
             self.next = clock::now() + Duration::from_millis(pause_ms);

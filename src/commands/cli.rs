@@ -238,6 +238,7 @@ impl Serve {
         add("region", self.region.as_ref().map(quoted));
         add("rtc.node_ip", self.node_ip.as_ref().map(quoted));
         add("rtc.udp_port", self.udp_port.as_ref().map(quoted));
+
         // --udp-port overrides a configured port range, as in LiveKit.
         add("rtc.port_range_start", self.udp_port.as_ref().map(|_| "0".to_owned()));
         add("rtc.port_range_end", self.udp_port.as_ref().map(|_| "0".to_owned()));
@@ -254,11 +255,13 @@ impl Serve {
         add("storage", self.storage.as_ref().map(quoted));
         add("roles", self.roles.as_ref().map(quoted));
         add("capacity", self.capacity.as_ref().map(quoted));
+
         for text in &self.set {
             // The text may have a secret, so that the error does not repeat it.
             let (path, value) = text.split_once('=').ok_or("--set must have the form KEY=VALUE")?;
             add(path.trim(), Some(value.to_owned()));
         }
+
         Ok(settings)
     }
 }

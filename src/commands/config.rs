@@ -39,6 +39,7 @@ pub(crate) fn check(arguments: &ConfigCheck) -> Result<(), AnyError> {
     for warning in loaded.warnings.iter().chain(&start_warnings(&loaded.config)) {
         println!("warning: {warning}");
     }
+
     report(all_errors(&loaded, true))?;
     if loaded.config.keys.is_empty() {
         println!("the file has no API keys: the node needs --keys, --key-file or LIVEKIT_KEYS");
@@ -59,11 +60,13 @@ fn load_sources(arguments: &Serve) -> Result<Loaded, AnyError> {
     let keys = arguments.keys.clone();
     let allow_unknown_keys = arguments.disable_strict_config;
     let mut loaded = load(&Sources { environment, yaml, flags, keys, allow_unknown_keys });
+
     loaded.config.test_switches = arguments.test_switches;
     loaded.config.any_tcp_port = arguments.any_tcp_port;
     if loaded.config.development && loaded.config.keys.is_empty() {
         loaded.config.keys = KeyRing::single(DEV_KEY, DEV_SECRET);
     }
+
     // With keys of its own, a node must not accept secrets that everybody knows.
     if loaded.config.development && loaded.config.keys.secret(DEV_KEY).is_some() {
         loaded.config.integrations.add_development_secrets();
@@ -102,9 +105,11 @@ pub(crate) fn print_ports(config: &Config) {
             println!("TCP {:<12} redirect from HTTP to HTTPS", config.tls.redirect_port);
         }
     }
+
     if config.rtc.tcp_port != 0 {
         println!("TCP {:<12} media over ICE-TCP", config.rtc.tcp_port);
     }
+
     println!("UDP {:<12} media", config.rtc.udp_ports());
     if let Some(port) = config.turn_udp_port() {
         println!("UDP {port:<12} TURN");
@@ -115,6 +120,7 @@ pub(crate) fn print_ports(config: &Config) {
     if config.ingress.rtmp_port != 0 {
         println!("TCP {:<12} RTMP ingress", config.ingress.rtmp_port);
     }
+
     let telephone = &config.telephone;
     if telephone.port != 0 {
         println!("UDP {:<12} SIP", telephone.port);
@@ -124,9 +130,11 @@ pub(crate) fn print_ports(config: &Config) {
         }
         println!("UDP {:<12} sound of telephone calls", telephone.rtp_ports);
     }
+
     if let Some(port) = config.metrics_port() {
         println!("TCP {port:<12} metrics");
     }
+
     let opened = if config.cluster.has_key() { "" } else { " (opened only with a cluster key)" };
     println!("TCP {:<12} cluster links{opened}", config.cluster.port);
     println!("UDP {:<12} cluster gossip{opened}", config.cluster.port);

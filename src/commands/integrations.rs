@@ -31,21 +31,25 @@ pub(crate) fn print(flags: IntegrationFlags) -> Result<(), AnyError> {
     if url.is_none() && !flags.dev && config.integrations.settings().iter().any(|(_, secrets)| !secrets.is_empty()) {
         println!("The configuration names no public address. Pass it with --url, or replace localhost below.\n");
     }
+
     let url = url.unwrap_or_else(|| format!("http://localhost:{}{}", config.port, config.path_prefix));
     let url = url.trim_end_matches('/');
     let (_, domain) = url.split_once("://").ok_or("--url must start with https:// or http://")?;
     let bigbluebutton = &config.integrations.bigbluebutton;
     let jitsi = &config.integrations.jitsi;
+
     for (name, secret) in bigbluebutton.iter() {
         println!(
             "BigBlueButton, for {name}\n  URL:         {url}/bigbluebutton/\n  Secret:      {}\n",
             secret.reveal()
         );
     }
+
     for (id, secret) in jitsi.iter() {
         println!("Jitsi, for {id}\n  Server URL:  {url}\n  Domain:      {domain}");
         println!("  App ID:      {id}\n  App secret:  {}\n", secret.reveal());
     }
+
     if bigbluebutton.is_empty() && jitsi.is_empty() {
         let secret = || Alphanumeric.sample_string(&mut rand::rng(), 64);
         println!(
@@ -53,5 +57,6 @@ pub(crate) fn print(flags: IntegrationFlags) -> Result<(), AnyError> {
         );
         println!("integrations:\n  bigbluebutton:\n    moodle: {}\n  jitsi:\n    mattermost: {}", secret(), secret());
     }
+
     Ok(())
 }

@@ -67,12 +67,14 @@ fn trunks_table(nodes: &[&str], trunks: &Value) -> String {
     let between = list(&trunks["trunks"]).iter().filter(|it| is_of_room(&it["from"]) && is_of_room(&it["to"]));
     let rows: Vec<Vec<String>> = between.map(trunk_row).collect();
     let missing: Vec<String> = list(&trunks["missing"]).iter().filter(|node| is_of_room(node)).map(text).collect();
+
     let mut printed = String::new();
     if !rows.is_empty() {
         printed = table(&["TRUNK", "STATE", "TRAFFIC", "TRACKS", "LOSS", "REPAIRED", "UNREPAIRED", "ROUND TRIP"], rows);
     } else if missing.is_empty() {
         printed.push_str("no media cross between these nodes\n");
     }
+
     if !missing.is_empty() {
         printed.push_str(&format!("did not report trunks: {}\n", missing.join(", ")));
     }
@@ -120,6 +122,7 @@ mod tests {
                 "repaired": 17, "unrepaired": 1, "round_trip_ms": 150.0})
         };
         let printed = nodes_and_trunks(&rooms(), &json!({"trunks": [trunk("a"), trunk("c")], "missing": ["d"]}));
+
         let expected = [
             "",
             "nodes of hall:",

@@ -54,12 +54,14 @@ impl ListFlags {
             ("since_ms", &since),
             ("before_ms", &before),
         ];
+
         let filter: String = fields
             .iter()
             .filter_map(|(name, value)| Some(format!("&{name}={}", encode_segment(value.as_ref()?))))
             .collect();
         let items = all_pages(&self.flags, now_s, name, &filter, self.limit.map_or(usize::MAX, usize::from))?;
         print_answer(&self.flags, &json!({ name: items }), table(heads, items.iter().map(row).collect()).trim_end());
+
         Ok(())
     }
 }
@@ -85,6 +87,7 @@ pub(crate) fn all_pages(
         items.extend_from_slice(list(&page[name]));
         next = page["next"].as_str().map(encode_segment);
     }
+
     items.truncate(limit);
     Ok(items)
 }
@@ -93,6 +96,7 @@ pub(crate) fn all_pages(
 pub(crate) fn parse_time(text: &str) -> Result<i64, String> {
     let time = OffsetDateTime::parse(text, &Rfc3339)
         .or_else(|_| OffsetDateTime::parse(&format!("{text}T00:00:00Z"), &Rfc3339));
+
     // A number alone could be meant as a year or as a Unix time.
     let age = if text.ends_with(char::is_alphabetic) { from_flag(text).ok() } else { None };
     let found = time

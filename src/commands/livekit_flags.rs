@@ -19,12 +19,14 @@ pub(crate) fn with_settings(arguments: impl Iterator<Item = OsString>) -> Vec<Os
         .peek()
         .and_then(|first| first.to_str())
         .is_some_and(|first| first.starts_with("--") || ["serve", "ports"].contains(&first));
+
     while let Some(argument) = arguments.next() {
         let found = if is_of_node { argument.to_str().and_then(setting) } else { None };
         let Some((path, value)) = found else {
             replaced.push(argument);
             continue;
         };
+
         // As in LiveKit, a flag without a value switches something on.
         let next = || arguments.next_if(|next| next.to_str().is_some_and(is_value));
         let value = value.map(OsString::from).or_else(next).unwrap_or_else(|| "true".into());
@@ -32,6 +34,7 @@ pub(crate) fn with_settings(arguments: impl Iterator<Item = OsString>) -> Vec<Os
         text.push(value);
         replaced.extend(["--set".into(), text]);
     }
+
     replaced
 }
 
@@ -61,6 +64,7 @@ mod tests {
             ("--set a.b=c --node-ip 192.0.2.7", "--set a.b=c --node-ip 192.0.2.7"),
             ("room list --a.b", "room list --a.b"),
         ];
+
         for (given, expected) in cases {
             let arguments = format!("starling {given}");
             let replaced = with_settings(arguments.split(' ').map(OsString::from));

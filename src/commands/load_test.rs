@@ -142,17 +142,20 @@ pub(crate) fn run(arguments: &LoadTest) -> Result<(), Box<dyn Error + Send + Syn
     let access = Access::new(&arguments.url, key, secret)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let stop = runtime.block_on(async { stop_signal() })?;
+
     if let Some(leader) = &arguments.follow {
         progress(&format!("following {leader}, which reports for all generators"));
         runtime.block_on(starling_load_test::follow(access, leader, *threads, stop))?;
         progress("the leader has ended the test");
         return Ok(());
     }
+
     let plan = test.plan();
     plan.check()?;
     if test.json.is_some() && test.json == test.html {
         return Err("--json and --html name the same file".into());
     }
+
     // A wrong path must not cost a whole test.
     [&test.json, &test.html].into_iter().flatten().try_for_each(|path| check_writable(path))?;
     let processes = test.server_pid.iter().copied().map(CpuSource::Process);
@@ -164,6 +167,7 @@ pub(crate) fn run(arguments: &LoadTest) -> Result<(), Box<dyn Error + Send + Syn
     let json = serde_json::to_string(&report)?;
     let json = test.json.iter().try_for_each(|path| write(path, &json));
     let html = test.html.iter().try_for_each(|path| write(path, &starling_load_test::page(&report)));
+
     print!("\n{report}");
     json.and(html)?;
     match report.failures() {
@@ -185,6 +189,7 @@ fn stop_signal() -> std::io::Result<impl Future<Output = ()>> {
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut terminate = signal(SignalKind::terminate())?;
     let mut hangup = signal(third)?;
+
     Ok(async move {
         tokio::select! {
             _ = interrupt.recv() => {}

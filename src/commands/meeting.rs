@@ -120,10 +120,12 @@ pub(crate) fn run(command: &MeetingCommand, now_s: fn() -> i64) -> Result<(), An
                 let body = json!({ "room": room, "link": link });
                 request(flags, now_s, async |client| client.post("/meet/links/withdraw", &body).await)
             };
+
             // Links of the API keep the case of the room's name.
             if link.is_none() && meeting.room != room {
                 withdraw(&meeting.room)?;
             }
+
             let done = withdraw(&room)?;
             let what = if link.is_some() { "the link" } else { "all links" };
             print_answer(flags, &done, &format!("{what} to {room} can no longer be used"));
@@ -141,6 +143,7 @@ pub(crate) fn run(command: &MeetingCommand, now_s: fn() -> i64) -> Result<(), An
             print_answer(flags, &done, &format!("meeting {room} is deleted, and its links can no longer be used"));
         }
     }
+
     Ok(())
 }
 

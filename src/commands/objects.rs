@@ -124,6 +124,7 @@ pub(crate) fn erase(command: &EraseCommand, now_s: fn() -> i64) -> Result<(), An
     let path = format!("/admin/api/v1/{kind}/{}/erase", encode_segment(name));
     let done = run(flags, now_s, async |client| client.post_patiently(&path, &json!({ "dry_run": dry_run })).await)?;
     let remaining = format!("Not erased:{}", indented(list(&done["remaining"]).iter().map(text)));
+
     let erased = erased_items(&done);
     // Older nodes do not send `found`.
     if done["found"] == true || !erased.is_empty() {
@@ -193,6 +194,7 @@ fn connection(found: &Value) -> String {
     if list(&found["samples"]).is_empty() {
         return "The connection of this participant was not measured.".into();
     }
+
     let clients: String = list(&found["clients"]).iter().map(|client| format!("client: {}\n", text(client))).collect();
     let rows = |items: &Value, fields: &[&str]| {
         list(items)
@@ -200,6 +202,7 @@ fn connection(found: &Value) -> String {
             .map(|it| [utc(&it["at_ms"])].into_iter().chain(fields.iter().map(|field| text(&it[field]))).collect())
             .collect()
     };
+
     let events = table(&["TIME", "EVENT", "DETAIL"], rows(&found["events"], &["kind", "detail"]));
     let samples =
         rows(&found["samples"], &["loss_up_percent", "loss_down_percent", "round_trip_ms", "up_kbps", "down_kbps"]);

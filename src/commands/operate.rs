@@ -137,6 +137,7 @@ async fn drain(client: &AdminClient, node: &str, body: &Value, is_quiet: bool) -
         tokio::time::sleep(PROGRESS_INTERVAL).await;
         progress = client.get(&path(node, "drain")).await?;
     }
+
     Ok(progress)
 }
 
@@ -160,6 +161,7 @@ fn left(progress: &Value) -> Option<String> {
     if progress["stage"] == "drained" || progress["stage"] == "away" {
         return None;
     }
+
     let rooms = list(&progress["rooms"]).iter();
     let rooms = rooms.map(|left| format!("\n  {}: {}", text(&left["room"]), text(&left["why"])));
     let count = text(&progress["rooms_left"]);
@@ -168,11 +170,13 @@ fn left(progress: &Value) -> Option<String> {
         .then(|| format!("{count} rooms did not move (drain is {stage}):{}", rooms.collect::<String>()));
     let data = progress["data_why"].as_str().map(|_| text(&progress["data_why"]));
     let streams = progress["streams_left"].as_u64().filter(|count| *count > 0);
+
     let streams = streams.map(|count| {
         format!(
             "telephone calls, or RTMP, WHIP or WHEP streams still use the node ({count}); stopping it disconnects them"
         )
     });
+
     let reasons: Vec<String> = rooms.into_iter().chain(data).chain(streams).collect();
     Some(if reasons.is_empty() {
         format!("the drain is {stage}: the node has not copied all of its data")

@@ -47,5 +47,6 @@ pub(crate) fn with_causes(error: &dyn std::error::Error) -> String {
         }
         source = cause.source();
     }
+
     text
 }

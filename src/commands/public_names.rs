@@ -22,12 +22,14 @@ type Names = BTreeSet<String>;
 fn public_names_equal_the_list() {
     let mut names = Names::new();
     let mut command = Cli::command();
+
     // Positional arguments have no index before `build`.
     command.build();
     commands(&command, "starling", &mut names);
     settings(&mut names);
     routes(&mut names);
     admin_api(&openapi(), &mut names);
+
     for (metric, _, labels, _) in METRICS {
         names.insert(format!("metric {metric}"));
         names.extend(labels.iter().map(|label| format!("metric {metric}{{{label}}}")));
@@ -39,6 +41,7 @@ fn public_names_equal_the_list() {
         std::fs::write(&file, text).expect("a writable list");
         return;
     }
+
     let listed: Names = std::fs::read_to_string(&file).expect("the list").lines().map(str::to_owned).collect();
     let gone: Vec<&String> = listed.difference(&names).collect();
     let new: Vec<&String> = names.difference(&listed).collect();
@@ -61,6 +64,7 @@ fn commands(command: &clap::Command, path: &str, names: &mut Names) {
         }
         names.extend(argument.get_env().map(|variable| format!("variable {}", variable.to_string_lossy())));
     }
+
     for subcommand in command.get_subcommands().filter(|subcommand| subcommand.get_name() != "help") {
         commands(subcommand, &format!("{path} {}", subcommand.get_name()), names);
     }
@@ -74,8 +78,10 @@ fn settings(names: &mut Names) {
     config.meetings.users.push(MeetingUser::default());
     config.room.enabled_codecs = vec![CodecSpec { mime: "video/VP8".into(), fmtp_line: "a=b".into() }];
     keys(&serde_json::to_value(&config).expect("JSON"), "", names);
+
     let mut pool = Pool::default();
     pool.schedule.push(ScheduleEntry::default());
+
     // Variables cannot name the keys of a pool.
     keys(&serde_json::to_value(&pool).expect("JSON"), "scaling.pools[]", names);
     names.extend(OLDER_KEYS.iter().map(|(key, _)| format!("setting {key}")));
@@ -111,6 +117,7 @@ fn routes(names: &mut Names) {
     let (media, _commands) = MediaPlane::without_workers(1);
     let (state, _) = HttpState::new(&config, media, None);
     let text = format!("{:?}", router(state));
+
     let mut paths = BTreeMap::new();
     let mut methods = BTreeMap::new();
     for part in text.split("fallback_router").next().unwrap_or_default().split("RouteId(").skip(1) {
@@ -120,6 +127,7 @@ fn routes(names: &mut Names) {
             None => methods.insert(id, route.split("allow_header: Bytes(b\"").nth(1).unwrap_or("ANY\"")),
         };
     }
+
     assert!(paths.len() > 50 && paths.keys().eq(methods.keys()), "axum's debug form has changed: {text}");
     for (id, path) in paths {
         let allowed = methods[id].split('"').next().unwrap_or_default().split(',');
@@ -137,6 +145,7 @@ fn admin_api(document: &Value, names: &mut Names) {
                 let name = parameter["name"].as_str().unwrap_or_default();
                 names.insert(format!("parameter {operation_name} {name}"));
             }
+
             let answers = entries(&operation["responses"]).map(|(_, answer)| ("answer", answer));
             for (what, body) in answers.chain([("request", &operation["requestBody"])]) {
                 for (_, content) in entries(&body["content"]) {
@@ -168,19 +177,23 @@ impl<'a> Fields<'a> {
             self.collect(target.expect("a reference leads somewhere"), path, within);
             within.pop();
         }
+
         for (name, field) in entries(&schema["properties"]) {
             let path = format!("{path}.{name}");
             self.names.insert(format!("{} {}", self.prefix, path.trim_start_matches('.')));
             self.collect(field, &path, within);
         }
+
         for value in schema["enum"].as_array().into_iter().flatten().filter_map(Value::as_str) {
             self.names.insert(format!("{} {} = {value}", self.prefix, path.trim_start_matches('.')));
         }
+
         for parts in ["oneOf", "anyOf", "allOf"] {
             for part in schema[parts].as_array().into_iter().flatten() {
                 self.collect(part, path, within);
             }
         }
+
         for (part, mark) in [("items", "[]"), ("additionalProperties", ".*")] {
             if schema[part].is_object() {
                 self.collect(&schema[part], &format!("{path}{mark}"), within);

@@ -104,6 +104,7 @@ impl PrintedEvents {
                 new_events.push(event);
             }
         }
+
         if let Some(after) = self.after_ms() {
             self.printed.retain(|(at_ms, ..)| *at_ms > after);
         }
@@ -126,12 +127,14 @@ fn event_line(event: &Value) -> String {
     let seconds = event["at_ms"].as_i64().unwrap_or(0).div_euclid(1_000);
     let clock = seconds.rem_euclid(86_400);
     let at = format!("{:02}:{:02}:{:02}Z", clock / 3_600, clock / 60 % 60, clock % 60);
+
     let mut line = format!("{at}  {}", text(&event["kind"]));
     for name in ["action", "who", "room", "from", "to", "epoch", "took_ms", "why"] {
         if !event[name].is_null() {
             line.push_str(&format!("  {name}={}", text(&event[name])));
         }
     }
+
     line
 }
 
@@ -162,6 +165,7 @@ fn participants_table(rooms: &Value) -> String {
             ]
         })
     });
+
     let heads = ["ROOM", "IDENTITY", "NAME", "SID", "STATE", "SIGNAL NODE", "HOST", "PUBLISHED", "SUBSCRIBED"];
     table(&heads, rows.collect())
 }
@@ -213,6 +217,7 @@ mod tests {
         assert_eq!(followed.after_ms(), None);
         assert_eq!(followed.new_events(slice::from_ref(&first)), [&first]);
         assert_eq!(followed.after_ms(), Some(40_000));
+
         let second = [late, first, same_time];
         assert_eq!(followed.new_events(&second), [&second[0], &second[2]]);
         let much_later = event("a", 3, 300_000);

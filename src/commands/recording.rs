@@ -69,6 +69,7 @@ pub(crate) fn run(command: &RecordingCommand, now_s: fn() -> i64) -> Result<(), 
             format!("{id} {result}")
         })
     };
+
     match command {
         RecordingCommand::List(flags) => {
             flags.print(now_s, "recordings", &["ID", "ROOM", "STATE", "SECONDS", "BYTES", "FILE"], row)
@@ -91,6 +92,7 @@ fn start(room: &str, flags: &ApiFlags, now_s: fn() -> i64) -> Result<(), AnyErro
         let listed = client.get(&format!("/admin/api/v1/recordings?search={}", text(&begun["id"]))).await;
         Ok((begun, listed.unwrap_or_default()))
     })?;
+
     let id = text(&begun["id"]);
     if let Some(failed) = list(&listed["recordings"]).iter().find(|it| it["id"] == id && it["status"] == "failed") {
         return Err(format!("recording {id} has failed: {}", text(&failed["error"])).into());
@@ -103,10 +105,12 @@ fn compose_here(folder: &Path, layout: Layout, size: Canvas) -> Result<(), AnyEr
     let manifest = remux(folder)?;
     let seconds = manifest.duration_us as f64 / 1e6;
     println!("{seconds:.1} s, {} participants, {} tracks", manifest.participants.len(), manifest.tracks.len());
+
     for gap in &manifest.gaps {
         let [from, to] = [gap.span.from_us, gap.span.to_us].map(|us| us as f64 / 1e6);
         println!("missing from {from:.3} to {to:.3} s: {}", gap.reason);
     }
+
     let video = compose(folder, &manifest, &Composition::new(layout, size), |part| {
         let suffix = if part.is_reused { " (reused)" } else { "" };
         println!("{:3.0} % {}{suffix}", part.share * 100.0, part.title);
@@ -114,6 +118,7 @@ fn compose_here(folder: &Path, layout: Layout, size: Canvas) -> Result<(), AnyEr
     for track in &video.undecodable_tracks {
         println!("{track} is missing or incomplete: it could not be decoded");
     }
+
     println!("{}", video.path.display());
     Ok(())
 }
@@ -129,5 +134,6 @@ fn row(one: &Value) -> Vec<String> {
         file => &file["name"],
     };
     let cells = [&one["id"], &one["room"], state, &seconds, &one["file"]["bytes"], output];
+
     cells.map(text).to_vec()
 }

@@ -17,9 +17,11 @@ pub(crate) fn reload(node: &Node, running: &mut Config, arguments: &Serve) {
             return notify_reloaded(&format!("configuration not reloaded: {}", one_line(&error.to_string())));
         }
     };
+
     for warning in warnings.iter().chain(&start_warnings(&config)) {
         tracing::warn!("{warning}");
     }
+
     let changed = node.reload(running, &config);
     for setting in &changed.adopted {
         tracing::info!(setting, "a changed setting is in effect");
@@ -27,11 +29,13 @@ pub(crate) fn reload(node: &Node, running: &mut Config, arguments: &Serve) {
     for setting in &changed.need_restart {
         tracing::warn!(setting, "a changed setting needs a restart of the node");
     }
+
     tracing::info!(
         adopted = changed.adopted.len(),
         need_restart = changed.need_restart.len(),
         "configuration reloaded"
     );
+
     notify_reloaded(match changed.need_restart.is_empty() {
         true => "configuration reloaded",
         false => "configuration reloaded, some settings need a restart",

@@ -24,13 +24,16 @@ pub(crate) fn run(arguments: &Serve) -> Result<(), AnyError> {
     for warning in warnings.iter().chain(&start_warnings(&config)) {
         tracing::warn!("{warning}");
     }
+
     let inherited = inherited.unwrap_or_else(|error| {
         tracing::warn!(%error, "sockets of the previous process are ignored: the service manager's variables are invalid");
         Inherited::default()
     });
+
     if let Err(error) = open_files::raise_limit() {
         tracing::warn!(%error, "cannot raise the limit of open files");
     }
+
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     let result = runtime.block_on(run_node(config, inherited, arguments));
     runtime.shutdown_timeout(Duration::from_secs(1));
@@ -45,20 +48,24 @@ async fn run_node(config: Config, inherited: Inherited, arguments: &Serve) -> Re
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut running = config.clone();
+
     let node = tokio::select! {
         node = Node::start_service(config, inherited, FdStore::of_service()) => node?,
         _ = terminate.recv() => return Err("stopped by SIGTERM before the node had started".into()),
         _ = interrupt.recv() => return Err("stopped by SIGINT before the node had started".into()),
     };
+
     if let Some(path) = &arguments.ports_file {
         write_ports(path, &node)?;
     }
+
     fd_store::notify_ready();
     if running.development
         && let Err(error) = print_banner(node.http_addresses(), &running.keys)
     {
         tracing::warn!(%error, "addresses of the pages not printed");
     }
+
     loop {
         tokio::select! {
             () = next(&mut hangup) => reload::reload(&node, &mut running, arguments),
@@ -72,11 +79,13 @@ async fn run_node(config: Config, inherited: Inherited, arguments: &Serve) -> Re
             }
         }
     }
+
     fd_store::notify_stopping();
     let leave = async {
         node.drain().await;
         node.shutdown().await;
     };
+
     tokio::select! {
         () = leave => Ok(()),
         _ = terminate.recv() => Err("stopped by a second SIGTERM before the drain had ended".into()),
@@ -102,6 +111,7 @@ fn write_ports(path: &Path, node: &Node) -> Result<(), AnyError> {
         "tcp": node.media_addresses(true),
         "cluster": node.cluster_address().into_iter().collect::<Vec<_>>(),
     });
+
     // Write a second file and rename it, so that readers never see a partial one.
     let partial = path.with_extension("partial");
     std::fs::write(&partial, ports.to_string())?;
@@ -115,11 +125,13 @@ fn print_banner(addresses: &[SocketAddr], keys: &KeyRing) -> Result<(), AnyError
     } else {
         address.to_string()
     };
+
     let mut output = Vec::new();
     writeln!(output, "\n  Starling {} in development mode\n", starling::VERSION)?;
     writeln!(output, "  meeting page   http://{host}/meet")?;
     writeln!(output, "  admin page     http://{host}/admin")?;
     writeln!(output, "  signalling     ws://{host}")?;
+
     if let Some((key, secret)) = keys.first().filter(|(key, _)| *key == DEV_KEY) {
         let arguments = ["starling", "token", "create", "--dev", "--room", "R", "--identity", "I"];
         if let Some(Command::Token { command: TokenCommand::Create(create) }) = Cli::try_parse_from(arguments)?.command
@@ -129,6 +141,7 @@ fn print_banner(addresses: &[SocketAddr], keys: &KeyRing) -> Result<(), AnyError
             writeln!(output, "\n  {}\n  {token}", arguments.join(" "))?;
         }
     }
+
     writeln!(output)?;
     // Standard output may be a full pipe.
     std::thread::Builder::new().spawn(move || std::io::stdout().write_all(&output))?;

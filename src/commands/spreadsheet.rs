@@ -27,11 +27,13 @@ fn cell(text: &str) -> String {
         if letter == '"' {
             cell.push('"');
         }
+
         cell.push(letter);
 
         let is_padding = letter.is_whitespace() || letter == '"';
         may_begin_cell = matches!(letter, ',' | ';') || (may_begin_cell && is_padding);
     }
+
     cell.push('"');
     cell
 }

@@ -19,15 +19,18 @@ pub(crate) fn run(arguments: &ApiFlags, now_s: fn() -> i64) -> Result<(), Box<dy
             Err(AdminError::Status { status: 403, .. }) => Value::Null,
             other => other?,
         };
+
         let scaling = match client.get("/admin/api/v1/scaling").await {
             // Nodes of earlier versions give no advice.
             Err(AdminError::Status { status: 404, .. }) => Value::Null,
             other => other?,
         };
+
         let may_have_trunks = rooms.is_null() || large_rooms(&rooms).next().is_some();
         let trunks = if may_have_trunks { client.get("/admin/api/v1/trunks").await? } else { Value::Null };
         Ok::<_, AdminError>((cluster, rooms, scaling, trunks))
     })?;
+
     let request = |path| storage_status::request(&client, path);
     let (storage, settings, telephone) = runtime.block_on(async {
         tokio::join!(
@@ -36,6 +39,7 @@ pub(crate) fn run(arguments: &ApiFlags, now_s: fn() -> i64) -> Result<(), Box<dy
             request("/admin/api/v1/telephone")
         )
     });
+
     if arguments.json {
         let mut all = serde_json::json!({ "cluster": cluster, "rooms": rooms, "scaling": scaling });
         for (name, part) in [("trunks", trunks), ("storage", storage), ("settings", settings), ("telephone", telephone)]
@@ -55,6 +59,7 @@ pub(crate) fn run(arguments: &ApiFlags, now_s: fn() -> i64) -> Result<(), Box<dy
         print!("{}{}", nodes_and_trunks(&rooms, &trunks), storage_status::lines(&storage, &settings));
         print!("{}", telephone_status::lines(&telephone, now_s()));
     }
+
     Ok(())
 }
 
@@ -114,6 +119,7 @@ fn pools_table(scaling: &Value) -> String {
         let slots = headroom["recording_slots"]
             .as_u64()
             .map(|slots| format!(", {slots} recording{}", if slots == 1 { "" } else { "s" }));
+
         vec![
             text(&pool["name"]),
             text(&pool["wanted"]),
@@ -124,15 +130,18 @@ fn pools_table(scaling: &Value) -> String {
             text(&pool["reason"]),
         ]
     });
+
     let Some(first) = pools.first() else { return String::new() };
     let mut printed = table(&heads, rows.collect());
     if !first["hold"].is_null() {
         printed.push_str(&format!("no node is removed while {}\n", text(&first["hold"]["why"])));
     }
+
     let strays: Vec<String> = list(&scaling["nodes_without_pool"]).iter().map(text).collect();
     if !strays.is_empty() {
         printed.push_str(&format!("no pool has the roles of {}\n", strays.join(", ")));
     }
+
     let missing: Vec<String> = list(&scaling["missing_kept_nodes"]).iter().map(text).collect();
     if !missing.is_empty() {
         printed.push_str(&format!("keep names {}, but its pool has no such node\n", missing.join(", ")));
@@ -147,6 +156,7 @@ pub(crate) fn rooms_table(rooms: &Value) -> String {
         let mut entries: Vec<String> = participants.iter().map(|participant| text(&participant["entry"])).collect();
         entries.sort();
         entries.dedup();
+
         let plain = |name: &str| text(&room[name]);
         vec![
             plain("name"),
@@ -158,6 +168,7 @@ pub(crate) fn rooms_table(rooms: &Value) -> String {
             entries.join(","),
         ]
     });
+
     let mut printed = table(&heads, rows.collect());
     let missing: Vec<String> = list(&rooms["missing"]).iter().map(text).collect();
     if !missing.is_empty() {
@@ -237,6 +248,7 @@ mod tests {
              "capacity": null, "load": null, "rooms": 0},
             {"node_id": "c", "state": "serving", "cordoned": true, "address": "127.0.0.1:3", "rooms": 0},
         ]});
+
         let printed = members_table(&cluster);
         let lines: Vec<&str> = printed.lines().collect();
         assert_eq!(
@@ -252,6 +264,7 @@ mod tests {
             "long-name  dead      127.0.0.1:2  -              -         -            0      -             -"
         );
         assert!(lines[3].starts_with("c          cordoned  127.0.0.1:3"), "{printed}");
+
         let rooms = json!({"rooms": [{"name": "r\u{1b}[2J", "sid": "RM_1", "host": "a", "epoch": 1, "standby": null,
             "participants": [{"identity": "i", "sid": "PA_1", "entry": "b"}]}], "missing": ["c"]});
         let printed = rooms_table(&rooms);

@@ -22,6 +22,7 @@ pub(crate) fn lines(storage: &Value, settings: &Value) -> String {
     for (what, error) in [("copies", &storage["error"]), ("settings", &settings["error"])] {
         lines.extend((!error.is_null()).then(|| format!("{what} cannot be checked: {}", text(error))));
     }
+
     let [objects, bytes, none, one] =
         ["objects", "bytes", "no_copy", "one_copy"].map(|it| storage[it].as_u64().unwrap_or(0));
     if objects > 0 {
@@ -32,6 +33,7 @@ pub(crate) fn lines(storage: &Value, settings: &Value) -> String {
         };
         lines.push(format!("stored objects: {objects}, {:.1} MB; {state}", bytes as f64 / 1e6));
     }
+
     for object in list(&storage["at_risk"]).iter().take(NAMED_MAX) {
         let state = match (object["copies"] == 0, names(&object["nodes"])) {
             (true, nodes) if nodes.is_empty() => "is lost or damaged: restore it from a backup, or delete it".into(),
@@ -40,11 +42,13 @@ pub(crate) fn lines(storage: &Value, settings: &Value) -> String {
         };
         lines.push(format!("  {} of room {} {state}", text(&object["id"]), text(&object["room"])));
     }
+
     for (setting, groups) in settings["differing"].as_object().into_iter().flatten() {
         lines.push(format!(
             "{setting} differs between nodes, and must not: {}",
             Vec::from_iter(list(groups).iter().map(names)).join(" against ")
         ));
     }
+
     if lines.is_empty() { String::new() } else { format!("\n{}\n", lines.join("\n")) }
 }

@@ -62,10 +62,12 @@ fn start(Start { room, destinations, hls, layout, flags }: &Start, now_s: fn() -
     if destinations.is_empty() && !hls {
         return Err("give the URL of a destination, or --hls".into());
     }
+
     let body = json!({ "urls": read_urls(destinations)?, "layout": layout, "hls": hls });
     let path = format!("/admin/api/v1/rooms/{}/stream", encode_segment(room));
     let started = operate::run(flags, now_s, async |client| client.post(&path, &body).await)?;
     let id = text(&started["stream"]["id"]);
+
     let mut sentence = format!("{room} is going live as {id}; `starling stream list` shows its state");
     if let Some((page, playlist)) = hls_urls(flags, &started) {
         sentence = format!("{sentence}\nwatch page: {page}\nplaylist:   {playlist}");
@@ -98,6 +100,7 @@ fn print_streams(flags: &ApiFlags, now_s: fn() -> i64) -> Result<(), AnyError> {
     for egress in answer["recordings"].as_array_mut().into_iter().flatten() {
         add_link(flags, now_s, egress)?;
     }
+
     let streams: Vec<&Value> =
         list(&answer["recordings"]).iter().filter(|egress| !list(&egress["streams"]).is_empty()).collect();
     let rows = streams.iter().flat_map(|egress| list(&egress["streams"]).iter().map(|it| row(egress, it)));
@@ -114,12 +117,14 @@ fn add_link(flags: &ApiFlags, now_s: fn() -> i64, egress: &mut Value) -> Result<
             && it["kind"] == "hls"
             && text(&it["url"]).starts_with("/hls/")
     };
+
     if let Some(destination) = egress["streams"].as_array_mut().into_iter().flatten().find(is_served) {
         let answer = operate::run(flags, now_s, async |client| client.post(&path, &json!({})).await)?;
         if let Some((_, playlist)) = hls_urls(flags, &answer) {
             destination["url"] = playlist.into();
         }
     }
+
     Ok(())
 }
 

@@ -12,6 +12,7 @@ pub(crate) fn lines(telephone: &Value, now_s: i64) -> String {
     lines.extend(
         list(&telephone["missing"]).iter().map(|node| format!("SIP on {}: the node does not answer", text(node))),
     );
+
     for node in list(&telephone["nodes"]) {
         let ago = node["last_refusal_ms"].as_i64().map(|at_ms| (now_s - at_ms / 1_000).max(0));
         let refusal = ago.map(|ago| format!("; {ago} s ago it answered {}", text(&node["last_refusal"])));
@@ -22,10 +23,12 @@ pub(crate) fn lines(telephone: &Value, now_s: i64) -> String {
             refusal.unwrap_or_default()
         ));
     }
+
     for account in list(&telephone["registrations"]) {
         let state = if account["error"].is_null() { "registered".into() } else { text(&account["error"]) };
         lines.push(format!("provider {} on {}: {state}", text(&account["provider"]), text(&account["node_id"])));
     }
+
     let calls = list(&telephone["calls"]);
     let shown = calls.iter().take(calls.iter().filter(|call| call["state"] != "hangup").count() + ENDED_SHOWN_MAX);
     let fields = ["id", "node_id", "direction", "trunk", "number", "room", "state", "media", "reason"];
@@ -37,5 +40,6 @@ pub(crate) fn lines(telephone: &Value, now_s: i64) -> String {
                 .into(),
         );
     }
+
     if lines.is_empty() { String::new() } else { format!("\n{}\n", lines.join("\n")) }
 }

@@ -40,6 +40,7 @@ fn claims(arguments: &TokenCreate, now_s: i64) -> Result<Claims, TokenCommandErr
     if video.room_join && arguments.identity.is_empty() {
         return Err(TokenCommandError::NoIdentity);
     }
+
     let pair = |text: &String| match text.split_once('=') {
         Some((key, value)) => Ok((key.to_owned(), value.to_owned())),
         None => Err(TokenCommandError::Attribute(text.clone())),
@@ -62,6 +63,7 @@ fn grants(arguments: &TokenCreate) -> Result<VideoGrants, TokenCommandError> {
     if let Some(source) = arguments.can_publish_source.iter().find(|source| !SOURCES.contains(&source.as_str())) {
         return Err(TokenCommandError::Source(source.clone()));
     }
+
     let administers_only = arguments.admin && !arguments.join && arguments.identity.is_empty();
     let grants = VideoGrants {
         room_join: arguments.join || (!arguments.room.is_empty() && !administers_only),
@@ -78,6 +80,7 @@ fn grants(arguments: &TokenCreate) -> Result<VideoGrants, TokenCommandError> {
         hidden: arguments.hidden,
         ..VideoGrants::default()
     };
+
     let mut merged = serde_json::to_value(&grants).unwrap_or_default();
     for text in &arguments.grant {
         let bad = |source| TokenCommandError::Grant { text: text.clone(), source };
@@ -87,6 +90,7 @@ fn grants(arguments: &TokenCreate) -> Result<VideoGrants, TokenCommandError> {
         }
         serde_json::from_value::<VideoGrants>(merged.clone()).map_err(bad)?;
     }
+
     Ok(serde_json::from_value(merged).unwrap_or(grants))
 }
 
@@ -117,6 +121,7 @@ mod tests {
         .expect("token");
         assert_eq!((claims.identity(), claims.name.as_str(), claims.exp), ("me", "N", NOW + 3_600));
         assert_eq!(claims.attributes.get("k").map(String::as_str), Some("v"));
+
         let video = claims.video;
         assert!(video.room_join && video.hidden && video.recorder && !video.room_admin);
         assert_eq!((video.room.as_str(), video.can_publish), ("r", Some(false)));
@@ -140,6 +145,7 @@ mod tests {
             ("--dev --room r -i me --grant {", "--grant {"),
             ("--dev --room r -i me --ttl long", "is not a duration"),
         ];
+
         for (flags, expected) in cases {
             let message = created(flags).expect_err(flags);
             assert!(message.contains(expected), "{flags}: {message}");

@@ -50,6 +50,7 @@ pub(crate) fn offboard(arguments: &Offboard, now_s: fn() -> i64) -> Result<(), A
         section("Remaining", &done["remaining"]),
     ];
     print_answer(flags, &done, &report.concat());
+
     Ok(())
 }
 

@@ -91,6 +91,7 @@ mod tests {
             |name: &str, hash: &str| User { name: name.into(), password_hash: Secret::new(hash), ..User::default() };
         let validate = |users| Admin { users, ..Admin::default() }.validate().map_err(|error| error.to_string());
         assert_eq!(validate(vec![user("ada", hash), user("bob", hash)]), Ok(()));
+
         let expected =
             "admin.users: password_hash is invalid for \"ada\", but must be the output of `starling password-hash`";
         assert_eq!(validate(vec![user("ada", "secret")]), Err(expected.into()));

@@ -19,11 +19,13 @@ pub(super) fn add_keys(sources: &Sources, config: &mut Config, errors: &mut Vec<
             KeyRing::default()
         })
     };
+
     match (&sources.keys, sources.environment.get("LIVEKIT_KEYS")) {
         (Some(text), _) => config.keys = read(text, "--keys"),
         (None, Some(text)) if config.keys.is_empty() => config.keys = read(text, "variable LIVEKIT_KEYS"),
         _ => {}
     }
+
     if !config.key_file.is_empty() {
         config.key_file = expand(&config.key_file, &sources.environment);
         match read_key_file(&config.key_file).and_then(|text| api_keys(&text, &config.key_file)) {
@@ -106,6 +108,7 @@ fn expand(path: &str, environment: &BTreeMap<String, String>) -> String {
         (Some(rest), Some(home)) if rest.is_empty() || rest.starts_with('/') => format!("{home}{rest}"),
         _ => path.to_owned(),
     };
+
     let mut parts = path.split('$');
     let mut expanded = parts.next().unwrap_or_default().to_owned();
     for part in parts {
@@ -119,6 +122,7 @@ fn expand(path: &str, environment: &BTreeMap<String, String>) -> String {
             None => expanded.extend(["$", part]),
         }
     }
+
     expanded
 }
 
@@ -136,6 +140,7 @@ mod tests {
             ("${KEYS}/$HOME.yaml", "/run/keys//home/ada.yaml"),
             ("/run/$OTHER/~a", "/run/$OTHER/~a"),
         ];
+
         for (path, expected) in cases {
             assert_eq!(expand(path, &environment), expected);
         }

@@ -22,17 +22,20 @@ impl Logo {
         if path.is_empty() {
             return Ok(None);
         }
+
         let error = |problem: &str| ConfigError::Bounds {
             name: "meetings.logo",
             value: format!("{path:?} ({problem})"),
             bounds: "a PNG, JPEG, WebP or SVG file of up to 1 MB",
         };
+
         let mut content = Vec::new();
         let read = File::open(path).and_then(|file| file.take(LOGO_BYTES_MAX as u64 + 1).read_to_end(&mut content));
         if read.map_err(|cause| error(&cause.to_string()))? > LOGO_BYTES_MAX {
             return Err(error("too large"));
         }
         let content_type = content_type(&content).ok_or_else(|| error("another format"))?;
+
         Ok(Some(Self { content_type, content: content.into() }))
     }
 }
@@ -91,10 +94,12 @@ mod tests {
         for color in ["red", "1a73e8", "#123", "#12345g", "#123456;"] {
             assert!(texts("a", color)[0].starts_with("meetings.color is"), "{color}");
         }
+
         let long = "a".repeat(65);
         for name in ["", " ", "a\nb", &long] {
             assert!(texts(name, "")[0].ends_with("1 to 64 characters"), "{name}");
         }
+
         let logo_error = |path| Logo::read(path).unwrap_err().to_string();
         assert!(logo_error("no-such-logo.png").contains("No such file"));
         let expected =

@@ -106,6 +106,7 @@ impl Cluster {
         if !self.key.is_empty() && !self.key_file.is_empty() {
             errors.push(ConfigError::TwoClusterKeys);
         }
+
         let bind = &self.bind;
         let advertise = &self.advertise;
         let is_advertisable = advertise.is_empty() || is_host_and_port(advertise) || is_host(advertise);
@@ -113,6 +114,7 @@ impl Cluster {
         let time = |time: Duration| format!("{time:?}");
         let seeds = self.seeds.iter().filter(|seed| !is_host_and_port(seed));
         let seeds = seeds.map(|seed| ("cluster.seeds", quoted(seed), "HOST:PORT with a port from 1 to 65535"));
+
         let wrong = [
             (!is_name).then(|| ("cluster.name", quoted(&self.name), "1 to 64 letters, digits, '-', '_' and '.'")),
             (self.seeds.len() > SEEDS_MAX)
@@ -129,6 +131,7 @@ impl Cluster {
             (self.rebalance_percent > 100)
                 .then(|| ("cluster.rebalance_percent", self.rebalance_percent.to_string(), "0 to 100")),
         ];
+
         let bounds = |(name, value, bounds)| ConfigError::Bounds { name, value, bounds };
         errors.extend(wrong.into_iter().flatten().chain(seeds).map(bounds));
     }
@@ -213,6 +216,7 @@ impl std::str::FromStr for ConfiguredCapacity {
             }
             *value = Some(if is_rate { egress(part)? } else { cpu(part)? });
         }
+
         Ok(capacity)
     }
 }
@@ -224,6 +228,7 @@ fn cpu(text: &str) -> Result<u32, String> {
             "cpu is {text:?}, but must be a number of cores such as \"4\", or of thousandths such as \"4000m\", from 1m to 1024"
         )
     };
+
     let millicores = match text.strip_suffix('m') {
         Some(number) => number.trim().parse::<f64>(),
         None => text.parse::<f64>().map(|cores| cores * 1_000.0),
@@ -242,6 +247,7 @@ fn egress(text: &str) -> Result<u32, String> {
         (None, None) => (lower.as_str(), 1.0),
     };
     let mbps = number.trim().parse::<f64>().map_err(|_| rule())? * factor;
+
     bounded(mbps, EGRESS_MBPS_MAX).ok_or_else(rule)
 }
 
@@ -266,12 +272,14 @@ impl<'de> Deserialize<'de> for ConfiguredCapacity {
             Number(f64),
             Text(String),
         }
+
         #[derive(Default, Deserialize)]
         #[serde(default, deny_unknown_fields)]
         struct Parts {
             cpu: Option<NumberOrText>,
             egress: Option<NumberOrText>,
         }
+
         #[derive(Deserialize)]
         #[serde(untagged)]
         enum TextOrParts {
@@ -279,6 +287,7 @@ impl<'de> Deserialize<'de> for ConfiguredCapacity {
             Text(String),
             Parts(Parts),
         }
+
         let text = |part: NumberOrText| match part {
             NumberOrText::Number(number) => number.to_string(),
             NumberOrText::Text(text) => text,

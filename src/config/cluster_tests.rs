@@ -38,6 +38,7 @@ fn flags_override_the_file_and_the_file_the_environment() {
         ("STARLING_ROLES", "room,record"),
         ("LIVEKIT_CLUSTER_JOIN_WAIT", "9s"),
     ];
+
     let config = config("cluster: {name: file, port: 2}\nnode_id: 12", &[("cluster.port", "3")], &environment);
     assert_eq!((config.cluster.name.as_str(), config.cluster.port), ("file", 3));
     assert_eq!(config.cluster.seeds, ["a:1", "b:2"]);
@@ -85,9 +86,11 @@ fn invalid_setting_is_reported_with_its_value_and_limits() {
         ("cluster: {advertise: \"a b\"}", "cluster.advertise is \"a b\", but must be HOST or HOST:PORT"),
         ("cluster: {join_wait: 0s}", "cluster.join_wait is 0ns, but must be more than 0 and at most 10m"),
     ];
+
     for (yaml, expected) in cases {
         assert_eq!(refused(yaml), expected);
     }
+
     let unknown = refused("cluster: {sedes: []}");
     assert_eq!(unknown, "configuration line 1: unknown key \"cluster.sedes\", did you mean \"cluster.seeds\"?");
     for (yaml, part) in
@@ -111,6 +114,7 @@ fn capacity_is_parsed_in_all_notations() {
     assert_eq!(capacity("capacity: {cpu: 1500m}"), (Some(1_500), None));
     assert_eq!(capacity("capacity: {egress: 200}"), (None, Some(200)));
     assert_eq!(capacity("capacity: \"\""), (None, None));
+
     for (text, part) in [
         ("capacity: 0m", "cpu is \"0m\", but must be a number of cores"),
         ("capacity: {cpu: 4000}", "cpu is \"4000\", but must be a number of cores"),

@@ -25,11 +25,13 @@ pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<
 /// Parses Go's notation. The limit of ten years keeps sums of durations from overflowing.
 fn parse(text: &str) -> Option<Duration> {
     const SECONDS_MAX: f64 = 315_360_000.0;
+
     let mut rest = text.trim();
     let mut seconds = 0.0;
     if rest.is_empty() || rest == "0" {
         return (rest == "0").then_some(Duration::ZERO);
     }
+
     while !rest.is_empty() {
         let number_end = rest.find(|character: char| !character.is_ascii_digit() && character != '.')?;
         let (number, after) = rest.split_at(number_end);
@@ -49,6 +51,7 @@ fn parse(text: &str) -> Option<Duration> {
         seconds += number.parse::<f64>().ok()? * factor;
         rest = next;
     }
+
     (seconds <= SECONDS_MAX).then(|| Duration::from_secs_f64(seconds))
 }
 
@@ -75,6 +78,7 @@ mod tests {
             ("6h", 21_600_000),
             ("7d", 604_800_000),
         ];
+
         for (text, milliseconds) in cases {
             assert_eq!(parse(text), Some(Duration::from_millis(milliseconds)), "{text}");
         }

@@ -108,6 +108,7 @@ impl Egress {
         if is_development {
             allowed.extend(DEVELOPMENT_BLOCKS.map(str::to_owned));
         }
+
         DeliveryConfig {
             bucket: self.storage.providers().pop().and_then(|provider| Bucket::new(provider).ok()),
             allowed: AllowedAddresses::new(allowed),
@@ -120,6 +121,7 @@ impl Egress {
         errors.extend(cidr_errors("egress.allowed_networks", &self.allowed_networks));
         let providers = self.storage.providers();
         let prefix = &self.storage.prefix;
+
         let mut refuse = |problem: String| errors.push(ConfigError::EgressStorage(problem));
         if providers.len() > 1 {
             refuse("only one of s3, gcp and azure can have settings".into());
@@ -127,6 +129,7 @@ impl Egress {
         if prefix.contains(char::is_control) || prefix.split('/').any(|part| matches!(part, "." | "..")) {
             refuse(format!("prefix is {prefix:?}, but must be a path without \".\", \"..\" and control characters"));
         }
+
         providers
             .into_iter()
             .filter_map(|provider| Bucket::new(provider).err())

@@ -85,5 +85,6 @@ fn yaml_blocks_of_the_manual_load() {
             }
         }
     }
+
     assert!(count >= 7, "only {count} blocks were found");
 }

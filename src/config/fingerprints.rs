@@ -37,6 +37,7 @@ pub(crate) fn fingerprints(config: &Config) -> BTreeMap<String, String> {
             value => drop(values.insert(name.to_owned(), value.clone())),
         }
     }
+
     // The JSON has no secrets.
     for (name, keys) in config.integrations.settings().into_iter().chain([("keys", &config.keys)]) {
         values.insert(name.into(), json!(BTreeMap::from_iter(keys.iter().map(|(key, secret)| (key, secret.reveal())))));

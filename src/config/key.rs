@@ -104,11 +104,13 @@ impl KeyCheck {
                 self.warnings.extend(without_effect::warnings(&full, node));
                 return false;
             }
+
             let short = if path.starts_with("egress.storage.") { name } else { &full };
             if let Some((_, advice)) = EGRESS_KEYS.iter().find(|(keys, _)| keys.contains(&short.as_str())) {
                 self.errors.push(KeyError::Unsupported { place: node.place.clone(), path: full, advice });
                 return false;
             }
+
             let Some(expected) = known.get(name) else {
                 let beside = known.keys().map(|key| join(path, key));
                 let place = node.place.clone();
@@ -119,6 +121,7 @@ impl KeyCheck {
             if is_unset(node, expected) {
                 return false;
             }
+
             match (expected, &mut node.value) {
                 (Json::Object(_), _) if FREE_SECTIONS.contains(&full.as_str()) => true,
                 (Json::Object(expected), Value::Section(section)) => {
@@ -161,6 +164,7 @@ fn rename_older(file: &mut Section) {
     {
         set(file, "egress.storage", storage);
     }
+
     for (older, newer) in OLDER_KEYS {
         let inner = |file: &mut Section, path: &str| {
             let (section, key) = path.split_once('.')?;
@@ -180,6 +184,7 @@ pub(super) fn set(section: &mut Section, path: &str, node: Node) {
         section.insert(path.to_owned(), node);
         return;
     };
+
     let place = node.place.clone();
     let below = section.entry(name.to_owned()).or_insert_with(|| Node { place, value: Value::Section(Section::new()) });
     if !matches!(below.value, Value::Section(_)) {

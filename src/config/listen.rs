@@ -86,6 +86,7 @@ mod tests {
             assert_eq!(config.http_listen_addresses(), Config::default().http_listen_addresses());
             assert_eq!(config.bind_ips(), [Ipv4Addr::UNSPECIFIED]);
         }
+
         let local = config("localhost", false);
         assert_eq!(local.http_listen_addresses().ips, [Ipv4Addr::LOCALHOST]);
         assert!(local.turn_listen_addresses().ips.iter().all(IpAddr::is_unspecified), "bind_addresses is for HTTP");

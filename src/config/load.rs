@@ -47,6 +47,7 @@ pub fn load(sources: &Sources) -> Loaded {
     if let Some(text) = &sources.yaml {
         merge.add_file(text, sources.allow_unknown_keys);
     }
+
     merge.add_flags(&sources.flags);
     let mut config = merge.config();
     let Merge { mut warnings, mut errors, .. } = merge;
@@ -56,24 +57,28 @@ pub fn load(sources: &Sources) -> Loaded {
             consequence: "clients negotiate the parameters of a codec themselves".to_owned(),
         });
     }
+
     if !config.ingress.rtmp_base_url.is_empty() && config.ingress.rtmp_port == 0 && !config.development {
         warnings.push(Warning {
             setting: "ingress.rtmp_base_url".to_owned(),
             consequence: "this node accepts no RTMP until ingress.rtmp_port is set".to_owned(),
         });
     }
+
     if config.ingress.whip_base_url.trim_end_matches('/').ends_with("/w") {
         warnings.push(Warning {
             setting: "ingress.whip_base_url".to_owned(),
             consequence: "nodes accept WHIP at /whip of their HTTP port, not at /w".to_owned(),
         });
     }
+
     add_keys(sources, &mut config, &mut errors);
     config.keys.link_key.clone_from(&config.link_key);
     errors.extend(read_client_secret(sources, &mut config).err());
     errors.extend(read_eab_key(sources, &mut config).err());
     errors.extend(read_turn_secrets(sources, &mut config).err());
     errors.sort_by_key(LoadError::line);
+
     Loaded { config, warnings, errors }
 }
 
@@ -112,6 +117,7 @@ impl Merge<'_> {
                 self.add_yaml(&path, text, &place);
             }
         }
+
         // Kubernetes sets STARLING_PORT=tcp://… for a service of this name.
         let set = environment.iter().filter(|(_, text)| !text.is_empty() && !text.starts_with("tcp://"));
         self.warnings.extend(set.filter_map(|(name, _)| misspelt_variable(name, self.known)));
@@ -132,6 +138,7 @@ impl Merge<'_> {
                 return self.errors.push(LoadError::Syntax { place: Place::Line(source.line), source });
             }
         };
+
         let check = key::check(&mut file, self.known);
         self.warnings.extend(check.warnings);
         for error in check.errors {
@@ -143,6 +150,7 @@ impl Merge<'_> {
                 error => self.errors.push(error.into()),
             }
         }
+
         if has_cluster_key(&file) {
             self.remove_cluster_key();
         }
@@ -155,6 +163,7 @@ impl Merge<'_> {
         if flags.iter().any(|(path, _)| is_cluster_key(path)) {
             self.remove_cluster_key();
         }
+
         for (path, text) in flags {
             let newer = OLDER_KEYS.iter().find(|(older, _)| older == path).map_or(path.as_str(), |(_, newer)| newer);
             match lookup(self.known, newer) {
@@ -233,6 +242,7 @@ pub fn variables(path: &str) -> Vec<String> {
         ("turn.cert_file", "LIVEKIT_TURN_CERT"),
         ("turn.key_file", "LIVEKIT_TURN_KEY"),
     ];
+
     let name = livekit_variable(path);
     let is_ours = ["cluster.", "tls.", "meetings."].iter().any(|section| path.starts_with(section))
         || ["node_id", "data_dir", "storage", "roles", "capacity", "region"].contains(&path);
@@ -250,6 +260,7 @@ fn misspelt_variable(name: &str, known: &Map<String, Json>) -> Option<Warning> {
     let is_known =
         names.iter().any(|it| it == name) || WITHOUT_EFFECT.iter().any(|row| livekit_variable(row.setting) == name);
     let consequence = format!("the variable {name} has no effect; did you mean {}?", names.first()?);
+
     // Short names are close to other words: LIVEKIT_HOST is no misspelt LIVEKIT_PORT.
     let typos_max = if path.contains(['.', '_']) { 2 } else { 1 };
     (typos <= typos_max && !is_known).then_some(Warning { setting: path, consequence })

@@ -31,12 +31,14 @@ fn flags_override_the_file_and_the_file_the_environment() {
         ("LIVEKIT_REGION", "012"),
         ("NODE_IP", ""),
     ];
+
     let sources = Sources {
         environment: environment.map(|(name, value)| (name.to_owned(), value.to_owned())).into(),
         yaml: Some("port: 10\nrtc:\n  tcp_port: 20\n  use_ice_lite: true".into()),
         flags: vec![("port".into(), "100".into()), ("node_id".into(), "1e10".into())],
         ..Sources::default()
     };
+
     let config = config(&sources);
     assert_eq!((config.port, config.rtc.tcp_port, config.rtc.udp_port.first), (100, 20, 3));
     assert_eq!((config.region.as_str(), config.node_id.as_str()), ("012", "1e10"));
@@ -58,6 +60,7 @@ fn misspelt_variables_get_a_warning() {
     ] {
         assert_eq!(warnings(wrong, "1"), [format!("the variable {wrong} has no effect; did you mean {right}?")]);
     }
+
     assert!(warnings("STARLING_PORT", "tcp://10.0.0.1:7880").is_empty());
     let known = known_settings();
     let of_others =
@@ -90,6 +93,7 @@ fn keys_and_secrets_are_the_texts_as_written() {
         let expected = [format!("{text}={text}")];
         let variable =
             Sources { environment: [("LIVEKIT_KEYS".to_owned(), line.clone())].into(), ..Sources::default() };
+
         let flag = Sources { keys: Some(line.clone()), ..Sources::default() };
         for sources in [yaml(&format!("keys:\r\n  {line}\r\n")), yaml(&format!("keys: {{{line}}}")), variable, flag] {
             assert_eq!(secrets(&sources), expected);
@@ -122,6 +126,7 @@ fn errors_never_contain_a_secret() {
         "admin: {users: [{password_hash:hush}]}",
         "hush",
     ];
+
     for file in files {
         let Loaded { config, warnings, errors } = load(&yaml(file));
         let invalid = config.errors();
@@ -143,6 +148,7 @@ fn livekit_configuration_loads_and_each_setting_without_effect_is_explained() {
     assert_eq!(config.rtc.node_ips().map(|ips| ips.len()), Some(2));
     assert_eq!(config.room.enabled_codecs.len(), 2);
     assert_eq!(config.limit.max_metadata_size, 70_000, "room.max_metadata_size is its older name");
+
     let settings: Vec<&str> = warnings.iter().map(|warning| warning.setting.as_str()).collect();
     let expected = [
         "debug_handler",
@@ -173,6 +179,7 @@ fn warning_depends_on_the_value() {
         ("rtc: {pli_throttle: {low_quality: 500ms, mid_quality: 1s}}", ""),
         ("rtc: {pli_throttle: {low_quality: 2s}}", "rtc.pli_throttle: "),
     ];
+
     for (file, expected) in cases {
         let Loaded { warnings, errors, .. } = load(&yaml(file));
         assert!(errors.is_empty(), "{errors:?}");
@@ -180,6 +187,7 @@ fn warning_depends_on_the_value() {
         assert_eq!(texts.len(), usize::from(!expected.is_empty()), "{file}: {texts:?}");
         assert!(texts.iter().all(|text| text.starts_with(expected)), "{texts:?}");
     }
+
     let environment = [("LIVEKIT_TURN_TTL_SECONDS".to_owned(), "300".to_owned())].into();
     let warnings = load(&Sources { environment, ..Sources::default() }).warnings;
     assert_eq!(warnings.len(), 1, "{warnings:?}");
@@ -208,11 +216,13 @@ fn unknown_key_is_an_error_with_its_line_and_a_similar_key() {
         ),
         ("\n\nudp_port: 1", "configuration line 3: unknown key \"udp_port\", did you mean \"rtc.udp_port\"?"),
     ];
+
     for (text, expected) in cases {
         assert_eq!(messages(&yaml(text)), [expected]);
         let lenient = load(&Sources { allow_unknown_keys: true, ..yaml(text) });
         assert_eq!((lenient.errors.len(), lenient.warnings.len()), (0, 1), "{text}");
     }
+
     assert_eq!(messages(&yaml("rtc: 7")), ["configuration line 1: \"rtc\" must be a section with keys"]);
     assert_eq!(messages(&yaml("- a")), ["configuration must be a YAML map"]);
 }
@@ -230,6 +240,7 @@ fn all_wrong_values_are_reported_with_their_lines() {
         "configuration line 9: video.dynacast_pause_delay: \"5\" is not a duration such as \"500ms\", \"5s\" or \"1m30s\"",
     ];
     assert_eq!(messages(&yaml(file)), expected);
+
     let variable = Sources { environment: [("LIVEKIT_PORT".to_owned(), "x".to_owned())].into(), ..Sources::default() };
     assert_eq!(messages(&variable), ["variable LIVEKIT_PORT: port: \"x\" is not a number from 0 to 65535"]);
 }
@@ -257,11 +268,13 @@ fn flag_for_an_unknown_setting_is_refused() {
 #[test]
 fn key_file_adds_and_replaces_keys_and_others_must_not_read_it() {
     use std::os::unix::fs::PermissionsExt;
+
     let path = std::env::temp_dir().join(format!("starling-keys-{}", std::process::id()));
     std::fs::write(&path, "\u{feff}file: 1e10\r\nboth: new\r\n").expect("a temporary file");
     let sources = yaml(&format!("keys: {{here: \"a #b\", both: old}}\nkey_file: {}", path.display()));
     let mode = |mode| std::fs::set_permissions(&path, std::fs::Permissions::from_mode(mode)).expect("permissions");
     mode(0o644);
+
     let refused = messages(&sources);
     mode(0o600);
     let accepted = secrets(&sources);
@@ -297,6 +310,7 @@ fn presets_have_the_fields_and_types_of_room_configuration() {
       tags: {starling.entry: waiting, floor: 3}
       agents: [{agent_name: notes, restart_policy: JRP_NEVER}]
       egress: {room: {audio_only: true, advanced: {key_frame_interval: 2}, file_outputs: [{file_type: MP4}]}}";
+
     let presets = config(&yaml(file)).room.room_configurations;
     assert_eq!(starling_core::RoomSettings::from_json(&presets["bare"]), starling_core::RoomSettings::default());
     let webinar = starling_core::RoomSettings::from_json(&presets["webinar"]);

@@ -150,6 +150,7 @@ impl Meetings {
             (issuer.contains("/.well-known/"), "logins fail; leave out /.well-known/openid-configuration"),
             (is_for_all_tenants, "logins are refused, because it admits every Microsoft tenant; use the id of yours"),
         ];
+
         let issuer_problems = issuer_problems.into_iter().filter(|(is_so, _)| *is_so);
         let wrong_domains =
             domains.iter().filter(|domain| domain.starts_with('.') || domain.contains(['@', '*', '/', ' ']));
@@ -157,6 +158,7 @@ impl Meetings {
             let text = format!("{domain:?} matches no address; write example.org, and list each subdomain");
             ("meetings.openid.domains", text)
         });
+
         issuer_problems.map(|(_, text)| ("meetings.openid.issuer", text.to_owned())).chain(domain_problems).collect()
     }
 
@@ -185,12 +187,14 @@ impl Meetings {
                 ("meetings.openid.client_secret_file", quoted(client_secret_file), "empty if client_secret is set")
             }),
         ];
+
         let bounds = |(name, value, bounds)| ConfigError::Bounds { name, value, bounds };
         errors.extend(wrong.into_iter().flatten().map(bounds));
         let settings = ["meetings.users", "meetings.users: name", "meetings.users: password_hash"];
         let users = self.users.iter().map(|user| (user.name.as_str(), &user.password_hash));
         errors.extend(check_users(settings, users).err());
         errors.extend(brand::errors(&self.name, &self.color));
+
         let wrong_origins = self.embed_origins.iter().filter(|origin| !is_embed_origin(origin));
         errors.extend(wrong_origins.map(|origin| {
             let bounds = "a list of origins such as https://app.example.org or https://*.example.org, without a path, or [\"*\"]";
@@ -205,6 +209,7 @@ fn is_embed_origin(origin: &str) -> bool {
     let Some(address) = origin.strip_prefix("https://").or_else(|| origin.strip_prefix("http://")) else {
         return origin == "*";
     };
+
     let (host, port) = address.split_once(':').map_or((address, None), |(host, port)| (host, Some(port)));
     let is_label = |label: &str| {
         !label.is_empty()
@@ -238,6 +243,7 @@ mod tests {
         let expected = "meetings.access is login, but must be open or link, unless meetings.users or \
             meetings.openid.issuer is set";
         assert_eq!(errors(|meetings| meetings.access = MeetingAccess::Login), [expected]);
+
         let provider = |issuer: &str| {
             let issuer = issuer.to_owned();
             errors(|meetings| {
@@ -246,6 +252,7 @@ mod tests {
                 meetings.openid.client_id = "starling".into();
             })
         };
+
         assert!(
             provider("https://login.example.org/realms/a").is_empty() && provider("http://localhost:81").is_empty()
         );
@@ -263,9 +270,11 @@ mod tests {
         let login = MeetingAccess::Login;
         let issuer = "https://login.example.org";
         assert_eq!((count(login, issuer, "example.org"), count(MeetingAccess::Off, issuer, "example.org")), (0, 1));
+
         for domain in ["@example.org", "*.example.org", ".example.org", "https://example.org"] {
             assert_eq!(count(login, issuer, domain), 1, "{domain}");
         }
+
         for issuer in
             ["https://a.org/.well-known/openid-configuration", "https://login.microsoftonline.com/common/v2.0"]
         {
@@ -279,6 +288,7 @@ mod tests {
         for right in ["*", "https://app.example.org", "http://localhost:3000", "https://*.example.org:8443"] {
             assert_eq!(count(right), 0, "{right}");
         }
+
         for wrong in [
             "",
             "example.org",

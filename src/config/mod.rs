@@ -254,6 +254,7 @@ impl Config {
         if self.keys.is_empty() {
             errors.push(ConfigError::NoKeys);
         }
+
         errors.extend(self.keys.validate().err().map(ConfigError::Keys));
         self.add_port_errors(&mut errors);
         errors.extend(cluster::validate_node_id(&self.node_id).err());
@@ -266,6 +267,7 @@ impl Config {
         self.transcription.add_errors(&mut errors);
         errors.extend(self.admin.validate().err());
         self.meetings.add_errors(&mut errors);
+
         if self.meetings.demo && !self.development {
             errors.push(ConfigError::Bounds {
                 name: "meetings.demo",
@@ -273,15 +275,18 @@ impl Config {
                 bounds: "false outside development mode",
             });
         }
+
         if !self.report.keep.is_zero() && self.report.keep_content > self.report.keep {
             let value = format!("{}s", self.report.keep_content.as_secs());
             errors.push(ConfigError::Bounds { name: "report.keep_content", value, bounds: "at most report.keep" });
         }
+
         self.integrations.add_errors(&self.keys, &mut errors);
         let Signal { ping_interval: interval, ping_timeout: timeout } = self.signal;
         if interval != 0 && timeout <= interval {
             errors.push(ConfigError::Ping { interval, timeout });
         }
+
         let quoted = |text: &String| format!("{text:?}");
         let wrong = [
             (interval == 0).then(|| ("signal.ping_interval", "0".into(), "at least 1 s, because clients crash on 0")),
@@ -296,6 +301,7 @@ impl Config {
                 ("rtc.node_ip", quoted(&self.rtc.node_ip), rule)
             }),
         ];
+
         let bounds = |(name, value, bounds)| ConfigError::Bounds { name, value, bounds };
         errors.extend(wrong.into_iter().flatten().map(bounds));
         errors.extend(listen::errors("bind_addresses", &self.bind_addresses));
@@ -303,6 +309,7 @@ impl Config {
         errors.extend(cidr_errors("turn.deny_peer_cidrs", &self.turn.deny_peer_cidrs));
         errors.extend(self.rtc.ips.cidr_errors());
         errors.extend(cidr_errors("trusted_proxies", &self.trusted_proxies));
+
         let wrong = self.rtc.turn_servers.iter().find(|server| !server.is_valid());
         let rule = "a list of servers, each with host, port, and the protocol udp, tcp or tls";
         errors.extend(wrong.map(|server| bounds(("rtc.turn_servers", quoted(&server.host), rule))));
@@ -319,6 +326,7 @@ impl Config {
         let is_wrong = |(_, first, last): &(_, u16, u16)| last < first || (*first == 0 && *last != 0);
         let ranges = ranges.into_iter().filter(is_wrong);
         errors.extend(ranges.map(|(name, first, last)| ConfigError::Range { name, first, last }));
+
         let metrics = self.metrics_port().unwrap_or(0);
         // Without a cluster key the node does not open the cluster port.
         let cluster = if self.cluster.has_key() { self.cluster.port } else { 0 };
@@ -327,6 +335,7 @@ impl Config {
         if cluster != 0 && (media.first..=media.last).contains(&cluster) {
             errors.push(ConfigError::SamePort { first: "rtc.udp_port", second: "cluster.port", port: cluster });
         }
+
         let turn_udp = self.turn_udp_port().unwrap_or(0);
         let turn_tls = self.turn_tls_port().unwrap_or(0);
         let pairs = [
@@ -341,12 +350,14 @@ impl Config {
             ("turn.tls_port", turn_tls, "rtc.tcp_port", rtc.tcp_port),
             ("turn.udp_port", turn_udp, "rtc.udp_port", media.first),
         ];
+
         let others = [
             ("port", self.port),
             ("rtc.tcp_port", rtc.tcp_port),
             ("prometheus_port", metrics),
             ("cluster.port", cluster),
         ];
+
         let tls = [
             ("tls.port", https),
             ("tls.redirect_port", redirect),
@@ -354,6 +365,7 @@ impl Config {
             ("telephone.port", self.telephone.port),
             ("telephone.tls_port", self.telephone.tls_port),
         ];
+
         let tls = tls.iter().flat_map(|(name, port)| others.map(|(other, used)| (*name, *port, other, used)));
         let same = pairs.into_iter().chain(tls).filter(|(_, port, _, other)| *port != 0 && port == other);
         errors.extend(same.map(|(first, port, second, _)| ConfigError::SamePort { first, second, port }));
@@ -410,6 +422,7 @@ mod tests {
             change(&mut config);
             config.validate().expect_err("a broken relation").to_string()
         };
+
         let cases = [
             (broken(&|config| config.rtc.tcp_port = 7880), "port and rtc.tcp_port both use port 7880"),
             (broken(&|config| config.prometheus_port = 7881), "rtc.tcp_port and prometheus_port both use port 7881"),
@@ -461,6 +474,7 @@ mod tests {
                 "rtc.udp_port and cluster.port both use port 7882",
             ),
         ];
+
         for (message, expected) in cases {
             assert_eq!(message, expected);
         }
@@ -480,6 +494,7 @@ mod tests {
         let text = include_str!("../../node.example.yaml");
         let root = yaml::parse(text).expect("node.example.yaml");
         assert_eq!(typed::from_node::<Config>(&root).expect("node.example.yaml"), Config::default());
+
         for (path, _) in key::leaves(&load::known_settings()) {
             let found = path.split('.').try_fold(&root.value, |value, name| match value {
                 yaml::Value::Section(section) => section.get(name).map(|node| &node.value),

@@ -66,6 +66,7 @@ impl Default for Pool {
             PoolPolicy::new(roles.iter().copied().collect(), 0);
         let keep = Vec::new();
         let schedule = Vec::new();
+
         Self {
             roles,
             min: None,
@@ -157,6 +158,7 @@ impl Scaling {
                 let rule = "up to 30 lower-case letters, digits and hyphens, with a letter first and no hyphen last";
                 check.refuse("", format!("needs another name: {rule}"));
             }
+
             let policy = pool.read(&mut check);
             if let Some((other, _)) = pools.iter().find(|(_, other)| other.roles == policy.roles) {
                 let problem = format!("are those of the pool {other}, but a pool is all nodes with the same roles");
@@ -164,6 +166,7 @@ impl Scaling {
             }
             pools.insert(name.clone(), policy);
         }
+
         Policy { time_zone: time_zone.unwrap_or_default(), pools }
     }
 }
@@ -187,6 +190,7 @@ impl Pool {
             Some(max) => check.require(is_max(&max), ".max", max, "from 1 to 1000"),
             None => check.refuse(".max", "is missing: every pool needs a maximum number of nodes".to_owned()),
         }
+
         let max = self.max.filter(is_max).unwrap_or(NODES_MAX);
         let defaults = PoolPolicy::new(self.roles.iter().copied().collect(), max);
         let min = self.min.unwrap_or(defaults.min);
@@ -194,29 +198,34 @@ impl Pool {
         let Self { target_load, free_recording_slots, quiet_time, boot_time, .. } = *self;
         check.require(!self.roles.is_empty(), ".roles", &self.roles, "at least one of room, record and transcode");
         check.require((1..=max).contains(&min), ".min", min, &format!("from 1 to max, which is {max}"));
+
         check.require(
             self.spare.is_none_or(|spare| spare < max),
             ".spare",
             spare,
             &format!("below max, which is {max}"),
         );
+
         check.require(
             (0.05..=1.0).contains(&target_load),
             ".target_load",
             target_load,
             "from 0.05 to 1, such as 0.6 or 60%",
         );
+
         let can_record = free_recording_slots == 0 || self.roles.contains(&Role::Record);
         check.require(can_record, ".free_recording_slots", free_recording_slots, "0 in a pool without the role record");
         check.require(QUIET_TIMES.contains(&quiet_time), ".quiet_time", quiet_time, "from 1s to 24h");
         check.require(boot_time <= BOOT_TIME_MAX, ".boot_time", boot_time, "at most 30m");
         check.require(self.schedule.len() <= PERIODS_MAX, ".schedule", self.schedule.len(), "a list of at most 100");
         check.require(self.keep.len() <= max as usize, ".keep", self.keep.len(), "a list of at most max ids");
+
         let node = |id: &String| {
             let node = NodeId::try_from(id.clone()).ok();
             check.require(node.is_some(), ".keep", id, "a node's id: 1 to 64 letters, digits, '-', '_' and '.'");
             node
         };
+
         let keep = self.keep.iter().filter_map(node).collect();
         let period = |(index, entry): (usize, &ScheduleEntry)| {
             entry.read(
@@ -225,6 +234,7 @@ impl Pool {
             )
         };
         let schedule = self.schedule.iter().enumerate().filter_map(period).collect();
+
         PoolPolicy { min, target_load, spare, free_recording_slots, quiet_time, boot_time, keep, schedule, ..defaults }
     }
 }
@@ -240,6 +250,7 @@ impl ScheduleEntry {
             ),
             None => check.refuse(".min", "is missing".to_owned()),
         }
+
         let days = check.parse(".days", &self.days.join(","));
         let from = check.parse(".from", &self.from);
         let to = check.parse(".to", &self.to);

@@ -224,6 +224,7 @@ impl Rtc {
         if self.node_ip.is_empty() {
             return Some(Vec::new());
         }
+
         let texts = self.node_ip.split(',').map(str::trim);
         let ips: Vec<IpAddr> = texts.map(|text| text.parse().ok()).collect::<Option<_>>()?;
         let is_valid = match &*ips {

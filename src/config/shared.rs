@@ -36,6 +36,7 @@ pub fn shared_settings(file: &str) -> String {
         // The address of one node.
         admin.remove("url");
     }
+
     if let Some(Node { value: Value::Section(telephone), .. }) = all.get_mut("telephone") {
         telephone.retain(|key, _| !key.ends_with("address"));
     }
@@ -52,6 +53,7 @@ fn block(node: &Node, indent: &str) -> String {
         true => key.clone(),
         false => quoted(key),
     };
+
     match &node.value {
         Value::Plain(text) if !text.contains('\n') => format!(" {text}"),
         Value::Plain(text) | Value::Quoted(text) => format!(" {}", quoted(text)),

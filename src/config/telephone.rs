@@ -59,9 +59,11 @@ impl Telephone {
         let wrong = |path: &Path, problem: &dyn std::fmt::Display| {
             ConfigError::Telephone(format!("prompts: {}: {problem}", path.display()))
         };
+
         if self.prompts.is_empty() {
             return Ok(prompts);
         }
+
         for entry in folder.read_dir().map_err(|error| wrong(folder, &error))? {
             let path = entry.map_err(|error| wrong(folder, &error))?.path();
             let name = path.file_stem().unwrap_or_default().to_string_lossy().to_lowercase();
@@ -71,6 +73,7 @@ impl Telephone {
                 prompts.replace(&name, std::io::BufReader::new(file)).map_err(|problem| wrong(&path, &problem))?;
             }
         }
+
         Ok(prompts)
     }
 
@@ -91,9 +94,11 @@ impl Telephone {
             ),
             (self.calls_max > 0, "calls_max must be at least 1"),
         ];
+
         errors.extend(
             checks.into_iter().filter(|(is_valid, _)| !is_valid).map(|(_, rule)| ConfigError::Telephone(rule.into())),
         );
+
         for (at, provider) in self.providers.iter().enumerate() {
             let is_repeated = self.providers[..at].iter().any(|other| other.name == provider.name);
             let problem = provider.problem().or_else(|| is_repeated.then(|| "name is used twice".into()));

@@ -98,6 +98,7 @@ impl Tls {
         if !self.domain.is_empty() && !self.cert_file.is_empty() {
             errors.push(ConfigError::TwoCertificates);
         }
+
         let quoted = |text: &String| format!("{text:?}");
         let has_files = (!self.cert_file.is_empty(), !self.key_file.is_empty());
         let wrong = [
@@ -113,6 +114,7 @@ impl Tls {
                 .then(|| ("tls.acme_url", quoted(&self.acme_url), "the https:// URL of an ACME server's directory")),
             self.wrong_external_account(),
         ];
+
         let domains = self.domain.iter().filter(|domain| !is_domain(domain));
         let rule = "a DNS name such as meet.example.org, without https://, port or wildcard";
         let domains = domains.map(|domain| ("tls.domain", quoted(domain), rule));
@@ -129,6 +131,7 @@ fn is_domain(text: &str) -> bool {
             && !label.starts_with('-')
             && !label.ends_with('-')
     };
+
     let has_letter = |label: &str| label.contains(|letter: char| letter.is_ascii_alphabetic());
     text.len() <= 253
         && text.split('.').all(is_label)
@@ -155,21 +158,25 @@ mod tests {
         };
         assert_eq!(errors(&|_| ()), "");
         assert_eq!(errors(&|tls| tls.domain = vec!["Meet.Example.org".into(), "a-1.example.org".into()]), "");
+
         let expected = "tls.key_file is \"\", but must be the file with the private key of tls.cert_file";
         assert_eq!(errors(&|tls| tls.cert_file = "cert.pem".into()), expected);
         let expected = "tls.domain and tls.cert_file are both set; give one of them";
+
         let both = |tls: &mut Tls| {
             tls.domain = vec!["a.example".into()];
             tls.cert_file = "c".into();
             tls.key_file = "k".into();
         };
         assert_eq!(errors(&both), expected);
+
         for name in
             ["https://a.example.org", "a.example.org:443", "*.example.org", "192.0.2.7", "localhost", "a..b", ""]
         {
             let found = errors(&|tls| tls.domain = vec![name.into()]);
             assert!(found.starts_with(&format!("tls.domain is {name:?}, but must be a DNS name")), "{found}");
         }
+
         assert!(errors(&|tls| tls.email = "admin".into()).starts_with("tls.email is"));
         assert!(errors(&|tls| tls.acme_url = "http://a.example".into()).starts_with("tls.acme_url is"));
     }

@@ -66,6 +66,7 @@ impl Transcription {
             ("transcription.timeout", (1..=3_600).contains(&self.timeout.as_secs()), "from 1s to 1h"),
         ];
         let wrong = checks.into_iter().filter(|(_, is_valid, _)| !is_valid);
+
         errors.extend(wrong.map(|(name, _, bounds)| ConfigError::Bounds { name, value: "invalid".into(), bounds }));
     }
 }

@@ -62,6 +62,7 @@ fn integer(text: &str) -> Option<i64> {
     if !is_number {
         return None;
     }
+
     i64::from_str_radix(digits, radix).ok()?.checked_mul(sign)
 }
 

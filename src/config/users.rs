@@ -21,6 +21,7 @@ pub(super) fn check_users<'a>(
     if users.len() > USERS_MAX {
         return wrong(list, format!("a list of {}", users.len()), "a list of at most 256");
     }
+
     let mut known = BTreeSet::new();
     for (user, hash) in users {
         let name = format!("{user:?}");
@@ -34,5 +35,6 @@ pub(super) fn check_users<'a>(
             return wrong(hashes, format!("invalid for {name}"), "the output of `starling password-hash`");
         }
     }
+
     Ok(())
 }

@@ -214,6 +214,7 @@ pub(super) fn warnings(start: &str, node: &Node) -> Vec<Warning> {
             found.push(Warning { setting: setting.to_owned(), consequence: row.consequence.to_owned() });
         }
     });
+
     found
 }
 

@@ -92,6 +92,7 @@ impl Node {
                 *section = entries.map(|(key, value)| (key, value.moved_to(place))).collect();
             }
         }
+
         Self { place: place.clone(), ..self }
     }
 }
@@ -121,6 +122,7 @@ fn document(text: &str) -> Result<Node, SyntaxError> {
             (event, span) => root = Some(reader.node(event, span, 0)?),
         }
     }
+
     Ok(root.unwrap_or(Node { place: Place::Line(1), value: Value::Plain(String::new()) }))
 }
 
@@ -151,6 +153,7 @@ impl<'a> Reader<'a> {
         if depth > DEPTH_MAX {
             return Err(SyntaxError::new(span, format!("more than {DEPTH_MAX} levels")));
         }
+
         let (anchor, value) = match event {
             Event::Scalar(text, ScalarStyle::Plain, anchor, _) => (anchor, Value::Plain(text.into_owned())),
             Event::Scalar(text, _, anchor, _) => (anchor, Value::Quoted(text.into_owned())),
@@ -164,6 +167,7 @@ impl<'a> Reader<'a> {
             }
             _ => return Err(SyntaxError::new(span, "a value is missing")),
         };
+
         self.count(1, span)?;
         let node = Node { place: Place::Line(span.start.line()), value };
         if anchor != 0 {
@@ -199,19 +203,23 @@ impl<'a> Reader<'a> {
             let (Value::Plain(key) | Value::Quoted(key)) = self.node(event, span, depth + 1)?.value else {
                 return Err(SyntaxError::new(span, "a key that is a list or a section"));
             };
+
             let (event, value_span) = self.next()?;
             let value = self.node(event, value_span, depth + 1)?;
+
             // YAML 1.1's merge key, which Go's parser supports.
             if key == "<<" {
                 merged.push(value);
                 continue;
             }
+
             // An empty value has the place of what follows it.
             let value = Node { place: Place::Line(span.start.line()), ..value };
             if section.insert(key.clone(), value).is_some() {
                 return Err(SyntaxError::new(span, format!("key {:?} occurs twice in its section", shown_key(&key))));
             }
         }
+
         for (key, value) in merged.into_iter().flat_map(sections).flatten() {
             section.entry(key).or_insert(value);
         }
@@ -267,6 +275,7 @@ mod tests {
             ("\u{feff}a: '1'\nb: [x, \"y\"]", "{a: \"1\", b: [x, \"y\"]}"),
             ("a: &one {x: 1, y: 2}\nb:\n  <<: *one\n  y: 3", "{a: {x: 1, y: 2}, b: {x: 1, y: 3}}"),
         ];
+
         for (text, expected) in cases {
             assert_eq!(parse(text).map(|node| written(&node)), Ok(expected.to_owned()), "{text}");
         }
@@ -280,6 +289,7 @@ mod tests {
             let aliases = vec![format!("*a{}", level - 1); 10].join(", ");
             bomb += &format!("a{level}: &a{level} [{aliases}]\n");
         }
+
         let cases = [
             ("a: 1\nkeys:\n  k: hush\n  k: hush", 4, "key \"k\" occurs twice"),
             ("keys:\n  k: @hush", 2, "needs quotes"),
@@ -291,6 +301,7 @@ mod tests {
             (&deep, 1, "more than 32 levels"),
             (&bomb, 5, "more than 100000 values"),
         ];
+
         for (text, line, part) in cases {
             let error = parse(text).map(|node| written(&node)).expect_err(text);
             assert!(error.line == line && error.message.contains(part), "{text}: line {}: {error}", error.line);

@@ -14,6 +14,7 @@ pub(super) fn probed_addresses(view: &View, member: &Member) -> Vec<SocketAddr> 
     if !hosts_rooms(member) {
         return Vec::new();
     }
+
     let mut addresses: Vec<_> = media(member).iter().map(|range| SocketAddr::new(range.ip, range.first)).collect();
     // A prober would answer for an address that every machine has, such as that of Docker's bridge.
     let others = || view.living().filter(|other| other.id != member.id).flat_map(media);
@@ -21,6 +22,7 @@ pub(super) fn probed_addresses(view: &View, member: &Member) -> Vec<SocketAddr> 
     prefer(&mut addresses, SocketAddr::is_ipv4);
     prefer(&mut addresses, |address| is_public(address.ip()));
     addresses.truncate(ADDRESSES_MAX);
+
     addresses
 }
 

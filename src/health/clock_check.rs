@@ -28,6 +28,7 @@ impl ClockCheck {
             [other] => self.is_disputed && (self.is_wrong || without_jump.is_some_and(|time| agree(time, *other))),
             _ => differing().any(|time| votes(time) * 2 > others_ms.len() + 1),
         };
+
         if !self.is_disputed && !others_ms.is_empty() {
             self.agreed = Some(own);
         }

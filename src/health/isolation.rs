@@ -26,10 +26,12 @@ impl Isolation {
         if has_link {
             self.linked_at = Some(now);
         }
+
         let is_within = |time| !has_link && self.linked_at.is_some_and(|at| now < at + time);
         self.is_isolated &= is_within(ISOLATION_MAX);
         let lost =
             view.members.values().filter(|member| matches!(member.state, MemberState::Suspect | MemberState::Dead));
+
         // A takeover needs a standby and a witness. A closed link shows that its process has ended.
         self.is_isolated
             || is_within(TAKEOVER_MAX) && lost.filter(|member| member.link != LinkState::Closed).count() >= 2

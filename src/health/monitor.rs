@@ -63,12 +63,14 @@ async fn publish(
     let mut ticks = interval(TICK);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     export(published);
+
     loop {
         let now = clock::now();
         let view = Arc::clone(&cluster.view().borrow());
         let mut health = verdict.update(local.fault().or(*remote_fault.borrow_and_update()), &view, now);
         health.is_out_of_service &= may_leave_service;
         health.fault = health.fault.filter(|fault| may_leave_service || *fault != Fault::Isolated);
+
         // Also without a change: an operator may have cancelled a drain.
         cluster.set_health(health);
         let before = std::mem::replace(&mut published, health);
@@ -76,6 +78,7 @@ async fn publish(
             export(health);
             log(before, health, &view);
         }
+
         let deadline = verdict.next_deadline(now);
         tokio::select! {
             _ = ticks.tick() => local.check(media),
@@ -124,6 +127,7 @@ impl LocalChecks {
                 let _ = media.send(worker, MediaCommand::Ping { reply: oneshot::channel().0 });
             }
         }
+
         let error = UnixDatagram::unbound().err().and_then(|error| error.raw_os_error());
         let is_at_limit = matches!(error, Some(libc::EMFILE | libc::ENFILE));
         self.ticks_without_descriptors = if is_at_limit { self.ticks_without_descriptors.saturating_add(1) } else { 0 };
@@ -156,32 +160,39 @@ impl RemoteChecks {
         let mut ticks = interval(TICK);
         let mut skipped = IDLE_TICKS_LARGE;
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+
         loop {
             ticks.tick().await;
             let view = Arc::clone(&cluster.view().borrow());
             let Some(me) = view.alive(&view.me) else { continue };
+
             if self.isolation.update(&view, clock::now())
                 && let Some(peers) = count_peers(media).await
             {
                 self.isolation.judge(peers, clock::now());
             }
+
             let has_problem = self.isolation.is_isolated
                 || self.reachability.needs_attention()
                 || self.clock.is_disputed
                 || me.health().fault.is_some();
             let pause = if view.living().count() > SMALL_CLUSTER_MAX { IDLE_TICKS_LARGE } else { IDLE_TICKS };
             skipped = skipped.saturating_add(1);
+
             if !has_problem && load(me).participants == 0 && skipped < pause {
                 continue;
             }
+
             let was_in_doubt = self.reachability.has_just_fallen_silent();
             if self.round(cluster, media, &view, me, has_problem).await {
                 metrics::counter!("starling_node_probe_rounds_total").increment(1);
                 skipped = 0;
             }
+
             if self.reachability.has_just_fallen_silent() != was_in_doubt {
                 rooms.set_link_in_doubt(!was_in_doubt);
             }
+
             is_reached.store(self.reachability.is_reached(), Ordering::Relaxed);
             let isolated = self.isolation.is_isolated.then_some(Fault::Isolated);
             found.send_replace(
@@ -202,6 +213,7 @@ impl RemoteChecks {
         let request = Request { addresses: probed_addresses(view, me) };
         self.reachability.set_addresses(&request.addresses, me.address.ip());
         let Ok(body) = encode(&request) else { return false };
+
         let probers = self.probers.choose(view, if has_problem { PROBERS } else { 1 });
         // The probes, their control, and the call itself.
         let limit = (PROBE_TIMEOUT + view.longest_round_trip()) * 3;
@@ -209,10 +221,12 @@ impl RemoteChecks {
         let answers = join_all(probers.iter().map(|prober| cluster.call(&prober.id, TOPIC, body.clone(), limit))).await;
         let own = clock::calendar();
         let mut reports = Vec::new();
+
         // Reports from before a pause of this process are outdated.
         if own.unix_ms.saturating_sub(began.unix_ms) > clock::millis(limit * 2) {
             return false;
         }
+
         for (prober, answer) in probers.iter().zip(answers) {
             if matches!(answer, Err(CallError::Unreadable { .. })) {
                 self.probers.record_unable(&prober.id);
@@ -222,6 +236,7 @@ impl RemoteChecks {
             self.probers.record(&prober.id, report.as_ref().is_some_and(is_clean));
             reports.extend(report);
         }
+
         self.clock.compare(&reports.iter().map(|report| report.unix_ms).collect::<Vec<_>>(), own);
         let has_loss = reports.iter().any(|report| self.reachability.lost(report) > 0);
         self.reachability.judge(&Round {
@@ -231,6 +246,7 @@ impl RemoteChecks {
             peers: if has_loss { count_peers(media).await } else { Some(PeerActivity::default()) },
             is_overloaded: load(me).shedding > 0 || load(me).media_lag_ms > LAG_MAX_MS,
         });
+
         !reports.is_empty()
     }
 }
@@ -248,10 +264,12 @@ async fn count_peers(media: &MediaPlane) -> Option<PeerActivity> {
         media.send(worker, MediaCommand::CountPeers { reply }).ok()?;
         answer.await.ok()
     });
+
     let answers = timeout(limit, join_all(asked)).await.ok()?;
     if clock::now() >= began + limit {
         return None;
     }
+
     answers.into_iter().try_fold(PeerActivity::default(), |sum, one| {
         one.map(|one| PeerActivity {
             peers: sum.peers + one.peers,

@@ -53,6 +53,7 @@ async fn report(view: &View, caller: &MemberId, request: &Request, is_reached: &
     if request.addresses.len() > ADDRESSES_MAX || !request.addresses.iter().all(is_published) {
         return None;
     }
+
     let lost = try_join_all(request.addresses.iter().map(|to| probe(*to, view.round_trip(caller)))).await.ok()?;
     let control_lost = if lost.iter().any(|lost| *lost > 0) { control(view, caller).await } else { Some(0) };
     let is_reached = is_reached.load(Ordering::Relaxed);
@@ -69,12 +70,14 @@ async fn control(view: &View, caller: &MemberId) -> Option<u32> {
     for third in thirds {
         probes.extend(control_addresses(view, third).into_iter().map(|to| probe(to, view.round_trip(&third.id))));
     }
+
     let mut least = None;
     while least != Some(0)
         && let Some(lost) = probes.next().await
     {
         least = Some(lost.unwrap_or(PROBES).min(least.unwrap_or(PROBES)));
     }
+
     least
 }
 
@@ -86,6 +89,7 @@ async fn probe(to: SocketAddr, round_trip: Duration) -> io::Result<u32> {
         IpAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
         IpAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
     };
+
     let socket = UdpSocket::bind((local, 0)).await?;
     let mut open = Vec::new();
     let mut lost = PROBES;
@@ -97,6 +101,7 @@ async fn probe(to: SocketAddr, round_trip: Duration) -> io::Result<u32> {
                 open.push(transaction);
             }
         }
+
         while !open.is_empty()
             && let Ok((length, _)) = socket.recv_from(&mut response).await
         {
@@ -106,6 +111,7 @@ async fn probe(to: SocketAddr, round_trip: Duration) -> io::Result<u32> {
             }
         }
     };
+
     // `lost` has the result in both cases.
     let _ = timeout(PROBE_TIMEOUT + round_trip, exchange).await;
     Ok(lost)

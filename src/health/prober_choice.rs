@@ -26,6 +26,7 @@ impl ProberChoice {
             (it.health().fault.is_some(), self.failed.get(&it.id), it.region() != region, it.id < view.me)
         });
         probers.truncate(count);
+
         probers
     }
 

@@ -99,20 +99,24 @@ impl Reachability {
             self.fault = None;
             self.is_doubted = false;
         }
+
         let Some(peers) = round.peers else { return };
         if round.reports.is_empty() || self.addresses.is_empty() {
             return;
         }
+
         self.has_second_network |=
             round.reports.iter().any(|it| self.least_lost(it, true).is_some_and(|lost| lost < PROBES));
         if round.reports.iter().all(|report| self.lost(report) == PROBES) {
             return self.judge_silence(round, peers);
         }
+
         self.has_answered = true;
         self.is_doubted = false;
         self.silent_rounds = 0;
         self.filtered_rounds = 0;
         self.fault = self.fault.filter(|fault| *fault == Fault::PacketLoss);
+
         if round.is_overloaded {
             self.losses.clear();
         } else {
@@ -129,19 +133,23 @@ impl Reachability {
             self.filtered_rounds =
                 if self.has_answered { self.filtered_rounds.saturating_add(1) } else { FILTERED_ROUNDS };
         }
+
         if self.filtered_rounds >= FILTERED_ROUNDS {
             self.fault = None;
             self.is_doubted = false;
             return;
         }
+
         let has_working_link = |report: &&Report| match report.control_lost {
             Some(lost) => lost <= CONTROL_LOST_MAX,
             // A cut link ends the probes in both directions, and the prober may not have noticed yet.
             None => report.is_reached && !self.has_answered,
         };
+
         let confirmations = round.reports.iter().filter(has_working_link).count();
         let is_confirmed = self.is_doubted && confirmations >= round.asked.min(2);
         self.is_doubted = confirmations > 0;
+
         // Without a third node that works, only the clients show whose link is cut.
         let has_lost_clients =
             self.has_answered && !round.has_faulty_prober && peers.peers > 0 && peers.silent == peers.peers;
@@ -157,13 +165,16 @@ impl Reachability {
         let lost = || reaching().map(|report| share(self.lost(report)));
         let control = mean(reaching().map(|report| share(report.control_lost.unwrap_or(PROBES))));
         let loss = Loss { least: lost().fold(1.0, f64::min), mean: mean(lost()), control };
+
         if self.losses.len() == LOSS_ROUNDS {
             self.losses.pop_front();
         }
+
         self.losses.push_back(loss);
         if self.losses.len() < LOSS_ROUNDS {
             return;
         }
+
         let average = |of: fn(&Loss) -> f64| mean(self.losses.iter().map(of));
         let is_steady = self.losses.iter().filter(|loss| loss.least > 0.0).count() * 4 >= LOSS_ROUNDS * 3;
         if is_steady && average(|it| it.mean) >= LOSS_HEAVY.max(average(|it| it.control) * LOSS_OVER_CONTROL) {

@@ -126,6 +126,7 @@ fn cluster_network_counts_only_if_no_other_has_answered() {
 fn loss_is_a_fault_only_if_it_is_heavy_and_this_node_s_own() {
     let mut random = StdRng::seed_from_u64(1);
     let mut lost = |share: f64| (0..PROBES).map(|_| u32::from(random.random_bool(share))).sum();
+
     // Rounds with a fault in one hour.
     let mut faulty = |to_node: [f64; 2], to_others: f64| {
         let mut link = working_link();
@@ -141,6 +142,7 @@ fn loss_is_a_fault_only_if_it_is_heavy_and_this_node_s_own() {
 #[test]
 fn clock_is_wrong_against_a_majority_or_after_its_own_jump() {
     const HOUR: i64 = 3_600_000;
+
     let is_wrong = |own: i64, others: &[i64]| {
         let mut check = ClockCheck::default();
         let at = clock::now();
@@ -181,6 +183,7 @@ fn node_stays_in_service_if_no_other_takes_rooms() {
                 change(it);
             }
         });
+
         let mut verdict = Verdict::default();
         let start = clock::now();
         let fault = Some(Fault::WrongClock);
@@ -242,15 +245,18 @@ fn node_is_isolated_if_links_and_clients_fall_silent_together() {
         let mut view = view(0, 3, |_, _| {});
         let start = clock::now();
         assert!(!isolation.update(&view, start));
+
         view.members.values_mut().skip(1).for_each(|it| {
             it.state = MemberState::Suspect;
             it.link = link;
         });
+
         for second in seconds {
             if isolation.update(&view, start + Duration::from_secs(*second)) {
                 isolation.judge(peers, start);
             }
         }
+
         isolation.is_isolated
     };
     assert!(is_isolated(LinkState::Silent, GONE, &[1, 119]) && !is_isolated(LinkState::Silent, GONE, &[1, 120]));

@@ -43,6 +43,7 @@ impl Verdict {
             }
             (None, _) => {}
         }
+
         Health {
             fault: self.outage.map(|outage| outage.fault),
             is_out_of_service: self.outage.is_some_and(|outage| now >= outage.began + NOTICE) && is_dispensable(view),
@@ -68,5 +69,6 @@ fn is_dispensable(view: &View) -> bool {
     };
     let rank = |member: &Member| (!member.health().is_out_of_service, member.id.clone());
     let ahead = others().filter(|other| other.health().fault.is_some() && rank(other) < rank(me)).count();
+
     others().any(|other| other.health().fault.is_none()) && (ahead + 1) * 2 <= others().count() + 1
 }

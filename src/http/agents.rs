@@ -65,9 +65,11 @@ impl WorkerSocket {
             return tracing::warn!(agent = request.agent_name, %error, "refused an agent worker");
         }
         let Some(mut session) = agents.register(registration(request, api_key)).await else { return };
+
         let worker_id = session.worker_id.clone();
         let response = lk::RegisterWorkerResponse { worker_id, server_info: Some(server_info), ..Default::default() };
         let response = lk::ServerMessage { message: Some(server_message::Message::Register(response)) };
+
         let mut ping = interval(PING_INTERVAL);
         let mut heard_at = now();
         let mut is_open = self.send(&response).await;
@@ -157,6 +159,7 @@ fn registration(request: lk::RegisterWorkerRequest, api_key: String) -> Registra
         can_update_metadata: true,
         ..Default::default()
     };
+
     let kind = AgentKind {
         job_type: request.r#type,
         name: request.agent_name,

@@ -88,6 +88,7 @@ fn negotiated(name: &str, request: &HeaderMap, content_type: &'static str, cache
     let answer = |body: Body| {
         ([(header::VARY, "Accept-Encoding")], response(body, HeaderValue::from_static(content_type), cache))
     };
+
     if let Some((coding, content)) = accepted {
         ([(header::CONTENT_ENCODING, coding)], answer(content.into())).into_response()
     } else if let Some(content) = embedded(name) {

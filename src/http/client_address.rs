@@ -20,6 +20,7 @@ pub(super) async fn replace_proxy(State(state): State<Arc<HttpState>>, mut reque
             request.headers_mut().remove(FORWARDED_HOST);
         }
     }
+
     request
 }
 
@@ -34,6 +35,7 @@ fn client(remote: IpAddr, headers: &HeaderMap, trusted: &[String]) -> IpAddr {
             None => break,
         }
     }
+
     client
 }
 
@@ -66,6 +68,7 @@ mod tests {
             ("10.0.0.1", &[], "10.0.0.1"),
             ("203.0.113.9", &["1.1.1.1"], "203.0.113.9"),
         ];
+
         for (remote, lines, expected) in cases {
             let mut headers = HeaderMap::new();
             for line in lines {

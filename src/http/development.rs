@@ -45,6 +45,7 @@ fn answer(state: &HttpState, headers: &HeaderMap, request: TokenRequest) -> Resp
     if request.room.is_empty() || request.identity.is_empty() {
         return text(StatusCode::BAD_REQUEST, "room and identity are required");
     }
+
     let checks = [
         state.limits.get().check_room_name(&request.room),
         state.limits.get().check_identity(&request.identity),
@@ -53,6 +54,7 @@ fn answer(state: &HttpState, headers: &HeaderMap, request: TokenRequest) -> Resp
     if let Some(error) = checks.into_iter().find_map(Result::err) {
         return text(StatusCode::BAD_REQUEST, error.to_string());
     }
+
     let now = clock::now_s();
     let claims = Claims {
         sub: request.identity,
@@ -68,6 +70,7 @@ fn answer(state: &HttpState, headers: &HeaderMap, request: TokenRequest) -> Resp
         },
         ..Claims::default()
     };
+
     let signed = state.keys.get().first().map(|(key, secret)| token::sign(&claims, key, secret));
     let Some(Ok(token)) = signed else { return text(StatusCode::INTERNAL_SERVER_ERROR, "token cannot be signed") };
     json(StatusCode::OK, &serde_json::json!({ "token": token, "url": access::websocket_url(state, headers) }))
@@ -84,6 +87,7 @@ pub(super) async fn impair(State(state): State<Arc<HttpState>>, body: Bytes) -> 
             return text(StatusCode::SERVICE_UNAVAILABLE, error.to_string());
         }
     }
+
     text(StatusCode::OK, "OK")
 }
 
@@ -112,6 +116,7 @@ pub(super) async fn relocate(State(state): State<Arc<HttpState>>, body: Bytes) -
         Ok(request) => request,
         Err(error) => return text(StatusCode::BAD_REQUEST, format!("body is not JSON with room and worker: {error}")),
     };
+
     let services = match state.services() {
         Ok(services) => services,
         Err(refusal) => return refusal.response(),

@@ -39,6 +39,7 @@ impl Download<'_> {
             let whole = (header::CONTENT_RANGE, format!("bytes */{}", self.length));
             return (StatusCode::RANGE_NOT_SATISFIABLE, [whole]).into_response();
         };
+
         let body = match *method {
             Method::HEAD => Body::empty(),
             _ => Body::from_stream(stream::unfold((read, from), move |(read, at)| async move {
@@ -53,10 +54,12 @@ impl Download<'_> {
                 Some((Ok(bytes), (read, next)))
             })),
         };
+
         let mut response = Response::new(body);
         if wanted.is_some() {
             *response.status_mut() = StatusCode::PARTIAL_CONTENT;
         }
+
         let fixed = [
             (header::CONTENT_TYPE, self.content_type.to_owned()),
             (header::CONTENT_LENGTH, (to - from).to_string()),
@@ -64,6 +67,7 @@ impl Download<'_> {
             (header::X_CONTENT_TYPE_OPTIONS, "nosniff".to_owned()),
             (header::CONTENT_DISPOSITION, disposition(self.name, self.is_shown)),
         ];
+
         // Only for chat files: with this policy, browsers cannot play a recording.
         let policy =
             (!self.is_shown).then(|| (header::CONTENT_SECURITY_POLICY, "default-src 'none'; sandbox".to_owned()));
@@ -74,6 +78,7 @@ impl Download<'_> {
                 response.headers_mut().insert(name, value);
             }
         }
+
         response
     }
 }

@@ -44,6 +44,7 @@ async fn download(
             status => Refusal::NoFile(status),
         });
     };
+
     watcher.audit(&state, &headers, "file");
 
     let name = info.file_results.first().map(|file| file.filename.clone()).unwrap_or_default();

@@ -82,6 +82,7 @@ async fn take(
     let name = access::query(uri).remove("name").unwrap_or_default();
     let length = headers.get(header::CONTENT_LENGTH).and_then(|value| value.to_str().ok()?.parse().ok());
     let person = claims.person().to_owned();
+
     // An application's meeting has a room name of its own, and gets its slides before the room starts.
     let meeting_start_ms = is_meeting_room(&room).then_some(0);
     let new = NewFile { room, identity, person, is_host: caller.is_host(), meeting_start_ms, name, length };
@@ -100,6 +101,7 @@ async fn download(
     let file = Arc::new(find(&state, &caller, &id).await?);
     let rooms = Arc::clone(&state.services()?.rooms);
     let entry = rooms.node().and_then(|node| node.objects().entry(&id));
+
     // An application's meeting has a room name of its own, and gets its slides before the room starts.
     if let Some(entry) = entry
         && !is_meeting_room(&caller.claims.video.room)
@@ -119,6 +121,7 @@ async fn download(
         async move { if first.is_some() { first } else { rooms.read_file(&file, at).await } }
     });
     response.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("private, no-store"));
+
     Ok(response)
 }
 
@@ -133,6 +136,7 @@ async fn find(state: &HttpState, caller: &Caller, id: &str) -> Result<ChatFile, 
     if let Some(file) = find_picture(state, caller, id).await? {
         return Ok(file);
     }
+
     let (main, _) = main_room(room).ok_or(Refusal::Unknown("file"))?;
     // The token's grants are not for the main room, which has to know the participant.
     let guest = VideoGrants { only_room: true, ..VideoGrants::default() };
@@ -153,6 +157,7 @@ async fn find_picture(state: &HttpState, caller: &Caller, id: &str) -> Result<Op
     let call = RoomCall::Meeting { from, path: FIND_PICTURE.into(), body: json!(id).to_string().into_bytes().into() };
     let RoomAnswer::Meeting(Reply { status: 200, body }) = rooms.call_room(main, call).await? else { return Ok(None) };
     let Ok(number) = serde_json::from_slice(body.as_ref()) else { return Ok(None) };
+
     Ok(rooms.find_file(&room_name(main, number), id).await?)
 }
 
@@ -166,6 +171,7 @@ async fn check_access(state: &HttpState, caller: &Caller, room: &str, id: Option
         may_write: permission::from_grants(&claims.video).can_publish_data,
         ..Default::default()
     };
+
     let body = json!(FileRequest { id: id.map(String::from), is_page_token }).to_string().into_bytes().into();
     match state.services()?.rooms.call_room(room, RoomCall::Meeting { from, path: FILE_ACCESS.into(), body }).await? {
         // A host of an earlier version answers its participants that it has no such method.

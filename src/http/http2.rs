@@ -33,6 +33,7 @@ pub(super) async fn serve(
         .keep_alive_interval(request_time)
         .max_concurrent_streams(STREAMS_MAX)
         .max_header_list_size(HEAD_BYTES_MAX);
+
     let routes = TowerToHyperService::new(routes);
     let (requested, mut requests) = watch::channel(false);
     let service = service_fn(move |mut request: Request<Incoming>| {
@@ -46,12 +47,14 @@ pub(super) async fn serve(
         super::dot_names::restore(request.uri_mut());
         super::request_body::serve(&routes, request)
     });
+
     let mut connection = pin!(http.serve_connection(TokioIo::new(connection), service));
     tokio::select! {
         ended = connection.as_mut() => return ended,
         () = stop => {}
         () = async { while let Ok(Ok(())) = timeout(request_time, requests.changed()).await {} } => {}
     }
+
     // A graceful end would wait for the client's preface without a limit.
     if !*requests.borrow() {
         return Ok(());

@@ -88,6 +88,7 @@ impl LoginAttempts {
         if self.failures.len() >= FAILURES_MAX {
             self.drop_oldest();
         }
+
         self.failures.push_back((now, attempt));
         *self.by_attempt.entry(attempt).or_default() += 1;
         *self.by_network.entry(attempt.network).or_default() += 1;

@@ -63,6 +63,7 @@ pub fn router(state: Arc<HttpState>) -> Router {
         .route("/admin/", get(assets::admin))
         .route("/admin/{*path}", get(assets::admin))
         .layer(axum::middleware::map_response(admin::protected));
+
     let mut router = Router::new()
         .route("/", get(monitoring::health).layer(axum::middleware::from_fn(response::open_to_pages)))
         .route("/live", get(monitoring::live))
@@ -83,6 +84,7 @@ pub fn router(state: Arc<HttpState>) -> Router {
         .merge(other_nodes::router())
         .merge(pages)
         .route("/assets/{*path}", get(assets::file));
+
     // Clients whose URL ends with a slash send `//rtc`.
     for start in ["", "/"] {
         for (path, mode) in [("rtc", PeerMode::DualPeer), ("rtc/v1", PeerMode::SinglePeer)] {
@@ -92,20 +94,24 @@ pub fn router(state: Arc<HttpState>) -> Router {
         }
         router = router.route(&format!("{start}/agent"), any(agents::connect)).merge(twirp::router(start));
     }
+
     if !state.integrations.jitsi.is_empty() {
         router = router.merge(meetings::jitsi::router());
     }
+
     if state.development {
         router = router
             .route("/metrics", get(monitoring::metrics))
             .route("/meet/token", get(development::token_by_query).post(development::token_by_body));
     }
+
     if state.test_switches {
         router = router
             .route("/debug/impair", post(development::impair))
             .route("/debug/crash", post(development::crash))
             .route("/debug/move", post(development::relocate));
     }
+
     router = router.layer(map_request_with_state(Arc::clone(&state), meetings::login::await_ended_logins));
     let replace_proxy = map_request_with_state(Arc::clone(&state), client_address::replace_proxy);
     let clean_links = from_fn_with_state(Arc::clone(&state), pasted_links::redirect);
@@ -113,9 +119,11 @@ pub fn router(state: Arc<HttpState>) -> Router {
     if prefix.is_empty() {
         return router.layer(replace_proxy).layer(clean_links).with_state(state);
     }
+
     // `nest` leaves out the slash after the prefix.
     router = router.route(&format!("{prefix}/"), get(monitoring::health));
     let router = router.layer(replace_proxy).with_state(state);
+
     // A proxy may leave the prefix in the path, or remove it.
     Router::new().nest(&prefix, router.clone()).merge(router).layer(clean_links)
 }

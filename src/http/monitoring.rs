@@ -29,6 +29,7 @@ pub(super) async fn health(State(state): State<Arc<HttpState>>, headers: HeaderM
         (true, false) if state.disabling_fault().is_some() => text(StatusCode::NOT_ACCEPTABLE, "Not Ready"),
         (true, false) => text(StatusCode::OK, "OK"),
     };
+
     // Pages of other sites check this route before they connect.
     response.headers_mut().insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*"));
     response
@@ -44,6 +45,7 @@ pub(super) async fn ready(State(state): State<Arc<HttpState>>) -> Response {
     if let Some(why) = state.disabling_fault().map(crate::health::describe) {
         return text(StatusCode::SERVICE_UNAVAILABLE, format!("node is out of service: {why}"));
     }
+
     match state.services() {
         Ok(_) if state.drains() => Refusal::Draining.response(),
         Ok(_) => text(StatusCode::OK, "OK"),
@@ -64,6 +66,7 @@ pub(super) async fn metrics(State(state): State<Arc<HttpState>>, headers: Header
             return (StatusCode::UNAUTHORIZED, challenge, "user name and password required").into_response();
         }
     }
+
     match &state.metrics {
         Some(handle) => {
             handle.run_upkeep();
@@ -83,12 +86,14 @@ pub(super) async fn rooms(
         permitted
             .map_err(|refusal| if matches!(refusal, Refusal::Denied(_)) { Refusal::Permission } else { refusal })?;
     }
+
     let mut answer = state.services()?.rooms.node_snapshot().await;
     let mut workers = Vec::new();
     for worker in 0..state.media.worker_count() {
         workers.push(inspect(&state, worker).await);
     }
     answer["workers"] = serde_json::json!(workers);
+
     Ok(json(StatusCode::OK, &answer))
 }
 

@@ -68,6 +68,7 @@ impl Passwords {
         let Ok(_waiting) = self.waiting.try_acquire() else {
             return Err(Unavailable::new(format!("{WAITING_MAX} logins are waiting, which is the limit")).into());
         };
+
         let place = Arc::clone(&self.verifications).acquire_owned().await;
         // The guesses before this one may have reached the limit meanwhile.
         self.check_limit(attempt)?;
@@ -75,12 +76,14 @@ impl Passwords {
         let is_known = hash.is_some();
         let hash = hash.map_or(UNKNOWN_USER_HASH, Secret::reveal).to_owned();
         let attempts = Arc::clone(&self.attempts);
+
         // The thread holds the place and counts the guess, because it continues if the client disconnects.
         let verdict = tokio::task::spawn_blocking(move || {
             let _place = place;
             let is_correct = matches(&password, &hash) && is_known;
             attempts.lock().judge(attempt, is_correct, clock::now())
         });
+
         match verdict.await {
             Ok(Verdict::Correct) => Ok(()),
             Ok(Verdict::Wrong) => Err(Refusal::Login),

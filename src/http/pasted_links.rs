@@ -52,6 +52,7 @@ fn clean_below(prefix: &str, path: &str) -> Option<Clean> {
     let below = segments.strip_prefix(&prefix_segments[..]).unwrap_or(&segments);
     let clean = clean(below)?;
     let is_same = |known: &str| path == known || path.strip_prefix(prefix) == Some(known);
+
     // Proxies such as nginx redirect the other way if their location ends with a slash.
     let is_folder = ["/meet", "/admin"].contains(&clean.as_str()) && is_same(&format!("{clean}/"));
     let changed_room = match below {
@@ -75,6 +76,7 @@ fn clean(mut segments: &[&str]) -> Option<String> {
     {
         segments = rest;
     }
+
     match *segments {
         [page] => Some(format!("/{}", trimmed(page))).filter(|page| page == "/meet" || page == "/admin"),
         [page @ ("m" | "w"), name] => Some(format!("/{page}/{}", trimmed(name))),
@@ -122,6 +124,7 @@ fn trimmed(segment: &str) -> String {
         }
         text = &text[..text.len() - last.len_utf8()];
     }
+
     // Browsers would resolve `.` and `..`, so a name of punctuation stays.
     if text.is_empty() || text == whole { segment.to_owned() } else { encode(text) }
 }
@@ -182,6 +185,7 @@ mod tests {
         let links = ["aMo5MAJOoCJRk1c8h2vXb-", "_Mo5MAJOoCJRk1c8h2vXb_"];
         let mut pages = ["/m/maths", "/m/team%20(a)", "/w/EG_a", "/admin/rooms"].map(str::to_owned).to_vec();
         pages.extend(links.iter().flat_map(|link| ["m/a%2Fb!", "r/EG_a", "w/EG_a"].map(|it| format!("/{it}/{link}"))));
+
         for (prefix, sent) in [("", ""), ("/video/a", "/video/a"), ("/video", "")] {
             for page in &pages {
                 assert_eq!(cleaned(prefix, &format!("{sent}{page}")), None, "{page}");
@@ -191,6 +195,7 @@ mod tests {
                     assert_eq!(clean.map(|it| decode(&it)), Some(decode(page)), "{page}{ending}");
                 }
             }
+
             for (page, ending) in ["/meet", "/admin"].into_iter().flat_map(|page| ENDINGS.map(|it| (page, it))) {
                 let expected = (ending != "/").then(|| page.to_owned());
                 assert_eq!(cleaned(prefix, &format!("{sent}{page}{ending}")), expected, "{page}{ending}");
@@ -221,6 +226,7 @@ mod tests {
         ] {
             assert_eq!(link_in(&text), link, "{text}");
         }
+
         assert_eq!(link_in(&format!("{link}A")), format!("{link}A"));
     }
 }

@@ -107,6 +107,7 @@ fn binary_client(header: &[u8]) -> Result<Option<SocketAddr>, HeaderError> {
     if fields > FIELDS_BYTES_MAX {
         return Err(HeaderError::TooManyFields(fields));
     }
+
     let header = v2::Header::try_from(header)?;
     Ok(match header.addresses {
         _ if header.command == v2::Command::Local => None,
@@ -134,6 +135,7 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await?;
         let mut sender = TcpStream::connect(listener.local_addr()?).await?;
         sender.set_nodelay(true)?;
+
         let (mut stream, _) = listener.accept().await?;
         let sending = async {
             for part in parts {
@@ -143,6 +145,7 @@ mod tests {
             }
             drop(sender);
         };
+
         let (client, ()) = tokio::join!(read_client(&mut stream, PROXY.parse().unwrap()), sending);
         let mut rest = Vec::new();
         let client = client?.to_string();
@@ -157,6 +160,7 @@ mod tests {
         six[..4].copy_from_slice(&[0x20, 1, 0xd, 0xb8]);
         six[15] = 5;
         six[33] = 7;
+
         let extended = [&four[..], &[4, 0, 2, 9, 9]].concat();
         let cases: [(Vec<u8>, &str); 9] = [
             (b"PROXY TCP4 203.0.113.5 10.0.0.1 4711 443\r\n".to_vec(), "203.0.113.5:4711"),
@@ -169,6 +173,7 @@ mod tests {
             (binary(0, 0, &[]), PROXY),
             (Vec::new(), PROXY),
         ];
+
         for (header, expected) in cases {
             for next in [&b"POST / HTTP/1.1\r\n"[..], b"PROPFIND", b"\x16\x03\x01", b"\0\x14\0\x01", b""] {
                 let whole = [&header[..], next].concat();
@@ -195,6 +200,7 @@ mod tests {
             (binary(1, 0x11, &[0; 5000]), "5000 bytes of fields, more than 4096"),
             (binary(1, 0x11, &[0; 12])[..20].to_vec(), ""),
         ];
+
         for (header, text) in cases {
             let error = received(&[&header]).await.expect_err("a malformed header").to_string();
             assert!(error.contains(text), "{header:?}: {error}");

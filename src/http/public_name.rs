@@ -32,6 +32,7 @@ pub(super) fn is_same_origin(state: &HttpState, headers: &HeaderMap) -> bool {
         return false;
     }
     let Some(origin) = text(header::ORIGIN) else { return true };
+
     let is_requested = |host: &str| {
         origin.split_once("://").is_some_and(|(_, origin)| !host.is_empty() && origin.eq_ignore_ascii_case(host))
     };
@@ -73,6 +74,7 @@ mod tests {
         for origin in ["http://meet.example.org", "https://meet.example.org:444", "https://example.org"] {
             assert!(!is_own(&[("host", "10.0.0.1:7880"), ("origin", origin)]), "{origin}");
         }
+
         let forwarded =
             [("host", "10.0.0.1"), ("x-forwarded-host", "a.example, proxy"), ("origin", "https://a.example")];
         assert!(is_own(&forwarded));

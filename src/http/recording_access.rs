@@ -57,6 +57,7 @@ pub(super) async fn opens(state: &HttpState, link: &str, id: &str) -> Result<boo
         return Ok(!is_unshared(state, id).await?);
     }
     let Some(node) = state.services()?.rooms.node() else { return Ok(false) };
+
     node.objects().complete().await?;
     let Some(room) = node.objects().entry(id).map(|entry| entry.about.room) else { return Ok(false) };
     let room = main_room(&room).map_or(room.as_str(), |(main, _)| main);

@@ -52,11 +52,13 @@ mod tests {
         assert!(!is_valid(&link, "EG_a", &keys, 1_000), "expired");
         assert!(!is_valid(&link, "EG_b", &keys, 999), "of another recording");
         assert!(!is_valid(&link, "EG_a", &KeyRing::single("one", "other"), 999), "of another cluster");
+
         for (index, letter) in link.char_indices() {
             let mut changed = link.clone();
             changed.replace_range(index..=index, if letter == 'A' { "B" } else { "A" });
             assert!(!is_valid(&changed, "EG_a", &keys, 999), "{changed}");
         }
+
         for text in ["", "A", "%%", &link[..21], &format!("{link}AA")] {
             assert!(!is_valid(text, "EG_a", &keys, 999), "{text:?}");
         }

@@ -42,6 +42,7 @@ mod tests {
             assert_eq!(response.status(), StatusCode::PERMANENT_REDIRECT);
             Some(location)
         };
+
         let found = |text: &str| Some(text.to_owned());
         assert_eq!(location(443, "a.example.org", "/meet?room=a%20b"), found("https://a.example.org/meet?room=a%20b"));
         assert_eq!(location(8443, "a.example.org:8080", "/"), found("https://a.example.org:8443/"));

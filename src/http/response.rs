@@ -33,6 +33,7 @@ pub(super) async fn open_to_pages(request: Request, next: Next) -> Response {
     let cors = response.headers_mut();
     cors.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin.unwrap_or(HeaderValue::from_static("*")));
     cors.append(header::VARY, HeaderValue::from_static("Origin"));
+
     if let Some(headers) = headers {
         cors.insert(header::ACCESS_CONTROL_ALLOW_HEADERS, headers);
     }

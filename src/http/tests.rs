@@ -81,6 +81,7 @@ async fn serve(state: Arc<HttpState>, rooms: Arc<FakeRooms>) -> Server {
     let mut meetings = state.start_meetings(&cluster, &storage, tokio::sync::mpsc::channel(1).1);
     state.start_logins(&cluster, &storage, tokio::sync::mpsc::channel(1).1, &mut meetings);
     meetings.spawn(Arc::clone(&state.audit_trail).start(cluster, &storage, tokio::sync::mpsc::channel(1).1));
+
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback");
     let address = listener.local_addr().expect("address");
     let (stop, stopped) = watch::channel(listen::ServerPhase::Open);
@@ -127,6 +128,7 @@ impl Server {
             "{method} {path} HTTP/1.1\r\n{host}Connection: close\r\nContent-Length: {length}\r\n{headers}\r\n{body}"
         );
         stream.write_all(request.as_bytes()).await.expect("request");
+
         let mut answer = Vec::new();
         stream.read_to_end(&mut answer).await.expect("answer");
         let end = answer.windows(4).position(|bytes| bytes == b"\r\n\r\n").expect("head and body");

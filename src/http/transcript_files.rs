@@ -32,11 +32,13 @@ async fn file(
     if watcher.recording.file_results.is_empty() {
         return Err(Refusal::Unknown("recording"));
     }
+
     let (format, content_type) = match uri.path().rsplit('.').next() {
         Some("json") => (TranscriptFormat::Json, "application/json"),
         Some("vtt") => (TranscriptFormat::Vtt, "text/vtt; charset=utf-8"),
         _ => (TranscriptFormat::Text, "text/plain; charset=utf-8"),
     };
+
     let text =
         state.node()?.egress().transcript_file(&watcher.id, format).await?.ok_or(Refusal::Unknown("transcript"))?;
     watcher.audit(&state, &request_headers, "transcript");

@@ -147,6 +147,7 @@ fn created(state: &HttpState, headers: &HeaderMap, answer: Result<Answer, Ingres
         Ok(answer) => answer,
         Err(error) => return refused(error),
     };
+
     // ffmpeg cannot resolve a relative location.
     let location = format!("{}/whip/v1/{resource}", super::access::page_url(state, headers));
     let fields = [
@@ -154,6 +155,7 @@ fn created(state: &HttpState, headers: &HeaderMap, answer: Result<Answer, Ingres
         (header::LOCATION, location),
         (header::ETAG, format!("\"{resource}\"")),
     ];
+
     let mut response = (StatusCode::CREATED, fields, sdp).into_response();
     for (server, url) in ice_servers.iter().flat_map(|server| server.urls.iter().map(move |url| (server, url))) {
         let login = format!(
@@ -165,6 +167,7 @@ fn created(state: &HttpState, headers: &HeaderMap, answer: Result<Answer, Ingres
             response.headers_mut().append(header::LINK, link);
         }
     }
+
     response
 }
 

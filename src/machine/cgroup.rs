@@ -10,6 +10,7 @@ pub(crate) fn cpu_limit(read: impl Fn(&Path) -> Option<String>) -> Option<u32> {
         let mut fields = line.splitn(3, ':').skip(1);
         let controllers = fields.next()?;
         let path = Path::new(fields.next()?.trim_start_matches('/'));
+
         // In a container the path may not exist, and the root has the limit.
         let limits = path.ancestors().filter_map(|group| match controllers {
             "" => millicores(&read(&root.join(group).join("cpu.max"))?),

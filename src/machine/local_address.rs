@@ -26,6 +26,7 @@ impl LocalAddresses<'_> {
             .filter(|address| !is_link_local(*address))
             .collect();
         let outside: Vec<IpAddr> = wanted.iter().copied().filter(|address| !address.is_loopback()).collect();
+
         if self.loopback || outside.is_empty() { wanted } else { outside }
     }
 }

@@ -47,12 +47,15 @@ impl Observation {
         };
         let mut participants = only(&self.listed, &self.registered, "in a room and has no actor");
         participants.extend(only(&self.registered, &self.listed, "an actor and in no room"));
+
         let people =
             |one: &BTreeSet<ParticipantKey>, other: &BTreeSet<ParticipantKey>, what: &'static str| -> Vec<String> {
                 one.difference(other).map(|(room, identity)| format!("{identity} {what} {room}")).collect()
             };
+
         let mut sessions =
             people(&self.expected.participants, &self.websockets, "has no WebSocket here and is connected in");
+
         // A participant may be in a room of a node that did not answer.
         if self.expected.missing_nodes.is_empty() {
             sessions.extend(people(
@@ -61,6 +64,7 @@ impl Observation {
                 "has a WebSocket here and is not in",
             ));
         }
+
         let rooms = self.expected.duplicate_rooms.iter().map(|room| format!("{room} is on two nodes"));
         let registered = self.registered.len() as u64;
         let metrics = self.metrics.filter(|counted| *counted != registered);
@@ -93,6 +97,7 @@ impl Audit {
                 found.insert(check, lasting);
             }
         }
+
         self.last = differences;
         let before = std::mem::replace(&mut self.found, found);
         let is_new = |check: &str, what: &String| !before.get(check).is_some_and(|known| known.contains(what));
@@ -100,6 +105,7 @@ impl Audit {
             let news: BTreeSet<String> = found.iter().filter(|what| is_new(check, what)).cloned().collect();
             (*check, news)
         });
+
         news.filter(|(_, news)| !news.is_empty()).collect()
     }
 }
@@ -109,6 +115,7 @@ pub(crate) async fn watch(state: Arc<HttpState>, rooms: Rooms) {
     let mut audit = Audit::default();
     let mut ticks = interval(INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+
     loop {
         ticks.tick().await;
         let observation = observe(&state, &rooms).await;
@@ -119,6 +126,7 @@ pub(crate) async fn watch(state: Arc<HttpState>, rooms: Rooms) {
                 EventFacts { action: Some(check.to_owned()), why: Some(summarize(&news)), ..EventFacts::default() };
             rooms.journal().record(EventKind::Mismatch, facts);
         }
+
         for check in CHECKS {
             let differs = u8::from(audit.found.contains_key(check));
             metrics::gauge!("starling_audit_mismatch", "of" => check).set(f64::from(differs));
@@ -156,6 +164,7 @@ async fn observe(state: &HttpState, rooms: &Rooms) -> Observation {
     let mut websockets = state.connected.participants();
     websockets.extend(state.ingress.service().iter().flat_map(|ingress| ingress.participants()));
     websockets.extend(state.telephone.get().iter().flat_map(|telephone| telephone.participants()));
+
     let (listed, expected) = tokio::join!(rooms.participants_in_rooms(), rooms.cluster_census());
     if let Some(only_rooms) = &expected.only_rooms {
         websockets.retain(|(room, _)| only_rooms.contains(room));
@@ -212,6 +221,7 @@ mod tests {
             observation
         });
         assert_eq!(found(&mut audit, &observations.next().expect("an observation")), []);
+
         let reported = "ghost has no WebSocket here and is connected in demo".to_owned();
         assert_eq!(found(&mut audit, &observations.next().expect("an observation")), [("sessions", reported)]);
         assert_eq!(found(&mut audit, &observations.next().expect("an observation")), [], "it is reported once");
@@ -242,6 +252,7 @@ mod tests {
         );
         assert_eq!(of(&|observation| observation.metrics = Some(3)), None);
         assert_eq!(of(&|observation| observation.metrics = Some(4)), Some("metrics"));
+
         let silent = NodeId::try_from("two".to_owned()).expect("node id");
         let without = |observation: &mut Observation| {
             observation.expected.participants.pop_first();

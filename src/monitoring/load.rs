@@ -59,12 +59,14 @@ impl LoadMeter {
     fn measure(&mut self, counters: Counters, now: Instant) {
         let elapsed_ms = u64::try_from(now.saturating_duration_since(self.at).as_millis()).unwrap_or(u64::MAX).max(1);
         let cpu = counters.cpu_ms.saturating_sub(self.counters.cpu_ms).saturating_mul(1_000) / elapsed_ms;
+
         // A child that ends during a measurement is missing from it, and must not count twice in the next one.
         let counters =
             Counters { children_cpu_ms: counters.children_cpu_ms.max(self.counters.children_cpu_ms), ..counters };
         let ffmpeg = (counters.children_cpu_ms - self.counters.children_cpu_ms).saturating_mul(1_000) / elapsed_ms;
         let bits = counters.bytes_out.saturating_sub(self.counters.bytes_out).saturating_mul(8);
         let kbps = bits / elapsed_ms;
+
         *self = Self {
             at: now,
             counters,
@@ -126,11 +128,13 @@ async fn publish(
     let mut ticks = interval(INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     ticks.reset();
+
     loop {
         ticks.tick().await;
         let recordings = rooms_here.recording_load();
         let reserved = recordings.stream_millicores.saturating_add(ingress.report());
         meter.measure(read(media, &mut workers, recordings.composing > 0 || reserved > 0).await, Instant::now());
+
         let (rooms, participants) = rooms_here.counts();
         let media_lag = workers.iter().map(|worker| worker.lag).max().unwrap_or_default();
         let control_lag = rooms_here.take_control_lag();
@@ -152,6 +156,7 @@ async fn publish(
             shedding: rooms_here.shedding_level(),
             calls: telephone.call_count() as u32,
         };
+
         export(&load, rooms_here.subroom_count(), control_lag, media_lag, &workers);
         rooms_here.record_load(&load);
         cluster.set_load(load);
@@ -170,14 +175,17 @@ fn export(load: &Load, subrooms: u32, control: Duration, media: Duration, worker
     metrics::gauge!("starling_node_participants").set(f64::from(load.participants));
     metrics::gauge!("starling_node_telephone_calls").set(f64::from(load.calls));
     metrics::gauge!("starling_node_shedding_level").set(f64::from(load.shedding));
+
     for (of, lag) in [("control", control), ("media", media)] {
         metrics::gauge!("starling_node_lag_seconds", "of" => of).set(lag.as_secs_f64());
         metrics::histogram!("starling_node_lag_distribution_seconds", "of" => of).record(lag.as_secs_f64());
     }
+
     let RecordingLoad { capturing, waiting, composing, .. } = load.recordings;
     for (stage, count) in [("recording", capturing), ("waiting", waiting), ("composing", composing)] {
         metrics::gauge!("starling_recordings", "stage" => stage).set(f64::from(count));
     }
+
     // Names that LiveKit's dashboards use.
     metrics::gauge!("livekit_room_total").set(f64::from(rooms));
     metrics::gauge!("livekit_participant_total").set(f64::from(load.participants));
@@ -191,6 +199,7 @@ async fn read(media: &MediaPlane, workers: &mut [WorkerLoad], has_children: bool
             last.lag = Duration::ZERO;
             continue;
         }
+
         let (reply, answer) = oneshot::channel();
         if media.send(worker, MediaCommand::Measure { reply }).is_ok()
             && let Ok(Ok(current)) = timeout(WORKER_TIMEOUT, answer).await
@@ -202,6 +211,7 @@ async fn read(media: &MediaPlane, workers: &mut [WorkerLoad], has_children: bool
             last.lag = last.lag.max(WORKER_TIMEOUT);
         }
     }
+
     let CpuTime { own_ms, ended_children_ms } = CpuTime::of_process("self");
     let running_ms = if has_children { running_children_ms() } else { 0 };
     Counters {
@@ -225,9 +235,11 @@ mod tests {
             (meter.cpu_millicores, meter.egress_mbps, meter.egress_kbps)
         };
         let busy = Counters { cpu_ms: 1_750, bytes_out: 17_700_000, children_cpu_ms: 0 };
+
         assert_eq!(measure(busy, start + second), (760, 100, 98_304));
         let slow = Counters { cpu_ms: 1_755, bytes_out: busy.bytes_out + 50_000, children_cpu_ms: 0 };
         assert_eq!(measure(slow, start + second * 2), (0, 0, 384));
+
         // The counters of a restarted worker begin at zero.
         assert_eq!(
             measure(Counters { cpu_ms: 1_755, bytes_out: 0, children_cpu_ms: 0 }, start + second * 3),

@@ -17,13 +17,16 @@ pub(crate) fn count_traffic(before: &WorkerLoad, now: &WorkerLoad) {
         metrics::counter!("livekit_packet_total", "direction" => direction, "transmission" => transmission)
             .increment(count);
     };
+
     // Like LiveKit, count retransmissions separately only on their way to subscribers.
     packets("incoming", "initial", since(|worker| worker.packets_received));
     packets("outgoing", "initial", since(|worker| worker.packets_forwarded));
     packets("outgoing", "retransmit", since(|worker| worker.retransmissions));
+
     // LiveKit's direction is that of the media, not of the request: requests to publishers are `incoming`.
     count_requests("incoming", before.to_publishers, now.to_publishers);
     count_requests("outgoing", before.from_subscribers, now.from_subscribers);
+
     // Starling sends no full intra requests, so that this metric has no `incoming`.
     metrics::counter!("livekit_fir_total", "direction" => "outgoing")
         .increment(since(|worker| worker.from_subscribers.firs));

@@ -21,6 +21,7 @@ pub(crate) async fn watch(mut view: watch::Receiver<Arc<View>>, rooms: Rooms) {
             let action = Some(what.to_owned());
             rooms.journal().record(EventKind::Member, EventFacts { to, action, ..EventFacts::default() });
         }
+
         states = current_states;
         if view.changed().await.is_err() {
             return;
@@ -44,12 +45,14 @@ fn changes(before: &MemberStates, after: &MemberStates) -> Vec<(NodeId, &'static
             MemberState::Left => "left",
             MemberState::Forgotten => continue,
         };
+
         match before.get(node) {
             Some((old, _)) if old != boot => changes.push((node.clone(), "restarted")),
             Some((_, old)) if old == state => {}
             _ => changes.push((node.clone(), what)),
         }
     }
+
     changes
 }
 
@@ -65,12 +68,14 @@ mod tests {
         };
         let before =
             states(&[("a", 1, MemberState::Serving), ("b", 1, MemberState::Serving), ("c", 1, MemberState::Dead)]);
+
         let after = states(&[
             ("a", 1, MemberState::Serving),
             ("b", 1, MemberState::Dead),
             ("c", 2, MemberState::Serving),
             ("d", 1, MemberState::Draining),
         ]);
+
         let expected = [(id("b"), "dead"), (id("c"), "restarted"), (id("d"), "draining")];
         assert_eq!(changes(&before, &after), expected);
         assert_eq!(changes(&after, &after), []);

@@ -27,9 +27,11 @@ fn export(data_dir: Option<&Path>) {
         // Without requests for `/metrics`, the samples of histograms would fill the memory.
         handle.run_upkeep();
     }
+
     if let Some(bytes) = bytes_of(&read("/proc/self/status"), "VmRSS") {
         metrics::gauge!("starling_node_memory_bytes").set(bytes as f64);
     }
+
     let machine = read("/proc/meminfo");
     if let Some(bytes) = bytes_of(&machine, "MemTotal") {
         metrics::gauge!("starling_machine_memory_bytes").set(bytes as f64);
@@ -37,6 +39,7 @@ fn export(data_dir: Option<&Path>) {
     if let Some(bytes) = bytes_of(&machine, "MemAvailable") {
         metrics::gauge!("starling_machine_memory_available_bytes").set(bytes as f64);
     }
+
     if let Some(disk) = data_dir.and_then(|folder| statvfs(folder).ok()) {
         metrics::gauge!("starling_node_disk_bytes").set((disk.f_blocks * disk.f_frsize) as f64);
         metrics::gauge!("starling_node_disk_free_bytes").set((disk.f_bavail * disk.f_frsize) as f64);

@@ -51,6 +51,7 @@ impl ScalingState {
         let now = clock::calendar();
         let mut advisor = self.advisor.lock();
         advisor.update(policy, view, now.at, now.unix_ms);
+
         for (pool, size) in advisor.sizes() {
             metrics::gauge!("starling_nodes_wanted", "pool" => pool.to_owned()).set(size.wanted);
             metrics::gauge!("starling_nodes_running", "pool" => pool.to_owned()).set(size.running);

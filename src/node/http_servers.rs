@@ -80,6 +80,7 @@ impl HttpPorts {
         let metrics = config.metrics_port();
         let addresses = config.http_listen_addresses();
         let http = bind(&addresses, "port", config.port, inherited).await?;
+
         let mut ports = Self { http, ..Self::default() };
         if tls.is_on() {
             ports.https = bind(&addresses, "tls.port", tls.port, inherited).await?;
@@ -90,10 +91,12 @@ impl HttpPorts {
         if let Some(port) = metrics {
             ports.metrics = bind(&addresses, "prometheus.port", port, inherited).await?;
         }
+
         if let Some(port) = config.turn_tls_port() {
             ports.turn = bind(&config.turn_listen_addresses(), "turn.tls_port", port, inherited).await?;
             ports.turn_is_behind_tls_proxy = config.turn.external_tls;
         }
+
         if let Some((port, addresses)) = config.rtmp_port() {
             ports.rtmp = bind(&addresses, "ingress.rtmp_port", port, inherited).await?;
         }
@@ -145,6 +148,7 @@ async fn bind(
             Err(error) => tracing::debug!(%address, %error, "address skipped"),
         }
     }
+
     if listeners.is_empty() { Err(ListenError::NoAddress) } else { Ok(listeners) }
 }
 
@@ -188,22 +192,26 @@ impl HttpServers {
             client_servers: Vec::new(),
             metrics_servers: Vec::new(),
         };
+
         let routes = router(Arc::clone(state));
         let phase = &servers.clients;
         let tasks = &mut servers.client_servers;
         let proxies = &state.trusted_proxies;
         servers.http_addresses = start(ports.http, &Service::http(routes.clone()).behind(proxies), phase, tasks);
+
         let tls = Arc::new(certificates.server_config());
         if let Some(turn) = turn {
             let tls = (!ports.turn_is_behind_tls_proxy).then(|| Arc::clone(&tls).into());
             start(ports.turn, &Service::turn(turn, tls).behind(proxies), phase, tasks);
         }
+
         let https = Service::https(routes, tls.into(), media).behind(proxies);
         servers.https_addresses = start(ports.https, &https, phase, tasks);
         if let Some(https) = servers.https_addresses.first() {
             let redirect = redirect::router(https.port(), certificates.clone());
             start(ports.redirect, &Service::http(redirect).behind(proxies), phase, tasks);
         }
+
         let metrics = Service::http(metrics_router(Arc::clone(state)));
         servers.metrics_addresses = start(ports.metrics, &metrics, &servers.metrics, &mut servers.metrics_servers);
         servers

@@ -34,6 +34,7 @@ impl HttpsCertificate {
             certificates.set(certificate);
             files = Some(of_turn);
         }
+
         let tls = &config.tls;
         // The certificate authority does not reach a port that the system chooses.
         let challenges = [(tls.port, ChallengeKind::TlsAlpn), (tls.redirect_port, ChallengeKind::Http)];
@@ -44,6 +45,7 @@ impl HttpsCertificate {
             url: tls.acme_url.clone(),
             external_account: tls.external_account(),
         };
+
         let issuer = (!tls.domain.is_empty())
             .then(|| Issuer::new(settings(), node_id.clone(), data_dir(config), certificates.clone()));
         Ok(Self { certificates, files, issuer })

@@ -173,6 +173,7 @@ impl Node {
         let certificate = HttpsCertificate::load(&config, &identity.node_id)?;
         let mut ports = HttpPorts::open(&config, &mut inherited.listeners).await?;
         let rtmp = std::mem::take(&mut ports.rtmp);
+
         drop(std::mem::take(&mut inherited.listeners));
         let inherited_websockets = restart::inherited_websockets(inherited);
 
@@ -183,6 +184,7 @@ impl Node {
         let mut rooms_config = rooms_config(&config, state.keys.clone(), &metadata)?;
         rooms_config.issuer = certificate.issuer.clone();
         state.has_handoff.store(inherited_websockets.len() > 0, Ordering::Release);
+
         let certificates = &certificate.certificates;
         let turn_server = turn.as_ref().map(|turn| turn.built_in.server.clone());
         let turn_on_https = if config.has_turn_on_https() { turn_server.clone() } else { None };
@@ -196,20 +198,24 @@ impl Node {
         });
         let handle = Arc::clone(&connection.cluster);
         let mut meeting_tasks = JoinSet::new();
+
         let start_tables = |storage: &Arc<starling_storage::Storage>| {
             meeting_tasks = state.start_meetings(&handle, storage, calls.meetings);
             state.start_logins(&handle, storage, calls.logins, &mut meeting_tasks);
             meeting_tasks.spawn(Arc::clone(&state.audit_trail).start(Arc::clone(&handle), storage, calls.audit));
         };
+
         let rooms =
             Rooms::start_with_tables(rooms_config, media.plane.clone(), media.events, connection, start_tables).await?;
         state.read_logins().await;
         rooms.settings.send_replace(fingerprints(&config));
+
         let context = Arc::clone(rooms.context());
         let webhooks = Arc::clone(&rooms.context().webhooks);
         let report = Box::new(move |room, id: &str, url: &str| context.webhook_delivered(room, id, url));
         let client = GuardedClient::new(state.allowed_addresses.clone());
         let preset_urls = crate::rooms::preset_webhook_urls(&config);
+
         let webhook = WebhookSender::start(
             config.webhook.clone(),
             preset_urls,
@@ -218,6 +224,7 @@ impl Node {
             webhooks,
             report,
         );
+
         state.start_bigbluebutton(
             rooms.clone(),
             client,
@@ -225,6 +232,7 @@ impl Node {
             calls.bigbluebutton,
             &mut meeting_tasks,
         );
+
         let ingress = RunningIngress::start(&state, rooms.clone(), calls.ingress, rtmp);
         let telephone = telephone::start(&state, &rooms, sip_ports, calls.telephone, &mut meeting_tasks)?;
         state.start_eraser(rooms.clone(), calls.erasure, &mut meeting_tasks);
@@ -237,6 +245,7 @@ impl Node {
         tasks.push(tokio::spawn(health::run(cluster.clone(), media.plane, rooms.clone(), calls.health, may_drain)));
         tasks.extend(certificate.renew(Arc::new(cluster.clone())));
         tracing::info!(node = %metadata.member, version = env!("CARGO_PKG_VERSION"), commit = crate::COMMIT, http = ?http_servers.http_addresses, https = ?http_servers.https_addresses, cluster = ?cluster.address(), "node started");
+
         Ok(Self {
             metadata,
             http_servers,
@@ -280,6 +289,7 @@ impl Node {
                 addresses.push(candidate.address);
             }
         }
+
         addresses
     }
 
@@ -323,10 +333,12 @@ impl Node {
         self.state.admin.config.set(running.admin.clone());
         self.state.limits.set(running.limit.clone());
         self.state.admin.scaling.set_policy(running.scaling.policy());
+
         let rooms = &self.rooms.context().config;
         rooms.limits.change(|limits| set_limits(limits, &running.limit));
         rooms.webhook_urls.set(webhook_urls(running));
         self.webhook.config.set(running.webhook.clone());
+
         // The caller has checked the filter.
         if let Err(error) = telemetry::set_log_filter(running.log_filter()) {
             tracing::warn!(%error, "log filter not changed");
@@ -361,17 +373,20 @@ impl Node {
             let sockets = std::mem::take(&mut self.http_servers.sockets);
             restart::leave_sockets(store, &self.state, &self.rooms, sockets, &self.http_servers).await;
         }
+
         self.state.stop();
         self.ingress.tasks.shutdown().await;
         self.state.audit_trail.stop().await;
         self.meeting_tasks.shutdown().await;
         self.cluster.set_draining(true);
+
         // Otherwise, other nodes send the remaining events.
         let sends_last_webhooks = !self.rooms.others_take_rooms();
         if !sends_last_webhooks {
             self.rooms.context().webhooks.prepare_to_stop().await;
             self.cluster.leave().await;
         }
+
         if timeout(ROOMS_STOP_TIMEOUT, self.rooms.shutdown()).await.is_err() {
             tracing::warn!(limit = ?ROOMS_STOP_TIMEOUT, "rooms did not stop in time");
         }
@@ -384,6 +399,7 @@ impl Node {
         if timeout(WEBHOOKS_STOP_TIMEOUT, self.webhook.stop()).await != Ok(true) {
             tracing::warn!(limit = ?WEBHOOKS_STOP_TIMEOUT, "undelivered webhooks were not stored in time");
         }
+
         self.tasks.iter().for_each(JoinHandle::abort);
         self.cluster.leave().await;
         self.http_servers.stop().await;
@@ -458,6 +474,7 @@ async fn join_cluster(
     if keys.is_none() {
         tracing::info!("no cluster key: this node is alone and opens no cluster port");
     }
+
     let (deliver, inbox) = starling_node::inbox();
     let (deliver, ingress) = starling_ingress::divert_calls(deliver);
     let (deliver, meetings) = stored_meetings::divert_calls(deliver);
@@ -469,6 +486,7 @@ async fn join_cluster(
     let (deliver, erasure) = crate::erasure::divert_calls(deliver);
     let cluster = Cluster::start(cluster::cluster_config(config, keys, addresses, metadata.clone()), deliver).await?;
     let connection = ClusterConnection { cluster: Arc::new(cluster.clone()), inbox };
+
     Ok((
         cluster,
         connection,
@@ -490,6 +508,7 @@ fn start_tasks(
     tokio::spawn(watchdog::run(state.media.clone()));
     tokio::spawn(member_events::watch(cluster.view(), rooms.clone()));
     tokio::spawn(crate::http::admin::live::poll_cluster(Arc::clone(state)));
+
     let reserved = Arc::clone(&ingress.reservations);
     vec![
         tokio::spawn(load::report(
@@ -564,10 +583,12 @@ mod tests {
         config.rtc.ips.includes = vec!["127.0.0.0/8".into()];
         config.rtc.tcp_port = 0;
         config.rtc.udp_port = crate::config::PortRange { first: 0, last: 0 };
+
         let node = Node::start(config).await.expect("node");
         let address = node.http_addresses()[0];
         assert_ne!(address.port(), 0);
         assert!(tokio::net::TcpStream::connect(address).await.is_ok());
+
         node.shutdown().await;
         TcpListener::bind(address).await.expect("the port is free");
     }

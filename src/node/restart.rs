@@ -39,9 +39,11 @@ pub(crate) async fn leave_sockets(
         let places = store.capacity().saturating_sub(ports.len() + 1);
         detach_websockets(state, rooms, places).await;
     }
+
     let websockets_left = state.handoff.close();
     let websockets = websockets_left.len();
     state.has_handoff.store(websockets > 0, Ordering::Release);
+
     let left = tokio::task::spawn_blocking(move || {
         store.save(&ports, |record| websockets_left.write(record).map_err(std::io::Error::other))
     });
@@ -74,9 +76,11 @@ async fn detach_websockets(state: &HttpState, rooms: &Rooms, places: usize) {
             sleep(POLL_INTERVAL).await;
         }
     };
+
     if timeout(DETACH_TIMEOUT, detached).await.is_err() {
         tracing::warn!(left = rooms.relayed().0, "the hosts did not detach all WebSockets in time");
     }
+
     let collected = async {
         while state.connected.websockets() > 0 {
             sleep(POLL_INTERVAL).await;

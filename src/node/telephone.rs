@@ -23,17 +23,20 @@ pub(super) fn open(
     if section.port == 0 {
         return Ok(None);
     }
+
     let is_local = config.development && config.bind_addresses.is_empty();
     let ip: IpAddr = section
         .bind_address
         .parse()
         .unwrap_or(if is_local { Ipv4Addr::LOCALHOST } else { Ipv4Addr::UNSPECIFIED }.into());
     let is_private = |ip: &IpAddr| matches!(ip, IpAddr::V4(ip) if ip.is_private());
+
     let of_media = media
         .iter()
         .map(|it| it.ip)
         .filter(|it| it.is_ipv4() == ip.is_ipv4())
         .min_by_key(|it| (it.is_loopback(), is_private(it)));
+
     let public_ip = section.address.parse().ok().or(Some(ip).filter(|ip| !ip.is_unspecified())).or(of_media);
     let public_ip = public_ip.ok_or_else(|| {
         ConfigError::Telephone("address is needed, because media have no address of this IP version".into())
@@ -42,6 +45,7 @@ pub(super) fn open(
     let secure = SocketAddr::new(ip, section.tls_port);
     let failed = |error| ListenError::new("telephone.port", plain, error);
     let tls = (section.tls_port != 0).then(|| TcpListener::bind(secure)).transpose();
+
     Ok(Some(Sockets {
         udp: UdpSocket::bind(plain).map_err(failed)?,
         tcp: TcpListener::bind(plain).map_err(failed)?,
@@ -69,6 +73,7 @@ pub(super) fn start(
         limits: state.limits.clone(),
         allowed: state.allowed_addresses.clone(),
     };
+
     let meetings = Arc::new(DialIn { state: Arc::downgrade(state), rooms: rooms.clone() });
     let service =
         Telephone::start(rooms.clone(), settings, sockets, meetings, inboxes, tasks).map_err(StartError::Telephone)?;

@@ -572,6 +572,7 @@ mod tests {
                 }
             }
         }
+
         found
     }
 
@@ -595,11 +596,13 @@ mod tests {
         for folder in ["src", "actors", "cluster", "media", "protocol"] {
             rust_files(&root().join(folder), &mut files);
         }
+
         let mut code = BTreeMap::new();
         for file in files.iter().filter(|file| !file.to_string_lossy().contains("/tests")) {
             let text = fs::read_to_string(file).expect("file");
             code.extend(exported(text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default()));
         }
+
         let listed: BTreeMap<_, _> = METRICS.iter().map(|(name, kind, _, _)| ((*name).to_owned(), *kind)).collect();
         assert_eq!(listed.len(), METRICS.len(), "a name is listed twice");
         let missing: Vec<_> = code.iter().filter(|(name, kind)| listed.get(*name) != Some(kind)).collect();
@@ -627,6 +630,7 @@ mod tests {
             let words = text
                 .split(|letter| !is_part(letter))
                 .filter(|word| word.starts_with("starling_") || word.starts_with("livekit_"));
+
             let mut count = 0;
             for word in words {
                 let suffixes = ["_sum", "_count", "_bucket"];
@@ -634,6 +638,7 @@ mod tests {
                 assert!(known.contains(plain) || known.contains(word), "{file} uses the unknown metric {word}");
                 count += 1;
             }
+
             assert!(count > 5, "{file}");
         }
     }

@@ -65,6 +65,7 @@ pub(super) fn register() {
             }
         }
     }
+
     metrics::gauge!("starling_node_cordoned").set(0.0);
     metrics::gauge!("starling_node_info", "version" => crate::VERSION, "commit" => crate::COMMIT).set(1.0);
 }

@@ -68,12 +68,14 @@ pub fn log_filter(level: &str) -> Result<EnvFilter, LevelError> {
         if livekit.is_none() && part.parse::<LevelFilter>().is_err() && !is_directive(part) {
             return Err(failed());
         }
+
         parts.push(livekit.unwrap_or(part).to_owned());
         if let Some(rest) = part.strip_prefix("starling_rooms").filter(|rest| !rest.starts_with(':')) {
             let unnamed = PARTS_OF_ROOMS.iter().filter(|name| !level.contains(**name));
             parts.extend(unnamed.map(|name| format!("{name}{rest}")));
         }
     }
+
     let level = if parts.is_empty() { "info".to_owned() } else { parts.join(",") };
     EnvFilter::try_new(with_crate_filters(&level)).map_err(|_| failed())
 }
@@ -96,6 +98,7 @@ pub fn start_log(logging: &Logging, level: &str) -> Result<(), LevelError> {
         std::io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
     let builder = tracing_subscriber::fmt().with_env_filter(log_filter(level)?).with_writer(|| LogWriter);
     log_queue::start();
+
     // tracing would report its own errors with `eprintln!`, which waits for a full pipe and panics on a closed one.
     let builder = builder.with_ansi(has_colours).log_internal_errors(false);
     let (result, replace) = if logging.json {
@@ -107,6 +110,7 @@ pub fn start_log(logging: &Logging, level: &str) -> Result<(), LevelError> {
         let replace = replace_by(builder.reload_handle());
         (builder.try_init(), replace)
     };
+
     if result.is_err() || RUNNING_FILTER.set(replace).is_err() {
         tracing::debug!("the log has already been started");
     }
@@ -157,6 +161,7 @@ mod tests {
         ] {
             assert!(log_filter(level).is_ok(), "{level}");
         }
+
         let wrong = [
             "verbose",
             "info,verbose",
@@ -166,6 +171,7 @@ mod tests {
             "starling_media:debug",
             "info starling=debug",
         ];
+
         for level in wrong {
             let error = log_filter(level).expect_err(level).to_string();
             assert!(

@@ -75,12 +75,14 @@ fn push(line: &[u8], limit: usize) {
         let _ = io::stderr().write_all(line);
         return;
     }
+
     let line = line.to_vec();
     let mut queue = queue();
     if queue.bytes + line.len() > limit {
         drop(queue);
         return count_dropped();
     }
+
     queue.bytes += line.len();
     queue.lines.push_back(line);
     drop(queue);
@@ -100,6 +102,7 @@ fn write_lines() {
             Ok(()) => report_dropped(),
             Err(_) => count_dropped(),
         }
+
         let mut queue = queue();
         queue.bytes -= line.len();
         if queue.bytes == 0 {

@@ -24,6 +24,7 @@ fn builder() -> Result<PrometheusBuilder, BuildError> {
 /// Handle that renders all metrics; `None` if another recorder was installed first.
 pub fn metrics_handle() -> Option<PrometheusHandle> {
     static HANDLE: OnceLock<Option<PrometheusHandle>> = OnceLock::new();
+
     HANDLE
         .get_or_init(|| {
             let recorder = builder().ok()?.build_recorder();

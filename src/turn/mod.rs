@@ -53,12 +53,14 @@ impl BuiltInTurn {
         let send = move |path: ClientPath, datagram: &[u8]| {
             media.send_from_turn_server(path.local, path.remote, Bytes::copy_from_slice(datagram));
         };
+
         let datagrams = poll_fn(move |task| {
             let next = requests.poll_recv(task);
             next.map(|next| {
                 next.map(|TurnRequest { local, remote, datagram }| (ClientPath { local, remote }, datagram))
             })
         });
+
         let server = self.server.clone();
         tokio::spawn(async move { server.serve_datagrams(datagrams, Arc::new(send)).await });
     }
@@ -84,6 +86,7 @@ pub(crate) fn urls_by_name(
         // As with LiveKit, clients use port 443, which a load balancer leads to `turn.tls_port`.
         return is_served.then(|| format!("turns:{}:443?transport=tcp", config.turn.domain)).into_iter().collect();
     };
+
     let covered = || certificates.current()?.domains().iter().find(|name| !name.contains('*')).cloned();
     let Some(name) = config.tls.domain.first().cloned().or_else(covered) else { return Vec::new() };
     let udp = udp_port.map(|port| format!("turn:{name}:{port}?transport=udp"));
@@ -196,6 +199,7 @@ mod tests {
                 boot_id: BootId::after(None, 1),
             })
         });
+
         let view = OnceLock::new();
         view.set(alone.view()).expect("the first view");
         ClusterPeers { machine: vec![address("10.0.0.1:0").ip()], denied: Vec::new(), view }

@@ -47,6 +47,7 @@ impl TurnPort {
                 Err(error) => tracing::debug!(%address, %error, "address skipped"),
             }
         }
+
         if sockets.is_empty() { Err(ListenError::NoAddress) } else { Ok(Self(sockets)) }
     }
 
@@ -93,6 +94,7 @@ fn advertised(bound: &[SocketAddr], media: &[IpAddr], machine: &[IpAddr]) -> Vec
         IpAddr::V4(v4) => v4.is_private(),
         IpAddr::V6(v6) => v6.is_unique_local(),
     };
+
     let best = |is_v4: bool| {
         let of_family = media.iter().filter(|ip| ip.is_ipv4() == is_v4);
         let reachable = of_family.filter_map(|ip| Some((ip, bound.iter().find(|socket| leads_to(ip, socket.ip()))?)));
@@ -117,6 +119,7 @@ mod tests {
             ("10.0.0.1:3478", &["203.0.113.7"], "[203.0.113.7:3478]"),
             ("127.0.0.1:3478", &["10.0.0.1", "127.0.0.1"], "[127.0.0.1:3478]"),
         ];
+
         for (bound, media, expected) in cases {
             assert_eq!(format!("{:?}", advertised(&[bound.parse().unwrap()], &ips(media), &machine)), expected);
         }

@@ -11,6 +11,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let [_, calls, seconds, file] = &Vec::from_iter(std::env::args())[..] else {
         return Err("usage: floor CALLS SECONDS FILE".into());
     };
+
     let speech = std::fs::read(file)?;
     let mut lines = Vec::new();
     for number in 0..calls.parse::<usize>()? {
@@ -20,6 +21,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
             .map(|(from, to)| (Decoder::new(from), Encoder::new(to)));
         lines.push((socket, stages, speech.chunks_exact(FRAME / 2).cycle().skip(7 * number)));
     }
+
     let began = Instant::now();
     let mut packet = Vec::new();
     for tick in 1..=50 * seconds.parse::<u32>()? {
@@ -33,7 +35,9 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
             socket.send(&packet)?;
             socket.recv(&mut packet)?;
         }
+
         std::thread::sleep((tick * Duration::from_millis(20)).saturating_sub(began.elapsed()));
     }
+
     Ok(())
 }

@@ -43,6 +43,7 @@ impl CallLog {
         let oldest_ms = call.at_ms.saturating_sub(CALL_KEPT_MS);
         self.calls.retain(|other| other.id != call.id);
         self.calls.push_back(call);
+
         let mut bytes = self.answer_bytes();
         while let Some(first) = self.calls.front()
             && (first.at_ms < oldest_ms || self.calls.len() > LOGGED_CALLS_MAX || bytes > LOGGED_BYTES_MAX)

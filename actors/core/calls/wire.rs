@@ -219,6 +219,7 @@ impl RoomCall {
         if let Self::Meeting { path, .. } = self {
             return path == STANDING_PATH;
         }
+
         matches!(
             self,
             Self::Room

@@ -138,6 +138,7 @@ impl<T> CheckpointStore<T> {
             // With a later term or another host, earlier checkpoints can never be claimed.
             _ => self.forget_room(room),
         }
+
         let held = self.rooms.entry(room.to_owned()).or_insert_with(|| {
             let host = host.clone();
             let sessions = BTreeMap::new();
@@ -152,15 +153,18 @@ impl<T> CheckpointStore<T> {
             }
         });
         held.prune(now);
+
         if held.latest_serial(&sid).is_some_and(|latest| serial < latest) {
             return Ok(());
         }
+
         let is_too_much = self.bytes + bytes > CHECKPOINTS_BYTES_MAX;
         self.bytes -= held.sessions.remove(&sid).map_or(0, |before| before.bytes);
         if is_too_much {
             held.deleted.insert(sid, (serial, now));
             return Err(CheckpointRefusal::TooMuch);
         }
+
         held.sessions.insert(sid, Kept { checkpoint, serial, bytes, at: now });
         self.bytes += bytes;
         Ok(())
@@ -183,6 +187,7 @@ impl<T> CheckpointStore<T> {
         if self.claimed.contains_key(&name) {
             return false;
         }
+
         self.discarded.retain(|_, at| now.saturating_duration_since(*at) < DISCARDED_TERMS_KEPT);
         self.discarded.insert(name, now);
         if self.rooms.get(room).is_some_and(|held| held.host == *host && held.term.number <= term) {
@@ -201,10 +206,12 @@ impl<T> CheckpointStore<T> {
             held.passed_over_at = Some(now);
             return None;
         }
+
         let held = self.rooms.remove(room)?;
         self.bytes -= held.sessions.values().map(|kept| kept.bytes).sum::<usize>();
         self.claimed.retain(|_, at| now.saturating_duration_since(*at) < VERDICT_KEPT);
         self.claimed.insert((held.host.clone(), held.term.number), now);
+
         let sessions = held.sessions.into_values();
         let sessions = sessions.map(|kept| (kept.checkpoint, now.saturating_duration_since(kept.at))).collect();
         Some(Claimed { host: held.host, term: held.term, sessions })
@@ -272,6 +279,7 @@ mod tests {
         for (sid, checkpoint) in [("a", 1), ("b", 2), ("a", 3), ("c", 4)] {
             keep(&mut store, 1, sid, checkpoint, now).unwrap();
         }
+
         store.forget(&member("ND_h"), "room", 1, "c");
         assert_eq!((store.sessions(), store.bytes), (2, 20));
         let claimed = store.claim("room", |_| true, now + Duration::from_secs(3)).unwrap();
@@ -291,6 +299,7 @@ mod tests {
         store.forget(&member("ND_h"), "room", 1, "b");
         keep(&mut store, 1, "a", 1, now).unwrap();
         keep(&mut store, 1, "b", 1, now).unwrap();
+
         let later = now + DISCARDED_TERMS_KEPT;
         keep(&mut store, 1, "a", 1, later).unwrap();
         assert!(store.rooms["room"].deleted.is_empty());
@@ -306,14 +315,17 @@ mod tests {
             assert!(store.claim("room", |_| false, now).is_none());
             store
         };
+
         let mut store = passed_over();
         keep(&mut store, 1, "a", 2, now).unwrap();
         store.sweep(now + ORPHANED_CHECKPOINTS_KEPT);
+
         let claimed = store.claim("room", |_| true, now).unwrap();
         assert_eq!(claimed.sessions, [(2, Duration::ZERO)], "the host has used the indices of the first checkpoint");
         let mut store = passed_over();
         assert!(store.discard_term(&member("ND_h"), "room", 1, now));
         assert!(store.claim("room", |_| true, now).is_none(), "the host uses all indices");
+
         let mut store = passed_over();
         store.sweep(now + SILENT_HOST_CHECKPOINTS_KEPT);
         assert_eq!((store.sessions(), store.bytes), (0, 0));
@@ -337,6 +349,7 @@ mod tests {
         let now = crate::tests::now();
         keep(&mut store, 1, "a", 1, now).unwrap();
         keep(&mut store, 1, "b", 2, now).unwrap();
+
         let large = store.keep(
             &member("ND_h"),
             term(1),
@@ -345,6 +358,7 @@ mod tests {
             now,
         );
         assert_eq!(large, Err(CheckpointRefusal::TooMuch));
+
         keep(&mut store, 1, "b", 3, now).unwrap();
         assert_eq!(store.claim("room", |_| true, now).unwrap().sessions, [(1, Duration::ZERO)]);
     }

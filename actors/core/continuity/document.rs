@@ -318,6 +318,7 @@ impl Document {
         {
             session.record_message(sequence, nonce);
         }
+
         match change {
             Change::Room(record) => self.room = *record,
             Change::Session { sid, record } => {
@@ -383,6 +384,7 @@ pub(crate) fn record_nonce(nonces: &mut VecDeque<Blob>, nonce: &Blob) -> bool {
     if nonces.contains(nonce) {
         return false;
     }
+
     nonces.push_back(nonce.clone());
     if nonces.len() > NONCES_MAX {
         nonces.pop_front();
@@ -402,6 +404,7 @@ pub(crate) fn retain(
     let oldest_ms = message.at_ms.saturating_sub(millis(RELIABLE_TAIL_AGE));
     *bytes += message.payload.len();
     tail.push_back(message);
+
     let is_over = |tail: &VecDeque<ReliableMessage>, bytes: usize| {
         tail.len() > RELIABLE_CACHE_MESSAGES || bytes > RELIABLE_CACHE_BYTES
     };

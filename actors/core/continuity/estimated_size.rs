@@ -63,6 +63,7 @@ fn estimated_session_bytes(session: &SessionRecord) -> usize {
             .remote
             .as_ref()
             .map_or(0, |remote| remote.info.len() + remote.blobs.iter().map(|blob| blob.len()).sum::<usize>());
+
     let entries = session.choices.len() + session.nonces.len();
     let data: usize = session.data.blobs.iter().map(|blob| blob.len() + ENTRY_BYTES).sum();
     let cursors = session.admitted.bytes() + session.held.as_ref().map_or(0, |held| held.bytes());
@@ -98,6 +99,7 @@ mod tests {
             })
         };
         document.reliable_messages.extend((0..5).map(said));
+
         let before = document.estimated_bytes();
         assert!(document.drop_older_messages());
         assert_eq!(document.reliable_messages.iter().map(|said| said.at_ms).collect::<Vec<_>>(), [3, 4]);

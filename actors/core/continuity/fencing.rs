@@ -180,6 +180,7 @@ mod tests {
         assert!(
             matches!(fencing.set_candidates(two("ND_b", "ND_c"), 1, now), Some(FencingEffect::Begin(term)) if term.number == 1)
         );
+
         assert_eq!(
             fencing.set_candidates(two("ND_b", "ND_c"), 2, now),
             None,

@@ -99,6 +99,7 @@ mod tests {
         let mut gate = OutputCommit::default();
         let now = crate::tests::now();
         assert_eq!(gate.push('a'), ['a'], "no record is unacknowledged");
+
         gate.wait_for(1, now);
         assert!(gate.push('b').is_empty());
         gate.wait_for(2, now);
@@ -128,6 +129,7 @@ mod tests {
         let now = crate::tests::now();
         gate.wait_for(1, now);
         gate.push('a');
+
         let later = now + Duration::from_millis(100);
         gate.wait_for(2, later);
         gate.push('b');

@@ -140,6 +140,7 @@ mod tests {
             sequence: u32,
             payload: Blob,
         }
+
         let sender = "PA_a";
         let sequence = 7;
         let payload = Blob::from(vec![1, 2]);
@@ -149,6 +150,7 @@ mod tests {
             payload: payload.clone(),
             ..ReliableMessageBody::default()
         };
+
         let message = ReliableMessage::from(words);
         let named = encode(&Named { sender, sequence, payload }).unwrap();
         let short = encode(&message).unwrap();

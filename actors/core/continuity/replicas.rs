@@ -183,6 +183,7 @@ impl Replicas {
             (room.clone(), told)
         });
         let replicas: serde_json::Map<_, _> = replicas.collect();
+
         json!({ "copies": replicas, "wanted": self.wanted.keys().collect::<Vec<_>>(), "bytes": self.bytes })
     }
 
@@ -211,6 +212,7 @@ impl Replicas {
             | Message::Refused { .. }
             | Message::LateData { .. } => return Ok(()),
         };
+
         if let Err(refusal) = &result {
             let known = match refusal {
                 ReplicaRefusal::Older { known } => Some(known.clone()),
@@ -218,6 +220,7 @@ impl Replicas {
             };
             self.send(from, Message::Refused { room, epoch, known });
         }
+
         result
     }
 
@@ -235,6 +238,7 @@ impl Replicas {
         if let Some(wanted) = self.wanted.get(room).filter(|wanted| wanted.is_there && wanted.from != *from) {
             return Err(ReplicaRefusal::Older { known: wanted.epoch.clone() });
         }
+
         let old = self.replicas.get(room);
         let is_later = |copy: &&Copy| copy.epoch > *epoch && !copy.yields(now);
         let is_other = |copy: &&Copy| copy.epoch == *epoch && copy.host != *from;
@@ -249,6 +253,7 @@ impl Replicas {
             }
             return Err(ReplicaRefusal::Older { known });
         }
+
         let bytes = document.estimated_bytes();
         let freed = old.map_or(0, |copy| copy.bytes);
         let refusal = if bytes > REPLICA_BYTES_MAX {
@@ -258,6 +263,7 @@ impl Replicas {
         } else {
             (self.bytes - freed + bytes > REPLICAS_BYTES_MAX).then_some(ReplicaRefusal::TooMuch)
         };
+
         if let Some(refusal) = refusal {
             // The host's previous replica receives no further changes.
             if old.is_some_and(|copy| copy.host == *from) {
@@ -265,9 +271,11 @@ impl Replicas {
             }
             return Err(refusal);
         }
+
         let host = from.clone();
         let epoch = epoch.clone();
         self.bytes = self.bytes - freed + bytes;
+
         let copy = Copy {
             host,
             epoch: epoch.clone(),
@@ -278,9 +286,11 @@ impl Replicas {
             is_wanting: false,
             is_left: false,
         };
+
         if let Some(old) = self.replicas.insert(room.to_owned(), copy).filter(|old| old.host != *from) {
             self.supersede(room, old, now);
         }
+
         self.sweep_at.get_or_insert(now + REPLICA_SWEEP_INTERVAL);
         self.send(from, Message::Ack { room: room.to_owned(), epoch, version });
         if let Some(wanted) = self.wanted.get_mut(room).filter(|wanted| wanted.from == *from) {
@@ -290,6 +300,7 @@ impl Replicas {
                 self.effects.push(ReplicaEffect::Prepared { room: room.to_owned(), epoch });
             }
         }
+
         Ok(())
     }
 
@@ -310,6 +321,7 @@ impl Replicas {
         if copy.epoch > *epoch || (copy.host != *from && copy.epoch == *epoch) {
             return Err(ReplicaRefusal::Older { known: copy.epoch.clone() });
         }
+
         if copy.host != *from || copy.document.version != after || version < after {
             // Requested once: changes that are already on their way are ignored. An empty one shows that the host still waits.
             if copy.host != *from || !std::mem::replace(&mut copy.is_wanting, true) || version == after {
@@ -317,17 +329,20 @@ impl Replicas {
             }
             return Ok(());
         }
+
         let grown: usize = changes.iter().map(estimated_change_bytes).sum();
         changes.into_iter().for_each(|change| copy.document.apply(change));
         copy.document.version = version;
         copy.heard_at = now;
         copy.orphaned_at = None;
         copy.epoch = epoch.clone();
+
         let mut bytes = copy.bytes + grown;
         // Counts replaced values as well. The exact size is computed only near the limit.
         if bytes > REPLICA_BYTES_MAX || self.bytes + grown > REPLICAS_BYTES_MAX {
             bytes = copy.document.estimated_bytes();
         }
+
         self.bytes = self.bytes - copy.bytes + bytes;
         copy.bytes = bytes;
         let refusal = if bytes > REPLICA_BYTES_MAX {
@@ -339,6 +354,7 @@ impl Replicas {
             self.forget(room);
             return Err(refusal);
         }
+
         self.send(from, Message::Ack { room: room.to_owned(), epoch: epoch.clone(), version });
         Ok(())
     }
@@ -348,9 +364,11 @@ impl Replicas {
         if self.wanted.get(room).is_some_and(|wanted| !wanted.is_there && wanted.from == *from) {
             self.end_migration(room, epoch, true);
         }
+
         if !self.replicas.get(room).is_some_and(|copy| copy.host == *from && copy.epoch <= *epoch) {
             return;
         }
+
         // The source may drop the replica before placement starts the room here.
         match self.wanted.get_mut(room).filter(|wanted| wanted.is_there && wanted.from == *from) {
             Some(wanted) => wanted.is_dropped = true,
@@ -380,11 +398,13 @@ impl Replicas {
         if self.replicas.get(&room).is_some_and(|copy| copy.epoch >= epoch || is_standby(copy)) {
             return;
         }
+
         self.forget(&room);
         let bytes = document.estimated_bytes();
         if bytes > REPLICA_BYTES_MAX || self.bytes + bytes > REPLICAS_BYTES_MAX || self.replicas.len() >= REPLICAS_MAX {
             return;
         }
+
         self.bytes += bytes;
         let copy = Copy {
             host: winner,
@@ -406,9 +426,11 @@ impl Replicas {
             return;
         }
         let Some(Wanted { from, is_there, is_dropped, .. }) = self.wanted.remove(room) else { return };
+
         if is_dropped {
             self.forget(room);
         }
+
         let room = room.to_owned();
         let epoch = epoch.clone();
         if failed && !is_there {
@@ -484,6 +506,7 @@ impl Replicas {
             let is_empty = self.replicas.is_empty() && self.superseded.is_empty();
             self.sweep_at = (!is_empty).then_some(now + REPLICA_SWEEP_INTERVAL);
         }
+
         let late = self.wanted.iter().filter(|(_, wanted)| !wanted.is_there && wanted.until <= now);
         let late: Vec<_> = late.map(|(room, wanted)| (room.clone(), wanted.epoch.clone())).collect();
         late.iter().for_each(|(room, epoch)| self.end_migration(room, epoch, true));

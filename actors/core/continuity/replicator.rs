@@ -182,11 +182,13 @@ impl Replicator {
             replaced.is_standby = false;
             replaced.leaves = true;
         }
+
         // A node with a replica keeps it until the standby has one, even if there is no standby at the moment. Nodes without a
         // replica delay nothing.
         for follower in self.followers.values_mut() {
             follower.leaves &= follower.has > 0;
         }
+
         if let Some(standby) = standby {
             if !self.followers.contains_key(&standby) {
                 self.begin_copy(standby.clone(), now);
@@ -196,6 +198,7 @@ impl Replicator {
                 follower.leaves = false;
             }
         }
+
         self.confirm();
         self.drop_useless();
     }
@@ -220,6 +223,7 @@ impl Replicator {
             self.outs.push_back(ReplicatorEffect::Drop { to: from.clone() });
             return;
         }
+
         if is_target && let Some(follower) = self.followers.get_mut(from) {
             follower.target_until = Some(now + REPLICA_TARGET_MAX);
         }
@@ -250,6 +254,7 @@ impl Replicator {
         let weight = changes.iter().map(crate::continuity::estimated_size::estimated_change_bytes).sum();
         self.version += 1;
         self.pending.push_back((self.version, now));
+
         for (member, follower) in &mut self.followers {
             if follower.takes(self.version, changes, weight, now) {
                 let to = member.clone();
@@ -266,6 +271,7 @@ impl Replicator {
         if !of_this {
             return;
         }
+
         follower.received(version, now);
         if let Some((after, version, changes)) = follower.take_backlog() {
             self.outs.push_back(ReplicatorEffect::Changes { to: from.clone(), after, version, changes });
@@ -408,6 +414,7 @@ impl Replicator {
             unreplicated += usize::from(!is_there && self.standby.is_some());
             self.pending.pop_front();
         }
+
         if version > self.released {
             self.released = version;
             self.outs.push_back(ReplicatorEffect::Released { version, unreplicated });

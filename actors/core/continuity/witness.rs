@@ -25,9 +25,11 @@ impl Witness {
         if let Some((decided, _)) = self.verdicts.get(&key) {
             return Some(*decided);
         }
+
         if self.verdicts.len() >= VERDICTS_MAX {
             self.verdicts.retain(|_, (_, at)| now.saturating_duration_since(*at) < VERDICT_KEPT);
         }
+
         // A decision that is not stored could later be made differently.
         if self.verdicts.len() >= VERDICTS_MAX {
             return None;

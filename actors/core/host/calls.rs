@@ -25,15 +25,18 @@ impl HostedRoom {
         {
             return self.reply(request, answered(RoomAnswer::Refused(CallRefusal::Full)));
         }
+
         if self.held_for_calls.0.len() >= HELD_OUTPUTS_MAX && !call.only_reads() {
             return self.reply(request, RoomReply::Call(HostReply::NotHere));
         }
+
         let sends_data = matches!(call, RoomCall::SendData { .. } | RoomCall::PerformRpc { .. });
         if sends_data {
             // Participants' messages that are due must not wait with this one, where their successors would overtake them.
             self.room.send_due_data(now);
             self.collect_effects();
         }
+
         let progress = self.room.handle_call(&attempt, call, now);
         while let Some(effect) = self.room.poll_effect() {
             match effect {
@@ -41,6 +44,7 @@ impl HostedRoom {
                 effect => self.effects.push_back(effect),
             }
         }
+
         match progress {
             CallProgress::Read(reply) => self.reply(request, RoomReply::Call(reply)),
             CallProgress::Changed(answer) => self.answer_after_commit(request, answer),
@@ -78,6 +82,7 @@ impl HostedRoom {
         if self.held_for_calls.0.is_empty() {
             return;
         }
+
         self.collect_effects();
         self.effects.retain(|effect| {
             let RoomEffect::SendData { peers, channel: Channel::Reliable, payload } = effect else { return true };
@@ -121,6 +126,7 @@ impl HostedRoom {
                 data => self.emit(data),
             }
         }
+
         if !answers.is_empty() {
             self.emit(RoomEffect::AnswerAfterDrop { standby: self.standby().cloned(), answers });
         }

@@ -18,6 +18,7 @@ impl HostedRoom {
             let reason = format!("{QUEUED_INPUTS_MAX} joins wait for a node of the room").into();
             return self.reply(request, RoomReply::Session(Err(JoinError::Unavailable { reason })));
         }
+
         let reply = match self.room.route_join(&mut join, now) {
             Ok(None) => RoomReply::Session(self.room.open_session(*join, &websocket, now)),
             // The root's next host has to know a new subroom.

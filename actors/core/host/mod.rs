@@ -164,6 +164,7 @@ impl HostedRoom {
             }
             RoomInput::WebSocketAttached { sid, websocket } => self.room.websocket_attached(&sid, &websocket),
         }
+
         VecDeque::new()
     }
 
@@ -191,6 +192,7 @@ impl HostedRoom {
         if !self.room.is_retired() && std::mem::replace(&mut self.reported_load, load) != load {
             self.emit(RoomEffect::Load { participants: u32::try_from(connected).unwrap_or(u32::MAX), is_pinned });
         }
+
         self.report_subrooms(now);
         self.answer_finished_rpcs();
         if self.room.is_closed() {

@@ -108,11 +108,13 @@ impl HostedRoom {
             let changes = self.room.take_changes();
             self.replicator.changed(&changes, now);
         }
+
         self.held.wait_for(self.replicator.version());
         self.held_for_calls.wait_for(self.replicator.version());
         while let Some(effect) = self.replicator.poll(now) {
             self.apply_replicator_effect(effect);
         }
+
         let released = self.replicator.released();
         while let Some((version, output)) =
             self.held.pop(if self.held.0.len() > HELD_OUTPUTS_MAX { u64::MAX } else { released })
@@ -120,6 +122,7 @@ impl HostedRoom {
             count_unreplicated(usize::from(version > released));
             self.release(version, output);
         }
+
         self.release_call_outputs();
     }
 
@@ -129,6 +132,7 @@ impl HostedRoom {
         if std::mem::replace(&mut self.reported_too_large, is_too_large) == is_too_large || self.room.is_closed() {
             return;
         }
+
         let participants = self.room.connected_count();
         if is_too_large {
             tracing::warn!(

@@ -119,6 +119,7 @@ impl HostedRoom {
     /// Queues, refuses or forwards the inputs that a leaving room does not handle. Returns an input that is to be handled now.
     pub(super) fn hold_back(&mut self, input: RoomInput) -> Option<RoomInput> {
         use RoomInput as I;
+
         let is_for_old_host = matches!(input, I::From { .. } | I::RecordingWebhook(_));
         let is_for_new_host = matches!(
             input,
@@ -135,6 +136,7 @@ impl HostedRoom {
                 | I::Close { .. }
                 | I::ResumeElsewhere { .. }
         );
+
         match &mut self.stage {
             Stage::Frozen { queued, .. } | Stage::Leaving { queued, .. } if is_for_old_host || is_for_new_host => {
                 queued.push_back(input)
@@ -142,6 +144,7 @@ impl HostedRoom {
             Stage::Gone { .. } if is_for_new_host || matches!(input, I::Speakers(_)) => self.pass_on(input),
             _ => return Some(input),
         }
+
         None
     }
 
@@ -168,6 +171,7 @@ impl HostedRoom {
             }
             return self.emit(RoomEffect::FreezeFailed { epoch });
         }
+
         // Data messages that wait for an earlier one belong into that version.
         self.room.flush_reorder_buffers(now);
         self.room.flush_audience(now);
@@ -175,6 +179,7 @@ impl HostedRoom {
         if !self.is_serving() || !self.replicator.begin_migration(to) {
             return self.emit(RoomEffect::FreezeFailed { epoch });
         }
+
         self.room.stop_webhooks();
         let round_trip = self.view.as_ref().map_or(Duration::ZERO, |view| view.round_trip(to));
         self.stage = Stage::Frozen {
@@ -210,10 +215,12 @@ impl HostedRoom {
         self.emit(RoomEffect::ContinueRequests);
         self.cancelled.truncate(CANCELLED_MAX - 1);
         self.cancelled.push_front(epoch.clone());
+
         let Stage::Frozen { epoch: frozen, queued, .. } = &mut self.stage else { return VecDeque::new() };
         if frozen != epoch {
             return VecDeque::new();
         }
+
         let queued = std::mem::take(queued);
         self.stage = Stage::Serving;
         self.replicator.end_migration();
@@ -231,9 +238,11 @@ impl HostedRoom {
             Stage::Serving => (false, VecDeque::new()),
             Stage::Leaving { .. } | Stage::Gone { .. } => return,
         };
+
         self.replicator.end_migration();
         self.room.stop_webhooks();
         self.stage = Stage::Leaving { winner: winner.clone(), epoch: epoch.clone(), is_exporting: false, queued };
+
         let room = self.room.name().to_owned();
         let document = self.room.document();
         let departed =
@@ -260,6 +269,7 @@ impl HostedRoom {
         let until = Some(if self.room.has_sessions() { now + LINGER } else { now });
         let gone = Stage::Gone { winner: winner.clone(), epoch: epoch.clone(), until };
         let Stage::Leaving { queued, .. } = std::mem::replace(&mut self.stage, gone) else { return VecDeque::new() };
+
         self.room.resume_elsewhere(DisconnectReason::Migration, transferred);
         self.room.retire();
         self.emit(RoomEffect::Departed { winner, epoch });
@@ -286,6 +296,7 @@ impl HostedRoom {
             }
             _ => {}
         }
+
         VecDeque::new()
     }
 

@@ -76,6 +76,7 @@ impl Cuts {
         if segments.len() > 1 || images.len() > IMAGE_OUTPUTS_MAX {
             return Err(PlanError::Conflict("an egress has at most 1 segment output and 4 image outputs"));
         }
+
         let cuts = Self {
             segments: segments
                 .first()
@@ -89,6 +90,7 @@ impl Cuts {
         if cuts.templates().any(|template| template.len() > NAME_BYTES_MAX) {
             return Err(PlanError::Conflict("a name of a segment or image output has more than 900 bytes"));
         }
+
         Ok(cuts)
     }
 
@@ -139,6 +141,7 @@ impl Cuts {
                 ..Default::default()
             }];
         }
+
         let result = |it: &ImageOutput| lk::ImagesInfo { filename_prefix: it.prefix(info), ..Default::default() };
         info.image_results = self.images.iter().map(result).collect();
     }
@@ -153,6 +156,7 @@ impl SegmentOutput {
                 "segment_duration is at most 60 s, and 10 s if the output names no bucket",
             ));
         }
+
         let this = Self {
             bucket: provider.map(Bucket::new).transpose()?,
             duration_s: Some(output.segment_duration).filter(|seconds| *seconds > 0),
@@ -163,6 +167,7 @@ impl SegmentOutput {
             has_timestamps: suffix.map_err(|_| PlanError::Unsupported("this filename_suffix"))?
                 == lk::SegmentedFileSuffix::Timestamp,
         };
+
         let names = this.names_with(str::to_owned, "{room_name}-{time}");
         let (live_folder, _) = split(&this.live_playlist);
         if !live_folder.is_empty() && live_folder != names.folder {
@@ -171,6 +176,7 @@ impl SegmentOutput {
         if names.live_playlist == Some(names.playlist) {
             return Err(PlanError::Conflict("live_playlist_name must differ from playlist_name"));
         }
+
         Ok(this)
     }
 
@@ -192,6 +198,7 @@ impl SegmentOutput {
         let (folder, subfolder) =
             if folder.is_empty() || folder == prefix_folder { (prefix_folder, "") } else { (folder, prefix_folder) };
         let playlist = [stem(playlist), prefix].into_iter().find(|name| !name.is_empty()).unwrap_or(default);
+
         SegmentNames {
             folder: folder.to_owned(),
             playlist: format!("{playlist}.m3u8"),
@@ -226,6 +233,7 @@ impl ImageOutput {
         if output.capture_interval > IMAGE_INTERVAL_S_MAX {
             return Err(PlanError::Conflict("capture_interval is at most 86400 s"));
         }
+
         Ok(Self {
             bucket: provider.map(Bucket::new).transpose()?,
             interval_s: if output.capture_interval == 0 { 10 } else { output.capture_interval },

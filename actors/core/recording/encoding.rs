@@ -27,6 +27,7 @@ pub(super) struct Format {
 /// Size and encoding according to a preset.
 pub(super) fn of_preset(preset: i32) -> Result<Format, PlanError> {
     use lk::EncodingOptionsPreset as Preset;
+
     let (size, is_60_fps) = match Preset::try_from(preset).unwrap_or_default() {
         Preset::H264720p30 => ("1280x720", false),
         Preset::H264720p60 => ("1280x720", true),
@@ -39,6 +40,7 @@ pub(super) fn of_preset(preset: i32) -> Result<Format, PlanError> {
         Preset::Passthrough => return Err(PlanError::Conflict("PASSTHROUGH needs StartEgress with the source media")),
     };
     let encoding = Encoding { is_60_fps, ..Encoding::default() };
+
     Ok(Format { canvas: size.parse()?, encoding, audio_codec: lk::AudioCodec::DefaultAc, refused: None })
 }
 
@@ -54,6 +56,7 @@ pub(super) fn of_options(options: &lk::EncodingOptions) -> Result<Format, PlanEr
         lk::VideoCodec::H264High => (Some("high"), None),
         lk::VideoCodec::Vp8 => (None, Some("the video codec VP8")),
     };
+
     let kbps = |rate: i32, (min, max): (i32, i32)| (rate > 0).then(|| rate.clamp(min, max).unsigned_abs());
     let encoding = Encoding {
         is_60_fps: options.framerate > 30,
@@ -63,6 +66,7 @@ pub(super) fn of_options(options: &lk::EncodingOptions) -> Result<Format, PlanEr
         audio_kbps: kbps(options.audio_bitrate, AUDIO_KBPS),
         audio_hz: AUDIO_HZ.contains(&options.audio_frequency).then(|| options.audio_frequency.unsigned_abs()),
     };
+
     let refused = [
         (encoding.audio_hz.is_none() && options.audio_frequency != 0, "this audio_frequency"),
         (!DEPTHS.contains(&options.depth), "this depth"),
@@ -70,6 +74,7 @@ pub(super) fn of_options(options: &lk::EncodingOptions) -> Result<Format, PlanEr
         (options.video_quality != 0, "video_quality"),
     ];
     let refused = refused.into_iter().find_map(|(is_refused, option)| is_refused.then_some(option));
+
     Ok(Format { canvas, encoding, audio_codec: options.audio_codec(), refused: refused_video.or(refused) })
 }
 

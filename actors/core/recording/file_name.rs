@@ -37,6 +37,7 @@ pub(crate) fn planned(egress: &lk::EgressInfo, roster: &[RosterParticipant]) -> 
     if found.is_none() && !sids.is_empty() {
         return vec![String::new(); plan.files.len()];
     }
+
     let codec = found.and_then(|(_, track)| track.codecs.first()).map(|(codec, _)| *codec);
     let name = |file: &FileOutput| {
         let copied_codec = if plan.composition.is_none() { codec } else { None };
@@ -47,6 +48,7 @@ pub(crate) fn planned(egress: &lk::EgressInfo, roster: &[RosterParticipant]) -> 
             (Some(Codec::Opus | Codec::Red), ending) if is_ogg_copy(file, ending) => "ogg",
             (Some(_), _) => "webm",
         };
+
         let track = found.map(|(publisher, track)| NamedTrack {
             publisher: publisher.identity.clone(),
             is_video: track.kind == Kind::Video,
@@ -69,6 +71,7 @@ pub fn composed(index: usize, template: &str, egress: &lk::EgressInfo, manifest:
     if let Some(file) = egress.file_results.get(index).filter(|file| !file.filename.is_empty()) {
         return path_with_ending(&file.filename, ending);
     }
+
     let track = track_sids(egress).into_iter().find_map(|sid| manifest.tracks.iter().find(|track| track.sid == sid));
     let track = track.map(|track| {
         let publisher = manifest.participants.iter().find(|participant| participant.sid == track.participant);
@@ -146,6 +149,7 @@ fn placeholders(egress: &lk::EgressInfo, track: Option<NamedTrack>) -> Vec<Place
         ("{time}", Time::of(egress.started_at).readable()),
         ("{utc}", Time::of(egress.started_at).digits()),
     ];
+
     let identity = match (&egress.request, unified_selection(egress)) {
         (Some(Request::Participant(request)), _) => Some(request.identity.clone()),
         (_, Some(Selection::Media { video: Some(VideoSource::Participant { identity, .. }), .. })) => Some(identity),
@@ -164,6 +168,7 @@ fn placeholders(egress: &lk::EgressInfo, track: Option<NamedTrack>) -> Vec<Place
         _ => return placeholders,
     };
     placeholders.push(("{publisher_identity}", identity.unwrap_or_default()));
+
     placeholders
 }
 
@@ -189,6 +194,7 @@ fn fill(template: &str, placeholders: &[Placeholder]) -> String {
         filled += value;
         rest = &from[length..];
     }
+
     filled + rest
 }
 
@@ -213,6 +219,7 @@ fn with_ending(name: &str, ending: &str) -> String {
     if is_right {
         return name.to_owned();
     }
+
     let stem = if given.is_empty() { name } else { &name[..name.len() - given.len() - 1] };
     format!("{}.{ending}", cut(stem, PART_BYTES_MAX - ending.len() - 1))
 }
@@ -244,6 +251,7 @@ impl Time {
         let unix_s = unix_ns.div_euclid(1_000_000_000);
         let days = unix_s.div_euclid(86_400);
         let second = unix_s.rem_euclid(86_400);
+
         // Howard Hinnant's civil_from_days: years of 400-year eras that begin in March.
         let shifted = days + 719_468;
         let era = shifted.div_euclid(146_097);
@@ -254,6 +262,7 @@ impl Time {
         let day = day_of_year - (153 * month_from_march + 2) / 5 + 1;
         let month = if month_from_march < 10 { month_from_march + 3 } else { month_from_march - 9 };
         let year = year_of_era + era * 400 + i64::from(month <= 2);
+
         Self {
             date: (year, month, day),
             clock: (second / 3_600, second / 60 % 60, second % 60),
@@ -289,6 +298,7 @@ mod tests {
             json!({ "sid": sid, "epoch": 1, "number": 0, "participant": participant, "codec": codec, "source": source,
                 "from_us": 0, "to_us": 9, "lost_packets": 0 })
         };
+
         let manifest = json!({
             "version": 1, "started_unix_us": 0, "duration_us": 9, "segments": [], "gaps": [], "speakers": [],
             "participants": [participant("ada"), participant("bob")],
@@ -368,6 +378,7 @@ mod tests {
         ] {
             assert_eq!(name(room(), template, "mp4"), expected, "{template:?}");
         }
+
         let long = name(room(), &format!("{0}/{0}.mp4", "ü".repeat(200)), "mp4");
         let lengths: Vec<usize> = long.split('/').map(str::len).collect();
         assert!(lengths == [254, 254] && long.ends_with("ü.mp4"), "{lengths:?}");

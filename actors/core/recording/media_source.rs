@@ -20,6 +20,7 @@ pub(super) fn read(source: &lk::MediaSource) -> Result<(Selection, Vec<(AudioSou
     if video.is_none() && !capture_all && routes.is_empty() {
         return Err(PlanError::Missing("the video or the audio of media"));
     }
+
     let routes = routes.iter().map(route).collect::<Result<Vec<_>, _>>()?;
     let audio = (!capture_all).then(|| routes.iter().map(|(source, _)| source.clone()).collect());
     Ok((Selection::Media { video, audio }, routes))
@@ -59,6 +60,7 @@ fn route(route: &lk::AudioRoute) -> Result<(AudioSource, Channel), PlanError> {
         }
         Match::ParticipantKind(kind) => AudioSource::Kind(*kind),
     };
+
     let channel = match lk::AudioChannel::try_from(route.channel).map_err(|_| PlanError::Unsupported("this channel"))? {
         lk::AudioChannel::Both => Channel::Both,
         lk::AudioChannel::Left => Channel::Left,

@@ -99,6 +99,7 @@ impl Outputs {
                 lk::output::Config::Images(it) => outputs.images.push((it.clone(), images(it).1.or(provider))),
             }
         }
+
         if request.outputs.is_empty() { Err(PlanError::Missing("outputs")) } else { Ok(outputs) }
     }
 
@@ -107,13 +108,16 @@ impl Outputs {
         if !self.images.is_empty() && !content.has_video {
             return Err(PlanError::Conflict("an image output needs video"));
         }
+
         let is_live = self.streams + self.segments.len() + self.images.len() > 0;
         if self.files.len() > FILES_MAX {
             return Err(PlanError::TooManyFiles(self.files.len()));
         }
+
         if self.files.is_empty() && !is_live {
             self.files.push(RequestedFile::default());
         }
+
         let file = |(index, requested): (usize, &RequestedFile)| {
             let file_type = self.file_type(requested, content, index == 0)?;
             let bucket = requested.provider.clone().map(Bucket::new).transpose()?;
@@ -128,10 +132,12 @@ impl Outputs {
                 _ => Ok(()),
             }
             .map_err(PlanError::Conflict)?;
+
             let filepath = requested.file.filepath.clone();
             let has_manifest = !requested.file.disable_manifest;
             Ok(FileOutput { filepath, file_type, bucket, has_manifest })
         };
+
         let files = self.files.iter().enumerate().map(file).collect::<Result<Vec<_>, PlanError>>()?;
         let lacks_mp3 = files.iter().all(|file| file.file_type != FileType::Mp3);
         let lacks_aac = !is_live && files.iter().all(|file| file.file_type != FileType::Mp4);

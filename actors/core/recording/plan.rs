@@ -75,6 +75,7 @@ pub fn set_layout(info: &mut lk::EgressInfo, name: &str) -> Result<(), PlanError
         }
         _ => return Err(PlanError::NoLayout),
     };
+
     if layout(name)? == Layout::AudioOnly {
         return Err(PlanError::NoLayout);
     }
@@ -149,10 +150,12 @@ impl Plan {
             Request::Replay(_) => return Err(PlanError::Unsupported("a replay")),
         };
         plan.streams = streams::destinations(request)?;
+
         let webhooks = requested_webhooks(request);
         if webhooks.len() > WEBHOOKS_MAX {
             plan.refused = Some(PlanError::TooManyWebhooks(webhooks.len()));
         }
+
         plan.webhook_urls = webhooks.iter().take(WEBHOOKS_MAX).map(|webhook| webhook.url.clone()).collect();
         if plan.streams.is_some() && plan.composition.is_none() {
             return Err(PlanError::Unsupported("a stream output with PASSTHROUGH"));
@@ -160,6 +163,7 @@ impl Plan {
         if plan.room.is_empty() {
             return Err(PlanError::Missing("room_name"));
         }
+
         if let Some(file) = plan.files.iter().find(|file| file.filepath.len() > FILEPATH_BYTES_MAX) {
             plan.refused = Some(PlanError::FilepathTooLong(file.filepath.len()));
         }
@@ -188,12 +192,14 @@ impl Plan {
             Selection::Media { audio, .. } => audio.as_ref().is_none_or(|sources| !sources.is_empty()),
             Selection::Participant { .. } | Selection::Tracks(_) => true,
         };
+
         let cuts = Cuts::new(&outputs.segments, &outputs.images)?;
         let is_of_track = matches!(selection, Selection::Tracks(_) | Selection::Media { video: Some(_), .. })
             && !matches!(selection, Selection::Media { video: Some(VideoSource::Participant { .. }), .. });
         if is_of_track && cuts.templates().any(|template| template.contains("{publisher_identity}")) {
             return Err(PlanError::Unsupported("{publisher_identity} in the names of a track's segments or images"));
         }
+
         let files = outputs.files(Content { has_audio, has_video: layout != Layout::AudioOnly, audio_codec })?;
         let has_names = matches!(selection, Selection::Room { .. });
         let file_type = files.first().map_or(FileType::Mp4, |file| file.file_type);
@@ -218,6 +224,7 @@ impl Plan {
         if outputs.files.iter().any(|requested| requested.file.file_type != 0) {
             return Err(PlanError::Conflict("with PASSTHROUGH the track's codec decides the file_type"));
         }
+
         let files =
             outputs.files(Content { has_audio: true, has_video: true, audio_codec: lk::AudioCodec::DefaultAc })?;
         let selection = Selection::Tracks(vec![track]);
@@ -254,6 +261,7 @@ fn room_plan(request: &lk::RoomCompositeEgressRequest) -> Result<Plan, PlanError
         video_only: request.video_only,
         custom_base_url: request.custom_base_url.clone(),
     })?;
+
     let outputs = outputs_of!(request, room_composite_egress_request);
     let format = format_of!(&request.options, room_composite_egress_request)?;
     Plan::composed(
@@ -268,6 +276,7 @@ fn room_plan(request: &lk::RoomCompositeEgressRequest) -> Result<Plan, PlanError
 
 fn unified_plan(request: &lk::StartEgressRequest) -> Result<Plan, PlanError> {
     use lk::start_egress_request::Encoding;
+
     let is_passthrough = request.encoding == Some(Encoding::Preset(lk::EncodingOptionsPreset::Passthrough as i32));
     let (selection, layout, mixing) = match request.source.as_ref().ok_or(PlanError::Missing("template or media"))? {
         Source::Web(_) => return Err(PlanError::Unsupported("a web page")),
@@ -286,6 +295,7 @@ fn unified_plan(request: &lk::StartEgressRequest) -> Result<Plan, PlanError> {
             )
         }
     };
+
     let format = match &request.encoding {
         Some(Encoding::Preset(preset)) => encoding::of_preset(*preset),
         Some(Encoding::Advanced(options)) => encoding::of_options(options),
@@ -298,6 +308,7 @@ fn participant_plan(request: &lk::ParticipantEgressRequest) -> Result<Plan, Plan
     if request.identity.is_empty() {
         return Err(PlanError::Missing("identity"));
     }
+
     let outputs = Outputs {
         files: request.file_outputs.iter().map(Into::into).collect(),
         streams: request.stream_outputs.len(),
@@ -305,6 +316,7 @@ fn participant_plan(request: &lk::ParticipantEgressRequest) -> Result<Plan, Plan
         images: request.image_outputs.iter().map(output::images).collect(),
         is_unified: false,
     };
+
     let selection = Selection::Participant { identity: request.identity.clone(), screen: request.screen_share };
     let format = format_of!(&request.options, participant_egress_request)?;
     Plan::composed(&request.room_name, selection, Layout::Grid, AudioMixing::Both, format, outputs)
@@ -325,9 +337,11 @@ fn track_composite_plan(request: &lk::TrackCompositeEgressRequest) -> Result<Pla
 
 fn track_plan(request: &lk::TrackEgressRequest) -> Result<Plan, PlanError> {
     use lk::track_egress_request::Output;
+
     if request.track_id.is_empty() {
         return Err(PlanError::Missing("track_id"));
     }
+
     let files = match &request.output {
         Some(Output::File(file)) => vec![file.into()],
         Some(Output::WebsocketUrl(_)) => return Err(PlanError::Unsupported("a WebSocket output")),
@@ -349,6 +363,7 @@ mod tests {
             change(&mut request);
             Plan::of_request(Some(&Request::RoomComposite(request)))
         };
+
         let plan = room(&|request| request.layout = "speaker-light".into()).expect("plan");
         assert_eq!(plan.selection, Selection::Room { audio: true, video: true });
         assert_eq!(plan.layout(), Layout::Speaker);
@@ -358,6 +373,7 @@ mod tests {
         );
         assert_eq!(room(&|request| request.room_name.clear()), Err(PlanError::Missing("room_name")));
         assert!(matches!(room(&|request| request.layout = "mosaic".into()), Err(PlanError::Layout(_))));
+
         let stream = room(&|request| request.stream_outputs.push(lk::StreamOutput::default())).expect("plan");
         assert_eq!((stream.files, stream.streams), (vec![], Some(vec![])));
         assert_eq!(Plan::of_request(None), Err(PlanError::Missing("the request")));
@@ -436,6 +452,7 @@ mod tests {
                 lk::ParticipantEgressRequest { room_name, identity, options, file_outputs, ..Default::default() };
             Plan::of_request(Some(&Request::Participant(request))).expect("a plan")
         };
+
         let common = lk::EncodingOptions {
             framerate: 60,
             video_codec: lk::VideoCodec::H264Main as i32,
@@ -446,6 +463,7 @@ mod tests {
             key_frame_interval: 0.5,
             ..Default::default()
         };
+
         let served = plan(common, "x");
         let encoding = Encoding {
             is_60_fps: true,
@@ -457,6 +475,7 @@ mod tests {
         };
         assert_eq!((served.composition.expect("composed").encoding, served.refused), (encoding, None));
         assert_eq!(plan(lk::EncodingOptions { depth: 24, ..common }, "x").refused, None);
+
         for (options, refused) in [
             (lk::EncodingOptions { video_codec: lk::VideoCodec::Vp8 as i32, ..common }, "the video codec VP8"),
             (lk::EncodingOptions { audio_frequency: 7, ..common }, "this audio_frequency"),
@@ -466,6 +485,7 @@ mod tests {
         ] {
             assert_eq!(plan(options, "x").refused, Some(PlanError::Unsupported(refused)));
         }
+
         assert_eq!(plan(common, &"x".repeat(1_025)).refused, Some(PlanError::FilepathTooLong(1_025)));
     }
 }

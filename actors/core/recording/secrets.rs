@@ -99,6 +99,7 @@ pub fn hide_secrets(info: &mut lk::EgressInfo) {
                     _ => {}
                 }
             }
+
             let of_outputs = request.outputs.iter_mut().filter_map(|output| output.storage.as_mut());
             for storage in of_outputs.chain(&mut request.storage) {
                 hide_in!(&mut storage.provider, lk::storage_config::Provider);

@@ -68,13 +68,16 @@ pub(super) fn destinations(request: &Request) -> Result<Option<Vec<StreamUrl>>, 
             | (Ok(lk::StreamProtocol::Srt), Target::Srt(_)) => {}
             _ => return Err(StreamError::Conflict("the protocol of a stream output is not that of its URL")),
         }
+
         if !urls.contains(&url) {
             urls.push(url);
         }
+
         if urls.len() > STREAMS_MAX {
             return Err(StreamError::TooMany);
         }
     }
+
     Ok((!outputs.is_empty()).then_some(urls))
 }
 
@@ -132,6 +135,7 @@ pub fn update_streams(
             _ => return Err(StreamError::Conflict("several destinations are shown as this URL: give it with its key")),
         }
     }
+
     for text in add {
         let url = text.parse()?;
         let present = urls(&changed)?;
@@ -141,19 +145,23 @@ pub fn update_streams(
         if present.len() >= STREAMS_MAX {
             return Err(StreamError::TooMany);
         }
+
         // The protocol has only described the first URLs.
         for output in outputs_mut(changed.request.as_mut()) {
             output.protocol = 0;
             output.urls = present.iter().chain([&url]).map(|it| it.reveal().to_owned()).collect();
         }
+
         let ended = changed.stream_results.iter().position(|result| result.status() != Status::Active);
         if let Some(oldest) = ended
             && changed.stream_results.len() >= RESULTS_MAX
         {
             changed.stream_results.remove(oldest);
         }
+
         changed.stream_results.push(new_result(&url));
     }
+
     urls(&changed)?;
     *info = changed;
     Ok(())
@@ -175,9 +183,11 @@ mod tests {
         update_streams(&mut info, std::slice::from_ref(&c), &[hide_key(&a)], 5).unwrap();
         assert_eq!(stream_result(&mut info, &c.parse().unwrap()).unwrap().url, c);
         assert_eq!(info.stream_results.iter().map(|it| it.ended_at).collect::<Vec<_>>(), [5, 0, 0]);
+
         update_streams(&mut info, &[format!("{b}2")], &[], 5).unwrap();
         let before = info.clone();
         assert!(update_streams(&mut info, &[], &[hide_key(&b)], 6).unwrap_err().to_string().starts_with("several"));
+
         let many: Vec<String> = (0..7).map(|number| format!("{a}{number}")).collect();
         for (add, remove) in [(vec![c], vec![b]), (vec![], vec![a]), (vec!["x".into()], vec![]), (many, vec![])] {
             assert!(update_streams(&mut info, &add, &remove, 6).is_err() && info == before, "{add:?} {remove:?}");

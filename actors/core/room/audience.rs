@@ -30,6 +30,7 @@ impl RoomState {
             Listing::Role => Listing::Unlisted,
             kept => kept,
         };
+
         if listing != before {
             self.set_listing(sid, listing, None);
         }
@@ -53,6 +54,7 @@ impl RoomState {
         let Some(before) = self.members.get(sid).filter(|member| member.visible()).map(|member| member.listing) else {
             return;
         };
+
         match (before, reason) {
             (Listing::Viewer | Listing::Role, _) => {}
             (Listing::Unlisted, _) if self.free_active_place(reason, now) => {
@@ -95,6 +97,7 @@ impl RoomState {
         if active_at.is_some_and(|at| now < at + ACTIVE_LISTED_KEPT) {
             return false;
         }
+
         self.set_listing(&sid, Listing::Unlisted, None);
         self.announce_unlisted(&sid, false, now);
         true

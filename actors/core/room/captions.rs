@@ -28,19 +28,24 @@ impl RoomState {
         if self.closed || !self.part.decides() {
             return;
         }
+
         if self.captions.expire(now) {
             self.renew_recorded_roster();
         }
+
         let state = self.caption_state();
         let before = self.captions.state.replace(state.clone());
+
         // A new host may have other settings than the last one.
         if before.map_or_else(|| self.meeting.caption_readers().next().is_none(), |before| before == state) {
             return;
         }
+
         if !state.active {
             self.captions.is_failing = false;
             self.effects.push_back(RoomEffect::Captions(None));
         }
+
         self.admit_recorders(now);
         self.renew_recorded_roster();
         self.meeting.announce("captions", &state);

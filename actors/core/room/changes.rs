@@ -36,15 +36,18 @@ impl RoomState {
         if self.retired {
             return Vec::new();
         }
+
         let logged = self.log.take_changes();
         let is_rewritten = logged.is_none();
         let mut changes = logged.unwrap_or_default();
         let sessions = self.members.take_changes(&changes);
+
         let room = self.room.take_change().then(|| self.room.record());
         if let Some(room) = room.filter(|room| *room != self.replicated_room) {
             self.replicated_room = room.clone();
             changes.push(Change::Room(Box::new(room)));
         }
+
         changes.extend(sessions);
         let attendances = self.attendances.take_changes();
         changes.extend((!attendances.is_empty()).then_some(Change::Attendances(attendances)));

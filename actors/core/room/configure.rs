@@ -15,6 +15,7 @@ impl RoomState {
         if self.room.is_configured && !opens_meeting {
             return;
         }
+
         self.room.is_configured = true;
         let rules = &self.config.room;
         let settings =
@@ -22,6 +23,7 @@ impl RoomState {
         let is_set = settings != RoomSettings::default();
         let agents = self.apply_settings(settings, TagSource::Token);
         self.with_agents(now, |it, cx| it.dispatch_configured(agents, cx));
+
         if is_set {
             self.restart_empty_timeout(self.calendar.at);
         }
@@ -38,6 +40,7 @@ impl RoomState {
         if request.empty_timeout > 0 {
             self.restart_empty_timeout(now);
         }
+
         self.apply_meeting_effects(now);
         if self.info() != before {
             self.broadcast_room();

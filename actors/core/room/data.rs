@@ -99,11 +99,13 @@ impl RoomState {
         if channel == Channel::DataTrack {
             return self.forward_data_track(sid, payload);
         }
+
         check_protobuf("livekit.DataPacket", payload).map_err(|_| DropReason::Malformed)?;
         let packet = lk::DataPacket::decode(payload.clone()).map_err(|_| DropReason::Malformed)?;
         if channel != Channel::Reliable || packet.sequence == 0 {
             return self.forward(sid, channel, packet, now);
         }
+
         match member.reorder_buffer.insert(member.reliable_sequence, packet, now) {
             Some(packet) => self.forward(sid, channel, packet, now),
             None => Ok(()),
@@ -131,10 +133,12 @@ impl RoomState {
                 return Err(DropReason::Repeated);
             }
         }
+
         if self.server_calls.answered(&mut self.log, sid, &packet, now) {
             self.log.sequence_used(sid, sequence, Blob::default());
             return Ok(());
         }
+
         let member = self.members.get_mut(sid).ok_or(DropReason::NotAllowed)?;
         let nonce = match &packet.value {
             Some(Value::User(user)) => Blob::from(user.nonce.clone()),
@@ -142,15 +146,18 @@ impl RoomState {
         };
         let is_new = refusal(&packet, is_agent).map_or_else(|| Ok(record_nonce(&mut member.nonces, &nonce)), Err);
         let kind = member.other_streams.classify(&packet);
+
         // As in LiveKit, messages of a hidden participant do not reveal who it is.
         let identity = if member.visible() { member.info.identity.as_str() } else { "" };
         set_sender(&mut packet, sid, identity, is_agent);
         legacy::complete_packet(&mut packet, channel);
+
         if is_new.is_ok() && matches!(packet.value, Some(Value::Metrics(_))) {
             self.log.sequence_used(sid, sequence, nonce);
             self.forward_metrics(sid, channel, &packet);
             return Ok(());
         }
+
         let destinations = is_new.and_then(|is_new| match is_new {
             true => destinations(&packet),
             false => Err(DropReason::Repeated),
@@ -161,6 +168,7 @@ impl RoomState {
                 rules::allows_message(&self.members, &self.meeting, sid, &kind, author, &to.identities, &to.sids);
             if is_allowed { Ok(to) } else { Err(DropReason::Locked) }
         });
+
         match destinations {
             Ok(destinations) => {
                 self.list_active(sid, Listing::Message, now);
@@ -227,14 +235,17 @@ impl RoomState {
         let Destinations { identities, sids } = destinations;
         let at_ms = self.calendar.unix_ms(now);
         let position = (channel == Channel::Reliable).then(|| self.log.next_position());
+
         let is_from_api = sender.is_empty() && !nonce.is_empty() && matches!(packet.value, Some(Value::User(_)));
         if let Some(position) = position
             && is_from_api
         {
             number_packet(&mut packet, position);
         }
+
         let sender = sender.to_owned();
         let payload = Blob::of(&packet);
+
         // The parts of a large room recognize a repeated message by its sequence number or its nonce.
         let needs_nonce = self.is_large() && channel == Channel::Reliable && sequence == 0 && nonce.is_empty();
         let nonce = if needs_nonce { self.ids.bytes(16).into() } else { nonce };
@@ -250,6 +261,7 @@ impl RoomState {
         });
         self.deliver_in_turn(&message, channel, now);
         self.share_message(&message, channel, false);
+
         if channel == Channel::Reliable {
             self.log.keep(message);
         } else {
@@ -276,6 +288,7 @@ impl RoomState {
         if peers.is_empty() {
             return;
         }
+
         let known_at = self.members.get(&message.sender).and_then(|sender| sender.known_at).filter(|at| *at > now);
         // Messages of a sender that has left may still be waiting.
         if let Some(due) = known_at.max(self.delayed_data.last_due(&message.sender)) {
@@ -302,6 +315,7 @@ impl RoomState {
             let sids: BTreeSet<&String> = named.chain(&message.sids).collect();
             sids.into_iter().filter_map(|sid| self.members.get(sid)).collect()
         };
+
         let is_held = |member: &Member| {
             channel == Channel::Reliable && member.session().is_some_and(|it| it.inbox.held.is_some())
         };
@@ -357,9 +371,11 @@ fn set_sender(packet: &mut lk::DataPacket, sid: &str, identity: &str, is_agent: 
                     | Value::StreamTrailer(_)
             )
         );
+
     if !may_speak_for_others || packet.participant_identity.is_empty() {
         packet.participant_identity = identity.into();
     }
+
     packet.participant_sid = sid.into();
     let speaks_for_other = packet.participant_identity != identity;
     match &mut packet.value {

@@ -45,6 +45,7 @@ impl RoomState {
             let response = signal::answer_request(0, reason, text, Some(Request::PublishDataTrack(request)));
             return self.to(sid, ToEndpoint::Signal(response));
         }
+
         let info = lk::DataTrackInfo {
             pub_handle: request.pub_handle,
             sid: self.ids.sid("DTR_"),
@@ -53,6 +54,7 @@ impl RoomState {
             frame_encoding: request.frame_encoding,
             schema: request.schema,
         };
+
         let response = lk::PublishDataTrackResponse { info: Some(info.clone()) };
         self.to(sid, ToEndpoint::Signal(Message::PublishDataTrackResponse(response)));
         self.add_data_track(sid, info);
@@ -86,6 +88,7 @@ impl RoomState {
         if !self.config.room.enable_data_tracks {
             return;
         }
+
         let is_known = |info: &lk::DataTrackInfo| member.info.data_tracks.iter().any(|known| known.sid == info.sid);
         let missing: Vec<_> = tracks.into_iter().filter(|info| !is_known(info)).take(DATA_TRACKS_MAX).collect();
         if !missing.is_empty() {
@@ -104,9 +107,11 @@ impl RoomState {
             let response = signal::answer_request(0, Reason::NotFound, "no data track has this handle", request);
             return self.to(sid, ToEndpoint::Signal(response));
         };
+
         let info = tracks.remove(at);
         member.data.handles.retain(|published, _| u32::from(*published) != info.pub_handle);
         self.drop_data_subscribers(std::slice::from_ref(&info));
+
         let response = lk::UnpublishDataTrackResponse { info: Some(info) };
         self.to(sid, ToEndpoint::Signal(Message::UnpublishDataTrackResponse(response)));
         self.announce(sid, false, now);
@@ -129,6 +134,7 @@ impl RoomState {
                 self.members.get_mut(&sid).map(|member| member.data.choices.remove(track));
             }
         }
+
         let is_ended = |track: &String| ended.iter().any(|info| info.sid == *track);
         let subscribers =
             (!ended.is_empty()).then(|| self.members.select(|it| it.data.subscriptions.iter().any(is_ended)));
@@ -188,12 +194,14 @@ impl RoomState {
             };
             subscriptions.extend(tracks.filter(received).cloned());
         }
+
         if member.data.subscriptions == subscriptions {
             return false;
         }
         let Some(member) = self.members.get_mut(sid) else { return false };
         member.data.subscriptions = subscriptions;
         self.send_data_handles(sid);
+
         true
     }
 
@@ -208,6 +216,7 @@ impl RoomState {
             let track = PublishedDataTrack { publisher_identity, publisher_sid, track_sid: track_sid.clone() };
             Some((handle.into(), track))
         };
+
         let sub_handles = member.data.subscriptions.iter().filter_map(handle).collect();
         let handles = Message::DataTrackSubscriberHandles(lk::DataTrackSubscriberHandles { sub_handles });
         self.to(sid, ToEndpoint::Signal(handles));
@@ -227,6 +236,7 @@ impl RoomState {
         if packet.len() < HEADER_BYTES {
             return Err(DropReason::Malformed);
         }
+
         let handle = packet.get(HANDLE).ok_or(DropReason::Malformed)?;
         let published = u16::from_be_bytes([handle[0], handle[1]]);
         let member = self.members.get(sid).ok_or(DropReason::NotAllowed)?;
@@ -234,6 +244,7 @@ impl RoomState {
         let (Some(info), Some(handle)) = (info, member.data.handles.get(&published)) else {
             return Err(DropReason::NotAllowed);
         };
+
         let subscribers = self.members.participants().filter(|other| other.data.subscriptions.contains(&info.sid));
         let peers: Vec<_> = subscribers.filter_map(|other| other.data_peer(Channel::DataTrack)).collect();
         if !peers.is_empty() {
@@ -245,6 +256,7 @@ impl RoomState {
                 payload: payload.freeze(),
             });
         }
+
         self.share_frame(sid, packet);
         Ok(())
     }
@@ -259,6 +271,7 @@ impl RoomState {
             list.push(known.clone());
             (list, size + known.len())
         });
+
         let response = match check_blob(member, &blob, size, &self.config).err() {
             Some((reason, text)) => signal::answer_request(request_id, reason, text, None),
             None => {
@@ -316,6 +329,7 @@ fn check_blob(
         Some(lk::data_blob_key::Key::SchemaId(schema)) => (schema.name.len(), schema_encoding_bytes(schema)),
         None => (0, 0),
     };
+
     let is_too_large = over(stored_bytes + blob.encoded_len(), limits.data_blobs_bytes);
     let refusals = [
         (!config.data_blobs, Reason::NotAllowed, "data blobs are not enabled"),
@@ -344,6 +358,7 @@ fn check(
         _ => 0,
     };
     let encoding_bytes = frame_encoding_bytes.max(request.schema.as_ref().map_or(0, schema_encoding_bytes));
+
     let refusals = [
         (!config.room.enable_data_tracks, Reason::NotAllowed, "data tracks are not enabled"),
         (over(encoding_bytes, config.limits.get().custom_encoding_bytes), Reason::InvalidRequest, LONG_ENCODING),

@@ -41,6 +41,7 @@ impl RoomState {
         else {
             return;
         };
+
         if track.dynacast.set(sid, quality.map(|quality| (codec, quality)), now) {
             let wanted = track.dynacast.raise(now);
             let message = quality_update(track_sid, &track.facts.codec_names(), &wanted);
@@ -77,6 +78,7 @@ impl RoomState {
             }
             Some(quality_update(&track.facts.info.sid, &track.facts.codec_names(), &wanted))
         });
+
         for message in lowered.collect::<Vec<_>>() {
             self.to(sid, ToEndpoint::Signal(message));
         }

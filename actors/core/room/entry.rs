@@ -62,6 +62,7 @@ impl RoomState {
             let waits = join.routing.ticket.as_ref().is_some_and(|ticket| ticket.waits);
             return Ok((if waits { waiting_permission() } else { permission::from_grants(&join.claims.video) }, waits));
         }
+
         // Only the meeting page issues such tokens.
         if join.claims.video.only_room {
             self.meeting.mark_page(self.calendar.unix_ms(now));
@@ -69,6 +70,7 @@ impl RoomState {
         if join.claims.video.room_admin && self.meeting.awaits_host() {
             self.meeting.set_people(self.people());
         }
+
         let waits = may_wait(&join.claims) && self.meeting.enter(&caller(&join.claims), self.calendar.unix_ms(now))?;
         let permission = if waits { waiting_permission() } else { permission::from_grants(&join.claims.video) };
         Ok((permission, waits))
@@ -124,11 +126,13 @@ impl RoomState {
             session.inbox.admitted.advance_to(&self.log.end());
             session.inbox.admitted_ms = Some(self.calendar.unix_ms(now));
         }
+
         let identity = member.info.identity.clone();
         if self.meeting.is_waiting(&identity) {
             self.meeting.admit_by_api(&identity, self.calendar.unix_ms(now));
             self.apply_meeting_effects(now);
         }
+
         // The client has received nothing about the others yet.
         self.send_resume_updates(sid, &self.roster_updates());
         // Clients publish when the attribute is gone, and need the new permission then: both are in the next update.
@@ -154,6 +158,7 @@ impl RoomState {
         if !self.part.decides() {
             return;
         }
+
         self.evict_excluded(now);
         for sid in self.members.sids() {
             let Some(member) = self.members.get(&sid) else { continue };
@@ -170,6 +175,7 @@ impl RoomState {
                 _ => {}
             }
         }
+
         self.meeting.set_people(self.people());
         self.meeting.end_wait_for_host(self.calendar.unix_ms(now));
         self.apply_meeting_effects(now);

@@ -88,6 +88,7 @@ impl RoomState {
                 _ => None,
             })
             .collect();
+
         for source in sources {
             let message = ForwardMessage::Resend { room: self.room.name.clone() };
             self.effects.push_back(RoomEffect::ToForwardingRoom { source, message });
@@ -132,9 +133,11 @@ impl RoomState {
             None if is_ended || self.closed || self.retired || self.members.contains(&sid) => return,
             None => {}
         }
+
         let is_new = !self.members.contains(&sid);
         let is_active = |info: &lk::ParticipantInfo| info.state() == lk::participant_info::State::Active;
         let was_active = self.members.get(&sid).is_some_and(|member| is_active(&member.info));
+
         if is_new {
             self.end_reservation(&info.identity);
             let mut member = Member::new(info, Endpoint::Forwarded { source, node });
@@ -146,14 +149,17 @@ impl RoomState {
             self.part.publisher_moved();
             member.info = lk::ParticipantInfo { version: member.info.version, ..info };
         }
+
         let ended: Vec<String> = self.members.get(&sid).map_or(Vec::new(), |member| {
             let is_there = |track: &String| tracks.iter().any(|facts| facts.info.sid == *track);
             member.tracks().keys().filter(|track| !is_there(track)).cloned().collect()
         });
         self.announce(&sid, is_new, now);
+
         if !was_active && self.members.get(&sid).is_some_and(|member| is_active(&member.info)) {
             self.report_connected(&sid, now);
         }
+
         ended.iter().for_each(|track| self.track_unpublished(&sid, track, now));
         tracks.into_iter().for_each(|facts| self.track_changed(&sid, facts, now));
         self.check();

@@ -135,6 +135,7 @@ pub fn initial_metadata(join: &Join) -> (String, HashMap<String, String>) {
             metadata.clone_from(&told.metadata);
         }
     }
+
     attributes.retain(|_, value| !value.is_empty());
     (metadata, attributes)
 }
@@ -203,17 +204,20 @@ impl RoomState {
         if !self.part.decides() {
             return;
         }
+
         let counts = self.members.counts();
         let counted = (
             counts.visible,
             counts.publishers,
             counts.recorders > 0 || self.room.recordings.at_work().next().is_some(),
         );
+
         let before = std::mem::replace(&mut self.counted, counted);
         if (counted.0, counted.1) != (before.0, before.1) {
             let delay = ROOM_UPDATE_SHARE.saturating_mul(u32::try_from(counts.participants).unwrap_or(u32::MAX));
             self.room_update_at.get_or_insert(now + delay.max(ROOM_UPDATE_THROTTLE));
         }
+
         if counted.2 != before.2 {
             self.broadcast_room();
         }
@@ -226,6 +230,7 @@ impl RoomState {
         attributes.extend(request.attributes.clone());
         attributes.remove(ENTRY_ATTRIBUTE);
         attributes.retain(|_, value| !value.is_empty());
+
         // Some SDKs send all attributes with each change.
         let is_forbidden =
             |key: &&String| is_for_hosts(key) && attributes.get(*key) != member.info.attributes.get(*key);
@@ -238,6 +243,7 @@ impl RoomState {
         } else {
             (Reason::Ok, String::new())
         };
+
         let accepted = reason == Reason::Ok;
         if accepted {
             member.info.attributes = attributes;
@@ -248,9 +254,11 @@ impl RoomState {
                 member.info.metadata.clone_from(&request.metadata);
             }
         }
+
         let request_id = request.request_id;
         let answer = signal::answer_request(request_id, reason, &text, Some(Request::UpdateMetadata(request)));
         self.to(sid, ToEndpoint::Signal(answer));
+
         if accepted {
             self.announce(sid, false, now);
             self.list_active(sid, Listing::Attributes, now);
@@ -267,6 +275,7 @@ impl RoomState {
         let lk::UpdateParticipantRequest { identity, metadata, permission, name, attributes, room: _ } = request;
         let sid = self.sid(&identity)?;
         self.check_attribute_update(&sid, &attributes)?;
+
         let enters = permission.is_some() && self.end_waiting(&sid, now);
         let member = self.members.get_mut(&sid).ok_or(CallRefusal::NoParticipant)?;
         if !name.is_empty() {
@@ -275,22 +284,27 @@ impl RoomState {
         if !metadata.is_empty() {
             member.info.metadata = metadata;
         }
+
         member.info.attributes.extend(attributes);
         member.info.attributes.retain(|_, value| !value.is_empty());
         rules::mark_role(&self.meeting, member);
+
         let was_visible = member.visible();
         let was_listed = member.is_listed();
         if let Some(permission) = permission {
             self.set_permission(&sid, permission, now);
         }
+
         self.enforce_data_permission(&sid);
         self.announce(&sid, false, now);
         self.send_own_info(&sid);
         self.reconcile_subscriber(&sid);
         self.count_participants(now);
+
         if enters {
             self.entered(&sid, now);
         }
+
         let member = self.members.get(&sid).ok_or(CallRefusal::NoParticipant)?;
         let info = member.info.clone();
         if was_listed && !member.visible() {
@@ -302,6 +316,7 @@ impl RoomState {
         } else if !was_visible && member.visible() {
             self.reconcile_publisher(&sid);
         }
+
         Ok(info)
     }
 
@@ -351,9 +366,11 @@ impl RoomState {
             session.record.claims.video.recorder = is_recorder;
             member.dependent = permission::is_dependent(member.claims());
         }
+
         member.permission = permission.clone();
         member.info.permission = Some(permission.clone());
         member.info.is_publisher &= permission.can_publish;
+
         let is_forbidden = |track: &&lk::TrackInfo| !permission::may_publish(&permission, track.source);
         let forbidden: Vec<String> =
             member.info.tracks.iter().filter(is_forbidden).map(|track| track.sid.clone()).collect();

@@ -124,6 +124,7 @@ impl RoomState {
             subscriptions: member.subscribed.keys().cloned().collect(),
             joined_at_ms: member.info.joined_at_ms,
         });
+
         RoomSnapshot {
             name: self.room.name.clone(),
             sid: self.room.sid.clone(),

@@ -47,6 +47,7 @@ impl RoomState {
         if !self.part.decides() {
             return Ok(());
         }
+
         self.check_exclusion(&join.claims)?;
         if self.is_at_maximum_for(&join.claims.sub) {
             return Err(JoinError::RoomFull { limit: u32::try_from(DOCUMENT_SESSIONS_MAX).unwrap_or(u32::MAX) });
@@ -54,6 +55,7 @@ impl RoomState {
         if self.must_wait(join)? {
             return Ok(());
         }
+
         let limit = self.room.settings.max_participants;
         if !permission::is_dependent(&join.claims) && self.is_full_for(&join.claims.sub) {
             return Err(JoinError::RoomFull { limit });
@@ -73,6 +75,7 @@ impl RoomState {
             self.rebuild(&join, now);
             return Ok(self.resume(&join, websocket, now).unwrap_or_else(refused_resume));
         }
+
         if self.part.decides() {
             self.configure(&join.claims, now);
             self.report_start(now);
@@ -94,9 +97,11 @@ impl RoomState {
         if let Some(old) = self.members.sid_of(&join.claims.sub).cloned() {
             self.disconnect(&old, DisconnectReason::DuplicateIdentity, Action::Disconnect, now);
         }
+
         let sid = self.ids.sid("PA_");
         let mut admitted = self.log.end();
         join.routing.ticket.iter().for_each(|ticket| admitted.advance_to(&ticket.cursor));
+
         let mut session = Session { inbox: Inbox::joined(admitted), ..self.new_session(join) };
         session.attach(websocket);
         let subscriber_primary = session.record.subscriber_primary;
@@ -104,6 +109,7 @@ impl RoomState {
         let info = member.info.clone();
         let waits = member.waits;
         let lists_all = has_whole_list(&member);
+
         self.order_events_of(&sid, join);
         self.members.insert(member);
         self.start_session(&sid, SessionOrigin::Joined { websocket: websocket.number, rejoins: join.rejoins });
@@ -111,15 +117,18 @@ impl RoomState {
         self.count_participants(now);
         self.announce(&sid, true, now);
         self.reconcile_subscriber(&sid);
+
         if !waits {
             self.entered(&sid, now);
         }
+
         self.apply_meeting_effects(now);
         let add_tracks = join.parameters.add_tracks.clone();
         let offer = join.parameters.publisher_offer.clone();
         if !add_tracks.is_empty() || offer.is_some() {
             self.to(&sid, ToEndpoint::Bundled { add_tracks, offer });
         }
+
         let response = lk::JoinResponse {
             room: Some(self.info()),
             participant: Some(info),
@@ -129,6 +138,7 @@ impl RoomState {
             ice_servers: self.config.ice_servers_for_client(&sid, self.calendar.unix_ms(now) / 1_000),
             ..info::join_response(&self.config, &join.parameters)
         };
+
         let others = self.members.listed_infos().filter(|(other, _)| lists_all && **other != sid);
         let others: Vec<&[u8]> =
             others.map(|(_, info)| info).chain(self.private_roster(&sid)).map(AsRef::as_ref).collect();
@@ -143,9 +153,11 @@ impl RoomState {
             self.members.by_identity(&join.claims.sub).filter(|it| asked.is_empty() || *asked == it.info.sid)?;
         let record = &member.session()?.record;
         let is_newest = record.negotiates_channels || record.is_dual && info::takes_newest_protocol(&join.parameters);
+
         if self.retired || (member.awaits_resume() && !repeats_handshakes(&join.parameters.client)) {
             return None;
         }
+
         let sid = member.info.sid.clone();
         let response = lk::ReconnectResponse {
             ice_servers: self.config.ice_servers_for_client(&sid, self.calendar.unix_ms(now) / 1_000),
@@ -153,6 +165,7 @@ impl RoomState {
             last_message_seq: member.reliable_sequence,
             ..Default::default()
         };
+
         self.members.session_mut(&sid)?.attach(websocket);
         self.speakers.schedule_resync(&sid, now);
         let updates = self.resume_updates(&sid, &self.roster_updates());
@@ -166,10 +179,12 @@ impl RoomState {
     pub(super) fn rebuild(&mut self, join: &Join, now: Instant) -> Option<()> {
         let sid = &join.parameters.participant_sid;
         let is_young = self.part.decides() && now.saturating_duration_since(self.calendar.at) < REBUILD_AGE;
+
         // An outdated replica can have an earlier session of the same identity, to which no client has returned.
         let earlier = self.members.by_identity(&join.claims.sub);
         let is_free = !self.members.contains(sid) && earlier.is_none_or(|it| it.awaits_resume() && !self.has_migrated);
         let earlier = earlier.map(|member| member.info.sid.clone());
+
         if !is_young
             || !is_free
             || self.room.removed.contains(sid)
@@ -178,16 +193,19 @@ impl RoomState {
         {
             return None;
         }
+
         self.configure_rebuilt(join, now)?;
         if let Some(earlier) = earlier {
             self.disconnect(&earlier, DisconnectReason::DuplicateIdentity, Action::Disconnect, now);
         }
+
         // A token that is younger than the room at this host cannot have been used at the former one.
         let is_newcomer = join.claims.issued_at().is_some_and(|at| at > self.calendar.unix_ms / 1_000);
         let admitted = if is_newcomer { self.log.end() } else { self.log.restored_end().clone() };
         let inbox = Inbox::restored(admitted, Cursor::default());
         let session = Session { awaits_resume: true, inbox, ..self.new_session(join) };
         let mut member = self.new_member(sid, join, session, now).ok()?;
+
         // Above every version that clients may have received.
         member.info.version = u32::try_from(self.calendar.unix_ms(now) / 1_000).unwrap_or(u32::MAX / 2);
         member.concealed = true;
@@ -197,6 +215,7 @@ impl RoomState {
         self.reconcile_subscriber(sid);
         self.apply_meeting_effects(now);
         self.check();
+
         Some(())
     }
 
@@ -206,12 +225,14 @@ impl RoomState {
         if self.room.is_configured {
             return Some(());
         }
+
         let tags = RoomSettings::of_token(&join.claims, &self.config.room.presets).tags;
         self.configure_meeting(&tags, TagSource::Token);
         if self.must_wait(join).ok()? {
             permission::is_refreshed(&join.claims.video).then_some(())?;
             self.meeting.note_admission(&caller(&join.claims), self.calendar.unix_ms(now));
         }
+
         Some(())
     }
 
@@ -226,15 +247,18 @@ impl RoomState {
         if !self.room.omitted_values.is_empty() {
             self.room.omitted_values.give_back(&join.claims, &mut info);
         }
+
         self.mark_waiting(&mut info, waits);
         let mut member = Member::new(info, Endpoint::Session(Box::new(session)));
         member.waits = waits;
         member.dependent = permission::is_dependent(&join.claims);
+
         // A viewer gets its place when it is announced. Clients may still list a rebuilt session from its former host.
         if !member.has_role() {
             let keeps_place = member.awaits_resume() && self.has_viewer_place();
             member.listing = if keeps_place { Listing::Viewer } else { Listing::Unlisted };
         }
+
         rules::mark(&self.meeting, &mut member);
         member.auto_subscribe = join.parameters.auto_subscribe;
         member.data.auto_subscribe = join.parameters.auto_subscribe_data_track;
@@ -276,10 +300,12 @@ impl RoomState {
         if member.info.state == State::Active as i32 {
             return;
         }
+
         member.info.state = State::Active as i32;
         if !member.waits {
             self.meeting.connected(&member.caller(), self.calendar.unix_ms(now));
         }
+
         self.announce(sid, false, now);
         self.apply_meeting_effects(now);
         self.report_connected(sid, now);

@@ -31,15 +31,18 @@ impl RoomState {
             self.meeting.end();
             self.apply_meeting_effects(now);
         }
+
         self.with_agents(now, |it, cx| it.terminate_jobs(cx));
         let sids: Vec<String> = self.members.everybody().map(|member| member.info.sid.clone()).collect();
         for sid in &sids {
             self.flush_reorder_buffer(sid, now);
         }
+
         self.send_delayed_data();
         for sid in &self.members.sids() {
             self.to(sid, ToEndpoint::Leave { reason, action });
         }
+
         self.announce_closing(reason, action);
         // From here on participants receive nothing, so that each departure is not sent to all the others.
         self.closed = true;
@@ -47,9 +50,11 @@ impl RoomState {
             // The next host continues them.
             self.room.forwards.clear();
         }
+
         for sid in &sids {
             self.remove(sid, reason, now);
         }
+
         self.announce_closed(reason, action, now);
         self.closes_at = None;
         self.report_closed(now);
@@ -76,6 +81,7 @@ impl RoomState {
         self.private_lists.remove(sid);
         self.forwarding_ended(&member, reason);
         self.share_removal(&member, reason, now);
+
         let is_removed = reason == DisconnectReason::ParticipantRemoved;
         if let Some(session) = member.session() {
             if is_removed {
@@ -84,11 +90,13 @@ impl RoomState {
             self.room.omitted_values.keep(&member.info, &session.record.claims, self.calendar.unix_ms(now));
             self.effects.push_back(RoomEffect::SessionEnded { sid: sid.into() });
         }
+
         // The same participant has joined again.
         if reason != DisconnectReason::DuplicateIdentity && self.part.decides() {
             self.meeting.leave(&info.identity, self.calendar.unix_ms(now));
             self.apply_meeting_effects(now);
         }
+
         self.auto_egress.member_left(sid);
         self.meeting.remove_caption_reader(sid);
         member.tracks().keys().for_each(|track_sid| self.drop_subscribers(track_sid));
@@ -96,16 +104,19 @@ impl RoomState {
         self.server_calls.expire(&mut self.log, &self.members, now);
         self.remove_quality_requests(sid, now);
         self.speakers.forget(&mut self.members, sid);
+
         let departed = departed(&info, reason);
         // Clients that saw a concealed participant on the former host must receive its end.
         if member.is_listed() || member.concealed {
             self.broadcast_participant(Update::of(&departed), departed.is_publisher, now);
         }
+
         self.count_participants(now);
         if member.remote().is_none() {
             self.uncount(&member);
             self.report_departure(&info, departed, now);
         }
+
         self.update_closing_time(now);
         self.with_agents(now, |it, cx| it.member_left(&info, reason, cx));
         if self.members.counts().participants == 0 && !self.is_large() {

@@ -29,11 +29,13 @@ impl RoomState {
         if path == WEBINAR_PREVIEW {
             return Some(Reply::json(&serde_json::json!({ "viewer": self.meeting.is_viewer(from) })));
         }
+
         let member = self.members.by_identity(&from.identity);
         // People in breakout rooms, and applications with a host's token, are not in this room.
         let absent = || self.meeting.away(&from.identity).or_else(|| from.is_host.then(|| self.absent_host(from)));
         let mut caller = member.map(Member::caller).or_else(absent)?;
         caller.is_host |= from.is_host;
+
         if [ATTENDANCE_STATE_PATH, ATTENDANCE_RECORDED_PATH].contains(&path) && caller.is_host {
             return Some(self.attendance_state(&caller, path, now));
         }
@@ -46,11 +48,13 @@ impl RoomState {
         if path == PEOPLE_SEARCH_PATH {
             return Some(search_people(&mut self.members, &self.meeting, &caller, body));
         }
+
         if Meeting::needs_only_caller(&caller, path) {
             self.meeting.set_people(self.people_among(member.as_slice()));
         } else if Meeting::needs_people(path) {
             self.meeting.set_people(self.people());
         }
+
         let reply = self.meeting.handle_request(&caller, path, body, self.calendar.unix_ms(now));
         self.apply_meeting_effects(now);
         Some(reply)
@@ -154,16 +158,19 @@ impl RoomState {
             if !rules::mark(&self.meeting, member) {
                 continue;
             }
+
             let after = hiding(member);
             if after.0 && !before.0 {
                 self.begin_private_list(&sid);
             }
+
             self.announce(&sid, false, now);
             self.send_own_info(&sid);
             if before != after {
                 self.reconcile_subscriber(&sid);
             }
         }
+
         self.renew_recorded_roster();
     }
 

@@ -27,6 +27,7 @@ impl RoomState {
             let later = self.members.sids().into_iter().filter(|sid| !document.sessions.contains_key(sid));
             later.for_each(|sid| self.skip_messages(&sid, &end));
         }
+
         if source == MergeSource::FormerHost
             && !self.metadata_changed
             && let Ok(theirs) = document.room.room.read::<lk::Room>()
@@ -35,6 +36,7 @@ impl RoomState {
             self.room.settings.metadata = theirs.metadata;
             self.broadcast_room();
         }
+
         self.merge(document, now);
     }
 
@@ -45,15 +47,18 @@ impl RoomState {
         let Document { room, sessions, reliable_messages, attendances, meeting, calls, .. } = document;
         self.room.is_configured |= room.is_settled;
         self.merge_webhooks(room.webhooks);
+
         // Both hosts must count durations up to the same moment before the longer one is chosen.
         self.record_attendances(now, true);
         self.attendances.merge(attendances);
         self.meeting.merge(meeting);
+
         for sid in &room.removed {
             if self.members.get(sid).is_some_and(|member| member.session().is_some()) {
                 self.disconnect(sid, DisconnectReason::ParticipantRemoved, Action::Disconnect, now);
             }
         }
+
         let mut theirs = BTreeMap::new();
         // The other parts of a large room report their members themselves.
         for (sid, record) in sessions.into_iter().filter(|(_, record)| record.remote.is_none()) {
@@ -64,9 +69,11 @@ impl RoomState {
                 theirs.insert(sid, record);
             }
         }
+
         let restored = self.restore_sessions(theirs, now);
         restored.iter().for_each(|sid| self.announce(sid, true, now));
         restored.iter().for_each(|sid| self.subscribe_restored(sid));
+
         let missing = self.deliver_missing(reliable_messages, now);
         self.share_merged(&missing, now);
         self.log.merge(missing, calls, self.calendar.unix_ms(now));
@@ -111,21 +118,25 @@ impl RoomState {
         let Some(ours) = self.members.get(sid).filter(|ours| ours.remote().is_none()) else { return };
         let permission = theirs.permission.read().unwrap_or_default();
         let permission = stricter(&ours.permission, &permission);
+
         // A disconnected session does not change here, but the other host may have served its client.
         if ours.awaits_resume() && self.differs(sid, &theirs) {
             self.replace_session(sid, theirs, permission, now);
             return;
         }
         let Some(ours) = self.members.get_mut(sid) else { return };
+
         let is_lost = ours.session().is_some_and(|session| session.is_websocket_closed);
         ours.reliable_sequence = ours.reliable_sequence.max(theirs.reliable_sequence);
         for nonce in &theirs.nonces {
             record_nonce(&mut ours.nonces, nonce);
         }
+
         if permission != ours.permission {
             let identity = ours.info.identity.clone();
             self.grant(&identity, permission, now);
         }
+
         if is_lost {
             self.to(sid, ToEndpoint::ClientReturning);
         }
@@ -136,6 +147,7 @@ impl RoomState {
         let Some((ours, info)) = self.members.get(sid).zip(theirs.info.read::<lk::ParticipantInfo>().ok()) else {
             return false;
         };
+
         // Tracks are compared in the session's own record.
         let bare = |info: &lk::ParticipantInfo| lk::ParticipantInfo {
             version: 0,
@@ -161,12 +173,14 @@ impl RoomState {
             return self.members.insert(old);
         }
         let Some(member) = self.members.get_mut(sid) else { return };
+
         member.info.permission = Some(permission);
         // The clients of this host have received this listing.
         member.listing = old.listing;
         member.known_at = old.known_at;
         member.info.version = member.info.version.max(old.info.version);
         member.reliable_sequence = member.reliable_sequence.max(old.reliable_sequence);
+
         if let Some((session, old)) = member.session_mut().zip(old.session()) {
             session.inbox.admitted.advance_to(&old.inbox.admitted);
             session.inbox.admitted_ms = session.inbox.admitted_ms.max(old.inbox.admitted_ms);
@@ -174,12 +188,14 @@ impl RoomState {
                 theirs.advance_to(ours);
             }
         }
+
         let (kept, ended): (Vec<_>, Vec<_>) = keys.keys().partition(|track| member.tracks().contains_key(*track));
         let kept: Vec<TrackFacts> = kept.into_iter().map(|track| member.tracks()[track].facts.clone()).collect();
         ended.into_iter().for_each(|track_sid| self.drop_subscribers(track_sid));
         if let Some(start) = self.session_start(sid, SessionOrigin::Restored) {
             self.to(sid, ToEndpoint::ReplaceRecord(start));
         }
+
         self.announce(sid, false, now);
         kept.iter().for_each(|facts| self.update_subscribers(facts));
         self.subscribe_restored(sid);
@@ -197,6 +213,7 @@ impl RoomState {
                 self.deliver_in_turn(message, Channel::Reliable, now);
             }
         }
+
         new_messages
     }
 
@@ -227,12 +244,14 @@ impl RoomState {
 fn stricter(ours: &lk::ParticipantPermission, theirs: &lk::ParticipantPermission) -> lk::ParticipantPermission {
     let few = &ours.can_publish_sources;
     let more = &theirs.can_publish_sources;
+
     // An empty list of sources permits all of them.
     let sources: Vec<i32> = match (few.is_empty(), more.is_empty()) {
         (true, _) => more.clone(),
         (_, true) => few.clone(),
         _ => few.iter().filter(|source| more.contains(source)).copied().collect(),
     };
+
     let is_any_source = !sources.is_empty() || (few.is_empty() && more.is_empty());
     lk::ParticipantPermission {
         can_subscribe: ours.can_subscribe && theirs.can_subscribe,

@@ -150,6 +150,7 @@ impl RoomState {
             sif_trailer: ids.bytes(16),
             ..RoomData::default()
         };
+
         let mut state = Self {
             part: Part::default(),
             has_migrated: false,
@@ -185,6 +186,7 @@ impl RoomState {
             effects: VecDeque::new(),
         };
         state.choose_role();
+
         state
     }
 
@@ -220,28 +222,34 @@ impl RoomState {
         } else if self.closes_at.is_some_and(|at| at <= now) {
             return self.close(DisconnectReason::RoomClosed, Action::Disconnect, now);
         }
+
         if self.room_update_at.take_if(|at| *at <= now).is_some() {
             self.broadcast_room();
         }
+
         self.send_due_batch(now);
         self.send_due_data(now);
         self.send_due_rosters(now);
+
         for sid in self.members.due(now) {
             self.forward_reordered(&sid, now);
             self.expire_report_wait(&sid, now);
             self.expire_awaited_tracks(&sid, now);
             self.lower_qualities(&sid, now);
         }
+
         self.room.omitted_values.expire(self.calendar, now);
         self.server_calls.expire(&mut self.log, &self.members, now);
         self.room.reservations.expire(now);
         if self.room.agents.next_deadline().is_some_and(|at| at <= now) {
             self.with_agents(now, |it, cx| it.handle_timeout(cx));
         }
+
         self.update_meeting(now);
         self.handle_parts_timeout(now);
         let mut outgoing = self.speakers.end_simulated(&mut self.members, now);
         outgoing.extend(self.speakers.resync(&self.members, now));
+
         if self.quality_at <= now {
             self.quality_at = now + QUALITY_INTERVAL;
             outgoing.extend(quality::changes(&mut self.members));
@@ -258,6 +266,7 @@ impl RoomState {
             self.handle_retired(sid, &message, now);
             return;
         }
+
         match message {
             FromEndpoint::ChannelOpened { channel, peer } => self.channel_opened(sid, channel, peer, now),
             FromEndpoint::Connected => self.connected(sid, now),
@@ -298,6 +307,7 @@ impl RoomState {
                 self.send_all(outgoing);
             }
         }
+
         self.check();
     }
 
@@ -306,12 +316,14 @@ impl RoomState {
         if self.retired {
             return;
         }
+
         self.stop_ended_auto_egress(now);
         self.update_captions(now);
         self.announce_live_state(now);
         while let Some((sid, message)) = self.answers.pop_front() {
             self.handle_endpoint(&sid, message, now);
         }
+
         self.fill_viewer_places(now);
         self.update_recorders();
         self.record_attendances(now, false);

@@ -46,6 +46,7 @@ impl RoomState {
                 has_new_receivers |= is_new;
             }
         }
+
         if has_new_receivers {
             self.reconcile_publisher(person);
             if self.members.get(person).is_some_and(|it| !it.info.data_tracks.is_empty()) {
@@ -65,6 +66,7 @@ impl RoomState {
         if sid == person {
             return None;
         }
+
         let locks = locks(&self.members.get(sid)?.info);
         let list = self.private_lists.get_mut(sid)?;
         let member = self.members.get(person);
@@ -72,6 +74,7 @@ impl RoomState {
             let is_new = list.insert(person.into(), shown.info.identity.clone()).is_none();
             return Some((shown.encoded_info().clone(), is_new));
         }
+
         let gone = lk::ParticipantInfo {
             sid: person.into(),
             identity: list.remove(person)?,

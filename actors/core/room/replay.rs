@@ -76,6 +76,7 @@ impl RoomState {
         let now_ms = self.calendar.unix_ms(now);
         let Some(member) = self.members.get(sid) else { return };
         let Some((session, peer)) = member.session().zip(member.data_peer(channel)) else { return };
+
         let is_ready = !session.inbox.awaits_report();
         if is_ready {
             let addressed = self.log.messages().iter().filter(|message| message.is_for(sid, &member.info.identity));
@@ -85,6 +86,7 @@ impl RoomState {
             self.delayed_data.withdraw(peer, &missing, |message| member.is_owed(message));
             missing.iter().for_each(|message| self.send_in_turn(message, channel, vec![peer], now));
         }
+
         let Some(session) = self.members.session_mut(sid) else { return };
         if is_ready {
             session.inbox.held = None;

@@ -16,6 +16,7 @@ impl RoomState {
         if self.members.has_identity(&identity) || self.room.reservations.contains(&identity) {
             return Err(CallRefusal::IdentityTaken);
         }
+
         let until = self.room.reservations.add(identity, takes_place, now).ok_or(CallRefusal::TooMany)?;
         // A deserted room stays open for the participant.
         self.closes_at = self.closes_at.map(|at| at.max(until));

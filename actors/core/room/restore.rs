@@ -38,29 +38,35 @@ impl RoomState {
         let now_ms = self.calendar.unix_ms;
         let Document { room, mut sessions, reliable_messages, attendances, meeting, calls, version: _ } = document;
         self.log.restore(reliable_messages, calls.restored(room.logs_calls, now_ms), now_ms);
+
         if let Some(room) = RoomData::restore(&self.room.name, room, now) {
             *self.room = room;
         }
+
         self.attendances.merge(attendances);
         self.meeting = Meeting::restore(meeting);
         self.restore_parts(now);
         self.restore_remote_members(&mut sessions, now);
         self.server_calls.restore(&self.log, now);
         self.resend_webhooks();
+
         let restored = self.restore_sessions(sessions, now);
         if self.has_migrated {
             restored.iter().for_each(|sid| self.await_relayed(sid, now));
         }
+
         self.with_recordings(now, |it, cx| it.resume(cx));
         self.with_agents(now, |it, cx| it.continue_jobs(cx));
         self.repeat_recent_messages();
         restored.iter().for_each(|sid| self.reconcile_subscriber(sid));
+
         let empty_timeout = Duration::from_secs(self.room.settings.empty_timeout_s.into());
         let wait =
             if self.room.is_configured || !self.part.decides() { self.departure_timeout() } else { empty_timeout };
         self.closes_at = self.is_deserted().then(|| now + wait);
         restored.iter().for_each(|sid| self.update_forwards(sid));
         self.check();
+
         self
     }
 
@@ -81,6 +87,7 @@ impl RoomState {
                 metrics::counter!("starling_rooms_sessions_not_restored_total").increment(1);
             }
         }
+
         self.count_participants(now);
         restored
     }
@@ -99,6 +106,7 @@ impl RoomState {
             let key = known.copied().unwrap_or_else(|| self.numbers.track());
             Some(TrackFacts { key, kind: track.kind, publisher_sid: sid.into(), info, codecs: track.codecs.clone() })
         });
+
         let tracks = tracks.collect();
         let Some(mut member) = Member::restore(record) else { return false };
         let identity = &member.info.identity;
@@ -109,11 +117,13 @@ impl RoomState {
         {
             return false;
         }
+
         member.waits = if self.part.decides() {
             self.meeting.is_waiting(identity)
         } else {
             is_waiting(&member.info, &member.permission)
         };
+
         member.info.version = member.info.version.saturating_add(RESTORED_VERSION_STEP);
         self.members.insert(member);
         self.adopt_tracks(sid, tracks, now);
@@ -146,11 +156,13 @@ impl RoomState {
         if member.concealed {
             member.unreported_tracks.clone_from(&adopted);
         }
+
         if std::mem::take(&mut member.concealed) || !adopted.is_empty() {
             self.announce(sid, false, now);
             self.count_participants(now);
             adopted.iter().for_each(|track_sid| self.reconcile_track(sid, track_sid));
         }
+
         self.report_rebuilt_tracks(sid, now);
     }
 
@@ -161,6 +173,7 @@ impl RoomState {
             return;
         }
         let Some(member) = self.members.get_mut(sid) else { return };
+
         let unreported = std::mem::take(&mut member.unreported_tracks);
         let publisher = member.info.clone();
         for track in publisher.tracks.iter().filter(|track| unreported.contains(&track.sid)) {
@@ -176,12 +189,14 @@ impl RoomState {
             let Some(session) = self.members.session_mut(&sid) else { continue };
             session.awaits_resume = false;
             session.is_websocket_closed = false;
+
             let channels = open_channels.into_iter().filter_map(|number| CHANNELS.get(usize::from(number)));
             session.channels = channels.map(|channel| (*channel, data_peer)).collect();
             let since_ms = session.inbox.behind_since_ms.unwrap_or(self.calendar.unix_ms);
             let lag =
                 Duration::from_millis(self.calendar.unix_ms(now).saturating_sub(since_ms).try_into().unwrap_or(0));
             session.inbox.doubt(if is_rescued { RESCUED_REPLAY_AGE + lag } else { IN_FLIGHT_REPLAY_AGE });
+
             if !is_rescued {
                 self.await_relayed(&sid, now);
             }

@@ -38,6 +38,7 @@ impl RoomState {
         if self.lacks_members_for(&call) && self.logged(&attempt.id, &call).is_none() {
             return CallProgress::Read(HostReply::NotHere);
         }
+
         let delegation = self.delegation(&call);
         if call.only_reads() {
             let answer = delegation.unwrap_or_else(|| self.read(&call).unwrap_or_else(RoomAnswer::Refused));
@@ -46,6 +47,7 @@ impl RoomState {
         if let Some(progress) = self.recognize(attempt, &call, now) {
             return progress;
         }
+
         match delegation {
             // A repetition has to reach the same subroom, although the participant may have left by then.
             Some(answer @ RoomAnswer::Delegated(_)) if !call.is_idempotent() => {
@@ -62,6 +64,7 @@ impl RoomState {
             Some(answer) => return CallProgress::Read(HostReply::Answered(answer)),
             None => {}
         }
+
         let awaited = match &call {
             RoomCall::MuteTrack(lk::MuteRoomTrackRequest { identity, .. })
             | RoomCall::UpdateParticipant(lk::UpdateParticipantRequest { identity, .. }) => {
@@ -69,11 +72,13 @@ impl RoomState {
             }
             _ => None,
         };
+
         let is_rpc = matches!(call, RoomCall::PerformRpc { .. });
         let answer = self.change(&attempt.id, call, now).unwrap_or_else(RoomAnswer::Refused);
         if is_rpc && answer.is_done() {
             return CallProgress::AwaitsClient;
         }
+
         // Many requests of meeting pages only read, and their replies can be large.
         if !answer.is_done() || (matches!(answer, RoomAnswer::Meeting(_)) && !self.has_changes()) {
             return CallProgress::Read(HostReply::Answered(answer));
@@ -81,6 +86,7 @@ impl RoomState {
         if let Some(sid) = awaited {
             return CallProgress::AwaitsParticipant { sid, answer };
         }
+
         self.log_call(attempt.id.clone(), &answer, now);
         CallProgress::Changed(answer)
     }
@@ -90,10 +96,12 @@ impl RoomState {
         if self.awaits_client(&attempt.id) {
             return Some(CallProgress::AwaitsClient);
         }
+
         let forgotten = CallProgress::Read(HostReply::Forgotten);
         if let Some(logged) = self.logged(&attempt.id, call) {
             return Some(decode(&logged.answer.bytes()).map_or(forgotten, CallProgress::Changed));
         }
+
         let first_ms = self.calendar.unix_ms(now) - i64::from(attempt.repeats_after_ms?);
         // A younger room may be the successor of one that applied the call.
         let is_new = self.log.calls().reaches_back_to(first_ms) && self.room.creation_time_ms <= first_ms;
@@ -164,11 +172,13 @@ impl RoomState {
         {
             return Err(CallRefusal::Forwarded);
         }
+
         if let RoomCall::UpdateSubscriptions(lk::UpdateSubscriptionsRequest { identity, .. })
         | RoomCall::MoveParticipant { identity, .. } = &call
         {
             self.require_sdk(identity)?;
         }
+
         match call {
             RoomCall::Create { request, .. } => return Ok(RoomAnswer::of(&self.create(&read(&request)?, now))),
             RoomCall::UpdateMetadata(request) => {
@@ -239,6 +249,7 @@ impl RoomState {
             RoomCall::CancelReservation { identity } => self.end_reservation(&identity),
             call => return self.read(&call),
         }
+
         Ok(RoomAnswer::Done)
     }
 
@@ -247,11 +258,13 @@ impl RoomState {
         let lk::MuteRoomTrackRequest { identity, track_sid, muted, .. } = request;
         let member = self.participant(&identity)?;
         let mut info = member.tracks().get(&track_sid).ok_or(CallRefusal::NoTrack)?.facts.info.clone();
+
         // An encoder cannot unmute itself.
         let is_ingress = member.info.kind() == lk::participant_info::Kind::Ingress;
         if info.muted && !muted && !is_ingress && !self.config.room.enable_remote_unmute {
             return Err(CallRefusal::UnmuteDisabled);
         }
+
         let is_forbidden = member.info.attributes.contains_key(permission::MUTED_ATTRIBUTE);
         info.muted = muted || (is_forbidden && info.r#type() == lk::TrackType::Audio);
         self.to(&member.info.sid.clone(), ToEndpoint::MuteTrack { track_sid, muted });

@@ -58,6 +58,7 @@ impl RoomState {
         let result = change(&mut room.recordings, &mut context);
         let needs = self.room.recordings.take_needs();
         self.admit_recorders(now);
+
         if let Some(recorder) = self.recorder() {
             recorder.needs_roster |= needs.roster;
             recorder.speakers.retain(|_| !needs.speakers);
@@ -106,6 +107,7 @@ impl RoomState {
             self.members.remove(RECORDERS);
             self.remove_quality_requests(RECORDERS, now);
         }
+
         if is_needed && !self.members.contains(RECORDERS) {
             let mut permission = lk::ParticipantPermission { can_subscribe: true, hidden: true, ..Default::default() };
             legacy::set_roles(&mut permission, true, false);
@@ -136,10 +138,12 @@ impl RoomState {
         let Some(levels) = self.members.get(RECORDERS).map(|member| &member.sent.speakers) else { return };
         let mut speakers: Vec<String> = levels.keys().cloned().collect();
         speakers.sort_by(|one, other| levels[other].total_cmp(&levels[one]));
+
         let Some(recorder) = self.recorder() else { return };
         let needs_roster = std::mem::take(&mut recorder.needs_roster);
         let is_news = recorder.speakers != speakers;
         recorder.speakers.clone_from(&speakers);
+
         if needs_roster && !self.closed {
             let participants = roster(&self.members, self.meeting.locks_for_everybody());
             let with_language =
@@ -150,6 +154,7 @@ impl RoomState {
             }
             self.effects.push_back(RoomEffect::Roster(with_language(participants)));
         }
+
         self.effects.extend(is_news.then(|| RoomEffect::Speaking(Arc::new(speakers))));
     }
 }

@@ -32,12 +32,14 @@ impl RoomState {
                 self.report_missing_track(sid, track_sid);
                 continue;
             }
+
             let owner = self.members.publisher_of(&track_sid).cloned();
             let Some(member) = self.members.get_mut(sid) else { return };
             if member.choices.len() >= TRACK_CHOICES_MAX && !member.choices.contains_key(&track_sid) {
                 metrics::counter!("starling_actors_subscriptions_refused_total").increment(1);
                 continue;
             }
+
             member.choices.insert(track_sid.clone(), request.subscribe);
             match owner {
                 Some(owner) => self.reconcile(sid, &owner, &track_sid),
@@ -59,10 +61,12 @@ impl RoomState {
             metrics::counter!("starling_actors_subscriptions_refused_total").increment(1);
             return;
         }
+
         member.audience = audience;
         let has_data_tracks = !member.info.data_tracks.is_empty();
         self.renew_recorded_roster();
         self.reconcile_publisher(sid);
+
         if has_data_tracks {
             self.reconcile_data_tracks();
         }
@@ -112,21 +116,25 @@ impl RoomState {
         let Some(track) = publisher.tracks().get(track_sid) else { return };
         let kind = track.facts.kind;
         let Some(subscriber) = self.members.get(sid) else { return };
+
         let allowed = is_allowed(publisher, subscriber, track_sid);
         let is_shown = shows_track(locks(&subscriber.info), publisher, &track.facts.info);
         let limits = self.config.limits.get();
         let Some(member) = self.members.get_mut(sid) else { return };
+
         member.awaited.remove(track_sid);
         let wanted = is_shown && wants(member, track_sid, self.room.idle_microphones.contains(track_sid));
         let has = member.subscribed.contains_key(track_sid);
         let fits = has || !member.endpoint.is_participant() || fits_limits(member, kind, &limits);
         let was_refused = member.refused.contains(track_sid);
+
         let is_refused = wanted && !allowed;
         if is_refused {
             member.refused.insert(track_sid.into());
         } else {
             member.refused.remove(track_sid);
         }
+
         let subscribe = wanted && allowed && fits;
         if subscribe {
             let subscribed = Subscribed { publisher: owner.into(), kind };
@@ -134,11 +142,13 @@ impl RoomState {
         } else {
             member.subscribed.remove(track_sid);
         }
+
         if wanted && allowed && !fits {
             member.crowded_out.insert(track_sid.into());
         } else {
             member.crowded_out.remove(track_sid);
         }
+
         if is_refused != was_refused {
             let update = lk::SubscriptionPermissionUpdate {
                 participant_sid: owner.into(),
@@ -147,6 +157,7 @@ impl RoomState {
             };
             self.to(sid, ToEndpoint::Signal(Message::SubscriptionPermissionUpdate(update)));
         }
+
         match (has, subscribe) {
             (false, true) => {
                 let facts = self.members.get(owner).and_then(|member| member.tracks().get(track_sid));

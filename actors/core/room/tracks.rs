@@ -20,12 +20,14 @@ impl RoomState {
             return;
         }
         let Some(member) = self.members.get_mut(sid) else { return };
+
         // The participant's actor sent this before it received the new permission or lock.
         let is_forbidden = !permission::may_publish(&member.permission, facts.info.source)
             || permission::is_track_locked(&member.info, facts.info.r#type, facts.info.source);
         if member.session().is_some() && is_forbidden {
             return;
         }
+
         let known = self.members.remove_track(sid, &track_sid);
         let is_new = known.is_none();
         let is_unmuted = known.as_ref().is_some_and(|known| known.facts.info.muted && !facts.info.muted);
@@ -33,10 +35,12 @@ impl RoomState {
             known.unwrap_or_else(|| RoomTrack::new(facts.clone(), false, self.config.dynacast_pause_delay, now));
         self.members.insert_track(sid, RoomTrack { facts: facts.clone(), ..track });
         self.announce(sid, false, now);
+
         if is_new || is_unmuted {
             self.microphone_opened(&facts, is_new, now);
             self.limit_cameras(sid, &facts);
         }
+
         if is_new {
             self.count_participants(now);
             if let Some(publisher) = self.members.get(sid).map(|member| member.info.clone()) {
@@ -102,6 +106,7 @@ impl RoomState {
                 self.retry_crowded_out(&sid);
             }
         }
+
         self.microphone_ended(track_sid);
     }
 
@@ -121,9 +126,11 @@ impl RoomState {
         if !is_microphone(track) {
             return;
         }
+
         let track_sid = &track.info.sid;
         let decides = self.part.decides();
         self.microphones.opened(track_sid, now);
+
         if is_new && !self.free_microphone_place(track_sid, decides && !track.info.muted, now) {
             self.room.idle_microphones.insert(track_sid.clone());
         } else if decides {

@@ -31,16 +31,19 @@ impl RoomState {
         if !is_join {
             member.info.version += 1;
         }
+
         member.list_tracks();
         let identity = member.info.identity.clone();
         let info = member.encoded_info().clone();
         let was_listed = member.is_listed();
         let is_urgent = had_tracks || member.info.is_publisher;
         let takes_role = !is_join && member.listing == Listing::Unlisted && member.has_role();
+
         self.revise_listing(sid);
         if !is_join {
             self.to(sid, ToEndpoint::Encoded(EncodedResponse::update(&[info.as_ref()])));
         }
+
         if self.members.get(sid).is_some_and(Member::is_listed) {
             self.broadcast_participant(Update { sid: sid.into(), identity, info }, is_urgent || takes_role, now);
             if takes_role {
@@ -49,6 +52,7 @@ impl RoomState {
         } else if was_listed {
             self.announce_unlisted(sid, is_urgent, now);
         }
+
         self.update_forwards(sid);
     }
 
@@ -62,6 +66,7 @@ impl RoomState {
             }
             return;
         }
+
         let earlier = self.updates.take_earlier_sessions(&update);
         let infos: Vec<&[u8]> = earlier.iter().chain([&update]).map(|update| update.info.as_ref()).collect();
         self.broadcast(&EncodedResponse::update(&infos), Some(&update.sid));
@@ -105,11 +110,13 @@ impl RoomState {
         if self.updates.roster_due.take_if(|at| *at <= now).is_none() {
             return;
         }
+
         let roster = self.roster_updates();
         let (count, pause) = ROSTER_PACE;
         let lacking = &mut self.updates.lacking_roster;
         let sids: Vec<String> = lacking.drain(..count.min(lacking.len())).collect();
         self.updates.roster_due = (!lacking.is_empty()).then_some(now + pause);
+
         for sid in sids {
             if self.members.get(&sid).is_some_and(has_whole_list) {
                 roster.iter().for_each(|update| self.to(&sid, ToEndpoint::Encoded(update.clone())));
@@ -134,6 +141,7 @@ impl RoomState {
             |identity: &str| signal::updates(batch.iter().filter(|it| it.identity != identity).map(|it| &it.info));
         let shared = except("");
         let identities = batch.iter().map(|update| &update.identity).collect::<BTreeSet<_>>();
+
         for sid in self.members.select(has_whole_list) {
             let own = self.members.get(&sid).map(|member| &member.info.identity).filter(|own| identities.contains(own));
             for message in own.map_or_else(|| shared.clone(), |own| except(own)) {

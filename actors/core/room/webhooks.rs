@@ -73,8 +73,10 @@ impl RoomState {
         if self.config.webhook_urls.get().is_empty() || self.retired {
             return;
         }
+
         let sid = self.room.sid.clone();
         let name = self.room.public_name().to_owned();
+
         // As in LiveKit, events of tracks only name their room.
         let is_short = track.is_some() && !self.config.room.full_room_in_webhooks;
         let room = if is_short { lk::Room { sid, name, ..Default::default() } } else { self.info() };
@@ -88,6 +90,7 @@ impl RoomState {
             created_at: self.calendar.unix_ms(now) / 1_000,
             ..Default::default()
         };
+
         self.push_webhook(PendingWebhook {
             id,
             event: Blob::of(&event),

@@ -126,6 +126,7 @@ impl Attendances {
                 continue;
             }
             let Some(live) = self.live.get_mut(sid) else { continue };
+
             live.advance(now_ms, activity);
             let has_news = live.hands > 0 || member.tracks.keys().any(|track| !live.tracks.contains(track));
             if (is_new || due.contains(sid) || has_news)
@@ -135,6 +136,7 @@ impl Attendances {
                 self.unreplicated.insert(live.identity.clone());
             }
         }
+
         for mut live in sids.iter().filter(|sid| !members.contains(sid)).filter_map(|sid| self.live.remove(sid)) {
             live.advance(now_ms, live.now.clone());
             if let Some(attendance) = self.participants.get_mut(&live.identity) {
@@ -150,6 +152,7 @@ impl Attendances {
         if !self.participants.contains_key(identity) && self.participants.len() >= ATTENDANCES_MAX {
             return false;
         }
+
         let attendance = self.participants.entry(identity.clone()).or_default();
         // The session continues from the room's previous host.
         let goes_on = attendance.sid == sid;
@@ -158,12 +161,14 @@ impl Attendances {
             attendance.sessions += 1;
             attendance.identity.clone_from(identity);
         }
+
         if attendance.account.is_empty() {
             attendance.account.clone_from(&member.account);
         }
         if attendance.joined_ms == 0 {
             attendance.joined_ms = now_ms;
         }
+
         let at_ms = if goes_on { attendance.left_ms.min(now_ms) } else { now_ms };
         let tracks = if goes_on { member.tracks.keys().cloned().collect() } else { BTreeSet::new() };
         let live = LiveSession {
@@ -179,6 +184,7 @@ impl Attendances {
             tracks,
         };
         self.live.insert(sid.into(), live);
+
         true
     }
 }
@@ -194,6 +200,7 @@ impl LiveSession {
         self.hands += u32::from(self.now.has_raised_hand && !was.has_raised_hand);
         self.spoke_ms += if was.speaks { passed } else { 0 };
         *self.quality_ms.entry(quality_name(was.quality)).or_default() += passed;
+
         for source in was.on {
             *self.on_ms.entry(source).or_default() += passed;
         }
@@ -210,12 +217,15 @@ impl LiveSession {
         for (source, length) in std::mem::take(&mut self.on_ms) {
             attendance.tracks.entry(source.to_owned()).or_default().on_ms += length;
         }
+
         add_acts(attendance, Act::Talk, std::mem::take(&mut self.talks));
         add_acts(attendance, Act::Hand, std::mem::take(&mut self.hands));
         let Some(member) = member else { return };
+
         attendance.was_host |= member.is_host();
         self.tracks.retain(|sid| member.tracks.contains_key(sid));
         attendance.rename(&member.info.name);
+
         for (sid, track) in &member.tracks {
             if self.tracks.insert(sid.clone()) {
                 attendance.tracks.entry(source_name(track.facts.info.source).to_owned()).or_default().count += 1;

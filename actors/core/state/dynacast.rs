@@ -34,10 +34,12 @@ impl Dynacast {
             }
             None => self.requests.remove(subscriber),
         };
+
         if let Some(count) = before.and_then(|before| self.demand.get_mut(&before)) {
             *count -= 1;
             self.demand.retain(|_, count| *count > 0);
         }
+
         let wanted = self.wanted();
         let sent = self.sent.clone().unwrap_or_default();
         let is_more = wanted.iter().any(|(codec, quality)| sent.get(codec).is_none_or(|sent| quality > sent));
@@ -46,6 +48,7 @@ impl Dynacast {
         } else if !is_more {
             self.lower_at.get_or_insert(now + self.delay);
         }
+
         is_more
     }
 
@@ -106,6 +109,7 @@ mod tests {
         assert!(!dynacast.set("PA_b", Some(("vp8".into(), 0)), now));
         assert!(dynacast.lower(now + Duration::from_secs(4)).is_none());
         assert_eq!(dynacast.lower(now + delay).and_then(|wanted| wanted.get("vp8").copied()), Some(0));
+
         dynacast.set("PA_b", None, now + delay);
         assert_eq!(dynacast.lower(now + delay * 2), Some(Wanted::new()));
     }

@@ -163,9 +163,11 @@ impl Member {
             track_keys: _,
             remote: _,
         } = record;
+
         let mut inbox = Inbox::restored(admitted, held.unwrap_or_default());
         inbox.admitted_ms = admitted_ms;
         inbox.behind_since_ms = behind_since_ms;
+
         let session = Session { record: own, protocol, signal_node, awaits_resume: true, inbox, ..Session::default() };
         Some(Self {
             permission: permission.read().ok()?,
@@ -192,6 +194,7 @@ impl Member {
             let record = || SessionRecord { remote: remote(), data, reliable_sequence, ..SessionRecord::default() };
             return self.is_shared().then(record);
         }
+
         let track_keys = self.tracks.iter().map(|(sid, track)| (sid.clone(), track.facts.key));
         let session = self.session()?;
         Some(SessionRecord {
@@ -226,6 +229,7 @@ impl Member {
             codecs: facts.codecs.clone(),
             is_idle: false,
         });
+
         let token = self.endpoint.token();
         RemoteRecord {
             home: self.remote().map(|remote| remote.home.clone()).unwrap_or_default(),

@@ -50,6 +50,7 @@ impl Counts {
         if !member.endpoint.is_participant() {
             return;
         }
+
         let is_here = member.remote().is_none();
         let shares = [
             (&mut self.participants, 1),
@@ -69,6 +70,7 @@ impl Counts {
             (&mut self.recorders, member.records().into()),
             (&mut self.tracks, if is_here { member.tracks.len() + member.subscribed.len() } else { 0 }),
         ];
+
         for (count, share) in shares {
             *count = change(*count, share);
         }
@@ -112,6 +114,7 @@ impl Index {
         self.publishers.remove(&member.info.sid);
         self.hosts.remove(&member.info.sid);
         self.listings.remove(member);
+
         if let Some(remote) = member.remote()
             && self.homes.get_mut(&remote.home).is_some_and(|count| {
                 *count -= 1;
@@ -120,6 +123,7 @@ impl Index {
         {
             self.homes.remove(&remote.home);
         }
+
         if let Some(at) = member.deadline() {
             self.deadlines.remove(&(at, member.info.sid.clone()));
         }
@@ -250,10 +254,12 @@ impl Members {
         if !member.account.is_empty() {
             self.accounts.entry(member.account.clone()).or_default().insert(sid.clone());
         }
+
         for (track_sid, track) in &member.tracks {
             self.track_publishers.insert(track_sid.clone(), sid.clone());
             self.track_sids.insert(track.facts.key, track_sid.clone());
         }
+
         self.index.add(&member);
         self.mark(&sid);
         self.track_changes += member.tracks.len() as u64;
@@ -268,16 +274,19 @@ impl Members {
         self.track_changes += member.tracks.len() as u64;
         self.index.remove(&member);
         self.identities.remove(&member.info.identity);
+
         if let Some(sids) = self.accounts.get_mut(&member.account) {
             sids.remove(sid);
             if sids.is_empty() {
                 self.accounts.remove(&member.account);
             }
         }
+
         for (track_sid, track) in &member.tracks {
             self.track_publishers.remove(track_sid);
             self.track_sids.remove(&track.facts.key);
         }
+
         self.mark(sid);
         if !self.replicated.contains_key(sid) {
             self.unreplicated.remove(sid);
@@ -402,6 +411,7 @@ impl Members {
                 record.record_message(sequence, nonce);
             }
         }
+
         let changes = std::mem::take(&mut self.unreplicated).into_iter().filter_map(|sid| {
             match self.get(&sid).and_then(|member| member.record(self.keeps_track_keys)).map(ReplicatedRecord::from) {
                 Some(record) if self.replicated.get(&sid) == Some(&record) => None,
@@ -422,9 +432,11 @@ impl Members {
         let counts = self.counts();
         let deadline = self.next_deadline();
         self.take_back();
+
         let mut scanned = Index::default();
         let all = || self.members.values().chain(self.remote.values());
         all().for_each(|member| scanned.add(member));
+
         let tracks = || all().flat_map(|member| member.tracks.values().map(move |track| (member, &track.facts)));
         (counts, deadline) == (scanned.counts, scanned.deadlines.first().map(|(at, _)| *at))
             && scanned == self.index

@@ -70,6 +70,7 @@ impl MessageLog {
             numbered.push((message.at_ms, position));
             *message = ReliableMessageBody { position: Some(position), ..(**message).clone() }.into();
         }
+
         let end = end_of(&document.reliable_messages);
         for session in document.sessions.values_mut().filter(|session| session.remote.is_none()) {
             session.held.get_or_insert_with(|| end.clone());
@@ -80,6 +81,7 @@ impl MessageLog {
                 session.admitted.pass(*last);
             }
         }
+
         end
     }
 
@@ -91,6 +93,7 @@ impl MessageLog {
                 message.antedate(ahead);
             }
         }
+
         let bytes = messages.iter().map(|message| message.payload.len()).sum();
         let dropped_ms = messages.back().map_or(0, |newest| newest.at_ms - millis(RELIABLE_TAIL_AGE) - 1);
         let last = self.last;
@@ -228,6 +231,7 @@ fn order(messages: &mut [ReliableMessage]) {
             by_sender.entry(sender.into_owned()).or_default().push(message);
         }
     }
+
     for places in by_sender.into_values() {
         let mut sorted: Vec<ReliableMessage> = places.iter().map(|message| (**message).clone()).collect();
         sorted.sort_by_cached_key(|message| message.number().map(|(_, sequence)| sequence));
@@ -258,11 +262,13 @@ mod tests {
         };
         let mut log = MessageLog::default();
         log.keep(message("PA_a", 1, 500));
+
         log.merge(
             vec![message("PA_a", 2, 300), message("PA_b", 7, 400), message("PA_a", 3, 600)],
             CallLog::default(),
             700,
         );
+
         let kept: Vec<_> = log.messages().iter().map(|message| (message.sequence, message.at_ms)).collect();
         assert_eq!(kept, [(1, 500), (7, 400), (2, 300), (3, 600)]);
     }

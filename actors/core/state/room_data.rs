@@ -123,6 +123,7 @@ impl RoomData {
         };
         self.recordings.write(&mut record);
         self.agents.write(&mut record);
+
         record
     }
 

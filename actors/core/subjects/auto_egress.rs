@@ -35,12 +35,14 @@ impl AutoEgress {
         if !member.visible() || member.dependent {
             return Vec::new();
         }
+
         let participant = match &egress.participant {
             Some(template) if is_first && self.started.insert(member.info.sid.clone()) => {
                 Some(participant_request(template.clone(), room.into(), member.info.identity.clone()))
             }
             _ => None,
         };
+
         let track = egress.tracks.clone().map(|template| track_request(template, room.into(), track_sid.into()));
         participant.into_iter().chain(track).collect()
     }
@@ -68,12 +70,14 @@ impl AutoEgress {
                 }
                 _ => continue,
             };
+
             if is_there {
                 self.present.insert(id.clone());
             } else if self.present.remove(id) {
                 ended.push(id.clone());
             }
         }
+
         self.present.retain(|id| recordings.running().contains_key(id));
         ended
     }
@@ -96,6 +100,7 @@ pub fn check_auto_egress(egress: &lk::RoomEgress) -> Result<Vec<Plan>, PlanError
 
 fn participant_request(template: lk::AutoParticipantEgress, room_name: String, identity: String) -> Request {
     use auto_participant_egress::Options as Template;
+
     let options = template.options.map(|options| match options {
         Template::Preset(preset) => participant_egress_request::Options::Preset(preset),
         Template::Advanced(options) => participant_egress_request::Options::Advanced(options),
@@ -112,12 +117,14 @@ fn participant_request(template: lk::AutoParticipantEgress, room_name: String, i
 
 fn track_request(template: lk::AutoTrackEgress, room_name: String, track_id: String) -> Request {
     use auto_track_egress::Output as Template;
+
     let output = template.output.map(|output| match output {
         Template::S3(upload) => direct_file_output::Output::S3(upload),
         Template::Gcp(upload) => direct_file_output::Output::Gcp(upload),
         Template::Azure(upload) => direct_file_output::Output::Azure(upload),
         Template::AliOss(upload) => direct_file_output::Output::AliOss(upload),
     });
+
     let filepath = track_filepath(template.filepath);
     let file = lk::DirectFileOutput { filepath, disable_manifest: template.disable_manifest, output };
     let output = Some(lk::track_egress_request::Output::File(file));

@@ -99,6 +99,7 @@ pub(crate) fn stream(id: &str, speaker: &str, track: &str, text: String, timesta
         content_header: Some(ContentHeader::TextHeader(TextHeader { generated: true, ..Default::default() })),
         ..Default::default()
     };
+
     let chunk = Chunk { stream_id: id.into(), content: text.into_bytes(), ..Default::default() };
     let trailer = Trailer { stream_id: id.into(), ..Default::default() };
     [Value::StreamHeader(header), Value::StreamChunk(chunk), Value::StreamTrailer(trailer)]

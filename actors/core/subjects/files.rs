@@ -39,6 +39,7 @@ impl Files<'_> {
         if let Some(away) = self.meeting.away(&from.identity) {
             return (Caller { may_write: from.may_write, ..away }, Presence::Connected);
         }
+
         let has_entered = self.attendances.participants().contains_key(&from.identity);
         let mut who = from.clone();
         who.token.account = self.attendances.account_of(&from.identity).into();

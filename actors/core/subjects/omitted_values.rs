@@ -36,6 +36,7 @@ impl KeptValues {
         if !TokenValues::of(info, joined_with).omits_values {
             return;
         }
+
         let kept = &mut self.0;
         kept.retain(|values| values.identity != info.identity);
         kept.push(OmittedValues {
@@ -44,6 +45,7 @@ impl KeptValues {
             attributes: info.attributes.clone().into_iter().collect(),
             until_ms: now_ms + KEEP_MS,
         });
+
         while kept.len() > 1 && kept.iter().map(OmittedValues::bytes).sum::<usize>() > KEPT_BYTES_MAX {
             kept.remove(0);
         }
@@ -59,10 +61,12 @@ impl KeptValues {
         let Some(at) = self.0.iter().position(|values| values.identity == info.identity) else {
             return;
         };
+
         let OmittedValues { metadata, attributes, .. } = self.0.remove(at);
         if !claims.omits_values {
             return;
         }
+
         if info.metadata.is_empty() {
             info.metadata = metadata;
         }

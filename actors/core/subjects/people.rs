@@ -36,18 +36,21 @@ fn find_people(members: &mut Members, meeting: &Meeting, caller: &Caller, body: 
     if meeting.is_waiting(&caller.identity) {
         return Err(MeetingError::Waits);
     }
+
     let Search { text, only_audience, offset, limit } =
         serde_json::from_slice(body).map_err(|error| MeetingError::Body(error.to_string()))?;
     let limit = limit.unwrap_or(PAGE_MAX);
     if only_audience {
         caller.require_host()?;
     }
+
     if limit > PAGE_MAX {
         return Err(MeetingError::TooLarge { what: "number of people in one response", max: PAGE_MAX });
     }
     if text.chars().count() > TEXT_MAX {
         return Err(MeetingError::TooLarge { what: "search text in characters", max: TEXT_MAX });
     }
+
     let audience = members.with_listing(Listing::Unlisted).0;
     let visible: Vec<&Member> = if caller.is_host { members.everybody().collect() } else { members.listed().collect() };
     let text = folded(text.trim());
@@ -59,10 +62,12 @@ fn find_people(members: &mut Members, meeting: &Meeting, caller: &Caller, body: 
         .map(|member| (folded(name_of(member)), member))
         .filter(|(name, _)| name.contains(&text))
         .collect();
+
     // Each page of a large room asks for the numbers alone.
     if limit > 0 {
         matches.sort_unstable_by(|a, b| (&a.0, &a.1.info.identity).cmp(&(&b.0, &b.1.info.identity)));
     }
+
     let people: Vec<Value> = matches.iter().skip(offset).take(limit).map(|(_, member)| entry(member)).collect();
     let total = members.counts().visible;
     Ok(json!({ "people": people, "matches": matches.len(), "total": total, "audience": audience }))
@@ -82,6 +87,7 @@ fn folded(text: &str) -> String {
             _ => folded.push(letter),
         }
     }
+
     folded
 }
 

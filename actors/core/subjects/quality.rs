@@ -26,6 +26,7 @@ pub(crate) fn changes(members: &mut Members) -> Outgoing {
                 score,
             })
         });
+
         let updates: Vec<_> = updates.collect();
         if !updates.is_empty() {
             let present = sent.iter().filter(|(other, _)| members.contains(other));
@@ -34,12 +35,14 @@ pub(crate) fn changes(members: &mut Members) -> Outgoing {
             changes.push((sid.clone(), qualities, Message::ConnectionQuality(lk::ConnectionQualityUpdate { updates })));
         }
     }
+
     let mut shared = SharedEncoding::default();
     let mut outgoing = Vec::new();
     for (sid, qualities, message) in changes {
         members.update_sent(&sid, |sent| sent.qualities = qualities);
         outgoing.push((sid, ToEndpoint::Encoded(shared.encode(message))));
     }
+
     outgoing
 }
 

@@ -79,6 +79,7 @@ impl Recordings {
         if !cx.is_open || self.running.len() >= RECORDINGS_MAX {
             return None;
         }
+
         let source_type = match &info.request {
             Some(Request::RoomComposite(request)) if !request.audio_only || !request.layout.is_empty() => {
                 lk::EgressSourceType::Web
@@ -90,6 +91,7 @@ impl Recordings {
             }
             _ => lk::EgressSourceType::Sdk,
         };
+
         let mut info = lk::EgressInfo {
             egress_id: cx.ids.sid("EG_"),
             source_type: source_type as i32,
@@ -99,6 +101,7 @@ impl Recordings {
             updated_at: cx.unix_ns,
             ..info
         };
+
         let names = file_name::planned(&info, &roster(cx.members, Locks::default())).into_iter();
         info.file_results = names.map(|filename| lk::FileInfo { filename, ..Default::default() }).collect();
         info.stream_results = streams::stream_urls(&info).iter().flatten().map(streams::new_result).collect();
@@ -106,6 +109,7 @@ impl Recordings {
         self.running.insert(info.egress_id.clone(), info.clone());
         cx.effects.push_back(RoomEffect::Record { info: Box::new(info.clone()), is_paused: false, last_epoch: 0 });
         self.needs.roster = true;
+
         Some(info)
     }
 
@@ -117,6 +121,7 @@ impl Recordings {
         if let Some(error) = plan.as_ref().ok().and_then(|plan| plan.refused.as_ref()) {
             tracing::warn!(room, %error, "automatic recording ignores an option");
         }
+
         match plan {
             Ok(_) if self.start(lk::EgressInfo { request, ..Default::default() }, cx).is_some() => {}
             Ok(_) => {
@@ -158,6 +163,7 @@ impl Recordings {
                     .map_err(|_| CallRefusal::StreamChanged)?
             }
         }
+
         if matches!(order, RecordingControl::UpdateLayout { .. } | RecordingControl::UpdateStream(_)) {
             let updates = self.updates.entry(id.into()).or_default();
             *updates = updates.saturating_add(1);
@@ -207,6 +213,7 @@ fn encryption_error(members: &Members, request: Option<&Request>) -> Option<Stri
         .map(|(_, track)| track)
         .collect();
     let is_nothing_left = !included.is_empty() && included.iter().all(|track| track.is_encrypted());
+
     is_nothing_left.then(|| encrypted_tracks_error(included.iter().map(|track| track.info.sid.as_str())))
 }
 

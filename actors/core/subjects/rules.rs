@@ -28,6 +28,7 @@ pub(crate) fn mark_role(meeting: &Meeting, member: &mut Member) -> bool {
     let is_viewer = meeting.is_viewer(&who);
     let is_changed =
         set_attribute(&mut member.info, VIEWER_ATTRIBUTE, if is_viewer { "true" } else { "" }) || is_changed;
+
     set_attribute(&mut member.info, LOCKS_ATTRIBUTE, &meeting.locks_of(&who).to_string()) || is_changed
 }
 
@@ -53,8 +54,10 @@ pub(crate) fn allows_message(
     if *kind == MessageKind::Other {
         return true;
     }
+
     let locks = members.get(sid).map(|sender| permission::locks(&sender.info)).unwrap_or_default();
     let is_viewer = members.get(sid).is_some_and(|sender| sender.info.attributes.contains_key(VIEWER_ATTRIBUTE));
+
     // A destination that is not in the room may join while the message is still replayed.
     let is_private = || {
         let named = identities.iter().map(|identity| members.by_identity(identity));

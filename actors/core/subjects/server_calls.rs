@@ -87,9 +87,11 @@ impl ServerCalls {
             self.finish(log, RpcFailure::SendFailed.response(&id), now);
             return None;
         }
+
         let at_ms = self.calendar.unix_ms(now);
         let awaits = Some((sid.clone(), response_timeout_ms));
         log.log_call(LoggedCall { id: call.into(), at_ms, answer: Blob::default(), awaits, is_merged: false });
+
         let request = lk::RpcRequest {
             id: id.clone(),
             method,
@@ -98,6 +100,7 @@ impl ServerCalls {
             version: RPC_VERSION,
             ..Default::default()
         };
+
         // The client addresses its response to this identity.
         let packet = lk::DataPacket {
             participant_identity: id.clone(),
@@ -105,6 +108,7 @@ impl ServerCalls {
             value: Some(Value::RpcRequest(request)),
             ..Default::default()
         };
+
         let respond_by = now + Duration::from_millis(response_timeout_ms.into());
         let call = ServerCall { sid, acknowledge_by: Some(now + RPC_ACK_TIMEOUT), respond_by };
         self.open.insert(id, call);
@@ -133,6 +137,7 @@ impl ServerCalls {
             _ => return false,
         };
         let Some(call) = self.open.get_mut(id).filter(|call| call.sid == sid) else { return false };
+
         match &packet.value {
             Some(Value::RpcResponse(response)) => self.finish(log, response.clone(), now),
             _ => call.acknowledge_by = None,
@@ -151,6 +156,7 @@ impl ServerCalls {
             };
             Some(failure.response(id))
         });
+
         for response in failures.collect::<Vec<_>>() {
             self.finish(log, response, now);
         }

@@ -59,6 +59,7 @@ impl Speakers {
         if due.is_empty() {
             return Vec::new();
         }
+
         let mut speaking = self.current.clone();
         for sid in due {
             self.simulated.remove(&sid);
@@ -86,6 +87,7 @@ impl Speakers {
             let message = Message::SpeakersChanged(lk::SpeakersChanged { speakers });
             outgoing.push((sid, ToEndpoint::Signal(message)));
         }
+
         outgoing
     }
 
@@ -113,12 +115,14 @@ impl Speakers {
                 ));
             }
         }
+
         let mut shared = SharedEncoding::default();
         let mut outgoing = Vec::new();
         for (sid, audible, message) in updates {
             members.update_sent(&sid, |sent| sent.speakers = audible);
             outgoing.push((sid, ToEndpoint::Encoded(shared.encode(message))));
         }
+
         self.set(speaking);
         outgoing
     }

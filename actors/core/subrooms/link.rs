@@ -146,10 +146,12 @@ impl Link {
                 last_with_data = if is_reliable { self.sent } else { last_with_data };
                 items.push(item);
             }
+
             let origin = self.header.origin.take();
             let message = Box::new(SubroomMessage { number: self.sent, origin, items, ..self.header.clone() });
             effects.push_back(RoomEffect::ToPart { to: self.node.clone(), message });
             self.sent += 1;
+
             if outbox.peek().is_none() {
                 break;
             }

@@ -65,6 +65,7 @@ impl std::fmt::Display for SubroomMessage {
         if self.detaches {
             return write!(formatter, "detach");
         }
+
         write!(formatter, "number {number}")?;
         for item in self.items.iter().filter_map(|item| decode(&item.bytes()).ok()) {
             match item {
@@ -81,6 +82,7 @@ impl std::fmt::Display for SubroomMessage {
                 _ => Ok(()),
             }?;
         }
+
         Ok(())
     }
 }

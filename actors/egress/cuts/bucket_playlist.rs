@@ -40,10 +40,12 @@ impl BucketPlaylist {
             (true, earlier) if (1..first).contains(&earlier) => "#EXT-X-DISCONTINUITY-SEQUENCE:1\n",
             (true, _) => "",
         };
+
         let target_s = self.segment_ms.div_ceil(1_000);
         let mut text = format!(
             "#EXTM3U\n#EXT-X-VERSION:4\n{kind}#EXT-X-TARGETDURATION:{target_s}\n#EXT-X-MEDIA-SEQUENCE:{first}\n"
         );
+
         let durations = (0..self.earlier).map(|_| self.segment_ms).chain(self.durations_ms.iter().copied());
         for (number, ms) in (0_u64..).zip(durations).filter(|(number, _)| *number >= first) {
             if number > 0 && number == self.earlier {
@@ -56,6 +58,7 @@ impl BucketPlaylist {
             let uri = escaped(&self.names.segment(number, self.segment_ms));
             let _ = writeln!(text, "#EXTINF:{}.{:03},\n{uri}", ms / 1_000, ms % 1_000);
         }
+
         text + if is_ended { "#EXT-X-ENDLIST\n" } else { "" }
     }
 }
@@ -87,6 +90,7 @@ mod tests {
             starts_ns: [0, 30_001_000_000],
             durations_ms: vec![1_500],
         };
+
         let all = playlist.text(false, true);
         let live = playlist.text(true, false);
         assert!(

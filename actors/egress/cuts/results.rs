@@ -22,6 +22,7 @@ pub(crate) fn apply_status(egress: &mut lk::EgressInfo, cuts: &CutsStatus, now_n
         *started_at = if *started_at == 0 && is_live { now_ns } else { *started_at }
     };
     let is_live = |status: &CutStatus| status.state == OutputState::Live;
+
     if let (Some(result), Some(status)) =
         (egress.segment_results.first_mut(), cuts.segments.as_ref().or(cuts.served.as_ref()))
     {
@@ -32,10 +33,12 @@ pub(crate) fn apply_status(egress: &mut lk::EgressInfo, cuts: &CutsStatus, now_n
         keep_or_replace(&mut result.playlist_location, &status.location);
         keep_or_replace(&mut result.live_playlist_location, &status.live_location);
     }
+
     for (result, status) in egress.image_results.iter_mut().zip(&cuts.images) {
         result.image_count = signed(status.count);
         start(&mut result.started_at, is_live(status));
     }
+
     keep_or_replace(&mut egress.manifest_location, &cuts.manifest_location);
     let all = || cuts.served.iter().chain(&cuts.segments).chain(&cuts.images);
     let errors: BTreeSet<&str> = all().map(|status| status.error.as_str()).filter(|error| !error.is_empty()).collect();
@@ -70,6 +73,7 @@ mod tests {
         let failed = CutStatus { state: OutputState::Failed, error: "denied".into(), count: 2, ..CutStatus::default() };
         let mut cuts = CutsStatus { segments: Some(failed), ..CutsStatus::default() };
         assert!(apply_status(&mut egress, &cuts, 1).has_failed);
+
         cuts.served = Some(CutStatus { state: OutputState::Live, count: 9, ..CutStatus::default() });
         assert_eq!(
             apply_status(&mut egress, &cuts, 2),

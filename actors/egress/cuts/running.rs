@@ -67,6 +67,7 @@ impl RunningCuts {
             let status = watch::Sender::new(CutStatus { state: OutputState::Live, ..sums });
             Some(Uploader { destination: delivery.destination_of(bucket)?, status })
         };
+
         let served = cuts.segments.as_ref().and_then(|output| {
             if !cuts.is_served() {
                 return None;
@@ -75,6 +76,7 @@ impl RunningCuts {
                 next_run(&egress, segment_ms(output.duration_s.unwrap_or(SERVED_SEGMENT_S)), clock::calendar().unix_ms);
             Some((cutter()?, watch::Sender::new(Window::new(run)), watch::Sender::new(sums.clone())))
         });
+
         let segments = cuts.segments.as_ref().and_then(|output| {
             let segment_ms = segment_ms(output.duration_s.unwrap_or(UPLOADED_SEGMENT_S));
             let playlist = BucketPlaylist {
@@ -86,6 +88,7 @@ impl RunningCuts {
             };
             Some((cutter()?, uploader(output.bucket.as_ref(), sums)?, playlist, output.has_manifest))
         });
+
         let images = cuts.images.iter().zip(&egress.image_results).filter_map(|(output, result)| {
             let sums = CutStatus { count: result.image_count.unsigned_abs(), ..CutStatus::default() };
             Some((cutter()?, uploader(output.bucket.as_ref(), sums)?, output.clone()))
@@ -93,6 +96,7 @@ impl RunningCuts {
         let images: Vec<_> = images.collect();
         let finished_at = watch::Sender::new(None);
         let manifest_location = watch::Sender::default();
+
         Self {
             window: served.as_ref().map(|(_, window, _)| window.subscribe()),
             served: served.as_ref().map(|(.., status)| status.subscribe()),
@@ -149,6 +153,7 @@ impl Work {
         let Self { egress, frame_rate, served, segments, images, manifest_location, finished_at } = self;
         let egress = &egress;
         let id = &egress.egress_id;
+
         // A stream also ends when its encoder fails, and then another one continues it.
         let finished = || {
             let mut finished_at = finished_at.clone();
@@ -159,6 +164,7 @@ impl Work {
             finished().await;
             window.send_modify(|window| window.is_ended = true);
         });
+
         let segments = segments.map(|(cutter, uploader, mut playlist, has_manifest)| async move {
             checked(id, &uploader.status, uploader.segments(cutter, frame_rate, &mut playlist).await)?;
             finished().await;
@@ -168,20 +174,24 @@ impl Work {
             let entry = json!({ "location": uploader.status.borrow().location, "segments": segments });
             Some(("playlists", vec![entry], has_manifest.then_some((uploader, playlist.names.folder))))
         });
+
         let images = images.into_iter().map(|(cutter, uploader, output)| async move {
             let entries = checked(id, &uploader.status, uploader.images(cutter, &output, egress).await)?;
             let folder = split(&output.prefix(egress)).0.to_owned();
             Some(("images", entries, output.has_manifest.then_some((uploader, folder))))
         });
+
         let (_, segments, images) =
             tokio::join!(OptionFuture::from(served), OptionFuture::from(segments), join_all(images));
         finished().await;
+
         let mut manifest = manifest(&lk::EgressInfo { ended_at: now_ns(), file_results: Vec::new(), ..egress.clone() });
         let mut places = Vec::new();
         for (field, entries, place) in segments.into_iter().chain(images).flatten() {
             manifest[field] = manifest[field].as_array().into_iter().flatten().cloned().chain(entries).collect();
             places.extend(place);
         }
+
         for (uploader, folder) in places.into_iter().rev() {
             let location =
                 uploader.put(&format!("{folder}{id}.json"), manifest.to_string().into(), "application/json").await;

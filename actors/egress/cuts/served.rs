@@ -37,6 +37,7 @@ pub(super) async fn serve(
             sums.duration_ms += (part.start_us + part.duration_us) / 1_000 - part.start_us / 1_000;
         }),
     };
+
     let result = cutter.parts(take).await;
     status.send_replace(sums);
     result

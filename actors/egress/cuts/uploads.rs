@@ -48,6 +48,7 @@ impl Uploader {
                 Ok(Err(error)) => (error.to_string(), error.is_refusal()),
                 Err(_) => ("the server does not answer".to_owned(), false),
             };
+
             let error = format!("the upload to {} failed: {cause}", self.destination.bucket);
             refusals = if is_refusal { refusals + 1 } else { 0 };
             if refusals == REFUSALS_MAX {
@@ -84,19 +85,23 @@ impl Uploader {
         let frames = (playlist.segment_ms * frame_rate).div_ceil(1_000);
         let start_ms = playlist.earlier * u64::from(playlist.segment_ms);
         let cutting = cutter.segments(frames, start_ms, move |segment| push(segment.bytes.len(), segment));
+
         let uploading = async {
             while let Some((Segment { bytes, frames }, _share)) = queue.recv().await {
                 let size = bytes.len() as u64;
                 let duration_ms = frames * 1_000 / frame_rate;
                 self.put(&playlist.path(playlist.count()), bytes.into(), "video/mp2t").await?;
                 playlist.durations_ms.push(duration_ms);
+
                 self.status.send_modify(|status| {
                     status.count = playlist.count();
                     status.bytes += size;
                     status.duration_ms += u64::from(duration_ms);
                 });
+
                 self.playlists(playlist, false).await?;
             }
+
             Ok(())
         };
         tokio::try_join!(cutting, uploading).map(drop)
@@ -112,6 +117,7 @@ impl Uploader {
                 *(if is_live { &mut status.live_location } else { &mut status.location }) = location
             });
         }
+
         Ok(())
     }
 
@@ -125,6 +131,7 @@ impl Uploader {
         let (push, mut queue) = self.queue::<(Vec<u8>, i64)>();
         let cutting =
             cutter.images(output.interval_s * 1_000, output.size, move |image| push(image.len(), (image, now_ns())));
+
         let uploading = async {
             let mut listed = Vec::new();
             while let Some(((image, taken_at), _share)) = queue.recv().await {
@@ -135,6 +142,7 @@ impl Uploader {
                     listed.push(json!({ "filename": name, "timestamp": rfc_3339(taken_at), "location": location }));
                 }
             }
+
             Ok(listed)
         };
         tokio::try_join!(cutting, uploading).map(|((), listed)| listed)

@@ -63,6 +63,7 @@ impl HlsRequest {
         {
             return HlsFile::TooFarAhead;
         }
+
         let found = match self {
             Self::Playlist(Some((sequence, part)))
                 if !window.is_ended && (last.sequence, last.index) < (sequence, part.unwrap_or(u32::MAX)) =>
@@ -102,10 +103,12 @@ mod tests {
             HlsFile::TooFarAhead => '!',
             _ => '-',
         };
+
         let reloads = [(0, None), (0, Some(4)), (1, Some(1)), (1, Some(2)), (1, None)];
         assert_eq!(String::from_iter(reloads.map(|it| answer(HlsRequest::Playlist(Some(it))))), "FFFpp");
         let far = [(1, Some(9)), (1, Some(10)), (3, None), (4, Some(0)), (u64::MAX, None)];
         assert_eq!(String::from_iter(far.map(|it| answer(HlsRequest::Playlist(Some(it))))), "p!p!!");
+
         let names =
             ["init-7-0.mp4", "part-7-5.m4s", "part-7-6.m4s", "part-7-99.m4s", "part-6-1.m4s", "segment-7-0.m4s"];
         assert_eq!(String::from_iter(names.map(|name| answer(HlsRequest::of_media(name).unwrap()))), "FFp--F");

@@ -21,11 +21,13 @@ pub(super) fn playlist(window: &Window) -> Option<String> {
     let id = run.id;
     let target_s = run.segment_ms.div_ceil(1_000);
     let earlier = run.discontinuities - u32::from(starts_run);
+
     let mut text = format!(
         "#EXTM3U\n#EXT-X-VERSION:6\n#EXT-X-TARGETDURATION:{target_s}\n{LOW_LATENCY}\n#EXT-X-MEDIA-SEQUENCE:{first}\n\
          #EXT-X-DISCONTINUITY-SEQUENCE:{earlier}\n{}#EXT-X-MAP:URI=\"init-{id}-0.mp4\"\n",
         if starts_run { "#EXT-X-DISCONTINUITY\n" } else { "" }
     );
+
     for (position, (parts, is_whole)) in segments.iter().enumerate() {
         let start_ns = (id * 1_000).saturating_add_unsigned(parts[0].start_us).saturating_mul(1_000);
         let _ = writeln!(text, "#EXT-X-PROGRAM-DATE-TIME:{}", rfc_3339(start_ns));
@@ -36,11 +38,13 @@ pub(super) fn playlist(window: &Window) -> Option<String> {
                 let _ = writeln!(text, "#EXT-X-PART:DURATION={length},URI=\"part-{id}-{}.m4s\"{flag}", part.number);
             }
         }
+
         if *is_whole {
             let length = seconds(parts.iter().map(|part| part.duration_us).sum());
             let _ = writeln!(text, "#EXTINF:{length},\nsegment-{id}-{}.m4s", parts[0].sequence);
         }
     }
+
     let hint = format!("#EXT-X-PRELOAD-HINT:TYPE=PART,URI=\"part-{id}-{}.m4s\"\n", window.next_number());
     Some(text + if window.is_ended { "#EXT-X-ENDLIST\n" } else { &hint })
 }

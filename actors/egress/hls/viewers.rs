@@ -61,6 +61,7 @@ impl Egress {
         if followed.len() >= FOLLOWED_MAX {
             return None;
         }
+
         let (sender, window) = watch::channel(Window::default());
         let egress = self.clone();
         let id = id.to_owned();
@@ -69,6 +70,7 @@ impl Egress {
             egress.follow(&id, &sender).await;
             egress.followed.0.lock().remove(&id);
         });
+
         Some(window)
     }
 
@@ -103,6 +105,7 @@ impl Egress {
             let window = window.borrow();
             (window.run.id, window.next_number())
         };
+
         let mut updates: Vec<HlsUpdate> = Vec::new();
         // A link that is slower than the stream never catches up.
         while updates.last().is_none_or(|update| update.has_more) && updates.len() < 64 {
@@ -111,6 +114,7 @@ impl Egress {
             (run, from) = update.parts.last().map_or((run, from), |last| (update.run.id, last.number + 1));
             updates.push(update);
         }
+
         window.send_modify(|window| updates.into_iter().for_each(|update| window.apply(update)));
         Some(())
     }
@@ -120,12 +124,14 @@ impl Egress {
             let answer = call_node(&self.shared, &self.composer, &node, id, StreamCall::FindParts).await;
             (answer == Some(StreamAnswer::Running)).then_some(node)
         };
+
         let mut answers: FuturesUnordered<_> = transcoders(&self.shared, id).into_iter().map(ask).collect();
         while let Some(answer) = answers.next().await {
             if answer.is_some() {
                 return answer;
             }
         }
+
         None
     }
 

@@ -36,6 +36,7 @@ impl Window {
             Some(last) => (last.sequence, last.index + 1),
         };
         self.frames = (of_run + u64::from(frames), u64::from(frames) + if index == 0 { 0 } else { of_segment });
+
         let number = self.next_number();
         let start_us = us(of_run);
         let duration_us = us(self.frames.0) - us(of_run);

@@ -85,9 +85,11 @@ impl Composer {
         if cuts.needs_default_bucket() && self.delivery.bucket.is_none() {
             return StreamAnswer::Refused("it has no bucket in egress.storage".to_owned());
         }
+
         if cuts.has_odd_interval() {
             composition.encoding.key_frame_ms.get_or_insert(1_000);
         }
+
         let encoding = composition.encoding;
         let is_new = self.streams.find(id) == StreamAnswer::Unknown;
         let answer = self.streams.start(id, composition, free).await;
@@ -95,6 +97,7 @@ impl Composer {
             let cuts = RunningCuts::start(egress, cuts, &encoding, &self.delivery, || self.streams.cutter(id));
             self.cuts.lock().insert(id.to_owned(), cuts);
         }
+
         answer
     }
 }

@@ -103,10 +103,12 @@ impl Link {
         let mut found = running.iter().copied().find(|node| self.can_compose(node));
         let mut refusal = None;
         let egress = Blob::of(&*self.egress.borrow());
+
         for node in answering.filter(|node| self.can_compose(node)) {
             if found.is_some() {
                 break;
             }
+
             match self.call(node, StreamCall::Start(egress.clone())).await {
                 Some(StreamAnswer::Running) => {
                     self.report(StreamUpdate::Started);
@@ -116,6 +118,7 @@ impl Link {
                 _ => {}
             }
         }
+
         let found = found.or(running.first().copied());
         let found =
             found.ok_or_else(|| refusal.unwrap_or_else(|| "none has the role transcode and answers".to_owned()))?;
@@ -140,16 +143,19 @@ impl Link {
         let mut ticks = tokio::time::interval(FEED_INTERVAL);
         let began = clock::now();
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+
         let mut urls = Vec::new();
         let mut reported = Vec::new();
         let mut demanded = Demand::default();
         let mut reported_cuts = None;
         self.egress.mark_changed();
+
         while clock::now() < began + 10 * SEARCH_INTERVAL || !self.is_replaceable(node) {
             ticks.tick().await;
             if self.egress.has_changed().unwrap_or(false) {
                 urls = destinations(self.egress.borrow_and_update().clone());
             }
+
             let sent = urls.iter().map(|(url, was_live)| (url.reveal().as_bytes().to_vec().into(), *was_live));
             let call = StreamCall::Feed { feed: records.lock().take(), urls: sent.collect() };
             let (demand, outputs, cuts) = match self.call(node, call).await {
@@ -157,14 +163,17 @@ impl Link {
                 Some(StreamAnswer::Refused(why)) => return self.report(StreamUpdate::Waiting(why)),
                 _ => return,
             };
+
             if demand != demanded {
                 demanded = demand;
                 let _ = recorder.cast(RecorderMessage::Demand(demanded.clone()));
             }
+
             if let Some(cuts) = cuts.filter(|cuts| reported_cuts.as_ref() != Some(cuts)) {
                 reported_cuts = Some(cuts.clone());
                 self.report(StreamUpdate::Cuts(cuts));
             }
+
             let outputs: Vec<_> = urls.iter().map(|(url, _)| url.clone()).zip(outputs).collect();
             if outputs != reported {
                 self.report(StreamUpdate::Outputs {
@@ -208,6 +217,7 @@ pub(crate) async fn finish_everywhere(shared: &NodeContext, composer: &Composer,
         let answers = call_all(&nodes, |node| call_node(shared, composer, node, id, StreamCall::Finish)).await;
         nodes = answers.silent;
         nodes.retain(|node| shared.cluster.view().borrow().alive(node).is_some());
+
         for (node, answer) in answers.answered {
             match answer {
                 StreamAnswer::Finishing(cuts) if cuts.is_finished => return Some(cuts),
@@ -216,8 +226,10 @@ pub(crate) async fn finish_everywhere(shared: &NodeContext, composer: &Composer,
             }
             nodes.push(node);
         }
+
         tokio::time::sleep(FINISH_INTERVAL).await;
     }
+
     status
 }
 
@@ -232,6 +244,7 @@ pub(crate) async fn call_node(
     if *node == shared.me {
         return Some(composer.answer(shared, id, call).await);
     }
+
     let call = NodeCall::Archive { call: EgressCall::Stream { id: id.to_owned(), call } };
     let mut view = shared.cluster.view();
     tokio::select! {

@@ -74,6 +74,7 @@ impl EgressState {
             return self.cuts_finished(id, cuts.as_deref(), now_ns);
         }
         let Some(recording) = self.recordings.get_mut(id).filter(|recording| recording.room.is_some()) else { return };
+
         let before = recording.egress.clone();
         let egress = &mut recording.egress;
         match update {
@@ -84,6 +85,7 @@ impl EgressState {
                 if starts.chain(egress.image_results.iter().map(|result| result.started_at)).any(|at| at > 0) {
                     egress.retry_count = before.retry_count.saturating_add(1);
                 }
+
                 let was_live =
                     |result: &&mut lk::StreamInfo| result.status() == Status::Active && result.started_at > 0;
                 for result in egress.stream_results.iter_mut().filter(was_live) {
@@ -106,6 +108,7 @@ impl EgressState {
                 if egress.details.starts_with(WAITING) {
                     egress.details.clear();
                 }
+
                 for (url, status) in outputs {
                     let known = earlier.iter().find(|(known, _)| *known == url).map(|(_, it)| it.retries);
                     output_updated(
@@ -118,6 +121,7 @@ impl EgressState {
                 }
             }
         }
+
         if before != recording.egress || recording.have_cuts_failed {
             self.streams_changed(id, &before, now_ns);
         }
@@ -135,6 +139,7 @@ impl EgressState {
             None if is_uploaded => "the composing node was lost before the playlist got its end".to_owned(),
             None => String::new(),
         };
+
         if !error.is_empty() {
             egress.error = error;
         }
@@ -166,6 +171,7 @@ impl EgressState {
                 .map(|result| (result.status, result.started_at, result.error.is_empty()))
                 .collect()
         };
+
         let has_urls = |egress: &lk::EgressInfo| stream_urls(egress).is_some_and(|urls| !urls.is_empty());
         let may_be_last = if has_cuts(before) { recording.have_cuts_failed } else { has_urls(before) };
         if let Some((room, _)) = recording.room
@@ -177,6 +183,7 @@ impl EgressState {
             let failed = last.filter(|result| result.status() == Status::Failed);
             recording.egress.error =
                 failed.map(|result| format!("{}: {}", result.url, result.error)).unwrap_or_default();
+
             let info = lk::EgressInfo { status: EgressStatus::EgressEnding as i32, ..recording.egress.clone() };
             self.effects.push_back(EgressEffect::UpdateRoom {
                 room,
@@ -184,8 +191,10 @@ impl EgressState {
                 updates: recording.updates,
                 epoch: recording.epoch,
             });
+
             return self.stop(id, now_ns);
         }
+
         if states(before) != states(&recording.egress) {
             // LiveKit sends `egress_updated` for a destination too.
             recording.announced = Some((EgressStatus::EgressEnding, false));
@@ -201,6 +210,7 @@ fn output_updated(egress: &mut lk::EgressInfo, url: &StreamUrl, status: &OutputS
         result.retries = result.retries.saturating_add(retries);
         result.last_retry_at = now_ns;
     }
+
     match status.state {
         OutputState::Failed => end_stream(egress, url, Some(status.error.clone()), now_ns),
         OutputState::Connecting if status.error.is_empty() => {}
@@ -240,9 +250,11 @@ mod tests {
             let mut state = EgressState::default();
             state.store_replica(live(&["rtmp://a/live/HIDDEN"]), member("ND_host"));
             assert!(!was_stopped || state.stop_copy("a", 2 * S));
+
             [2, 32].into_iter().for_each(|second| state.update_members(&BTreeSet::new(), second * S));
             assert_eq!(drive(&mut state, 32 * S), ["search a"]);
             (0..2).for_each(|_| state.search_finished("a", false, 32 * S));
+
             let webhooks = std::iter::from_fn(|| state.poll_effect()).filter_map(|effect| match effect {
                 EgressEffect::SendWebhook { event, egress, .. } => {
                     Some((event, egress.status(), egress.error.contains("lost")))
@@ -264,6 +276,7 @@ mod tests {
         drive(&mut state, S);
         state.update_stream("a", &StreamChange { add: vec![c.into()], remove: vec![a.into(), b.into()] }, 2 * S);
         let Some(EgressEffect::UpdateRoom { info, updates, .. }) = state.poll_effect() else { panic!("no status") };
+
         assert_eq!((stream_urls(&info), updates), (Some(vec![c.parse().unwrap()]), 1));
     }
 }

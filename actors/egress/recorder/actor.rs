@@ -83,6 +83,7 @@ impl Actor for RecorderActor {
         let peer = Peer::open(shared, worker, room, calendar.at)?;
         let started = calendar.at;
         let interval = if link.is_some() { LIVE_FLUSH_INTERVAL } else { FLUSH_INTERVAL };
+
         myself.send_interval(interval, || RecorderMessage::Flush);
         let state = RecorderState::new(selection, log.is_some());
         let link = link.map(|link| link.start(myself));
@@ -132,6 +133,7 @@ impl Actor for RecorderActor {
                 } else {
                     recorder.write_event(&Event::Closed);
                 }
+
                 recorder.write_log(true).await?;
                 // The egress service runs as long as the node.
                 let finished = EgressEvent::RecorderFinished { id: recorder.id.clone() };
@@ -146,6 +148,7 @@ impl Actor for RecorderActor {
                 );
             }
         }
+
         Ok(())
     }
 }
@@ -202,6 +205,7 @@ impl RunningRecorder {
         if lost > 0 {
             metrics::counter!("starling_recorder_packets_lost_total").increment(lost);
         }
+
         for (at, packet) in packets {
             if packet.get(1).is_some_and(|second| (64..96).contains(&(second & 0x7f))) {
                 // This node has written the RTCP packets, so they are valid.
@@ -213,11 +217,14 @@ impl RunningRecorder {
                         link.iter().for_each(|link| link.push(Record::SenderReport { track, ntp, timestamp: rtp }));
                     }
                 });
+
                 continue;
             }
+
             let Ok(header) = rtp::parse(packet) else { continue };
             let accepted = state.on_packet(header.ssrc, header.payload_type, header.sequence, at);
             let Some((track, events)) = accepted else { continue };
+
             if let Some(writer) = &mut writer {
                 // Events and datagrams are always shorter than the limit of a record.
                 for event in &events {
@@ -225,6 +232,7 @@ impl RunningRecorder {
                 }
                 let _ = writer.rtp(track, packet, at);
             }
+
             if let Some(link) = link {
                 events.into_iter().for_each(|event| link.push(Record::Event(event)));
                 link.push(Record::Rtp { track, packet: packet.to_vec() });
@@ -241,11 +249,13 @@ impl RunningRecorder {
         for ssrc in self.state.take_key_frame_requests(now) {
             let _ = self.peer.shared.send(self.peer.worker, MediaCommand::RequestKeyFrame { peer: self.peer.id, ssrc });
         }
+
         let Some(mut log) = self.log.take() else { return Ok(()) };
         if !is_over && log.writer().deadline().is_none_or(|deadline| deadline > now) {
             self.log = Some(log);
             return Ok(());
         }
+
         let mut log = match log {
             Log::Local(log) => log,
             Log::Remote(mut log) => {
@@ -257,11 +267,13 @@ impl RunningRecorder {
                 return Ok(());
             }
         };
+
         let written = tokio::task::spawn_blocking(move || match is_over {
             true => (log.finish(now), None),
             false => (log.write(now), Some(log)),
         });
         let Ok((written, log)) = written.await else { return Ok(()) };
+
         self.log = log.map(Log::Local);
         if let Err(error) = written {
             metrics::counter!("starling_recorder_write_failures_total").increment(1);
@@ -271,6 +283,7 @@ impl RunningRecorder {
                 return Err(LogError::Disk(error));
             }
         }
+
         Ok(())
     }
 }

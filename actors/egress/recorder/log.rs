@@ -102,6 +102,7 @@ impl RemoteLog {
                 (Step::Write(_) | Step::Sync, _) => {}
             }
         }
+
         Ok(())
     }
 }

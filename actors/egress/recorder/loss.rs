@@ -25,6 +25,7 @@ impl LossDetector {
             self.next = Some(sequence.wrapping_add(1));
             return;
         };
+
         let ahead = sequence.wrapping_sub(next);
         if ahead < REORDERED_MAX {
             if ahead > 0 && self.missing == 0 {

@@ -111,19 +111,23 @@ impl RecorderState {
             .filter(|(participant, track)| self.selection.includes_track(participant, track) && !track.is_encrypted())
             .map(|(participant, track)| (track.info.sid.as_str(), (participant.sid.as_str(), track)))
             .collect();
+
         // The same sid with another key is a track that was published again.
         let is_same = |sid: &str, track: &Track| wanted.get(sid).is_some_and(|(_, facts)| facts.key == track.key);
         let unpublished: Vec<String> =
             self.tracks.iter().filter(|(sid, track)| !is_same(sid, track)).map(|(sid, _)| sid.clone()).collect();
         let mut is_changed = !unpublished.is_empty();
+
         for sid in unpublished {
             let Some(track) = self.tracks.remove(&sid) else { continue };
             self.by_ssrc.remove(&track.ssrc);
             changes.events.extend(track.number.map(|(track, _)| Event::Unpublished { track }));
         }
+
         changes.events.extend(self.update_encrypted(&present));
         let left = self.participants.extract_if(.., |sid| !present.iter().any(|participant| participant.sid == *sid));
         changes.events.extend(left.map(|participant| Event::Left { participant }));
+
         for RosterParticipant { sid, identity, name, kind, .. } in present {
             if !self.participants.contains(sid) {
                 self.participants.push(sid.clone());
@@ -135,6 +139,7 @@ impl RecorderState {
                 changes.events.push(Event::Joined { participant, identity, name, is_agent, kind });
             }
         }
+
         for (sid, (participant, facts)) in wanted {
             match self.tracks.get_mut(sid) {
                 Some(track) => changes.events.extend(track.mute(facts.info.muted)),
@@ -144,6 +149,7 @@ impl RecorderState {
                 }
             }
         }
+
         changes.sections = is_changed.then(|| self.tracks.values().map(Track::section).collect());
         changes
     }
@@ -160,6 +166,7 @@ impl RecorderState {
                 .filter(|track| is_left_out(participant, track))
                 .map(|track| (track.info.sid.clone(), participant.sid.clone()))
         });
+
         let encrypted: BTreeMap<String, String> = tracks.collect();
         let added = encrypted.iter().filter(|(sid, _)| !self.encrypted.contains_key(*sid));
         let event = |(sid, participant): (&String, &String)| Event::Encrypted {
@@ -168,6 +175,7 @@ impl RecorderState {
         };
         let added = added.map(event).collect();
         self.encrypted = encrypted;
+
         added
     }
 
@@ -197,9 +205,11 @@ impl RecorderState {
         let codec = PAYLOADS.iter().find(|payload| payload.0 == pt)?.2;
         track.loss.on_packet(sequence, at);
         self.packets += 1;
+
         if let Some((number, _)) = track.number.filter(|(_, known)| *known == codec) {
             return Some((number, Vec::new()));
         }
+
         let number = self.numbers;
         self.numbers = number.checked_add(1)?;
         let before = track.number.replace((number, codec));
@@ -209,6 +219,7 @@ impl RecorderState {
         let source = track.source;
         let published = Event::Published { track: number, sid, participant, codec, source };
         let muted = track.is_muted.then_some(Event::Muted { track: number });
+
         Some((number, ended.into_iter().chain([published]).chain(muted).collect()))
     }
 
@@ -235,6 +246,7 @@ impl RecorderState {
                 needed.push(track.ssrc);
             }
         }
+
         needed
     }
 
@@ -283,6 +295,7 @@ impl Track {
             nack: false,
             transport_cc: false,
         };
+
         SendSection {
             mid: String::new(),
             track: self.key,

@@ -30,13 +30,16 @@ fn track_is_logged_from_its_first_packet_until_its_participant_leaves() {
     let mut state = RecorderState::new(EVERYTHING, true);
     let changes = state.update_roster(&roster(vec![person("ada", vec![track(1, Kind::Audio, true)])]));
     assert!(matches!(&changes.events[..], [Event::Joined { identity, .. }] if identity == "ada"));
+
     let sections = changes.sections.expect("a new track");
     let ssrc = sections[0].ssrc;
     let pt = sections[0].payloads[0].pt;
     assert_eq!(state.on_packet(ssrc + 9, pt, 1, Duration::ZERO), None);
+
     let (number, events) = state.on_packet(ssrc, pt, 1, Duration::ZERO).expect("known");
     assert!(matches!(events[..], [Event::Published { track: 0, .. }, Event::Muted { track: 0 }]), "{events:?}");
     assert_eq!(state.on_packet(ssrc, pt, 2, Duration::ZERO), Some((number, vec![])));
+
     let unmuted = state.update_roster(&roster(vec![person("ada", vec![track(1, Kind::Audio, false)])]));
     assert_eq!((unmuted.events, unmuted.sections), (vec![Event::Unmuted { track: 0 }], None));
     let after_leaving = state.update_roster(&roster(vec![]));
@@ -51,6 +54,7 @@ fn new_codec_or_publication_of_a_track_gets_a_new_number() {
         |key| roster(vec![person("ada", vec![TrackFacts { key: TrackKey(key), ..track(1, Kind::Video, false) }])]);
     let first = state.update_roster(&with_key(1)).sections.expect("new")[0].clone();
     assert_eq!(state.on_packet(first.ssrc, 96, 1, Duration::ZERO).expect("VP8").0, 0);
+
     let (number, events) = state.on_packet(first.ssrc, 98, 2, Duration::ZERO).expect("VP9");
     assert!(number == 1 && matches!(events[..], [Event::Unpublished { track: 0 }, Event::Published { track: 1, .. }]));
     let second = state.update_roster(&with_key(2)).sections.expect("anew")[0].clone();
@@ -66,6 +70,7 @@ fn only_selected_participants_and_tracks_are_recorded() {
         let ada = person("ada", vec![track(1, Kind::Audio, false), track(2, Kind::Video, false), screen.clone()]);
         roster(vec![ada, person("bob", vec![track(4, Kind::Audio, false)])])
     };
+
     let recorded = |selection: Selection| {
         let changes = RecorderState::new(selection, true).update_roster(&participants());
         let tracks: Vec<u64> = changes.sections.unwrap_or_default().iter().map(|section| section.track.0).collect();
@@ -73,6 +78,7 @@ fn only_selected_participants_and_tracks_are_recorded() {
     };
     assert_eq!(recorded(EVERYTHING), (2, vec![1, 2, 3, 4]));
     assert_eq!(recorded(Selection::Room { audio: true, video: false }), (2, vec![1, 4]));
+
     let of = |screen| Selection::Participant { identity: "ada".into(), screen };
     assert_eq!(recorded(of(false)), (1, vec![1, 2]));
     assert_eq!(recorded(of(true)), (1, vec![3]));
@@ -108,6 +114,7 @@ fn key_frame_is_requested_after_loss_unmute_and_interval() {
     assert_eq!(state.take_key_frame_requests(ms(600)), [ssrc]);
     assert!(state.take_key_frame_requests(ms(10_000)).is_empty());
     assert_eq!(state.take_key_frame_requests(ms(10_600)), [ssrc]);
+
     for muted in [true, false] {
         state.update_roster(&roster(vec![person("ada", vec![track(1, Kind::Video, muted)])]));
         assert_eq!(state.take_key_frame_requests(ms(11_000)).len(), usize::from(!muted), "muted: {muted}");

@@ -80,12 +80,14 @@ impl Endpoint {
             let result = tokio::time::timeout_at(deadline.into(), self.post(samples, language)).await;
             let result = result.unwrap_or_else(|_| Err(Setback::new(Failure::Timeout, "no answer in time")));
             self.report(result.as_ref().err());
+
             let Err(Setback { failure, retry_after, .. }) = result else { return result.map_err(|it| it.failure) };
             failures += 1;
             let pause = RETRIES.pause(failures).max(retry_after);
             if failure != Failure::Unavailable || pause >= deadline.saturating_duration_since(clock::now()) {
                 return Err(failure);
             }
+
             tokio::time::sleep(pause).await;
         }
     }
@@ -105,6 +107,7 @@ impl Endpoint {
         } else if !status.is_success() {
             return Err(Setback::new(Failure::Refused, &status));
         }
+
         metrics::counter!("starling_transcription_sound_milliseconds_total")
             .increment((samples.len() / SAMPLES_PER_MS) as u64);
         let mut answer = Vec::new();
@@ -114,6 +117,7 @@ impl Endpoint {
                 return Err(Setback::new(Failure::Invalid, "the answer is too long"));
             }
         }
+
         request::text(&answer, samples.len()).map_err(|it| Setback::new(it, "no JSON with a text that fits the sound"))
     }
 
@@ -126,6 +130,7 @@ impl Endpoint {
             Some(_) => "unavailable",
         };
         metrics::counter!("starling_transcription_requests_total", "result" => result).increment(1);
+
         match (self.is_failing.swap(setback.is_some(), Ordering::Relaxed), setback) {
             (false, Some(Setback { cause, .. })) => tracing::warn!(cause, "requests to transcription.url fail"),
             (true, None) => tracing::info!("requests to transcription.url succeed again"),

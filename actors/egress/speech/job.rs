@@ -49,14 +49,17 @@ impl Job<'_> {
             tracing::warn!(recording = id, %error, "sound of a recording not read");
             Sound::lost(self.info)
         });
+
         let mut transcript = match load(&self.shared.objects, id).await {
             // The unreachable transcript may have text that cannot be made again.
             Err(error) if !unread.is_empty() => return Err(error),
             stored => stored.ok().flatten().unwrap_or_default(),
         };
+
         let pieces = transcript.plan(spoken, unread);
         // No sound is sent while the answers could not be stored.
         self.save(&transcript).await?;
+
         // The other half of the requests is left for captions.
         let parallel = (self.endpoint.config.requests_max / 2).max(1);
         let mut answers = stream::iter(pieces).map(|piece| self.request(piece, &languages)).buffer_unordered(parallel);
@@ -69,12 +72,14 @@ impl Job<'_> {
             timeouts = timeout.map_or(0, |_| timeouts + 1);
             is_saved = false;
             transcript.answered(piece, result);
+
             if let Some(reason) = timeout
                 && timeouts >= TIMEOUTS_MAX
             {
                 transcript.abandon(reason);
                 break;
             }
+
             // The save of a deleted recording fails, which ends the job.
             if clock::now() >= saved_at + SAVES.pause(saves) || self.shared.objects.catalog().is_deleted(id) {
                 self.save(&transcript).await?;
@@ -83,6 +88,7 @@ impl Job<'_> {
                 is_saved = true;
             }
         }
+
         drop(answers);
         if !is_saved {
             self.save(&transcript).await?;
@@ -101,6 +107,7 @@ impl Job<'_> {
                 .try_for_each(|it| std::fs::hard_link(&it.path, linked.join(it.path.file_name().unwrap_or_default())))
         };
         spawn_blocking(link).await??;
+
         let fetch = || fetch_missing_segments(self.shared, &self.info.egress_id, self.folder);
         // The second round leaves out a node that has died in the first.
         if fetch().await.is_err()
@@ -108,6 +115,7 @@ impl Job<'_> {
         {
             tracing::warn!(recording = self.info.egress_id, %error, "segments for a transcript not fetched");
         }
+
         let folder = self.folder.to_owned();
         let info = self.info.clone();
         spawn_blocking(move || Sound::read(&folder, &info)).await?

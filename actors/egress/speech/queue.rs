@@ -56,9 +56,11 @@ impl Queue {
             let Some(shared) = shared.upgrade() else { return };
             let pending = shared.objects.catalog().pending_transcripts().clone();
             turns.retain(|id, _| pending.contains(id.as_str()));
+
             for id in &pending {
                 turns.entry(id.to_string()).or_insert_with(|| self.first_turn(&shared, id));
             }
+
             let due = turns.iter_mut().filter(|(_, turn)| turn.at <= clock::now()).min_by_key(|(_, turn)| turn.at);
             if let Some((id, turn)) = due
                 && self.can_work(&shared)
@@ -87,6 +89,7 @@ impl Queue {
         *self.claim.lock() = is_claiming.then(|| id.to_owned());
         let mut asked = worker.map_or_else(|| transcoders(shared, id), |worker| vec![worker]);
         asked.retain(|node| *node != shared.me);
+
         let call = EgressCall::Transcribes { id: id.into() };
         let answers = call_all(&asked, |node| call_node(shared, node, call.clone()).map(Some)).await.answered;
         if let Some((worker, _)) = answers.into_iter().find(|(_, answer)| *answer == EgressAnswer::Done) {
@@ -97,6 +100,7 @@ impl Queue {
         } else if !is_claiming {
             return self.first_turn(shared, id);
         }
+
         // A library's panic must not end the transcripts of this node.
         let result = AssertUnwindSafe(self.transcribe(shared, id)).catch_unwind().await;
         self.clear_folder().await;
@@ -104,6 +108,7 @@ impl Queue {
             return self.first_turn(shared, id);
         };
         tracing::warn!(recording = id, %error, "transcript not stored");
+
         Turn { at: clock::now() + FAILURE_PAUSE, worker: None }
     }
 
@@ -114,6 +119,7 @@ impl Queue {
         let (Some(job), Some(info), Some(recording)) = (job, &entry.egress(), self.disk.folder(id)) else {
             return Ok(());
         };
+
         tracing::info!(recording = id, "transcript started");
         let folder = &self.disk.transcript_folder();
         let is_complete = Job { shared, endpoint: &self.endpoint, info, recording, folder }.run().await?;
@@ -121,6 +127,7 @@ impl Queue {
             if is_complete { (TranscriptState::Complete, "complete") } else { (TranscriptState::Partial, "partial") };
         metrics::counter!("starling_transcripts_total", "result" => result).increment(1);
         tracing::info!(recording = id, result, "transcript finished");
+
         shared.objects.set_transcript_job(id, TranscriptJob { state, ..job }).await
     }
 

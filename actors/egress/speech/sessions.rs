@@ -73,9 +73,11 @@ impl CaptionSessions {
                 Session { started: now, captioner: Captioner::default(), requests: JoinSet::new(), is_failing: false }
             }
         };
+
         let mut texts = Vec::new();
         let mut lost = session.captioner.feed(packets, millis(now - session.started));
         session.is_failing |= lost > 0;
+
         while let Some(joined) = session.requests.try_join_next() {
             // After a panic, the next feed starts a new session.
             let (track, result) = joined.ok()?;
@@ -84,6 +86,7 @@ impl CaptionSessions {
             lost += usize::from(result.is_err());
             texts.extend(result.ok().filter(|text| !text.is_empty()).map(|text| (track, text)));
         }
+
         while let Some((track, samples)) = session.captioner.poll_request() {
             let endpoint = Arc::clone(&self.endpoint);
             let language = language.clone();
@@ -91,9 +94,11 @@ impl CaptionSessions {
                 .requests
                 .spawn(async move { (track, endpoint.transcribe(&samples, &language, REQUEST_LIMIT).await) });
         }
+
         for (result, count) in [("done", texts.len()), ("lost", lost)].into_iter().filter(|it| it.1 > 0) {
             metrics::counter!("starling_captions_total", "result" => result).increment(count as u64);
         }
+
         let results = CaptionResults { texts, is_failing: session.is_failing };
         self.sessions.lock().insert(id, (now, session));
         Some(results)

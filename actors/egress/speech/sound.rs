@@ -46,10 +46,12 @@ impl Sound {
         let mut sound = Self::aligned(&manifest, info);
         let spool = File::create(folder.join(SPOOL_FILE))?;
         sound.languages = manifest.languages.iter().map(|(at_us, it)| (sound.to_ms(*at_us), it.clone())).collect();
+
         for track in manifest.tracks.iter().filter(|track| track.source != Source::ScreenShareAudio) {
             let publisher = manifest.participants.iter().find(|it| it.sid == track.participant);
             let speaker = publisher.map(|it| Speaker { identity: it.identity.clone(), name: it.display_name().into() });
             let speaker = speaker.unwrap_or_default();
+
             let mut file = BufReader::new(File::open(folder.join(TRACKS_FOLDER).join(track.file_name()))?);
             if let Err(error) =
                 read_utterances(&mut file, track.codec, &mut |it| sound.add(&spool, &speaker, track, &it))
@@ -58,6 +60,7 @@ impl Sound {
                 sound.add_unread(speaker, track.span);
             }
         }
+
         Ok(sound)
     }
 
@@ -69,6 +72,7 @@ impl Sound {
         if Plan::of_request(info.request.as_ref()).is_ok_and(|plan| plan.composition.is_none()) {
             sound.origin_us = manifest.tracks.first().map_or(0, |track| track.span.from_us);
         }
+
         if lacking_us >= LACKING_US_MIN {
             let before_us = (manifest.started_unix_us.cast_signed() - file.started_at / 1_000).min(lacking_us);
             sound.origin_us -= if before_us >= LACKING_US_MIN { before_us } else { 0 };
@@ -76,6 +80,7 @@ impl Sound {
             sound.add_unread(Speaker::default(), Span { from_us: sound.origin_us, to_us: 0 });
             sound.add_unread(Speaker::default(), Span { from_us: manifest.duration_us, to_us: end_us });
         }
+
         let is_new = |gap: &&Gap| described(std::slice::from_ref(gap)).iter().any(|text| !info.details.contains(text));
         manifest.gaps.iter().filter(is_new).for_each(|gap| sound.add_unread(Speaker::default(), gap.span));
         sound

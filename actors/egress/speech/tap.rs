@@ -49,6 +49,7 @@ impl Tap {
                 }
             }
         });
+
         sender
     }
 
@@ -60,26 +61,31 @@ impl Tap {
         let mut node = None;
         let mut was_failing = None;
         wanted.mark_changed();
+
         while let Ok(has_changed) = wanted.has_changed() {
             if has_changed && let Some(sections) = state.update_roster(&wanted.borrow_and_update().selected()).sections
             {
                 let command = MediaCommand::SetSenders { peer: peer.id, extensions: ExtensionIds::default(), sections };
                 self.shared.send(self.worker, command).ok()?;
             }
+
             let packets = peer.capture.take().0.filter_map(|(_, bytes)| {
                 let header = rtp::parse(bytes).ok()?;
                 let (track, codec) = state.source_of(header.ssrc, header.payload_type)?;
                 Some(Packet { track: track.into(), ssrc: header.ssrc, codec, bytes: bytes.into() })
             });
+
             let language = wanted.borrow().roster.language.clone();
             let feed = CaptionFeed { session, language, packets: packets.take(PACKETS_MAX).collect() };
             let CaptionResults { texts, is_failing } = self.feed(&mut node, &feed).await?;
             if was_failing.replace(is_failing) != Some(is_failing) {
                 self.report(CaptionEvent::Failing(is_failing));
             }
+
             texts.into_iter().for_each(|(track, text)| self.report(CaptionEvent::Text { track, text }));
             sleep(FEED_INTERVAL).await;
         }
+
         Some(())
     }
 
@@ -90,18 +96,21 @@ impl Tap {
         {
             return Some(results);
         }
+
         let view = Arc::clone(&self.shared.cluster.view().borrow());
         let mut nodes = transcoders(&self.shared, &feed.session.to_string());
         nodes.sort_by_key(|node| {
             let stays = view.alive(node).is_some_and(|member| is_available(member, &[Role::Transcode]));
             (current.as_ref() == Some(node), !stays, *node != view.me)
         });
+
         for node in nodes {
             if let Some(results) = self.call(&node, feed.clone()).await {
                 *current = Some(node);
                 return Some(results);
             }
         }
+
         None
     }
 

@@ -47,6 +47,7 @@ impl Ingress {
             Ok(Err(error)) => Err(error),
             Ok(Ok(_)) | Err(_) => return,
         };
+
         let mut running = match admitted {
             Ok(running) => running,
             Err(reason) => {
@@ -54,6 +55,7 @@ impl Ingress {
                 return connection.refuse(&reason).await;
             }
         };
+
         drop(place);
         connection.session.accept();
         let (inputs, received) = mpsc::channel(INPUTS_MAX);
@@ -68,6 +70,7 @@ impl Ingress {
             }
         };
         running.end(&end).await;
+
         if let End::Stopped(reason) | End::Failed(reason) = end {
             connection.refuse(&reason).await;
         }
@@ -86,6 +89,7 @@ impl Connection {
             if let Some(event) = self.session.poll_event().map_err(|error| error.to_string())? {
                 return Ok(event);
             }
+
             let exchange = async {
                 self.socket.write_all(&self.session.take_output()).await?;
                 self.socket.read(&mut self.buffer).await

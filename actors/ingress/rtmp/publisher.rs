@@ -116,6 +116,7 @@ pub(super) async fn run(running: &mut Running, inputs: mpsc::Receiver<Input>, re
             Err(exit) => exit,
         };
         attempts = if clock::now() > began + 2 * SILENCE_MAX { 1 } else { attempts + 1 };
+
         match exit {
             Exit::Ended(end) => return end,
             Exit::Lost(reason) if attempts < ATTEMPTS_MAX => {
@@ -123,6 +124,7 @@ pub(super) async fn run(running: &mut Running, inputs: mpsc::Receiver<Input>, re
             }
             Exit::Lost(reason) => return End::Failed(reason),
         }
+
         sleep_until((began + Duration::from_secs(1)).into()).await;
     }
 }
@@ -157,16 +159,19 @@ impl Publisher {
             feedback: Feedback::Nack,
             is_migratable: true,
         };
+
         let mut session = Session::new(options, Arc::new(Certificate::generate().map_err(failed)?), clock::now());
         tracks.follow(&feed.source, running, &mut session.client).map_err(failed)?;
         let request = session.poll_dial().map(|dial| *dial.request).unwrap_or_default();
         let mut signalling = Signalling::join(&running.service, running.claims(), remote, request).await?;
         session.handle_signal(&Response::Join(signalling.joined.clone()), clock::now());
         signalling.answer(|message| session.handle_signal(message, clock::now())).await?;
+
         let addresses = session.client.transport().candidates();
         let socket = UdpSocket::bind((local_address(&addresses), 0)).await.map_err(failed)?;
         running.state.room_id = signalling.room_sid();
         feed.source.describe(&mut running.state);
+
         Ok(Self {
             signalling,
             has_channel: true,
@@ -186,6 +191,7 @@ impl Publisher {
         let mut ticks = tokio::time::interval(TICK);
         let mut count = 0_u32;
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+
         loop {
             let step = tokio::select! {
                 end = running.superseded() => Err(Exit::Ended(end)),
@@ -254,15 +260,18 @@ impl Publisher {
                 _ => {}
             }
         }
+
         while let Some(request) = self.session.client.poll_request() {
             self.signalling.send(request);
         }
+
         self.session.client.transmit(&mut self.outbox);
         for (to, datagram) in self.outbox.iter() {
             // The host may have addresses that this socket cannot reach.
             let _ = self.socket.send_to(datagram, to).await;
         }
         self.outbox.clear();
+
         Ok(())
     }
 
@@ -272,12 +281,14 @@ impl Publisher {
         {
             self.handle_end(ended)?;
         }
+
         let request = self.session.poll_dial().map(|dial| *dial.request).unwrap_or_default();
         let first = self.signalling.resume(running.claims(), request).await;
         let first = first.ok_or_else(|| Exit::Lost("a node that carried the stream has stopped".into()))?;
         self.has_channel = true;
         self.began = clock::now();
         self.session.handle_signal(&first, self.began);
+
         Ok(())
     }
 
@@ -290,9 +301,11 @@ impl Publisher {
             let at_ms = at_ms.wrapping_add((now - since).as_millis() as u32);
             self.tracks.streams.report(at_ms, sender(&mut self.session, &mut self.outbox));
         }
+
         if self.held.as_ref().is_some_and(|(_, since)| now > *since + SILENCE_MAX) {
             return Err(Exit::Lost("the room does not answer the offer".into()));
         }
+
         let transport = self.session.client.transport();
         let silence = match transport.silence(now) {
             Some(silence) if transport.is_connected() => silence,
@@ -309,6 +322,7 @@ impl Publisher {
         if media.is_config() {
             return Ok(());
         }
+
         if source.shape != self.tracks.shape {
             let has_new = self.tracks.follow(source, running, &mut self.session.client).map_err(failed)?;
             source.describe(&mut running.state);
@@ -317,11 +331,13 @@ impl Publisher {
             for track_sid in videos.map(|track| track.sid.clone()) {
                 self.signalling.send(Request::UpdateVideoTrack(lk::UpdateLocalVideoTrack { track_sid, width, height }));
             }
+
             if has_new {
                 self.held = Some((media, clock::now()));
                 return Ok(());
             }
         }
+
         self.latest = Some((media.at_ms, clock::now()));
         self.tracks.take(&media, source, sender(&mut self.session, &mut self.outbox)).map_err(failed)
     }

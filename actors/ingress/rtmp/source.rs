@@ -47,6 +47,7 @@ impl Source {
         if media.is_config() {
             return Ok(earliest);
         }
+
         if media.kind == MediaKind::Audio {
             self.shape.has_audio = true;
         } else if let Some(delay_ms) = display_delay_ms(&media.body)? {
@@ -54,14 +55,17 @@ impl Source {
             self.shape.needs_transcoding |= delay_ms != 0;
             limit_display_delay(&mut media.body);
         }
+
         self.bytes[index] += media.body.len() as u64;
         let due;
         (media.at_ms, due) = self.timeline.place(media.kind, media.at_ms, now);
+
         if media.is_key_frame() {
             self.first_pictures = vec![media.clone()];
         } else if index == 1 && (1..FIRST_PICTURES_MAX).contains(&self.first_pictures.len()) {
             self.first_pictures.push(media.clone());
         }
+
         Ok(due.max(earliest))
     }
 
@@ -71,12 +75,14 @@ impl Source {
         } else {
             self.sound_format
         };
+
         let is_other_codec = std::mem::replace(&mut self.sound_format, sound_format) != sound_format;
         let is_other_config =
             media.is_config() && self.configs[index].as_ref().is_none_or(|known| known.body != media.body);
         if !is_other_codec && !is_other_config {
             return false;
         }
+
         self.configs[index] = media.is_config().then(|| media.clone());
         self.shape.formats[index] += 1;
         if index == 1 {
@@ -84,6 +90,7 @@ impl Source {
             self.shape.needs_transcoding |= !matches!(media.body.get(6), Some(66 | 77 | 100));
             self.first_pictures.clear();
         }
+
         true
     }
 
@@ -114,6 +121,7 @@ impl Source {
             height,
             framerate,
         });
+
         // The AudioSpecificConfig of ISO 14496-3.
         let (sample_rate, channels) = match self.configs[0].as_ref().map(|config| &config.body[..]) {
             Some([_, _, first, second, ..]) => {
@@ -126,6 +134,7 @@ impl Source {
             }
             _ => (0, 0),
         };
+
         let mime_type = if self.sound_format == Some(AAC) { "audio/aac" } else { "audio/mpeg" }.into();
         state.audio = self.shape.has_audio.then_some(lk::InputAudioState {
             mime_type,

@@ -37,6 +37,7 @@ impl Stream {
         self.packets = self.packets.wrapping_add(1);
         self.octets = self.octets.wrapping_add(payload.len() as u32);
         self.history.truncate(HISTORY_MAX - 1);
+
         self.history.push_front(
             [
                 &[0x90, second_byte][..],
@@ -49,6 +50,7 @@ impl Stream {
             ]
             .concat(),
         );
+
         &self.history[0]
     }
 }
@@ -128,6 +130,7 @@ impl Streams {
                 stream.octets,
                 Some("rtmp"),
             );
+
             send(&packet);
         }
     }

@@ -38,6 +38,7 @@ impl Timeline {
         let (newest_ms, seen_ms) = self.newest.unwrap_or_default();
         let expected_ms = newest_ms + (clock_ms - seen_ms).max(1);
         let earliest_ms = self.tracks[index].map_or(i64::MIN, |(_, last_ms)| last_ms + 1).max(newest_ms - JUMP_MS_MIN);
+
         // If both tracks jump, the second one takes the offset of the first.
         let candidates = self.tracks.iter().flatten().map(|(offset, _)| timestamp + offset);
         let at_ms = candidates
@@ -52,6 +53,7 @@ impl Timeline {
         if at_ms > newest_ms {
             self.newest = Some((at_ms, clock_ms + wait_ms));
         }
+
         ((at_ms + JUMP_MS_MIN) as u32, now + Duration::from_millis(wait_ms.unsigned_abs()))
     }
 
@@ -112,6 +114,7 @@ mod tests {
             let mut random = StdRng::seed_from_u64(seed);
             let mut timeline = Timeline::default();
             let start = clock::now();
+
             let mut bases = [u32::MAX - 5_000; 2];
             let mut last = [0; 2];
             let mut is_stuck = false;
@@ -126,6 +129,7 @@ mod tests {
                     }
                     _ => {}
                 }
+
                 for (index, kind) in [MediaKind::Audio, MediaKind::Video].into_iter().enumerate() {
                     let now = start + Duration::from_millis(clock_ms.into());
                     let (at_ms, due) =
@@ -135,8 +139,10 @@ mod tests {
                         "seed {seed} at {clock_ms}"
                     );
                 }
+
                 assert!(last[0].abs_diff(last[1]) <= 40, "seed {seed} at {clock_ms}: {last:?}");
             }
+
             assert!(timeline.length_ms().abs_diff(60_000) <= 3_000, "seed {seed}");
         }
     }

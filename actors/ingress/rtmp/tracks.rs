@@ -50,24 +50,29 @@ impl Tracks {
         let like_source = || shape.needs_transcoding.then(|| VideoEncoding::like_source(source.metadata.frame_rate));
         let video = if shape.has_video { self.requested_video.clone().or_else(like_source) } else { None };
         self.video = video.map(|video| video.fitted(source.size()));
+
         for (index, transcoder) in self.transcoders.iter_mut().enumerate() {
             transcoder.take_if(|_| before.formats[index] != shape.formats[index]);
         }
+
         self.reserve(&running.service)?;
         let added = [
             (shape.has_audio && !before.has_audio).then(|| (Codec::Opus, audio_track(&running.info, self.audio))),
             (shape.has_video && !before.has_video)
                 .then(|| (Codec::H264, video_track(&running.info, &self.sizes(source)))),
         ];
+
         for (codec, mut request) in added.iter().flatten().cloned() {
             request.muted = running.is_muted(request.r#type());
             self.streams.add(&client.publish(Publication { codec, request }).ok_or("the stream has too many tracks")?);
         }
+
         if let Some(config) = source.configs[1].as_ref()
             && self.video.is_none()
         {
             self.streams.picture(0, 0, &config.body, |_| {}).map_err(|error| error.to_string())?;
         }
+
         Ok(added.iter().any(Option::is_some))
     }
 
@@ -82,10 +87,12 @@ impl Tracks {
     fn reserve(&mut self, service: &Ingress) -> Result<(), String> {
         let needed = self.video.as_ref().map_or(0, VideoEncoding::millicores)
             + u32::from(self.shape.has_audio) * AUDIO_MILLICORES;
+
         // A running stream keeps what it has, even on a node that has filled up since.
         if self.reservation.as_ref().is_some_and(|(held, _)| needed <= held + AUDIO_MILLICORES) {
             return Ok(());
         }
+
         self.reservation = None;
         let view = Arc::clone(&service.rooms.view().borrow());
         let own = view.members.get(&view.me.node_id).and_then(|member| member.metadata.as_ref());
@@ -100,6 +107,7 @@ impl Tracks {
         if let Some(transcoder) = &mut self.transcoders[index] {
             return transcoder.write(media);
         }
+
         let (started, earlier) = match (media.kind, &self.video) {
             (MediaKind::Audio, _) => (Transcoder::audio(self.audio, media.at_ms), &[][..]),
             (MediaKind::Video, None) => {
@@ -111,6 +119,7 @@ impl Tracks {
                 (Transcoder::video(video, first), earlier)
             }
         };
+
         let transcoder = self.transcoders[index]
             .insert(started.map_err(|error| format!("cannot run ffmpeg, which RTMP needs: {error}"))?);
         source.configs[index].iter().chain(earlier).chain([media]).try_for_each(|tag| transcoder.write(tag))
@@ -124,6 +133,7 @@ impl Tracks {
                 None => pending().await,
             }
         });
+
         tokio::select! {
             encoded = audio => encoded,
             encoded = video => encoded,
@@ -161,6 +171,7 @@ fn video_track(info: &lk::IngressInfo, sizes: &[(u32, u32)]) -> lk::AddTrackRequ
         height,
         ..Default::default()
     });
+
     let (width, height) = sizes.last().copied().unwrap_or_default();
     lk::AddTrackRequest {
         width,

@@ -62,18 +62,21 @@ impl Transcoder {
              -ac 1 -ar 8000 -flush_packets 1 -f s16le pipe:4",
             packet_bytes * 400
         );
+
         let (this, mut pipes) = Self::start(MediaKind::Audio, &arguments, 2, start_ms)?;
         let mut count = 0_u32;
         let mut samples = [0; LEVEL_BYTES];
         read_all(pipes.pop(), MediaKind::Audio, &this, move |pipe| {
             pipe.read_exact(&mut samples).map(|()| Encoded::Level(level(&samples)))
         })?;
+
         read_all(pipes.pop(), MediaKind::Audio, &this, move |pipe| {
             let mut packet = vec![0; packet_bytes as usize];
             let at_ms = count.wrapping_mul(20);
             count = count.wrapping_add(1);
             pipe.read_exact(&mut packet).map(|()| Encoded::Opus { at_ms, packet })
         })?;
+
         Ok(this)
     }
 
@@ -91,9 +94,11 @@ impl Transcoder {
                 bitrate / 2
             )
         });
+
         let (mut this, pipes) =
             Self::start(MediaKind::Video, &arguments.collect::<String>(), encoding.layers.len(), first.at_ms)?;
         this.delay_ms = display_delay_ms(&first.body).ok().flatten().unwrap_or(0);
+
         for (layer, pipe) in pipes.into_iter().enumerate() {
             let mut has_begun = false;
             read_all(Some(pipe), MediaKind::Video, &this, move |pipe| {
@@ -107,6 +112,7 @@ impl Transcoder {
                 Ok(Encoded::Picture { layer, at_ms, tag: tag.body().to_vec() })
             })?;
         }
+
         Ok(this)
     }
 
@@ -119,22 +125,26 @@ impl Transcoder {
             .map(|(writer, child_fd)| FdMapping { parent_fd: io::PipeWriter::into(writer), child_fd });
         let mut command = ffmpeg::command()?;
         let log = Log::of(&mut command)?;
+
         command
             .args(INPUT.split(' '))
             .args(arguments.split_whitespace())
             .fd_mappings(mappings.collect())
             .map_err(io::Error::other)?;
+
         let mut child = command.stdout(Stdio::null()).spawn()?;
         let pipe = child.stdin.take();
         let (tags, waiting) = sync_channel::<Vec<u8>>(WAITING_MAX);
         let (output, encoded) = mpsc::channel(ENCODED_MAX);
         let this =
             Self { tags, child: Some(child), log, time: GaplessTime::new(start_ms), delay_ms: 0, output, encoded };
+
         spawn(move || {
             pipe.map(|mut pipe| {
                 [Media::flv_header(kind)].into_iter().chain(waiting).try_for_each(|bytes| pipe.write_all(&bytes))
             })
         })?;
+
         Ok((this, readers))
     }
 
@@ -183,6 +193,7 @@ fn read_all(
         MediaKind::Video => "ffmpeg cannot transcode the pictures",
     };
     let log = log.clone();
+
     spawn(move || {
         std::iter::from_fn(|| read(&mut pipe).ok())
             .chain(std::iter::once_with(|| Encoded::Ended(log.explain(failure))))

@@ -46,6 +46,7 @@ pub(super) fn analytics(meeting: &Meeting, reports: &[Report], secret: &Secret, 
     let start_ms = meeting.start_ms();
     let end_ms = meeting.ended_ms.unwrap_or(now_ms);
     let metadata = meeting.metadata().into_iter().chain([("meeting_name", &*meeting.origin.name)]);
+
     let data = json!({
         "metadata": BTreeMap::from_iter(metadata.map(|(name, value)| (name.replace('-', "_"), value))),
         "duration": (end_ms - start_ms) / 1_000,
@@ -54,6 +55,7 @@ pub(super) fn analytics(meeting: &Meeting, reports: &[Report], secret: &Secret, 
         "attendees": Vec::from_iter(people.iter().map(|(id, stays)| attendee(id, stays, end_ms))),
         "files": Vec::from_iter(meeting.documents.values().map(|document| &document.name)),
     });
+
     let body = json!({ "version": "1.0", "meeting_id": meeting.origin.external_id, "internal_meeting_id": meeting.id, "data": data });
     let body = Some(("application/json".to_owned(), body.to_string()));
     let bearer = Some(sign(Algorithm::HS512, &json!({ "exp": now_ms / 1_000 + TOKEN_SECONDS }), secret));
@@ -77,6 +79,7 @@ fn attendee(id: &str, stays: &[&Attendance], end_ms: i64) -> Value {
     let left_ms = |stay: &Attendance| stay.left_ms.min(end_ms).max(stay.joined_ms);
     let count =
         |act: Act| stays.iter().filter_map(|stay| stay.acts.get(act.name())).map(|it| u64::from(*it)).sum::<u64>();
+
     // Time on two devices counts once.
     let (covered_ms, _) = stays.iter().fold((0, 0), |(sum, end), stay| {
         (sum + (left_ms(stay) - stay.joined_ms.max(end)).max(0), stay.left_ms.max(end))

@@ -14,10 +14,12 @@ impl BigBlueButton {
         let Some((settings, number)) = meeting.settings.as_mut().zip(self.options.dial_number.as_deref()) else {
             return Ok(());
         };
+
         if settings.voice_bridge == "0" {
             // Some libraries read it as a 32-bit number.
             settings.voice_bridge = rand::random_range(1_000_000_000..i32::MAX).to_string();
         }
+
         if !(4..=16).contains(&settings.voice_bridge.len())
             || !settings.voice_bridge.bytes().all(|it| it.is_ascii_digit())
         {
@@ -26,6 +28,7 @@ impl BigBlueButton {
         if self.with_pin(&settings.voice_bridge).iter().any(|other| other.key() != key) {
             return Err(Failure::new("nonUniqueVoiceBridge", "another open meeting has this voiceBridge"));
         }
+
         settings.dial_number = request.get("dialNumber").unwrap_or(number).chars().take(100).collect();
         for text in settings.welcome.iter_mut().chain(&mut settings.moderator_welcome) {
             *text = text.replace("%%DIALNUM%%", &settings.dial_number).replace("%%CONFNUM%%", &settings.voice_bridge);

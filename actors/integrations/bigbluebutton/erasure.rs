@@ -88,6 +88,7 @@ impl BigBlueButton {
                 rows.push(Row::Hook(Hook { version, id: hook.id.clone(), ..Hook::default() }.into()));
             }
         }
+
         Ok(rows)
     }
 }

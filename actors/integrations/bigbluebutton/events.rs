@@ -70,6 +70,7 @@ impl Event {
             "metadata": meeting.metadata(),
             "playback": { "format": "presentation", "link": link },
         });
+
         let attributes =
             json!({ "record-id": meeting.id, "success": true, "workflow": "presentation", "recording": recording });
         Self::new("rap-publish-ended", now_ms, attributes)
@@ -81,9 +82,11 @@ impl Event {
         {
             return None;
         }
+
         let mut attributes = self.attributes.clone();
         attributes["meeting"]["internal-meeting-id"] = json!(meeting.id);
         attributes["meeting"]["external-meeting-id"] = json!(meeting.origin.external_id);
+
         let event = json!([{ "data": { "type": "event", "id": self.name, "attributes": attributes, "event": { "ts": self.at_ms } } }]);
         let domain = meeting.settings().base_url.split('/').nth(2).unwrap_or_default();
         let body = form(&[("domain", domain), ("event", &event.to_string()), ("timestamp", &self.at_ms.to_string())]);
@@ -115,6 +118,7 @@ impl Visits {
                     "role": role_name(stay.was_host),
                     "presenter": false,
                 });
+
                 events.push(Event {
                     name: if number % 2 == 0 { "user-joined" } else { "user-left" },
                     subject: format!("{} {number} {}", report.sid, stay.identity),
@@ -122,8 +126,10 @@ impl Visits {
                     attributes: json!({ "user": user }),
                 });
             }
+
             *reported = due.max(*reported);
         }
+
         events.sort_by_key(|event| event.at_ms);
         events
     }

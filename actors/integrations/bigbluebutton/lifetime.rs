@@ -35,6 +35,7 @@ impl Lifetime {
         if presence != Presence::OnlyViewers {
             self.moderated_ms = now_ms;
         }
+
         let settings = meeting.settings();
         let has_passed = |since_ms: i64, minutes: u32| now_ms - since_ms > i64::from(minutes) * MINUTE_MS;
         let idle_minutes = if meeting.started_ms.is_some() { settings.empty_minutes } else { settings.unused_minutes };

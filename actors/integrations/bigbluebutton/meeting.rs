@@ -121,6 +121,7 @@ impl Meeting {
         if external_id.contains(|letter: char| letter == ',' || letter.is_control()) {
             return Err(Failure::invalid("meetingID must not contain commas or control characters"));
         }
+
         Ok(Self {
             id: format!("{}-{created_ms}", key(&request.application, external_id)),
             origin: Origin {
@@ -181,10 +182,12 @@ impl Meeting {
         let earlier = |one: Option<i64>, other: Option<i64>| one.into_iter().chain(other).min();
         self.stage = self.stage.max(other.stage);
         self.used_ms = self.used_ms.max(other.used_ms);
+
         if self.stage == Stage::Deleted {
             *self = Self { id: other.id, stage: self.stage, used_ms: self.used_ms, ..Self::default() };
             return;
         }
+
         self.id = other.id;
         keep_greater(&mut self.origin, other.origin);
         keep_greater(&mut self.settings, other.settings);
@@ -193,6 +196,7 @@ impl Meeting {
         keep_greater(&mut self.parts, other.parts);
         self.started_ms = earlier(self.started_ms, other.started_ms);
         self.ended_ms = earlier(self.ended_ms, other.ended_ms);
+
         for (name, value) in other.metadata {
             keep_greater(self.metadata.entry(name).or_default(), value);
         }

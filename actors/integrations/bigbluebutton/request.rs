@@ -30,25 +30,30 @@ impl Request {
         if query.len() > PARAMETERS_BYTES_MAX {
             return Err(Failure::invalid(format!("the parameters exceed the limit of {PARAMETERS_BYTES_MAX} bytes")));
         }
+
         let wrong = || Failure::new("checksumError", "the checksum does not match any shared secret of this server");
         let (checksums, signed): (Vec<_>, Vec<_>) = query.split('&').partition(|pair| pair.starts_with("checksum="));
         let [checksum] = checksums[..] else { return Err(wrong()) };
+
         let checksum = checksum["checksum=".len()..].to_ascii_lowercase();
         let signed = signed.join("&");
         let algorithms = [&SHA1_FOR_LEGACY_USE_ONLY, &SHA256, &SHA384, &SHA512];
         let algorithm = algorithms.into_iter().find(|it| it.output_len() * 2 == checksum.len()).ok_or_else(wrong)?;
+
         // Browsers and Node.js encode an apostrophe after the client has signed it.
         let forms = [signed.replace("%27", "'"), signed.clone()];
         let is_signed_by = |secret: &str| {
             forms.iter().any(|form| is_same(&hash(algorithm, &[call, form, secret].concat()), &checksum))
         };
         let (application, _) = secrets.iter().find(|(_, secret)| is_signed_by(secret.reveal())).ok_or_else(wrong)?;
+
         let mut parameters = BTreeMap::new();
         for (name, value) in url::form_urlencoded::parse(signed.as_bytes()).into_owned() {
             if parameters.insert(name.clone(), value.clone()).is_some_and(|other| other != value) {
                 return Err(Failure::invalid(format!("{name} has two different values")));
             }
         }
+
         Ok(Self { call: call.into(), application: application.into(), base_url, parameters })
     }
 

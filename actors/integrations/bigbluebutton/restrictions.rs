@@ -80,6 +80,7 @@ impl Restrictions {
         let has_locks = request.flag("lockSettingsLockOnJoin")? != Some(false);
         let (disabled, hidden): (BTreeSet<_>, BTreeSet<_>) = disabled_features(request)?.into_iter().unzip();
         let has_waiting_room = matches!(guests, GuestPolicy::AskModerator | GuestPolicy::AlwaysAcceptAuth);
+
         let tags = [
             ("entry", if has_waiting_room { "waiting" } else { "open" }.into()),
             ("locks", locks(request, has_locks)?.to_string()),
@@ -87,6 +88,7 @@ impl Restrictions {
             ("disabled", Vec::from_iter(disabled).join(",")),
             ("cameras_max", request.number("meetingCameraCap")?.map(|max| max.to_string()).unwrap_or_default()),
         ];
+
         let tags = tags.into_iter().filter(|(_, value)| !value.is_empty());
         Ok(Self {
             guests,
@@ -109,6 +111,7 @@ fn locks(request: &Request, has_locks: bool) -> Result<Locks, Failure> {
         Some(other) => return Err(unsupported(&format!("lockSettingsPresenterPolicy={other}"))),
     };
     locks.extend(request.is_on("webcamsOnlyForModerator")?.then_some(Lock::OtherCameras));
+
     for name in request.parameters.keys() {
         let Some(setting) = name.strip_prefix("lockSettings") else { continue };
         match LOCK_SETTINGS.iter().find(|(known, _)| *known == setting) {
@@ -117,6 +120,7 @@ fn locks(request: &Request, has_locks: bool) -> Result<Locks, Failure> {
             _ => {}
         }
     }
+
     Ok(locks.into_iter().collect())
 }
 
@@ -125,6 +129,7 @@ fn disabled_features(request: &Request) -> Result<Vec<(&'static str, &'static st
     let mut names = request.list("disabledFeatures");
     let excluded = request.list("disabledFeaturesExclude");
     names.retain(|name| !excluded.contains(name) && !ABSENT_FEATURES.split(' ').any(|absent| absent == *name));
+
     let mut features = Vec::new();
     for name in names {
         let name = if name == "virtualBackgrounds" { "customVirtualBackgrounds" } else { name };
@@ -132,6 +137,7 @@ fn disabled_features(request: &Request) -> Result<Vec<(&'static str, &'static st
         let (_, feature, part) = found.ok_or_else(|| unsupported(&format!("disabledFeatures={name}")))?;
         features.push((*feature, *part));
     }
+
     for (name, value, feature) in [
         ("breakoutRoomsEnabled", false, ("breakouts", "breakouts")),
         ("breakoutRoomsPrivateChatEnabled", false, ("breakout_private_chat", "")),
@@ -140,6 +146,7 @@ fn disabled_features(request: &Request) -> Result<Vec<(&'static str, &'static st
     ] {
         features.extend((request.flag(name)? == Some(value)).then_some(feature));
     }
+
     Ok(features)
 }
 

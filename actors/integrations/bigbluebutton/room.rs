@@ -49,17 +49,21 @@ impl BigBlueButton {
         if join.parameters.reconnect && join.claims.room_config.is_some() && !self.registry.is_complete() {
             return Ok(());
         }
+
         let meeting =
             self.open_meeting(room).await.map_err(|it| JoinError::Unavailable { reason: it.reason.into() })?;
         let meeting = meeting.ok_or(JoinError::RoomNotFound)?;
         if *room != meeting.room() {
             return Ok(());
         }
+
         if !self.options.auto_create && !join.parameters.reconnect {
             self.rooms.create_room(lk::CreateRoomRequest { name: room.clone(), ..Default::default() }).await?;
         }
+
         let settings = meeting.settings();
         let limit = settings.max_participants;
+
         // Each room counts only its own people. One that does not answer keeps nobody out.
         if limit > 0 && !join.parameters.reconnect && matches!(self.breakout_rooms(&meeting).await, Ok(Some(1..))) {
             let people = self.attendees(&meeting).await.unwrap_or_default();
@@ -67,6 +71,7 @@ impl BigBlueButton {
                 return Err(JoinError::RoomFull { limit });
             }
         }
+
         join.claims.room_config = Some(json!({
             "tags": settings.restrictions.tags,
             "maxParticipants": limit,
@@ -74,6 +79,7 @@ impl BigBlueButton {
             "departureTimeout": (settings.empty_minutes + 1) * 60,
             "egress": { "room": settings.records_at_once.then(|| json!({ "layout": LAYOUT })) },
         }));
+
         if meeting.started_ms.is_none() {
             self.save(Meeting { started_ms: Some(now_ms()), ..meeting }).await;
         }
@@ -164,6 +170,7 @@ impl BigBlueButton {
             matches!(it.kind(), lk::participant_info::Kind::Standard | lk::participant_info::Kind::Sip)
                 && !it.permission.as_ref().is_some_and(|it| it.hidden)
         };
+
         Ok(lists.flat_map(|list| list.participants).filter(has_entered).collect())
     }
 }

@@ -116,6 +116,7 @@ impl BigBlueButton {
             };
             tokio::join!(serve, this.registry.run());
         });
+
         tasks.spawn(Arc::clone(&service).supervise_all());
         tasks.spawn(Arc::clone(&service).forget_deleted_recordings());
         service
@@ -231,6 +232,7 @@ impl BigBlueButton {
             }
         });
         let body = result.and_then(|result| serde_json::to_vec(&result).ok());
+
         answer(call.reply, body.map(Into::into).ok_or_else(|| Unreadable { why: "this node cannot do that".into() }));
     }
 

@@ -56,6 +56,7 @@ impl Settings {
         };
         let may_record = request.is_on("record")?;
         let delay = request.number("endWhenNoModeratorDelayInMinutes")?;
+
         let settings = Self {
             base_url: request.base_url.clone(),
             viewer_password: password("attendeePW"),
@@ -85,6 +86,7 @@ impl Settings {
         if settings.viewer_password == settings.moderator_password {
             return Err(Failure::invalid("attendeePW and moderatorPW must differ"));
         }
+
         Ok(settings)
     }
 
@@ -116,13 +118,16 @@ pub(super) fn plain_text(html: &str) -> String {
             text.extend(["<", part]);
             continue;
         };
+
         match &*tag.trim_end_matches('/').split(' ').next().unwrap_or_default().to_ascii_lowercase() {
             "br" | "/p" | "/li" | "/div" => text.push('\n'),
             "a" => link = tag.split(['"', '\'']).find(|value| value.starts_with("http")),
             "/a" => text.extend(link.take().filter(|link| !text.ends_with(link)).map(|link| format!(" {link}"))),
             _ => {}
         }
+
         text.push_str(rest);
     }
+
     html_escape::decode_html_entities(&text.replace("&nbsp;", " ")).trim().into()
 }

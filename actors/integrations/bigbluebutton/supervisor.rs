@@ -69,6 +69,7 @@ impl BigBlueButton {
             if !self.registry.is_complete() {
                 continue;
             }
+
             let recent_ms = now_ms() - REPORT_WAIT_MS;
             let is_due = |it: &&Meeting| round == 0 || it.ended_ms.is_none_or(|ended_ms| ended_ms > recent_ms);
             let keys: Vec<_> = self
@@ -78,6 +79,7 @@ impl BigBlueButton {
                 .filter(is_due)
                 .map(|it| (it.id.clone(), it.key().to_owned()))
                 .collect();
+
             for (id, key) in keys {
                 if !running.contains_key(&id) && self.supervisor(&key) == self.rooms.context().me {
                     running.insert(id.clone(), tasks.spawn(Arc::clone(&self).supervise(id)));
@@ -99,6 +101,7 @@ impl BigBlueButton {
             downloads: JoinSet::new(),
             documents: BTreeMap::new(),
         };
+
         let mut has_warned = false;
         while let Some(meeting) = self.get(&id).filter(|it| it.stage < Stage::Closed && self.supervises(it)) {
             let stage = meeting.stage;
@@ -109,6 +112,7 @@ impl BigBlueButton {
             {
                 tracing::warn!(meeting = id, ?stage, %error, "a step of a meeting failed and will be repeated");
             }
+
             has_warned = result.is_err();
             if self.get(&id).is_some_and(|meeting| meeting.stage == stage) {
                 sleep(Duration::from_millis((age_ms / 10).clamp(STEP_PAUSE_MS.0, STEP_PAUSE_MS.1).unsigned_abs()))
@@ -133,11 +137,13 @@ impl BigBlueButton {
         let objects = self.rooms.objects();
         let mut sids = Vec::new();
         objects.complete().await?;
+
         for room in (0..=ROOMS_MAX).map(|number| room_name(&meeting.room(), number)) {
             sids.extend(
                 objects.catalog().of_room(&room).filter(|it| it.kind() == Kind::Report).map(|it| it.id.clone()),
             );
         }
+
         let mut reports: Vec<Report> =
             try_join_all(sids.iter().map(|sid| objects.report(sid))).await?.into_iter().flatten().collect();
         reports.sort_by_key(|report| report.started_ms);
@@ -160,12 +166,14 @@ impl BigBlueButton {
             let is_over = meeting.ended_ms.is_some_and(|ended_ms| ended_ms < now_ms() - REPAIR_WAIT_MS);
             return is_over.then_some(()).ok_or_else(|| Unavailable::new(reason));
         };
+
         let hooks = self.hooks(meeting);
         let mut all = callbacks(secret);
         for event in events {
             all.extend(hooks.iter().filter_map(|hook| event.for_hook(meeting, hook, secret)));
         }
         self.rooms.context().webhooks.send_callbacks(all).await;
+
         Ok(())
     }
 
@@ -183,6 +191,7 @@ impl Supervisor {
             self.is_creation_sent =
                 self.service.notify(&meeting, &[Event::created(&meeting)], |_| Vec::new()).await.is_ok();
         }
+
         match meeting.stage {
             Stage::Open => self.watch(meeting).await,
             Stage::Ended => self.announce_end(meeting, age_ms).await,
@@ -201,6 +210,7 @@ impl Supervisor {
                 self.downloads.spawn(async move { service.fetch_document(&meeting, id).await });
             }
         }
+
         let observed = self.observe(&meeting).await;
         let presence = observed.as_ref().map_or(Presence::Unknown, |(presence, _)| *presence);
         if let Some(reason) = self.lifetime.observe(&meeting, presence, now_ms()) {
@@ -209,6 +219,7 @@ impl Supervisor {
             let added = self.add_slides(&meeting, &room).await;
             self.send_events(&meeting, &room).await.and(added)?;
         }
+
         Ok(())
     }
 
@@ -244,6 +255,7 @@ impl Supervisor {
                 self.documents.insert(id.clone(), room.sid.clone());
             }
         }
+
         Ok(())
     }
 
@@ -258,6 +270,7 @@ impl Supervisor {
             );
             self.service.notify(meeting, &events, |_| Vec::new()).await?;
         }
+
         self.is_recorded = Some(room.active_recording);
         Ok(())
     }
@@ -273,6 +286,7 @@ impl Supervisor {
         if was_running || age_ms < SETTLE_MS && meeting.started_ms.is_some() {
             return Ok(());
         }
+
         let is_recorded = !self.service.egresses(&meeting).await?.is_empty();
         // The next step waits for reports that cannot be read now.
         let reports = self.service.reports(&meeting).await.unwrap_or_default();
@@ -280,12 +294,14 @@ impl Supervisor {
         if self.is_recorded == Some(true) {
             events.extend(meeting.ended_ms.map(|at| Event::recording(false, at)));
         }
+
         events.push(Event::ended(&meeting));
         self.service.notify(&meeting, &events, |_| callbacks::ended(&meeting, is_recorded)).await?;
         let used = self.service.hooks(&meeting).into_iter().filter(|hook| !hook.external_id.is_empty());
         for hook in used {
             self.service.registry.publish(Row::Hook(Hook { version: next_version(hook.version), ..hook }.into())).await;
         }
+
         self.service.save(Meeting { stage: Stage::Announced, ..meeting }).await;
         Ok(())
     }
@@ -298,6 +314,7 @@ impl Supervisor {
         {
             return Ok(());
         }
+
         // A lost report must not keep the recording back.
         let reports = reports
             .inspect_err(|error| tracing::error!(meeting = meeting.id, %error, "attendance not sent"))
@@ -308,6 +325,7 @@ impl Supervisor {
                 .notify(&meeting, &events, |secret| callbacks::analytics(&meeting, &reports, secret, now_ms()))
                 .await?;
         }
+
         self.service
             .save(Meeting { stage: Stage::Reported, participants: callbacks::people(&reports).len(), ..meeting })
             .await;
@@ -318,6 +336,7 @@ impl Supervisor {
         if meeting.parts.is_empty() {
             let egresses = self.service.egresses(&meeting).await?;
             meeting.parts = egresses.iter().filter_map(part).collect();
+
             // A recording that has failed may be retried, and an unknown one may be on a node that is away.
             let may_follow = meeting.started_ms.is_some() && meeting.settings().may_record && meeting.parts.is_empty();
             // Links play only files that the catalog has.
@@ -332,9 +351,11 @@ impl Supervisor {
                 self.service.save(Meeting { stage: Stage::Deleted, used_ms: now_ms(), ..meeting }).await;
                 return Ok(());
             }
+
             // Greenlight asks for the recording before it answers the callback.
             self.service.save(meeting.clone()).await;
         }
+
         let published = [Event::published(&meeting, now_ms())];
         self.service.notify(&meeting, &published, |secret| callbacks::recording_ready(&meeting, secret)).await?;
         self.service.save(Meeting { stage: Stage::Closed, ..meeting }).await;
@@ -353,6 +374,7 @@ impl Supervisor {
                 .of_room(&room)
                 .any(|it| it.egress().as_ref().and_then(part).is_some())
         };
+
         while !has_file() && now_ms() < until_ms && self.service.supervises(meeting) {
             sleep(Duration::from_millis(STEP_PAUSE_MS.1.unsigned_abs())).await;
         }

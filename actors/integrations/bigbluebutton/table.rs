@@ -151,6 +151,7 @@ impl Table for MeetingTable {
         let id = Self::id(&row).into_owned();
         self.unfinished.remove(&id);
         self.open.remove(&id);
+
         let merged = match (self.rows.remove(&id), row) {
             (known, Row::Meeting(other)) => {
                 let mut meeting = if let Some(Row::Meeting(known)) = known { known } else { Box::default() };

@@ -42,6 +42,7 @@ fn checksum_covers_the_call_and_every_parameter() {
                 assert_eq!(verify(call, &query).unwrap_err().key, "checksumError");
             }
         }
+
         assert!(verify("getMeetings", &format!("&checksum={}", hash(algorithm, "getMeetingssecret"))).is_ok());
     }
 }
@@ -115,6 +116,7 @@ fn copies_are_equal_after_the_same_changes_in_any_order() {
                 .into(),
             ..first.clone()
         };
+
         let mut changes: Vec<Meeting> = (0..3).map(change).collect();
         let mut merged = || {
             let mut table = MeetingTable::default();

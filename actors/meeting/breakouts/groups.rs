@@ -63,6 +63,7 @@ impl Meeting {
             let Some(who) = self.device_or_place(identity).filter(|who| who.token.issued_ms.is_some()) else {
                 continue;
             };
+
             let group = groups.entry(who.person().into()).or_insert_with(|| {
                 let mut devices = self.devices_with_place(who.person());
                 devices.retain(|identity| self.has_place(identity));
@@ -71,6 +72,7 @@ impl Meeting {
             group.room = group.room.max(*room);
             group.devices.insert(identity.clone());
         }
+
         for who in self.people.present.values() {
             if let Some(group) = groups.get_mut(who.person()) {
                 group.devices.insert(who.identity.clone());

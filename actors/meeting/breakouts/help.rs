@@ -28,15 +28,18 @@ impl Meeting {
         if plan.help.contains(&room) == is_wanted {
             return Ok(());
         }
+
         plan.help.retain(|other| *other != room);
         plan.help.extend(is_wanted.then_some(room));
         self.records.change(PLAN, &plan, now_ms);
+
         let places = self.records.with_prefix::<Place>(PLACES);
         let hosts = places.filter(|(identity, _)| self.away(identity).is_some_and(|who| who.is_host));
         let rooms: BTreeSet<usize> = hosts.map(|(_, place)| place.room).chain([room]).collect();
         let send = |room| BreakoutEffect::Send { room, payload: crate::event_payload("breakouts", &()) };
         self.effects.extend(rooms.into_iter().map(send).map(MeetingEffect::Breakout));
         self.send_to_hosts("breakouts", &());
+
         Ok(())
     }
 }

@@ -31,6 +31,7 @@ impl Meeting {
         if self.is_message_deleted(&deletion.id, &deletion.identity) {
             return Ok(json!({}));
         }
+
         let named = message_named(&deletion.id, &deletion.identity);
         let mut to = Vec::new();
         if let Some(key) = key_of(&self.records, &named)
@@ -44,6 +45,7 @@ impl Meeting {
                 to = [message.to, vec![sender]].concat();
             }
         }
+
         self.records.mark(MESSAGES, &digest(key_end(&named).as_bytes()), DELETED_MAX, now_ms);
         self.send(to, "chat-deleted", &deletion);
         Ok(json!({}))

@@ -68,16 +68,19 @@ fn each_form_of_a_message_is_in_the_history() {
     send(&mut meeting, "bob", &[], inline("2", "two"));
     send(&mut meeting, "ada", &[], chunk("1", 1, "né"));
     send(&mut meeting, "ada", &[], trailer("1", ""));
+
     let long = "three ".repeat(1000);
     let compression = CompressionType::DeflateRaw as i32;
     let compressed = Header { inline_content: Some(deflate(&long)), compression, ..header("3") };
     send(&mut meeting, "ada", &[], Value::StreamHeader(compressed));
+
     let older = lk::ChatMessage { id: "4".into(), message: "four".into(), ..Default::default() };
     send(&mut meeting, "ada", &[], Value::ChatMessage(older));
     let payload = br#"{"id": "5", "message": "five", "timestamp": 1}"#.to_vec();
     let json = lk::UserPacket { payload, topic: Some(JSON_TOPICS[0].into()), ..Default::default() };
     send(&mut meeting, "", &[], Value::User(json));
     assert_eq!(texts(&mut meeting, "late"), ["two", "oné", &long, "four", "five"]);
+
     let first = messages(&mut meeting, "late").remove(0);
     assert_eq!((&*first.id, &*first.identity, &*first.name, first.at), ("2", "bob", "BOB", NOW_MS));
 }
@@ -88,10 +91,12 @@ fn a_message_sent_in_two_forms_is_in_the_history_once() {
     let mut stream = header("1");
     stream.attributes.insert("file.name".into(), "plan.pdf".into());
     stream.inline_content = Some("plan.pdf".into());
+
     let older = lk::ChatMessage { id: "1".into(), message: "plan.pdf".into(), ..Default::default() };
     send(&mut meeting, "ada", &[], Value::ChatMessage(older.clone()));
     send(&mut meeting, "ada", &[], Value::StreamHeader(stream));
     send(&mut meeting, "ada", &[], Value::ChatMessage(older));
+
     let [message] = &messages(&mut meeting, "bob")[..] else { panic!("one message") };
     assert_eq!(message.attributes["file.name"], "plan.pdf");
     assert!(!message.is_edited);
@@ -112,6 +117,7 @@ fn incomplete_and_malformed_streams_are_not_in_the_history() {
     stream("huge", header("huge"), &[(0, &[b'x'; TEXT_BYTES_MAX]), (1, b"x")], "");
     stream("packed", Header { compression: 1, ..header("packed") }, &[(0, b"not compressed")], "");
     stream("unknown", Header { compression: 99, ..header("unknown") }, &[(0, b"one")], "");
+
     let bomb = deflate(&"x".repeat(20 * 1024 * 1024));
     stream("bomb", Header { compression: 1, ..header("bomb") }, &[(0, &bomb)], "");
     stream("topic", Header { topic: "notes".into(), ..header("topic") }, &[(0, b"one")], "");
@@ -125,6 +131,7 @@ fn only_sender_and_recipients_have_private_messages() {
     let mut meeting = Meeting::default();
     send(&mut meeting, "ada", &["bob"], inline("1", "for bob"));
     send(&mut meeting, "ada", &[], inline("2", "for all"));
+
     // A header for all with a chunk for one is no message for all.
     send(&mut meeting, "ada", &[], Value::StreamHeader(header("3")));
     send(&mut meeting, "ada", &["bob"], chunk("3", 0, "hidden"));
@@ -141,11 +148,13 @@ fn an_edited_message_keeps_its_place_and_its_recipients() {
     send(&mut meeting, "ada", &[], inline("2", "second"));
     send(&mut meeting, "bob", &[], inline("1", "mine has the same id"));
     send(&mut meeting, "ada", &["bob"], inline("1", "private"));
+
     let edit =
         lk::ChatMessage { id: "1".into(), message: "hello".into(), edit_timestamp: Some(1), ..Default::default() };
     send(&mut meeting, "ada", &[], Value::ChatMessage(edit.clone()));
     assert_eq!(texts(&mut meeting, "eve"), ["hello", "second", "mine has the same id"]);
     assert!(messages(&mut meeting, "eve")[0].is_edited);
+
     send(&mut meeting, "ada", &[], Value::ChatMessage(lk::ChatMessage { deleted: true, ..edit }));
     assert_eq!(texts(&mut meeting, "eve"), ["second", "mine has the same id"]);
 }
@@ -179,6 +188,7 @@ fn another_host_continues_with_the_history() {
     send(&mut meeting, "ada", &["bob"], inline("1", "before"));
     let begun = lk::DataPacket { value: Some(Value::StreamHeader(header("3"))), ..Default::default() };
     meeting.observe(&caller("ada"), &begun, NOW_MS);
+
     let mut next = Meeting::restore(meeting.records().clone());
     next.observe_again(&caller("ada"), &begun);
     send(&mut next, "ada", &[], inline("2", "after"));
@@ -214,6 +224,7 @@ let id = id.to_string();
             };
             send(&mut meeting, from, to.as_slice(), value);
         }
+
         for reader in PEOPLE {
             for Message { identity, text, .. } in messages(&mut meeting, reader) {
                 for part in text.trim_matches(['[', ']']).split("][") {
@@ -223,6 +234,7 @@ let id = id.to_string();
                 }
             }
         }
+
         prop_assert!(meeting.records().len() <= PEOPLE.len() * 3);
     }
 

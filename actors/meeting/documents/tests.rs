@@ -94,10 +94,12 @@ fn an_update_reaches_the_other_pages_and_those_who_join_late() {
     let bob = Page::new(2);
     let update = ada.write(0, 0, "Agenda 🙂");
     assert_eq!(json_of(&ada.send(&mut meeting, "notes", &update)), json!({ "complete": true }));
+
     let expected = json!({ "document": "notes", "update": BASE64_STANDARD.encode(&update), "from": "page 1" });
     assert_eq!(events(&mut meeting), [json!({ "type": "documents", "event": expected })]);
     json_of(&ada.send(&mut meeting, "notes", &update));
     assert_eq!(events(&mut meeting), [] as [Value; 0], "a repetition changes nothing");
+
     bob.sync(&mut meeting, "notes");
     assert_eq!(bob.text(), "Agenda 🙂");
 }
@@ -108,18 +110,22 @@ fn a_new_host_receives_the_changes_that_died_with_the_old_one() {
     let ada = Page::new(1);
     let bob = Page::new(2);
     json_of(&ada.send(&mut meeting, "notes", &ada.write(0, 0, "one ")));
+
     let replica = meeting.records().clone();
     json_of(&ada.send(&mut meeting, "notes", &ada.write(4, 0, "two ")));
 
     let mut meeting = Meeting::restore(replica);
     let reply = json_of(&ada.send(&mut meeting, "notes", &ada.write(8, 0, "three")));
     assert_eq!(reply, json!({ "complete": false }), "the update depends on a lost one");
+
     let at = meeting.poll_timeout().unwrap();
     meeting.handle_timeout(at - 1);
     assert_eq!(events(&mut meeting), [] as [Value; 0], "connections have to resume first");
+
     meeting.handle_timeout(at);
     assert_eq!(events(&mut meeting), [json!({ "type": "documents", "event": null })]);
     assert_eq!(meeting.poll_timeout(), None);
+
     ada.sync(&mut meeting, "notes");
     bob.sync(&mut meeting, "notes");
     assert_eq!(bob.text(), "one two three");
@@ -143,13 +149,16 @@ fn replaced_values_leave_the_records() {
     let mut meeting = Meeting::default();
     let ada = Page::new(1);
     let bob = Page::new(2);
+
     for round in 0..2000 {
         let stroke = format!("{round} {}", "stroke ".repeat(100));
         json_of(&ada.send(&mut meeting, "whiteboard", &ada.draw("one", &stroke)));
     }
+
     let bytes: usize = meeting.records().values().map(|record| record.value.len()).sum();
     assert!(bytes < 40_000, "{bytes} bytes in {} records", meeting.records().len());
     bob.sync(&mut meeting, "whiteboard");
+
     let transaction = bob.doc.transact();
     let value = transaction.get_map("elements").unwrap().get(&transaction, "one").unwrap();
     assert!(value.to_string(&transaction).starts_with("1999 "));
@@ -166,6 +175,7 @@ fn bad_requests_name_their_fault() {
         yrs::Array::push_back(&array, &mut transaction, Any::from(vec![Any::from("nested")]));
         BASE64_STANDARD.encode(transaction.encode_update_v1())
     };
+
     for (from, method, body, status, text) in [
         (&reader, "update", json!({ "document": "notes", "update": "AAA=" }), 403, "canPublishData"),
         (&caller("ada"), "update", json!({ "document": "novel", "update": "AAA=" }), 400, "unknown variant `novel`"),
@@ -179,6 +189,7 @@ fn bad_requests_name_their_fault() {
         let said = String::from_utf8(reply.body.bytes().to_vec()).unwrap();
         assert!(reply.status == status && said.contains(text), "{} {said}", reply.status);
     }
+
     assert!(meeting.records().is_empty());
 }
 
@@ -194,11 +205,13 @@ fn updates_of_browsers_are_accepted() {
     let page = Page::new(1);
     let gap = post(&mut meeting, &ada, "update", &json!({ "document": "notes", "update": GAP }));
     assert_eq!(json_of(&gap), json!({ "complete": false }));
+
     let merged = post(&mut meeting, &ada, "update", &json!({ "document": "notes", "update": MERGED }));
     assert_eq!(json_of(&merged), json!({ "complete": true }));
     json_of(&post(&mut meeting, &ada, "sync", &json!({ "document": "notes", "vector": "AYHQrPMOFg==" })));
     page.sync(&mut meeting, "notes");
     assert_eq!(page.text(), "Agena 🙂 für Ada");
+
     let transaction = page.doc.transact();
     let element = transaction.get_map("elements").unwrap().get(&transaction, "a").unwrap();
     assert_eq!(element.to_string(&transaction), r#"{"id":"a","points":[[1.5,2],[3,4]]}"#);
@@ -261,6 +274,7 @@ proptest! {
                 }
             }
         }
+
         for page in pages.iter().chain(&pages) { page.sync(&mut meeting, "notes"); }
         let restored = Meeting::restore(meeting.records().clone());
         let late = Page::new(4);
@@ -315,15 +329,18 @@ fn version_before_a_wipe_outlives_further_changes_and_the_host() {
     json_of(&teacher.send(&mut meeting, "notes", &teacher.write(0, 0, "Homework: page 12")));
     pupil.sync(&mut meeting, "notes");
     json_of(&pupil.send(&mut meeting, "notes", &pupil.write(0, u32::MAX, "lol")));
+
     let list = as_host(&mut meeting, "versions", &json!({ "document": "notes" }));
     assert_eq!(list["versions"], json!([{ "id": "00000000001000", "at": 1000, "names": ["page 1"] }]));
     assert_eq!(post(&mut meeting, &pupil.me, "versions", &json!({ "document": "notes" })).status, 403);
+
     for round in 0..100 {
         let bytes = if round < 8 { 100_000 } else { 64 };
         json_of(&pupil.send(&mut meeting, "notes", &pupil.write(0, u32::MAX, &noise(round, bytes))));
         let stored: usize = meeting.records.sizes("versions/").map(|(_, bytes)| bytes).sum();
         assert!(stored < 2 * 256 * 1024, "{stored} bytes");
     }
+
     let kept = versions(&mut Meeting::restore(meeting.records().clone()), "notes");
     assert_eq!(kept.len(), super::versions::VERSIONS_MAX);
     assert_eq!(kept.last().unwrap().text(), "Homework: page 12");
@@ -337,6 +354,7 @@ fn deleting_letter_by_letter_keeps_the_text_before_the_first_one() {
     let text = noise(0, 640);
     json_of(&teacher.send(&mut meeting, "notes", &teacher.write(0, 0, &text)));
     pupil.sync(&mut meeting, "notes");
+
     for _ in 0..text.len() {
         json_of(&pupil.send(&mut meeting, "notes", &pupil.write(0, 1, "")));
     }
@@ -352,10 +370,12 @@ fn cleared_board_has_a_version_even_in_a_full_meeting() {
         json_of(&teacher.send(&mut meeting, "whiteboard", &teacher.draw("circle", &format!("at {step}"))));
     }
     assert!(versions(&mut meeting, "whiteboard").is_empty(), "dragging an own element makes no version");
+
     pupil.sync(&mut meeting, "whiteboard");
     let used: usize = meeting.records.sizes("documents/").map(|(_, bytes)| bytes).sum();
     let filler = starling_actor_types::blob::Blob::from(vec![0; crate::RECORDS_BYTES_MAX - used - 200]);
     meeting.records.put("filler", &filler, 0).unwrap();
+
     let elements = pupil.doc.get_or_insert_map("elements");
     let update = {
         let mut transaction = pupil.doc.transact_mut();
@@ -363,6 +383,7 @@ fn cleared_board_has_a_version_even_in_a_full_meeting() {
         transaction.encode_update_v1()
     };
     json_of(&pupil.send(&mut meeting, "whiteboard", &update));
+
     let [page] = &versions(&mut meeting, "whiteboard")[..] else { panic!("one version") };
     let circle = page.doc.get_or_insert_map("elements").get(&page.doc.transact(), "circle");
     assert_eq!(circle, Some(Any::from("at 19").into()));

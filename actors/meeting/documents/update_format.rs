@@ -49,6 +49,7 @@ pub(super) fn check_update(bytes: &[u8]) -> Result<bool, Malformed> {
             }
         }
     }
+
     for _ in 0..input.number(u64::MAX)? {
         input.number(CLIENT_MAX)?;
         for _ in 0..input.number(u64::MAX)? {
@@ -56,6 +57,7 @@ pub(super) fn check_update(bytes: &[u8]) -> Result<bool, Malformed> {
             input.number(CLOCK_MAX)?;
         }
     }
+
     input.end().map(|()| clients > 0)
 }
 
@@ -87,6 +89,7 @@ impl<'a> Input<'a> {
     /// Seven bits in each byte, the lowest first.
     fn number(&mut self, max: u64) -> Result<u64, Malformed> {
         const SHIFTS: Range<u32> = 0..9;
+
         let mut number = 0;
         for shift in SHIFTS {
             let byte = self.byte()?;
@@ -95,6 +98,7 @@ impl<'a> Input<'a> {
                 return if number <= max { Ok(number) } else { Err(Malformed::Number) };
             }
         }
+
         Err(Malformed::Number)
     }
 
@@ -114,18 +118,21 @@ impl<'a> Input<'a> {
         if info == COLLECTED || info == SKIP {
             return self.length();
         }
+
         if info & HAS_LEFT != 0 {
             self.id()?;
         }
         if info & HAS_RIGHT != 0 {
             self.id()?;
         }
+
         if info & (HAS_LEFT | HAS_RIGHT) == 0 {
             self.parent()?;
             if info & HAS_KEY != 0 {
                 self.text()?;
             }
         }
+
         match info & !(HAS_LEFT | HAS_RIGHT | HAS_KEY) {
             DELETED => self.length(),
             STRING => Ok(self.text()?.encode_utf16().count() as u64),

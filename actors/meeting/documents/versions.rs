@@ -97,12 +97,14 @@ impl Versions<'_> {
             let ended = std::mem::replace(&mut draft, Draft { since_ms: now_ms, names: Vec::new() });
             self.add(&content, ended, by, now_ms);
         }
+
         if edit.deleted_of_others > 0
             && let Some((id, mut latest)) = self.all().pop()
         {
             latest.lost = latest.lost.saturating_add(edit.deleted_of_others);
             self.records.put_apart(&self.key("about/", &id), &latest, now_ms);
         }
+
         let name = if by.name.is_empty() { &by.identity } else { &by.name };
         add_names(&mut draft.names, [name.chars().take(NAME_CHARS_MAX).collect()]);
         if stored.as_ref() != Some(&draft) {
@@ -125,6 +127,7 @@ impl Versions<'_> {
         if DeflateEncoder::new(update, Compression::fast()).read_to_end(&mut content).is_err() {
             return;
         }
+
         let at_ms = self.all().last().map_or(now_ms, |(_, latest)| now_ms.max(latest.at_ms + 1));
         let version = Version {
             at_ms,
@@ -134,6 +137,7 @@ impl Versions<'_> {
             span_ms: now_ms - draft.since_ms,
             bytes: content.len(),
         };
+
         let id = format!("{at_ms:014}");
         self.records.put_apart(&self.key("content/", &id), &Blob::from(content), now_ms);
         self.records.put_apart(&self.key("about/", &id), &version, now_ms);
@@ -149,10 +153,12 @@ impl Versions<'_> {
             if earlier.len() < VERSIONS_MAX && bytes <= self.document.bytes_max() {
                 return;
             }
+
             let index = least_valuable(earlier);
             let (id, dropped) = all.remove(index);
             self.records.remove(&self.key("content/", &id));
             self.records.remove(&self.key("about/", &id));
+
             let Some((id, next)) = all.get_mut(index) else { return };
             add_names(&mut next.names, dropped.names);
             self.records.put_apart(&self.key("about/", id), next, now_ms);

@@ -58,6 +58,7 @@ impl Meeting {
         if !self.records.contains(ROUND) {
             return;
         }
+
         self.records.mark(MEMBERS, &who.identity, MEMBERS_MAX, now_ms);
         if !who.token.account.is_empty() {
             self.records.mark(ACCOUNTS, &who.token.account, MEMBERS_MAX, now_ms);
@@ -101,6 +102,7 @@ impl Meeting {
         let pictures = file_ids(whiteboard).filter(|id| !self.is_file_deleted(id)).take(PICTURES_MAX).collect();
         let chat = chat::public_history(&self.records).map(|history| (CHAT, history.to_string().into_bytes()));
         let parts = documents.into_iter().chain(chat);
+
         let work = Work {
             round: self.records.get(ROUND).unwrap_or_default(),
             began_at_ms,
@@ -110,6 +112,7 @@ impl Meeting {
             pictures,
             parts: parts.filter_map(|(part, content)| Some((part.into(), compress(&content)?))).collect(),
         };
+
         if let Ok(work) = encode(&work) {
             self.effects.push_back(MeetingEffect::Breakout(BreakoutEffect::HandOver { work: work.into() }));
         }

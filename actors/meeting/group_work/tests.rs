@@ -38,16 +38,19 @@ fn closed() -> (Meeting, Meeting) {
     ask(&mut main, "host", "breakouts/open", &json!({ "id": "1", "rooms": ["Red"] }));
     ask(&mut room, "", INHERIT_RULES, &ask(&mut main, "", READ_RULES, &json!({})));
     room.enter(&person("ana"), 1_000).unwrap();
+
     let doc = Doc::new();
     let text = doc.get_or_insert_text("text");
     let mut transaction = doc.transact_mut();
     text.push(&mut transaction, &json!({ "id": PICTURE }).to_string());
+
     let update = BASE64_STANDARD.encode(transaction.encode_update_v1());
     ask(&mut room, "ana", "documents/update", &json!({ "document": "whiteboard", "update": update }));
     say(&mut room, "public", &[]);
     say(&mut room, "private", &["ben"]);
     ask(&mut main, "host", "breakouts/close", &json!({}));
     room.leave("ana", 1_000);
+
     (main, room)
 }
 
@@ -69,6 +72,7 @@ fn members_and_hosts_read_the_work_after_both_hosts_have_died() {
     next_copy(&mut room).expect("a copy, which gets lost");
     let mut room = Meeting::restore(room.records().clone());
     assert!(room.has_breakouts(), "the empty room stays open");
+
     let reply = main.handle_request(&person(ROOM), KEEP_WORK, next_copy(&mut room).unwrap().as_ref(), 1_000);
     room.handle_request(&person(""), WORK_KEPT, reply.body.as_ref(), 1_000);
     assert!(!room.has_breakouts());
@@ -76,12 +80,14 @@ fn members_and_hosts_read_the_work_after_both_hosts_have_died() {
     let mut main = Meeting::restore(main.records().clone());
     let group = listed(&mut main, "ana")[0].take();
     assert_eq!((&group["name"], &group["parts"]), (&json!("Red"), &json!(["chat", "whiteboard"])));
+
     let chat = json!({ "id": group["id"], "part": "chat" });
     for identity in ["ana", "host"] {
         let messages = ask(&mut main, identity, "breakouts/work", &chat)["messages"].take();
         assert_eq!((&messages[0]["text"], &messages[1]), (&json!("public"), &Value::Null));
         assert_eq!(ask(&mut main, identity, FIND_PICTURE, &json!(PICTURE)), 1);
     }
+
     assert_eq!(listed(&mut main, "cem"), json!([]));
     assert_eq!(ask(&mut main, "cem", "breakouts/work", &chat), 404);
     assert_eq!(ask(&mut main, "cem", FIND_PICTURE, &json!(PICTURE)), 404);
@@ -105,6 +111,7 @@ fn full_meeting_drops_the_largest_part_and_lists_it() {
     keep(&mut main, 1, 2, BYTES_MAX / 3);
     keep(&mut main, 1, 1, BYTES_MAX);
     keep(&mut main, 2, 1, BYTES_MAX * 3 / 4);
+
     let groups = listed(&mut main, "host");
     assert_eq!((&groups[0]["dropped"], &groups[1]["dropped"]), (&json!([]), &json!(["whiteboard"])));
     (3..300).for_each(|round| keep(&mut main, round, 1, 1));

@@ -41,10 +41,12 @@ fn votes_count_once_sort_the_list_and_outlive_the_host() {
     for identity in ["bob", "bob", "cem", "dan"] {
         assert_eq!(vote(&mut meeting, identity, "b", true), 200);
     }
+
     vote(&mut meeting, "dan", "b", false);
     assert_eq!(list(&mut meeting), json!([["b", 2, true], ["a", 0, false]]));
     vote(&mut other_host, "eve", "a", true);
     meeting.merge(other_host.records().clone());
+
     let expected = json!([["b", 2, true], ["a", 1, false]]);
     assert_eq!(list(&mut meeting), expected);
     assert_eq!(list(&mut Meeting::restore(meeting.records().clone())), expected);
@@ -56,11 +58,13 @@ fn only_hosts_answer_and_delete_and_deleted_questions_stay_away() {
     vote(&mut meeting, "bob", "a", true);
     let answered = json!({ "id": "a", "answered": true });
     let deleted = json!({ "id": "a" });
+
     for (identity, status) in [("ada", 403), ("host", 200)] {
         assert_eq!(request(&mut meeting, identity, "questions/answer", &answered).status, status);
     }
     assert_eq!(list(&mut meeting), json!([["b", 0, false], ["a", 1, true]]));
     assert_eq!(vote(&mut meeting, "cem", "a", true), 409);
+
     for (identity, status) in [("ada", 403), ("host", 200), ("host", 200)] {
         assert_eq!(request(&mut meeting, identity, "questions/delete", &deleted).status, status);
     }
@@ -76,6 +80,7 @@ fn changes_cause_one_event_each_second_and_repetitions_none() {
         vote(&mut meeting, identity, "a", true);
     }
     assert_eq!((meeting.poll_effect(), meeting.poll_timeout()), (None, Some(11_000)));
+
     meeting.handle_timeout(11_000);
     assert!(meeting.poll_effect().is_some() && meeting.poll_effect().is_none());
     meeting.take_changes();
@@ -95,6 +100,7 @@ fn invalid_questions_are_refused() {
         ("bob", "c", &long, 413),
         ("reader", "c", "Why?", 403),
     ];
+
     for (identity, id, text, status) in refusals {
         assert_eq!(ask(&mut meeting, identity, id, text), status, "{identity} {id}");
     }

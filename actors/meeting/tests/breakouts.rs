@@ -47,6 +47,7 @@ impl Rooms {
         };
         let body = body.to_string();
         let reply = self.meeting.handle_request(&caller, &format!("breakouts/{method}"), body.as_bytes(), self.now_ms);
+
         self.apply();
         let text = String::from_utf8(reply.body.bytes().to_vec()).expect("text");
         (reply.status, serde_json::from_str(&text).unwrap_or(Value::String(text)))
@@ -110,11 +111,13 @@ fn everybody_comes_back_when_the_time_is_over() {
     let body = json!({ "id": "1", "rooms": ["Red", "Blue"], "places": { "ana": 1, "ben": 2 }, "minutes": 5 });
     assert_eq!(rooms.ask("host", "open", &body).0, 200);
     assert_eq!((rooms.places["ana"], rooms.places["ben"]), (1, 2));
+
     rooms.fail_over();
     rooms.pass(2 * MINUTE_MS);
     let (_, state) = rooms.ask("ana", "state", &json!({}));
     assert_eq!((&state["room"], &state["remaining_ms"]), (&json!(1), &json!(3 * MINUTE_MS)));
     assert_eq!(state.get("people"), None, "only hosts see who is where");
+
     // Ben reconnects when everybody is called back, and the host fails.
     rooms.is_reachable = false;
     rooms.pass(3 * MINUTE_MS);
@@ -123,6 +126,7 @@ fn everybody_comes_back_when_the_time_is_over() {
     rooms.pass(3_000);
     assert!(rooms.places.values().all(|room| *room == 0), "{:?}", rooms.places);
     assert!(rooms.meeting.has_breakouts(), "others may still reconnect");
+
     rooms.pass(MINUTE_MS);
     assert!(!rooms.meeting.has_breakouts() && rooms.meeting.records().is_empty());
 }
@@ -135,14 +139,17 @@ fn rooms_open_again_while_people_are_still_being_called_back() {
         "open",
         &json!({ "id": "1", "rooms": ["A", "B", "C"], "places": { "ana": 1, "ben": 2, "cem": 3 } }),
     );
+
     rooms.ask("ana", "choose", &json!({ "room": 0 }));
     // Ben and Cem are reconnecting, and miss the call back.
     rooms.is_reachable = false;
     rooms.ask("host", "close", &json!({}));
     rooms.is_reachable = true;
+
     let again = json!({ "id": "2", "rooms": ["Red"], "places": { "ana": 1, "ben": 1 } });
     assert_eq!(rooms.ask("host", "open", &again).0, 200);
     rooms.fail_over();
+
     for wait_ms in [3_000, MINUTE_MS] {
         rooms.pass(wait_ms);
         assert_eq!(["ana", "ben", "cem"].map(|who| rooms.places[who]), [1, 1, 0]);
@@ -158,6 +165,7 @@ fn participants_choose_rooms_only_if_the_host_allows_it() {
     assert_eq!(rooms.ask("host", "choose", &json!({ "room": 1 })).0, 200, "hosts visit every room");
     assert_eq!(rooms.ask("host", "assign", &json!({ "places": { "ana": 1 } })).0, 200, "also from a breakout room");
     assert_eq!(rooms.ask("ana", "choose", &json!({ "room": 0 })).0, 200, "everybody may come back");
+
     rooms.ask("host", "close", &json!({}));
     rooms.pass(MINUTE_MS);
     rooms.ask("host", "open", &json!({ "id": "2", "rooms": ["Red"], "may_choose": true }));
@@ -177,6 +185,7 @@ fn bad_requests_are_refused_by_name() {
         ("host", "assign", json!({ "places": { "ana": 1 } }), 409, "no breakout rooms are open"),
         ("host", "message", json!({ "text": "hello" }), 400, "missing field `id`"),
     ];
+
     for (identity, method, body, status, text) in refused {
         let reply = rooms.ask(identity, method, &body);
         assert!(reply.0 == status && reply.1.to_string().contains(text), "{method}: {reply:?}");
@@ -232,9 +241,11 @@ fn nobody_stays_behind_whatever_happens() {
                     rooms.meeting.connected(&person(who), rooms.now_ms);
                 }
             }
+
             let is_away = rooms.places.values().any(|room| *room > 0);
             assert!(!is_away || rooms.meeting.has_breakouts(), "seed {seed}: the main room stays open");
         }
+
         rooms.pass(4 * MINUTE_MS);
         assert!(rooms.places.values().all(|room| *room == 0), "seed {seed}: {:?}", rooms.places);
     }
@@ -247,10 +258,12 @@ fn countdown_outlives_the_host_and_is_not_extended_by_a_repetition() {
     for (by, seconds, status) in [("ana", 30, 403), ("host", -1, 400), ("host", 601, 413), ("host", 30, 200)] {
         assert_eq!(rooms.ask(by, "close", &json!({ "seconds": seconds })).0, status);
     }
+
     rooms.pass(29_000);
     rooms.fail_over();
     assert_eq!(rooms.ask("host", "close", &json!({ "seconds": 30 })).1["remaining_ms"], 1_000);
     assert_eq!(rooms.places["ana"], 1);
+
     rooms.pass(1_000);
     assert_eq!(rooms.places["ana"], 0);
 }
@@ -262,6 +275,7 @@ fn request_for_help_lasts_until_a_host_visits_the_room() {
     for (by, room, status) in [("ana", 2, 403), ("host", 3, 404), ("ben", 2, 200), ("ana", 1, 200), ("ben", 2, 200)] {
         assert_eq!(rooms.ask(by, "help", &json!({ "room": room, "wanted": true })).0, status);
     }
+
     rooms.fail_over();
     assert_eq!(rooms.ask("host", "state", &json!({})).1["help"], json!([2, 1]));
     assert_eq!(rooms.ask("ana", "state", &json!({})).1["help"], json!([1]));
@@ -274,6 +288,7 @@ fn everybody_comes_back_although_the_meeting_has_too_many_records() {
     let mut rooms = Rooms::new(&["host", "ada"]);
     let plan = json!({ "id": "a", "rooms": ["One"], "places": { "ada": 1 }, "minutes": 1 });
     assert_eq!((rooms.ask("host", "open", &plan).0, rooms.places["ada"]), (200, 1));
+
     let mut records = rooms.meeting.records().clone();
     let value = vec![0; starling_meeting::RECORDS_BYTES_MAX].into();
     records.insert("filler".into(), starling_meeting::Record { at_ms: 1, value });

@@ -77,16 +77,19 @@ fn guests_wait_until_admitted_and_return_without_waiting() {
     room.join("host", true);
     room.join("early", false);
     assert_eq!(room.ask(true, "mode", &json!({ "mode": "waiting" })).0, 200);
+
     room.join("late", false);
     room.fail_over();
     let (_, state) = room.ask(true, "state", &json!({}));
     assert_eq!((&state["mode"], &state["waiting"][0]["name"]), (&json!("waiting"), &json!("LATE")));
+
     room.ask(true, "admit", &json!({ "identities": ["late"] }));
     for identity in ["early", "late"] {
         room.leave(identity, false);
         room.join(identity, false);
         assert!(room.present.contains(identity), "{identity} was admitted before");
     }
+
     room.leave("late", true);
     room.join("late", false);
     assert!(room.waiting.contains("late"), "a removed participant is asked again");
@@ -97,13 +100,16 @@ fn bad_requests_are_refused_by_name() {
     let mut room = Room::default();
     room.join("host", true);
     assert_eq!(room.ask(false, "mode", &json!({ "mode": "locked" })).0, 403);
+
     let (status, text) = room.ask(true, "mode", &json!({ "mode": "ajar" }));
     assert!(status == 400 && text.to_string().contains("ajar"), "{text}");
     assert_eq!(room.ask(true, "admit", &json!({ "identities": ["nobody"] })).0, 404);
     assert_eq!(room.ask(true, "cohost", &json!({ "identity": "nobody" })).0, 404);
+
     room.ask(true, "mode", &json!({ "mode": "locked" }));
     room.join("guest", false);
     room.free_places = Some((0, 1));
+
     let (status, text) = room.ask(true, "mode", &json!({ "mode": "open" }));
     assert_eq!((status, text), (413, json!("number of participants of the room exceeds the limit of 1")));
     assert_eq!(room.meeting.entry_mode(), EntryMode::Locked);
@@ -149,6 +155,7 @@ fn nobody_enters_a_closed_room_unasked_whatever_happens() {
     for seed in 1..=300 {
         let mut dice = Dice(seed);
         let mut room = Room::default();
+
         // Guests that a host has let in since the room was closed, or that were in it then.
         let mut known: BTreeMap<String, bool> = BTreeMap::new();
         for _ in 0..60 {
@@ -177,6 +184,7 @@ fn nobody_enters_a_closed_room_unasked_whatever_happens() {
                 6 => drop(room.ask(true, "refuse", &json!({ "identities": [identity] }))),
                 _ => room.fail_over(),
             }
+
             if room.meeting.entry_mode() != EntryMode::Open {
                 known.extend(room.present.iter().map(|identity| (identity.clone(), true)));
             }

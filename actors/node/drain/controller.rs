@@ -70,6 +70,7 @@ impl Rooms {
             self.drain_controller.stage.send_replace(running.drain.stage);
             return;
         }
+
         tracing::info!(deadline = ?plan.deadline, "the node starts to drain");
         metrics::counter!("starling_drain_started_total").increment(1);
         let why = Some(format!("deadline {} s", plan.deadline.as_secs()));
@@ -77,6 +78,7 @@ impl Rooms {
         self.objects().set_leaving(true);
         self.context().cluster.set_draining(true);
         self.drain_controller.stage.send_replace(DrainStage::Moving);
+
         let rooms = self.clone();
         let task = tokio::spawn(async move { tokio::join!(rooms.run_drain(), rooms.run_evacuation()) }).abort_handle();
         *running = Some(Running { drain: Drain::new(plan, now), task });
@@ -137,6 +139,7 @@ impl Rooms {
         if self.view().borrow().members.len() < 2 {
             return;
         }
+
         let pass = async { self.drain_controller.evacuation.lock().await.pass(self.objects(), self.egress()).await };
         match tokio::time::timeout(LAST_COPIES_TIMEOUT, pass).await {
             Ok(data) if data.is_empty() => {}
@@ -186,6 +189,7 @@ impl Rooms {
             {
                 self.relay.redirect_clients();
             }
+
             let placed = self.placement_snapshot().await;
             let left = placed.rooms.len() + placed.prepared;
             let stage = {
@@ -195,6 +199,7 @@ impl Rooms {
                 running.drain.streams = self.streams_left();
                 running.drain.update(left, now).then(|| (running.drain.stage, running.drain.age(now)))
             };
+
             if let Some((stage, age)) = stage {
                 self.enter_stage(stage, &placed.rooms, age);
             }
@@ -231,6 +236,7 @@ impl Rooms {
             DrainStage::Disconnecting => tracing::info!("the node disconnects its clients"),
             DrainStage::Serving | DrainStage::Moving => {}
         }
+
         self.drain_controller.stage.send_replace(stage);
     }
 
@@ -251,6 +257,7 @@ impl Rooms {
             participants: hosted.participants,
             why: to.err(),
         });
+
         DrainProgress {
             node: self.context().me.node_id.clone(),
             stage,

@@ -96,6 +96,7 @@ impl Drain {
         let grace = if rooms == 0 && self.data.is_none() { DATA_COUNT_GRACE } else { Duration::ZERO };
         let is_late = age >= self.plan.deadline.min(DRAIN_DEADLINE_MAX) + grace;
         let is_hopeless = rooms == 0 && self.data.is_some_and(|data| data.lacks_target);
+
         // A node that has to stop does so in order, and leaves its data on its disk.
         let stops_anyway = self.plan.notice.is_some() && (is_hopeless || is_late);
         let keeps_streams = self.streams > 0 && self.plan.notice.is_none();
@@ -109,6 +110,7 @@ impl Drain {
             _ if is_late || is_hopeless => DrainStage::Late,
             _ => DrainStage::Moving,
         };
+
         if next == DrainStage::Disconnecting {
             self.disconnecting_since.get_or_insert(now);
         }
@@ -185,6 +187,7 @@ mod tests {
         let mut drain = without_data(operators, start);
         assert!(drain.update(0, at(1)) && drain.stage == DrainStage::Drained);
         assert!(!drain.update(0, at(1_000)));
+
         drain.restart(plan(60, 2), at(1_000));
         assert!(!drain.update(0, at(1_001)) && drain.update(0, at(1_002)) && drain.stage == DrainStage::Disconnecting);
         let mut stopping = without_data(plan(60, 2), start);
@@ -199,6 +202,7 @@ mod tests {
         let through = |websockets, datagram_relays| TransitClients { websockets, datagram_relays };
         let mut drain = without_data(plan(60, 2), start);
         assert!(!drain.must_wait_for_clients(through(1, 1), at(1)), "no client was asked to leave");
+
         drain.update(0, at(2));
         drain.update(0, at(2));
         assert!(drain.must_wait_for_clients(through(1, 0), at(3)) && drain.must_wait_for_clients(through(0, 1), at(3)));
@@ -209,6 +213,7 @@ mod tests {
             "its client follows in half a minute"
         );
         assert!(!drain.must_wait_for_clients(through(0, 1), at(2) + DATAGRAM_RELAYS_END_MAX));
+
         let mut hurried = without_data(plan(10, 2), start);
         hurried.update(0, at(2));
         hurried.update(0, at(2));

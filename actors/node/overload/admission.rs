@@ -100,11 +100,13 @@ impl<T> Admission<T> {
         self.lasting_millicores = average(self.lasting_millicores, lasting);
         self.overloaded_at =
             usage.is_overloaded.then_some(now).or(self.overloaded_at.filter(|at| now < *at + CAUTION_TIME));
+
         self.usage = Usage {
             cpu_millicores: average(self.usage.cpu_millicores, usage.cpu_millicores),
             egress_mbps: average(self.usage.egress_mbps, usage.egress_mbps),
             ..usage
         };
+
         self.advance(now);
     }
 

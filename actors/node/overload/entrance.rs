@@ -43,6 +43,7 @@ impl Rooms {
             // If its session is gone, the client joins again, perhaps through another signal node.
             self.expect_join(&join.claims.video.room, &join.claims.sub);
         }
+
         let verdict = {
             let Some(mut admission) = self.overload.admission() else { return Ok(Charge(None)) };
             if is_return {
@@ -51,6 +52,7 @@ impl Rooms {
             }
             admission.join(reply, clock::now())
         };
+
         let verdict = match verdict {
             Some(verdict) => verdict,
             None => {
@@ -62,6 +64,7 @@ impl Rooms {
             metrics::counter!("starling_admission_refused_total").increment(1);
             return Err(busy());
         }
+
         Ok(Charge(Some(&self.overload)))
     }
 
@@ -128,6 +131,7 @@ impl Rooms {
             load.participants as usize >= PARTICIPANTS_MIN
                 && (load.shedding > 0 || share(load.cpu_millicores.into(), capacity.cpu_millicores) >= ROOMS_CPU_SHARE)
         };
+
         let view = self.view();
         let view = view.borrow();
         let mut hosts = view.living().filter(|it| it.takes_rooms()).filter_map(|it| it.metadata.as_ref()).peekable();
@@ -141,10 +145,12 @@ impl Rooms {
         if join.parameters.reconnect || join.rejoins {
             return true;
         }
+
         // The search reads all participants, so it is left out while it cannot change the result.
         if self.overload.admission().is_none_or(|admission| admission.admits_at_once()) {
             return false;
         }
+
         let person = (join.claims.video.room.clone(), join.claims.sub.clone());
         let now = clock::now();
         if self.overload.expected().was_added(&person, PENDING_TIMEOUT, now)
@@ -152,6 +158,7 @@ impl Rooms {
         {
             return true;
         }
+
         let same = context.participants.iter().filter(|entry| entry.identity == join.claims.sub);
         let rooms: Vec<_> = same.map(|entry| entry.room).collect();
         rooms.iter().any(|key| context.rooms.get(key).is_some_and(|room| room.name == join.destination()))

@@ -100,6 +100,7 @@ impl Sample {
         } = self.pressure;
         let overflows = receive_drops >= DROPS_MIN.max(received / 100);
         let is_congested = congested_peers >= CONGESTED_PEERS_MIN && 2 * congested_addresses > addresses;
+
         let lags = (lag >= LAG_MAX && self.gains_by_shedding()) || self.control_lag >= CONTROL_LAG_MAX;
         if self.utilisation() >= SATURATED && (lags || overflows) {
             Some(Shortage::Cpu)
@@ -161,10 +162,12 @@ impl Governor {
         self.egress_mbps += (sample.egress_mbps() - self.egress_mbps) * NEWEST_WEIGHT;
         self.overload.take_if(|(_, at)| now >= *at + CALM_TIME);
         self.ceiling.take_if(|ceiling| now >= ceiling.since + ceiling.hold + CEILING_KEPT);
+
         let shortage = sample.shortage();
         let was_link_full = is_within(self.link_full_at, CALM_TIME, now);
         let is_link_full = shortage == Some(Shortage::Link);
         self.link_full_at = is_link_full.then_some(now).or(self.link_full_at);
+
         let is_confirmed =
             std::mem::replace(&mut self.was_short, shortage.is_some()) || (was_link_full && is_link_full);
         match (is_confirmed, shortage) {
@@ -172,6 +175,7 @@ impl Governor {
             (_, None) if self.overload.is_none() && !was_link_full => self.return_video(now),
             _ => {}
         }
+
         if sample.pressure.videos == 0 {
             self.shedding = Shedding::NONE;
         }
@@ -192,6 +196,7 @@ impl Governor {
         if is_within(self.shed_at, SHED_PAUSE, now) || (shortage == Shortage::Cpu && !sample.gains_by_shedding()) {
             return;
         }
+
         self.shed_at = Some(now);
         let is_relapse = is_within(self.returned_at.take(), RELAPSE_TIME, now);
         if is_relapse || shortage != Shortage::Cpu {
@@ -199,6 +204,7 @@ impl Governor {
             self.ceiling =
                 Some(Ceiling { shortage, mbps: self.egress_mbps.max(1.0), since: now, hold: hold.min(HOLD_MAX) });
         }
+
         let is_audible = sample.is_audible() || shortage == Shortage::Link;
         self.shedding = self.shedding.more(match (is_audible && !is_relapse, persists) {
             (true, _) => 2 * Shedding::LEVEL_STEPS,
@@ -215,6 +221,7 @@ impl Governor {
         {
             return;
         }
+
         let steps = (RETURN_MAX / utilisation - 1.0) * DOUBLING_STEPS;
         self.shedding = self.shedding.less((steps as u8).clamp(1, Shedding::LEVEL_STEPS));
         self.returned_at = Some(now);

@@ -65,6 +65,7 @@ impl Rooms {
         let mut seen = Arc::clone(&self.view().borrow());
         let mut before = (clock::now(), process_cpu_time());
         let mut cpu_limit_millicores = read_cpu_limit();
+
         let mut limit_read_at = clock::now();
         loop {
             let was_overloaded = governor.is_overloaded();
@@ -77,6 +78,7 @@ impl Rooms {
             let length = now.saturating_duration_since(before.0);
             let cpu_millicores = 1_000.0 * cpu.saturating_sub(before.1).div_duration_f64(length);
             let media_millicores = 1_000.0 * pressure.cpu.div_duration_f64(length);
+
             before = (now, cpu);
             if now >= limit_read_at + LIMIT_INTERVAL {
                 limit_read_at = now;
@@ -110,6 +112,7 @@ impl Rooms {
                     self.tell_placement(Input::RefusesNewRooms(refuses_rooms));
                 }
             }
+
             if relief.is_due(is_overloaded && context.config.rebalance_percent > 0, now) {
                 let view = Arc::clone(&self.view().borrow());
                 for planned in relief.plan(&view, self.movable_rooms(), now) {
@@ -168,6 +171,7 @@ fn report(governor: &Governor, sample: &Sample, was_overloaded: bool) {
     for (direction, count) in [("in", receive_drops), ("out", send_drops)].into_iter().filter(|(_, count)| *count > 0) {
         metrics::counter!("starling_media_buffer_drops_total", "direction" => direction).increment(count);
     }
+
     if let Some(lacks) = governor.shortage().map(Shortage::name)
         && !was_overloaded
     {
@@ -193,6 +197,7 @@ async fn pass_on(rooms: Rooms, Move { room, to, .. }: Move) {
         ..EventFacts::default()
     };
     rooms.journal().record(EventKind::Ordered, facts);
+
     match rooms.move_room(&room, Some(to.node_id.as_str())).await {
         Ok(_) => metrics::counter!("starling_node_overload_moves_total").increment(1),
         Err(error) => tracing::info!(room, %to, %error, "room stays on this overloaded node"),

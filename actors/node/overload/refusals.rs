@@ -33,12 +33,14 @@ impl Refusals {
             self.previous = if now < ends + PERIOD { ended } else { HashSet::new() };
             self.period_ends = Some(now + PERIOD);
         }
+
         while self.delayed.pop_front_if(|until| *until <= now).is_some() {}
         let is_repeated = !self.current.insert(client) || self.previous.contains(&client);
         let is_crowd = self.current.len().max(self.previous.len()) >= CROWD_MIN;
         if !is_repeated || !is_crowd || self.delayed.len() >= DELAYED_MAX {
             return Duration::ZERO;
         }
+
         self.delayed.push_back(now + DELAY);
         (began + DELAY).saturating_duration_since(now)
     }

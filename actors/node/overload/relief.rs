@@ -61,15 +61,18 @@ impl Relief {
         let Some(own) = own.filter(|own| !own.draining && own.load.participants as usize >= PARTICIPANTS_MIN) else {
             return &[];
         };
+
         rooms.retain(|room| self.moves.iter().all(|earlier| earlier.room != room.name));
         rooms.sort_by_key(|room| (room.is_noticed, Reverse(room.participants)));
         let first = self.moves.len();
+
         let mut moved = 0.0;
         let mut too_large = usize::MAX;
         for room in rooms {
             if moved >= ROUND_SHARE || self.moves.len() - first >= ROUND_ROOMS_MAX || room.participants >= too_large {
                 continue;
             }
+
             let share = room.participants as f64 / f64::from(own.load.participants);
             match self.target(view, own, share, now) {
                 Some(to) => {
@@ -79,6 +82,7 @@ impl Relief {
                 None => too_large = room.participants,
             }
         }
+
         &self.moves[first..]
     }
 
@@ -93,6 +97,7 @@ impl Relief {
             share(expected(|load| load.cpu_millicores), other.capacity.cpu_millicores)
                 .max(share(expected(|load| load.egress_mbps), other.capacity.egress_mbps))
         };
+
         view.living()
             .filter(|other| other.id != view.me && other.takes_rooms())
             .filter_map(|other| other.metadata.as_ref())

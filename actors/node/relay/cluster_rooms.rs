@@ -33,6 +33,7 @@ pub(crate) fn page(rooms: Vec<RoomSnapshot>, after: Option<&str>) -> RoomsPage {
         participants += room.participants.len();
         page.rooms.push(room);
     }
+
     page
 }
 
@@ -78,10 +79,12 @@ async fn all_pages(cluster: &dyn ClusterHandle, member: &MemberId, held: Option<
         all.rooms.extend(page.rooms);
         all.held.extend(page.held);
         all.next = page.next;
+
         if all.next.is_none() {
             return Some(all);
         }
     }
+
     None
 }
 
@@ -120,6 +123,7 @@ mod tests {
                 break;
             }
         }
+
         assert_eq!((collected, pages), (rooms, 3));
     }
 }

@@ -30,6 +30,7 @@ pub(crate) async fn run(rooms: Rooms, mut inbox: InboxReceiver) {
     let mut silent_hosts = SilentHosts::default();
     let mut view = rooms.view();
     silent_hosts.update(&view.borrow_and_update(), clock::now());
+
     let prompt = || rooms.context().replace_all_connections();
     let mut isolation = std::pin::pin!(isolation::release_clients(rooms.view(), prompt).fuse());
     loop {
@@ -106,6 +107,7 @@ fn dispatch_call(rooms: &Rooms, dispatcher: &Dispatcher, from: MemberId, body: &
         Err(error) => return unreadable(&from, &error, Some(reply)),
     };
     let Some((reply, admission)) = dispatcher.admit_call(reply) else { return };
+
     let rooms = rooms.clone();
     tokio::spawn(async move {
         serve(&rooms, from, call, reply).await;

@@ -103,6 +103,7 @@ mod tests {
         assert_eq!(batcher.batch().0, 0);
         assert_eq!(batcher.record_result(Ok(()), now), SendOutcome::Sent);
         assert!(batcher.is_empty());
+
         batcher.push(vec![3].into());
         assert_eq!(batcher.batch(), (2, vec![vec![3].into()]));
         assert_eq!(batcher.sent(), 2);
@@ -113,12 +114,14 @@ mod tests {
         let mut batcher = FrameBatcher::default();
         let start = starling_runtime::clock::now();
         batcher.push(vec![1].into());
+
         let mut now = start;
         while let SendOutcome::RetryAt(at) = batcher.record_result(congested(), now) {
             assert_eq!(batcher.batch().0, 0);
             now = at;
         }
         let waited = now - start;
+
         assert!(waited >= RELAY_RETRY_TIMEOUT && waited < RELAY_RETRY_TIMEOUT + Duration::from_secs(1), "{waited:?}");
     }
 

@@ -32,6 +32,7 @@ pub(crate) async fn open(
             return OpenAnswer::Refused(JoinError::Unavailable { reason });
         }
     };
+
     let relay = &rooms.relay;
     let key = (entry, session);
     if relay.tables().host_sessions.open(key.clone(), key.0.clone()).is_err() {
@@ -39,6 +40,7 @@ pub(crate) async fn open(
             reason: "too many sessions cross links between nodes".into(),
         });
     }
+
     let follows_tickets = routing.is_some();
     join.routing = routing.unwrap_or_default();
     let result = match rooms.open_session(&join, Some(epoch), key.0.node_id.clone()).await {
@@ -48,6 +50,7 @@ pub(crate) async fn open(
         }
         result => result,
     };
+
     match result {
         Ok(Opened::Session(session)) => admit(relay, key, session),
         Ok(Opened::Subroom(ticket)) => {
@@ -81,6 +84,7 @@ pub(crate) async fn attach(
     if relay.tables().host_sessions.open(key.clone(), key.0.clone()).is_err() {
         return OpenAnswer::NotHere;
     }
+
     match rooms.attach_websocket(room, sid, ticket, key.0.node_id.clone()).await {
         Some(session) => admit(relay, key, session),
         None => {
@@ -99,12 +103,14 @@ fn admit(relay: &Arc<Relay>, key: HostKey, session: Session) -> OpenAnswer {
         relay.close_at_host(&key);
         return OpenAnswer::Opened { first, serves: false };
     }
+
     let mut tables = relay.tables();
     if !tables.host_sessions.contains(&key) {
         drop(tables);
         drop(input);
         return OpenAnswer::NotHere;
     }
+
     let task_relay = Arc::clone(relay);
     let task_key = key.clone();
     let pump = tokio::spawn(async move {
@@ -112,11 +118,13 @@ fn admit(relay: &Arc<Relay>, key: HostKey, session: Session) -> OpenAnswer {
         let (entry, session) = &task_key;
         let session = *session;
         let cast = |first, frames| Cast::Responses { session, first, frames };
+
         let read = |output| match output {
             SessionOutput::Signal(response) => QueueItem::Frame(response.0.into()),
             SessionOutput::HandedOver(successor) => QueueItem::Migrated(successor),
             SessionOutput::Close => QueueItem::Close,
         };
+
         let end = pump(&relay, entry, &mut responses, read, cast).await;
         let (frames, reason) = match end {
             PumpEnd::Closed { frames } => (frames, HostCloseReason::Close),
@@ -136,6 +144,7 @@ fn admit(relay: &Arc<Relay>, key: HostKey, session: Session) -> OpenAnswer {
         relay.close_at_host(&task_key);
     });
     tables.served.insert(key, Served { input, pump: pump.abort_handle() });
+
     OpenAnswer::Opened { first, serves: true }
 }
 
@@ -162,6 +171,7 @@ impl Relay {
             }
             Arrival::Unknown => Some(("unknown", HostCloseReason::Unknown)),
         };
+
         drop(tables);
         if let Some((reason, end)) = broken {
             count_ended(reason);

@@ -22,6 +22,7 @@ pub(super) fn fail_over(rooms: &Rooms, lost: &MemberId, clients: Vec<Client>, re
     for client in clients {
         by_room.entry(client.room.clone()).or_default().push(client);
     }
+
     for clients in by_room.into_values() {
         let rooms = rooms.clone();
         let lost = lost.clone();
@@ -32,6 +33,7 @@ pub(super) fn fail_over(rooms: &Rooms, lost: &MemberId, clients: Vec<Client>, re
             if let Some(first) = clients.first() {
                 await_session(&rooms, &lost, first, &mut host, deadline).await;
             }
+
             for client in clients {
                 let rooms = rooms.clone();
                 let lost = lost.clone();
@@ -73,6 +75,7 @@ async fn await_session(
         if host.is_none() {
             *host = rooms.locate_without(&client.room, lost).await.map(|located| located.host);
         }
+
         let room = client.room.clone();
         let sid = client.sid.clone();
         let answer = match host {
@@ -87,8 +90,10 @@ async fn await_session(
         if !matches!(answer, SuccessorAnswer::Wait) {
             return answer;
         }
+
         *host = None;
         tokio::time::sleep(SUCCESSOR_RETRY_INTERVAL).await;
     }
+
     SuccessorAnswer::Wait
 }

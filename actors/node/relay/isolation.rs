@@ -39,6 +39,7 @@ mod tests {
         let (views, receiver) = watch::channel(Arc::new(view(&[])));
         let start = now();
         let prompts = std::cell::RefCell::new(Vec::new());
+
         let history = async move {
             for (is_isolated, seconds) in [(true, 1), (false, 9), (true, 90), (false, 100), (true, 5), (false, 99)] {
                 let mut view = view(&[]);

@@ -47,6 +47,7 @@ impl JoinRoute {
         if self.attempts >= JOIN_ATTEMPTS {
             return JoinStep::GiveUp;
         }
+
         self.highest_epoch = self.highest_epoch.take().max(Some(tried.epoch.clone()));
         match why {
             RetryReason::Moved(located) if Some(&located.epoch) > self.highest_epoch.as_ref() => {

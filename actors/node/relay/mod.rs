@@ -224,8 +224,10 @@ impl Relay {
         for key in tables.host_sessions.remove_member(member) {
             gone.extend(tables.served.remove(&key));
         }
+
         tables.retries.remove_member(member);
         drop(tables);
+
         // Dropping the inputs informs the participants, which must not happen under the lock.
         drop(gone);
         let has_others = self.cluster.view().borrow().living().nth(1).is_some();
@@ -257,6 +259,7 @@ impl Relay {
                 gone.extend(tables.clients.remove(&session));
             }
         }
+
         drop(tables);
         let (follow, resume): (Vec<_>, Vec<_>) = gone.into_iter().partition(|client| client.supports_migration);
         resume.iter().for_each(|client| client.resume(ResumeReason::HostSilent));
@@ -275,6 +278,7 @@ impl Relay {
                 hosts.extend(signal_sessions.peer(session).map(|host| (host.clone(), *session)));
             }
         }
+
         drop(tables);
         for (host, session) in hosts {
             self.send_or_retry(host, Cast::Detach { session });

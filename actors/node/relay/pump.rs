@@ -49,9 +49,11 @@ pub(crate) async fn pump<T: Send>(
             let Ok(item) = queue.try_recv() else { break };
             end = enqueue(&mut batcher, to_item(item));
         }
+
         if let Err(error) = flush(relay, to, &mut batcher, &cast).await {
             return PumpEnd::LinkFailed { frames: batcher.sent(), error };
         }
+
         match end {
             Some(Some(successor)) => return PumpEnd::Migrated { frames: batcher.sent(), successor },
             Some(None) => return PumpEnd::Closed { frames: batcher.sent() },
@@ -91,5 +93,6 @@ async fn flush(
             SendOutcome::Failed(error) => return Err(error),
         }
     }
+
     Ok(())
 }

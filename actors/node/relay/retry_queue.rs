@@ -67,6 +67,7 @@ mod tests {
         retries.push(member("ND_a"), cast(1), now);
         retries.push(member("ND_b"), cast(2), now);
         assert!(retries.due(now).is_empty());
+
         retries.remove_member(&member("ND_a"));
         assert_eq!(retries.next_deadline(), Some(now + RELAY_RETRY_INTERVAL));
         assert_eq!(retries.due(now + RELAY_RETRY_INTERVAL), [(member("ND_b"), cast(2))]);

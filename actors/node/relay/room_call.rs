@@ -35,11 +35,13 @@ pub(crate) async fn send_attempt(
         _ => Call::Room { room, call, attempt: Some(attempt) },
     };
     let body = encode(&call).map_err(|error| error.to_string())?;
+
     let reply = tokio::select! {
         biased;
         reply = relay.cluster.call(host, wire::RELAY, body, limit) => reply,
         () = silence(relay, host) => return Ok(CallEvent::Unreachable { was_sent: true }),
     };
+
     match reply {
         Ok(body) => decode(&body)
             .map(CallEvent::Replied)

@@ -62,6 +62,7 @@ impl<K: Ord + Clone> SessionTable<K> {
             self.sessions.remove(key);
             return Arrival::Gap { due, came: first };
         }
+
         session.next = session.next.saturating_add(count);
         Arrival::InOrder
     }

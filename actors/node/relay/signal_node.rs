@@ -45,6 +45,7 @@ pub(crate) async fn join_remote(
         is_detached: false,
         output,
     };
+
     let wire = WireJoin::new(join).map_err(|error| unavailable(error.to_string()))?;
     let (output, responses) = mpsc::channel(SESSION_RESPONSES_MAX);
     let session = relay.next_session();
@@ -79,6 +80,7 @@ pub(crate) async fn attach_remote(relay: &Arc<Relay>, successor: &Successor) -> 
     let Successor { host, room, sid, ticket, .. } = successor.clone();
     let (output, responses) = mpsc::channel(SESSION_RESPONSES_MAX);
     let session = relay.next_session();
+
     // Only clients that support migration have a session to attach to.
     let room_name = room.clone();
     let own_sid = sid.clone();
@@ -90,6 +92,7 @@ pub(crate) async fn attach_remote(relay: &Arc<Relay>, successor: &Successor) -> 
         is_detached: false,
         output,
     };
+
     let opened = OpenedSession::new(relay, session, &host, client)?;
     let answer: OpenAnswer = ask(relay, &host, &Call::Attach { session, room: room.clone(), sid, ticket }).await?;
     let OpenAnswer::Opened { first, serves: true } = answer else { return Err(OpenError::Retry(RetryReason::NotHere)) };
@@ -172,9 +175,11 @@ impl OpenedSession {
                 // The failover of all clients of the lost host decides about the session.
                 opened.is_lost = matches!(error, CastError::NoLink(_));
             }
+
             // Dropping `opened` closes the session.
             drop(opened);
         });
+
         SessionInput::relayed(requests, subroom_host)
     }
 }
@@ -208,6 +213,7 @@ impl Relay {
             }
             Arrival::Unknown => Some("unknown"),
         };
+
         drop(tables);
         if let Some(reason) = broken {
             count_ended(reason);
@@ -226,9 +232,11 @@ impl Relay {
         if arrival == Arrival::Unknown {
             return;
         }
+
         tables.signal_sessions.ended(&session, from);
         let client = tables.clients.remove(&session);
         drop(tables);
+
         if let (Some(client), Some(last), Arrival::InOrder) = (client, last, arrival) {
             // If the WebSocket's queue is full, the WebSocket closes once the queue is empty, and the client resumes.
             let _ = client.output.try_send(last);

@@ -83,10 +83,12 @@ mod tests {
         let now = starling_runtime::clock::now();
         silent_hosts.update(&view(LinkState::Silent, MemberState::Suspect), now);
         assert!(silent_hosts.due(now).is_empty());
+
         let late = now + SILENCE_REPORT_DELAY;
         silent_hosts.update(&view(LinkState::Silent, MemberState::Suspect), late);
         assert_eq!((silent_hosts.due(late).len(), silent_hosts.due(late).len()), (1, 0));
         assert_eq!(silent_hosts.due(late + SILENT_HOST_RETRY_INTERVAL).len(), 1);
+
         silent_hosts.update(&view(LinkState::Up, MemberState::Serving), late);
         assert_eq!(silent_hosts.next_deadline(), None);
         silent_hosts.update(&view(LinkState::Silent, MemberState::Suspect), late);

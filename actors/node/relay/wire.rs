@@ -169,6 +169,7 @@ mod tests {
             JoinError::NoCapacity { why: "all drain".into() },
             JoinError::Unavailable { reason: "room is closing".into() },
         ];
+
         for error in errors {
             let body = encode(&OpenAnswer::Refused(error.clone())).unwrap();
             assert!(matches!(decode(&body), Ok(OpenAnswer::Refused(same)) if same == error), "{error}");

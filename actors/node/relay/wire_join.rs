@@ -65,6 +65,7 @@ impl WireJoin {
         if tracks > JOIN_ADD_TRACKS_MAX {
             return Err(WireJoinError::TooLarge { what: "tracks", count: tracks, limit: JOIN_ADD_TRACKS_MAX });
         }
+
         let dialect = if self.dual_peer { Dialect::DualPeer } else { Dialect::SinglePeer };
         let parameters = JoinParameters::from_request(dialect, request);
         let claims = serde_json::from_str(&self.claims)?;
@@ -130,6 +131,7 @@ mod tests {
         join.parameters.sync_state = Some(lk::SyncState::default());
         join.remote = "[2001:db8::1]:9".parse().unwrap();
         join.rejoins = true;
+
         join
     }
 
@@ -150,9 +152,11 @@ mod tests {
         many.parameters.add_tracks = vec![lk::AddTrackRequest::default(); JOIN_ADD_TRACKS_MAX + 1];
         let error = WireJoin::new(&many).unwrap().decode().unwrap_err();
         assert_eq!(error.to_string(), "tracks of a join: 21 exceeds the limit of 20");
+
         let mut large = full();
         large.claims.metadata = "m".repeat(TOKEN_BYTES_MAX);
         assert!(matches!(WireJoin::new(&large), Err(WireJoinError::TooLarge { what: "claims", .. })));
+
         let mut broken = WireJoin::new(&full()).unwrap();
         broken.parameters = Blob::from(vec![0xff; 9]);
         assert!(matches!(broken.decode(), Err(WireJoinError::Parameters(_))));

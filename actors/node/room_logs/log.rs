@@ -73,6 +73,7 @@ impl RoomLog {
             };
             self.has_news = self.sessions.insert(seen.sid.into(), log).is_none();
         }
+
         let samples_max = (ROOM_SAMPLES_MAX / self.sessions.len()).min(360);
         let Some(log) = self.sessions.get_mut(seen.sid) else { return };
         for note in seen.notes {
@@ -81,6 +82,7 @@ impl RoomLog {
             }
             log.client = note.client;
         }
+
         let Some(transport) = seen.transport.map(|name| ConnectionEvent::Transport(name.into())) else { return };
         // A worker's sample covers a step that has ended up to one step ago.
         let at_ms = now_ms - STEP_MS;
@@ -88,6 +90,7 @@ impl RoomLog {
         {
             log.add_event(at_ms.max(log.events[0].0), transport);
         }
+
         log.add_sample(at_ms, combined(&seen.links), samples_max);
     }
 

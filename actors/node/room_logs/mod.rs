@@ -58,9 +58,11 @@ impl RoomLogs {
         for room in served(context) {
             logs.entry(room).or_insert_with(|| RoomLog::new(Ids::random().sid("")));
         }
+
         if context.participants.is_empty() {
             return;
         }
+
         let measured = context.link_samples().await;
         let now_ms = clock::calendar().unix_ms;
         let view = context.cluster.view().borrow().clone();
@@ -71,6 +73,7 @@ impl RoomLogs {
             let notes = notes.remove(&(participant.room, participant.identity.clone())).unwrap_or_default();
             let node = context.me.node_id.as_str();
             let transport = links.first().map(|link| transport(link, &view, !context.config.ice_servers.is_empty()));
+
             log.observe(
                 Observed { node, sid: &participant.sid, identity: &participant.identity, links, transport, notes },
                 now_ms,
@@ -88,14 +91,17 @@ impl RoomLogs {
             }
             let Some(actor) = context.rooms.get(key).map(|room| room.actor.clone()) else { continue };
             let Some((room, report)) = ask(&actor, |reply| RoomMessage::ReportSoFar { reply }).await else { continue };
+
             log.room = room.as_ref().map(Blob::of);
             log.report = report;
             log.others = other_nodes(&*context.cluster);
+
             let row = serde_json::to_vec(log).unwrap_or_default();
             log.stored = (now_ms, row.len());
             log.has_news = false;
             rows.push((log.id.clone(), Some(row)));
         }
+
         if let Some(database) = context.storage.database() {
             // The failure is logged, and each row is written again.
             let _ = database.write(TABLE, rows).await;

@@ -33,6 +33,7 @@ where
             logs.extend(serde_json::from_slice(&row).inspect_err(|error| log_failure("read", TABLE, error)).ok());
         }
     }
+
     async move {
         let find = &find;
         let ends = logs.into_iter().map(|log| async move {
@@ -63,21 +64,26 @@ async fn end_if_lost(
 ) -> Result<(), Unavailable> {
     let Some(room) = log.room.as_ref().and_then(|room| room.read::<lk::Room>().ok()) else { return Ok(()) };
     let has_survivor = log.others.iter().any(|other| context.cluster.view().borrow().alive(other).is_some());
+
     // A room that nobody has joined leaves no report by which its end could be known.
     if running?.iter().any(|it| it.sid == room.sid) || has_survivor && log.report.participants.is_empty() {
         return Ok(());
     }
+
     if has_survivor {
         // The room may have ended this moment.
         sleep(RETRY_PAUSE).await;
     }
+
     if context.objects.report(&room.sid).await?.is_some() || context.objects.catalog().is_deleted(&room.sid) {
         return Ok(());
     }
+
     tracing::warn!(room = room.name, "room ended with the previous process of this node");
     if !log.report.participants.is_empty() {
         context.objects.write_report(log.report.clone());
     }
+
     if !context.config.webhook_urls.get().is_empty() {
         // Two former hosts send the same id.
         let id = room.sid.replace("RM_", "EV_");
@@ -90,6 +96,7 @@ async fn end_if_lost(
             created_at: log.report.ended_ms / 1_000,
             ..Default::default()
         };
+
         context.webhooks.send([PendingWebhook {
             id,
             event: Blob::of(&event),
@@ -99,5 +106,6 @@ async fn end_if_lost(
             ..PendingWebhook::default()
         }]);
     }
+
     Ok(())
 }

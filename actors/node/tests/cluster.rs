@@ -74,15 +74,18 @@ async fn client_of_another_signal_node_gets_responses_in_order() {
     let (name, mut keeper) = cluster.room_at(1).await;
     let mut alice = cluster.join(0, &name, "alice").await;
     assert_eq!((cluster.nodes[0].rooms.relayed(), cluster.nodes[1].rooms.relayed()), ((1, 0), (0, 1)));
+
     let alice_sid = sid(&alice);
     expect(&mut keeper, |message| match message {
         Message::Update(update) => update.participants.iter().any(|info| info.sid == alice_sid).then_some(()),
         _ => None,
     })
     .await;
+
     for timestamp in 0..300 {
         alice.requests.send(request(Request::PingReq(lk::Ping { timestamp, rtt: 0 }))).unwrap();
     }
+
     for timestamp in 0..300 {
         let pong = expect(&mut alice, |message| match message {
             Message::PongResp(pong) => Some(pong.last_ping_timestamp),
@@ -90,6 +93,7 @@ async fn client_of_another_signal_node_gets_responses_in_order() {
         });
         assert_eq!(pong.await, timestamp);
     }
+
     let room = cluster.room(&name).await;
     assert_eq!(room.host.as_str(), "ND_2");
     assert!(room.standby.as_ref().is_some_and(|standby| standby.as_str() != "ND_2"));
@@ -105,6 +109,7 @@ async fn participants_of_three_signal_nodes_see_joins_and_leaves() {
     let mut alice = cluster.join(0, &name, "alice").await;
     let bob = cluster.join(1, &name, "bob").await;
     let theirs = sid(&bob);
+
     let state = |state: lk::participant_info::State| {
         let theirs = theirs.clone();
         move |message: &Message| match message {
@@ -116,6 +121,7 @@ async fn participants_of_three_signal_nodes_see_joins_and_leaves() {
         }
     };
     expect(&mut alice, state(lk::participant_info::State::Joined)).await;
+
     bob.requests.send(request(Request::Leave(lk::LeaveRequest::default()))).unwrap();
     expect(&mut alice, state(lk::participant_info::State::Disconnected)).await;
     settle().await;
@@ -131,16 +137,19 @@ async fn room_and_host_limits_apply_to_remote_joins() {
     let full = JoinError::RoomFull { limit: 2 };
     assert_eq!(cluster.nodes[2].rooms.join(v1_join(&name, "bob")).await.unwrap_err(), full);
     assert_eq!(cluster.nodes[2].rooms.validate(&v1_join(&name, "bob")).await, Err(full));
+
     assert_eq!(
         cluster.nodes[2].rooms.validate(&v1_join(&name, "alice")).await,
         Ok(()),
         "a participant of a full room may join again"
     );
+
     let cluster = Cluster::start(|config| {
         config.limits.change(|limits| limits.participants = 1);
         config.room.subroom_size = 0;
     })
     .await;
+
     let (name, _keeper) = cluster.room_at(1).await;
     let error = cluster.nodes[0].rooms.join(v1_join(&name, "alice")).await.unwrap_err();
     assert_eq!((error.status(), error.to_string().as_str()), (503, "node limits reached: 1 participants"));
@@ -179,17 +188,21 @@ async fn resume_through_another_signal_node_keeps_the_session() {
     let alice_sid = sid(&old);
     let mut new = cluster.nodes[2].rooms.join(resuming_join(&name, "alice", &alice_sid)).await.unwrap();
     assert!(matches!(new.first.message(), Some(Message::Reconnect(_))));
+
     expect_close(&mut old).await;
     drop(old);
     expect_pong(&mut new).await;
+
     let room = cluster.room(&name).await;
     let alice = participant(&room, "alice");
     assert_eq!((alice.sid.as_str(), alice.signal_node.as_str()), (alice_sid.as_str(), "ND_3"));
+
     let refused = cluster.nodes[0].rooms.join(resuming_join(&name, "alice", "PA_other")).await.unwrap();
     assert!(
         matches!(&refused.first.message(), Some(Message::Leave(leave)) if leave.action == Action::Reconnect as i32)
     );
     assert!(refused.requests.send(request(Request::Ping(1))).is_err());
+
     settle().await;
     assert_eq!(cluster.nodes[0].rooms.relayed(), (0, 0));
 }
@@ -204,11 +217,13 @@ async fn rooms_created_at_two_nodes_at_once_have_one_host_each() {
             joins.spawn(async move { rooms.join(v1_join(&format!("race {number}"), identity)).await });
         }
     }
+
     let sessions: Vec<_> = joins.join_all().await.into_iter().map(Result::unwrap).collect();
     assert_eq!(sessions.len(), 400);
     let overview = cluster.nodes[2].rooms.cluster_rooms().await;
     assert_eq!(overview.rooms.len(), 200, "each has one host");
     assert!(overview.rooms.iter().all(|room| room.participants.len() == 2));
+
     let hosts: BTreeSet<_> = overview.rooms.iter().map(|room| room.host.clone()).collect();
     assert_eq!(hosts.len(), 3, "rooms are spread");
 }
@@ -220,11 +235,13 @@ async fn cluster_rooms_are_equal_at_all_nodes_and_name_missing_ones() {
     for number in 0..6 {
         sessions.push(cluster.join(number % 3, &format!("room {number}"), "alice").await);
     }
+
     let first = cluster.nodes[0].rooms.cluster_rooms().await;
     assert_eq!((first.rooms.len(), first.missing.len()), (6, 0));
     for node in &cluster.nodes[1..] {
         assert_eq!(node.rooms.cluster_rooms().await, first);
     }
+
     cluster.cut(0, 2);
     let missing: Vec<_> = cluster.nodes[0].rooms.cluster_rooms().await.missing;
     assert_eq!(missing, [cluster.nodes[2].id.node_id.clone()]);
@@ -239,6 +256,7 @@ async fn server_api_reaches_a_room_of_another_node() {
     let change = crate::RoomCall::UpdateParticipant(request);
     let info: lk::ParticipantInfo = rooms.call(&name, change).await.unwrap().message().expect("a participant");
     assert_eq!((info.identity.as_str(), info.name.as_str()), ("keeper", "New"));
+
     let room = rooms
         .call(
             &name,
@@ -254,6 +272,7 @@ async fn server_api_reaches_a_room_of_another_node() {
     assert!(rooms.remove_participant(&name, "keeper").await.unwrap());
     assert_eq!(expect_leave(&mut keeper).await, (DisconnectReason::ParticipantRemoved, Action::Disconnect));
     assert!(rooms.delete_room(&name).await.unwrap());
+
     settle().await;
     assert!(!rooms.delete_room("nowhere").await.unwrap());
     assert!(cluster.nodes[1].rooms.snapshot().await.rooms.iter().all(|room| room.name != name));

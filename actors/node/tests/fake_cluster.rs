@@ -53,6 +53,7 @@ impl FakeCluster {
             *losses -= 1;
             return Ok(None);
         }
+
         links.nodes.get(to).cloned().map(Some).ok_or_else(|| CastError::NoLink(to.clone()))
     }
 
@@ -106,6 +107,7 @@ impl ClusterHandle for FakeCluster {
             let Some(handler) = self.way(to, false)? else { return Err(late) };
             let (reply, answer) = oneshot::channel();
             handler.handle_message(IncomingMessage { from: self.me.clone(), topic, body, reply: Some(reply) });
+
             let lag = self.links.lock().unwrap().lags.get(to).copied();
             let answer = async {
                 if let Some(lag) = lag {
@@ -113,6 +115,7 @@ impl ClusterHandle for FakeCluster {
                 }
                 answer.await
             };
+
             match tokio::time::timeout(timeout, answer).await {
                 Ok(Ok(Ok(body))) => Ok(body),
                 Ok(Ok(Err(unreadable))) => Err(CallError::Unreadable { to: to.clone(), why: unreadable.why }),
@@ -148,18 +151,21 @@ impl Cluster {
             config.test_faults = true;
             config.node.node_id = name.into();
             change(&mut config);
+
             let (media, commands) = MediaPlane::without_workers(1);
             let (events, receiver) = mpsc::channel(64);
             let (inbox, inbound) = inbox();
             let id = node_metadata(name).member;
             let view = watch::Sender::new(Arc::new(view_of(name, &names)));
             links.lock().unwrap().views.push(view.clone());
+
             let peers = Arc::new(FakeCluster { me: id.clone(), links: Arc::clone(&links), view });
             links.lock().unwrap().nodes.insert(id.clone(), inbox);
             let cluster = ClusterConnection { cluster: Arc::clone(&peers) as Arc<dyn ClusterHandle>, inbox: inbound };
             let rooms = Rooms::start(config, media, receiver, cluster).await.unwrap();
             nodes.push(ClusterNode { rooms, id, peers, commands, events });
         }
+
         // Directory nodes assign no rooms until hosts had time to register theirs.
         tokio::time::sleep(Duration::from_secs(2)).await;
         Self { nodes, links }
@@ -220,6 +226,7 @@ impl Cluster {
         let others: Vec<usize> = (0..self.nodes.len()).filter(|other| *other != node).collect();
         others.iter().for_each(|other| self.cut(node, *other));
         self.links.lock().unwrap().nodes.remove(&self.nodes[node].id);
+
         for other in others {
             self.nodes[other].peers.view.send_modify(|view| {
                 let mut changed = View::clone(view);
@@ -255,6 +262,7 @@ impl Cluster {
                 if part_of(one) == part_of(other) { self.restore(one, other) } else { self.cut(one, other) }
             }
         }
+
         for (one, node) in self.nodes.iter().enumerate() {
             node.peers.view.send_modify(|view| {
                 let mut changed = View::clone(view);

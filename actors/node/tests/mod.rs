@@ -135,6 +135,7 @@ async fn v0_session_sends_token_offer_and_pongs() {
         _ => None,
     });
     assert_eq!(token.await, "token of alice");
+
     let offer = expect(&mut alice, |message| match message {
         Message::Offer(offer) => Some(offer.clone()),
         _ => None,
@@ -142,12 +143,14 @@ async fn v0_session_sends_token_offer_and_pongs() {
     let offer = offer.await;
     assert_eq!(offer.id, 1);
     assert!(offer.sdp.contains("m=application"));
+
     alice.requests.send(request(Request::PingReq(lk::Ping { timestamp: 7, rtt: 1 }))).unwrap();
     let pong = expect(&mut alice, |message| match message {
         Message::PongResp(pong) => Some(pong.last_ping_timestamp),
         _ => None,
     });
     assert_eq!(pong.await, 7);
+
     let opened = node.commands().iter().filter(|command| matches!(command, MediaCommand::OpenPeer { .. })).count();
     assert_eq!(opened, 2);
 }
@@ -161,9 +164,11 @@ async fn panic_of_a_room_actor_ends_only_that_room() {
     node.commands();
     node.rooms.crash_room("broken").await;
     assert_eq!(expect_leave(&mut alice).await, (DisconnectReason::StateMismatch, Action::Reconnect));
+
     settle().await;
     let closed = node.commands().iter().filter(|command| matches!(command, MediaCommand::ClosePeer { .. })).count();
     assert_eq!(closed, 2, "both peers of alice");
+
     bob.requests.send(request(Request::Ping(1))).unwrap();
     expect(&mut bob, |message| matches!(message, Message::Pong(_)).then_some(())).await;
     let again = node.join("broken", "alice").await;
@@ -192,9 +197,11 @@ async fn resume_keeps_the_session_and_restarts_ice() {
     drop(alice);
     settle().await;
     node.commands();
+
     let mut back = join("room", "alice");
     back.parameters.reconnect = true;
     back.parameters.participant_sid.clone_from(&own_sid);
+
     let mut back = node.rooms.join(back).await.unwrap();
     assert!(matches!(back.first.message(), Some(Message::Reconnect(_))));
     let mut order = Vec::new();
@@ -211,6 +218,7 @@ async fn resume_keeps_the_session_and_restarts_ice() {
         _ => None,
     })
     .await;
+
     assert_eq!(order, ["update", "room"]);
     assert_eq!(offer.id, 2);
     let restarted = node.commands().into_iter().find_map(|command| match command {
@@ -218,6 +226,7 @@ async fn resume_keeps_the_session_and_restarts_ice() {
         _ => None,
     });
     assert!(offer.sdp.contains(&restarted.unwrap().ufrag), "the offer has the new credentials");
+
     tokio::time::sleep(Duration::from_secs(5)).await;
     assert_eq!(node.rooms.snapshot().await.rooms[0].participants[0].sid, own_sid);
 }
@@ -228,6 +237,7 @@ async fn resume_of_an_unknown_session_gets_leave_reconnect() {
     let mut lost = join("room", "alice");
     lost.parameters.reconnect = true;
     lost.parameters.participant_sid = "PA_unknown".into();
+
     for _ in 0..2 {
         let session = node.rooms.join(lost.clone()).await.unwrap();
         let Some(Message::Leave(leave)) = &session.first.message() else { panic!("not a leave") };
@@ -242,12 +252,14 @@ async fn session_without_websocket_ends_after_the_departure_timeout() {
     let node = Node::start(|_| {}).await;
     let mut bob = join("room", "bob");
     bob.parameters.dialect = Dialect::SinglePeer;
+
     let mut bob = node.rooms.join(bob).await.unwrap();
     let alice = node.join("room", "alice").await;
     let own_sid = sid(&alice);
     drop(alice);
     tokio::time::sleep(Duration::from_secs(19)).await;
     assert_eq!(node.rooms.snapshot().await.rooms[0].participants.len(), 2);
+
     let state = expect(&mut bob, |message| match message {
         Message::Update(update) => update
             .participants
@@ -276,11 +288,13 @@ async fn participant_becomes_active_when_its_primary_peer_connects() {
     let mut node = Node::start(|_| {}).await;
     let mut alice = node.join("room", "alice").await;
     settle().await;
+
     let peer = node.commands().into_iter().find_map(|command| match command {
         MediaCommand::OpenPeer { peer, channels: Channels::OpenedByServer, .. } => Some(peer),
         _ => None,
     });
     node.events.send(MediaEvent::PeerConnected { peer: peer.unwrap() }).await.unwrap();
+
     let own_sid = sid(&alice);
     expect(&mut alice, |message| match message {
         Message::Update(update) => update
@@ -314,6 +328,7 @@ async fn repeated_joins_and_leaves_leave_no_entries_behind() {
         alice.requests.send(request(Request::Leave(lk::LeaveRequest::default()))).unwrap();
         settle().await;
     }
+
     let context = node.rooms.context();
     assert_eq!((context.participants.len(), context.peers.total(), context.rooms.len()), (0, 0, 1));
     tokio::time::sleep(Duration::from_secs(30)).await;
@@ -324,7 +339,9 @@ async fn repeated_joins_and_leaves_leave_no_entries_behind() {
 #[tokio::test(start_paused = true)]
 async fn refused_join_returns_status_and_reason() {
     let node = Node::start(|config| config.room.auto_create = false).await;
+
     type Change = fn(&mut Join);
+
     let cases: [(Change, u16, &str); 10] = [
         (|_| {}, 404, "requested room does not exist"),
         (|join| join.claims.video.room_join = false, 401, "permissions denied"),
@@ -348,6 +365,7 @@ async fn refused_join_returns_status_and_reason() {
             "participant attributes of 65537 bytes exceeds the limit of 65536",
         ),
     ];
+
     for (change, status, text) in cases {
         let mut join = join("room", "alice");
         change(&mut join);
@@ -356,6 +374,7 @@ async fn refused_join_returns_status_and_reason() {
         assert!(error.to_string().contains(text), "{error}");
         assert_eq!(node.rooms.validate(&join).await, Err(error));
     }
+
     let mut creator = join("room", "alice");
     creator.claims.video.room_create = true;
     assert!(node.rooms.validate(&creator).await.is_ok());

@@ -30,11 +30,13 @@ async fn resume_closes_the_previous_websocket() {
     // Client with signalling v1, which need not answer an offer of the server.
     let mut first = join("room", "alice");
     first.parameters.dialect = Dialect::SinglePeer;
+
     let mut first = node.rooms.join(first).await.unwrap();
     let alice_sid = sid(&first);
     let mut second = node.rooms.join(resuming_join("alice", &alice_sid)).await.unwrap();
     assert!(matches!(second.first.message(), Some(Message::Reconnect(_))));
     assert!(is_closed(&mut first).await);
+
     drop(first);
     tokio::time::sleep(Duration::from_secs(25)).await;
     second.requests.send(request(Request::Ping(1))).unwrap();
@@ -48,12 +50,14 @@ async fn one_of_two_concurrent_resumes_gets_the_session() {
     let first = node.join("room", "alice").await;
     let alice_sid = sid(&first);
     drop(first);
+
     let (one, other) = tokio::join!(
         node.rooms.join(resuming_join("alice", &alice_sid)),
         node.rooms.join(resuming_join("alice", &alice_sid))
     );
     let mut one = one.unwrap();
     let mut other = other.unwrap();
+
     settle().await;
     let pongs = async |session: &mut Session| {
         let sent = session.requests.send(request(Request::Ping(1)));
@@ -66,6 +70,7 @@ async fn one_of_two_concurrent_resumes_gets_the_session() {
         sent.is_ok() && answered
     };
     assert_ne!(pongs(&mut one).await, pongs(&mut other).await, "exactly one serves");
+
     let snapshot = node.rooms.snapshot().await;
     assert_eq!((snapshot.rooms[0].participants.len(), &snapshot.rooms[0].participants[0].sid), (1, &alice_sid));
 }
@@ -79,19 +84,23 @@ async fn session_of_another_identity_cannot_be_resumed() {
         let session = node.rooms.join(resuming_join(identity, &sid(&alice))).await.unwrap();
         assert!(is_refused(&session), "{identity}");
     }
+
     alice.requests.send(request(Request::Ping(1))).unwrap();
     expect(&mut alice, |message| matches!(message, Message::Pong(_)).then_some(())).await;
     let mut elsewhere = resuming_join("alice", &sid(&alice));
     elsewhere.claims.video.room = "another".into();
+
     let rebuilt = node.rooms.join(elsewhere).await.unwrap();
     assert!(matches!(rebuilt.first.message(), Some(Message::Reconnect(_))), "a resume creates a missing room");
     let rooms = node.rooms.snapshot().await.rooms;
     assert_eq!(rooms.len(), 2);
+
     assert_eq!(
         rooms.iter().find(|room| room.name == "room").unwrap().participants.len(),
         2,
         "the first room keeps its participants"
     );
+
     drop(bob);
 }
 
@@ -103,6 +112,7 @@ async fn expired_session_cannot_be_resumed() {
     let alice_sid = sid(&alice);
     drop(alice);
     tokio::time::sleep(Duration::from_secs(19)).await;
+
     let returned = node.rooms.join(resuming_join("alice", &alice_sid)).await.unwrap();
     assert!(!is_refused(&returned), "just in time");
     drop(returned);
@@ -115,9 +125,11 @@ async fn node_at_its_track_limit_accepts_only_resumes() {
     let mut node = Node::start(|config| config.limits.change(|limits| limits.tracks = 1)).await;
     let mut alice = join("room", "alice");
     alice.parameters.dialect = Dialect::SinglePeer;
+
     let alice = node.rooms.join(alice).await.unwrap();
     let alice_sid = sid(&alice);
     let entry = node.rooms.context().rooms.iter().next().unwrap().actor.clone();
+
     let facts = starling_core::TrackFacts {
         key: starling_media::id::TrackKey(900),
         kind: starling_media::codec::Kind::Audio,
@@ -125,14 +137,17 @@ async fn node_at_its_track_limit_accepts_only_resumes() {
         info: lk::TrackInfo { sid: "TR_A".into(), ..Default::default() },
         codecs: Vec::new(),
     };
+
     let message = Box::new(starling_core::FromEndpoint::TrackChanged(Box::new(facts)));
     entry
         .cast(starling_rooms::RoomMessage::Input(starling_core::RoomInput::From { sid: alice_sid.clone(), message }))
         .unwrap();
     settle().await;
+
     let error = node.rooms.join(join("elsewhere", "bob")).await.unwrap_err();
     assert_eq!((error.status(), error.to_string().as_str()), (503, "node limits reached: 1 tracks"));
     assert!(!is_refused(&node.rooms.join(resuming_join("alice", &alice_sid)).await.unwrap()));
+
     node.rooms.crash_room("room").await;
     settle().await;
     assert!(node.rooms.join(join("elsewhere", "bob")).await.is_ok(), "a crash leaves nothing counted");

@@ -27,6 +27,7 @@ async fn recording_events_sent_while_the_room_closes_are_all_delivered() {
         closed
     });
     assert!(closed.await.unwrap());
+
     settle().await;
 
     assert!(context.rooms.is_empty());

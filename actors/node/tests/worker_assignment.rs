@@ -17,6 +17,7 @@ async fn participants_beyond_a_workers_share_join_the_least_loaded_one() {
     let (_events, receiver) = mpsc::channel(64);
     let rooms =
         Rooms::start(config, media, receiver, ClusterConnection::single_node(node_metadata("ND_1"))).await.unwrap();
+
     let mut sessions = Vec::new();
     for number in 0..10 {
         let mut one = join("room", &format!("p{number}"));
@@ -24,6 +25,7 @@ async fn participants_beyond_a_workers_share_join_the_least_loaded_one() {
         sessions.push(rooms.join(one).await.unwrap());
         settle().await;
     }
+
     let home = rooms.snapshot().await.rooms[0].worker;
     let commands: Vec<Vec<MediaCommand>> =
         receivers.iter_mut().map(|receiver| std::iter::from_fn(|| receiver.try_recv().ok()).collect()).collect();
@@ -31,6 +33,7 @@ async fn participants_beyond_a_workers_share_join_the_least_loaded_one() {
         commands[worker].iter().filter(|command| matches!(command, MediaCommand::OpenPeer { .. })).count()
     };
     assert_eq!((opened(home), opened((home + 1) % 3), opened((home + 2) % 3)), (4, 3, 3));
+
     for worker in (0..3).filter(|worker| *worker != home) {
         let first = commands[worker].first();
         assert!(matches!(first, Some(MediaCommand::SetHomeWorker { worker, .. }) if *worker == home), "{first:?}");

@@ -20,6 +20,7 @@ impl Directory {
             // A request has the limit of the whole room.
             hints.max_participants = self.entries.get(room).map_or(0, |entry| entry.participants);
         }
+
         // The next request for this name may come from a node with a replica, without hints. Without this record a full
         // node would then accept a large room.
         self.selector.record_participants(room, hints.max_participants);
@@ -80,6 +81,7 @@ impl Directory {
                 || failed.get(member).is_some_and(|until| context.now < *until)
                 || (needs_subrooms && !context.cluster.runs_subrooms(member))
         };
+
         let replica_node = assignment.replica_at.clone().filter(|replica_node| !excluded(replica_node));
         let takes = |replica_node: &MemberId| {
             self.selector.try_charge(replica_node, room, assignment.participants, context.cluster, context.now)
@@ -137,9 +139,11 @@ impl Directory {
             let waited = asked.map_or(context.now, |asked| asked.began);
             let waited = context.now.saturating_duration_since(waited);
             report_placed(context, &room, before.clone(), from, &epoch, waited);
+
             if let Some(replica_at) = asked.and_then(|asked| asked.replica_at.clone()) {
                 context.event(PlacementEvent::Rescued { room: room.clone(), host: from.clone(), replica_at, waited });
             }
+
             let standby = context.cluster.standby(&room, from, self.has_subrooms(&room));
             self.insert_entry(context, from, Registration { room: room.clone(), epoch, participants: 0, standby });
             if let Some(entry) = self.entries.get_mut(&room) {
@@ -147,9 +151,11 @@ impl Directory {
                 // not win a conflict.
                 entry.previous_host = before.or(replaced).filter(|before| before != from);
             }
+
             self.answer_waiters(context, &room);
             return;
         }
+
         let same_host = self.entries.get(&room).filter(|entry| entry.host == *from);
         let participants = same_host.map_or(0, |entry| entry.participants);
         let standby = context.cluster.standby(&room, from, self.has_subrooms(&room));
@@ -163,6 +169,7 @@ impl Directory {
             context.refuse(from, MessageRefusal::Unsolicited);
             return;
         };
+
         self.selector.refund(from, room, assignment.participants, context.now);
         assignment.epoch_retries += 1;
         let may_retry = assignment.epoch_retries <= TOO_LOW_MAX;
@@ -201,6 +208,7 @@ impl Directory {
             context.full(Table::Entries);
             return;
         }
+
         let entry = Entry {
             host: host.clone(),
             epoch,
@@ -253,6 +261,7 @@ fn send_messages(context: &mut Context<'_>, room: &str, assignment: &Assignment)
     let replaced = assignment.replaces.clone().filter(|host| *host != assignment.host);
     let notice = replaced.map(|host| Message::Replaces { room: room.clone(), epoch: epoch.clone(), host });
     let needed = context.is_needed(&room).then(|| Message::Needed { room: room.clone() });
+
     let message = Message::Assign { room, epoch, participants: *participants, replica_at: replica_at.clone() };
     for message in needed.into_iter().chain([message]).chain(notice) {
         context.send(&assignment.host, message);

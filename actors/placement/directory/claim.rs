@@ -18,10 +18,12 @@ impl Directory {
             context.refuse(from, MessageRefusal::UnknownProcess);
             return;
         }
+
         self.failed.remove(from);
         for registration in rooms {
             context.floors.raise(&registration.room, &registration.epoch.counter);
             self.selector.record_participants(&registration.room, registration.participants);
+
             // The acknowledgement decides a takeover. A conflict would go to the former host, whose connections are being claimed.
             // But a later epoch of that host shows that another directory node has decided for it since.
             let is_taken_over = self.assignments.get(&registration.room).is_some_and(|it| {
@@ -34,6 +36,7 @@ impl Directory {
                 self.answer_waiters(context, &room);
             }
         }
+
         self.end_probe(context, from);
     }
 
@@ -65,6 +68,7 @@ impl Directory {
                     send_decision(context, from, &room, entry);
                     return;
                 }
+
                 if context.now >= entry.registered_at + ENTRY_OVERDUE {
                     // The entry's host may have given the room away while this node was stalled or cut off. A decision for it would
                     // leave no host. If it still has the room, its next registration starts the conflict.
@@ -72,6 +76,7 @@ impl Directory {
                     self.insert_entry(context, from, Registration { room, epoch, participants, standby });
                     return;
                 }
+
                 self.resolve_conflict(context, from, Registration { room, epoch, participants, standby });
             }
             _ => self.insert_entry(context, from, Registration { room, epoch, participants, standby }),
@@ -91,11 +96,13 @@ impl Directory {
             send_decision(context, from, &room, entry);
             return;
         }
+
         // A draining host with the earlier epoch has probably given the room away, under another directory node. It would not take the
         // room back, and no host would remain.
         let has_left = |host, own: &Epoch, other: &Epoch| context.cluster.is_member_draining(host) && own < other;
         let is_fit = |host| !has_subrooms || !context.cluster.predates_subrooms(host);
         let claims = (!has_left(from, &epoch, &entry.epoch), is_fit(from), participants, &epoch, Reverse(from));
+
         let holds = (
             !has_left(&entry.host, &entry.epoch, &epoch),
             is_fit(&entry.host),
@@ -103,6 +110,7 @@ impl Directory {
             &entry.epoch,
             Reverse(&entry.host),
         );
+
         let wins = claims > holds;
         let loser = if wins { entry.host.clone() } else { from.clone() };
         if wins {
@@ -110,6 +118,7 @@ impl Directory {
             entry.participants = participants;
             entry.standby = standby;
         }
+
         entry.epoch = next_epoch(context, &room);
         entry.previous_host = None;
         entry.since = context.now;
@@ -117,6 +126,7 @@ impl Directory {
         entry.decided_at = Some(context.now);
         send_decision(context, &loser, &room, entry);
         send_decision(context, &entry.host, &room, entry);
+
         let winner = entry.host.clone();
         let epoch = entry.epoch.clone();
         self.abort_contested_migration(context, &room);

@@ -41,6 +41,7 @@ impl Directory {
             self.waiting_for_settle.insert((locate.asker.clone(), locate.request), locate);
             return;
         }
+
         let known = self.entries.get(&locate.room);
         if let Some(entry) = known.filter(|entry| self.is_active(context, &entry.host)) {
             let host = entry.host.clone();
@@ -52,6 +53,7 @@ impl Directory {
             }
             return;
         }
+
         // A node with an entry was already the directory node before the change of the members. No other host can
         // register the room, so the request need not wait for the settle window.
         let is_known = known.is_some();

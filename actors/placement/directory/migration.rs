@@ -25,6 +25,7 @@ impl Directory {
             let refusal = MoveRefusal::TargetNotAble { target, why };
             return answer(context, &asked.room, (asked.asker, asked.request), Err(refusal));
         }
+
         let result = match cluster.directory_node(&asked.room) {
             Some(directory_node) if directory_node == context.me => self.request_move_here(context, &asked),
             Some(directory_node) if asked.hops < HOPS_MAX => {
@@ -34,6 +35,7 @@ impl Directory {
             }
             _ => Err(aborted("the nodes' views name different directory nodes")),
         };
+
         // A migration that has started is answered when it ends.
         if let Some(result) = result.transpose() {
             answer(context, &asked.room, (asked.asker, asked.request), result);
@@ -56,6 +58,7 @@ impl Directory {
         if to.as_ref() == Some(&entry.host) {
             return Ok(Some(Located { host: entry.host.clone(), epoch: entry.epoch.clone() }));
         }
+
         self.start_migration(context, room, to.as_ref(), MoveCause::Ordered, Some((asker.clone(), *request)))?;
         Ok(None)
     }
@@ -73,10 +76,12 @@ impl Directory {
             return Err(aborted("too many rooms are being moved"));
         }
         let Some(entry) = self.entries.get(room) else { return Err(MoveRefusal::NoSuchRoom) };
+
         let from = entry.host.clone();
         if let Some(wanted) = wanted {
             self.check_target(context, wanted)?;
         }
+
         let has_subrooms = self.has_subrooms(room);
         let failed = &self.failed;
         let without_migration = &self.without_migration;
@@ -87,11 +92,13 @@ impl Directory {
                 || (has_subrooms && !context.cluster.may_move_root(&from, member))
                 || failed.get(member).is_some_and(|until| context.now < *until)
         };
+
         // The target needs capacity for the current participants. Nodes in the region of the current host are
         // preferred.
         let region =
             context.cluster.members().find(|member| member.id == from).and_then(|member| member.metadata.as_ref());
         let region = region.map(|metadata| metadata.region.clone()).unwrap_or_default();
+
         // Without participants a room is charged for its peak, which a subroom does not reach again.
         let hints = RoomHints { max_participants: entry.participants.max(is_subroom(room).into()), region };
         let to = match self.selector.choose(room, &hints, excluded, context.cluster, context.now) {
@@ -99,6 +106,7 @@ impl Directory {
             Err(why) => return Err(MoveRefusal::NoCapacity { why }),
         };
         let participants = self.selector.participants(room, &hints);
+
         let migration = Migration {
             from,
             to,
@@ -114,6 +122,7 @@ impl Directory {
         };
         send_prepare(context, room, &migration);
         self.migrations.insert(room.to_owned(), migration);
+
         Ok(())
     }
 
@@ -142,6 +151,7 @@ impl Directory {
                 && migration.stage == Stage::Preparing
                 && context.now < migration.ends_at
         };
+
         if let Some(migration) = self.migrations.get_mut(&room).filter(is_due) {
             // This node asks the source, which asks the target. That takes no longer than by way of this node.
             let network = 2 * context.cluster.round_trip(&migration.from) + context.cluster.round_trip(&migration.to);
@@ -151,9 +161,11 @@ impl Directory {
             context.send(&migration.from, Message::Freeze { room, epoch, to: migration.to.clone() });
             return;
         }
+
         context.refuse(from, MessageRefusal::Unsolicited);
         let goes_on = self.migrations.get(&room).is_some_and(|migration| migration.epoch == epoch);
         let is_committed = self.entries.get(&room).is_some_and(|entry| entry.host == *from && entry.epoch >= epoch);
+
         // The target has the replica of a cancelled migration, and did not receive the cancellation.
         if !goes_on && !is_committed && epoch.decider == *context.me {
             context.send(from, Message::Abort { room, epoch });
@@ -174,6 +186,7 @@ impl Directory {
             context.refuse(from, MessageRefusal::Unsolicited);
             return;
         };
+
         self.selector.refund(from, room, migration.participants, context.now);
         let mut reason = why.to_string();
         match why {
@@ -193,6 +206,7 @@ impl Directory {
             }
             _ => {}
         }
+
         let target = from.clone();
         self.abort_migrations(context, &MoveRefusal::TargetNotAble { target, why: reason }, |of, _| of == room);
     }
@@ -206,17 +220,20 @@ impl Directory {
             context.refuse(from, MessageRefusal::Unsolicited);
             return;
         };
+
         // After the deadline the source has thawed the room, and its new changes do not reach the target.
         if context.now >= migration.ends_at {
             self.abort_migrations(context, &MoveRefusal::TimedOut, |of, _| of == room);
             return;
         }
+
         if !context.cluster.takes_rooms(&migration.to) {
             let target = migration.to.clone();
             let why = "it no longer accepts rooms".to_owned();
             self.abort_migrations(context, &MoveRefusal::TargetNotAble { target, why }, |of, _| of == room);
             return;
         }
+
         let standby = context.cluster.standby(room, &migration.to, self.has_subrooms(room));
         let is_unchanged = |entry: &&mut Entry| entry.host == *from && entry.epoch < *epoch;
         let Some(entry) = self.entries.get_mut(room).filter(is_unchanged) else {
@@ -224,6 +241,7 @@ impl Directory {
             return;
         };
         let Some(migration) = self.migrations.remove(room) else { return };
+
         let Migration { from, to, epoch, asker, cause, began, frozen_at, .. } = migration;
         entry.host = to.clone();
         entry.epoch = epoch.clone();
@@ -234,6 +252,7 @@ impl Directory {
         entry.previous_host = Some(from.clone());
         entry.failed_moves = 0;
         entry.next_move_at = None;
+
         // Inform the target first, so that clients sent there find the room.
         send_decision(context, &to, room, entry);
         send_decision(context, &from, room, entry);
@@ -241,6 +260,7 @@ impl Directory {
         let copied = frozen_at.saturating_duration_since(began);
         let frozen = context.now.saturating_duration_since(frozen_at);
         context.event(PlacementEvent::Moved { room: room.to_owned(), from, host: to, epoch, cause, copied, frozen });
+
         if let Some(asker) = asker {
             answer(context, room, asker, Ok(located));
         }
@@ -276,10 +296,12 @@ impl Directory {
             for side in [&from, &to] {
                 context.send(side, Message::Abort { room: room.clone(), epoch: epoch.clone() });
             }
+
             if let Some(entry) = self.entries.get_mut(&room) {
                 entry.back_off(context.now);
                 entry.since = context.now;
             }
+
             context.event(PlacementEvent::MoveAborted { room: room.clone(), from, to, why: why.clone() });
             if let Some(asker) = asker {
                 answer(context, &room, asker, Err(why.clone()));
@@ -328,6 +350,7 @@ impl Directory {
                 *remaining = remaining.saturating_sub(1);
             }
         }
+
         let mut due = Vec::new();
         // Subrooms come last. If no other node runs them, their retries would take every turn of the other rooms.
         let of_kind = |subrooms: bool| self.entries.iter().filter(move |(room, _)| is_subroom(room) == subrooms);
@@ -342,6 +365,7 @@ impl Directory {
                 due.push(room.clone());
             }
         }
+
         for room in due {
             let Err(why) = self.start_migration(context, &room, None, MoveCause::Drain, None) else { continue };
             if let Some(entry) = self.entries.get_mut(&room) {

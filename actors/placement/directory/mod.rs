@@ -121,9 +121,11 @@ impl Directory {
             // Without other members there are no registrations to wait for.
             self.settling = Settling::default();
         }
+
         self.entries.retain(|room, _| context.is_directory_of(room));
         self.failed.retain(|member, _| context.cluster.is_alive(member));
         self.selector.cluster_changed(context.cluster);
+
         let gone = |room: &String| !context.is_directory_of(room);
         // Requests for names that moved to other directory nodes, or that waited for the probe of a lost host. Each is
         // handled again like a new one.
@@ -131,11 +133,13 @@ impl Directory {
         for (_, mut assignment) in self.assignments.extract_if(.., |room, _| gone(room)) {
             homeless.append(&mut assignment.waiters);
         }
+
         homeless.extend(self.waiting_for_settle.extract_if(.., |_, locate| gone(&locate.room)));
         let cluster = context.cluster;
         for (_, mut probe) in self.probes.extract_if(.., |host, _| !cluster.is_alive(host)) {
             homeless.append(&mut probe.waiters);
         }
+
         self.locate_all(context, homeless);
         self.reassign_where(context, |_, assignment| !cluster.is_alive(&assignment.host));
         self.place_orphans(context);
@@ -150,11 +154,13 @@ impl Directory {
             let waiters = self.waiting_for_settle.extract_if(.., |_, locate| is_settled(locate)).collect();
             self.locate_all(context, waiters);
         }
+
         self.end_probes(context);
         let cluster = context.cluster;
         self.reassign_where(context, |_, assignment| assignment.is_overdue(cluster, now));
         self.repeat_assignments(context);
         self.place_orphans(context);
+
         if self.sweep_at.is_none_or(|at| at <= now) {
             self.sweep_at = Some(now + SWEEP_INTERVAL);
             self.entries.retain(|_, entry| now < entry.registered_at + ENTRY_STALE);

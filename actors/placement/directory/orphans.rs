@@ -27,6 +27,7 @@ impl Directory {
         if !may_place(context, &room, &host) || !context.cluster.is_alive(from) {
             return;
         }
+
         let later = self.entries.get(&room).filter(|entry| entry.epoch > epoch);
         if let Some(entry) = later.filter(|entry| self.is_active(context, &entry.host)) {
             context.send(from, Message::Placed { epoch: entry.epoch.clone(), room });
@@ -35,6 +36,7 @@ impl Directory {
         if self.raise_above_replica(context, from, &room, &epoch, &host) {
             return;
         }
+
         if self
             .orphans
             .get(&room)
@@ -42,10 +44,12 @@ impl Directory {
         {
             return;
         }
+
         if self.orphans.len() >= ORPHANS_MAX && !self.orphans.contains_key(&room) {
             context.full(Table::Orphans);
             return;
         }
+
         let orphan = Orphan {
             replica_node: from.clone(),
             epoch,
@@ -74,6 +78,7 @@ impl Directory {
         if !serves || entry.epoch > *orphan {
             return false;
         }
+
         let epoch = next_epoch(context, room);
         let Some(entry) = self.entries.get_mut(room) else { return false };
         entry.epoch = epoch.clone();
@@ -93,10 +98,12 @@ impl Directory {
         let registered = entry
             .and_then(|entry| entry.standby.as_ref())
             .filter(|replica_node| context.cluster.is_alive(replica_node));
+
         // A migrated room leaves a replica at its source.
         let known = reported.or(registered).or_else(|| entry?.previous_host.as_ref()).cloned();
         let lost_host = || waiters.values().find_map(|locate| locate.failed_host.as_ref());
         let replica_node = known.or_else(|| context.cluster.standby(room, lost_host()?, self.has_subrooms(room)));
+
         // The name of a subroom is used once, so an earlier epoch is one of this subroom.
         let is_earlier_subroom =
             is_subroom(room) && context.floor(room) > self.unplaced.get(room).copied().unwrap_or(0);
@@ -126,6 +133,7 @@ impl Directory {
         if !context.is_directory_of(room) {
             return;
         }
+
         let entry = self.entries.get(room);
         if let Some(entry) = entry.filter(|entry| self.is_active(context, &entry.host)) {
             if entry.epoch > orphan.epoch {
@@ -135,6 +143,7 @@ impl Directory {
             }
             return;
         }
+
         // A node that was the directory node before the change has the room's entry, so no other host can register it.
         // A new directory node waits for registrations if a later epoch is recorded.
         let must_settle = entry.is_none()
@@ -143,9 +152,11 @@ impl Directory {
         if self.is_active(context, &orphan.host) || must_settle || self.assignments.contains_key(room) {
             return;
         }
+
         if let Some(orphan) = self.orphans.get_mut(room) {
             orphan.retry_at = context.now + ORPHAN_BACKOFF;
         }
+
         let waiters: Waiters = self.waiting_for_settle.extract_if(.., |_, locate| locate.room == room).collect();
         let hints = waiters.values().next().map_or(RoomHints::default(), |locate| locate.hints.clone());
         self.assign(context, room, hints, waiters);

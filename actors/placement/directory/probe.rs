@@ -19,6 +19,7 @@ impl Directory {
             answer(context, locate, Ok(Located { host, epoch }));
             return;
         }
+
         if !self.probes.contains_key(&host) {
             let nonce = self.send_probes(context, &host);
             // A probe through a third node crosses two links.
@@ -26,6 +27,7 @@ impl Directory {
             let probe = PendingProbe { nonce, ends_at, waiters: Waiters::new() };
             self.probes.insert(host.clone(), probe);
         }
+
         if let Some(probe) = self.probes.get_mut(&host) {
             probe.waiters.insert((locate.asker.clone(), locate.request), locate);
         }
@@ -39,6 +41,7 @@ impl Directory {
             member.state == MemberState::Serving && member.link == LinkState::Up && member.id != *host
         });
         let via: Vec<_> = reachable.map(|member| &member.id).collect();
+
         context.send(host, Message::Probe { origin: context.me.clone(), nonce });
         // Vary the third nodes.
         let offset = usize::try_from(nonce % via.len().max(1) as u64).unwrap_or_default();

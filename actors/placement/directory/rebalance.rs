@@ -47,22 +47,26 @@ impl Directory {
         if self.rebalance.spread <= 0.0 {
             return;
         }
+
         let is_calm = context.cluster.draining().next().is_none();
         if is_calm && self.rebalance.gather_at.is_none_or(|at| at <= context.now) {
             self.rebalance.gather_at = Some(context.now + REBALANCE_INTERVAL);
             self.gather_subroom(context);
         }
+
         let limit = self.rebalance.spread;
         let uneven = |fits| extremes(&self.selector, context, fits).filter(|extremes| extremes.spread > limit);
         let Some(extremes) = uneven(|_| true) else {
             self.rebalance.since = None;
             return;
         };
+
         let since = *self.rebalance.since.get_or_insert(context.now);
         let rests = self.rebalance.retry_at.is_some_and(|until| context.now < until);
         if context.now < since + REBALANCE_AFTER || rests || !is_calm {
             return;
         }
+
         // An idle node of an earlier version must not keep subrooms from the other nodes.
         let is_mixed = [&extremes.source, &extremes.target].iter().any(|id| !context.cluster.runs_subrooms(id));
         let of_subrooms = is_mixed.then(|| uneven(Member::runs_subrooms)).flatten();
@@ -70,6 +74,7 @@ impl Directory {
         let Some((room, target)) = pairs.find_map(|pair| Some((self.select_room(context, &pair)?, pair.target))) else {
             return;
         };
+
         self.move_for_balance(context, &room, &target);
     }
 
@@ -101,23 +106,27 @@ impl Directory {
         {
             return None;
         }
+
         let capacity = |id: &MemberId| {
             let member = context.cluster.members().find(|member| member.id == *id)?;
             member.metadata.as_ref().map(|metadata| metadata.capacity)
         };
         let from = capacity(&extremes.source)?;
         let to = capacity(&extremes.target)?;
+
         let rested = self.entries.iter().filter(|(room, entry)| {
             entry.host == extremes.source
                 && context.now >= entry.since + REBALANCE_COOLDOWN
                 && !self.migrations.contains_key(*room)
         });
+
         // The amount by which the move of such a room reduces the difference.
         let step = |room: &str, participants: u32| {
             let cost = Cost::of_room(room, participants.max(1)).plus(Cost::IDLE_ROOM);
             cost.utilisation(&from) + cost.utilisation(&to)
         };
         let runs_subrooms = context.cluster.runs_subrooms(&extremes.target);
+
         let helps = rested.filter(|(room, entry)| {
             let step = step(room, entry.participants);
             if is_subroom(room) {
@@ -138,6 +147,7 @@ fn extremes(selector: &HostSelector, context: &Context<'_>, fits: fn(&Member) ->
         let share = selector.utilisation(member, context.now).map(|share| (share, &member.id));
         regions.entry(member.region()).or_default().extend(share);
     }
+
     let of_regions = regions.into_values().filter_map(|mut shares| {
         shares.sort_by(|(one, _), (other, _)| one.total_cmp(other));
         let (low, target) = *shares.first()?;

@@ -27,9 +27,11 @@ impl Settling {
         if change.may_bring_subrooms || change.concerns_only_subrooms {
             self.subrooms_until = Some(now + SETTLE_WINDOW);
         }
+
         if change.concerns_only_subrooms {
             return;
         }
+
         self.earlier.retain(|(_, until)| now < *until);
         if change.may_bring_rooms || self.is_for_all(now) || self.earlier.len() >= SETTLE_CHANGES_MAX {
             *self = Self { all_until: Some(now + SETTLE_WINDOW), ..Self::default() };

@@ -36,16 +36,19 @@ impl Directory {
     fn gathering_node(&self, context: &Context<'_>, room: &str, entry: &Entry) -> Option<MemberId> {
         let root = root_of(room)?;
         let parts = || self.subrooms(root).chain(self.entries.get_key_value(root));
+
         // Without the root's entry, the subroom could move away from the root.
         if !self.entries.contains_key(root) || parts().any(|(name, _)| self.migrations.contains_key(name)) {
             return None;
         }
+
         let has_other_part = |host: &MemberId| parts().any(|(name, part)| name != room && part.host == *host);
         let source = context.cluster.members().find(|member| member.id == entry.host && !has_other_part(&member.id))?;
         let is_able =
             |member: &Member| member.takes_rooms() && member.runs_subrooms() && member.region() == source.region();
         let targets = context.cluster.members().filter(|member| is_able(member) && has_other_part(&member.id));
         let shares = targets.filter_map(|member| Some((self.selector.utilisation(member, context.now)?, &member.id)));
+
         shares.min_by(|(one, _), (other, _)| one.total_cmp(other)).map(|(_, id)| id.clone())
     }
 }

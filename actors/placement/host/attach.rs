@@ -40,6 +40,7 @@ impl Host {
             attach_hosted(context, hosted, request);
             return;
         }
+
         if let Some(epoch) = epoch {
             let can = self.is_prepared(&room, &epoch) || (!context.cluster.is_draining() && !self.is_full(context));
             if can && self.accepts_epoch(context, &room, &epoch) {
@@ -49,10 +50,12 @@ impl Host {
                 self.start(context, room, epoch, StartOptions { assigned: None, attaches: vec![request], replica_at });
                 return;
             }
+
             // The session has the epoch from an outdated directory entry, which this message removes.
             let highest_epoch = self.highest_epoch(context, &room).max(epoch);
             context.send_to_directory(&room, Message::Unregister { room: room.clone(), epoch: highest_epoch });
         }
+
         let refusal = match self.redirects.get(&room, context.now) {
             Some((winner, _)) if context.cluster.has_ended(winner) => AttachRefusal::NotHere,
             Some((winner, epoch)) => AttachRefusal::Moved { winner: winner.clone(), epoch: epoch.clone() },

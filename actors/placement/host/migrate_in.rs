@@ -41,19 +41,23 @@ impl Host {
         if !self.is_valid_decider(context, from, &epoch) {
             return;
         }
+
         if let Some(prepared) = self.prepared.get(&room).filter(|prepared| prepared.epoch == epoch) {
             if prepared.is_ready {
                 context.send(from, Message::Prepared { room, epoch });
             }
             return;
         }
+
         if let Some(why) = self.why_not_prepare(context, &room, &epoch, &source) {
             context.send(from, Message::PrepareRefused { room, epoch, why });
             return;
         }
+
         self.drop_prepared_if(context, &room, |_| true);
         context.floors.raise(&room, &epoch.counter);
         self.ledger.charge(context.me, Cost::of_participants(0), context.now);
+
         let ends_at = context.now + PREPARED_MAX;
         let prepared = Prepared { epoch: epoch.clone(), source: source.clone(), is_ready: false, ends_at };
         self.prepared.insert(room.clone(), prepared);
@@ -129,6 +133,7 @@ impl Host {
             context.effects.push(Effect::StartRoom { room, epoch, replica_at });
             return;
         }
+
         if let Some(prepared) = self.prepared.remove(&room) {
             context.effects.push(Effect::ServeRoom { room: room.clone(), epoch: epoch.clone() });
             context.send(&prepared.source, Message::Migrated { room: room.clone(), epoch: epoch.clone() });

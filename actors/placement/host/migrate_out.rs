@@ -52,6 +52,7 @@ impl Host {
         if !self.is_valid_decider(context, from, &epoch) {
             return;
         }
+
         context.floors.raise(&room, &epoch.counter);
         let refusal = match self.outgoing.get(&room) {
             Some(hand) if hand.epoch == epoch => match &hand.frozen {
@@ -69,6 +70,7 @@ impl Host {
             context.send(from, Message::FreezeFailed { room, epoch, why });
             return;
         }
+
         let frozen = Some(Frozen::default());
         // At least what the directory node adds to its own deadline, whose way to the target is no longer than by way of this node.
         let network = 3 * context.cluster.round_trip(from) + context.cluster.round_trip(&to);
@@ -84,6 +86,7 @@ impl Host {
         let me = context.me;
         let is_readable = cluster.runs_subrooms(directory_node);
         let why = if is_readable { FreezeRefusal::NeedsSubrooms } else { FreezeRefusal::UnknownTarget };
+
         // Each attempt has another epoch, and so draws again.
         let mut selector = HostSelector::new(epoch.counter);
         context.send(directory_node, Message::FreezeFailed { room: room.clone(), epoch, why });
@@ -91,6 +94,7 @@ impl Host {
         if !cluster.is_draining() {
             return;
         }
+
         let region = cluster.own_metadata().map(|metadata| metadata.region.clone()).unwrap_or_default();
         let hints = RoomHints { max_participants: hosted.participants, region };
         if let Ok(to) = selector.choose(&room, &hints, |member| !cluster.runs_subrooms(member), cluster, context.now) {
@@ -110,6 +114,7 @@ impl Host {
         if !context.cluster.is_alive(to) {
             return Some(FreezeRefusal::UnknownTarget);
         }
+
         let has_subrooms = self.rooms.get(room).is_some_and(|hosted| hosted.has_subrooms);
         if has_subrooms && !context.cluster.may_move_root(context.me, to) {
             return Some(FreezeRefusal::NeedsSubrooms);

@@ -96,6 +96,7 @@ impl Host {
         let prepared = BTreeMap::new();
         let arrivals = BTreeMap::new();
         let ledger = Ledger::default();
+
         Self {
             rooms,
             redirects,
@@ -155,10 +156,12 @@ impl Host {
         if !self.is_valid_decider(context, from, &epoch) {
             return;
         }
+
         if let Some(hosted) = self.rooms.get_mut(&room) {
             if epoch > hosted.epoch {
                 raise_epoch(context, &mut self.served, &room, hosted, epoch.clone());
             }
+
             match &mut hosted.phase {
                 Phase::Starting { assigned, .. } => *assigned = Some((from.clone(), epoch)),
                 Phase::Running => {
@@ -166,9 +169,11 @@ impl Host {
                     context.send(from, Message::AssignAck { room: room.clone(), epoch });
                 }
             }
+
             self.cancel_if_overtaken(context, &room);
             return;
         }
+
         let cost = Cost::of_room(&room, participants);
         // A room that has lost its host may have no other place.
         let is_new = replica_at.is_none() && !context.is_needed(&room);
@@ -179,12 +184,14 @@ impl Host {
             context.send(from, Message::AssignRefused { room, epoch });
             return;
         }
+
         if !self.accepts_epoch(context, &room, &epoch) {
             let known = self.highest_epoch(context, &room).counter;
             context.event(PlacementEvent::EpochTooLow { room: room.clone(), epoch, known });
             context.send(from, Message::EpochTooLow { room, known });
             return;
         }
+
         self.ledger.charge(context.me, cost, context.now);
         self.start(
             context,
@@ -211,6 +218,7 @@ impl Host {
         if !self.is_source(from, &room, &epoch) && !self.is_valid_decider(context, from, &epoch) {
             return;
         }
+
         if known.is_some_and(|known| epoch <= *known) {
             if known != Some(&epoch) {
                 context.refuse(from, MessageRefusal::StaleEpoch);
@@ -218,6 +226,7 @@ impl Host {
             }
             return;
         }
+
         context.floors.raise(&room, &epoch.counter);
         if winner == *context.me {
             self.redirects.remove(&room);
@@ -235,11 +244,14 @@ impl Host {
                 }
                 None => self.start(context, room, epoch, StartOptions::default()),
             }
+
             return;
         }
+
         let is_migration = self.outgoing.get(&room).is_some_and(|outgoing| *outgoing.epoch() == epoch);
         self.retire(context, room.clone(), winner.clone(), epoch.clone());
         self.redirects.set_unconfirmed(&room, &winner, &epoch, is_migration);
+
         // If the directory node fails between its two messages, only a client would make the target start the room.
         if is_migration && ![context.me, &winner].contains(&from) {
             context.send(&winner, Message::Decision { room, winner: winner.clone(), epoch });
@@ -256,14 +268,17 @@ impl Host {
         context.floors.raise(&room, &epoch.counter);
         self.redirects.insert(&room, winner.clone(), epoch.clone(), context.now);
         self.drop_prepared_if(context, &room, |prepared| *prepared <= epoch);
+
         let moved = AttachRefusal::Moved { winner: winner.clone(), epoch: epoch.clone() };
         self.end_outgoing(context, &room, &moved);
         let Some(lost) = self.rooms.remove(&room) else { return };
+
         if let Phase::Starting { attaches, .. } = lost.phase {
             for request in attaches {
                 context.effects.push(Effect::Attached { request, result: Err(moved.clone()) });
             }
         }
+
         context.effects.push(Effect::Retire { room, winner, epoch });
         self.answer_delayed_attaches(context);
     }
@@ -273,6 +288,7 @@ impl Host {
         let Phase::Starting { assigned, attaches } = std::mem::replace(&mut hosted.phase, Phase::Running) else {
             return;
         };
+
         if let Some((directory_node, _)) = assigned {
             context.send(&directory_node, Message::AssignAck { room: room.to_owned(), epoch: hosted.epoch.clone() });
         }
@@ -287,6 +303,7 @@ impl Host {
             return;
         }
         let Some(hosted) = self.rooms.remove(room) else { return };
+
         if let Phase::Starting { assigned, attaches } = hosted.phase {
             if let Some((directory_node, epoch)) = assigned {
                 context.send(&directory_node, Message::AssignRefused { room: room.to_owned(), epoch });
@@ -295,6 +312,7 @@ impl Host {
                 context.effects.push(Effect::Attached { request, result: Err(AttachRefusal::NotHere) });
             }
         }
+
         context.send_to_directory(room, Message::Unregister { room: room.to_owned(), epoch: hosted.epoch });
     }
 
@@ -345,6 +363,7 @@ impl Host {
         let is_fast = self.register_fast_until.is_some_and(|until| context.now < until);
         self.register_at = Some(context.now + if is_fast { REGISTER_FAST_INTERVAL } else { REGISTER_INTERVAL });
         self.notify_former_hosts(context);
+
         let mut batches = register::Batches::default();
         for (room, hosted) in &mut self.rooms {
             hosted.standby = context.cluster.standby(room, context.me, hosted.has_subrooms);
@@ -353,11 +372,13 @@ impl Host {
             for directory_node in context.cluster.directory_and_successor(room).into_iter().flatten() {
                 batches.add(context, directory_node, registration(context, room, hosted));
             }
+
             if let Some(pin_at) = hosted.pin_at.as_mut().filter(|at| **at <= context.now) {
                 *pin_at = context.now + PIN_INTERVAL;
                 context.send_to_directory(room, Message::Pinned { room: room.clone() });
             }
         }
+
         batches.send_remaining(context);
         self.notify_sources(context);
     }
@@ -367,10 +388,12 @@ impl Host {
         self.redirects.remove(&room);
         self.served.raise(&room, &epoch);
         context.floors.raise(&room, &epoch.counter);
+
         let phase = Phase::Starting { assigned, attaches };
         if self.rooms.is_empty() {
             self.register_at = Some(context.now + REGISTER_INTERVAL);
         }
+
         let standby = context.cluster.standby(&room, context.me, false);
         self.rooms.insert(
             room.clone(),
@@ -384,6 +407,7 @@ impl Host {
                 phase,
             },
         );
+
         self.start_or_serve(context, room, epoch, replica_at);
     }
 

@@ -31,6 +31,7 @@ impl Batches {
         if !self.open.contains_key(directory_node) {
             self.open.insert(directory_node.clone(), Batch::default());
         }
+
         let Some(batch) = self.open.get_mut(directory_node) else { return };
         if batch.bytes + bytes > REGISTER_BYTES_MAX || batch.rooms.len() >= REGISTRATIONS_MAX {
             send(context, directory_node, std::mem::take(batch).rooms);

@@ -39,9 +39,11 @@ impl Host {
                 takeover.returned_at = None;
                 continue;
             }
+
             if !std::mem::replace(&mut takeover.is_judged, true) {
                 context.event(PlacementEvent::NeedlessTakeover { room: room.clone(), from: takeover.from.clone() });
             }
+
             context.send(&takeover.from, Message::TakenOver { room: room.clone(), epoch: takeover.epoch.clone() });
             if *takeover.returned_at.get_or_insert(context.now) + TAKEOVER_NOTICE_PERIOD <= context.now {
                 hosted.takeover = None;

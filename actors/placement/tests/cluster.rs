@@ -49,9 +49,11 @@ impl Cluster {
             located: BTreeMap::new(),
             moved: BTreeMap::new(),
         };
+
         for node in 0..ids.len() {
             cluster.metadata(node).runs_subrooms = !cluster.released[node];
         }
+
         cluster.gossip();
         cluster.run(1_000);
         cluster
@@ -148,6 +150,7 @@ impl Cluster {
             Effect::Event(event) => self.events.push(event),
             _ => {}
         }
+
         Vec::new()
     }
 

@@ -35,6 +35,7 @@ fn place(seed: u64, rooms: u32, over: Duration, late: Duration) -> [u32; 3] {
     let mut owners: Vec<HostSelector> = (0..3).map(|directory| HostSelector::new(seed * 3 + directory)).collect();
     let nodes = three();
     let start = start();
+
     let mut placed: Vec<(Instant, usize)> = Vec::new();
     for number in 0..rooms {
         let now = start + over * number / rooms;
@@ -44,6 +45,7 @@ fn place(seed: u64, rooms: u32, over: Duration, late: Duration) -> [u32; 3] {
         let host = directory.choose(&format!("r{number}"), &RoomHints::default(), |_| false, &cluster, now).unwrap();
         placed.push((now, nodes.iter().position(|(id, _)| *id == host).unwrap()));
     }
+
     [0, 1, 2].map(|node| placed.iter().filter(|(_, place)| *place == node).count() as u32)
 }
 
@@ -59,6 +61,7 @@ fn three_hundred_rooms_spread_by_capacity_within_15_percent() {
             }
         }
     }
+
     println!("300 rooms over 1:1:2, {SEEDS} seeds x 3 rates: worst deviation {:.1} %", worst * 100.0);
 }
 
@@ -71,6 +74,7 @@ fn place_on_busy(seed: u64, idle: u32, wavers: u32, per_join: u32) -> [u32; 3] {
     let start = start();
     let rooms = 300_u32;
     let me = member("ND_a", 1);
+
     let mut placed: Vec<(Instant, usize)> = Vec::new();
     let mut seen = [Load::default(); 3];
     for number in 0..rooms {
@@ -83,13 +87,16 @@ fn place_on_busy(seed: u64, idle: u32, wavers: u32, per_join: u32) -> [u32; 3] {
                 Load { cpu_millicores, rooms: there.count() as u32, ..Load::default() }
             });
         }
+
         let members = nodes.iter().zip(seen).map(|((id, capacity), load)| serving(&me, id, capacity / 2, load));
         let mut cluster = Membership::default();
         cluster.update(view_of(&me, members.collect()));
+
         let directory = &mut owners[(number % 3) as usize];
         let host = directory.choose(&format!("r{number}"), &RoomHints::default(), |_| false, &cluster, now).unwrap();
         placed.push((now, nodes.iter().position(|(id, _)| *id == host).unwrap()));
     }
+
     [0, 1, 2].map(|node| placed.iter().filter(|(_, place)| *place == node).count() as u32)
 }
 
@@ -125,10 +132,12 @@ fn rooms_above_the_declared_capacity_are_refused_with_the_reason() {
     let hints = RoomHints { max_participants: 100, region: String::new() };
     let mut selector = HostSelector::new(1);
     let now = start();
+
     // Each room costs 540 Mbit/s: three fit on each small node, seven on the large one.
     for number in 0..13 {
         assert!(selector.choose(&format!("r{number}"), &hints, |_| false, &cluster, now).is_ok(), "{number}");
     }
+
     let why = selector.choose("one more", &hints, |_| false, &cluster, now).unwrap_err();
     assert!(why.contains("none of 3 nodes has 540 Mbit/s"), "{why}");
     let later = now + Duration::from_secs(20);
@@ -149,9 +158,11 @@ fn only_a_serving_ready_node_of_the_region_is_preferred() {
         let metadata = near.metadata.as_mut().unwrap();
         metadata.region = "eu".to_owned();
         metadata.ready = ready;
+
         let far = serving(&me, &member("ND_c", 1), 8_000, Load::default());
         let mut cluster = Membership::default();
         cluster.update(view_of(&me, vec![near, far]));
+
         let hints = RoomHints { max_participants: 0, region: "eu".to_owned() };
         for seed in 0..50 {
             let host = HostSelector::new(seed).choose("r", &hints, |_| false, &cluster, start()).unwrap();

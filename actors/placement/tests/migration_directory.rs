@@ -89,11 +89,13 @@ fn rule_11_the_entry_changes_only_at_the_commit() {
     let (mut directory, [a, b, c], room) = directory();
     let effects = ask(&mut directory, 1, &room, Some(&c));
     let [(target, new)] = &prepares(&effects)[..] else { panic!("{effects:?}") };
+
     assert_eq!((target, new), (&c, &epoch(4, &a)));
     assert_eq!(host_named(&mut directory, &c, &room), Some(b.clone()));
     let effects = directory.receive(&c, Message::Prepared { room: room.clone(), epoch: new.clone() });
     assert!(matches!(sent(&effects)[..], [(to, Message::Freeze { to: target, .. })] if *to == b && *target == c));
     assert_eq!(host_named(&mut directory, &c, &room), Some(b.clone()));
+
     let effects = directory.receive(&b, Message::Synced { room: room.clone(), epoch: new.clone() });
     assert_eq!(decisions(&effects), [c.clone(), b], "the target receives the decision first");
     assert_eq!(outcome(&effects), Some(Ok((c.clone(), epoch(4, &a)))));
@@ -144,13 +146,16 @@ fn rule_11_an_impossible_move_is_refused_with_the_reason() {
     let (mut directory, [a, b, c], room) = directory();
     let gone = member("ND_z", 1);
     assert_eq!(outcome(&ask(&mut directory, 1, "no such", None)), None, "asked of its directory, or answered");
+
     let effects = ask(&mut directory, 2, &room, Some(&gone));
     assert!(matches!(outcome(&effects), Some(Err(MoveRefusal::TargetNotAble { target, .. })) if target == gone));
     assert_eq!(outcome(&ask(&mut directory, 3, &room, Some(&b))), Some(Ok((b.clone(), epoch(3, &b)))), "it is there");
+
     ask(&mut directory, 4, &room, None);
     assert_eq!(outcome(&ask(&mut directory, 5, &room, Some(&c))), Some(Err(MoveRefusal::AlreadyMoving)));
     let mut alone = TestNode::settled(&a, &[]);
     assert_eq!(outcome(&ask(&mut alone, 1, "r", None)), Some(Err(MoveRefusal::NoSuchRoom)));
+
     alone.locate(1, "r", None);
     alone.input(Input::RoomStarted { room: "r".to_owned(), epoch: epoch(1, &a) });
     assert!(matches!(outcome(&ask(&mut alone, 2, "r", None)), Some(Err(MoveRefusal::NoCapacity { .. }))));
@@ -164,9 +169,11 @@ fn rule_11_a_refusal_by_source_or_target_cancels_the_migration() {
     let effects = directory.receive(&c, Message::PrepareRefused { room: room.clone(), epoch: epoch(4, &a), why });
     assert!(matches!(outcome(&effects), Some(Err(MoveRefusal::TargetNotAble { .. }))));
     assert_eq!(prepares(&ask(&mut directory, 2, &room, Some(&c))), [(c.clone(), epoch(5, &a))]);
+
     let why = PrepareRefusal::EpochTooLow { known: 7 };
     let effects = directory.receive(&c, Message::PrepareRefused { room: room.clone(), epoch: epoch(5, &a), why });
     assert_eq!(prepares(&effects), [(c.clone(), epoch(8, &a))], "above the epoch that the target has recorded");
+
     directory.receive(&c, Message::Prepared { room: room.clone(), epoch: epoch(8, &a) });
     let why = FreezeRefusal::Failed;
     let effects = directory.receive(&b, Message::FreezeFailed { room: room.clone(), epoch: epoch(8, &a), why });
@@ -180,6 +187,7 @@ fn rule_11_a_process_without_migration_support_is_asked_once() {
     ask(&mut directory, 1, &room, Some(&c));
     let why = PrepareRefusal::Unsupported;
     directory.receive(&c, Message::PrepareRefused { room: room.clone(), epoch: epoch(4, &a), why });
+
     let effects = ask(&mut directory, 2, &room, Some(&c));
     assert!(matches!(outcome(&effects), Some(Err(MoveRefusal::TargetNotAble { .. }))) && prepares(&effects).is_empty());
     let reborn = member("ND_c", 2);
@@ -194,6 +202,7 @@ fn rule_11_loss_of_a_node_or_of_the_name_cancels_the_migration() {
         let is_abort = |effect: &&Effect| matches!(effect, Effect::Event(PlacementEvent::MoveAborted { .. }));
         effects.iter().filter(is_abort).count()
     };
+
     for dies in 1..3 {
         let (mut directory, [a, b, c], room) = directory();
         ask(&mut directory, 1, &room, Some(&c));
@@ -202,10 +211,12 @@ fn rule_11_loss_of_a_node_or_of_the_name_cancels_the_migration() {
         assert!(matches!(outcome(&effects), Some(Err(MoveRefusal::Aborted { .. }))), "{effects:?}");
         assert!(decisions(&directory.receive(&b, Message::Synced { room, epoch: epoch(4, &a) })).is_empty());
     }
+
     let (mut link, [_, b, c], room) = directory();
     ask(&mut link, 1, &room, Some(&c));
     assert_eq!(events(&link.input(Input::LinkLost(c))), 1);
     assert_eq!(link.entry_host(&room), Some(b));
+
     let (mut drains, [a, b, c], room) = directory();
     ask(&mut drains, 1, &room, Some(&c));
     let effects = set_draining(&mut drains, &[&a, &b, &c], &[&a]);
@@ -249,12 +260,14 @@ fn rule_11_the_commit_is_repeated_to_a_source_that_missed_it() {
     ask(&mut directory, 1, &room, Some(&c));
     directory.receive(&c, Message::Prepared { room: room.clone(), epoch: epoch(4, &a) });
     directory.receive(&b, Message::Synced { room: room.clone(), epoch: epoch(4, &a) });
+
     for second in 0..5 {
         directory.advance(1_000);
         directory.receive(&c, register(&room, &epoch(4, &a), 0));
         let effects = directory.receive(&b, register(&room, &epoch(3, &b), 5));
         assert_eq!((decisions(&effects), second), (vec![b.clone()], second));
     }
+
     assert_eq!(directory.entry_host(&room), Some(c.clone()));
     // After the loss of the target, the source has the only instance of the room.
     directory.set_members(&[&b]);
@@ -269,15 +282,18 @@ fn rule_11_any_node_forwards_an_operators_move() {
     let mut node = TestNode::settled(&a, &[&b, &c]);
     let effects = ask(&mut node, 1, &room, None);
     let [(to, Message::Move(asked))] = &sent(&effects)[..] else { panic!("{effects:?}") };
+
     assert_eq!(*to, &b);
     let mut far = asked.clone();
     far.asker = c.clone();
     far.hops = 3;
+
     let effects = node.receive(&c, Message::Move(far));
     assert!(matches!(sent(&effects)[..], [(_, Message::MoveAnswer { result: Err(MoveRefusal::Aborted { .. }), .. })]));
     let answer = Message::MoveAnswer { request: 1, room: room.clone(), result: Err(MoveRefusal::NoSuchRoom) };
     assert_eq!(outcome(&node.receive(&b, answer.clone())), Some(Err(MoveRefusal::NoSuchRoom)));
     assert_eq!(outcome(&node.receive(&b, answer)), None, "answered once");
+
     ask(&mut node, 2, &room, None);
     assert_eq!(outcome(&node.advance(4_100)), Some(Err(MoveRefusal::TimedOut)));
     ask(&mut node, 3, &room, None);
@@ -291,18 +307,22 @@ fn rule_11_a_drain_moves_five_rooms_at_a_time() {
     let mut directory = TestNode::settled(&a, &[&b, &c]);
     set_draining(&mut directory, &all, &[&b]);
     directory.advance(1_000);
+
     let rooms: Vec<Registration> = (0..40)
         .map(|n| Registration { room: format!("room-{n}"), epoch: epoch(1, &b), participants: 1, standby: None })
         .collect();
     directory.receive(&b, Message::Register { rooms });
+
     let mine = directory.entries();
     assert!(mine > 10, "{mine}");
     directory.advance(1_100);
+
     let begun = directory.moving();
     assert!(begun.len() == 5 && begun.iter().all(|moving| moving.to != b), "{begun:?}");
     let Some(done) = begun.iter().find(|moving| moving.to == c).cloned() else {
         panic!("no migration to another node: {begun:?}")
     };
+
     let prepared = Message::Prepared { room: done.room.clone(), epoch: done.epoch.clone() };
     assert_eq!(sent(&directory.receive(&c, prepared)).len(), 1);
     assert_eq!(directory.moving().iter().filter(|moving| moving.freezing).count(), 1);
@@ -310,6 +330,7 @@ fn rule_11_a_drain_moves_five_rooms_at_a_time() {
         decisions(&directory.receive(&b, Message::Synced { room: done.room.clone(), epoch: done.epoch })),
         [c, b]
     );
+
     directory.advance(100);
     let rooms: Vec<String> = directory.moving().into_iter().map(|moving| moving.room).collect();
     assert!(rooms.len() == 5 && !rooms.contains(&done.room), "another migration starts: {rooms:?}");
@@ -321,6 +342,7 @@ fn rule_11_a_cancelled_drain_cancels_only_its_own_migrations() {
     set_draining(&mut directory, &[&a, &b, &c], &[&b]);
     directory.advance(1_700);
     assert_eq!(directory.moving().len(), 1, "{room}");
+
     let effects = directory.set_members(&[&b, &c]);
     assert_eq!((aborts(&effects).len(), directory.moving().len()), (2, 0));
     directory.advance(1_000);
@@ -337,12 +359,14 @@ fn rule_11_a_drain_without_a_target_is_reported() {
     let mut directory = TestNode::settled(&a, &[&b]);
     directory.receive(&b, register(&room, &epoch(3, &b), 5));
     set_draining(&mut directory, &[&a, &b], &[&a, &b]);
+
     let effects = directory.advance(10_000);
     let named = effects.iter().any(|effect| {
         matches!(effect, Effect::Event(PlacementEvent::NotDrained { source, why: MoveRefusal::NoCapacity { .. }, .. })
             if *source == b)
     });
     assert!(named && prepares(&effects).is_empty());
+
     let retry = DirectoryRefusal::Retry;
     assert!(!format!("{effects:?}").contains(&format!("{retry:?}")));
 }

@@ -53,6 +53,7 @@ fn rule_11_sessions_at_a_frozen_room_wait_for_the_outcome() {
     let (mut source, [a, b, c]) = source();
     assert!(matches!(&freeze(&mut source, &b, 2, &c)[..], [Effect::FreezeRoom { to, .. }] if *to == c));
     assert!(attach(&mut source, 1, 1, &b).is_empty(), "it waits");
+
     let effects = source.input(Input::Synced { room: room(), epoch: epoch(2, &b) });
     assert!(matches!(sent(&effects)[..], [(to, Message::Synced { .. })] if *to == b));
     let effects = source.receive(&b, Message::Decision { room: room(), winner: c.clone(), epoch: epoch(2, &b) });
@@ -78,6 +79,7 @@ fn rule_11_a_source_without_a_decision_thaws_the_room() {
     let (mut source, [_, b, c]) = source();
     freeze(&mut source, &b, 2, &c);
     assert_eq!(thaws(&source.advance(399)), 0);
+
     let effects = source.advance(1);
     assert_eq!(thaws(&effects), 1);
     assert!(
@@ -89,6 +91,7 @@ fn rule_11_a_source_without_a_decision_thaws_the_room() {
         matches!(sent(&freeze(&mut source, &b, 2, &c))[..], [(_, Message::FreezeFailed { .. })]),
         "the epoch of the cancelled migration"
     );
+
     // The directory node had committed just before its deadline.
     let effects = source.receive(&b, Message::Decision { room: room(), winner: c.clone(), epoch: epoch(2, &b) });
     assert_eq!(retires_to(&effects), Some(c));
@@ -108,9 +111,11 @@ fn rule_11_only_the_target_can_replace_a_lost_commit() {
     let (mut source, [_, b, c]) = source();
     freeze(&mut source, &b, 2, &c);
     source.input(Input::Synced { room: room(), epoch: epoch(2, &b) });
+
     let taken = |counter| Message::Migrated { room: room(), epoch: epoch(counter, &b) };
     assert_eq!(retires_to(&source.receive(&b, taken(2))), None);
     assert_eq!(retires_to(&source.receive(&c, taken(3))), None);
+
     // The directory node died before its decision arrived, and the source has thawed the room.
     source.set_members(&[&c]);
     source.advance(600);
@@ -129,6 +134,7 @@ fn rule_11_an_impossible_freeze_is_refused_with_the_reason() {
     assert_eq!(refusal(&freeze(&mut source, &b, 2, &member("ND_z", 1))), Some(FreezeRefusal::UnknownTarget));
     assert_eq!(refusal(&freeze(&mut source, &b, 2, &c)), None);
     assert_eq!(refusal(&freeze(&mut source, &b, 3, &c)), Some(FreezeRefusal::Busy));
+
     for n in 0..5 {
         let name = format!("more-{n}");
         source.receive(
@@ -166,9 +172,11 @@ fn rule_11_a_target_serves_the_room_only_after_the_commit() {
     let (mut target, [a, b, c]) = target();
     let again = target.receive(&b, Message::Prepare { room: room(), epoch: epoch(2, &b), from: c.clone() });
     assert!(again.is_empty(), "one replica is created");
+
     let effects = target.input(Input::Prepared { room: room(), epoch: epoch(2, &b) });
     assert!(matches!(sent(&effects)[..], [(to, Message::Prepared { .. })] if *to == b));
     assert_eq!(target.hosted_epoch(ROOM), None);
+
     let effects = target.receive(&b, Message::Decision { room: room(), winner: a, epoch: epoch(2, &b) });
     assert!(
         matches!(&effects[..], [Effect::ServeRoom { .. }, Effect::Send { to, message: Message::Migrated { .. }, .. }]
@@ -206,6 +214,7 @@ fn rule_11_a_replica_without_a_commit_is_dropped() {
     target.input(Input::Prepared { room: room(), epoch: epoch(2, &b) });
     let drops = |effects: &[Effect]| effects.iter().any(|effect| matches!(effect, Effect::DropPrepared { .. }));
     assert!(drops(&target.receive(&b, Message::Abort { room: room(), epoch: epoch(2, &b) })));
+
     target.receive(&b, Message::Prepare { room: room(), epoch: epoch(3, &b), from: c });
     assert!(
         target.receive(&b, Message::Abort { room: room(), epoch: epoch(2, &b) }).is_empty(),
@@ -213,6 +222,7 @@ fn rule_11_a_replica_without_a_commit_is_dropped() {
     );
     assert!(drops(&target.advance(5_100)));
     assert!(target.input(Input::Prepared { room: room(), epoch: epoch(3, &b) }).is_empty());
+
     let effects =
         target.receive(&b, Message::Assign { room: room(), epoch: epoch(4, &b), participants: 0, replica_at: None });
     assert!(matches!(&effects[..], [Effect::StartRoom { .. }]), "without the replica: {effects:?}");
@@ -240,6 +250,7 @@ fn rule_11_a_target_refuses_with_the_reason() {
     assert_eq!(refusal(&b, 5, &member("ND_z", 1)), Some(PrepareRefusal::UnknownSource));
     assert_eq!(refusal(&b, 5, &c), None);
     assert_eq!(refusal(&c, 4, &c), Some(PrepareRefusal::EpochTooLow { known: 5 }));
+
     set_draining(&mut target, &[&a, &b, &c], &[&a]);
     let message = Message::Prepare { room: "other".to_owned(), epoch: epoch(1, &b), from: c };
     assert!(matches!(
@@ -254,9 +265,11 @@ fn rule_12_a_drained_node_is_reported_once_per_drain() {
     let said = |effects: &[Effect]| effects.iter().filter(|effect| matches!(effect, Effect::Drained)).count();
     assert_eq!(said(&set_draining(&mut node, &[&a, &b, &c], &[&a])), 0);
     assert_eq!((node.snapshot().draining, node.snapshot().rooms.len()), (true, 1));
+
     freeze(&mut node, &b, 2, &c);
     assert_eq!(said(&node.receive(&b, Message::Decision { room: room(), winner: c.clone(), epoch: epoch(2, &b) })), 1);
     assert_eq!(said(&node.advance(5_000)), 0);
+
     node.set_members(&[&b, &c]);
     assert!(!node.snapshot().draining);
     assert_eq!(said(&set_draining(&mut node, &[&a, &b, &c], &[&a])), 1, "the next drain is reported again");
@@ -271,6 +284,7 @@ fn a_migration_is_unconfirmed_until_the_target_reports_it_or_time_runs_out() {
         node.receive(&b, Message::Decision { room: room(), winner: c.clone(), epoch: epoch(2, &b) });
         node.advance(11_000);
         assert_eq!(unconfirmed(&node), [room()]);
+
         match is_reported {
             true => node.receive(&c, Message::Migrated { room: room(), epoch: epoch(2, &b) }),
             false => node.advance(1_000),
@@ -285,6 +299,7 @@ fn the_source_passes_the_commit_on_to_the_target() {
     let commit = |winner: &MemberId| Message::Decision { room: room(), winner: winner.clone(), epoch: epoch(2, &b) };
     freeze(&mut source, &b, 2, &c);
     assert!(sent(&source.receive(&b, commit(&c))).contains(&(&c, &commit(&c))));
+
     for [first, second] in [[&b, &c], [&c, &b]] {
         let (mut target, _) = target();
         target.input(Input::Prepared { room: room(), epoch: epoch(2, &b) });

@@ -40,6 +40,7 @@ pub(super) fn serving(me: &MemberId, id: &MemberId, capacity: u32, load: Load) -
         load,
         ..NodeMetadata::new(id.clone())
     };
+
     let link = if me == id { LinkState::Own } else { LinkState::Up };
     let address = SocketAddr::new(Ipv4Addr::LOCALHOST.into(), 7946);
     Member {

@@ -48,12 +48,14 @@ fn the_standby_is_a_third_node_if_there_is_one() {
     let view = |ids: &[&MemberId]| view_of(&a, ids.iter().map(|id| serving(&a, id, 1_000, Load::default())).collect());
     assert_eq!(standby(&view(&[&a, &b, &c]), &room, &b), Some(c.clone()));
     assert_eq!(standby(&view(&[&a, &b, &c]), &room, &c), Some(b.clone()));
+
     assert_eq!(
         standby(&view(&[&a, &b]), &room, &b),
         Some(a.clone()),
         "the directory node, if there is no third member"
     );
     assert_eq!(standby(&view(&[&a]), &room, &a), None);
+
     let mut drains = serving(&a, &c, 1_000, Load::default());
     drains.metadata.as_mut().unwrap().draining = true;
     let others = [serving(&a, &a, 1_000, Load::default()), serving(&a, &b, 1_000, Load::default()), drains];
@@ -67,6 +69,7 @@ fn the_directory_stores_the_registered_standby() {
     let mut directory = TestNode::settled(&a, &[&b, &c, &d]);
     directory.receive(&b, registered(&room, &epoch(3, &a), &c));
     assert_eq!(directory.snapshot().entries[0].standby, Some(c.clone()));
+
     let mut host = TestNode::settled(&b, &[&a, &c, &d]);
     host.receive(&a, Message::Assign { room, epoch: epoch(3, &a), participants: 0, replica_at: None });
     let effects = host.advance(1_100);
@@ -74,6 +77,7 @@ fn the_directory_stores_the_registered_standby() {
         Message::Register { rooms } if *to == a => rooms[0].standby.clone(),
         _ => None,
     });
+
     assert!(receivers.is_some_and(|receivers| receivers != a && receivers != b));
 }
 
@@ -84,12 +88,14 @@ fn a_room_without_a_host_is_placed_at_its_replica_at_once() {
     let mut directory = TestNode::settled(&a, &[&b, &c, &d]);
     directory.receive(&b, registered(&room, &epoch(3, &a), &d));
     assert!(assigned(&a, &directory.receive(&c, orphaned(&room, &epoch(3, &a), &b))).is_empty(), "its host is alive");
+
     let effects = directory.set_members(&[&c, &d]);
     assert_eq!(
         assigned(&a, &effects),
         [(c.clone(), Some(c.clone()))],
         "the node that reported the replica, not the registered standby"
     );
+
     let again = directory.receive(&c, orphaned(&room, &epoch(3, &a), &b));
     assert!(assigned(&a, &again).is_empty(), "it is placed once");
     directory.receive(&c, Message::AssignAck { room: room.clone(), epoch: epoch(4, &a) });
@@ -105,6 +111,7 @@ fn a_room_that_ends_right_after_its_failover_is_not_placed_again() {
     directory.receive(&b, registered(&room, &epoch(3, &a), &c));
     directory.set_members(&[&c, &d]);
     assert_eq!(assigned(&a, &directory.receive(&c, orphaned(&room, &epoch(3, &a), &b))).len(), 1);
+
     directory.receive(&c, Message::AssignAck { room: room.clone(), epoch: epoch(4, &a) });
     directory.receive(&c, Message::Unregister { room: room.clone(), epoch: epoch(4, &a) });
     assert!(assigned(&a, &directory.receive(&d, asked(&d, &room, false))).is_empty());
@@ -117,6 +124,7 @@ fn a_new_directory_node_waits_only_if_a_later_epoch_is_recorded() {
     let room = room_of(&a, &[&a, &b, &c, &d]);
     let mut directory = TestNode::settled(&a, &[&b, &c, &d]);
     directory.set_members(&[&c, &d]);
+
     let effects = directory.receive(&c, orphaned(&room, &epoch(3, &b), &b));
     assert_eq!(assigned(&a, &effects), [(c.clone(), Some(c.clone()))]);
 
@@ -133,6 +141,7 @@ fn another_host_fetches_the_replica_of_a_full_node() {
     let room = room_of(&a, &[&a, &b, &c, &d]);
     let mut directory = TestNode::settled(&a, &[&b, &c, &d]);
     directory.receive(&b, registered(&room, &epoch(3, &a), &c));
+
     let mut full = serving(&a, &c, 1_000, Load { cpu_millicores: 1_000, ..Load::default() });
     full.metadata.as_mut().unwrap().load.egress_mbps = 1_000;
     let members = vec![serving(&a, &a, 1_000, Load::default()), full, serving(&a, &d, 1_000, Load::default())];
@@ -147,9 +156,11 @@ fn a_living_host_keeps_its_room_despite_an_orphan_report() {
     let room = room_of(&a, &[&a, &b, &c, &d]);
     let mut directory = TestNode::settled(&a, &[&b, &c, &d]);
     directory.receive(&b, registered(&room, &epoch(3, &a), &c));
+
     let mut effects = directory.receive(&c, orphaned(&room, &epoch(3, &a), &b));
     effects.extend(directory.advance(5_000));
     assert!(assigned(&a, &effects).is_empty());
+
     directory.receive(&d, registered(&room, &epoch(7, &d), &c));
     let effects = directory.receive(&c, orphaned(&room, &epoch(3, &a), &b));
     assert!(sent(&effects).iter().any(|(to, message)| **to == c && matches!(message, Message::Placed { .. })));
@@ -162,6 +173,7 @@ fn a_join_without_create_permission_waits_for_an_orphaned_room() {
     let mut directory = TestNode::settled(&a, &[&b, &c, &d]);
     directory.set_members(&[&c, &d]);
     assert!(sent(&directory.receive(&d, asked(&d, &room, false))).is_empty(), "it waits for the settle window");
+
     directory.receive(&c, orphaned(&room, &epoch(3, &b), &b));
     let effects = directory.receive(&c, Message::AssignAck { room, epoch: epoch(4, &a) });
     assert!(
@@ -192,11 +204,13 @@ fn an_orphaned_room_is_reported_each_second_until_it_is_placed() {
     let found = Input::Orphaned { room: room.clone(), epoch: epoch(3, &a), host: b.clone() };
     assert_eq!(receivers(&replica_node.input(found.clone())), 1);
     assert_eq!(receivers(&replica_node.advance(3_100)), 3);
+
     replica_node.receive(&a, Message::Placed { room, epoch: epoch(4, &a) });
     assert_eq!(receivers(&replica_node.advance(5_000)), 0);
     replica_node.input(found.clone());
     replica_node.set_members(&[&a, &b, &d]);
     assert_eq!(receivers(&replica_node.advance(5_000)), 0, "its host is alive after all");
+
     replica_node.set_members(&[&a, &d]);
     replica_node.input(found);
     assert!((29..=31).contains(&receivers(&replica_node.advance(60_000))), "the reports end after 30 s");
@@ -212,6 +226,7 @@ fn a_lost_host_that_returns_does_not_regain_its_room() {
     directory.receive(&c, orphaned(&room, &epoch(3, &a), &b));
     directory.receive(&c, Message::AssignAck { room: room.clone(), epoch: epoch(4, &a) });
     directory.set_members(&[&b, &c, &d]);
+
     let effects = directory.receive(&b, registered(&room, &epoch(3, &a), &c));
     let receivers = |to: &MemberId| {
         let decided = |message: &Message| matches!(message, Message::Decision { winner, .. } if *winner == c);
@@ -228,6 +243,7 @@ fn a_served_room_rises_above_the_epoch_of_a_later_replica() {
     let mut directory = TestNode::settled(&a, &[&b, &c]);
     directory.receive(&b, registered(&room, &epoch(3, &a), &c));
     assert!(sent(&directory.receive(&c, orphaned(&room, &epoch(3, &a), &b))).is_empty(), "its host is alive");
+
     let effects = directory.receive(&c, orphaned(&room, &epoch(7, &d), &d));
     assert!(assigned(&a, &effects).is_empty(), "it is served");
     let decided = sent(&effects).into_iter().find_map(|(to, message)| match message {
@@ -235,11 +251,13 @@ fn a_served_room_rises_above_the_epoch_of_a_later_replica() {
         _ => None,
     });
     assert_eq!(decided, Some(epoch(8, &a)));
+
     let placed = Message::Placed { room: room.clone(), epoch: epoch(8, &a) };
     assert!(
         sent(&effects).contains(&(&c, &placed)),
         "the node with the replica learns that the room has a host: {effects:?}"
     );
+
     assert_eq!(
         sent(&directory.receive(&c, orphaned(&room, &epoch(7, &d), &d))),
         [(&c, &placed)],
@@ -264,12 +282,14 @@ fn a_moved_room_that_loses_its_host_returns_to_its_source() {
     let room = room_of(&a, &[&a, &b, &c, &d]);
     let mut directory = TestNode::settled(&a, &[&b, &c, &d]);
     let Message::Register { rooms } = registered(&room, &epoch(3, &a), &d) else { unreachable!("it is one") };
+
     let rooms = rooms.into_iter().map(|of| Registration { standby: None, ..of }).collect();
     directory.receive(&b, Message::Register { rooms });
     directory.input(Input::Move { request: 1, room: room.clone(), to: Some(c.clone()) });
     directory.receive(&c, Message::Prepared { room: room.clone(), epoch: epoch(4, &a) });
     directory.receive(&b, Message::Synced { room: room.clone(), epoch: epoch(4, &a) });
     assert_eq!(directory.entry_host(&room), Some(c));
+
     let effects = directory.set_members(&[&b, &d]);
     let effects = if assigned(&a, &effects).is_empty() { directory.locate(1, &room, None) } else { effects };
     assert_eq!(assigned(&a, &effects), [(b.clone(), Some(b))]);
@@ -281,6 +301,7 @@ fn retries_for_an_orphaned_room_are_rate_limited() {
     let room = room_of(&a, &[&a, &b, &c, &d]);
     let mut directory = TestNode::settled(&a, &[&b, &c, &d]);
     directory.set_members(&[&c, &d]);
+
     let mut tries = 0;
     let mut effects = directory.receive(&c, orphaned(&room, &epoch(3, &b), &b));
     for _ in 0..40 {
@@ -291,6 +312,7 @@ fn retries_for_an_orphaned_room_are_rate_limited() {
         }
         effects = directory.advance(50);
     }
+
     assert!((3..=60).contains(&tries), "{tries} tries in two seconds");
 }
 
@@ -312,6 +334,7 @@ fn replicas_are_searched_for_parts_of_a_large_room_that_have_run() {
     let mut directory = TestNode::settled(&a, &[&b, &c, &d]);
     directory.receive(&b, Message::Unregister { room: earlier.clone(), epoch: epoch(3, &b) });
     directory.receive(&b, registered(&running, &epoch(3, &a), &c));
+
     for (request, (room, is_searched)) in (1..).zip([(new, false), (earlier, true), (root, true)]) {
         let assigned = assigned(&a, &directory.locate(request, &room, None));
         assert_eq!(assigned[0].1.is_some(), is_searched, "{room}");
@@ -340,11 +363,13 @@ fn an_unresponsive_host_loses_its_room_even_if_it_returns_at_once() {
     let mut directory = TestNode::settled(&a, &[&b, &c, &d]);
     directory.receive(&b, registered(&room, &epoch(3, &a), &c));
     directory.receive(&c, orphaned(&room, &epoch(3, &a), &b));
+
     let effects = see(&mut directory, unresponsive(&b));
     assert_eq!(assigned(&a, &effects), [(c.clone(), Some(c.clone()))]);
     assert!(
         sent(&effects).contains(&(&c, &Message::Replaces { room: room.clone(), epoch: epoch(4, &a), host: b.clone() }))
     );
+
     see(&mut directory, |_| {});
     directory.receive(&b, registered(&room, &epoch(3, &a), &c));
     assert_eq!(
@@ -352,6 +377,7 @@ fn an_unresponsive_host_loses_its_room_even_if_it_returns_at_once() {
         vec![(c.clone(), Some(c.clone())); 3],
         "a slow standby keeps the assignment"
     );
+
     directory.receive(&c, Message::AssignAck { room: room.clone(), epoch: epoch(4, &a) });
     directory.receive(&b, registered(&room, &epoch(3, &a), &c));
     assert_eq!(directory.entry_host(&room), Some(c));
@@ -365,6 +391,7 @@ fn a_takeover_ends_when_the_host_returns_with_a_later_epoch() {
     directory.receive(&b, registered(&room, &epoch(3, &a), &c));
     directory.receive(&c, orphaned(&room, &epoch(3, &a), &b));
     assert_eq!(assigned(&a, &see(&mut directory, unresponsive(&b))).len(), 1);
+
     see(&mut directory, |_| {});
     directory.receive(&b, registered(&room, &epoch(5, &d), &c));
     let mut effects = directory.receive(&c, Message::EpochTooLow { room: room.clone(), known: 5 });
@@ -380,16 +407,19 @@ fn a_returning_host_retires_and_the_takeover_counts_as_needless() {
         |counter| Message::Assign { room: room.clone(), epoch: epoch(counter, &a), participants: 2, replica_at: None };
     let mut former = TestNode::settled(&b, &[&a, &c, &d]);
     let mut standby = TestNode::settled(&c, &[&a, &b, &d]);
+
     former.receive(&a, assign(3));
     former.input(Input::RoomLoad { room: room.clone(), participants: 9, is_pinned: false });
     former.advance(1_100);
     see(&mut standby, unresponsive(&b));
     standby.receive(&a, assign(4));
     standby.receive(&a, Message::Replaces { room: room.clone(), epoch: epoch(4, &a), host: b.clone() });
+
     let mut effects = see(&mut standby, |_| {});
     effects.extend(standby.advance(2_000));
     let is_needless = |effect: &&Effect| matches!(effect, Effect::Event(PlacementEvent::NeedlessTakeover { .. }));
     assert_eq!(effects.iter().filter(is_needless).count(), 1);
+
     for (_, message) in sent(&effects).into_iter().filter(|(to, _)| **to == b) {
         former.receive(&c, message.clone());
     }
@@ -408,6 +438,7 @@ fn a_room_continues_at_its_standby_when_all_survivors_are_full() {
             unresponsive(&b)(member);
         });
     }
+
     let effects = directory.receive(&c, orphaned(&room, &epoch(3, &a), &b));
     for (_, message) in sent(&effects).into_iter().filter(|(to, _)| **to == c) {
         standby.receive(&a, message.clone());
@@ -423,17 +454,21 @@ fn sessions_wait_for_their_room_to_leave_a_node_that_is_out_of_service() {
     host.receive(&a, Message::Assign { room: room.clone(), epoch: epoch(3, &a), participants: 2, replica_at: None });
     host.input(Input::RoomStarted { room: room.clone(), epoch: epoch(3, &a) });
     host.input(Input::LinkInDoubt(true));
+
     let answer = |effects: Vec<Effect>| {
         effects
             .into_iter()
             .find_map(|effect| if let Effect::Attached { result, .. } = effect { Some(result) } else { None })
     };
+
     let attach = |request| Input::Attach { request, room: room.clone(), epoch: Some(epoch(3, &a)) };
     assert_eq!(answer(host.input(attach(1))), None);
     assert_eq!(answer(host.advance(2_100)), Some(Ok(epoch(3, &a))), "the room cannot leave");
+
     host.input(Input::LinkInDoubt(false));
     see(&mut host, |member| member.metadata.as_mut().unwrap().health.is_out_of_service = member.id == b);
     assert_eq!(answer(host.input(attach(2))), None);
+
     let moved = host.receive(&a, Message::Decision { room: room.clone(), winner: c.clone(), epoch: epoch(4, &a) });
     assert_eq!(answer(moved), Some(Err(crate::AttachRefusal::Moved { winner: c, epoch: epoch(4, &a) })));
 }
@@ -447,10 +482,12 @@ fn a_full_node_takes_a_new_room_only_while_people_need_it() {
         let mut host = TestNode::settled(&d, &[&a, &b, &c]);
         see(&mut directory, |member| member.metadata.as_mut().unwrap().load.cpu_millicores = 1_200);
         host.input(Input::RefusesNewRooms(true));
+
         if let Some(ms) = needed_ms_ago {
             directory.input(Input::Needed { room: room.clone() });
             directory.advance(ms);
         }
+
         for (_, message) in sent(&directory.receive(&c, asked(&c, &room, true))).into_iter().filter(|it| *it.0 == d) {
             host.receive(&a, message.clone());
         }
@@ -467,6 +504,7 @@ fn a_silent_standby_is_asked_again_under_the_same_epoch() {
     let mut standby = TestNode::settled(&c, &[&a, &b, &d]);
     see(&mut directory, unresponsive(&b));
     directory.receive(&c, orphaned(&room, &epoch(3, &a), &b));
+
     for (_, message) in sent(&directory.advance(900)).into_iter().filter(|(to, _)| **to == c) {
         standby.receive(&a, message.clone());
     }

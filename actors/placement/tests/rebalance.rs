@@ -49,6 +49,7 @@ impl Floor {
         for (_, _, participants) in self.rooms.values().filter(|(at, ..)| *at == node) {
             load = load.plus(Cost::of_participants(*participants));
         }
+
         #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "small and positive")]
         let whole = |amount: f64| (amount as u32).min(CAPACITY - 1);
         let rooms = self.rooms.values().filter(|(at, ..)| *at == node).count();
@@ -75,6 +76,7 @@ impl Floor {
             member.metadata.as_mut().unwrap().region = self.regions[node].into();
             member
         });
+
         let view = view_of(&self.ids[0], members.collect());
         let mut effects = self.directory.input(Input::View(view.clone()));
         for node in 0..3 {
@@ -85,10 +87,12 @@ impl Floor {
                 participants: *participants,
                 standby: standby(&view, room, &self.ids[node]),
             };
+
             let rooms = here.map(register).collect();
             let from = self.ids[node].clone();
             effects.extend(self.directory.receive(&from, Message::Register { rooms }));
         }
+
         effects.extend(self.directory.advance(STEP_MS));
         self.now_ms += STEP_MS;
         while !effects.is_empty() {
@@ -130,10 +134,12 @@ fn rested_rooms_move_until_the_loads_are_similar() {
     let mut floor = Floor::new(30);
     floor.add(20, 1, 9);
     assert!(floor.spread() > 0.8, "{}", floor.spread());
+
     (0..59).for_each(|_| floor.step());
     assert!(floor.moved.is_empty(), "rooms rest first");
     (0..120).for_each(|_| floor.step());
     assert!(floor.spread() <= 0.35, "{}", floor.spread());
+
     let moves = floor.moved.len();
     (0..600).for_each(|_| floor.step());
     assert_eq!(floor.moved.len(), moves, "no move without a change of load");
@@ -146,12 +152,14 @@ fn other_rooms_move_instead_of_a_pinned_one() {
     floor.add(1, 1, 12);
     let largest = floor.rooms.keys().next().unwrap().clone();
     floor.add(19, 1, 9);
+
     for step in 0..200 {
         floor.step();
         if step % 6 == 0 {
             floor.directory.receive(&floor.ids[1], Message::Pinned { room: largest.clone() });
         }
     }
+
     assert!(floor.spread() <= 0.35 && !floor.moved.contains_key(&largest), "{:?}", floor.moved);
 }
 
@@ -163,6 +171,7 @@ fn host_pins_a_room_each_minute_while_a_move_would_end_a_session() {
     let epoch = Epoch { counter: 1, decider: directory.clone() };
     let mut host = TestNode::settled(&me, &[&directory]);
     host.receive(&directory, Message::Assign { room: room.clone(), epoch, participants: 1, replica_at: None });
+
     let pins = [false, true, false].map(|is_pinned| {
         host.input(Input::RoomLoad { room: room.clone(), participants: 1, is_pinned });
         let effects = (0..1_500).flat_map(|_| host.advance(100));
@@ -191,6 +200,7 @@ fn random_loads_never_move_a_room_twice_within_its_rest() {
     for node in 0..3 {
         floor.add(12, node, 4);
     }
+
     let mut back = 0;
     for minute in 0..1_000_u32 {
         if minute % 20 == 0 {
@@ -200,14 +210,17 @@ fn random_loads_never_move_a_room_twice_within_its_rest() {
                     if random.random_ratio(1, 8) { random.random_range(20..60) } else { random.random_range(0..10) };
             }
         }
+
         let before: BTreeMap<String, usize> = floor.rooms.iter().map(|(room, (at, ..))| (room.clone(), *at)).collect();
         let spread = floor.spread();
         (0..6).for_each(|_| floor.step());
+
         let changed = floor.rooms.iter().filter(|(room, (at, ..))| before[*room] != *at).count();
         if changed > 0 && floor.spread() > spread {
             back += 1;
         }
     }
+
     let rest = crate::limits::REBALANCE_COOLDOWN.as_millis();
     for (room, times) in &floor.moved {
         let soon = times.windows(2).find(|pair| u128::from(pair[1] - pair[0]) < rest);

@@ -26,6 +26,7 @@ fn standbys(nodes: &[&str]) -> Vec<String> {
     let view = regions(nodes);
     let mut membership = Membership::default();
     membership.update(Arc::clone(&view));
+
     let chosen = (0..200).map(|number| {
         let room = format!("room-{number}");
         let chosen = standby(&view, &room, &view.me);
@@ -111,6 +112,7 @@ fn a_source_stays_frozen_until_a_distant_commit_can_have_arrived() {
     source.receive(b, Message::Assign { room: room(), epoch: epoch(1, b), participants: 0, replica_at: None });
     source.input(Input::RoomStarted { room: room(), epoch: epoch(1, b) });
     source.receive(b, Message::Freeze { room: room(), epoch: epoch(2, b), to: c.clone() });
+
     let thaws = |effects: Vec<Effect>| effects.iter().any(|effect| matches!(effect, Effect::ThawRoom { .. }));
     assert!(!thaws(source.advance(990)));
     assert!(thaws(source.advance(20)));
@@ -137,6 +139,7 @@ fn a_distant_host_has_longer_to_accept_a_room() {
         member
     };
     directory.input(Input::View(view_of(a, all.iter().map(only_others_have_rooms).collect())));
+
     let assigns = |effects: Vec<Effect>| sent(&effects).iter().any(|(_, it)| matches!(it, Message::Assign { .. }));
     assert!(assigns(directory.locate(1, &room_of(a, &[a, b, c]), None)));
     assert!(!assigns(directory.advance(1_000)));

@@ -29,11 +29,13 @@ fn a_moved_room_under_a_foreign_epoch_is_decided_again() {
     directory.receive(&c, Message::Prepared { room: room.clone(), epoch: epoch(4, &a) });
     directory.receive(&b, Message::Synced { room: room.clone(), epoch: epoch(4, &a) });
     assert_eq!(directory.entry_host(&room), Some(c.clone()));
+
     // While `a` was unreachable, `c` took part in another node's decision, which the source never received.
     directory.receive(&c, register(&room, &epoch(6, &c), 1));
     let effects = directory.receive(&b, register(&room, &epoch(3, &b), 5));
     let expected = epoch(7, &a);
     assert_eq!(decided(&effects), [(c.clone(), c.clone(), expected.clone()), (b.clone(), c.clone(), expected.clone())]);
+
     // This node repeats its own decision instead of making another one.
     let effects = directory.receive(&b, register(&room, &epoch(3, &b), 5));
     assert_eq!(decided(&effects), [(b, c, expected)]);
@@ -46,6 +48,7 @@ fn a_recent_decision_under_a_foreign_epoch_is_not_repeated() {
     let mut directory = TestNode::settled(&a, &[&b, &c]);
     directory.receive(&b, register(&room, &epoch(3, &b), 5));
     assert_eq!(decided(&directory.receive(&c, register(&room, &epoch(2, &c), 1))).len(), 2);
+
     directory.receive(&b, register(&room, &epoch(9, &c), 5));
     let effects = directory.receive(&c, register(&room, &epoch(2, &c), 1));
     assert!(!effects.is_empty());
@@ -62,6 +65,7 @@ fn tries(within_ms: u64) -> Vec<u64> {
     let mut directory = TestNode::settled(&a, &[&b, &c]);
     directory.receive(&b, register(&room, &epoch(3, &b), 5));
     set_draining(&mut directory, &all, &[&b]);
+
     let mut begun = Vec::new();
     for at in (0..within_ms).step_by(50) {
         directory.receive(&b, register(&room, &epoch(3, &b), 5));
@@ -74,6 +78,7 @@ fn tries(within_ms: u64) -> Vec<u64> {
             directory.receive(&b, Message::FreezeFailed { room: room.clone(), epoch, why: FreezeRefusal::Failed });
         }
     }
+
     begun
 }
 
@@ -96,6 +101,7 @@ fn a_target_that_starts_to_drain_gets_no_second_prepare() {
     directory.receive(&b, register(&room, &epoch(3, &b), 5));
     directory.input(Input::Move { request: 1, room: room.clone(), to: Some(c.clone()) });
     set_draining(&mut directory, &all, &[&c]);
+
     let why = PrepareRefusal::EpochTooLow { known: 8 };
     let effects = directory.receive(&c, Message::PrepareRefused { room, epoch: epoch(4, &a), why });
     assert!(!sent(&effects).iter().any(|(_, message)| matches!(message, Message::Prepare { .. })), "{effects:?}");
@@ -117,6 +123,7 @@ fn a_target_that_filled_up_gets_no_second_prepare() {
     let [a, b, c] = three_nodes();
     let all = [&a, &b, &c];
     let room = room_of(&a, &all);
+
     // A room with five participants is charged 12 Mbit/s.
     for (egress_mbps, is_retried) in [(980, true), (995, false)] {
         let mut directory = TestNode::settled(&a, &[&b, &c]);
@@ -168,12 +175,14 @@ fn a_refusal_does_not_affect_other_rooms_under_an_equal_epoch() {
         .collect();
     let at_b: Vec<_> = asked.iter().filter(|(to, _, _)| *to == b).take(2).collect();
     let [(_, one, epoch), (_, other, same)] = at_b[..] else { panic!("{asked:?}") };
+
     assert_eq!(epoch, same);
     let effects = directory.receive(&b, Message::AssignRefused { room: one.clone(), epoch: epoch.clone() });
     let started = effects.iter().filter_map(|effect| match effect {
         Effect::StartRoom { room, .. } => Some(room),
         _ => None,
     });
+
     assert_eq!(started.collect::<Vec<_>>(), [one], "{other} waits for its host");
 }
 
@@ -191,9 +200,11 @@ fn a_host_refuses_rooms_above_its_capacity_from_any_node() {
         host.advance(1);
         effects.iter().any(|effect| matches!(effect, Effect::StartRoom { .. }))
     };
+
     let taken = (0..40).filter(|number| place(*number, if number % 2 == 0 { &b } else { &c })).count();
     assert_eq!(taken, 12, "81 Mbit/s each");
     host.advance(20_000);
+
     let effects = host.receive(
         &b,
         Message::Assign { room: "late".to_owned(), epoch: epoch(1, &b), participants: 15, replica_at: None },

@@ -55,6 +55,7 @@ fn rule_1_a_registration_in_the_settle_window_is_the_answer() {
     let room = room_of(&a, &[&a, &b, &c]);
     let mut directory = TestNode::unsettled(&a, &[&b, &c]);
     assert!(assigned(&directory.locate(1, &room, None)).is_empty());
+
     directory.receive(&b, register(&room, &epoch(4, &c), 2));
     let effects = directory.advance(700);
     let found = effects.iter().find_map(|effect| match effect {
@@ -96,6 +97,7 @@ fn rule_2_a_host_refuses_lower_epochs_even_after_the_room_ended() {
     host.receive(&b, Message::Assign { room: room.clone(), epoch: epoch(5, &b), participants: 0, replica_at: None });
     host.input(Input::RoomStarted { room: room.clone(), epoch: epoch(5, &b) });
     host.input(Input::RoomEnded { room: room.clone() });
+
     for counter in [4, 5] {
         let effects = host.receive(
             &b,
@@ -103,6 +105,7 @@ fn rule_2_a_host_refuses_lower_epochs_even_after_the_room_ended() {
         );
         assert!(matches!(sent(&effects)[..], [(_, Message::EpochTooLow { known: 5, .. })]), "{effects:?}");
     }
+
     assert_eq!(
         assigned(&host.receive(&b, Message::Assign { room, epoch: epoch(6, &b), participants: 0, replica_at: None })),
         [epoch(6, &b)]
@@ -124,6 +127,7 @@ fn rule_3_a_host_registers_each_second_and_on_each_change() {
     let room = room_of(&b, &[&a, &b, &c]);
     let mut host = TestNode::settled(&a, &[&b, &c]);
     host.receive(&b, Message::Assign { room, epoch: epoch(1, &b), participants: 0, replica_at: None });
+
     let registers = |effects: &[Effect]| {
         sent(effects).into_iter().filter(|(_, message)| matches!(message, Message::Register { .. })).count()
     };
@@ -140,6 +144,7 @@ fn rule_3_a_host_registers_more_often_after_a_change() {
     host.receive(&b, Message::Assign { room, epoch: epoch(1, &b), participants: 0, replica_at: None });
     host.advance(10_000);
     host.set_members(&[&b]);
+
     let effects = host.advance(950);
     let again =
         sent(&effects).into_iter().filter(|(to, message)| **to == b && matches!(message, Message::Register { .. }));
@@ -163,6 +168,7 @@ fn rule_4_the_room_with_more_participants_wins_a_conflict() {
     let room = room_of(&a, &[&a, &b, &c]);
     let mut directory = TestNode::settled(&a, &[&b, &c]);
     directory.receive(&b, register(&room, &epoch(3, &b), 1));
+
     let effects = directory.receive(&c, register(&room, &epoch(5, &c), 2));
     let receivers = sent(&effects);
     assert!(
@@ -170,6 +176,7 @@ fn rule_4_the_room_with_more_participants_wins_a_conflict() {
         if *one == b && *other == c && *winner == c && epoch.counter == 6),
         "{receivers:?}"
     );
+
     // The loser has not received the decision: the same one is repeated.
     let effects = directory.receive(&b, register(&room, &epoch(3, &b), 9));
     assert!(matches!(sent(&effects)[..], [(_, Message::Decision { epoch, .. })] if epoch.counter == 6));
@@ -197,11 +204,13 @@ fn rule_4_a_host_follows_only_the_greatest_decision() {
     let mut host = TestNode::settled(&a, &[&b, &c]);
     let room = "r".to_owned();
     host.receive(&b, Message::Assign { room: room.clone(), epoch: epoch(1, &b), participants: 0, replica_at: None });
+
     let stays = host.receive(&b, Message::Decision { room: room.clone(), winner: a, epoch: epoch(4, &b) });
     assert!(stays.iter().any(|effect| matches!(effect, Effect::AdoptEpoch { epoch, .. } if epoch.counter == 4)));
     let old = host.receive(&c, Message::Decision { room: room.clone(), winner: c.clone(), epoch: epoch(3, &c) });
     assert!(!old.iter().any(|effect| matches!(effect, Effect::Retire { .. })));
     assert!(matches!(sent(&old)[..], [(_, Message::Register { .. })]), "the host sends the current epoch");
+
     let lost = host.receive(&c, Message::Decision { room: room.clone(), winner: c.clone(), epoch: epoch(4, &c) });
     assert!(lost.iter().any(|effect| matches!(effect, Effect::Retire { winner, .. } if *winner == c)));
     assert_eq!(host.hosted_epoch(&room), None);
@@ -214,10 +223,12 @@ fn rule_5_a_former_host_redirects_for_ten_minutes() {
     let decision = Message::Decision { room: "r".to_owned(), winner: c.clone(), epoch: epoch(2, &b) };
     let mut host = TestNode::settled(&a, &[&b, &c]);
     host.receive(&b, decision);
+
     let moved = AttachRefusal::Moved { winner: c, epoch: epoch(2, &b) };
     assert_eq!(host.input(attach()), [Effect::Attached { request: 1, result: Err(moved.clone()) }]);
     host.advance(599_000);
     assert_eq!(host.input(attach()), [Effect::Attached { request: 1, result: Err(moved) }]);
+
     host.set_members(&[&b, &member("ND_c", 2)]);
     assert_eq!(host.input(attach()), [Effect::Attached { request: 1, result: Err(AttachRefusal::NotHere) }]);
 }
@@ -228,15 +239,18 @@ fn rule_6_an_attach_with_a_later_epoch_starts_the_room() {
     let room = room_of(&b, &[&a, &b, &c]);
     let mut host = TestNode::settled(&a, &[&b, &c]);
     host.receive(&b, Message::Decision { room: room.clone(), winner: c, epoch: epoch(5, &b) });
+
     let attach = |counter| Input::Attach { request: 1, room: room.clone(), epoch: Some(epoch(counter, &b)) };
     let effects = host.input(attach(4));
     assert!(matches!(sent(&effects)[..], [(to, Message::Unregister { epoch, .. })] if *to == b && epoch.counter == 5));
+
     let effects = host.input(attach(6));
     assert_eq!(assigned(&effects), [epoch(6, &b)]);
     assert!(
         effects.iter().any(|effect| matches!(effect, Effect::StartRoom { replica_at: Some(_), .. })),
         "it has run before"
     );
+
     let effects = host.input(Input::RoomStarted { room: room.clone(), epoch: epoch(6, &b) });
     assert_eq!(effects, [Effect::Attached { request: 1, result: Ok(epoch(6, &b)) }]);
 }
@@ -248,6 +262,7 @@ fn rule_7_a_pending_request_follows_the_directory_node() {
     let mut entry = TestNode::settled(&a, &[&b, &c]);
     assert!(matches!(sent(&entry.locate(1, &room, None))[..], [(to, Message::Locate(_))] if *to == b));
     assert!(matches!(sent(&entry.advance(1_600))[..], [(to, Message::Locate(_))] if *to == b), "asked again");
+
     let effects = entry.set_members(&[&c]);
     assert!(
         sent(&effects).iter().all(|(to, _)| **to == c)
@@ -261,6 +276,7 @@ fn rule_8_an_unreachable_host_without_a_probe_answer_is_replaced() {
     let room = room_of(&a, &[&a, &b, &c]);
     let mut directory = TestNode::settled(&a, &[&b, &c]);
     directory.receive(&b, register(&room, &epoch(3, &b), 1));
+
     let effects = directory.locate(1, &room, Some(&b));
     let probes = sent(&effects);
     assert!(
@@ -268,6 +284,7 @@ fn rule_8_an_unreachable_host_without_a_probe_answer_is_replaced() {
         if *one == b && *other == c),
         "{probes:?}"
     );
+
     let effects = directory.advance(600);
     assert_eq!(assigned(&effects).first().map(|epoch| epoch.counter), Some(4));
     assert!(!sent(&effects).iter().any(|(to, _)| **to == b), "no room goes to the failed host");
@@ -327,6 +344,7 @@ fn rule_11_a_draining_node_has_no_names_and_accepts_no_rooms() {
     let mut node = TestNode::settled(&a, &[&b]);
     let mut mine = crate::tests::serving(&a, &a, 1_000, Default::default());
     mine.metadata.as_mut().unwrap().draining = true;
+
     let other = crate::tests::serving(&a, &b, 1_000, Default::default());
     node.input(Input::View(crate::tests::view_of(&a, vec![mine, other])));
     let effects = node

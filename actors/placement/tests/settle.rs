@@ -23,6 +23,7 @@ fn a_new_or_lost_member_does_not_delay_the_names_that_stay() {
     let c = member("ND_c", 5);
     let new = member("ND_d", 6);
     let room = kept(&a, &[&a, &b, &c], &[&a, &b, &c, &new]);
+
     for members in [&[&b, &c, &new][..], &[&b]] {
         let mut node = TestNode::settled(&a, &[&b, &c]);
         node.set_members(members);
@@ -45,6 +46,7 @@ fn a_name_that_has_come_waits_through_later_changes() {
     let gained: [String; 100] = rooms_of(&a, &[&a, &b, &new]);
     let room = lost.iter().find(|room| gained.contains(room)).expect("names spread over all members");
     let mut node = TestNode::settled(&a, &[&b, &c]);
+
     node.set_members(&[&b]);
     node.advance(300);
     node.set_members(&[&b, &new]);

@@ -25,6 +25,7 @@ fn host_of(room: &str, directory: &MemberId) -> TestNode {
     host.input(Input::RoomStarted { room: room.clone(), epoch });
     host.input(Input::RoomLoad { room, participants: 4, is_pinned: false });
     host.advance(3_000);
+
     host
 }
 
@@ -53,9 +54,11 @@ fn a_session_at_a_stalled_host_is_redirected_to_the_new_host() {
     let room = room_of(&b, &[&a, &b, &c]);
     let mut host = host_of(&room, &b);
     host.stall(3_000);
+
     let effects = host.input(Input::Attach { request: 7, room: room.clone(), epoch: Some(epoch(1, &b)) });
     assert!(attached(&effects).is_empty(), "the session waits");
     assert_eq!(counted(&effects), [0, 0], "participants may have resumed elsewhere: {effects:?}");
+
     let winner = c;
     let epoch = epoch(2, &b);
     let effects = host.receive(&b, Message::Decision { room, winner: winner.clone(), epoch: epoch.clone() });
@@ -68,11 +71,13 @@ fn a_room_without_a_new_host_continues_after_the_recovery() {
     let room = room_of(&b, &[&a, &b, &c]);
     let mut host = host_of(&room, &b);
     host.stall(3_000);
+
     let effects = host.input(Input::Attach { request: 7, room: room.clone(), epoch: None });
     assert!(attached(&effects).is_empty());
     let effects = host.advance(700);
     assert_eq!(attached(&effects), [&Ok(epoch(1, &b))]);
     assert_eq!(counted(&host.advance(1_000)).last(), Some(&4));
+
     let effects = host.input(Input::Attach { request: 8, room, epoch: None });
     assert_eq!(attached(&effects).len(), 1, "the recovery is over");
 }
@@ -83,6 +88,7 @@ fn a_stalled_directory_node_waits_for_registrations() {
     let [room, new] = rooms_of(&a, &[&a, &b, &c]);
     let mut directory = host_of(&room, &a);
     assert_eq!(directory.entry_host(&room), Some(a));
+
     directory.stall(3_000);
     let located = |effects: &[Effect]| {
         let located = effects.iter().filter_map(|effect| match effect {
@@ -93,6 +99,7 @@ fn a_stalled_directory_node_waits_for_registrations() {
     };
     assert!(located(&directory.locate(9, &room, None)).is_empty());
     assert!(sent(&directory.locate(10, &new, None)).is_empty(), "another directory node may have placed the room");
+
     // One of the four participants has resumed at `c`. The other room was created during the stall.
     let registered =
         |room: &String| Registration { room: room.clone(), epoch: epoch(2, &b), participants: 1, standby: None };
@@ -110,9 +117,11 @@ fn an_entry_from_before_the_stall_wins_only_when_its_host_confirms_it() {
     };
     directory.receive(&b, register(&a, 4));
     directory.stall(10_000);
+
     let effects = directory.receive(&c, register(&c, 3));
     assert!(sent(&effects).is_empty(), "the only known host must not retire: {effects:?}");
     assert_eq!(directory.entry_host(&room), Some(c.clone()));
+
     directory.receive(&b, register(&a, 4));
     assert_eq!(directory.entry_host(&room), Some(b));
 }

@@ -66,9 +66,11 @@ fn a_subroom_needs_capacity_for_25_and_prefers_its_region() {
     cluster.metadata(0).load.egress_mbps = 920;
     cluster.metadata(1).load.egress_mbps = 950;
     cluster.gossip();
+
     let hints = RoomHints { max_participants: 0, region: "eu".into() };
     let hosts = [1, 2, 3].map(|number| cluster.locate(0, &subroom_of("hall", number), hints.clone()));
     assert!(matches!(hosts, [Ok(1), Ok(0), Err(LocateError::NoCapacity { .. })]), "{hosts:?}");
+
     let is_counted = cluster.events.iter().any(|event| matches!(event, PlacementEvent::NoCapacity { .. }));
     assert!(is_counted, "the scaling advice counts these events");
 }
@@ -82,6 +84,7 @@ fn a_moving_subroom_needs_capacity_for_all_its_participants() {
     cluster.metadata(1).load.egress_mbps = 530;
     cluster.gossip();
     assert!(matches!(cluster.move_room(0, &room, None), Err(MoveRefusal::NoCapacity { .. })));
+
     cluster.metadata(1).load.egress_mbps = 520;
     cluster.gossip();
     assert_eq!(cluster.move_room(0, &room, None), Ok(1));
@@ -107,14 +110,17 @@ fn small_subrooms_gather_once_and_within_their_region() {
     for (node, participants) in [(1, 3), (2, 9), (3, 10), (4, 2)] {
         cluster.put(node, &subroom_of("hall", node), participants, false);
     }
+
     measure(&mut cluster);
     cluster.run(RESTED_MS / 2);
     assert_eq!(moves_for_balance(&cluster), 0, "subrooms rest first");
+
     cluster.run(RESTED_MS);
     let gathered = cluster.subrooms();
     let moves = moves_for_balance(&cluster);
     assert_eq!((gathered[1], gathered[2], gathered[4], moves), (0, 0, 1, 2));
     assert_eq!(cluster.hosts(&subroom_of("hall", 3)), [3]);
+
     cluster.run(RESTED_MS);
     assert_eq!(moves_for_balance(&cluster), moves);
 }

@@ -48,8 +48,10 @@ fn no_message_about_a_subroom_reaches_a_released_node() {
                 6 | 7 => drop(cluster.move_room(0, room, random.random::<bool>().then_some(node))),
                 _ => drop(cluster.locate(asker, room, RoomHints::default())),
             }
+
             cluster.run(random.random_range(0..1_200));
         }
+
         cluster.set_state(0, MemberState::Serving);
         cluster.run(10_000);
         for room in &names {
@@ -67,6 +69,7 @@ fn replicas_of_a_subroom_stay_on_nodes_that_run_subrooms() {
     let host = cluster.id(0);
     let mut membership = crate::membership::Membership::default();
     membership.update(view.clone());
+
     for number in 0..50 {
         let root = format!("hall-{number}");
         let room = subroom_of(&root, number);
@@ -75,10 +78,12 @@ fn replicas_of_a_subroom_stay_on_nodes_that_run_subrooms() {
         pair.sort_unstable();
         assert_eq!((pair, ranked(&view, &room, |_| true).len()), ([1, 2], 3));
         assert_eq!(membership.standby(&room, &host, false), Some(chosen));
+
         let of_root = standby_for(&view, &root, &host, true);
         assert!(cluster.number(of_root.as_ref().unwrap()) < 3);
         assert_eq!(membership.standby(&root, &host, true), of_root);
     }
+
     let alone = Cluster::new("nr", CAPACITY).view(0);
     assert_eq!(standby(&alone, &subroom_of("hall", 1), &host), None);
     assert_eq!(standby_for(&alone, "hall", &host, true), Some(cluster.id(1)), "better than no standby");
@@ -95,12 +100,14 @@ fn arriving_metadata_delays_subrooms_but_no_other_rooms() {
     cluster.gossip();
     cluster.nodes[0].locate(1, &subroom_of(&root, 1), None);
     assert!(cluster.subrooms() == [0, 0] && cluster.nodes[0].snapshot().waiting == 1);
+
     let room = subroom_of(&root, 1);
     let epoch = Epoch { counter: 4, decider: cluster.id(1) };
     let rooms = vec![Registration { room: room.clone(), epoch, participants: 9, standby: None }];
     let other = cluster.id(1);
     cluster.nodes[0].receive(&other, Message::Register { rooms });
     assert_eq!(cluster.locate(0, &room, RoomHints::default()), Ok(1));
+
     let effects = cluster.nodes[0].locate(9, &root, None);
     let is_assigned = sent(&effects).iter().any(|(_, message)| matches!(message, Message::Assign { .. }));
     assert!(is_assigned || cluster.hosts(&root) == [0]);
@@ -112,6 +119,7 @@ fn a_released_nodes_room_cannot_replace_a_subroom() {
     let room = subroom_of("hall", 1);
     let released = cluster.id(1);
     cluster.put(0, &room, 1, false);
+
     let epoch = Epoch { counter: 9, decider: released.clone() };
     let rooms = vec![Registration { room: room.clone(), epoch: epoch.clone(), participants: 50, standby: None }];
     for message in
@@ -119,6 +127,7 @@ fn a_released_nodes_room_cannot_replace_a_subroom() {
     {
         cluster.input(0, Input::Received { from: released.clone(), message });
     }
+
     assert_eq!(cluster.hosts(&room), [0]);
 }
 
@@ -140,9 +149,11 @@ fn an_operators_move_to_a_released_node_is_refused_with_the_reason() {
         let root = cluster.room_of(directory_node);
         cluster.put(0, &root, 250, false);
         assert_eq!((cluster.move_room(1, &root, Some(2)), cluster.move_room(1, &root, Some(0))), (Ok(2), Ok(0)));
+
         cluster.put(0, &root, 250, true);
         let refusal = cluster.move_room(1, &root, Some(2)).unwrap_err();
         assert!(directory_node == 2 || refusal.to_string().contains("has subrooms"), "the source says: {refusal}");
+
         cluster.put(0, &subroom_of(&root, 1), 5, false);
         for room in [root.clone(), subroom_of(&root, 1)] {
             let refusal = cluster.move_room(1, &room, Some(2));
@@ -160,6 +171,7 @@ fn a_drain_takes_a_root_to_the_one_node_that_runs_subrooms() {
         cluster.put(0, &root, 250, true);
         cluster.put(0, &subroom_of(&root, 1), 250, false);
         assert!(cluster.rooms(0).iter().all(|hosted| hosted.standby == Some(cluster.id(1))));
+
         // The load makes node 1 lose every draw of a released directory node.
         cluster.metadata(1).load.egress_mbps = CAPACITY / 2;
         cluster.set_state(0, MemberState::Draining);

@@ -94,8 +94,10 @@ impl Actor for ParticipantActor {
             true => tracing::info!("participant joined"),
             false => tracing::debug!("participant restored from its record"),
         });
+
         let entry = ParticipantEntry { actor: myself.clone(), room: room_key, sid, identity, peers: BTreeSet::new() };
         context.participants.insert(myself.get_id(), entry);
+
         // Without a room nothing is replicated, and the supervisor ends this session.
         let replicates = context.rooms.get(&room_key).map(|entry| Arc::clone(&entry.replicates)).unwrap_or_default();
         // The record that the room has already. The record of a restored session differs from it, because its candidates have a
@@ -104,6 +106,7 @@ impl Actor for ParticipantActor {
         let migration =
             if is_joining { SessionMigration::default() } else { SessionMigration::awaiting_client(&start) };
         let state = initial_state(&context, room_key, worker, start, certificate);
+
         let mut participant = RunningParticipant {
             recorded,
             number: 0,
@@ -122,6 +125,7 @@ impl Actor for ParticipantActor {
         };
         participant.perform(&myself);
         participant.set_alarm(&myself);
+
         Ok(participant)
     }
 
@@ -142,10 +146,12 @@ impl Actor for ParticipantActor {
             if !is_update {
                 participant.publish_changes(now);
             }
+
             participant.perform(&myself);
             participant.pack_checkpoint(now);
             participant.set_alarm(&myself);
         });
+
         Ok(())
     }
 
@@ -163,6 +169,7 @@ impl Actor for ParticipantActor {
                 let _ = participant.context.send(participant.worker, MediaCommand::EndRelay { connection });
             }
         }
+
         participant.span.in_scope(|| tracing::info!("participant left"));
         Ok(())
     }
@@ -234,10 +241,12 @@ impl RunningParticipant {
         self.migration.client_resumed(now);
         let held = self.output_commit.flush();
         self.release(held);
+
         if let Some((_, old)) = self.websocket.replace((websocket, output)) {
             // If the queue is full, dropping the sender closes the WebSocket as well.
             let _ = old.try_send(SessionOutput::Close);
         }
+
         // The node's addresses may have changed, which is a reason to resume.
         self.state.set_candidates(&self.context.media.candidates(self.worker));
         self.state.resume(websocket, resume, now);
@@ -268,12 +277,14 @@ impl RunningParticipant {
         if self.state.ended {
             return;
         }
+
         let mut record = self.state.record();
         // The number of handled requests alone is no change: after a host failure such requests may be handled twice.
         record.handled_requests = self.recorded.handled_requests;
         if record == self.recorded {
             return;
         }
+
         record.handled_requests = self.migration.handled_requests();
         self.recorded = record;
         self.publish_record();
@@ -316,6 +327,7 @@ impl RunningParticipant {
             // Reservations moved with the peers, but not the notice that they run out, so a new checkpoint is due.
             self.checkpoints.mark_stale(clock::now());
         }
+
         for command in self.held_commands.take().unwrap_or_default() {
             self.command(command);
         }
@@ -388,6 +400,7 @@ impl RunningParticipant {
             }
             return;
         }
+
         if self.context.send(self.worker, command).is_err() {
             self.state.end(DisconnectReason::MediaFailure, Some(Action::Reconnect), true);
         }
@@ -414,6 +427,7 @@ impl RunningParticipant {
             self.migration.queue_output(output);
             return;
         };
+
         // The end of a WebSocket arrives as a message, after the client's last requests.
         if let Err(mpsc::error::TrySendError::Full(_)) = sender.try_send(output) {
             metrics::counter!("starling_actors_sinks_overflowed_total").increment(1);

@@ -112,6 +112,7 @@ impl RunningParticipant {
         if self.migration.is_packed() || self.checkpoints.poll_timeout().is_none_or(|at| at > now) {
             return;
         }
+
         let mut session = match self.state.pack(0) {
             Some(session) if self.held_commands.is_none() => session,
             _ => {
@@ -119,11 +120,13 @@ impl RunningParticipant {
                 return;
             }
         };
+
         let Some(term) = self.checkpoints.term else { return };
         let serial = self.checkpoints.begin(self.context.numbers.next(), now);
         let received = self.state.subscriptions.iter().map(|(sid, subscription)| (sid.clone(), subscription.facts.key));
         let own = self.state.tracks.iter().map(|(sid, track)| (sid.clone(), track.key));
         let tracks: BTreeMap<_, _> = received.chain(own).collect();
+
         let mut states = Vec::new();
         for peer in session.peers() {
             let (reply, state) = oneshot::channel();
@@ -131,6 +134,7 @@ impl RunningParticipant {
             let _ = self.context.send(self.worker, MediaCommand::CheckpointPeer { peer: peer.peer, reply });
             states.push(state);
         }
+
         self.checkpoints.packed(CHECKPOINT_TRACK_BYTES * (1 + tracks.len()), now);
         let room = self.room.clone();
         tokio::spawn(async move {
@@ -161,19 +165,23 @@ mod tests {
         let now = starling_runtime::clock::now();
         schedule.note_negotiations(1, now);
         assert_eq!(schedule.poll_timeout(), None, "there is no fencing term");
+
         schedule.set_term(Some(1), now);
         assert_eq!(schedule.poll_timeout(), Some(now + CHECKPOINT_DELAY));
         let first = schedule.begin(1, now);
         schedule.packed(CHECKPOINT_BYTES_PER_SECOND, now);
+
         assert_eq!(
             schedule.poll_timeout(),
             Some(now + CHECKPOINT_ACK_TIMEOUT),
             "the next checkpoint waits for the acknowledgement"
         );
+
         schedule.note_negotiations(2, now);
         assert_eq!(schedule.poll_timeout(), Some(now + CHECKPOINT_ACK_TIMEOUT));
         assert!(!schedule.stored(first + 1) && schedule.stored(first) && !schedule.stored(first));
         assert_eq!(schedule.poll_timeout(), Some(now + CHECKPOINT_INTERVAL_MIN + Duration::from_secs(1)));
+
         let second = schedule.begin(2, now);
         assert!(schedule.stored(second) && schedule.poll_timeout().is_none(), "the standby has the latest");
         schedule.set_term(None, now);

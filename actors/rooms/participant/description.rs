@@ -19,11 +19,13 @@ pub(crate) fn record_section(track: &mut OwnTrack, mid: &str, sdp_cid: &str, cod
         if codec.cid != sdp_cid {
             codec.sdp_cid = sdp_cid.into();
         }
+
         if codec.mime_type.is_empty()
             && let Some(first) = codecs.first()
         {
             codec.mime_type = first.mime();
         }
+
         set_rids(&mut codec.layers, rids);
         if rids.len() > 1 && codec.video_layer_mode == Mode::MultipleSpatialLayersPerStream as i32 {
             codec.video_layer_mode = Mode::OneSpatialLayerPerStream as i32;
@@ -32,6 +34,7 @@ pub(crate) fn record_section(track: &mut OwnTrack, mid: &str, sdp_cid: &str, cod
             track.info.mime_type.clone_from(&codec.mime_type);
         }
     }
+
     if is_first {
         track.info.mid = mid.into();
         set_rids(legacy::layers_mut(&mut track.info), rids);
@@ -90,9 +93,11 @@ pub(crate) fn codecs_of(track: &OwnTrack) -> Vec<(Codec, String)> {
             codecs.push((*codec, fmtp.clone()));
         }
     }
+
     if track.sections.is_empty() {
         codecs.clone_from(&track.codecs);
     }
+
     let asked = Codec::parse(&track.info.mime_type);
     codecs.sort_by_key(|(codec, _)| Some(*codec) != asked);
     codecs
@@ -124,6 +129,7 @@ pub(crate) fn track_info(sid: &str, request: &lk::AddTrackRequest) -> lk::TrackI
             }
         })
         .collect();
+
     if codecs.is_empty() {
         codecs.push(lk::SimulcastCodecInfo {
             cid: request.cid.clone(),
@@ -132,12 +138,14 @@ pub(crate) fn track_info(sid: &str, request: &lk::AddTrackRequest) -> lk::TrackI
             ..Default::default()
         });
     }
+
     let layers = if request.layers.is_empty() { codecs[0].layers.clone() } else { request.layers.clone() };
     let stream = if request.stream.is_empty() {
         stream_of(lk::TrackSource::try_from(request.source).unwrap_or_default()).to_owned()
     } else {
         request.stream.clone()
     };
+
     let mut info = lk::TrackInfo {
         sid: sid.into(),
         r#type: request.r#type,
@@ -158,6 +166,7 @@ pub(crate) fn track_info(sid: &str, request: &lk::AddTrackRequest) -> lk::TrackI
     };
     legacy::set_audio(&mut info, legacy::audio_of(request));
     legacy::set_layers(&mut info, layers);
+
     info
 }
 
@@ -167,6 +176,7 @@ pub(crate) fn layer_mode(codec: &lk::SimulcastCodec, kind: Kind, layers: &[lk::V
     if kind == Kind::Audio || codec.video_layer_mode != Mode::Unused as i32 {
         return codec.video_layer_mode;
     }
+
     let is_scalable = matches!(Codec::parse(&codec.codec), Some(Codec::Vp9 | Codec::Av1));
     let mode = if is_scalable && layers.len() > 1 {
         Mode::MultipleSpatialLayersPerStream

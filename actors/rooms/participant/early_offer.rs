@@ -60,6 +60,7 @@ impl ParticipantState {
         else {
             return;
         };
+
         if current.is_some() && ufrag_of(&offer.sdp).as_deref() == current {
             client_return.offer = Some(offer);
             client_return.offer_by = Some(now + RESTART_OFFER_WAIT);

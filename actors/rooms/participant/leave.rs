@@ -21,9 +21,11 @@ impl ParticipantState {
         if std::mem::replace(&mut self.ended, true) {
             return;
         }
+
         if let Some(action) = action {
             self.send(signal::leave(reason, action));
         }
+
         self.effects.push_back(ParticipantEffect::CloseWebSocket);
         if tell_room {
             self.room(FromEndpoint::Left { reason });
@@ -64,6 +66,7 @@ impl ParticipantState {
         if let Some(until) = self.departs_at {
             return Some(until);
         }
+
         let deadlines = [
             self.sync_deadline(),
             self.held_offer_deadline(),
@@ -86,6 +89,7 @@ impl ParticipantState {
         if self.ended {
             return;
         }
+
         let is_due = |deadline: Option<Instant>| deadline.is_some_and(|at| at <= now);
         if let Some(until) = self.departs_at {
             if until <= now {
@@ -93,6 +97,7 @@ impl ParticipantState {
             }
             return;
         }
+
         if is_due(self.websocket_deadline()) {
             let reason =
                 if self.was_connected { DisconnectReason::ConnectionTimeout } else { DisconnectReason::SignalClose };
@@ -104,9 +109,11 @@ impl ParticipantState {
         } else if is_due(self.closed_deadline()) || is_due(self.reopened_deadline()) {
             self.end(DisconnectReason::ConnectionTimeout, Some(Action::Reconnect), true);
         }
+
         if self.ended {
             return;
         }
+
         if matches!(self.websocket, WebSocketState::Open(_)) && self.refresh_at <= now {
             self.send_token(now);
         }

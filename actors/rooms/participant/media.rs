@@ -14,6 +14,7 @@ impl ParticipantState {
         if self.ended {
             return;
         }
+
         match event {
             MediaEvent::PeerConnected { peer } => self.peer_connected(peer, now),
             MediaEvent::PeerEnded { peer, end } => self.peer_ended(peer, end, now),
@@ -56,12 +57,14 @@ impl ParticipantState {
         if peer == self.primary_peer() || !self.primary_is_subscriber {
             self.reconnected();
         }
+
         // If the publisher is the primary peer, either peer may connect first, and the first one counts.
         if !self.was_connected && (peer == self.primary_peer() || !self.primary_is_subscriber) {
             self.was_connected = true;
             self.extend_deferral(now);
             self.room(FromEndpoint::Connected);
         }
+
         self.announce_negotiated_tracks(now);
     }
 
@@ -73,6 +76,7 @@ impl ParticipantState {
         if end == PeerEnd::Closed {
             transport.closed_at = Some(now);
         }
+
         if self.departs_at.is_some() {
             let is_connected = self.subscriber.as_ref().is_some_and(|one| one.transport.connected);
             if !is_connected && !self.publisher.connected {
@@ -80,6 +84,7 @@ impl ParticipantState {
             }
             return;
         }
+
         match end {
             PeerEnd::Closed => {}
             PeerEnd::HandshakeFailed | PeerEnd::Fault => {

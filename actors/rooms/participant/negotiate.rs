@@ -29,6 +29,7 @@ impl ParticipantState {
         if is_restart {
             self.restart_publisher_ice();
         }
+
         let local = self.publisher.local.clone();
         let (sdp, negotiated) = match self.answerer.apply_offer(&local, &offer.sdp) {
             Ok(answer) => answer,
@@ -36,10 +37,12 @@ impl ParticipantState {
         };
         self.remote_ufrag = ufrag;
         self.negotiations = self.negotiations.wrapping_add(1);
+
         let peer = self.publisher.peer;
         if is_restart {
             self.media(MediaCommand::RestartIce { peer, local: local.ice, generation: local.local_preference });
         }
+
         self.media(MediaCommand::SetRemote { peer, remote: negotiated.remote.clone() });
         self.set_receivers(&negotiated, now);
         let mut mid_to_track_id = std::collections::HashMap::new();
@@ -47,9 +50,11 @@ impl ParticipantState {
             self.set_senders(negotiated.extensions, negotiated.senders.clone());
             mid_to_track_id.extend(negotiated.mid_to_track_id);
         }
+
         let answer = lk::SessionDescription { r#type: "answer".into(), sdp, id: offer.id, mid_to_track_id };
         self.send(Message::Answer(answer));
         self.credentials_sent(peer);
+
         if self.subscriber.is_none() {
             let incompatible = self.answerer.incompatible();
             self.refuse_incompatible(&incompatible);
@@ -73,12 +78,14 @@ impl ParticipantState {
             metrics::counter!("starling_actors_answers_stale_total").increment(1);
             return;
         }
+
         let negotiated = match subscriber.offerer.apply_answer(&answer.sdp) {
             Ok(negotiated) => negotiated,
             Err(error) => return self.negotiation_failed(&error),
         };
         subscriber.offered_at = None;
         self.negotiations = self.negotiations.wrapping_add(1);
+
         let peer = subscriber.transport.peer;
         let incompatible = subscriber.offerer.incompatible();
         self.media(MediaCommand::SetRemote { peer, remote: negotiated.remote });
@@ -106,6 +113,7 @@ impl ParticipantState {
         if matches!(self.websocket, WebSocketState::Lost { .. }) || self.awaits_sync_state() {
             return;
         }
+
         let message = match &mut self.subscriber {
             Some(subscriber) => {
                 let Some(sdp) = subscriber.offerer.create_offer(&subscriber.transport.local) else { return };
@@ -113,10 +121,12 @@ impl ParticipantState {
                 if self.sdk == lk::client_info::Sdk::Swift as i32 {
                     self.offered_sections = sections_of(&sdp);
                 }
+
                 self.negotiations = self.negotiations.wrapping_add(1);
                 subscriber.offered_at = Some(now);
                 let id = subscriber.offer_id;
                 let r#type = "offer".to_owned();
+
                 // Browsers keep the old track id of a section that carries a new track, so clients need this map.
                 let mid_to_track_id = subscriber.offerer.mid_to_track_id().into_iter().collect();
                 Message::Offer(lk::SessionDescription { r#type, sdp, id, mid_to_track_id })
@@ -126,6 +136,7 @@ impl ParticipantState {
                 Message::MediaSectionsRequirement(lk::MediaSectionsRequirement { num_audios, num_videos })
             }
         };
+
         self.negotiated_at = Some(now);
         self.send(message);
         if let Some(peer) = self.subscriber.as_ref().map(Subscriber::peer) {
@@ -139,12 +150,14 @@ impl ParticipantState {
         if subscriber.offer_id == 0 || self.client_return.as_ref().is_some_and(ClientReturn::is_subscriber_closed) {
             return;
         }
+
         let ids = &mut self.ids;
         next_generation(&mut subscriber.transport, || ids.sid(""));
         let Subscriber { transport, offerer, offered_at, .. } = subscriber;
         offerer.forget_unanswered_offer();
         offerer.request_offer();
         *offered_at = None;
+
         let peer = transport.peer;
         let local = transport.local.ice.clone();
         let generation = transport.local.local_preference;

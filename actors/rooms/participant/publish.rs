@@ -35,6 +35,7 @@ impl ParticipantState {
             self.add_codec(&request, now);
             return;
         }
+
         replace_disabled_codecs(&mut request, &self.disabled_codecs.publishable(&self.config.codecs));
         let known = self.tracks.iter().find(|(_, track)| track.request.cid == request.cid);
         match known {
@@ -85,10 +86,12 @@ impl ParticipantState {
         );
         let info = track_info(&sid, &request);
         let published = published_track(key, kind, &request, &info);
+
         self.answerer.publish(published.clone());
         let sections = BTreeMap::new();
         let layers = BTreeMap::new();
         let cid = request.cid.clone();
+
         let track = OwnTrack {
             key,
             request,
@@ -111,10 +114,12 @@ impl ParticipantState {
             self.refuse(Reason::NotFound, "no such track", Some(Request::AddTrack(request.clone())));
             return;
         };
+
         for codec in request.simulcast_codecs.iter().take(TRACK_LIST_MAX) {
             let mime_type = mime_of(&codec.codec, track.published.kind);
             let mut layers = if codec.layers.is_empty() { request.layers.clone() } else { codec.layers.clone() };
             layers.truncate(TRACK_LIST_MAX);
+
             let video_layer_mode = layer_mode(codec, track.published.kind, &layers);
             let count = track.info.codecs.len();
             let known = track.info.codecs.iter_mut().find(|known| known.mime_type.eq_ignore_ascii_case(&mime_type));
@@ -137,11 +142,13 @@ impl ParticipantState {
                 }
                 None => {}
             }
+
             if let Some(parsed) = Codec::parse(&codec.codec) {
                 track.published.codec_cids.retain(|(known, _)| *known != parsed);
                 track.published.codec_cids.push((parsed, codec.cid.clone()));
             }
         }
+
         let published = track.published.clone();
         let info = track.info.clone();
         self.answerer.publish(published);
@@ -167,6 +174,7 @@ impl ParticipantState {
             extensions: negotiated.extensions,
             sections: self.with_known_ssrcs(negotiated.receivers.clone()),
         });
+
         // A track that was announced at the former host, but is not in the client's first offer here, has ended.
         let is_first_offer = self.client_return.as_mut().is_some_and(ClientReturn::take_first_offer);
         let mut changed = Vec::new();
@@ -184,6 +192,7 @@ impl ParticipantState {
                 track.sections.insert(section.mid.clone(), codecs.collect());
                 record_section(track, &section.mid, &section.sdp_cid, &section.codecs, &section.rids);
             }
+
             let was_promised = is_first_offer && track.announced;
             if track.sections.is_empty() && (!before.is_empty() || was_promised) {
                 ended.push(sid.clone());
@@ -191,9 +200,11 @@ impl ParticipantState {
                 changed.push((sid.clone(), before.is_empty()));
             }
         }
+
         for sid in ended {
             self.unpublish(&sid);
         }
+
         for (sid, is_new) in changed {
             let muted = self.tracks.get(&sid).filter(|track| track.info.muted && is_new).map(|track| track.key);
             if let Some(track) = muted {
@@ -201,6 +212,7 @@ impl ParticipantState {
             }
             self.announce_track(&sid, now);
         }
+
         let queued = std::mem::take(&mut self.queued_tracks);
         for request in queued {
             if self.tracks.values().any(|track| track.request.cid == request.cid) {
@@ -254,6 +266,7 @@ impl ParticipantState {
         record_codec(track, codec);
         track.layers.insert(layer, ssrc);
         track.announced = true;
+
         let of_codec = track.info.codecs.iter_mut().find(|known| known.mime_type.eq_ignore_ascii_case(&mime));
         if let Some(known) = of_codec {
             set_ssrc(&mut known.layers, layer, ssrc);
@@ -261,12 +274,14 @@ impl ParticipantState {
         if track.info.mime_type == mime {
             set_ssrc(legacy::layers_mut(&mut track.info), layer, ssrc);
         }
+
         let sid = sid.clone();
         let has_changed = before.as_ref() != Some(&track.info);
         if self.must_stay_muted(&sid) {
             // Clients ignore the request until they have finished publishing the track.
             self.mute_by_server(&sid, true, now);
         }
+
         if has_changed {
             self.announce_track(&sid, now);
         }
@@ -287,15 +302,18 @@ impl ParticipantState {
         let unix_micro = self.calendar.unix_ms(now).saturating_mul(1_000);
         let publisher_sid = self.sid.clone();
         let Some(track) = self.tracks.get_mut(track_sid) else { return };
+
         track.announced |= self.publisher.connected && !track.sections.is_empty() && !awaits_packet(track, self.sdk);
         if !track.announced {
             return;
         }
+
         let ticks = match &track.info.version {
             Some(version) if version.unix_micro == unix_micro => version.ticks + 1,
             _ => 0,
         };
         track.info.version = Some(lk::TimedVersion { unix_micro, ticks });
+
         let facts = TrackFacts {
             key: track.key,
             kind: track.published.kind,

@@ -23,6 +23,7 @@ impl ParticipantState {
             return;
         }
         let Some(request) = request.message else { return };
+
         match request {
             Request::Offer(offer) => self.client_offered(&offer, now),
             Request::Answer(answer) => self.client_answered(&answer, now),
@@ -67,15 +68,18 @@ impl ParticipantState {
             self.end(DisconnectReason::StateMismatch, Some(Action::Reconnect), true);
             return;
         }
+
         if let Some(subscription) = &sync.subscription {
             self.room(FromEndpoint::UpdateSubscription(subscription.clone()));
         }
+
         for track_sid in sync.track_sids_disabled.iter().take(TRACK_CHOICES_MAX) {
             let mut settings = self.settings.get(track_sid).cloned().unwrap_or_default();
             settings.track_sids = vec![track_sid.clone()];
             settings.disabled = true;
             self.apply_track_settings(&settings);
         }
+
         let data_tracks: Vec<_> = sync.publish_data_tracks.iter().filter_map(|track| track.info.clone()).collect();
         if !data_tracks.is_empty() {
             self.room(FromEndpoint::DataTracks(data_tracks));
@@ -83,6 +87,7 @@ impl ParticipantState {
         if let Some(subscription) = &sync.data_subscription {
             self.room(FromEndpoint::UpdateDataSubscription(subscription.clone()));
         }
+
         self.room(FromEndpoint::ReceiveStates(sync.datachannel_receive_states.clone()));
         self.negotiate_soon(now);
     }
@@ -125,6 +130,7 @@ impl ParticipantState {
             self.settings.insert(track_sid.clone(), settings);
             self.update_preference(track_sid);
         }
+
         if refused > 0 {
             metrics::counter!("starling_actors_settings_refused_total").increment(refused);
         }
@@ -134,6 +140,7 @@ impl ParticipantState {
 /// The reason that others see when a client leaves. A client cannot claim one of the server's reasons, such as a removal.
 fn leave_reason(request: &lk::LeaveRequest, kind: lk::participant_info::Kind) -> DisconnectReason {
     use DisconnectReason::{AgentError, ClientInitiated, UserRejected, UserUnavailable};
+
     match request.reason() {
         reason @ (UserUnavailable | UserRejected | AgentError) => reason,
         reason @ (DisconnectReason::SipTrunkFailure | DisconnectReason::MediaFailure)

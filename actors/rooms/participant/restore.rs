@@ -75,6 +75,7 @@ impl ParticipantState {
             transport.local.local_preference = transport.local.local_preference.max(next);
             transport.has_unsent_credentials = true;
         }
+
         if let Some(subscriber) = &mut self.subscriber {
             // The next host has the next generation of candidates, and no host makes a thousand offers in one generation.
             subscriber.offer_id = subscriber.offer_id.max(u32::from(next).saturating_mul(1_000));
@@ -105,11 +106,13 @@ impl ParticipantState {
         if self.client_return.as_ref().is_none_or(|client_return| client_return.is_synced && !client_return.is_late) {
             self.replace_stale_transports(sync);
         }
+
         let Some(client_return) =
             self.client_return.as_mut().filter(|client_return| !client_return.is_synced || client_return.is_late)
         else {
             return;
         };
+
         let is_dual = self.subscriber.is_some();
         let publisher = channels_of(sync, |target| !is_dual || target == lk::SignalTarget::Publisher as i32);
         if std::mem::take(&mut client_return.is_late) {
@@ -117,6 +120,7 @@ impl ParticipantState {
             self.open_publisher(Channels::Existing(publisher));
             return;
         }
+
         client_return.is_synced = true;
         client_return.sync_by = None;
         let is_rebuilt = client_return.is_rebuilt;
@@ -125,15 +129,18 @@ impl ParticipantState {
         if let Some(highest) = ours.and_then(highest_local_preference) {
             self.outrank_candidates(highest);
         }
+
         let adopted = self.adopt_tracks(&sync.publish_tracks, now);
         if is_rebuilt || !adopted.is_empty() {
             self.room(FromEndpoint::Rebuilt { tracks: adopted });
         }
+
         if let Some(sdp) = ours
             && !self.seed_sections(sdp)
         {
             return;
         }
+
         self.open_publisher(if publisher.is_empty() { self.first_channels() } else { Channels::Existing(publisher) });
         let subscriber = channels_of(sync, |target| target == lk::SignalTarget::Subscriber as i32);
         self.open_subscriber(if subscriber.is_empty() {
@@ -141,6 +148,7 @@ impl ParticipantState {
         } else {
             Channels::Existing(subscriber)
         });
+
         self.peers_reopened(ours.is_some(), now);
         let theirs = if is_dual { None } else { sync.offer.as_ref().and_then(|offer| ufrag_of(&offer.sdp)) };
         self.answer_held_offer(theirs.as_deref(), now);
@@ -161,17 +169,21 @@ impl ParticipantState {
         let Some(client_return) = self.client_return.as_mut().filter(|client_return| !client_return.is_synced) else {
             return;
         };
+
         client_return.is_synced = true;
         client_return.is_late = true;
         client_return.sync_by = None;
         metrics::counter!("starling_actors_sync_states_missed_total").increment(1);
+
         if client_return.is_rebuilt {
             self.room(FromEndpoint::Rebuilt { tracks: Vec::new() });
         }
+
         let is_known = !self.offered_sections.is_empty();
         if is_known && !self.seed_sections(&self.offered_sections.clone()) {
             return;
         }
+
         self.open_publisher(self.first_channels());
         self.open_subscriber(self.unlisted_subscriber_channels(false));
         self.peers_reopened(is_known, now);
@@ -182,12 +194,14 @@ impl ParticipantState {
         if let Some(client_return) = &mut self.client_return {
             client_return.reopened_at = Some(now);
         }
+
         let is_due = is_known || self.primary_is_subscriber;
         if let Some(subscriber) = self.subscriber.as_mut()
             && is_due
         {
             subscriber.offerer.request_offer();
         }
+
         self.negotiate_soon(now);
     }
 
@@ -216,6 +230,7 @@ impl ParticipantState {
             None => self.answerer.resume(sdp, &keys),
         };
         let Err(error) = seeded else { return true };
+
         metrics::counter!("starling_actors_resumes_unseeded_total").increment(1);
         tracing::info!(sid = %self.sid, %error, "description of a resuming client cannot be continued");
         self.end(DisconnectReason::StateMismatch, Some(Action::Reconnect), true);
@@ -233,10 +248,12 @@ impl ParticipantState {
             }
             return;
         }
+
         let ids = &mut self.ids;
         if self.publisher.ufrag_prefix.is_some() {
             next_generation(&mut self.publisher, || ids.sid(""));
         }
+
         let peer = self.publisher.peer;
         let local = self.publisher.local.clone();
         self.open(peer, local, channels);
@@ -250,11 +267,13 @@ impl ParticipantState {
         {
             return;
         }
+
         let Some(subscriber) = &mut self.subscriber else { return };
         let ids = &mut self.ids;
         if subscriber.transport.ufrag_prefix.is_some() {
             next_generation(&mut subscriber.transport, || ids.sid(""));
         }
+
         let peer = subscriber.transport.peer;
         let local = subscriber.transport.local.clone();
         self.open(peer, local, channels);
@@ -279,16 +298,19 @@ impl ParticipantState {
                 metrics::counter!("starling_actors_tracks_not_rebuilt_total").increment(1);
                 continue;
             }
+
             truncate(&mut request);
             let kind = if request.r#type == lk::TrackType::Video as i32 { Kind::Video } else { Kind::Audio };
             let mut info = track_info(&known.sid, &request);
             let unix_micro = self.calendar.unix_ms(now).saturating_mul(1_000);
             info.version = Some(lk::TimedVersion { unix_micro, ticks: 0 });
+
             let codecs = info.codecs.iter().filter_map(|codec| Some((Codec::parse(&codec.mime_type)?, String::new())));
             let codecs = codecs.collect();
             self.insert_track(self.numbers.track(), kind, request, info, true, codecs);
             adopted.insert(known.sid.clone());
         }
+
         let tracks = self.tracks.iter().filter(|(sid, _)| adopted.contains(*sid));
         let facts = tracks.map(|(_, track)| TrackFacts {
             key: track.key,
@@ -330,6 +352,7 @@ fn request_of(cid: &str, info: &lk::TrackInfo) -> lk::AddTrackRequest {
         ..Default::default()
     };
     legacy::ask_audio(&mut request, info);
+
     request
 }
 
@@ -344,5 +367,6 @@ fn channels_of(sync: &lk::SyncState, is_meant: impl Fn(i32) -> bool) -> Vec<(u16
             channels.push((id, channel));
         }
     }
+
     channels
 }

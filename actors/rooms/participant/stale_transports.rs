@@ -65,11 +65,13 @@ impl ParticipantState {
         if self.ended || is_away || self.departs_at.is_some() || (is_here && !all) {
             return;
         }
+
         if is_here {
             self.send(signal::leave(DisconnectReason::Migration, Action::Resume));
             self.effects.push_back(ParticipantEffect::CloseWebSocket);
             self.websocket = WebSocketState::Lost { at: now };
         }
+
         self.certificate = certificate;
         self.reset_transports();
     }
@@ -78,6 +80,7 @@ impl ParticipantState {
         let Self { publisher, subscriber, certificate, ids, effects, .. } = self;
         let mut transports = vec![publisher];
         transports.extend(subscriber.as_mut().map(|subscriber| &mut subscriber.transport));
+
         for transport in transports {
             let command = MediaCommand::ClosePeer { peer: transport.peer };
             effects.push_back(ParticipantEffect::Media(Box::new(command)));
@@ -88,11 +91,13 @@ impl ParticipantState {
             transport.closed_at = None;
             transport.quality = (Quality::Excellent, 5.0);
         }
+
         self.remote_ufrag = None;
         self.senders.clear();
         self.sections = (ExtensionIds::default(), Vec::new());
         self.negotiate_at = None;
         self.negotiated_at = None;
+
         let policy = codec_policy(&self.disabled_codecs, &self.config.codecs);
         self.answerer = Answerer::new(policy.clone(), self.subscriber.is_none()).avoid_section_reuse(self.is_safari);
         for track in self.tracks.values_mut() {
@@ -101,10 +106,12 @@ impl ParticipantState {
             track.layers.clear();
             self.answerer.publish(track.published.clone());
         }
+
         if let Some(subscriber) = &mut self.subscriber {
             subscriber.offerer = new_offerer(policy, self.is_safari, self.sdk);
             subscriber.offered_at = None;
         }
+
         let mut wanted = Vec::new();
         let syncs_streams = self.syncs_streams();
         for subscription in self.subscriptions.values_mut() {
@@ -113,6 +120,7 @@ impl ParticipantState {
             let (ssrc, rtx_ssrc) = subscription.ssrcs;
             wanted.push(subscribed_track(&subscription.facts, ssrc, rtx_ssrc, syncs_streams));
         }
+
         for track in wanted {
             self.add_to_sdp(track);
         }

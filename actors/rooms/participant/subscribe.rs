@@ -18,6 +18,7 @@ impl ParticipantState {
         let rtx_ssrc = self.ids.ssrc();
         let track = subscribed_track(&facts, ssrc, rtx_ssrc, self.syncs_streams());
         self.add_to_sdp(track);
+
         let subscription = Subscription {
             preference: self.preference(&facts),
             codec: facts.codec_names().first().cloned().unwrap_or_default(),
@@ -42,20 +43,24 @@ impl ParticipantState {
             self.update_deferred(facts);
             return;
         };
+
         let codecs_changed = subscription.facts.sent_codecs() != facts.sent_codecs();
         let (ssrc, rtx_ssrc) = subscription.ssrcs;
         subscription.facts = facts;
         subscription.preference = preference;
+
         let facts = &subscription.facts;
         if !subscription.has_section && !subscription.is_unsupported {
             subscription.codec = facts.codec_names().first().cloned().unwrap_or_default();
         }
+
         if codecs_changed {
             subscription.is_unsupported = false;
             let track = subscribed_track(facts, ssrc, rtx_ssrc, syncs_streams);
             self.add_to_sdp(track);
             self.negotiate_soon(now);
         }
+
         self.update_preference(&track_sid);
     }
 
@@ -65,15 +70,18 @@ impl ParticipantState {
         let Some(subscription) = self.subscriptions.remove(track_sid) else { return };
         let track = subscription.facts.key;
         self.senders.remove(&track);
+
         match &mut self.subscriber {
             Some(subscriber) => subscriber.offerer.unsubscribe(track),
             None => self.answerer.unsubscribe(track),
         }
+
         if subscription.facts.kind == Kind::Video {
             let message =
                 FromEndpoint::RequestQuality { track_sid: track_sid.into(), codec: subscription.codec, quality: None };
             self.room(message);
         }
+
         self.stop_sending(track);
         self.negotiate_soon(now);
     }
@@ -116,11 +124,13 @@ impl ParticipantState {
         let live = |section: &SendSection| {
             self.subscriptions.values().any(|subscription| subscription.facts.key == section.track)
         };
+
         let mut sections: Vec<SendSection> = sections.into_iter().filter(live).collect();
         for section in sections.iter_mut().filter(|section| section.kind == Kind::Video) {
             section.playout_delay = self.media_settings.playout_delay;
             section.strips_trailers = self.must_strip_trailers(section.track);
         }
+
         self.sections = (extensions, sections.clone());
         self.media(MediaCommand::SetSenders { peer, extensions, sections: sections.clone() });
         let mut has_section = Vec::new();
@@ -129,6 +139,7 @@ impl ParticipantState {
                 subscription.has_section = false;
                 continue;
             };
+
             let names = subscription.facts.codec_names();
             let receivable: Vec<String> =
                 section.payloads.iter().map(|payload| payload.codec.name().to_ascii_lowercase()).collect();
@@ -140,6 +151,7 @@ impl ParticipantState {
                 has_section.push(track_sid.clone());
             }
         }
+
         self.senders = sections.iter().map(|section| section.track).collect();
         for track_sid in has_section {
             self.room(FromEndpoint::Subscribed { track_sid: track_sid.clone() });
@@ -168,6 +180,7 @@ impl ParticipantState {
                 is_unsupported.push(track_sid.clone());
             }
         }
+
         for track_sid in is_unsupported {
             self.send_wanted_quality(&track_sid);
             let err = lk::SubscriptionError::SeCodecUnsupported as i32;
@@ -180,10 +193,12 @@ impl ParticipantState {
         let Some(facts) = self.subscriptions.get(track_sid).map(|subscription| subscription.facts.clone()) else {
             return;
         };
+
         let preference = self.preference(&facts);
         if let Some(subscription) = self.subscriptions.get_mut(track_sid) {
             subscription.preference = preference;
         }
+
         if self.senders.contains(&facts.key) {
             let peer = self.sending_peer();
             self.media(MediaCommand::SetPreference { peer, track: facts.key, preference });
@@ -198,6 +213,7 @@ impl ParticipantState {
         if before == limit.layers {
             return;
         }
+
         let is_reduced = limit.layers < before && limit.layers <= subscription.preference.spatial_max;
         let track_sid = subscription.facts.info.sid.clone();
         self.send_wanted_quality(&track_sid);
@@ -211,6 +227,7 @@ impl ParticipantState {
         if subscription.facts.kind != Kind::Video {
             return;
         }
+
         let allowed = subscription.limit.apply(subscription.preference);
         let quality = allowed.enabled.then_some(allowed.spatial_max);
         let want = (subscription.codec.clone(), quality);
@@ -229,11 +246,13 @@ impl ParticipantState {
             let spatial_max = if is_provisional { 0 } else { 2 };
             return Preference { spatial_max, is_screen, is_provisional, ..Preference::default() };
         };
+
         let spatial_max = if settings.width > 0 && settings.height > 0 {
             facts.layer_for_size(settings.width, settings.height)
         } else {
             u8::try_from(settings.quality.clamp(0, 2)).unwrap_or(2)
         };
+
         Preference {
             enabled: !settings.disabled && settings.quality != lk::VideoQuality::Off as i32,
             spatial_max,
@@ -251,6 +270,7 @@ pub(crate) fn subscribed_track(facts: &TrackFacts, ssrc: u32, rtx_ssrc: u32, syn
     let is_other = |other: &Codec| facts.kind == Kind::Video && codecs.iter().all(|(codec, _)| codec != other);
     let other_codecs =
         [Codec::Vp8, Codec::H264, Codec::Vp9, Codec::Av1, Codec::H265].into_iter().filter(is_other).collect();
+
     SubscribedTrack {
         track: facts.key,
         track_sid: facts.info.sid.clone(),

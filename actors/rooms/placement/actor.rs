@@ -88,6 +88,7 @@ impl Actor for PlacementActor {
         placement.handle_input(Input::View(first), clock::now());
         placement.perform(&myself);
         forward_changes(view, myself, |view| PlacementMessage::Input(Input::View(view)));
+
         Ok(placement)
     }
 
@@ -145,6 +146,7 @@ impl Placement {
                 self.handle_input(Input::Tick, now);
             }
         }
+
         if self.remove_closed_at <= now {
             self.remove_closed_callers(now);
         }
@@ -206,8 +208,10 @@ impl Placement {
                     }
                 }
             }
+
             effects.extend(self.effects.drain(..));
         }
+
         self.alarm.set(self.core.next_deadline(), myself, || PlacementMessage::Wake);
     }
 
@@ -219,6 +223,7 @@ impl Placement {
                 false
             }
         };
+
         if !sent {
             metrics::counter!("starling_placement_messages_unsent_total").increment(1);
         }

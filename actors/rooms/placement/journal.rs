@@ -87,6 +87,7 @@ mod tests {
             copied: Duration::from_millis(80),
             frozen: Duration::from_millis(12),
         };
+
         let (kind, facts) = of_placement(&moved).expect("an entry for operators");
         assert_eq!((kind, facts.epoch, facts.took_ms), (EventKind::Moved, Some(3), Some(92)));
         assert_eq!(facts.why.as_deref(), Some("its node drains; copied in 80 ms, frozen for 12 ms"));

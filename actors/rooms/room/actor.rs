@@ -72,6 +72,7 @@ impl Actor for RoomActor {
             document,
             is_rescued,
         } = arguments;
+
         let config = Arc::clone(&context.config);
         let numbers = context.numbers.clone();
         let mut state = RoomState::new(config, key, &name, numbers, clock::calendar(), Ids::random().seed());
@@ -79,9 +80,11 @@ impl Actor for RoomActor {
             true => AwaitedConnections::from_source(clock::now()),
             false => AwaitedConnections::None,
         };
+
         if let Some(document) = document {
             state = if is_rescued { state.restore(*document) } else { state.arrive(*document) };
         }
+
         let span = span::room(&name);
         let actor = myself.clone();
         let entry = RoomEntry {
@@ -94,6 +97,7 @@ impl Actor for RoomActor {
             replicates: Arc::default(),
         };
         context.rooms.insert(key, entry.clone());
+
         let view = Arc::clone(&context.cluster.view().borrow());
         let kinds = Arc::clone(&context.agent_kinds.borrow());
         let mut room = RunningRoom {
@@ -114,10 +118,12 @@ impl Actor for RoomActor {
             alarm: Alarm::default(),
             span,
         };
+
         if is_rescued {
             // Runs while the sessions start.
             room.claim_connections(Claim::IfHostEnded);
         }
+
         room.input(RoomInput::Agent(AgentEvent::Kinds(kinds)));
         room.handle(RoomMessage::View(view)).await;
         Ok(room)
@@ -152,6 +158,7 @@ impl RunningRoom {
             let is_due = self.postponed.front().is_some_and(|message| !self.must_wait(message));
             next = self.postponed.pop_front_if(|_| is_due);
         }
+
         let deadlines = [self.core.poll_timeout(), self.connections.next_deadline(), self.awaited.deadline()];
         self.alarm.set(deadlines.into_iter().flatten().min(), &self.myself, || RoomMessage::Wake);
     }

@@ -40,6 +40,7 @@ impl RunningRoom {
                 effect => self.perform(effect),
             }
         }
+
         self.entry.replicates.store(self.core.replicates(), Ordering::Release);
         self.entry.tracks.store(self.core.room().track_count(), Ordering::Relaxed);
         self.entry.noticing.store(self.core.room().noticing_count(), Ordering::Relaxed);
@@ -184,10 +185,12 @@ impl RunningRoom {
         if !is_elsewhere {
             context.webhooks.queue.push(WebhookMessage::RoomClosed(room));
         }
+
         context.rooms.remove(&room);
         if let Some(report) = report {
             context.objects.write_report(report);
         }
+
         context.send_to_egress(EgressCommand::RoomClosed { room, is_elsewhere });
         context.send_to_agents(AgentCommand::RoomClosed { room });
         let _ = self.myself.drain();

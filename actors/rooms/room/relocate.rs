@@ -18,16 +18,19 @@ impl RunningRoom {
         if is_there(&self.worker) && worker_assignment::peers_by_worker(&self.context, room).keys().all(is_there) {
             return Ok(Relocation::default());
         }
+
         for participant in self.participants.values() {
             // A participant that does not answer has ended or is stuck.
             ask(participant, |reply| ParticipantMessage::HoldMediaCommands { reply }).await;
         }
+
         let mut relocation = Relocation::default();
         let mut failed = None;
         for (from, peers) in worker_assignment::peers_by_worker(&self.context, room) {
             if from == worker {
                 continue;
             }
+
             match self.context.media.relocate(room, &peers, from, worker).await {
                 Ok(relocated) => {
                     relocation.moved.extend(relocated.moved);
@@ -38,6 +41,7 @@ impl RunningRoom {
                 Err(error) => failed = Some(error),
             }
         }
+
         if failed.is_none() {
             self.worker = worker;
             for other in 0..self.context.media.worker_count() {
@@ -46,6 +50,7 @@ impl RunningRoom {
                 let _ = self.context.send(other, MediaCommand::SetHomeWorker { room, worker });
             }
         }
+
         let places: BTreeMap<String, usize> =
             self.context.peers.of_room(room).into_iter().map(|(_, it)| (it.sid, it.worker)).collect();
         for (sid, participant) in &self.participants {
@@ -53,6 +58,7 @@ impl RunningRoom {
             // An ended participant needs no worker.
             let _ = participant.cast(ParticipantMessage::Relocated { worker });
         }
+
         failed.map_or(Ok(relocation), |error| Err(error.into()))
     }
 }

@@ -22,6 +22,7 @@ impl RunningRoom {
         let context = Arc::clone(&self.context);
         let room = self.myself.clone();
         let worker = self.next_worker();
+
         let arguments = ParticipantArguments {
             context,
             room,
@@ -31,6 +32,7 @@ impl RunningRoom {
             certificate,
             websocket: websocket.zip(output),
         };
+
         let Ok((actor, _)) = Actor::spawn_linked(None, ParticipantActor, arguments, self.supervisor.clone()).await
         else {
             if let Some(Caller::Client { reply, .. }) = websocket.and_then(|websocket| self.callers.remove(&websocket))
@@ -40,6 +42,7 @@ impl RunningRoom {
             let message = Box::new(FromEndpoint::Left { reason: DisconnectReason::JoinFailure });
             return self.input(RoomInput::From { sid, message });
         };
+
         if let Some(term) = self.connections.fencing.active() {
             // An actor that ended at once has no connections.
             let _ = actor.cast(ParticipantMessage::SetCheckpointTerm { term: Some(term.number) });
@@ -85,6 +88,7 @@ impl RunningRoom {
             // A worker that is too busy for this command refuses the peers as well.
             let _ = self.context.send(worker, MediaCommand::SetHomeWorker { room, worker: home });
         }
+
         worker
     }
 }

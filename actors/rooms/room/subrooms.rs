@@ -72,18 +72,21 @@ impl RunningRoom {
         let myself = self.myself.clone();
         let root = public_name(&self.entry.name).to_owned();
         let by = self.key();
+
         tokio::spawn(async move {
             let room = root.clone();
             let hints = RoomHints { max_participants: 0, region: context.config.node.region.clone() };
             let locate = |reply| PlacementMessage::Locate { room, create, hints, failed_host, reply };
             let located = ask_within(&placement, PLACEMENT_TIMEOUT, locate).await.and_then(Result::ok);
             let mut host = located.map(|located| located.host);
+
             let view = Arc::clone(&context.cluster.view().borrow());
 
             if host.take_if(|host| view.alive(host).is_some_and(Member::predates_subrooms)).is_some() {
                 // Only a failure can have put the root there.
                 drop(context.wanted_rooms.send(WantedRoom { room: root, by }));
             }
+
             // A subroom that has ended needs no root.
             let _ = myself.cast(RoomMessage::Input(RoomInput::Subroom(SubroomEvent::RootLocated(host))));
         });

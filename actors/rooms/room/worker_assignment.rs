@@ -34,6 +34,7 @@ pub(crate) fn send_data(context: &NodeContext, home: usize, peers: Vec<PeerId>, 
         let worker = context.peers.get(&peer).map_or(home, |entry| entry.worker);
         receivers.entry(worker).or_default().push(peer);
     }
+
     for (worker, peers) in receivers {
         let payload = payload.clone();
         // A data message for a full worker is dropped; `send` counts it.

@@ -92,6 +92,7 @@ impl Actor for SupervisorActor {
                 let _ = reply.send(());
             }
         }
+
         Ok(())
     }
 
@@ -137,11 +138,13 @@ impl Supervisor {
             self.report_start(&name, epoch, true);
             return;
         }
+
         let waiting = self.state.starting.entry(name.clone()).or_default();
         waiting.push(epoch.clone());
         if waiting.len() > 1 {
             return;
         }
+
         let context = Arc::clone(&self.context);
         let replica_store = self.replica_store.clone();
         let myself = myself.clone();
@@ -167,9 +170,11 @@ impl Supervisor {
             }
             return;
         }
+
         let name = sought.0.as_str();
         let Some(epochs) = self.state.starting.remove(name) else { return };
         let Some(greatest) = epochs.iter().max().cloned() else { return };
+
         let runs = self.start(name, greatest, document, is_rescued, myself).await;
         if let Some((late, slot)) = late.zip(self.state.rooms.get(name)) {
             tokio::spawn(merge_late_replicas(
@@ -179,6 +184,7 @@ impl Supervisor {
                 slot.moved_to.subscribe(),
             ));
         }
+
         for epoch in epochs {
             self.report_start(name, epoch, runs);
         }
@@ -196,6 +202,7 @@ impl Supervisor {
             // The replica store lives as long as the rooms.
             let _ = self.replica_store.cast(ReplicaStoreMessage::KeepDeparted(Box::new(departed)));
         }
+
         let context = Arc::clone(&self.context);
         let source = MergeSource::LosingHost;
         tokio::spawn(async move {
@@ -230,10 +237,12 @@ impl Supervisor {
         if self.running(name).is_some() {
             return true;
         }
+
         // A room with a document starts even on a full node: its participants depend on it.
         if self.state.is_closing || (document.is_none() && self.context.full().is_some()) {
             return false;
         }
+
         let key = self.context.numbers.room();
         let worker = self.state.next_worker(self.context.media.worker_count());
         let arguments = RoomArguments {
@@ -248,13 +257,16 @@ impl Supervisor {
             document,
             is_rescued,
         };
+
         let spawned = Actor::spawn_linked(None, RoomActor, arguments, myself.get_cell()).await;
         let Ok((actor, _)) = spawned.inspect_err(|error| tracing::error!(%error, room = name, "room cannot start"))
         else {
             return false;
         };
+
         self.context.served.insert(name.into(), actor.clone());
         self.state.rooms.insert(name.into(), RoomSlot { key, actor, moved_to: watch::Sender::default() });
+
         // Delivers messages that arrived before the room. The replica store lives as long as the rooms.
         let _ = self.replica_store.cast(ReplicaStoreMessage::RoomStarted { room: name.into() });
         true
@@ -280,6 +292,7 @@ impl Supervisor {
         if let Some(first) = self.state.starting.remove(name).and_then(|epochs| epochs.into_iter().next()) {
             self.state.moved_while_starting.insert((name.into(), first), (winner.clone(), epoch.clone()));
         }
+
         if let Some(slot) = self.state.rooms.remove(name) {
             self.context.served.remove(name);
             slot.moved_to.send_replace(Some(winner.clone()));
@@ -295,6 +308,7 @@ impl Supervisor {
         if let Some(failure) = failure {
             self.record_failure(id, failure);
         }
+
         if let Some((name, slot)) = self.state.remove(id) {
             self.context.rooms.remove(&slot.key);
             self.context.trunks.remove_room(slot.key);
@@ -329,6 +343,7 @@ impl Supervisor {
         count.fetch_add(1, Ordering::Relaxed);
         metrics::counter!("starling_actors_failures_total", "kind" => kind).increment(1);
         tracing::error!(kind, room, %failure, "actor failed");
+
         let to = Some(context.me.node_id.clone());
         let why = Some(failure.to_owned());
         let facts = EventFacts { room, to, action: Some(kind.to_owned()), why, ..EventFacts::default() };
@@ -359,6 +374,7 @@ async fn forward_views(mut view: watch::Receiver<Arc<View>>, supervisor: ActorRe
                 return;
             }
         }
+
         if view.changed().await.is_err() {
             return;
         }

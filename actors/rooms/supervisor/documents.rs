@@ -33,6 +33,7 @@ pub(super) async fn find_document(
     let is_rescued = replica_at.as_ref() == Some(&context.me);
     let own =
         ask(replica_store, |reply| ReplicaStoreMessage::TakeReplica { room: name, is_rescued, reply }).await.flatten();
+
     let (replica, late) = match &replica_at {
         Some(replica_at) => {
             let SearchResult { replica, answered } = search(context, room, replica_at, own).await;
@@ -43,6 +44,7 @@ pub(super) async fn find_document(
         // would lose their sessions.
         None => (own, None),
     };
+
     let document = replica.map(|(of, document)| {
         let sessions = document.sessions.len();
         let replica_at = replica_at.map(tracing::field::display);
@@ -50,6 +52,7 @@ pub(super) async fn find_document(
         metrics::counter!("starling_rooms_restored_total").increment(1);
         Box::new(document)
     });
+
     // This node may have the checkpoints although placement has named another standby, or none.
     FoundDocument { is_rescued: document.is_some() && !is_migration, document, late }
 }

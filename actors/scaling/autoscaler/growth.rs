@@ -41,18 +41,21 @@ impl Growth {
         let (back, absent): (Vec<&NodeId>, Vec<&NodeId>) = absent.partition(|node| returning.contains(*node));
         let since = |node: &NodeId| self.absent_since.get(node).copied().unwrap_or(now);
         self.absent_since = absent.into_iter().map(|node| (node.clone(), since(node))).collect();
+
         let missing = pool.wanted.saturating_sub(pool.running).saturating_sub(count(back.len()));
         if missing == 0 {
             self.last_call = None;
             self.awaited_since = None;
             return output.clear(&topic);
         }
+
         let replaced = self.absent_since.values().filter(|since| **since + options.interval * REPLACE_INTERVALS <= now);
         let count = pool.wanted.saturating_add(count(replaced.count())).min(pool.max);
         let call = Call::Grow { pool: name.clone(), roles: pool.roles.clone(), count };
         if options.is_dry_run {
             return output.note_once(&topic, format!("would call: {call}"));
         }
+
         match self.awaited_since {
             Some((running, _)) if pool.running > running => self.awaited_since = Some((pool.running, now)),
             Some((_, since)) if since + options.join_timeout <= now => {
@@ -63,6 +66,7 @@ impl Growth {
             }
             _ => {}
         }
+
         let is_due = self.last_call.is_none_or(|(last, repeat_at)| count > last || repeat_at <= now);
         if is_due && !self.is_calling {
             if self.last_call.is_none_or(|(last, _)| last != count) {

@@ -60,6 +60,7 @@ impl Autoscaler {
                 self.growth.entry(pool).or_default().repeat_at_once();
             }
         }
+
         self.output.take()
     }
 
@@ -81,10 +82,12 @@ impl Autoscaler {
                 Err(error) => self.output.problem_once(&topic, format!("no advice: {error}")),
             }
         }
+
         let Some(round) = Round::of(received, self.sources.values().cloned().collect()) else { return };
         round.report(&mut self.output);
         self.removals.advise(&round, &self.options, &mut self.output, now);
         self.growth.retain(|name, _| round.pool(name).is_some());
+
         for pool in &round.pools {
             let growth = self.growth.entry(pool.name.clone()).or_default();
             growth.advise(pool, &self.removals.returning(), &self.options, &mut self.output, now);

@@ -75,6 +75,7 @@ impl Removals {
         self.skipped_until.retain(|_, until| now < *until);
         let draining = round.nodes().filter(|(_, node)| node.state == PoolNodeState::Draining);
         self.draining = draining.map(|(pool, node)| Removal::new(pool, node)).collect();
+
         if let Some(removal) = self.current.take() {
             let step = self.next_step(&removal, round, options, output, now);
             self.current = step.map(|step| Removal { step, ..removal });
@@ -93,6 +94,7 @@ impl Removals {
                 output.clear(&topic);
                 continue;
             }
+
             let order = pool.removal_order.iter().filter_map(|id| pool.nodes.iter().find(|node| node.node_id == *id));
             let is_free = |id: &NodeId| !round.sources.contains(id) && !self.skipped_until.contains_key(id);
             let free: Vec<&PoolNode> = order.filter(|node| is_free(&node.node_id)).collect();
@@ -106,12 +108,14 @@ impl Removals {
                 output.note_once(&topic, format!("{}: no node can go now: {why}", pool.name));
                 continue;
             };
+
             let id = &node.node_id;
             let removal = Removal::new(pool, node);
             if options.is_dry_run {
                 output.note_once(&topic, format!("would drain {id}, and then call: {}", removal.call));
                 continue;
             }
+
             output.note(format!("draining {id}"));
             output.push(Effect::Drain(id.clone()));
             self.current = Some(removal);
@@ -193,12 +197,14 @@ impl Removals {
             Err(error) => return output.problem_once("drain", format!("the drain of {node} is unknown: {error}")),
         };
         output.clear("drain");
+
         let is_scale_in = matches!(state, DrainState::Moving | DrainState::Late(_) | DrainState::Drained);
         if let Some(removal) = self.draining.iter().find(|it| it.node == *node && is_scale_in && self.current.is_none())
         {
             output.note(format!("continuing the removal of {node}"));
             self.current = Some(removal.clone());
         }
+
         let Some(removal) = self.current.take_if(|removal| removal.node == *node) else { return };
         let step = match (removal.step, state) {
             (Step::Calling | Step::Leaving { .. }, _) | (Step::Failed { .. }, DrainState::Foreign) => {

@@ -35,18 +35,22 @@ impl Round {
             kind: HoldKind::Fault,
             why: format!("{} is not in one cluster with the node of the first URL", advice.node_id),
         });
+
         for other in advice.pools {
             let Some(pool) = self.pools.iter_mut().find(|pool| pool.name == other.name) else {
                 self.pools.push(other);
                 continue;
             };
+
             if (other.min, other.max) != (pool.min, pool.max) {
                 self.disputed_pools.insert(other.name);
             }
+
             if other.wanted > pool.wanted {
                 pool.wanted = other.wanted;
                 pool.reason = other.reason;
             }
+
             pool.max = pool.max.max(other.max);
             pool.removal_order.retain(|node| other.removal_order.contains(node));
             let holds = [pool.hold.take(), other.hold, apart.clone()];
@@ -79,20 +83,24 @@ impl Round {
                 output.note(format!("{name}: {wanted} wanted, {running} running: {reason}"));
             }
         }
+
         // The load of a node that has just joined is unknown for a moment, which is not worth a report.
         let has_lasted = !output.is_news("has fault", &self.fault().is_some().to_string());
         match self.fault() {
             Some(why) if has_lasted => output.problem_once("fault", format!("no node is removed while {why}")),
             _ => output.clear("fault"),
         }
+
         let strays: Vec<&str> = self.nodes_without_pool.iter().map(NodeId::as_str).collect();
         if output.is_news("strays", &strays.join(" ")) && !strays.is_empty() {
             output.note(format!("no pool has the roles of {}", strays.join(", ")));
         }
+
         let missing = self.missing_kept_nodes.iter().map(NodeId::as_str).collect::<Vec<_>>().join(", ");
         if output.is_news("missing", &missing) && !missing.is_empty() {
             output.note(format!("keep names {missing}, but its pool has no such node"));
         }
+
         let disputed = self.disputed_pools.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
         if output.is_news("disputed", &disputed) && !disputed.is_empty() {
             output.note(format!("the nodes have different limits for {disputed}, and the higher ones apply"));

@@ -14,14 +14,17 @@ fn advice_rises_at_once_and_falls_after_the_quiet_time() {
     let mut cluster = Cluster::new(3, |_| ());
     let advice = cluster.run(1);
     assert_eq!((advice.wanted, advice.needed, &*advice.reason), (3, 1, "the minimum"));
+
     cluster.send(240);
     let advice = cluster.run(2);
     assert_eq!((advice.wanted, &*advice.reason), (5, "egress of 240.0 Mbit/s: 4 nodes at 60 %, plus 1 spare"));
+
     cluster.send(0);
     let advice = cluster.run(31);
     assert_eq!((advice.wanted, advice.needed), (5, 1));
     assert!(advice.reason.starts_with("quiet time for another 0m30s (egress of 240.0"), "{}", advice.reason);
     assert_eq!((cluster.run(29).wanted, cluster.run(1).wanted), (5, 3));
+
     let history: Vec<_> = cluster.run(1).history.iter().map(|it| ((it.at_ms - START_MS) / 1_000, it.wanted)).collect();
     assert_eq!(history, [(1, 3), (64, 5), (125, 3)]);
 }
@@ -85,11 +88,13 @@ fn quiet_time_of_a_new_node_starts_when_it_is_ready() {
 #[test]
 fn nothing_shrinks_while_a_node_is_suspect_dead_or_unknown() {
     type Fault = fn(&mut Member);
+
     let faults: [(Fault, &str); 3] = [
         (|member| member.state = MemberState::Suspect, "n6 is suspect"),
         (|member| member.state = MemberState::Dead, "n6 is dead"),
         (|member| member.metadata = None, "the load of n6 is unknown"),
     ];
+
     for (fault, why) in faults {
         let mut cluster = Cluster::new(6, |_| ());
         fault(cluster.member("n6"));
@@ -174,9 +179,11 @@ fn recorders_grow_apart_from_rooms() {
     cluster.load("r1").recordings.capture_slots = 4;
     cluster.load("r1").recordings.capturing = 3;
     cluster.run(1);
+
     let advice = cluster.pool("rec");
     assert_eq!((advice.wanted, &*advice.reason), (2, "3 recordings and 2 free slots: 2 nodes"));
     assert_eq!((advice.headroom.recording_slots, advice.headroom.people), (Some(1), None));
+
     cluster.load("n1").recordings.unstarted = 4;
     assert_eq!((cluster.run(1).wanted, cluster.pool("rec").wanted), (3, 3));
     cluster.load("n1").recordings.waiting = 6;
@@ -195,6 +202,7 @@ fn refused_rooms_add_one_node_unless_one_is_empty() {
         (advice.wanted, &*advice.reason),
         (3, "the minimum; rooms were refused even by an empty node, so check its capacity")
     );
+
     ["n1", "n2", "n3"].into_iter().for_each(|name| cluster.load(name).rooms = 1);
     assert_eq!(cluster.run(1).wanted, 3, "the count has not risen");
     cluster.load("n2").refused_rooms = 2;

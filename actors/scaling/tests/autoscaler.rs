@@ -198,9 +198,11 @@ fn any_source_forbids_a_removal_and_none_is_removed() {
     let mut worried = Advice { node_id: id("n5"), ..calm.clone() };
     worried.pools[0].wanted = 5;
     scaled.handle(Input::Advice(vec![Ok(calm.clone()), Ok(worried)]));
+
     let stranger = Advice { node_id: id("other"), ..calm.clone() };
     scaled.handle(Input::Advice(vec![Ok(calm.clone()), Err("refused".into()), Ok(stranger)]));
     assert!(scaled.actions.is_empty());
+
     scaled.handle(Input::Advice(vec![Ok(calm), Err("refused".into())]));
     assert_eq!(scaled.actions, ["drain n4"]);
 }

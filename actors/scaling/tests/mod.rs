@@ -44,6 +44,7 @@ impl Cluster {
         };
         (1..=nodes).for_each(|number| cluster.join(&format!("n{number}"), &ALL));
         cluster.run(61);
+
         cluster
     }
 
@@ -62,6 +63,7 @@ impl Cluster {
         metadata.roles = BTreeSet::from_iter(roles.iter().copied());
         metadata.capacity = Capacity { cpu_millicores: 1_000, egress_mbps: 100 };
         metadata.load.recordings.slots = roles.contains(&Role::Transcode).into();
+
         let address = "10.0.0.1:7946".parse().unwrap();
         let metadata = Some(metadata);
         let member = Member {

@@ -105,8 +105,10 @@ impl CallActor {
                     }
                 }
             }
+
             self.advance(clock::now());
         }
+
         if let Some((gateway, dialog, link)) = self.finish() {
             tokio::join!(link.close(), linger(&gateway, dialog, inbox));
         }
@@ -121,6 +123,7 @@ impl CallActor {
             let result = if was_answered { "answered" } else { "unanswered" };
             metrics::counter!("starling_telephone_calls_total", "direction" => direction, "result" => result)
                 .increment(1);
+
             // Without a channel to leave by, the participant would stay for its grace period.
             if let Some(seat) = self.call.seat.as_mut().filter(|seat| !seat.session.client.sid().is_empty()) {
                 self.link.connect(&self.gateway, seat, self.call.dialog.state().peer.source, clock::now());
@@ -147,8 +150,10 @@ impl CallActor {
                     let _ = self.sockets.phone.send_to(&self.packet, to);
                 }
             }
+
             self.frame_at += FRAME_TIME;
         }
+
         self.send_to_room();
         has_key
     }
@@ -164,12 +169,14 @@ impl CallActor {
                 has_key = true;
             }
         }
+
         for _ in 0..DATAGRAMS_MAX {
             let (Some(seat), Ok((length, from))) = (&mut call.seat, self.sockets.room.recv_from(&mut datagram)) else {
                 break;
             };
             seat.handle_datagram(from, &mut datagram[..length], &mut call.mixer, now);
         }
+
         has_key
     }
 
@@ -189,9 +196,11 @@ impl CallActor {
         while let Some(effect) = self.call.effects.pop_front() {
             self.perform(effect);
         }
+
         if self.call.custody == Custody::Gone {
             return;
         }
+
         self.store(now);
         self.gateway.transmit(&mut self.call.dialog, now);
         let may_join = self.call.may_join();
@@ -202,6 +211,7 @@ impl CallActor {
                 self.link.connect(&self.gateway, seat, remote, now);
             }
         }
+
         self.send_to_room();
     }
 
@@ -255,6 +265,7 @@ impl CallActor {
         if is_same && now < self.renew_at || matches!(self.call.custody, Custody::Trial { .. }) {
             return;
         }
+
         if !self.call.has_ended() && summary.reason != self.call.summary.reason {
             tracing::warn!(
                 call = summary.id,
@@ -262,6 +273,7 @@ impl CallActor {
                 "the drain waits for a telephone call"
             );
         }
+
         self.version = next_version(self.version);
         self.renew_at = now + RENEWAL;
         let entry = self.entry();

@@ -35,16 +35,19 @@ impl Options {
                 Ok(SipHeaderOptions::SipAllHeaders) => !name.ends_with("authorization"),
                 _ => false,
             };
+
             let known = match name.as_str() {
                 "x-twilio-callsid" => Some("sip.twilio.callSid".into()),
                 "x-twilio-accountsid" => Some("sip.twilio.accountSid".into()),
                 _ => None,
             };
+
             let mapped = self.headers_to_attributes.iter().filter(|(header, _)| header.eq_ignore_ascii_case(&name));
             let keys =
                 mapped.map(|(_, key)| key.clone()).chain(known).chain(is_included.then(|| format!("sip.h.{name}")));
             attributes.extend(keys.map(|key| (key, value.clone())));
         }
+
         attributes
     }
 }

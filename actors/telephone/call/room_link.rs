@@ -44,6 +44,7 @@ impl RoomLink {
             },
         };
         self.channel.take_if(|_| matches!(message, None | Some(Response::Leave(_))));
+
         message.map_or(LinkEvent::Closed, |message| LinkEvent::Message(message.into()))
     }
 
@@ -60,6 +61,7 @@ impl RoomLink {
             LinkEvent::Refused(error) if error.status() != 503 => return Err(error),
             LinkEvent::Closed | LinkEvent::Refused(_) => seat.session.handle_signal_error(SignalError::Closed, now),
         }
+
         Ok(())
     }
 
@@ -77,6 +79,7 @@ impl RoomLink {
             return;
         }
         let Some(dial) = seat.session.poll_dial() else { return };
+
         let at = self.opened_at.map_or(now, |last| last + JOIN_PAUSE).max(now + dial.delay);
         *self = Self { opened_at: Some(at), ..Self::default() };
         let meetings = Arc::clone(&gateway.meetings);
@@ -85,6 +88,7 @@ impl RoomLink {
             tokio::time::sleep_until(at.into()).await;
             meetings.join(join).await
         };
+
         self.opening.spawn_on(open, &gateway.shared.control);
     }
 

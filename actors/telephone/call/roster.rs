@@ -29,11 +29,13 @@ impl Roster {
                 self.tracks.insert(other.sid.clone(), tracks);
             }
         }
+
         let wanted =
             self.tracks.values().flatten().filter(|(_, is_muted)| !is_muted || self.tracks.len() <= SMALL_ROOM);
         let before = std::mem::replace(&mut self.subscribed, wanted.map(|(sid, _)| sid.clone()).collect());
         let changes = [(false, &before - &self.subscribed), (true, &self.subscribed - &before)];
         let changes = changes.into_iter().filter(|(_, sids)| !sids.is_empty());
+
         changes
             .map(|(subscribe, sids)| lk::UpdateSubscription {
                 track_sids: Vec::from_iter(sids),

@@ -106,10 +106,12 @@ impl Seat {
         for request in self.roster.update(all.iter().filter(|it| it.sid != self.record.sid)) {
             self.session.client.send_request(Request::Subscription(request));
         }
+
         let Some(own) = all.iter().find(|it| it.sid == self.record.sid) else { return };
         self.unconfirmed.retain(|key, value| own.attributes.get(key).map_or("", String::as_str) != value);
         self.own = Some(own.clone());
         self.record.track = own.tracks.first().cloned();
+
         if !self.may_publish() {
             self.record.is_muted |= self.record.announced.has_entered;
         } else if self.record.cid.is_none() {
@@ -194,6 +196,7 @@ impl Seat {
         if self.own.is_none() {
             return Vec::new();
         }
+
         let waits = self.attribute(WAITING).is_some();
         self.record.is_muted |= !waits && !self.may_publish();
         let now = Situation {
@@ -204,6 +207,7 @@ impl Seat {
             is_recorded: self.record.is_recorded,
             has_hand: self.attribute(HAND).is_some_and(|time| time.parse::<i64>().is_ok_and(|time| time > 0)),
         };
+
         let before = std::mem::replace(&mut self.record.announced, now);
         let changes = [
             (false, std::mem::take(&mut self.was_moved), Prompt::Moved, None),
@@ -214,6 +218,7 @@ impl Seat {
             (!before.is_silenced || !now.is_muted, !now.is_silenced || !now.is_muted, Prompt::MayUnmute, None),
             (before.has_hand, now.has_hand, Prompt::HandRaised, Some(Prompt::HandLowered)),
         ];
+
         changes
             .into_iter()
             .filter(|(was, is, ..)| was != is)
@@ -246,10 +251,12 @@ impl Seat {
         if !is_live {
             return;
         }
+
         let timestamp = (due.saturating_duration_since(self.began).as_millis() * 48) as u32;
         self.sequence = self.sequence.wrapping_add(1);
         packet.clear();
         packet.extend([0x90, Codec::Opus as u8]);
+
         packet.extend(
             self.sequence
                 .to_be_bytes()
@@ -257,6 +264,7 @@ impl Seat {
                 .chain(timestamp.to_be_bytes())
                 .chain(track.ssrcs[0].0.to_be_bytes()),
         );
+
         packet.extend([0xbe, 0xde, 0, 1, MID << 4, b'0' + track.mid, AUDIO_LEVEL << 4, level(frame)]);
         self.encoder.encode(frame, packet);
         self.session.client.send_media(packet, &mut self.outbox);
@@ -269,11 +277,13 @@ impl Seat {
             self.connected_at = now;
             return Some(SeatEvent::Ended("the node has not reached the room for a minute".into()));
         }
+
         loop {
             let event = self.session.poll_event(now)?;
             if matches!(event, Event::Dtmf(_)) {
                 self.record.last_received.clone_from(self.session.client.last_received());
             }
+
             match event {
                 Event::Dtmf(key) if key.digit.is_empty() => {
                     return Some(SeatEvent::Keys(KEYS.chars().skip(key.code as usize).take(1).collect()));
@@ -307,6 +317,7 @@ fn session(record: &SeatRecord, certificate: &Arc<Certificate>, now: Instant) ->
     let identity = record.claims.sub.clone();
     let tracks = record.cid.iter().map(|_| microphone(record.is_muted)).collect();
     let options = ClientOptions { identity, tracks, subscribes: false, feedback: Feedback::Nack, is_migratable: true };
+
     let mut session = Session::new(options, Arc::clone(certificate), now);
     if !record.sid.is_empty() {
         let published = record.cid.clone().map(|cid| lk::TrackPublishedResponse { cid, track: record.track.clone() });
@@ -314,6 +325,7 @@ fn session(record: &SeatRecord, certificate: &Arc<Certificate>, now: Instant) ->
         session.client.last_received().clone_from(&record.last_received);
         session.client.expect_audio(EXPECTED_TRACKS);
     }
+
     session
 }
 

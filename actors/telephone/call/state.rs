@@ -89,6 +89,7 @@ impl Call {
             started_ms: calendar.unix_ms,
             ..CallSummary::default()
         };
+
         Self {
             summary,
             dialog,
@@ -310,6 +311,7 @@ impl Call {
             return pin.press(key, now);
         }
         let Some(seat) = &mut self.seat else { return };
+
         match (std::mem::replace(&mut self.last_key, key), key, self.options.has_menu) {
             ('*', '9', true) => seat.toggle_hand(self.calendar.unix_ms(now)),
             ('*', '6', true) => {
@@ -331,11 +333,13 @@ impl Call {
             None if self.options.plays_ringback && self.summary.stage == CallStage::Ringing => ringback(self.frames),
             None => [0; FRAME],
         };
+
         let mut spoken = if self.line.is_some() || self.pin.is_none() { self.mixer.pull() } else { [0; FRAME] };
         if self.transfer.as_ref().is_some_and(|(transfer, _)| transfer.plays_ringback) {
             heard = [0; FRAME];
             spoken = ringback(self.frames);
         }
+
         self.seat.iter_mut().for_each(|seat| seat.send(&heard, due, packet));
         // The room is not played to a phone that nobody has picked up.
         if !self.dialog.may_send_media() {
@@ -353,12 +357,14 @@ impl Call {
         if self.may_join() {
             self.follow_room(now);
         }
+
         self.summary.was_answered |= self.dialog.is_established();
         match self.pin.as_mut().and_then(|pin| pin.poll(now)) {
             Some(pin) if pin.is_empty() => self.ask_again("the caller has entered no PIN", now),
             Some(pin) => self.effects.push_back(Effect::CheckPin(pin)),
             None => {}
         }
+
         if self.transfer.as_ref().is_some_and(|(transfer, since)| now >= *since + transfer.timeout) {
             self.finish_transfer(Status::of(408), now);
         }

@@ -26,14 +26,17 @@ impl Gateway {
         let view = self.shared.view();
         let calls = self.call_count();
         let limit = self.shared.routing.settings.calls_max;
+
         let own = view
             .alive(&view.me)
             .and_then(|me| me.metadata.as_ref())
             .filter(|own| !own.draining)
             .ok_or("the node drains")?;
+
         if calls >= limit || self.routes.lock().len() > 1_000 + LINGERING_SHARE * limit {
             return Err(format!("the node has reached telephone.calls_max ({limit})"));
         }
+
         let unmeasured = (calls as u32 + 1).saturating_sub(own.load.calls);
         if own.load.cpu_millicores + unmeasured * CALL_MILLICORES > own.capacity.cpu_millicores {
             return Err("the node has no CPU left".into());
@@ -53,6 +56,7 @@ impl Gateway {
         let (port, phone) =
             ports.find_map(|port| Some((port, bind(port).ok()?))).ok_or("all telephone.rtp_ports are in use")?;
         let counted = (Arc::clone(&self.calls), self.shared.rooms.count_stream());
+
         Ok(MediaSockets { phone, room, public: SocketAddr::new(self.public_ip, port), _counted: counted })
     }
 }

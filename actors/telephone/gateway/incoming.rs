@@ -45,6 +45,7 @@ impl Gateway {
         tracing::debug!(source = %from.source, ?message, "SIP message received");
         message.mark_source(from.source);
         let own = message.tag(if message.status.is_some() { "From" } else { "To" });
+
         // A repeated INVITE and its CANCEL lead to the same tag.
         let derive = || {
             self.sign(&format!(
@@ -55,12 +56,14 @@ impl Gateway {
                 message.call_id()
             ))
         };
+
         let is_new = own.is_none();
         let tag = own.map_or_else(derive, String::from);
         if let Some(route) = self.routes.lock().get(&tag) {
             let _ = route.inputs.try_send(Input::Sip(from, message.into()));
             return true;
         }
+
         let response = match (message.method.as_str(), is_new) {
             (method, _) if method == "ACK" || message.status.is_some() => return false,
             ("INVITE", true) => match self.accept(&from, &message, &tag) {
@@ -78,6 +81,7 @@ impl Gateway {
             _ => message.response(405, &tag).with("Allow", ALLOW),
         };
         self.send(&from, &response);
+
         false
     }
 
@@ -85,6 +89,7 @@ impl Gateway {
         let from = invite.address("From")?.parts();
         let to = invite.address("To")?.parts();
         let target = Uri::parse(&invite.uri)?;
+
         // `To` has the first number of a forwarded call, and the request URI has the account of a registered one.
         let is_listed = self.shared.routing.registry.table().inbound().any(|trunk| lists(&trunk.numbers, &target.user));
         let called = if is_listed || to.user.is_empty() { target.user } else { to.user };
@@ -115,12 +120,14 @@ impl Gateway {
             media_encryption: it.encryption as i32,
             ..Default::default()
         });
+
         let Some(trunk) = self.shared.routing.registry.table().trunk_for(party, source, as_trunk) else {
             return Err(Refusal::Status(
                 403,
                 format!("no provider or trunk allows this address and caller for {:?}", party.trunk_number),
             ));
         };
+
         let credentials = Credentials { username: trunk.auth_username.clone(), password: trunk.auth_password.clone() };
         if !credentials.username.is_empty() {
             let period = (clock::now() - self.started).as_secs() / NONCE_PERIOD_S;
@@ -131,6 +138,7 @@ impl Gateway {
                 return Err(Refusal::Status(403, format!("wrong user name or password for {}", trunk.sip_trunk_id)));
             }
         }
+
         party.trunk_id = trunk.sip_trunk_id.clone();
         party.may_enter_meetings = provider.is_some();
         Ok((trunk, provider.map_or(credentials, |provider| provider.credentials())))
@@ -141,10 +149,12 @@ impl Gateway {
         if !self.shared.routing.registry.is_complete() {
             return Err(unavailable("the node has not read the trunks yet".into()));
         }
+
         let mut party = self
             .party_of(invite)
             .ok_or_else(|| Refusal::Status(400, "From, To or the request URI is invalid".into()))?;
         let (trunk, credentials) = self.authenticate(from.source.ip(), invite, &mut party)?;
+
         let rule = self.shared.routing.registry.table().rule_for(&party, None);
         if rule.is_none() && !party.may_enter_meetings {
             return Err(Refusal::Status(
@@ -152,10 +162,12 @@ impl Gateway {
                 format!("no dispatch rule matches {:?} on {}", party.trunk_number, party.trunk_id),
             ));
         }
+
         let mut layers = vec![(&trunk.media, trunk.media_encryption)];
         layers.extend(rule.as_ref().map(|rule| (&rule.media, rule.media_encryption)));
         let (policy, media_timeout) = media(&layers).map_err(|error| Refusal::Status(500, error.to_string()))?;
         let sockets = self.check_capacity().and_then(|()| self.open_media()).map_err(unavailable)?;
+
         let options = Options {
             headers: trunk.headers.into_iter().collect(),
             headers_to_attributes: trunk.headers_to_attributes,
@@ -168,9 +180,11 @@ impl Gateway {
             ..Options::default()
         };
         party.attributes = options.attributes(&invite.headers);
+
         party.attributes.insert("sip.callIDFull".into(), invite.call_id().into());
         let claims = rule.filter(|rule| room_and_pin(rule).1.is_empty()).map(|rule| party.claims_by_rule(&rule));
         let now = clock::now();
+
         let mut dialog = Dialog::idle(
             tag.into(),
             self.local(from.transport),
@@ -179,12 +193,14 @@ impl Gateway {
             Negotiation::new(sockets.public, policy),
         );
         dialog.ring(invite.clone(), now);
+
         let mut call = Call::new(dialog, party, options, Arc::clone(&self.equipment), clock::calendar());
         match claims {
             Some(claims) => call.enter(claims, CallStage::Ringing, now),
             None => call.ask_for_pin(now),
         }
         CallActor::new(self, call, sockets).spawn();
+
         Ok(())
     }
 
@@ -198,6 +214,7 @@ impl Gateway {
             None => None,
         };
         self.wrong_pins.lock().attempt(&party.trunk_id, &party.number, claims.is_none(), clock::now())?;
+
         Ok(claims.map(Box::new))
     }
 }

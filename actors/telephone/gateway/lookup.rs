@@ -55,6 +55,7 @@ impl Gateway {
         let name = server.bare_host();
         let is_domain = server.port.is_none() && name.contains('.') && name.parse::<IpAddr>().is_err();
         let mut targets = if is_domain { self.srv_targets(name, transport).await } else { Vec::new() };
+
         // The name's own addresses come last: calls may arrive from them, and some routers drop queries for SRV.
         targets.push((name.into(), server.port.unwrap_or(transport.default_port())));
         let lookups = targets.iter().map(|target| async move { timeout(LOOKUP_TIMEOUT, lookup_host(target)).await? });
@@ -66,6 +67,7 @@ impl Gateway {
                 Err(error) => reason = format!("{host} cannot be resolved: {error}"),
             }
         }
+
         let mut seen = BTreeSet::new();
         addresses.retain(|address| seen.insert(*address));
         let peer = |address| Peer { name: name.into(), ..Peer::new(transport, address) };
@@ -78,6 +80,7 @@ impl Gateway {
             Transport::Tcp => format!("_sip._tcp.{domain}"),
             Transport::Tls => format!("_sips._tcp.{domain}"),
         };
+
         let result = ask_name_servers(&name).await;
         let (targets, error) = self.srv_answers.lock().update(&name, result);
         if let Some(error) = error {
@@ -106,9 +109,11 @@ async fn query(server: SocketAddr, name: &str) -> io::Result<Vec<Target>> {
     query.questions.push(Question::new(name, TYPE::SRV.into(), CLASS::IN.into(), false));
     query.set_flags(PacketFlag::RECURSION_DESIRED);
     *query.opt_mut() = Some(OPT { opt_codes: Vec::new(), udp_packet_size: ANSWER_BYTES_MAX, version: 0 });
+
     let socket = UdpSocket::bind(if server.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" }).await?;
     socket.connect(server).await?;
     socket.send(&query.build_bytes_vec().map_err(io::Error::other)?).await?;
+
     let mut bytes = Vec::with_capacity(ANSWER_BYTES_MAX.into());
     socket.recv_buf(&mut bytes).await?;
     let answer = Packet::parse(&bytes).map_err(io::Error::other)?;

@@ -153,6 +153,7 @@ impl Gateway {
         });
         gateway.listen(tcp, tls)?;
         gateway.threads.sip.spawn(Arc::clone(&gateway).watch_cluster());
+
         for provider in &gateway.shared.routing.settings.providers {
             gateway.threads.sip.spawn(Arc::clone(&gateway).keep_account(provider.clone()));
         }

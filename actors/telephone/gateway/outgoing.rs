@@ -23,9 +23,11 @@ impl Gateway {
             options,
             page_calls_max,
         } = plan;
+
         let peers =
             self.resolve(&next_hop, transport).await.map_err(|reason| TelephoneError::Sip(Status(503, reason)))?;
         let mut peers = self.shared.routing.settings.allowed_peers(&next_hop, peers)?;
+
         // The lock makes the count and the call's first entry one step.
         let _counting = self.shared.counting.lock();
         let from_page = self
@@ -40,6 +42,7 @@ impl Gateway {
                 "the limit of {limit} outgoing calls (dial_calls_max) is reached"
             )));
         }
+
         let sockets = self.check_capacity().and_then(|()| self.open_media()).map_err(TelephoneError::Full)?;
         let dialog = Dialog::idle(
             random_token(),
@@ -49,6 +52,7 @@ impl Gateway {
             Negotiation::new(sockets.public, policy),
         )
         .with_fallbacks(peers);
+
         let mut call = Call::new(dialog, party, options, Arc::clone(&self.equipment), clock::calendar());
         call.dial(claims, invitation, keys, clock::now());
         CallActor::new(self, call, sockets).spawn();

@@ -39,6 +39,7 @@ mod tests {
     #[test]
     fn only_the_loss_of_a_majority_at_once_cuts_a_node_off() {
         const NEVER: u64 = u64::MAX;
+
         let cases: [(&[u64], bool); 5] = [
             (&[5, NEVER], false),
             (&[5, 7, NEVER], true),
@@ -46,6 +47,7 @@ mod tests {
             (&[5, 5, NEVER, NEVER], false),
             (&[5, 6, 9, NEVER, NEVER], true),
         ];
+
         for (silent_from_s, is_cut_off) in cases {
             let mut reach = Reach::new();
             let start = starling_runtime::clock::now();

@@ -69,6 +69,7 @@ impl Gateway {
         let mut registration = Registration::new(account, provider.credentials(), self.local(provider.transport));
         let mut inbox = self.open_inbox(&registration.tag, None);
         let is_ours = || provider.register && self.rank(&provider).first() == Some(&self.shared.me);
+
         let mut registrar = None::<Peer>;
         let mut failures = 0;
         loop {
@@ -78,6 +79,7 @@ impl Gateway {
                 self.accounts.lock().entry(provider.name.clone()).or_default().servers =
                     [servers, registrar.as_slice()].concat();
             }
+
             let server =
                 registrar.take().map_or_else(|| servers.map(|all| all[failures as usize % all.len()].clone()), Ok);
             let result = match server {
@@ -92,6 +94,7 @@ impl Gateway {
             };
             failures = if result.is_ok() { 0 } else { failures + 1 };
             self.report(&provider, (was_ours || result.is_err()).then(|| result.clone().err()));
+
             let rank = self.rank(&provider);
             for check in 1..=result.unwrap_or(RETRY.pause(failures)).div_duration_f32(CHECK_INTERVAL) as u32 {
                 sleep(CHECK_INTERVAL).await;
@@ -100,12 +103,14 @@ impl Gateway {
                 if is_ours() != was_ours || check % DOUBT_CHECKS == 0 && registrar.as_ref().is_some_and(is_doubtful) {
                     break;
                 }
+
                 if let Some(server) = &registrar
                     && check % KEEP_ALIVE_CHECKS == 0
                 {
                     self.keep_alive(server);
                 }
             }
+
             if let Some(server) = registrar.take_if(|_| !is_ours()) {
                 registration.start(server, false, clock::now());
                 // If this fails, the binding expires.
@@ -129,6 +134,7 @@ impl Gateway {
                 if let Some(Input::Unreachable(_, reason)) = input {
                     return Err(reason);
                 }
+
                 if let Some(Input::Sip(_, response)) = input
                     && let Some(result) = registration.handle(&response, clock::now())
                 {

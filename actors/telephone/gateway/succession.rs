@@ -55,6 +55,7 @@ impl Gateway {
         let mut served_at = self.started;
         let mut hosted_at = self.started;
         let mut tried = BTreeSet::new();
+
         let mut reach = Reach::new();
         loop {
             let view = Arc::clone(&views.borrow_and_update());
@@ -67,12 +68,14 @@ impl Gateway {
             if !is_draining || self.shared.rooms.counts().0 > 0 {
                 hosted_at = now.min(served_at + ROOMS_WAIT);
             }
+
             self.release_calls(&view, now > hosted_at + SETTLING_TIME);
             let may_run =
                 view.members.values().filter(|it| it.link != LinkState::Closed && it.state != MemberState::Left);
             reach.update(may_run.map(|member| (member.id.clone(), is_reached(member))), now);
             self.claim_orphans(&view, &reach, &mut tried);
             sleep(PAUSE_MIN).await;
+
             tokio::select! {
                 _ = views.changed() => {}
                 _ = changes.changed() => {}
@@ -108,6 +111,7 @@ impl Gateway {
             if !offers && entry.record.is_some() && !entry.summary.reason.is_empty() {
                 return Some(Input::Stay);
             }
+
             // At random, so that another attempt finds another node, and calls that cannot move do not block the others.
             let successors =
                 (offers && rand::random_bool(share)).then(|| gateways(view, &starling_sip::random_token()))?;
@@ -127,17 +131,20 @@ impl Gateway {
             Some(member) => !member.is_alive(),
             None => clock::now() > self.started + JOIN_TIME,
         };
+
         let is_suspected =
             |node| view.alive(node).is_some_and(|it| matches!(it.link, LinkState::Closed | LinkState::Unresponsive));
         if !self.shared.calls.is_complete() {
             return;
         }
+
         let table = self.shared.calls.table();
         let lost = table
             .running()
             .filter(|it| (is_gone(&it.node) || is_suspected(&it.node)) && !reach.is_cut_off_from(&it.node));
         let orphans: Vec<CallEntry> =
             lost.filter(|it| gateways(view, &it.summary.id).first() == Some(&view.me)).cloned().collect();
+
         drop(table);
         let before = std::mem::take(tried);
         for entry in orphans {
@@ -173,10 +180,12 @@ impl Gateway {
         let (label, time) = if cause == Cause::Drain { ("drain", TRIAL_TIME) } else { ("failure", FAILURE_TRIAL_TIME) };
         tracing::info!(call = entry.summary.id, from = %entry.node, cause = label, "taking a telephone call over");
         metrics::counter!("starling_telephone_takeovers_total", "cause" => label).increment(1);
+
         let dialog = Dialog::take_over(dialog, local, sockets.public, now);
         let mut call = Call::new(dialog, party, options, Arc::clone(&self.equipment), clock::calendar());
         call.restore(entry.summary, seat, received, now);
         call.custody = Custody::Trial { until: now + time, is_last: cause == Cause::Death };
+
         let (reply, result) = oneshot::channel();
         let mut actor = CallActor::new(self, call, sockets);
         actor.epoch = entry.epoch + 1;

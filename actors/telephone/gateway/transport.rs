@@ -46,11 +46,13 @@ impl Gateway {
         let _runtime = self.threads.sip.enter();
         self.udp.set_nonblocking(true)?;
         tokio::spawn(Arc::clone(self).read_datagrams(UdpSocket::from_std(self.udp.try_clone()?)?));
+
         let tls = tls.map(|(listener, certificates)| {
             let mut config = certificates.server_config();
             config.alpn_protocols.clear();
             (listener, Some(TlsAcceptor::from(Arc::new(config))))
         });
+
         for (listener, acceptor) in tls.into_iter().chain([(tcp, None)]) {
             listener.set_nonblocking(true)?;
             tokio::spawn(Arc::clone(self).accept_connections(TcpListener::from_std(listener)?, acceptor));
@@ -75,6 +77,7 @@ impl Gateway {
         if to.transport == Transport::Udp {
             return drop(self.udp.send_to(&message.encode(), to.address));
         }
+
         let mut open = self.connections.open.lock();
         if let Some(connection) = [to.source, to.address].iter().find_map(|address| open.get(&(to.transport, *address)))
         {
@@ -119,6 +122,7 @@ impl Gateway {
                 sleep(Duration::from_millis(100)).await;
                 continue;
             };
+
             let stranger = (!self.is_known(source.ip())).then(|| Arc::clone(&self.connections.strangers));
             let mut open = self.connections.open.lock();
             if open.len() >= CONNECTIONS_MAX
@@ -126,11 +130,13 @@ impl Gateway {
             {
                 continue;
             }
+
             let peer = Peer::new(if tls.is_some() { Transport::Tls } else { Transport::Tcp }, source);
             let (sender, outgoing) = mpsc::channel(WAITING_MESSAGES_MAX);
             let gateway = Arc::clone(&self);
             let tls = tls.clone();
             open.insert((peer.transport, source), sender);
+
             let handshake = async move {
                 stream.set_nodelay(true)?;
                 Ok(match tls {
@@ -154,6 +160,7 @@ impl Gateway {
         tracing::debug!(peer = %peer.source, %error, "SIP connection ended");
         outgoing.close();
         self.connections.open.lock().retain(|_, connection| !connection.is_closed());
+
         while let Ok(unsent) = outgoing.try_recv() {
             if let Some(route) = self.routes.lock().get(unsent.tag("From").unwrap_or_default()) {
                 let reason = format!("no connection to {}: {error}", peer.address);

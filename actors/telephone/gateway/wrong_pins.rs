@@ -19,6 +19,7 @@ impl WrongPins {
             wrong.retain(|(at, _)| now < *at + WINDOW);
             !wrong.is_empty()
         });
+
         let wrong = self.0.entry(trunk.to_owned()).or_default();
         if wrong.len() >= PER_TRUNK_MAX {
             return Err(format!("the trunk has had {PER_TRUNK_MAX} wrong PINs within a minute"));
@@ -26,6 +27,7 @@ impl WrongPins {
         if wrong.iter().filter(|(_, other)| other == number).count() >= PER_NUMBER_MAX {
             return Err(format!("this number has entered {PER_NUMBER_MAX} wrong PINs within a minute"));
         }
+
         wrong.extend(is_wrong.then(|| (now, number.to_owned())));
         if wrong.len() == PER_TRUNK_MAX {
             tracing::warn!(trunk, "{PER_TRUNK_MAX} wrong PINs: all are refused for up to a minute");

@@ -24,13 +24,16 @@ impl RoutingTable {
             Item::Outbound(trunk) => (trunk.encoded_len(), self.trunks().count(), TRUNKS_MAX, "trunks"),
             Item::Rule(rule) => (rule.encoded_len(), self.rules().count(), RULES_MAX, "dispatch rules"),
         };
+
         require(
             bytes <= ITEM_BYTES_MAX,
             &format!("{what} may have {ITEM_BYTES_MAX} bytes each, and this one has {bytes}"),
         )?;
+
         if is_new && count >= limit {
             return Err(TelephoneError::Full(format!("the limit of {limit} {what} is reached")));
         }
+
         match item {
             Item::Inbound(trunk) => self.check_inbound(trunk, settings),
             Item::Outbound(trunk) => {
@@ -46,12 +49,14 @@ impl RoutingTable {
             trunk.auth_username.is_empty() == trunk.auth_password.is_empty(),
             "auth_username and auth_password belong together",
         )?;
+
         let has_source =
             !trunk.auth_username.is_empty() || !trunk.allowed_addresses.is_empty() || !settings.providers.is_empty();
         require(
             has_source,
             "the trunk needs allowed_addresses or auth_username, unless telephone.providers names the source of its calls",
         )?;
+
         let are_networks = trunk.allowed_addresses.iter().all(|it| network(it).is_some());
         require(are_networks, "allowed_addresses must be IP addresses or networks such as 192.0.2.0/24")?;
         require(
@@ -61,6 +66,7 @@ impl RoutingTable {
         check_headers(&trunk.headers, &trunk.attributes_to_headers)?;
         check_durations(&[trunk.ringing_timeout, trunk.max_call_duration])?;
         media(&[(&trunk.media, trunk.media_encryption)])?;
+
         let mut others = self.inbound().filter(|other| other.sip_trunk_id != trunk.sip_trunk_id);
         match others.find(|other| {
             compete(&other.numbers, &trunk.numbers) && compete(&other.allowed_numbers, &trunk.allowed_numbers)
@@ -81,17 +87,20 @@ impl RoutingTable {
             pin.len() <= PIN_DIGITS_MAX && pin.bytes().all(|it| it.is_ascii_digit()),
             "pin must have up to 16 digits",
         )?;
+
         limits
             .check_room_name(room)
             .and(limits.check_metadata(&rule.metadata))
             .and(limits.check_attributes(&rule.attributes))
             .map_err(invalid)?;
+
         media(&[(&rule.media, rule.media_encryption)])?;
         let has_media = rule.media_encryption != 0 || rule.media.as_ref().is_some_and(|media| media.encoded_len() > 0);
         require(
             pin.is_empty() || !has_media,
             "a call is answered before its PIN, so set media and media_encryption on the trunk",
         )?;
+
         let rival = self.rules().find(|other| {
             room_and_pin(other).1 == pin
                 && other.sip_dispatch_rule_id != rule.sip_dispatch_rule_id
@@ -99,6 +108,7 @@ impl RoutingTable {
                 && compete(&other.numbers, &rule.numbers)
                 && compete(&other.inbound_numbers, &rule.inbound_numbers)
         });
+
         match rival {
             // La Suite Meet creates the rule of a room from two places, and expects this code.
             Some(other) if other.rule == rule.rule => Err(TelephoneError::Exists(other.sip_dispatch_rule_id.clone())),
@@ -122,5 +132,6 @@ pub(crate) fn check_outbound(trunk: &lk::SipOutboundTrunkInfo) -> Result<()> {
     )?;
     require(!trunk.numbers.is_empty(), "numbers is missing")?;
     check_headers(&trunk.headers, &trunk.attributes_to_headers)?;
+
     media(&[(&trunk.media, trunk.media_encryption)]).map(drop)
 }

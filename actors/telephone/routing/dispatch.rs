@@ -50,6 +50,7 @@ impl RoutingTable {
         if !is_named && self.inbound().find(fits).is_none() {
             return provider;
         }
+
         let allowed = self.inbound().filter(fits).filter(|trunk| allows(&trunk.allowed_numbers, &party.number));
         allowed.min_by_key(|trunk| (trunk.allowed_numbers.is_empty(), age(trunk.created_at))).cloned()
     }
@@ -62,6 +63,7 @@ impl RoutingTable {
                 && allows(&rule.inbound_numbers, &party.number)
                 && allows(&rule.numbers, &party.trunk_number)
         });
+
         let rank = |rule: &&lk::SipDispatchRuleInfo| {
             let kind = match kind(rule) {
                 Some(Rule::DispatchRuleDirect(_)) => 0,
@@ -105,6 +107,7 @@ impl Party {
             ("trunkPhoneNumber", &self.trunk_number),
             ("hostname", &self.host),
         ];
+
         let known = known.into_iter().take(if hides_number { 2 } else { 5 }).filter(|(_, value)| !value.is_empty());
         attributes.extend(known.map(|(name, value)| (format!("sip.{name}"), value.clone())));
         let is_anonymous = ["", "anonymous", "unknown", "restricted", "unavailable", "+266696687"]
@@ -115,6 +118,7 @@ impl Party {
             (false, true) => hex(&digest::digest(&digest::SHA256, self.number.as_bytes()).as_ref()[..8]),
             (false, false) => self.number.clone(),
         };
+
         Claims {
             sub: format!("sip_{identity}"),
             name: format!("Phone {}", self.shown_number(hides_number)).trim_end().into(),
@@ -141,9 +145,11 @@ impl Party {
             Some(Rule::DispatchRuleCallee(it)) => (self.trunk_number.clone(), it.randomize),
             _ => (String::new(), false),
         };
+
         let mut parts = vec![room_and_pin(rule).0.to_owned(), number];
         parts.retain(|part| !part.is_empty());
         parts.extend(is_random.then(|| Ids::random().sid("")));
+
         let claims = self.claims(parts.join("_"), rule.hide_phone_number);
         let rule_id = ("sip.ruleID".into(), rule.sip_dispatch_rule_id.clone());
         Claims {

@@ -46,12 +46,14 @@ pub(crate) fn media(layers: &[(&Option<lk::SipMediaConfig>, i32)]) -> Result<(Me
                 Some(Ok(lk::SipMediaEncryption::SipMediaEncryptAllow)) => Encryption::Allow,
                 Some(_) => Encryption::Require,
             };
+
         let is_same = |codec: &Codec, listed: &lk::SipCodec| {
             // G.722 samples at twice the rate of its RTP clock, and both are in use.
             let has_rate =
                 [0, codec.clock_rate()].contains(&listed.rate) || (*codec, listed.rate) == (Codec::G722, 16_000);
             has_rate && listed.name.eq_ignore_ascii_case(codec.name())
         };
+
         let are_known = config.codecs.iter().all(|listed| Codec::ALL.iter().any(|codec| is_same(codec, listed)));
         require(are_known, "media.codecs may have G722, PCMU and PCMA at the rate 8000, and opus at 48000")?;
         if config.only_listed_codecs {
@@ -61,8 +63,10 @@ pub(crate) fn media(layers: &[(&Option<lk::SipMediaConfig>, i32)]) -> Result<(Me
                 .filter(|codec| config.codecs.iter().any(|listed| is_same(codec, listed)))
                 .collect();
         }
+
         check_durations(&[config.media_timeout])?;
         timeout = duration(config.media_timeout).or(timeout);
     }
+
     Ok((policy, timeout))
 }

@@ -55,15 +55,18 @@ impl Routing {
         self.registry.complete().await?;
         let before = self.registry.table().entry(id).map(|entry| entry.version);
         item.iter().try_for_each(|item| self.registry.table().check(item, before.is_none(), &self.settings))?;
+
         let version = next_version(before.unwrap_or_default());
         self.registry.publish(Entry { id: id.into(), version, item }).await;
         if self.registry.store().await {
             return Ok(());
         }
+
         if before.is_none() {
             // The caller never learns its id, and a second attempt would conflict with it.
             self.registry.publish(Entry { id: id.into(), version: next_version(version), item: None }).await;
         }
+
         Err(TelephoneError::Unavailable(
             "the storage has not accepted the change, so a restart of all nodes may undo it".into(),
         ))
@@ -129,12 +132,14 @@ impl Routing {
         rule.sip_dispatch_rule_id = new_id(&rule.sip_dispatch_rule_id, "SDR_")?;
         rule.created_at = now();
         rule.updated_at = now();
+
         self.store(&rule.sip_dispatch_rule_id, Some(Item::Rule(rule.clone().into()))).await.map(|()| rule)
     }
 
     /// `UpdateSIPInboundTrunk`.
     pub async fn update_inbound(&self, request: lk::UpdateSipInboundTrunkRequest) -> Result<lk::SipInboundTrunkInfo> {
         use lk::update_sip_inbound_trunk_request::Action;
+
         let mut old = self.inbound(&request.sip_trunk_id).await?;
         let mut trunk = match request.action.ok_or_else(no_action)? {
             Action::Replace(new) => {
@@ -144,6 +149,7 @@ impl Routing {
                 values auth_username, auth_password, auth_realm, name, metadata, media_encryption),
         };
         trunk.updated_at = now();
+
         self.store(&request.sip_trunk_id, Some(Item::Inbound(trunk.clone().into()))).await.map(|()| trunk)
     }
 
@@ -153,6 +159,7 @@ impl Routing {
         request: lk::UpdateSipOutboundTrunkRequest,
     ) -> Result<lk::SipOutboundTrunkInfo> {
         use lk::update_sip_outbound_trunk_request::Action;
+
         let mut old = self.outbound(&request.sip_trunk_id).await?;
         let mut trunk = match request.action.ok_or_else(no_action)? {
             Action::Replace(new) => {
@@ -162,12 +169,14 @@ impl Routing {
                 values address, transport, destination_country, auth_username, auth_password, name, metadata, media_encryption, from_host),
         };
         trunk.updated_at = now();
+
         self.store(&request.sip_trunk_id, Some(Item::Outbound(trunk.clone().into()))).await.map(|()| trunk)
     }
 
     /// `UpdateSIPDispatchRule`.
     pub async fn update_rule(&self, request: lk::UpdateSipDispatchRuleRequest) -> Result<lk::SipDispatchRuleInfo> {
         use lk::update_sip_dispatch_rule_request::Action;
+
         let mut old = self.rule(&request.sip_dispatch_rule_id).await?;
         let mut rule = match request.action.ok_or_else(no_action)? {
             Action::Replace(new) => lk::SipDispatchRuleInfo {
@@ -183,6 +192,7 @@ impl Routing {
             }
         };
         rule.updated_at = now();
+
         self.store(&request.sip_dispatch_rule_id, Some(Item::Rule(rule.clone().into()))).await.map(|()| rule)
     }
 

@@ -79,6 +79,7 @@ impl DeliveryClient {
         if let Some(callback) = &event.callback {
             return self.attempt_callback(first, callback).await;
         }
+
         let body = &event.body;
         let _permit = match self.permits(url) {
             Some(permits) => permits.acquire_owned().await.ok(),
@@ -86,11 +87,13 @@ impl DeliveryClient {
         };
         let token = self.keys.get().secret(api_key).and_then(|secret| authorization(body, api_key, secret, now_s()));
         let Some(token) = token else { return Attempt::Refused(format!("this node has no API key {api_key:?}")) };
+
         let client = match &self.client {
             Ok(client) => client,
             Err(error) => return Attempt::Refused(format!("cannot create an HTTP client: {error}")),
         };
         let is_trusted = event.trusted_urls.contains(url);
+
         follow(&first, |target| {
             let url = without_credentials(target.clone());
             let request = if is_trusted {
@@ -111,17 +114,20 @@ impl DeliveryClient {
             let own = first.query().map(|own| format!("{own}&")).unwrap_or_default();
             first.set_query(Some(&(own + &callback.query)));
         }
+
         follow(&first, |target| {
             let method = if callback.body.is_some() { Method::POST } else { Method::GET };
             let mut request = self.guarded.request(method, target.clone()).map_err(|error| error.to_string())?;
             if let Some((content_type, body)) = &callback.body {
                 request = request.header(CONTENT_TYPE, content_type).body(body.clone());
             }
+
             if let Some(bearer) = &callback.bearer
                 && gets_token(&first, target)
             {
                 request = request.bearer_auth(bearer);
             }
+
             Ok(request.timeout(RESPONSE_TIMEOUT))
         })
         .await
@@ -142,6 +148,7 @@ async fn follow(first: &Url, request: impl Fn(&Url) -> Result<RequestBuilder, St
             Err(error) => return judge_error(error),
         }
     }
+
     Attempt::Refused(format!("more than {REDIRECTS_MAX} redirects"))
 }
 

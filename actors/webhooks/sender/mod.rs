@@ -90,6 +90,7 @@ impl WebhookSender {
             table_task: tokio::spawn(async move { webhooks.run().await }),
             started_s: delivery::now_s(),
         });
+
         if let Some(mut messages) = messages {
             let sender = Arc::clone(&sender);
             tokio::spawn(async move {
@@ -98,6 +99,7 @@ impl WebhookSender {
                 }
             });
         }
+
         sender
     }
 
@@ -183,11 +185,13 @@ impl WebhookSender {
                 return all_urls.for_each(|url| (self.report_to_room)(room, &pending.id, url));
             }
         };
+
         let callback = Callback::of(&event);
         let mut receivers = BTreeSet::new();
         if callback.is_none() && config.filter_params.allows(&event.event) {
             receivers.extend(configured.iter().cloned());
         }
+
         receivers.extend(receiver::requested(&event, &default_key));
         receivers.extend(callback.as_ref().map(|it| Receiver { url: it.url.clone(), api_key: String::new() }));
         let urls = receivers.iter().map(|receiver| receiver.url.clone()).collect();
@@ -195,6 +199,7 @@ impl WebhookSender {
         let room_name = webhook_room_name(&event).to_owned();
         let PendingWebhook { room_created_ms, follows_other_parts, at_ms, .. } = *pending;
         let lk::WebhookEvent { id, event: name, created_at, .. } = event;
+
         let entry = Entry::new(
             room,
             Arc::new(Event {
@@ -210,17 +215,21 @@ impl WebhookSender {
                 trusted_urls,
             }),
         );
+
         if entry.awaits_other_nodes {
             // Even if it is not sent, it keeps the room's events behind those of an earlier room.
             receivers.extend(configured.iter().cloned());
         }
+
         let unwanted = all_urls.filter(|url| receivers.iter().all(|receiver| receiver.url != **url));
         unwanted.for_each(|url| (self.report_to_room)(room, &pending.id, url));
         receivers.retain(|receiver| !pending.delivered.contains(&receiver.url));
+
         let urls = receivers.iter().map(|receiver| receiver.url.clone()).collect();
         let now = clock::now();
         let now_ms = clock::calendar().unix_ms;
         self.webhooks.outbox().add(room, room_name.clone(), pending.clone(), urls, now, now_ms);
+
         for receiver in receivers {
             self.add(&QueueKey { room_name: room_name.clone(), receiver, is_aside: false }, entry.clone());
         }

@@ -112,12 +112,14 @@ impl Queue {
         if self.position(&entry.event.id).is_some() {
             return Vec::new();
         }
+
         // Events that this node takes over from a lost one can belong to an earlier room, and those of another part to an earlier stage.
         let rank @ (created_ms, _) = entry.event.rank();
         let is_later = |known: &Entry| known.awaits_other_nodes && known.event.rank() > rank;
         let place = if created_ms > 0 { self.entries.iter().position(is_later) } else { None };
         self.bytes += entry.event.body.len();
         self.entries.insert(place.unwrap_or(self.entries.len()), entry);
+
         let mut dropped = Vec::new();
         while self.entries.len() > EVENTS_MAX || self.bytes > BYTES_MAX && self.entries.len() > 1 {
             dropped.extend(self.remove_at(0));
@@ -199,6 +201,7 @@ impl Queue {
         let at = self.position(id)?;
         let entry = &mut self.entries[at];
         entry.failures = entry.failures.saturating_add(1);
+
         let pause = BACKOFF.pause(entry.failures);
         let pause = match failure {
             Failure::Unavailable(wanted) => {
@@ -214,12 +217,14 @@ impl Queue {
                 pause
             }
         };
+
         if at > 0 {
             return None;
         }
         if std::mem::take(&mut entry.is_overtaken) {
             return self.remove_at(0).map(|entry| Entry { awaits_other_nodes: false, ..entry });
         }
+
         self.tries_later_event = entry.errors >= ERRORS_MAX;
         self.stuck_at = self.tries_later_event.then_some(now);
         self.retry_at = Some(now + pause);
@@ -277,6 +282,7 @@ mod tests {
                 }),
             }
         }
+
         ends
     }
 
@@ -312,9 +318,11 @@ mod tests {
             [10, 11].map(|ms| queue.earlier_than((ms, RoomStage::Started), None, now)),
             [EarlierEvents::None, EarlierEvents::Waiting]
         );
+
         (0..ERRORS_MAX).for_each(|_| drop(queue.failed("room_finished", Failure::Error, now)));
         let answers = [now, now + OVERTAKE_WINDOW].map(|at| queue.earlier_than((11, RoomStage::Started), None, at));
         assert_eq!(answers, [EarlierEvents::Stuck, EarlierEvents::Waiting]);
+
         queue.taken("room_finished");
         assert_eq!(queue.earlier_than((11, RoomStage::Started), None, now), EarlierEvents::None);
     }
@@ -330,10 +338,12 @@ mod tests {
             ..Event::default()
         };
         queue.push(Entry::new(RoomKey(2), Arc::new(event)));
+
         queue.push(entry("left", 10));
         let answers =
             |queue: &Queue| [RoomStage::Running, RoomStage::Finished].map(|it| queue.earlier_than((10, it), None, now));
         assert_eq!(answers(&queue), [EarlierEvents::None, EarlierEvents::Waiting]);
+
         queue.taken("left");
         assert_eq!(answers(&queue), [EarlierEvents::None; 2]);
     }

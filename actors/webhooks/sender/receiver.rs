@@ -38,6 +38,7 @@ pub fn check_webhooks(request: &Request, keys: &KeyRing) -> Result<(), WebhookEr
     if webhooks.len() > WEBHOOKS_MAX {
         return Err(WebhookError::TooMany(webhooks.len()));
     }
+
     for lk::WebhookConfig { url, signing_key, .. } in webhooks {
         if !Url::parse(url).is_ok_and(|url| matches!(url.scheme(), "http" | "https")) {
             return Err(WebhookError::Url(url.clone()));
@@ -46,6 +47,7 @@ pub fn check_webhooks(request: &Request, keys: &KeyRing) -> Result<(), WebhookEr
             return Err(WebhookError::SigningKey(signing_key.clone()));
         }
     }
+
     if webhooks.iter().any(|webhook| is_https(&webhook.url)) {
         root_certificates().map_err(|error| WebhookError::Roots(error.to_string()))?;
     }
@@ -81,10 +83,12 @@ pub(super) fn requested(event: &lk::WebhookEvent, default_key: &str) -> Vec<Rece
             WebhookFilter { include_events, exclude_events }.allows(&event.event)
         })
     };
+
     let receiver = |webhook: &lk::WebhookConfig| {
         let key = if webhook.signing_key.is_empty() { default_key } else { &webhook.signing_key };
         Receiver { url: webhook.url.clone(), api_key: key.to_owned() }
     };
+
     // An automatic recording starts even if it names too many.
     let webhooks = request.map(requested_webhooks).unwrap_or_default().iter().take(WEBHOOKS_MAX);
     webhooks.filter(wants_event).map(receiver).collect()
@@ -111,6 +115,7 @@ mod tests {
         assert_eq!(check("https://a.example/x", "known"), Ok(()));
         assert_eq!(check("http://a.example", ""), Ok(()));
         assert_eq!(check("http://a.example", "other"), Err(WebhookError::SigningKey("other".into())));
+
         for url in ["", "a.example/x", "file:///etc/hosts"] {
             assert_eq!(check(url, "known"), Err(WebhookError::Url(url.into())));
         }

@@ -52,6 +52,7 @@ impl WebhookSender {
         if !entry.awaits_other_nodes {
             return true;
         }
+
         let room_name = key.room_name.clone();
         let url = key.receiver.url.clone();
         let (created_ms, stage) = entry.event.rank();
@@ -60,6 +61,7 @@ impl WebhookSender {
             true => EarlierEvents::None,
             false => self.webhooks.earlier_events(&query, awaited_nodes).await,
         };
+
         self.change(key, |queue| queue.other_nodes_answered(&entry.event.id, earlier, clock::now()).then_some(()))
             .is_some()
     }
@@ -91,6 +93,7 @@ impl WebhookSender {
         } else {
             self.change(key, |queue| queue.discard(id))
         };
+
         if let Some(done) = done {
             self.report_done(&done, url);
         }
@@ -100,9 +103,11 @@ impl WebhookSender {
         if entry.failures == 0 {
             tracing::warn!(reason, "a webhook failed and will be repeated");
         }
+
         let Some(aside) = self.change(key, |queue| queue.failed(&entry.event.id, failure, clock::now())) else {
             return;
         };
+
         if !key.is_aside {
             tracing::warn!(reason, "the receiver keeps failing on one webhook: later events no longer wait for it");
         }

@@ -61,6 +61,7 @@ impl Cluster {
                 }
                 self.net.kill(node);
             }
+
             self.await_agreement()?;
             for _ in 0..batch {
                 self.net.add();
@@ -68,6 +69,7 @@ impl Cluster {
             self.await_agreement()?;
             count -= batch;
         }
+
         Ok(())
     }
 
@@ -77,6 +79,7 @@ impl Cluster {
         let bytes = self.net.bytes;
         let cpu = cpu_time(std::process::id());
         self.run(IDLE);
+
         let rate = |amount: f64| amount / IDLE.as_secs_f64() / self.net.living().count() as f64;
         let cpu = 100.0 * rate((cpu_time(std::process::id()) - cpu).as_secs_f64());
         let datagrams = rate((self.net.datagrams - datagrams) as f64);
@@ -87,6 +90,7 @@ impl Cluster {
         let listed = format!("{} living, {dead} dead, {} in all", view.living().count(), view.members.len());
         let killed = self.lose(true)?;
         let lost = self.lose(false)?;
+
         Ok(vec![
             ("membership of an idle node", format!("{datagrams:.1} datagrams/s, {bytes:.0} B/s, {cpu:.3} % of a core")),
             ("ended members in foca's table, at most", ended.to_string()),
@@ -121,6 +125,7 @@ impl Cluster {
             if is_refused {
                 self.net.at(0, |membership, now| membership.down_hint(&id, now));
             }
+
             self.net.run(10 * SECOND);
             let down = MembershipChange::Down { id };
             let known: Vec<Instant> =
@@ -129,6 +134,7 @@ impl Cluster {
             times.push(*last.ok_or_else(|| format!("only {} nodes know of a death after 10 s", known.len()))? - began);
             self.join()?;
         }
+
         Ok(times)
     }
 
@@ -142,6 +148,7 @@ impl Cluster {
                 self.suspect_ended();
             }
         }
+
         Err(format!("the nodes do not agree on the members within {AGREEMENT_SECONDS} s"))
     }
 

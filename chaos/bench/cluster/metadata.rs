@@ -38,17 +38,20 @@ pub(super) async fn measure(nodes: usize) -> Result<Column, Box<dyn Error>> {
         tokio::spawn(connect(address(node), port, inbox, Arc::clone(&wires)));
         gossips.push(gossip);
     }
+
     for (node, gossip) in gossips.iter().enumerate() {
         let others = (0..nodes).filter(|other| *other != node).map(|other| (member(other, 0), address(other)));
         gossip.set_members(&others.collect::<Vec<_>>());
         sleep(Duration::from_millis(10)).await;
     }
+
     await_all(&gossips, |table| table.values().flatten().count() + 1 == nodes).await?;
     sleep(LOAD_PUSH_PAUSE_MAX).await;
 
     let mut changed = NodeMetadata::new(member(0, 0));
     changed.load.participants = 1;
     gossips[0].publish(&changed)?;
+
     let key = (member(0, 0), address(0));
     let arrived = await_all(&gossips[1..], |table| table.get(&key).and_then(Option::as_ref) == Some(&changed)).await?;
 
@@ -56,6 +59,7 @@ pub(super) async fn measure(nodes: usize) -> Result<Column, Box<dyn Error>> {
     let cpu = cpu_time(std::process::id());
     let began = Instant::now();
     sleep(METADATA_GOSSIP_INTERVAL).await;
+
     let rate = |amount: f64| amount / began.elapsed().as_secs_f64() / nodes as f64;
     let cpu = 100.0 * rate((cpu_time(std::process::id()) - cpu).as_secs_f64());
     let bytes = rate((wires.bytes.load(Relaxed) - bytes) as f64);

@@ -52,6 +52,7 @@ pub(crate) fn run(arguments: &ClusterArguments) -> Result<(), Box<dyn Error>> {
         columns.push((format!("{nodes} nodes"), column));
         std::fs::remove_dir_all(&folder)?;
     }
+
     print_table(&columns);
     Ok(())
 }
@@ -68,6 +69,7 @@ pub(crate) fn simulate(arguments: &SimulationArguments) -> Result<(), Box<dyn Er
         )]);
         return Ok(());
     }
+
     let mut cluster = membership::Cluster::start(nodes)?;
     let mut columns = Vec::new();
     for (title, replaced) in
@@ -78,6 +80,7 @@ pub(crate) fn simulate(arguments: &SimulationArguments) -> Result<(), Box<dyn Er
         column.extend(placement::measure(&cluster.join()?)?);
         columns.push((title, column));
     }
+
     print_table(&columns);
     Ok(())
 }

@@ -40,6 +40,7 @@ pub(super) fn measure(join: &Join) -> Result<Column, String> {
         queue.push(join.at - 2 * SETTLE_WINDOW, id, Input::View(view(id, &before)));
         queue.push(*at, id, Input::View(view(id, &after)));
     }
+
     queue.push(join.at, &join.member, Input::View(view(&join.member, &after)));
     let seen_at = *join.seen_at.values().max().ok_or("no node has the new member")?;
     let mut began = Vec::new();
@@ -53,6 +54,7 @@ pub(super) fn measure(join: &Join) -> Result<Column, String> {
             began.push(at);
         }
     }
+
     let times = run(queue, &began, seen_at + 2 * LOCATE_TIMEOUT)?;
     let (joining, calm) = times.split_at(ROOMS as usize);
     let waited = joining.iter().filter(|time| **time > PROMPT).count();
@@ -75,11 +77,13 @@ fn run(mut queue: Queue, began: &[Instant], end: Instant) -> Result<Vec<Duration
         if matches!(input, Input::Tick) && tick_at.take_if(|at| *at == now).is_none() {
             continue;
         }
+
         core.handle(input, now, &mut effects);
         let deadline = core.next_deadline().map(|at| at.max(now));
         if let Some(at) = deadline.filter(|at| tick_at.replace(*at) != Some(*at)) {
             queue.push(at, &id, Input::Tick);
         }
+
         for effect in effects.drain(..) {
             match effect {
                 Effect::Send { to, message, .. } => {
@@ -94,6 +98,7 @@ fn run(mut queue: Queue, began: &[Instant], end: Instant) -> Result<Vec<Duration
             }
         }
     }
+
     Ok(times.into_values().collect())
 }
 
@@ -112,5 +117,6 @@ fn view(me: &MemberId, members: &[&MemberId]) -> Arc<View> {
         }
     };
     let members = members.iter().map(|id| (id.node_id.clone(), member(id))).collect();
+
     Arc::new(View { me: me.clone(), generation: 1, members })
 }

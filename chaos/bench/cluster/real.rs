@@ -32,6 +32,7 @@ pub(super) async fn measure(binary: &Path, folder: &Path, nodes: usize) -> Resul
     let before: Vec<Duration> = pids.iter().copied().map(cpu_time).collect();
     let began = Instant::now();
     sleep(IDLE).await;
+
     let percent = |(pid, before): (&u32, &Duration)| {
         100.0 * cpu_time(*pid).saturating_sub(*before).div_duration_f64(began.elapsed())
     };
@@ -39,9 +40,11 @@ pub(super) async fn measure(binary: &Path, folder: &Path, nodes: usize) -> Resul
     let mean = cpu.iter().sum::<f64>() / nodes as f64;
     let most = cpu.iter().copied().fold(0.0, f64::max);
     let memory_mb = pids.iter().map(|pid| usage(*pid).rss_kb).sum::<u64>() / nodes as u64 / 1_024;
+
     testbed.await_agreement(TIMEOUT).await?;
     let killed = lose_last(&mut testbed, Signal::Kill).await?;
     let frozen = lose_last(&mut testbed, Signal::Pause).await?;
+
     let mut created = Vec::new();
     for (number, node) in testbed.nodes.iter().cycle().take(ROOMS).enumerate() {
         let body = json!({ "name": format!("room-{number}") });
@@ -49,6 +52,7 @@ pub(super) async fn measure(binary: &Path, folder: &Path, nodes: usize) -> Resul
         call_room_service(&node.http(), "CreateRoom", &body, TIMEOUT).await?;
         created.push(began.elapsed());
     }
+
     Ok(vec![
         ("CPU of an idle node", format!("{mean:.2} % of a core, at most {most:.2} %")),
         ("its resident memory", format!("{memory_mb} MB")),
@@ -65,6 +69,7 @@ async fn start(binary: &Path, folder: &Path, nodes: usize) -> Result<Testbed, Bo
         TestbedOptions { binary, folder, nodes: 0, has_network: false, has_clocks: false, settings: Vec::new() };
     let mut testbed = Testbed::open(options.clone())?;
     testbed.stop_health_checks();
+
     for number in 0..nodes {
         // Ports that are chosen in advance would be taken by the connections of the other nodes.
         let seeds: Vec<String> = testbed.nodes.iter().take(3).map(Node::cluster).collect();
@@ -72,6 +77,7 @@ async fn start(binary: &Path, folder: &Path, nodes: usize) -> Result<Testbed, Bo
         testbed.start_with_seeds(number, &seeds, true)?;
         testbed.await_ready(number, TIMEOUT).await?;
     }
+
     testbed.await_agreement(TIMEOUT).await?;
     Ok(testbed)
 }
@@ -82,6 +88,7 @@ async fn lose_last(testbed: &mut Testbed, signal: Signal) -> Result<Vec<Duration
     let lost_ms = testbed.clock.now_ms();
     lost.signal(signal);
     sleep(DETECTION).await;
+
     let query = format!("events?kind=member&node={}", lost.name);
     let mut times = Vec::new();
     for node in testbed.nodes.iter().step_by(testbed.nodes.len().div_ceil(WITNESSES)) {
@@ -92,5 +99,6 @@ async fn lose_last(testbed: &mut Testbed, signal: Signal) -> Result<Vec<Duration
             at_ms.ok_or_else(|| format!("{} does not list {} as dead after {DETECTION:?}", node.name, lost.name))?;
         times.push(Duration::from_millis(testbed.clock.from_unix_ms(at_ms).unsigned_abs().saturating_sub(lost_ms)));
     }
+
     Ok(times)
 }

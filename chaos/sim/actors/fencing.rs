@@ -174,6 +174,7 @@ impl Connections {
         if ahead > 0 {
             hosting.reserved.reserve_until(first_index);
         }
+
         hosting.serial += 1;
         hosting.awaits_ack = true;
         let serial = hosting.serial;
@@ -192,6 +193,7 @@ impl Connections {
             self.host(first_index);
             return;
         }
+
         let host = claimed.host;
         let term = claimed.term.number;
         let side = Side::Standby;

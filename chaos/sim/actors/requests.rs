@@ -145,6 +145,7 @@ impl Room {
                 self.core.handle(RoomInput::Merge { request, document: replica.document, source }, now);
             }
         }
+
         self.perform(now);
     }
 
@@ -210,12 +211,14 @@ impl Room {
         if is_new {
             session.peer = self.numbers.peer();
         }
+
         let peer = session.peer;
         self.send_to_room(sid, FromEndpoint::Connected, now);
         if let Some(has) = has {
             let state = |(publisher_sid, last_seq)| lk::DataChannelReceiveState { publisher_sid, last_seq };
             self.send_to_room(sid, FromEndpoint::ReceiveStates(has.into_iter().map(state).collect()), now);
         }
+
         self.send_to_room(sid, FromEndpoint::ChannelOpened { channel: Channel::Reliable, peer }, now);
     }
 
@@ -223,6 +226,7 @@ impl Room {
         let facts = self.facts(sid, track.clone());
         self.send_to_room(sid, FromEndpoint::TrackChanged(Box::new(facts.clone())), now);
         self.record_tracks(sid, &[facts], now);
+
         let answers = match self.sessions.get_mut(sid) {
             Some(session) => session.output_commit.push((number, Answer::Published { track })),
             None => vec![(number, Answer::NotThere)],
@@ -240,6 +244,7 @@ impl Room {
         session.record.tracks.extend(tracks.iter().map(track_record));
         session.published.extend(tracks.iter().map(|track| (track.info.sid.clone(), track.key)));
         session.record_number += 1;
+
         let number = session.record_number;
         let record = Box::new(session.record.clone());
         if self.core.replicates() {

@@ -130,10 +130,12 @@ impl Room {
         let RoomOrigin { replica, is_rescued } = origin;
         let numbers = Numbers::with_track_base(seed);
         let calendar = Calendar { at: now, unix_ms: START_UNIX_MS + millis(now.saturating_duration_since(kind.start)) };
+
         let mut state = RoomState::new(Arc::clone(&kind.config), RoomKey(1), name, numbers.clone(), calendar, seed);
         if let Some(replica) = replica {
             state = if is_rescued { state.restore(*replica.document) } else { state.arrive(*replica.document) };
         }
+
         let mut room = Self {
             kind: kind.clone(),
             me: me.clone(),
@@ -150,6 +152,7 @@ impl Room {
             keeps_sources: false,
         };
         room.perform(now);
+
         room
     }
 
@@ -286,6 +289,7 @@ impl Room {
             SessionOrigin::Joined { websocket, .. } => (websocket, None),
             SessionOrigin::Restored | SessionOrigin::Rebuilt => (0, Some(now)),
         };
+
         if start.origin == SessionOrigin::Rebuilt {
             for caller in self.callers.values_mut() {
                 if let Caller::Resume { sid, is_rebuilt, .. } = caller {
@@ -293,12 +297,14 @@ impl Room {
                 }
             }
         }
+
         let output_commit = OutputCommit::default();
         let peer = self.numbers.peer();
         if lost_at.is_none() {
             // Before the end of the session that this one replaces.
             self.outputs.insert(0, Output::Started { sid: start.info.sid.clone(), identity: start.info.identity });
         }
+
         let session = SimulatedSession {
             output_commit,
             record_number: 0,
@@ -405,6 +411,7 @@ impl Room {
         } else {
             Some(Failure::NoLink)
         };
+
         match (failure, &message) {
             (None, _) => self.outputs.push(Output::Cast { to, message: ReplicationMessage(message) }),
             (Some(failure), Message::Snapshot { .. } | Message::Changes { .. }) => {

@@ -40,6 +40,7 @@ impl Roster {
                 _ => continue,
             };
             room = new_room.or(room);
+
             for info in infos {
                 let is_later = |known: &lk::ParticipantInfo| known.sid == info.sid && known.version > info.version;
                 if info.state() == State::Disconnected {
@@ -49,6 +50,7 @@ impl Roster {
                 }
             }
         }
+
         (room.unwrap_or_default(), participants)
     }
 }

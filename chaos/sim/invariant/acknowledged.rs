@@ -21,10 +21,12 @@ impl World {
         self.trace(format_args!("a client receives {change:?}"));
         self.report.acknowledged += 1;
         self.report.replicated += u64::from(change.is_acknowledged);
+
         // The session may have ended while the response was in transit.
         if change.fact.sid().is_some_and(|sid| self.has_ended_in(&change.room, sid)) {
             return;
         }
+
         // A later change replaces the earlier ones that it implies.
         let implied = self.acknowledged.extract_if(.., |earlier| is_implied_by(earlier, &change));
         let lost_at = implied.filter_map(|earlier| earlier.lost_at).max();
@@ -72,12 +74,14 @@ impl World {
         let member = self.nodes[node].member();
         let is_split = self.was_split_since(self.now);
         let rooms: BTreeSet<String> = self.acknowledged.iter().map(|change| change.room.clone()).collect();
+
         let mut lost = None;
         for room in rooms {
             let here = self.documents_at(node, &room);
             if here.is_empty() {
                 continue;
             }
+
             let others = self.documents_elsewhere(node, &room);
             // The other nodes are dead, or drain and store no replicas.
             let is_alone =
@@ -90,18 +94,22 @@ impl World {
                 {
                     return true;
                 }
+
                 let lives_on = others.iter().any(|other| other.has(&change.fact));
                 let is_second = change.lost_at.replace(now).is_some();
                 judged += u64::from(!is_second);
                 if !(lives_on || is_second || is_split || is_alone || change.is_exempt) {
                     lost.get_or_insert_with(|| format!("{change:?} was only at {member}, which crashes"));
                 }
+
                 // Two faults: the remaining replica may be on the other side of the partition.
                 change.is_exempt |= is_split;
                 lives_on
             });
+
             self.report.judged_at_deaths += judged;
         }
+
         if let Some(why) = lost {
             self.report_violation(BrokenInvariant::AcknowledgedLost(why));
         }
@@ -158,6 +166,7 @@ impl World {
             )));
             return;
         };
+
         let of_it = self.acknowledged.iter().filter(|change| change.room == room && frozen.has(&change.fact));
         let mut missing = None;
         let mut judged = 0;
@@ -167,6 +176,7 @@ impl World {
                 missing = Some(format!("{room} moved without {change:?}"));
             }
         }
+
         self.report.judged_at_moves += judged;
         if let Some(why) = missing {
             self.report_violation(BrokenInvariant::AcknowledgedLost(why));
@@ -186,6 +196,7 @@ impl World {
                 missing.get_or_insert_with(|| format!("{change:?}"));
             }
         }
+
         if let Some(why) = missing {
             self.report_violation(BrokenInvariant::AcknowledgedLost(format!("at the end: {why}")));
         }
@@ -200,6 +211,7 @@ fn is_implied_by(change: &Acknowledged, later: &Acknowledged) -> bool {
     {
         return false;
     }
+
     match (&change.fact, &later.fact) {
         (Fact::ParticipantMetadata { number: one, .. }, Fact::ParticipantMetadata { number: other, .. })
         | (Fact::RoomMetadata { number: one }, Fact::RoomMetadata { number: other }) => one <= other,

@@ -59,6 +59,7 @@ impl World {
             *peer == caller || (self.reaches(caller, *peer) && is_linked)
         };
         let near: Vec<usize> = (0..self.nodes.len()).filter(is_near).collect();
+
         // A leftover replica of a former host says nothing about a host that is out of reach.
         let is_hosted_far_away =
             (0..self.nodes.len()).any(|node| !near.contains(&node) && self.nodes[node].rooms.contains_key(room));
@@ -80,13 +81,16 @@ impl World {
         if !matches!(call.call, RoomCall::SendData { .. }) {
             return;
         }
+
         let room = &known.room;
         let number = call.number;
+
         // Two hosts of one room may both apply a call.
         let had_two_hosts = self.conflicts_at.get(room).is_some_and(|at| *at >= call.started_at);
         let times = actor.core.document().count_message(number);
         let is_calm = self.nodes.iter().all(|node| node.up && node.ready_at + RESTART_MS < self.now);
         let others = (0..self.nodes.len()).filter(|other| *other != host);
+
         // The last snapshot of a conflict's loser can arrive just after the standby has acknowledged the winner's change.
         let held = |other: usize| {
             self.documents_at(other, room).into_iter().chain(self.nodes[other].replica_store.superseded(
@@ -95,6 +99,7 @@ impl World {
                 self.instant(),
             ))
         };
+
         let is_replicated = || others.flat_map(held).any(|it| it.has_call(&number.to_string()));
         // A standby that becomes a second host gives up its replica, while its acknowledgement may be on its way.
         let is_contested = had_two_hosts || self.nodes.iter().filter(|node| node.rooms.contains_key(room)).count() > 1;

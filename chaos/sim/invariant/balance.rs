@@ -10,6 +10,7 @@ impl World {
         if !self.plan.balanced {
             return;
         }
+
         self.report.balanced += 1;
         let rest = u64::try_from(REBALANCE_COOLDOWN.as_millis()).unwrap_or(u64::MAX);
         let before = self.moved_at.insert(room.to_owned(), self.now);

@@ -17,6 +17,7 @@ impl World {
         if waiting <= WAITING_MORE {
             return;
         }
+
         let clients = self.clients.iter().filter(|client| client.room == public_name(room));
         // A rebuilt session repeats all its messages, and a room that moves just then queues them.
         let sent: usize = clients.clone().map(|client| client.session.sent as usize).sum();

@@ -17,6 +17,7 @@ impl World {
                 found = Some(format!("a client is in {room} as {sid}, but the room has no such session"));
             }
         }
+
         if let Some(why) = found {
             self.report_violation(BrokenInvariant::Ghost(why));
         }

@@ -19,23 +19,28 @@ impl World {
         let room = one.session.part.clone();
         let root = one.room.clone();
         self.report.lost_sessions += 1;
+
         let knows = |node: &usize| {
             let documents = self.documents_at(*node, &room);
             self.nodes[*node].runs(self.now) && documents.iter().any(|document| document.sids().any(|it| it == sid))
         };
         let within_reach = |node: &usize| *node == host || self.reaches(host, *node);
+
         // The room had two hosts that have not merged yet, or the client was away for longer than the grace period.
         if self.had_two_hosts(&room) || self.ended.contains(&sid) {
             return;
         }
+
         // Only the root knows the subroom of a session.
         if room != root && (self.had_two_hosts(&root) || self.was_root_lost(&root, self.now)) {
             return;
         }
+
         // A subroom rebuilds no sessions, and a partition may have hidden the replica at its start.
         if room != root && self.was_split_since(self.now) && self.nodes[host].late_searches.contains_key(&room) {
             return;
         }
+
         let holder = (0..self.nodes.len()).filter(within_reach).find(knows);
         if let Some(holder) = holder {
             let at = self.nodes[host].member();
@@ -106,6 +111,7 @@ impl World {
             let one = &self.clients[client];
             let is_current = self.is_connected_to(client, node) && one.part == room && one.latest_sid == sid;
             self.nodes[node].rooms.get_mut(room).map(|actor| actor.participants.remove(&client));
+
             if matches!(leave, Some((DisconnectReason::ParticipantRemoved, _))) {
                 self.judge_removal(client, node, sid);
             } else if is_current && matches!(leave, Some((_, Action::Resume))) {
@@ -116,6 +122,7 @@ impl World {
                 )));
             }
         }
+
         self.ended.insert(sid.to_owned());
         self.drop_session_facts(room, sid);
     }

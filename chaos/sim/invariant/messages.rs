@@ -50,6 +50,7 @@ impl World {
                 && one.session.channels.as_ref() == Some(&member)
         };
         let Some(client) = self.clients.iter().position(is_receiver) else { return };
+
         let reached = self.client_reaches(client, node);
         self.trace(format_args!("client {client} ({to}) of {room} is sent {sequence} of {sender}, reached {reached}"));
         let before = self.clients[client].session.known_to_host.insert(sender.to_owned(), sequence);
@@ -59,6 +60,7 @@ impl World {
             let why = format!("client {client} was sent {sequence} of {sender} after {before}");
             self.report_violation(BrokenInvariant::MessageRepeated(why));
         }
+
         self.clients[client].session.in_transit.push((sender.to_owned(), sequence));
         if reached {
             for (sender, sequence) in std::mem::take(&mut self.clients[client].session.in_transit) {

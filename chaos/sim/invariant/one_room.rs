@@ -42,6 +42,7 @@ impl World {
         if let Some(why) = self.room_with_two_hosts() {
             return Err(BrokenInvariant::TwoHosts(why));
         }
+
         let differs = |why: String| BrokenInvariant::PartsDiffer(format!("{room}: {why}"));
         let parts = || self.nodes.iter().flat_map(|node| &node.rooms);
         let (_, root) = parts().find(|(name, _)| *name == room).ok_or_else(|| differs("no root".into()))?;
@@ -49,21 +50,25 @@ impl World {
         let people = self.people(room);
         let own_infos = people.iter().filter_map(|person| person.part.document().participant(person.sid));
         let everybody: BTreeMap<String, Summary> = own_infos.map(summary).collect();
+
         let at_root: BTreeMap<String, Summary> = root.participants().map(summary).collect();
         if at_root != everybody {
             return Err(differs(format!("the root has {}", difference(&at_root, &everybody))));
         }
+
         for (name, part) in parts().filter(|(name, _)| *name == room || root_of(name) == Some(room)) {
             if part.core.document().has_repeated_message() {
                 return Err(BrokenInvariant::AppliedTwice(format!("{name} has a message of the server API twice")));
             }
         }
+
         let mut remote_tracks = 0;
         for person in &people {
             person.check_roster(&root.info(), &everybody).map_err(differs)?;
             remote_tracks += person.check_tracks(&people).map_err(BrokenInvariant::WrongSource)?;
             person.check_messages(&people).map_err(BrokenInvariant::MessageLost)?;
         }
+
         Ok(remote_tracks)
     }
 
@@ -87,6 +92,7 @@ impl Person<'_> {
         if seen != *everybody {
             return Err(format!("{} in {} has {}", self.identity, self.client.part, difference(&seen, everybody)));
         }
+
         let essence = |room: &lk::Room| (room.sid.clone(), room.metadata.clone(), room.num_participants);
         let own = essence(&own_room);
         let expected = (room.sid.clone(), room.metadata.clone(), everybody.len() as u32);
@@ -96,6 +102,7 @@ impl Person<'_> {
                 self.identity, self.client.part
             ));
         }
+
         Ok(())
     }
 
@@ -113,10 +120,12 @@ impl Person<'_> {
                         self.client.part, other.host
                     ));
                 }
+
                 remote_tracks += u64::from(is_remote);
                 expected.insert(track.clone(), *key);
             }
         }
+
         match self.part.roster(self.sid).map(|roster| &roster.subscribed).filter(|it| **it != expected) {
             Some(subscribed) => {
                 Err(format!("{} is subscribed to {}", self.identity, difference(subscribed, &expected)))

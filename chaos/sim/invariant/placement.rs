@@ -21,12 +21,14 @@ impl World {
                 "{room} under {epoch}: {first} and {member}"
             )));
         }
+
         let before = self.nodes[node].served.insert(room.to_owned(), epoch.clone());
         if before.as_ref().is_some_and(|before| before > epoch || (origin != RoomOrigin::Running && before == epoch)) {
             self.report_violation(BrokenInvariant::EpochLowered(format!(
                 "{room} at {member}: from {before:?} to {epoch}"
             )));
         }
+
         if origin == RoomOrigin::New && self.nodes[node].peers[node].metadata.draining {
             self.report_violation(BrokenInvariant::WrongPlace(format!("{room} at {member}, which drains")));
         }
@@ -41,6 +43,7 @@ impl World {
         else {
             return;
         };
+
         let is_stale = self.nodes[node].served.get(room).is_some_and(|served| epoch < served);
         if is_stale && self.plan.bug == Some(Bug::AcceptsStaleEpoch) {
             self.judge_serving(node, room, epoch, RoomOrigin::Running);
@@ -68,10 +71,12 @@ impl World {
                 hosts.entry(hosted.room).or_default().insert(index);
             }
         }
+
         for (client, one) in self.clients.iter().enumerate() {
             if one.stage == (Stage::Away { until: u64::MAX }) {
                 continue;
             }
+
             let found = self.connected_node(client);
             let serving = hosts.get(&one.part);
             if found.is_none() || serving.is_none_or(|serving| serving.len() != 1 || serving.first() != found.as_ref())
@@ -80,6 +85,7 @@ impl World {
                 return Some(format!("client {client} of {} is at {found:?} ({stage:?}); hosts {serving:?}", one.part));
             }
         }
+
         self.wrong_directory_entry()
     }
 
@@ -102,6 +108,7 @@ impl World {
                 entries.entry(entry.room).or_default().insert(entry.host);
             }
         }
+
         self.clients.iter().enumerate().find_map(|(client, one)| {
             let host = self.nodes[self.connected_node(client)?].member();
             let named = entries.get(&one.part);

@@ -19,6 +19,7 @@ impl World {
                 "{room} ended at {me} while client {client} was connected"
             )));
         }
+
         self.drop_room_facts(room);
     }
 }

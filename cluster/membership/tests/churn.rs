@@ -14,10 +14,12 @@ fn come_and_go(net: &mut Net, number: usize, leaves: bool) {
             }
         }
     };
+
     other.announce(address(0), net.now);
     pass_on(&mut other, net);
     let mut first = Membership::new(member(0, 0), address(0), 1, net.now);
     first.announce(address(number), net.now);
+
     let Some(Output::Send { payload, .. }) = first.poll_output() else { panic!("no announcement") };
     other.datagram(&payload, net.now).unwrap();
     if leaves {

@@ -11,10 +11,12 @@ fn node_and_datagram() -> (Net, Vec<u8>) {
     let now = net.now + SECOND;
     let sender = &mut net.nodes[1].membership;
     sender.tick(now);
+
     let to_first = std::iter::from_fn(|| sender.poll_output()).find_map(|output| match output {
         Output::Send { to, payload } if to == address(0) => Some(payload.to_vec()),
         Output::Send { .. } | Output::Changed(_) => None,
     });
+
     let announcement = || {
         let mut other = Membership::new(member(9, 0), address(9), 1, now);
         other.announce(address(0), now);
@@ -24,6 +26,7 @@ fn node_and_datagram() -> (Net, Vec<u8>) {
         }
     };
     let datagram = to_first.unwrap_or_else(announcement);
+
     (net, datagram)
 }
 
@@ -61,12 +64,14 @@ fn errors_name_the_defect_of_a_datagram() {
     assert_eq!(refused(&vec![0; large]), DatagramError::TooLarge { bytes: large, limit: SWIM_PAYLOAD_BYTES_MAX });
     assert_eq!(refused(&[]).label(), "unreadable");
     assert_eq!(refused(&datagram[..datagram.len() / 2]).label(), "unreadable");
+
     let longer = [datagram.as_slice(), b"more"].concat();
     assert_eq!(refused(&longer).label(), "unreadable");
 
     let now = net.now;
     let mut twin = Membership::new(member(8, 0), address(0), 1, now);
     twin.announce(address(1), now);
+
     let Some(Output::Send { payload, .. }) = twin.poll_output() else { panic!("no announcement") };
     let error = net.at(0, |membership, now| membership.datagram(&payload, now)).unwrap_err();
     assert_eq!(error, DatagramError::OurAddress(member(8, 0).to_string()));
@@ -97,6 +102,7 @@ fn members_and_queued_datagrams_are_limited() {
             Err(other) => panic!("{other}"),
         }
     }
+
     assert_eq!(refused, 100);
     assert_eq!(membership.members().count(), SWIM_MEMBERS_MAX);
     let mut sends = 0;

@@ -21,6 +21,7 @@ fn announcements_are_those_of_released_nodes() {
         Output::Send { payload, .. } => Some(payload),
         Output::Changed(_) => None,
     });
+
     assert_eq!(
         crate::hex(&announced.expect("an announcement")),
         "000a0000028a3e0f4e445f74657374696e67303030303180d8c1a28c340000000a0000038a3e0f4e445f74657374696e673030303031000006"
@@ -125,9 +126,11 @@ fn a_process_rejoins_after_a_long_stall() {
         net.pause(4, 8 * SECOND);
         net.run(7_999 * MS);
         assert_eq!(net.nodes_with(is_down), 9, "seed {seed}");
+
         net.forget();
         let back = net.run_until(2 * SECOND, Net::is_full);
         assert!(back.is_some(), "seed {seed}");
+
         let up = Change::Up { id: member(4, 0), address: address(4) };
         assert_eq!(net.nodes_with(|change| *change == up), 9, "seed {seed}");
         let rejoined = net.log.iter().any(|(_, node, change)| *node == 4 && *change == Change::Rejoined);
@@ -185,6 +188,7 @@ fn a_fast_restart_is_reported_as_a_restart_not_a_death() {
         net.run(300 * MS);
         net.restart(4);
         net.run(10 * SECOND);
+
         let restarted = Change::Restarted { old: member(4, 0), new: member(4, 1), address: address(4) };
         for peer in (0..10).filter(|peer| *peer != 4) {
             let count = |wanted: fn(&Change) -> bool| {
@@ -194,6 +198,7 @@ fn a_fast_restart_is_reported_as_a_restart_not_a_death() {
             assert_eq!(count(is_down), 0, "seed {seed}, peer {peer}");
             assert_eq!(count(|change| matches!(change, Change::Up { .. })), 0, "seed {seed}, peer {peer}");
         }
+
         assert_eq!(net.count(|change| *change == restarted), 9, "seed {seed}");
     }
 }
@@ -281,6 +286,7 @@ fn a_node_without_seeds_joins_by_an_announcement() {
         node.membership.set_seeds([]);
         node.alive = true;
     }
+
     net.run(15 * SECOND);
     assert!(!net.is_full(), "the node has no address to announce itself to");
     net.at(1, |membership, now| membership.announce(address(0), now));
@@ -295,6 +301,7 @@ fn separate_groups_merge_through_a_common_seed() {
         net.partition(|node| node % 2);
         net.start_all();
         net.run(200 * MS);
+
         for (number, node) in net.nodes.iter_mut().enumerate() {
             let known: Vec<_> = node.membership.members().map(|(id, ..)| id).collect();
             let expected: Vec<_> = (0..6)
@@ -303,6 +310,7 @@ fn separate_groups_merge_through_a_common_seed() {
                 .collect();
             assert_eq!(known, expected, "seed {seed}");
         }
+
         net.partition(|_| 0);
         let whole = net.run_until(11 * SECOND, Net::is_full);
         assert!(whole.is_some(), "seed {seed}");
@@ -315,10 +323,12 @@ fn only_the_isolated_node_reports_being_cut_off() {
         let mut net = Net::joined(10, 0.0, seed);
         net.partition(|node| usize::from(node == 9));
         net.run(20 * SECOND);
+
         let cut_off: Vec<_> =
             net.log.iter().filter(|(_, _, change)| *change == Change::CutOff).map(|(_, node, _)| *node).collect();
         assert_eq!(cut_off, [9], "seed {seed}");
         assert_eq!(net.count(|change| *change == Change::Down { id: member(9, 0) }), 9, "seed {seed}");
+
         net.forget();
         net.partition(|_| 0);
         assert!(net.run_until(2 * SECOND, Net::is_full).is_some(), "seed {seed}");
@@ -333,6 +343,7 @@ fn idle_nodes_send_few_datagrams() {
         net.run(10 * SECOND);
         let before = (net.datagrams, net.bytes);
         net.run(20 * SECOND);
+
         let per_node_and_second = |count: u64| count as f64 / 20.0 / nodes as f64;
         let datagrams = per_node_and_second(net.datagrams - before.0);
         let bytes = per_node_and_second(net.bytes - before.1);

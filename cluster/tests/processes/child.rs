@@ -62,10 +62,12 @@ async fn run_node(setting: NodeSetting) {
         Ok(cluster) => cluster,
         Err(error) => return print_line("refused", &error.to_string()),
     };
+
     print_line("started", &cluster.address());
     let mut lines = tokio::io::BufReader::new(tokio::io::stdin()).lines();
     let mut views = cluster.view();
     views.mark_changed();
+
     loop {
         tokio::select! {
             biased;
@@ -87,6 +89,7 @@ fn config(setting: &NodeSetting, member: MemberId) -> ClusterConfig {
         ready: false,
         ..NodeMetadata::new(member)
     };
+
     ClusterConfig {
         name: setting.cluster.clone(),
         keys: Some(ClusterKeys { primary: ClusterKey::from_bytes([setting.key; 32]), secondary: None }),

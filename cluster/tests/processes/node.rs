@@ -62,6 +62,7 @@ impl Node {
             .stdout(Stdio::piped())
             .spawn()
             .expect("a process");
+
         let output = BufReader::new(child.stdout.take().expect("piped"));
         let (sender, lines) = channel();
         std::thread::spawn(move || {
@@ -73,6 +74,7 @@ impl Node {
                 }
             }
         });
+
         let stdin = child.stdin.take();
         Self { child, stdin, lines, address: None, view: Value::Null }
     }

@@ -11,6 +11,7 @@ fn three() -> [Node; 3] {
     let joiner = NodeSetting { seeds: vec![first.seed()], ..setting() };
     let mut others = [Node::spawn(&joiner), Node::spawn(&joiner)];
     others.iter_mut().for_each(Node::wait_for_start);
+
     let [second, third] = others;
     let mut nodes = [first, second, third];
     for node in &mut nodes {
@@ -40,12 +41,14 @@ fn a_fourth_node_joins_through_any_of_three() {
     nodes.iter_mut().for_each(Node::wait_for_start);
     report("two processes started and joined", begin.elapsed());
     first.wait_for_view("three members", |view| members_taking_rooms(view) == 3);
+
     wait_for_all_views(
         "three members with metadata and links in every view, since the processes were started",
         begin,
         &mut nodes,
         |view| members_taking_rooms(view) == 3,
     );
+
     let begin = now();
     let seeds = vec![nodes[1].seed(), "127.0.0.1:1".to_owned()];
     nodes.insert(0, first);
@@ -62,6 +65,7 @@ fn killed_nodes_are_dead_and_leaving_nodes_have_left() {
     let begin = now();
     third.kill();
     wait_for_all_views("a killed node is dead in every view", begin, &mut rest, |view| count(view, "dead") == 1);
+
     let begin = now();
     rest[1].command("leave");
     rest[1].wait_for("left");
@@ -93,11 +97,13 @@ fn a_frozen_node_is_suspect_until_it_resumes() {
     let begin = now();
     third.signal("STOP");
     wait_for_all_views("a frozen node is suspect in every view", begin, &mut rest, |view| count(view, "suspect") == 1);
+
     let begin = now();
     third.signal("CONT");
     wait_for_all_views("a resumed node is serving in every view", begin, &mut rest, |view| {
         members_taking_rooms(view) == 3
     });
+
     for node in &rest {
         assert_eq!(count(&node.view, "dead"), 0, "{:#}", node.view);
     }
@@ -108,11 +114,13 @@ fn load_and_draining_appear_in_every_view() {
     let mut nodes = three();
     let begin = now();
     nodes[2].command("rooms 12");
+
     let busy = |view: &Value| {
         let mut members = view["members"].as_object().into_iter().flat_map(|members| members.values());
         members.any(|member| member["facts"]["load"]["rooms"] == 12)
     };
     wait_for_all_views("load in every view", begin, &mut nodes, busy);
+
     let begin = now();
     nodes[2].command("drain");
     wait_for_all_views("draining in every view", begin, &mut nodes, |view| count(view, "draining") == 1);
@@ -126,15 +134,18 @@ fn a_node_with_dead_seeds_rejoins_by_saved_members() {
     let own = NodeSetting { data_dir: Some(folder.0.clone()), seeds: vec![seed.seed()], ..setting() };
     let mut node = Node::start(&own);
     node.wait_for_view("three members", |view| members_taking_rooms(view) == 3);
+
     let deadline = now() + Duration::from_secs(10);
     let saved = || std::fs::read_to_string(folder.0.join("members.json")).unwrap_or_default();
     while !(saved().contains(&seed.seed()) && saved().contains(&other.seed())) {
         assert!(now() < deadline, "the members were not saved: {}", saved());
         std::thread::yield_now();
     }
+
     seed.kill();
     node.kill();
     other.wait_for_view("both dead", |view| count(view, "dead") == 2);
+
     let begin = now();
     let mut node = Node::start(&own);
     node.wait_for_view("the other", |view| members_taking_rooms(view) == 2);
@@ -149,6 +160,7 @@ fn a_restarted_node_is_the_same_member_with_a_new_boot_id() {
     let own = NodeSetting { data_dir: Some(folder.0.clone()), seeds: vec![first.seed()], ..setting() };
     let mut node = Node::start(&own);
     first.wait_for_view("two members", |view| members_taking_rooms(view) == 2);
+
     let address = node.address.expect("started");
     let boots = |view: &Value| {
         let mut boots: Vec<u64> = Vec::new();
@@ -156,6 +168,7 @@ fn a_restarted_node_is_the_same_member_with_a_new_boot_id() {
         boots.extend(members.filter_map(|member| member["id"]["boot_id"].as_u64()));
         boots
     };
+
     let before = boots(&first.view);
     node.kill();
     let mut node = Node::start(&NodeSetting { listen: address, ..own });
@@ -170,11 +183,13 @@ fn a_refused_node_reports_the_reason() {
     let first = Node::start(&NodeSetting { node_id: Some("first".to_owned()), ..setting() });
     let seeds = vec![first.seed(), "127.0.0.1:1".to_owned()];
     let outsider = NodeSetting { seeds, join_wait_ms: 3_000, ..setting() };
+
     let cases = [
         (NodeSetting { key: 8, ..outsider.clone() }, "another cluster key"),
         (NodeSetting { cluster: "others".to_owned(), ..outsider.clone() }, "belongs to cluster \"stories\""),
         (NodeSetting { node_id: Some("first".to_owned()), ..outsider }, "node id is in use"),
     ];
+
     let mut nodes: Vec<(Node, &str)> = cases.iter().map(|(setting, text)| (Node::spawn(setting), *text)).collect();
     for (node, expected) in &mut nodes {
         let refusal = node.refusal();
@@ -202,17 +217,20 @@ fn unencrypted_datagrams_are_counted_and_not_answered() {
     let mut node = Node::start(&setting());
     let sender = std::net::UdpSocket::bind(setting().listen).expect("some port");
     sender.connect(node.address.expect("started")).expect("an address");
+
     // An empty datagram, one that is too short, an unencrypted chitchat message, and one of the size that UDP allows.
     let plain = [&[0x53, 0xb0, 0, 0, 0, 0, 7, 0][..], b"stories"].concat();
     let datagrams = [Vec::new(), vec![1; 8], plain, vec![1; 60_000]];
     for datagram in &datagrams {
         sender.send(datagram).expect("loopback takes it");
     }
+
     let dropped = |counters: &Value| {
         let counters = counters.as_object().into_iter().flatten();
         let drops = counters.filter(|(name, _)| name.starts_with("starling_cluster_datagrams_dropped_total"));
         drops.filter_map(|(_, count)| count.as_u64()).sum::<u64>()
     };
+
     let deadline = now() + Duration::from_secs(10);
     loop {
         node.command("count");
@@ -222,6 +240,7 @@ fn unencrypted_datagrams_are_counted_and_not_answered() {
         }
         assert!(now() < deadline, "the datagrams were not counted: {counters:#}");
     }
+
     sender.set_nonblocking(true).expect("a socket");
     let answer = sender.recv(&mut [0; 16]).expect_err("no answer");
     assert_eq!(answer.kind(), std::io::ErrorKind::WouldBlock);
@@ -237,12 +256,15 @@ fn gossip_bytes_per_second_of_idle_nodes() {
         let mut nodes = vec![first];
         nodes.extend((1..size).map(|_| Node::spawn(&joiner)));
         nodes[1..].iter_mut().for_each(Node::wait_for_start);
+
         for node in &mut nodes {
             node.wait_for_view("all", |view| members_taking_rooms(view) == size);
         }
+
         let quiet = Duration::from_secs(5);
         let measured = Duration::from_secs(20);
         pause(quiet);
+
         let before = counts(&mut nodes);
         pause(measured);
         let after = counts(&mut nodes);

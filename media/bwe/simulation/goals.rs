@@ -168,11 +168,13 @@ fn line_that_falls_to_600_kbit_and_recovers() {
         let rates = vec![(0, 4e6), (30_000, 6e5), (60_000, 4e6)];
         let mut meeting = Meeting::new(people, 2, Line::shaped(rates, seed), seed);
         meeting.run(29);
+
         let before = meeting.report(10, 29);
         meeting.run(61);
         let down = meeting.report(30, 60);
         let up = meeting.report(68, 90);
         missed.check(&format!("falls-before-{people}-{seed}"), &meeting, &before, before.switches == 0);
+
         // The key frames of several videos have to pass the thin line one after the other.
         let freeze_max = if people == 2 { 400 } else { 600 };
         missed.check(
@@ -181,6 +183,7 @@ fn line_that_falls_to_600_kbit_and_recovers() {
             &down,
             down.longest_freeze_ms <= freeze_max && down.switches < people,
         );
+
         let met = up.layers.iter().sum::<usize>() >= before.layers.iter().sum() && up.switches == 0;
         missed.check(&format!("rises-{people}-{seed}"), &meeting, &up, met);
     }

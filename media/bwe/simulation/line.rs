@@ -65,6 +65,7 @@ impl Line {
         if self.random.random::<f64>() < self.loss {
             return;
         }
+
         if self.queue_ms == 0.0 {
             if self.credit >= size {
                 self.credit -= size;
@@ -81,6 +82,7 @@ impl Line {
         if now % STALL_INTERVAL < self.stall_ms {
             return Vec::new();
         }
+
         let bytes = self.rate(now) / 8_000.0;
         self.credit = (self.credit + bytes).min(self.burst.max(bytes));
         let mut delivered = Vec::new();
@@ -89,13 +91,16 @@ impl Line {
             *size -= carried;
             self.credit -= carried;
             self.queued -= carried;
+
             if *size > 0.0 {
                 break;
             }
+
             self.waits.push((now, (now - *since) as u32));
             delivered.push(*id);
             self.queue.pop_front();
         }
+
         delivered
     }
 }

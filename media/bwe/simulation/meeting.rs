@@ -107,6 +107,7 @@ impl Meeting {
             key_requested: 0,
             screen: Screen::default(),
         };
+
         let tracks = (0..people - 1).map(track).collect();
         Self {
             start,
@@ -163,6 +164,7 @@ impl Meeting {
         if self.now.is_multiple_of(ALLOCATION_INTERVAL) {
             self.allocate();
         }
+
         for speaker in 0..self.tracks.len() as u64 {
             let interval = if speaker < self.talkers as u64 { AUDIO_INTERVAL } else { SILENCE_INTERVAL };
             if (self.now + speaker * 7).is_multiple_of(interval) {
@@ -170,6 +172,7 @@ impl Meeting {
                 self.send(Content::Audio, AUDIO_BYTES, None);
             }
         }
+
         self.pacer.refill(self.bwe.pacing_bps(), self.instant());
         for index in 0..self.tracks.len() {
             for packet in self.tracks[index].source.advance(self.now, &mut self.random) {
@@ -182,6 +185,7 @@ impl Meeting {
                 }
             }
         }
+
         if self.now.is_multiple_of(PACING_INTERVAL.as_millis() as u64) {
             while let Some(packet) = self.pacer.pop() {
                 self.forward(packet);
@@ -201,6 +205,7 @@ impl Meeting {
                 kept || waiting.track != packet.track
             });
         }
+
         if target.is_some() && (track.current == Some(packet.layer) || target == Some(packet.layer)) {
             self.pacer.push(packet, packet.size);
         }
@@ -218,14 +223,17 @@ impl Meeting {
             }
             track.current = Some(packet.layer);
         }
+
         if packet.temporal > track.temporal {
             return;
         }
+
         let interval = match track.temporal {
             0 => 160,
             1 => 80,
             _ => 40,
         };
+
         let packet = VideoPacket { interval, ..packet };
         let number = track.sent.len() as u64;
         track.sent.push((packet, self.now));
@@ -259,6 +267,7 @@ impl Meeting {
         for id in self.line.advance(self.now) {
             self.arriving.push_back((self.now + self.line.delay, id));
         }
+
         while let Some((_, id)) = self.arriving.pop_front_if(|(at, _)| *at <= self.now) {
             let Some((_, content)) = self.packets.get(&id).copied() else { continue };
             self.arrivals.insert(id, self.now as i64 * 1_000 + 5_000_000);
@@ -268,9 +277,11 @@ impl Meeting {
                 Content::Probe => {}
             }
         }
+
         if !self.now.is_multiple_of(self.feedback_interval) {
             return;
         }
+
         if let Some((&last, _)) = self.arrivals.last_key_value()
             && last > self.reported
         {
@@ -291,10 +302,12 @@ impl Meeting {
                 self.requests.push_back((self.now + self.line.delay, index, asked, key));
             }
         }
+
         while let Some((_, statuses)) = self.feedback.pop_front_if(|(at, _)| *at <= self.now) {
             let now = self.instant();
             let before = self.bwe.estimate_bps();
             self.bwe.on_feedback(statuses, now);
+
             let after = self.bwe.estimate_bps();
             if after != before {
                 self.log.push(format!("{} ms: {} -> {} kbit/s", self.now, before / 1000, after / 1000));
@@ -302,6 +315,7 @@ impl Meeting {
             if self.bwe.is_overloaded() {
                 self.allocate();
             }
+
             while let Some(lost) = self.bwe.next_lost(now) {
                 let track = lost.ssrc as usize - 1;
                 let sent = self.tracks[track].sent.len() as u64;
@@ -309,6 +323,7 @@ impl Meeting {
                 self.resend(track, number, lost.copy + 1);
             }
         }
+
         while let Some((_, track, numbers, key)) = self.requests.pop_front_if(|(at, ..)| *at <= self.now) {
             for number in numbers {
                 self.resend(track, number, 1);
@@ -329,10 +344,12 @@ impl Meeting {
         if self.now < *at + rtt * 9 / 10 || self.repair_budget < packet.size as f64 {
             return;
         }
+
         let packet = *packet;
         if self.tracks[track].current != Some(packet.layer) && self.bwe.is_congested(self.instant()) {
             return;
         }
+
         self.tracks[track].sent[number as usize].1 = self.now;
         self.repair_budget -= packet.size as f64;
         let id = PacketId { ssrc: track as u32 + 1, sequence: number as u16, copy };
@@ -343,6 +360,7 @@ impl Meeting {
         let estimate_bps = self.bwe.estimate_bps();
         let share = estimate_bps as f64 / 8.0 * 0.25;
         self.repair_budget = (self.repair_budget + share * 0.2).min(share * 0.5);
+
         let mut demands = Vec::new();
         for track in &mut self.tracks {
             track.source.measure();
@@ -357,11 +375,13 @@ impl Meeting {
                 prominent: track.prominent,
             });
         }
+
         let audio_bps = self.talkers as u64 * AUDIO_BYTES as u64 * 8 * 50;
         let budget = Budget { estimate_bps, audio_bps, may_pause: false, is_reduced: self.bwe.is_reduced() };
         let allocation = allocate(&budget, &demands);
         let is_overloaded = self.bwe.is_overloaded();
         self.bwe.set_need(allocation.need, self.instant());
+
         for ((track, demand), choice) in self.tracks.iter_mut().zip(&demands).zip(allocation.choices) {
             let target = choice.and_then(|choice| demand.options.get(choice)).map(|option| option.target);
             track.temporal = target.map_or(LayerTarget::ALL, |target| target.temporal);
@@ -370,10 +390,12 @@ impl Meeting {
                 track.target = choice;
                 track.key_requested = 0;
             }
+
             if is_overloaded && track.current > track.target {
                 track.before = track.current.take();
                 self.pacer.retain(|waiting| waiting.track != track.source.track);
             }
+
             if let Some(target) = choice
                 && track.current != choice
                 && self.now >= track.key_requested + 500
@@ -389,17 +411,20 @@ impl Meeting {
         let from = from * 1_000;
         let to = to * 1_000;
         let within = |at: &u64| (from..to).contains(at);
+
         let mut frozen: Vec<u64> = Vec::new();
         for track in &self.tracks {
             let mut screen = track.screen.clone();
             screen.finish(self.now);
             frozen.extend(screen.freezes.iter().filter(|(at, _)| within(at)).map(|(_, length)| *length));
         }
+
         let mut waits: Vec<u32> = self.line.waits.iter().filter(|(at, _)| within(at)).map(|(_, wait)| *wait).collect();
         waits.sort_unstable();
         let at = |share: usize| waits.get(waits.len() * share / 100).or(waits.last()).copied().unwrap_or(0);
         let sent = self.audio.0.iter().filter(|at| within(at)).count();
         let arrived = self.audio.1.iter().filter(|at| within(at)).count();
+
         Report {
             switches: self.switches.iter().filter(|(at, ..)| within(at)).count(),
             frozen_ms: frozen.iter().sum(),

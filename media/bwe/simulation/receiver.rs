@@ -36,6 +36,7 @@ impl Screen {
         if number < self.next {
             return;
         }
+
         self.packets.insert(number, packet);
         for gap in self.highest.max(self.next)..number {
             self.missing.entry(gap).or_insert((now, 0));
@@ -57,6 +58,7 @@ impl Screen {
             })
         });
         let Some((number, packet)) = whole else { return false };
+
         self.next = number + packet.count as u64;
         self.packets = self.packets.split_off(&self.next);
         self.missing = self.missing.split_off(&self.next);
@@ -65,6 +67,7 @@ impl Screen {
         self.interval = self.interval.max(packet.interval);
         self.end_gap(now);
         self.interval = packet.interval;
+
         true
     }
 
@@ -86,6 +89,7 @@ impl Screen {
                 asked.push(*number);
             }
         }
+
         let late = self.decoded_at.map_or(self.highest > 0, |at| now > at + FRAME_TIMEOUT);
         let key = late && now > self.asked_at + KEY_FRAME_TIMEOUT;
         if key {

@@ -79,6 +79,7 @@ impl Source {
         if now < self.next {
             return packets;
         }
+
         self.next += FRAME_INTERVAL;
         self.frame += 1;
         let place = self.frame % 4;
@@ -88,6 +89,7 @@ impl Source {
             let by_others = random.random_range(0..20_000 / FRAME_INTERVAL) == 0;
             let key = layer.key_at.is_some_and(|at| at <= now) || by_others;
             let mean = layer.bps / 8_000.0 * FRAME_INTERVAL as f64;
+
             let mut size = mean * if temporal == 0 { 1.6 } else { 0.8 } * random.random_range(0.7..1.3);
             if key {
                 layer.key_at = None;
@@ -99,9 +101,11 @@ impl Source {
                 layer.debt -= saved;
                 size -= saved;
             }
+
             let size = size as usize;
             let count = size.div_ceil(PACKET_BYTES).max(1);
             layer.bytes += size + count * HEADER_BYTES;
+
             packets.extend((0..count).map(|place| VideoPacket {
                 track: self.track,
                 layer: index,
@@ -114,6 +118,7 @@ impl Source {
                 interval: FRAME_INTERVAL,
             }));
         }
+
         packets
     }
 }

@@ -174,6 +174,7 @@ mod tests {
             ping_interval: 5,
             ..Default::default()
         };
+
         let whole = proto::JoinResponse { other_participants: vec![info("PA_2")], ..own.clone() };
         assert_eq!(decode(Response::Join(whole)), Ok(Some(Response::Join(own))));
         assert_eq!(decode(Response::Update(proto::ParticipantUpdate { participants: vec![info("PA_2")] })), Ok(None));

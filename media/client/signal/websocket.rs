@@ -55,6 +55,7 @@ impl Frames {
             if length > BYTES_MAX.saturating_sub(self.message.len() + self.outgoing.len()) as u64 {
                 return Err(SignalError::Unexpected { expected: "a message of at most 64 MiB" });
             }
+
             let start = cursor.position() as usize;
             let Some(payload) = self.incoming.get(start..start + length as usize) else { return Ok(None) };
             match header.opcode {
@@ -63,6 +64,7 @@ impl Frames {
                 OpCode::Control(Control::Close) => return Err(SignalError::Closed),
                 OpCode::Control(_) => {}
             }
+
             consume(&mut self.incoming, start + length as usize);
             if header.is_final && matches!(header.opcode, OpCode::Data(_)) {
                 return Ok(Some(std::mem::take(&mut self.message)));
@@ -97,6 +99,7 @@ impl WebSocket {
         let (outgoing, _) = generate_request(request).map_err(|_| invalid("the URL is invalid"))?;
         let tcp = TcpStream::connect((host.as_str(), port)).await?;
         tcp.set_nodelay(true)?;
+
         let stream: Box<dyn Stream> = if is_secure {
             let connector = TlsConnector::from(Arc::clone(tls.ok_or_else(|| invalid("this client has no TLS"))?));
             let name =
@@ -105,6 +108,7 @@ impl WebSocket {
         } else {
             Box::new(tcp)
         };
+
         let mut socket = Self { stream, frames: Frames { outgoing, ..Frames::default() } };
         socket.await_upgrade().await?;
         Ok(socket)
@@ -120,10 +124,12 @@ impl WebSocket {
             }
         };
         consume(&mut self.frames.incoming, length);
+
         let status = response.status().as_u16();
         if status == 101 {
             return Ok(());
         }
+
         let body = String::from_utf8_lossy(&self.frames.incoming);
         let text = body.chars().filter(|letter| !letter.is_control()).take(REFUSAL_CHARS_MAX).collect();
         Err(SignalError::Refused { status, has_hint: response.headers().contains_key("retry-after"), text })

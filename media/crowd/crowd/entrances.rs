@@ -81,6 +81,7 @@ impl Entrances {
                 let message = Box::new(connection.receive().await?);
                 Ok((connection, message))
             };
+
             let limit = if request.reconnect { RESUME_TIMEOUT } else { JOIN_TIMEOUT };
             match timeout(limit, attempt).await.unwrap_or(Err(SignalError::Timeout)) {
                 Ok(opened) => return Ok(opened),
@@ -89,6 +90,7 @@ impl Entrances {
                 Err(error) => failure = error,
             }
         }
+
         Err(failure)
     }
 }

@@ -59,6 +59,7 @@ impl Crowd {
             std::thread::Builder::new().name(format!("people-{number}")).spawn(run)?;
             workers.push(commands);
         }
+
         Ok(Self { workers, added: 0 })
     }
 

@@ -47,6 +47,7 @@ impl SignalTask {
     async fn serve(&mut self, dial: Dial) -> Result<(), SignalError> {
         let entrances = &self.entrances;
         let token = &self.token;
+
         // Boxed, so that the task does not keep the memory of the handshake.
         let opening = Box::pin(async move {
             sleep(dial.delay).await;
@@ -56,6 +57,7 @@ impl SignalTask {
             opened = opening => opened?,
             _ = self.requests.recv() => return Ok(()),
         };
+
         self.report(Ok(first));
         loop {
             tokio::select! {

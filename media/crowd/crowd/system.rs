@@ -13,6 +13,7 @@ pub fn allow_open_files(count: usize) -> io::Result<()> {
     unsafe { libc::getrlimit(libc::RLIMIT_NOFILE, &raw mut limit) };
     let hard = limit.rlim_max;
     let wanted = limit.rlim_max.max(count as libc::rlim_t);
+
     // SAFETY: the value outlives the call.
     if unsafe { libc::setrlimit(libc::RLIMIT_NOFILE, &libc::rlimit { rlim_cur: wanted, rlim_max: wanted }) } == 0 {
         return Ok(());

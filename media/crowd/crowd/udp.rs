@@ -85,6 +85,7 @@ impl Socket {
         let socket = dual.or_else(|_| open(Domain::IPV4))?;
         socket.set_recv_buffer_size(BUFFER_BYTES)?;
         socket.set_send_buffer_size(BUFFER_BYTES)?;
+
         for option in [libc::SO_TIMESTAMP, libc::SO_RXQ_OVFL] {
             let enabled: libc::c_int = 1;
             // SAFETY: the value is an integer of four bytes, as both options demand.
@@ -94,6 +95,7 @@ impl Socket {
                 return Err(io::Error::last_os_error());
             }
         }
+
         Ok(Self { socket, is_dual, has_segmentation: true, kernel_drops: 0, drops: 0 })
     }
 
@@ -121,6 +123,7 @@ impl Socket {
             )
         };
         inbox.used = usize::try_from(count).unwrap_or(0);
+
         for (slot, header) in inbox.slots.iter_mut().zip(&inbox.headers).take(inbox.used) {
             let mut at_us = None;
             // SAFETY: the kernel has written whole control messages, each with the data of its type.
@@ -137,15 +140,18 @@ impl Socket {
                     next = libc::CMSG_NXTHDR(&raw const header.msg_hdr, next);
                 }
             }
+
             // An IPv4 address is where IPv6 has its flow label.
             let ip = if self.is_dual {
                 Ipv6Addr::from(slot.name.sin6_addr.s6_addr).to_canonical()
             } else {
                 Ipv4Addr::from(slot.name.sin6_flowinfo.to_ne_bytes()).into()
             };
+
             let length = (header.msg_len as usize).min(DATAGRAM_BYTES);
             handle(SocketAddr::new(ip, u16::from_be(slot.name.sin6_port)), &mut slot.bytes[..length], at_us);
         }
+
         inbox.used == RECEIVE_BATCH
     }
 
@@ -180,19 +186,23 @@ impl Socket {
                     && pair[0].1.len() == first.len()
                     && pair[1].1.len() <= first.len()
             };
+
             let datagrams = 1 + rest.windows(2).take(SEGMENTS_MAX - 1).take_while(continues).count();
             let to = match to {
                 SocketAddr::V4(to) if self.is_dual => SocketAddr::from((to.ip().to_ipv6_mapped(), to.port())),
                 _ => *to,
             };
+
             messages.push(Message {
                 to: to.into(),
                 bytes: first.start..rest[datagrams - 1].1.end,
                 segment: first.len(),
                 datagrams,
             });
+
             rest = &rest[datagrams..];
         }
+
         messages
     }
 
@@ -201,6 +211,7 @@ impl Socket {
         let mut vectors = [const { MaybeUninit::<libc::iovec>::uninit() }; SEND_BATCH];
         let mut headers = [const { MaybeUninit::<libc::mmsghdr>::uninit() }; SEND_BATCH];
         let mut controls = [[0_u64; 3]; SEND_BATCH];
+
         // SAFETY: all pointers refer to the arguments or to these arrays, and the kernel reads only the headers that are written. A
         // control buffer has the size and alignment of one message with two bytes.
         let sent = unsafe {
@@ -214,6 +225,7 @@ impl Socket {
                 header.msg_iovlen = 1;
                 header.msg_name = message.to.as_ptr().cast_mut().cast();
                 header.msg_namelen = message.to.len();
+
                 if message.datagrams > 1 {
                     let control: *mut libc::cmsghdr = control.as_mut_ptr().cast();
                     header.msg_control = control.cast();
@@ -224,6 +236,7 @@ impl Socket {
                     libc::CMSG_DATA(control).cast::<u16>().write_unaligned(message.segment as u16);
                 }
             }
+
             libc::sendmmsg(self.socket.as_raw_fd(), headers.as_mut_ptr().cast(), messages.len().min(SEND_BATCH) as _, 0)
         };
         usize::try_from(sent).map_err(|_| io::Error::last_os_error())
@@ -245,13 +258,16 @@ mod tests {
         let sent: Vec<Vec<u8>> = lengths.zip(0..).map(|(length, number)| vec![number; length]).collect();
         sent.iter().for_each(|datagram| outbox.push(address, datagram));
         socket.send(&outbox);
+
         let mut buffer = [0; 200];
         let mut inbox = Inbox::new();
         let mut received = Vec::new();
+
         for _ in &sent {
             let (length, from) = server.recv_from(&mut buffer).unwrap();
             server.send_to(&buffer[..length], from).unwrap();
         }
+
         while socket.receive(&mut inbox, |from, datagram, at_us| {
             assert!(from == address && at_us.is_some());
             received.push(datagram.to_vec());

@@ -127,12 +127,15 @@ impl Worker {
             self.run_turns(number, turns);
             due += TURN * turns as u32;
             number += turns;
+
             if let Err(done) = self.handle_commands(&mut commands) {
                 break done;
             }
         };
+
         let Self { members, events: (sender, mut events), .. } = self;
         drop((members, sender));
+
         // Each task has a sender until it ends.
         let _ = timeout(LEAVE_TIMEOUT, async { while events.recv().await.is_some() {} }).await;
         drop(done);
@@ -167,6 +170,7 @@ impl Worker {
         let (since, cpu_before) = std::mem::replace(&mut self.sampled, (self.turn.now, thread_cpu_time()));
         let cpu_us = self.sampled.1.saturating_sub(cpu_before).as_micros() as u64;
         let people = || self.members.iter().map(|member| &member.person);
+
         Ok(Sample {
             connected: people().filter(|person| person.is_connected()).count() as u64,
             tracks: people().map(|person| person.flowing_tracks(self.turn.now_us) as u64).sum(),
@@ -190,12 +194,14 @@ impl Worker {
         while let Ok(signalled) = self.events.1.try_recv() {
             self.handle_signal(signalled);
         }
+
         let mut hurrying = std::mem::take(&mut self.hurrying);
         hurrying.retain(|position| {
             self.visit(*position);
             let member = &mut self.members[*position];
             member.hurries_until.take_if(|until| *until <= self.turn.now || member.person.is_connected()).is_none()
         });
+
         self.hurrying = hurrying;
         for (schedule, period) in PERIODS.into_iter().enumerate() {
             for turn in first..first + count.min(period) {
@@ -217,6 +223,7 @@ impl Worker {
         };
         let is_quiet = client.camera.is_empty() && !client.microphone.is_some_and(|microphone| microphone.speaks);
         self.schedules[usize::from(is_quiet)].push(self.members.len());
+
         let person = Person::new(client, behaviour, Arc::clone(&self.identity), &self.turn);
         self.members.push(Member {
             number,
@@ -226,6 +233,7 @@ impl Worker {
             signal: None,
             hurries_until: None,
         });
+
         self.rests.push(0);
         self.visit(self.members.len() - 1);
     }
@@ -234,10 +242,12 @@ impl Worker {
         self.read_clock();
         let is_current = |member: &&mut Member| member.signal.as_ref().is_some_and(|(latest, _)| *latest == websocket);
         let Some(member) = self.members.get_mut(position).filter(is_current) else { return };
+
         match message {
             Ok(message) => member.person.handle_signal(&message, &mut self.turn),
             Err(error) => member.person.session.handle_signal_error(error, self.turn.now),
         }
+
         if !member.person.is_connected() && member.hurries_until.replace(self.turn.now + HANDSHAKE_TIME).is_none() {
             self.hurrying.push(position);
         }
@@ -250,6 +260,7 @@ impl Worker {
         let member = &mut self.members[position];
         let turn = &mut self.turn;
         let received = turn.counts.bytes_received;
+
         for _ in 0..BATCHES_MAX {
             let is_full = member.socket.receive(&mut self.inbox, |from, datagram, at_us| {
                 turn.counts.bytes_received += datagram.len() as u64;
@@ -259,6 +270,7 @@ impl Worker {
                 break;
             }
         }
+
         member.person.poll(turn);
         let is_idle = turn.counts.bytes_received == received && member.person.is_listener();
         self.rests[position] = if is_idle { RESTS } else { 0 };
@@ -266,11 +278,13 @@ impl Worker {
         turn.counts.bytes_sent += turn.outbox.bytes.len() as u64;
         turn.counts.socket_drops += member.socket.take_drops();
         turn.outbox.clear();
+
         let session = &mut member.person.session;
         while let Some(((_, requests), request)) = member.signal.as_ref().zip(session.client.poll_request()) {
             // The task reports its own end.
             let _ = requests.send(Box::new(request));
         }
+
         if let Some(dial) = session.poll_dial() {
             let (sender, requests) = unbounded_channel();
             self.websockets += 1;

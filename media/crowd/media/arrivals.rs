@@ -51,6 +51,7 @@ impl Arrivals {
             self.first = Some(number);
             offset = 0;
         }
+
         let Ok(offset) = usize::try_from(offset) else { return };
         if self.times_us.len() <= offset {
             self.times_us.resize(offset + 1, None);
@@ -71,6 +72,7 @@ impl Arrivals {
             &self.times_us[..=last],
             FEEDBACK_BYTES_MAX,
         );
+
         self.times_us.drain(..written.statuses);
         self.first = Some(first.wrapping_add(written.statuses as u16));
         self.feedback_count = self.feedback_count.wrapping_add(1);
@@ -85,12 +87,14 @@ mod tests {
         let mut packet = Vec::new();
         let mut statuses = Vec::new();
         arrivals.write(1, 2, now_us, &mut packet);
+
         let read = rtcp::visit(&packet, |item| {
             if let rtcp::RtcpItem::TransportFeedback(feedback) = item {
                 statuses.extend(feedback.statuses());
             }
         });
         read.expect("valid RTCP");
+
         statuses
     }
 

@@ -102,9 +102,11 @@ impl CameraLayer {
             self.due_us = now_us;
             self.needs_key_frame = true;
         }
+
         if !self.is_active || self.due_us > now_us {
             return None;
         }
+
         let at_us = self.due_us.max(now_us - CATCH_UP_US);
         self.due_us = at_us + 1_000_000 / i64::from(self.layer.fps);
         let is_key = self.needs_key_frame && at_us - self.last_key_frame_us >= KEY_FRAME_INTERVAL_US;
@@ -113,8 +115,10 @@ impl CameraLayer {
             self.last_key_frame_us = at_us;
             self.since_key_frame = 0;
         }
+
         let mut descriptor = self.next_descriptor(is_key);
         let frame_bytes = self.layer.bitrate / 8 / self.layer.fps * if is_key { KEY_FRAME_FACTOR } else { 1 };
+
         // Parts of equal size, as in libwebrtc. They also fit into one segmented message.
         let count = frame_bytes.div_ceil(PART_BYTES).max(1);
         for part in 1..=count {
@@ -126,17 +130,20 @@ impl CameraLayer {
                 bytes: (frame_bytes / count) as u16,
                 stamp: Stamp { seat, number: self.source.packets, sent_us: now_us as u32, layer: self.index },
             };
+
             // Only the first packet starts a partition.
             descriptor[0] &= !0x10;
             let header = packet.header(MediaKind::Video.payload_type());
             let rid = self.rid.map(|rid| (RID, rid));
             send(writer.write(&mut self.source, header, rid, |out| packet.write(&self.layer, out)));
+
             if self.history.len() >= HISTORY {
                 self.history.pop_front();
             }
             self.history.push_back(packet);
             self.resends = (self.resends + 1).min(HISTORY);
         }
+
         Some(is_key)
     }
 
@@ -146,6 +153,7 @@ impl CameraLayer {
         self.since_key_frame += 1;
         self.picture_id = (self.picture_id + 1) & 0x7fff;
         self.base_frames = self.base_frames.wrapping_add(u8::from(temporal == 0));
+
         let [high, low] = (0x8000 | self.picture_id).to_be_bytes();
         let is_unreferenced = u8::from(temporal == 2);
         [

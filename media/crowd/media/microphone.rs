@@ -42,22 +42,26 @@ impl MicrophoneTrack {
         if self.due_us > now_us {
             return None;
         }
+
         let Microphone { bitrate, has_red, speaks } = self.options;
         let (interval_us, level, bytes) =
             if speaks { (SPEECH_US, VOICE, bitrate as usize / 400) } else { (SILENCE_US, SILENCE, 0) };
         let at_us = self.due_us.max(now_us - CATCH_UP_US);
         self.due_us = at_us + interval_us;
+
         let time = timestamp(MediaKind::Audio, at_us);
         let bytes = bytes.max(1 + Stamp::BYTES);
         let stamp = Stamp { seat, number: self.source.packets, sent_us: now_us as u32, layer: 0 };
         let previous = self.previous.replace((time, stamp)).filter(|(before, _)| time.wrapping_sub(*before) < 1 << 14);
         let opus = MediaKind::Audio.payload_type();
         let has_red = has_red && accepts_red;
+
         let frame = |out: &mut Vec<u8>, stamp: Stamp| {
             out.push(OPUS_TOC);
             fill(out, bytes - 1 - Stamp::BYTES);
             stamp.write(out);
         };
+
         Some(writer.write(
             &mut self.source,
             (if has_red { RED } else { opus }, time),
@@ -73,6 +77,7 @@ impl MicrophoneTrack {
                     }
                     _ => out.extend(has_red.then_some(opus)),
                 }
+
                 frame(out, stamp);
             },
         ))

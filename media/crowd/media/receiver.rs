@@ -64,6 +64,7 @@ impl Receiver {
             None => Stream::new(track.clone(), now_us),
         };
         self.streams = tracks.iter().map(stream).collect();
+
         let ssrcs = |(at, track): (usize, &RemoteTrack)| {
             track.rtx_ssrc.into_iter().chain([track.ssrc]).map(move |ssrc| (ssrc, at))
         };
@@ -89,11 +90,13 @@ impl Receiver {
         if !std::mem::take(&mut self.needs_tiles) {
             return;
         }
+
         self.wanted_fps = 0;
         for stream in self.streams.iter_mut().filter(|stream| stream.track.kind == MediaKind::Video) {
             let Some(tile) = behaviour.tile(stream.seat()) else { continue };
             stream.wanted_layer = tile.layer(behaviour.layers);
             self.wanted_fps += behaviour.layers.get(stream.wanted_layer).map_or(0, |layer| layer.fps);
+
             if stream.tile != Some(tile) {
                 let settings = UpdateTrackSettings {
                     track_sids: vec![stream.track.sid.clone()],
@@ -123,6 +126,7 @@ impl Receiver {
         if let Some(&[high, low]) = header.extension(packet, TRANSPORT_SEQUENCE) {
             self.arrivals.record(u16::from_be_bytes([high, low]), at_us);
         }
+
         let Some(position) = self.position(header.ssrc) else { return };
         let payload = header.payload(packet).ok().and_then(|range| packet.get(range)).unwrap_or_default();
         let stream = &mut self.streams[position];
@@ -152,6 +156,7 @@ impl Receiver {
                 packet.clear();
             }
         };
+
         if std::mem::take(&mut self.has_missing) {
             for stream in self.streams.iter_mut().filter(|stream| stream.has_missing()) {
                 stream.write_requests(SENDER_SSRC, now_us, counts, packet);
@@ -159,6 +164,7 @@ impl Receiver {
                 flush(packet);
             }
         }
+
         if let Some((ssrc, _)) = self.routes.first()
             && self.feedback_us <= now_us
         {
@@ -167,6 +173,7 @@ impl Receiver {
             self.arrivals.write(SENDER_SSRC, media, now_us, packet);
             flush(packet);
         }
+
         if self.report_us <= now_us {
             self.report_us = now_us + REPORT_INTERVAL_US;
             let blocks: Vec<_> = self.streams.iter_mut().filter_map(|stream| stream.report(now_us)).collect();
@@ -174,6 +181,7 @@ impl Receiver {
                 rtcp::receiver_report(packet, SENDER_SSRC, blocks);
                 flush(packet);
             }
+
             let videos = self.streams.iter().filter(|stream| stream.track.kind == MediaKind::Video);
             let ssrcs: Vec<u32> =
                 if self.arrivals.is_used() { Vec::new() } else { videos.map(|stream| stream.track.ssrc).collect() };

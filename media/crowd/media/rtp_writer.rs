@@ -61,6 +61,7 @@ impl RtpWriter {
         packet.extend_from_slice(&(source.packets as u16).to_be_bytes());
         packet.extend_from_slice(&timestamp.to_be_bytes());
         packet.extend_from_slice(&source.ssrc.to_be_bytes());
+
         // The one-byte form of RFC 8285, two words long.
         packet.extend_from_slice(&[0xbe, 0xde, 0, 2, TRANSPORT_SEQUENCE << 4 | 1, high, low]);
         packet.extend_from_slice(&[MID << 4, b'0' + source.mid, id << 4, value, 0]);
@@ -68,6 +69,7 @@ impl RtpWriter {
         payload(packet);
         source.packets = source.packets.wrapping_add(1);
         source.octets = source.octets.wrapping_add((packet.len() - header) as u32);
+
         packet
     }
 }

@@ -53,16 +53,19 @@ impl Sender {
                 counts.key_frames += u64::from(is_key && !is_first);
             }
         }
+
         if let Some(microphone) = &mut self.microphone {
             while let Some(packet) = microphone.poll(&mut self.writer, self.seat, accepts_red, now_us) {
                 send_counted(packet);
             }
         }
+
         let is_due = |at_us: &mut i64, interval_us| (*at_us <= now_us).then(|| *at_us = now_us + interval_us).is_some();
         let video = is_due(&mut self.video_report_us, VIDEO_REPORT_US);
         let audio = is_due(&mut self.audio_report_us, AUDIO_REPORT_US);
         let layers =
             self.camera.iter().filter(|layer| video && layer.is_active).map(|layer| (MediaKind::Video, &layer.source));
+
         let microphone = if audio { self.microphone.as_ref() } else { None };
         for (kind, source) in layers.chain(microphone.map(|track| (MediaKind::Audio, &track.source))) {
             let mut packet = Vec::new();
@@ -83,6 +86,7 @@ impl Sender {
             layer.needs_key_frame = true;
             return;
         };
+
         for sequence in lost {
             if let Some(packet) = layer.resend(&mut self.writer, sequence) {
                 counts.packets_resent += 1;

@@ -110,13 +110,16 @@ impl Stream {
             Some((highest, number)) => number.checked_sub(highest + 1).filter(|gap| *gap <= GAP_MAX),
             None => None,
         };
+
         self.highest = match number {
             Some((_, number)) if gap.is_some() => Some(number),
             _ => Some(sequence::first(header.sequence)),
         };
+
         let missed = gap.unwrap_or(0);
         self.expected = self.expected + missed + 1;
         self.missed += missed;
+
         for behind in (1..=missed as u16).rev() {
             if self.missing.len() < MISSING_MAX {
                 self.missing.push(Missing {
@@ -128,6 +131,7 @@ impl Stream {
                 self.count_lost(1, counts);
             }
         }
+
         let Some(stamp) = stamp else { return };
         // Servers may leave out temporal layers of video on purpose, but no audio.
         if let Some((before, _)) = self.latest.filter(|(before, _)| before.layer == stamp.layer)
@@ -135,6 +139,7 @@ impl Stream {
         {
             self.count_lost(u64::from(stamp.number.saturating_sub(before.number)).saturating_sub(missed + 1), counts);
         }
+
         self.latest = Some((stamp, at_us));
         self.count(header.marker, stamp, at_us, counts);
         let transit = super::rtp_writer::timestamp(self.track.kind, at_us).wrapping_sub(header.timestamp);
@@ -169,6 +174,7 @@ impl Stream {
             counts.delay.record_us(stamp.delay_us(at_us));
             counts.audio_received += u64::from(!is_frame);
         }
+
         if let Some(frames) = counts.frames.get_mut(usize::from(stamp.layer))
             && is_frame
         {
@@ -194,10 +200,12 @@ impl Stream {
         let wait_us = if is_video { VIDEO_WAIT_US } else { AUDIO_WAIT_US };
         let lost = self.missing.extract_if(.., |missing| now_us - missing.since_us > wait_us).count();
         self.count_lost(lost as u64, counts);
+
         if lost > 0 && is_video && self.next_pli_us <= now_us {
             self.next_pli_us = now_us + PLI_INTERVAL_US;
             rtcp::pli(out, sender, self.track.ssrc);
         }
+
         let due = self.missing.iter_mut().filter(|missing| missing.nack_us <= now_us).take(GAP_MAX as usize);
         let requested: Vec<u16> = due
             .map(|missing| {
@@ -213,6 +221,7 @@ impl Stream {
         let expected = std::mem::take(&mut self.expected);
         let missed = std::mem::take(&mut self.missed);
         self.missed_in_all += missed;
+
         let since = |at_us: i64| ((now_us - at_us).max(0) * 65_536 / 1_000_000) as u32;
         let (last_sr, delay) = self.sender_report.map_or((0, 0), |(ntp, at_us)| (ntp, since(at_us)));
         Some(ReportBlock {

@@ -31,6 +31,7 @@ impl Pair {
         let (audio, _) = tracks[0].ssrcs[0];
         let (video, rtx) = tracks[1].ssrcs[2];
         let mut receiver = Receiver::new(None, now_us);
+
         receiver.set_tracks(
             &[
                 RemoteTrack { kind: MediaKind::Audio, sid: "TR_A".into(), ssrc: audio, rtx_ssrc: None },
@@ -38,6 +39,7 @@ impl Pair {
             ],
             now_us,
         );
+
         Self {
             sender: Sender::new(&options, &tracks, 0, now_us),
             receiver,
@@ -54,11 +56,13 @@ impl Pair {
             let mut packets = Vec::new();
             let mut feedback = Vec::new();
             self.receiver.poll(self.now_us, &mut self.counts, &mut Vec::new(), |packet| feedback.push(packet.to_vec()));
+
             for compound in feedback {
                 let handle =
                     |item| self.sender.handle_rtcp(item, &mut self.counts, |packet| packets.push(packet.to_vec()));
                 rtcp::visit(&compound, handle).unwrap();
             }
+
             self.sender.poll(true, self.now_us, &mut self.counts, |packet| packets.push(packet.to_vec()));
             for mut packet in packets.into_iter().filter(|packet| packet[1] != 200) {
                 if path(&rtp::parse(&packet).unwrap(), &mut packet) {
@@ -66,6 +70,7 @@ impl Pair {
                     self.receiver.handle_rtp(&header, &packet, self.now_us + DELAY_US, &mut self.counts);
                 }
             }
+
             self.now_us += TURN_US;
         }
     }
@@ -79,6 +84,7 @@ fn layers_have_the_rates_of_the_sdk_and_the_delay_is_measured() {
         *bytes.entry(header.ssrc).or_default() += packet.len() - header.length;
         packet.len() + 16 <= 1_200
     });
+
     let mut kbps: Vec<usize> = bytes.values().map(|bytes| bytes * 8 / 10_000).collect();
     kbps.sort_unstable();
     for (found, wanted) in kbps.iter().zip([96, 160, 450, 1_700]) {
@@ -98,6 +104,7 @@ fn a_silent_microphone_flows_until_its_packets_stop() {
         true
     });
     assert_eq!((packets, pair.receiver.flowing_tracks(pair.now_us)), (10, 2));
+
     pair.run(3, |header, _| header.ssrc != audio);
     assert_eq!(pair.receiver.flowing_tracks(pair.now_us), 1);
 }
@@ -143,6 +150,7 @@ fn the_tile_of_a_seat_is_requested_after_its_first_packet() {
         });
         pair.run(1, |_, _| true);
     }
+
     assert_eq!(heights, [180, 720]);
 }
 
@@ -175,6 +183,7 @@ fn sound_that_is_lost_before_a_track_returns_with_another_ssrc_is_counted() {
     let audio = pair.audio;
     pair.run(1, |_, _| true);
     pair.run(3, |_, _| false);
+
     let track = RemoteTrack { kind: MediaKind::Audio, sid: "TR_A".into(), ssrc: 7, rtx_ssrc: None };
     pair.receiver.set_tracks(&[track], pair.now_us);
     pair.run(1, |header, packet| {

@@ -9,14 +9,17 @@ fn lost_packet_is_nacked_until_repaired_and_measures_the_rtt() {
     bench.media(10, 4, DELTA).unwrap();
     bench.at_ms = 7;
     assert!(bench.nacked().is_empty());
+
     bench.at_ms = 8;
     assert_eq!(bench.nacked(), [2, 3]);
     bench.at_ms = 48;
     bench.repair(20, 2, DELTA).unwrap();
     assert_eq!(bench.ingress.rtt(), Some(Duration::from_millis(40)));
+
     bench.at_ms = 170;
     assert_eq!(bench.nacked(), [3]);
     assert!(bench.media(10, 3, DELTA).is_some());
+
     bench.at_ms = 900;
     assert!(bench.nacked().is_empty());
     let layer = &bench.ingress.layers()[0];
@@ -28,14 +31,17 @@ fn answered_reference_time_measures_the_rtt() {
     let mut bench = Bench::video();
     bench.media(10, 1, KEY).unwrap();
     bench.at_ms = 1_000;
+
     let mut times = Vec::new();
     let note = |item: RtcpItem<'_>| times.extend(if let RtcpItem::Rrtr { ntp, .. } = item { Some(ntp) } else { None });
     rtcp::visit(&bench.feedback(), note).unwrap();
+
     let [ntp] = times[..] else { panic!("{times:?}") };
     bench.at_ms = 1_550;
     let now = bench.now();
     bench.ingress.handle_dlrr(now, (ntp >> 16) as u32, 65_536);
     assert_eq!(bench.ingress.rtt(), None, "the answer claims a longer delay than has passed");
+
     bench.ingress.handle_dlrr(now, (ntp >> 16) as u32, 65_536 / 2);
     assert!((49..=50).contains(&bench.ingress.rtt().unwrap().as_millis()));
 }
@@ -60,6 +66,7 @@ fn unrepaired_video_loss_requests_a_key_frame() {
     let mut bench = Bench::video();
     bench.media(10, 1, KEY).unwrap();
     bench.media(10, 3, DELTA).unwrap();
+
     let mut asked = 0;
     let mut plis = 0;
     for _ in 0..400 {
@@ -72,6 +79,7 @@ fn unrepaired_video_loss_requests_a_key_frame() {
         })
         .unwrap();
     }
+
     assert_eq!(asked, 10);
     assert!(plis >= 1);
 }
@@ -85,15 +93,18 @@ fn key_frame_request_is_throttled_and_ends_with_the_key_frame() {
         bench.ingress.request_key_frame(now, VIDEO, 2);
     }
     assert_eq!(bench.plis(), [10]);
+
     bench.at_ms = 999;
     assert!(bench.plis().is_empty());
     bench.at_ms = 1_000;
     assert!(bench.plis().is_empty(), "the layer may have stopped");
+
     bench.media(10, 2, DELTA).unwrap();
     assert_eq!(bench.plis(), [10]);
     bench.media(10, 3, KEY).unwrap();
     bench.at_ms = 5_000;
     assert!(bench.plis().is_empty());
+
     let now = bench.now();
     bench.ingress.request_key_frame(now, AUDIO, 0);
     assert!(bench.plis().is_empty());
@@ -109,6 +120,7 @@ fn transport_feedback_covers_packets_of_every_kind() {
     bench.rtp(&packet(111, 1, 30, &[(MID, b"1"), (TRANSPORT, &wide(3))], b"o"));
     bench.rtp(&packet(99, 1, 40, &[(TRANSPORT, &wide(5))], b"?"));
     bench.at_ms = 100;
+
     let mut named = Vec::new();
     rtcp::visit(&bench.feedback(), |item| {
         if let RtcpItem::TransportFeedback(feedback) = item {
@@ -116,6 +128,7 @@ fn transport_feedback_covers_packets_of_every_kind() {
         }
     })
     .unwrap();
+
     assert_eq!(named, [(1, true), (2, true), (3, true), (4, false), (5, true)]);
 }
 
@@ -125,9 +138,11 @@ fn reports_and_statistics_count_each_loss_once() {
     for sequence in [1u16, 2, 3, 5] {
         bench.media(10, sequence, DELTA).unwrap();
     }
+
     let now = bench.now();
     bench.ingress.handle_sender_report(now, 10, 0x1234_5678_9abc_def0, 77);
     bench.at_ms = 1_000;
+
     let mut blocks = Vec::new();
     rtcp::visit(&bench.feedback(), |item| {
         if let RtcpItem::ReportBlock { block, .. } = item {
@@ -135,6 +150,7 @@ fn reports_and_statistics_count_each_loss_once() {
         }
     })
     .unwrap();
+
     assert_eq!((blocks[0].fraction_lost, blocks[0].cumulative_lost, blocks[0].last_sr), (51, 1, 0x5678_9abc));
     assert_eq!((blocks[0].delay, blocks[0].highest), (65_536, 5));
     let now = bench.now();
@@ -148,10 +164,12 @@ fn nacks_of_a_long_burst_use_several_compounds() {
     let mut bench = Bench::video();
     let mut lost = Vec::new();
     bench.media(10, 0, KEY).unwrap();
+
     for step in 1..30u16 {
         bench.media(10, step * 60, DELTA).unwrap();
         lost.extend((step - 1) * 60 + 1..step * 60);
     }
+
     bench.at_ms = 8;
     let asked = bench.nacked();
     assert!(asked.len() <= missing::MISSING_MAX && asked.len() > 400, "{}", asked.len());

@@ -94,17 +94,20 @@ impl Bench {
             let mut out = Vec::new();
             self.ingress.handle_timeout(now, &mut out);
             assert!(out.len() <= COMPOUND_BYTES_MAX);
+
             let mut is_more_due = false;
             while let Some((track, layer)) = self.ingress.take_broken_layer() {
                 self.ingress.request_key_frame(now, track, layer);
                 is_more_due = true;
             }
+
             if out.is_empty() && !is_more_due {
                 assert!(self.ingress.poll_timeout().is_none_or(|due| due > now), "nothing done but still due");
                 return all;
             }
             all.extend(out);
         }
+
         panic!("feedback without end");
     }
 
@@ -136,11 +139,13 @@ fn packet(pt: u8, sequence: u16, ssrc: u32, extensions: &[(u8, &[u8])], payload:
     bytes.extend(sequence.to_be_bytes());
     bytes.extend((u32::from(sequence) * 3000).to_be_bytes());
     bytes.extend(ssrc.to_be_bytes());
+
     let mut block = Vec::new();
     for (id, value) in extensions {
         block.push(id << 4 | u8::try_from(value.len() - 1).unwrap());
         block.extend(*value);
     }
+
     block.resize(block.len().next_multiple_of(4), 0);
     bytes.extend([0xbe, 0xde, 0, u8::try_from(block.len() / 4).unwrap()]);
     bytes.extend(block);
@@ -224,9 +229,11 @@ fn padding_packet_is_reported_as_a_gap() {
     bench.media(10, 1, KEY).unwrap();
     let mut padding = packet(96, 2, 10, &[], &[0, 0, 0, 4]);
     padding[0] |= 0x20;
+
     let gap = bench.rtp(&padding).unwrap();
     assert!(gap.payload.is_empty());
     assert_eq!(gap.sequence, 65_538);
+
     bench.media(10, 3, DELTA).unwrap();
     bench.at_ms = 100;
     assert!(bench.nacked().is_empty());
@@ -272,6 +279,7 @@ fn streams_per_peer_are_limited_to_32() {
         .filter(|index| bench.rtp(&packet(111, 1, *index, &[(MID, index.to_string().as_bytes())], b"o")).is_some())
         .count();
     assert_eq!((bound, bench.ingress.counters().streams_refused), (STREAMS_MAX, 8));
+
     bench.at_ms = 1_000;
     let mut blocks = 0;
     rtcp::visit(&bench.feedback(), |item| blocks += usize::from(matches!(item, RtcpItem::ReportBlock { .. }))).unwrap();
@@ -298,6 +306,7 @@ fn h264_parameter_sets_and_their_slices_are_one_frame() {
         bytes[4..8].copy_from_slice(&[0, 0, 0, 1]);
         bench.rtp(&bytes).unwrap().info
     };
+
     let parameters = frame(1, &[0x67, 0x42]);
     assert!(parameters.key_frame && parameters.frame_start);
     let slice = frame(2, &[0x65, 0x88]);
@@ -312,9 +321,11 @@ fn av1_layer_is_read_from_the_dependency_descriptor() {
     let extensions = ExtensionIds { dependency_descriptor: Some(12), ..ids() };
     let now = bench.now();
     bench.ingress.configure(now, extensions, vec![section("0", VIDEO, Codec::Av1, 96, Some(97))]);
+
     let key = bench.rtp(&packet(96, 1, 10, &[(MID, b"0"), (12, &structure)], &[0x18, 0x0a, 1])).unwrap();
     assert!(key.info.key_frame && key.info.frame_start && key.info.frame_end);
     assert_eq!(key.extension_bytes.len(), 2 + structure.len());
+
     let upper = bench.rtp(&packet(96, 2, 10, &[(12, &[0x81, 0, 2])], &[0x10, 0x0a, 1])).unwrap();
     assert_eq!((upper.info.temporal, upper.info.frame_end, upper.info.key_frame), (1, false, false));
     assert!(bench.rtp(&packet(96, 3, 10, &[(12, &[0x8f, 0, 2])], &[0x10, 0x0a, 1])).is_some());
@@ -326,6 +337,7 @@ fn imported_state_needs_no_mid_and_rid() {
     let mut bench = Bench::video();
     bench.at_ms = 5_000;
     bench.media(10, 65_535, KEY).unwrap();
+
     let last = bench.media(10, 0, DELTA).unwrap();
     bench.repair(20, 65_534, DELTA);
     let bytes = rmp_serde::to_vec(&bench.ingress.export(bench.now())).unwrap();
@@ -333,9 +345,11 @@ fn imported_state_needs_no_mid_and_rid() {
     let begin = bench.begin + Duration::from_secs(100);
     let mut other = Bench { ingress: Ingress::import(begin, state, Duration::ZERO).unwrap(), begin, at_ms: 0 };
     assert!(other.rtp(&packet(96, 0, 10, &[], DELTA)).is_none(), "the window crossed over");
+
     let next = other.rtp(&packet(96, 2, 10, &[], DELTA)).unwrap();
     assert_eq!((next.sequence, next.first, next.layer), (last.sequence + 2, false, 2));
     assert!(other.rtp(&packet(97, 9, 20, &[], &[&[0, 1], DELTA].concat())).unwrap().recovered);
+
     other.at_ms = 1_000;
     assert!(!other.feedback().is_empty());
 }
@@ -373,6 +387,7 @@ proptest! {
                 4 => &[(MID, &[0xff, 0xfe])],
                 _ => &[],
             };
+
             let mut bytes = packet(pt, sequence, ssrc % 8, names, &payload);
             bytes[0] |= if padding { 0x20 } else { 0 };
             if let Some(accepted) = bench.rtp(&bytes) {
@@ -382,6 +397,7 @@ proptest! {
                 }
                 prop_assert!(seen.insert((accepted.stream, accepted.sequence)), "forwarded twice");
             }
+
             bench.at_ms += wait / 10;
             let feedback = bench.feedback();
             let readable = rtcp::visit(&feedback, |_| {}).is_ok();
@@ -396,12 +412,14 @@ proptest! {
 fn lost_audio_is_recovered_from_the_redundancy_of_the_next_packet() {
     let mut bench = Bench::new(vec![section("1", AUDIO, Codec::Red, 63, None)]);
     bench.ingress.allow_repeated_audio(true);
+
     // The packets repeat two earlier ones: 960 and 1,920 clock units older, with two and one bytes.
     let send = |sequence: u16| {
         let now = sequence as u8;
         let red = [0x80 | 111, 0x1e, 0, 2, 0x80 | 111, 0x0f, 0, 1, 111, now - 2, 0, now - 1, now];
         packet(63, sequence, 5, &[(MID, b"1")], &red)
     };
+
     let receive = |bench: &mut Bench, sequence| {
         let bytes = send(sequence);
         let accepted = bench.rtp(&bytes).unwrap();
@@ -415,6 +433,7 @@ fn lost_audio_is_recovered_from_the_redundancy_of_the_next_packet() {
     assert_eq!(receive(&mut bench, 13), [(11, 1_920, 11), (12, 960, 12)]);
     assert_eq!(receive(&mut bench, 17), [(15, 1_920, 15), (16, 960, 16)]);
     assert!(bench.rtp(&send(15)).is_none(), "the original counts as a duplicate");
+
     bench.at_ms = 8;
     assert_eq!(bench.nacked(), [14], "only the packet without redundancy is requested");
 }

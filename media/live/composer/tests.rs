@@ -97,6 +97,7 @@ impl Studio {
                 let header = [&[0x80, 0x80][..], &sequence.to_be_bytes(), &timestamp.to_be_bytes(), &[0; 4]].concat();
                 self.send(Record::Rtp { track, packet: [header, payload].concat() });
             }
+
             self.handle(Input::Tick);
             self.now_us += 20 * MS;
         }
@@ -151,9 +152,11 @@ fn people_come_and_go_and_decoders_follow_their_tiles() {
     studio.run(2_000, &[(0, 50)]);
     studio.publish("bob", 1, Codec::Vp8);
     studio.run(2_000, &[(0, 50), (1, 70)]);
+
     let half = Size { width: 64, height: 72 };
     assert_eq!(Vec::from_iter(studio.decoders.values().map(|(size, _)| *size)), [Some(half); 2]);
     assert_eq!(studio.composer.demand().key_frames.len(), 0);
+
     studio.send(Record::Event(Event::Left { participant: "ada".into() }));
     studio.run(1_000, &[(1, 70)]);
     assert_eq!(studio.changes()[1..], [(5, (50, 50, 0)), (25, (50, 70, 0)), (45, (70, 70, 0))]);
@@ -228,6 +231,7 @@ fn only_the_speaker_and_the_latest_eight_voices_are_decoded() {
         studio.publish(&format!("p{number:02}"), number, Codec::Vp8);
         studio.publish(&format!("p{number:02}"), 100 + number, Codec::Opus);
     }
+
     studio.send(Record::Event(Event::Speakers { participants: vec!["p11".into()] }));
     let tracks: Vec<_> =
         (0..12).flat_map(|number| [(number, number as u8), (100 + number, 1 + u8::from(number == 11))]).collect();

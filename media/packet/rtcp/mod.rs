@@ -206,10 +206,12 @@ pub fn visit<'a>(compound: &'a [u8], mut f: impl FnMut(RtcpItem<'a>)) -> Result<
         if first >> 6 != 2 {
             return Err(RtcpError::Version(first >> 6));
         }
+
         let needed = 4 * (usize::from(u16::from_be_bytes([l0, l1])) + 1);
         let truncated = RtcpError::Truncated { packet_type, length: rest.len(), needed };
         let (packet, tail) = rest.split_at_checked(needed).ok_or(truncated)?;
         rest = tail;
+
         let mut body = packet.get(4..).unwrap_or_default();
         if first & 0x20 != 0 {
             let padding = body.last().copied().unwrap_or(0);
@@ -219,8 +221,10 @@ pub fn visit<'a>(compound: &'a [u8], mut f: impl FnMut(RtcpItem<'a>)) -> Result<
             }
             body = body.get(..kept).unwrap_or_default();
         }
+
         visit_packet(packet_type, first & 0x1f, body, &mut f)?;
     }
+
     if rest.is_empty() { Ok(()) } else { Err(RtcpError::TooManyPackets) }
 }
 
@@ -286,6 +290,7 @@ fn visit_packet<'a>(
         }
         _ => f(RtcpItem::Other),
     }
+
     Ok(())
 }
 
@@ -297,6 +302,7 @@ fn visit_extended_report<'a>(body: &'a [u8], f: &mut impl FnMut(RtcpItem<'a>)) {
         let length = 4 * usize::from(u16::from_be_bytes([l0, l1]));
         let Some((content, tail)) = tail.split_at_checked(length) else { return };
         rest = tail;
+
         match block_type {
             BLOCK_RRTR if length == 8 => {
                 f(RtcpItem::Rrtr { ssrc, ntp: u64::from(word(content, 0)) << 32 | u64::from(word(content, 4)) });

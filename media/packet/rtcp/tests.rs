@@ -48,19 +48,23 @@ fn rtc_rtcp_parses_written_packets() {
     fir(&mut out, 1, 11, 12);
     remb(&mut out, 1, 2_500_000, &[13]);
     bye(&mut out, &[14, 15]);
+
     let packets = theirs(&out);
     let report = pick::<SenderReport>(&*packets[0]);
     assert_eq!((report.ssrc, report.ntp_time, report.rtp_time), (5, 0x1_0000_0002, 3));
     assert_eq!((report.packet_count, report.octet_count), (4, 6));
     assert_eq!(pick::<SourceDescription>(&*packets[1]).chunks[0].items[0].text, Bytes::from("cname"));
+
     let receiver = pick::<ReceiverReport>(&*packets[2]);
     assert_eq!(receiver.reports[0].total_lost, 1000);
     assert_eq!((receiver.reports[1].ssrc, receiver.reports[1].last_sequence_number), (8, 70_000));
+
     let lost = pick::<TransportLayerNack>(&*packets[3]);
     assert_eq!(lost.nacks.iter().flat_map(NackPair::packet_list).collect::<Vec<_>>(), [65_535, 0, 3, 500]);
     assert_eq!(lost.nacks.len(), 2);
     assert_eq!(pick::<PictureLossIndication>(&*packets[4]).media_ssrc, 10);
     assert_eq!(pick::<FullIntraRequest>(&*packets[5]).fir, [FirEntry { ssrc: 11, sequence_number: 12 }]);
+
     let estimate = pick::<ReceiverEstimatedMaximumBitrate>(&*packets[6]);
     assert!((estimate.bitrate - 2_500_000.0).abs() < 20.0 && estimate.ssrcs == [13]);
     assert_eq!(pick::<Goodbye>(&*packets[7]).sources, [14, 15]);
@@ -92,12 +96,15 @@ fn packets_of_rtc_rtcp_are_parsed() {
         Box::new(ReceiverEstimatedMaximumBitrate { sender_ssrc: 1, bitrate: 1_000_000.0, ssrcs: vec![13] }),
         Box::new(Goodbye { sources: vec![14], reason: Bytes::from("over") }),
     ];
+
     let bytes = rtc_rtcp::packet::marshal(&packets).unwrap();
     let all = items(&bytes);
     assert_eq!(all[0], RtcpItem::SenderReport { ssrc: 5, ntp: 77, rtp: 3, packets: 4, octets: 6 });
+
     let RtcpItem::ReportBlock { reporter: 5, block } = all[1] else { panic!("no report block") };
     assert_eq!((block.ssrc, block.fraction_lost, block.cumulative_lost), (7, 3, 1000));
     let RtcpItem::Nack { media_ssrc: 9, lost } = all[2].clone() else { panic!("no nack") };
+
     assert_eq!(lost.collect::<Vec<_>>(), [65_535, 0, 3]);
     assert_eq!(all[3], RtcpItem::Fir { ssrc: 11, sequence: 12 });
     assert_eq!(all[4], RtcpItem::Pli { media_ssrc: 10 });
@@ -142,11 +149,13 @@ fn feedback_round_trips_with_both_parsers() {
     let mut out = Vec::new();
     let written = transport_feedback(&mut out, 1, 2, 65_534, 9, &arrivals, 1200);
     assert_eq!(written.statuses, arrivals.len());
+
     let all = items(&out);
     let RtcpItem::TransportFeedback(feedback) = &all[0] else { panic!("no feedback") };
     let expected: Vec<_> =
         (0..8).map(|index: u16| (65_534u16.wrapping_add(index), arrivals[usize::from(index)])).collect();
     assert_eq!(feedback.statuses().collect::<Vec<_>>(), expected);
+
     let library = pick::<TransportLayerCc>(&*theirs(&out)[0]);
     assert_eq!((library.base_sequence_number, library.packet_status_count, library.fb_pkt_count), (65_534, 8, 9));
     assert_eq!(library.recv_deltas.iter().map(|delta| delta.delta).sum::<i64>(), 1_200_250 - 15 * 64_000);
@@ -203,11 +212,13 @@ proptest! {
         let mut out = Vec::new();
         let written = transport_feedback(&mut out, 1, 2, base, 3, &arrivals, bytes_max);
         prop_assert!(out.len() <= bytes_max);
+
         if written.statuses > 0 {
             let all = items(&out);
             let RtcpItem::TransportFeedback(feedback) = &all[0] else { panic!("no feedback") };
             let read: Vec<_> = feedback.statuses().collect();
             prop_assert_eq!(read.len(), written.statuses);
+
             for (index, (sequence, arrival)) in read.iter().enumerate() {
                 prop_assert_eq!(*sequence, base.wrapping_add(index as u16));
                 prop_assert_eq!(arrival.is_some(), arrivals[index].is_some());
@@ -215,6 +226,7 @@ proptest! {
                     prop_assert!((0..250).contains(&(written - read)), "{} against {}", read, written);
                 }
             }
+
             let library = pick::<TransportLayerCc>(&*theirs(&out)[0]);
             prop_assert_eq!(library.recv_deltas.len(), read.iter().filter(|(_, arrival)| arrival.is_some()).count());
         } else {
@@ -240,6 +252,7 @@ proptest! {
             bytes.extend([0x80 | (count & 0x3f), packet_type, 0, (body.len() / 4) as u8]);
             bytes.extend(body);
         }
+
         let mut steps = 0;
         let _ = visit(&bytes, |item| {
             steps += match item {
@@ -248,6 +261,7 @@ proptest! {
                 _ => 1,
             };
         });
+
         prop_assert!(steps <= PACKETS_MAX * 0x8000);
     }
 }

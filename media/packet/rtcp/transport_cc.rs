@@ -40,6 +40,7 @@ impl<'a> TransportFeedback<'a> {
         if count > READ_MAX {
             return Err(RtcpError::TooManyStatuses(count));
         }
+
         let mut named = 0;
         let mut length = 0;
         while named < usize::from(count) {
@@ -47,6 +48,7 @@ impl<'a> TransportFeedback<'a> {
             named += Chunk::read(u16::from_be_bytes([high, low])).length();
             length += 2;
         }
+
         let (chunks, deltas) = rest.split_at(length);
         let reference = word(body, 12).cast_signed() >> 8;
         Ok(Self { base, count, feedback_count: word(body, 12) as u8, reference, chunks, deltas })
@@ -131,6 +133,7 @@ impl Iterator for Statuses<'_> {
             self.chunks = rest;
             self.chunk = Chunk::read(u16::from_be_bytes([high, low]));
         };
+
         let delta = match symbol {
             1 => {
                 let (&delta, rest) = self.deltas.split_first()?;
@@ -144,6 +147,7 @@ impl Iterator for Statuses<'_> {
             }
             _ => None,
         };
+
         let sequence = self.sequence;
         self.sequence = sequence.wrapping_add(1);
         Some((
@@ -192,6 +196,7 @@ pub fn transport_feedback(
             *slot = delta;
             size = if (0..=255).contains(&delta) { 1 } else { 2 };
         }
+
         // The longest encoding is a vector of two-bit symbols: 2 bytes for 7 packets.
         bytes += size + usize::from(statuses % 7 == 0) * 2;
         if bytes > bytes_max {
@@ -200,14 +205,17 @@ pub fn transport_feedback(
         *symbol = size as u8;
         statuses += 1;
     }
+
     let symbols = symbols.get(..statuses).unwrap_or_default();
     if symbols.iter().all(|symbol| *symbol == 0) {
         return Written { statuses: 0 };
     }
+
     let start = begin(out, usize::from(FORMAT_TRANSPORT_CC), TRANSPORT_FEEDBACK);
     put(out, &[sender, media_ssrc, u32::from(base) << 16 | statuses as u32]);
     put(out, &[(reference as u32) << 8 | u32::from(feedback_count)]);
     put_chunks(out, symbols);
+
     for (symbol, delta) in symbols.iter().zip(&deltas) {
         match symbol {
             1 => out.push(*delta as u8),
@@ -215,6 +223,7 @@ pub fn transport_feedback(
             _ => {}
         }
     }
+
     let padding = (4 - (out.len() - start) % 4) % 4;
     if padding > 0 {
         // The list of deltas has no length field, so padding needs the padding bit.
@@ -224,6 +233,7 @@ pub fn transport_feedback(
             *first |= 0x20;
         }
     }
+
     finish(out, start);
     Written { statuses }
 }

@@ -47,6 +47,7 @@ pub fn sender_report(out: &mut Vec<u8>, ssrc: u32, ntp: u64, rtp: u32, packets: 
     let start = begin(out, 0, SENDER_REPORT);
     put(out, &[ssrc, (ntp >> 32) as u32, ntp as u32, rtp, packets, octets]);
     finish(out, start);
+
     if let Some(name) = cname {
         let name = name.as_bytes();
         let name = name.get(..name.len().min(CNAME_MAX)).unwrap_or_default();
@@ -70,6 +71,7 @@ pub fn receiver_report(out: &mut Vec<u8>, reporter: u32, blocks: &[ReportBlock])
         for block in chunk {
             put_block(out, block);
         }
+
         finish(out, start);
         rest = tail;
         if rest.is_empty() {
@@ -98,8 +100,10 @@ pub fn nack(out: &mut Vec<u8>, sender: u32, media_ssrc: u32, lost: &[u16]) {
                 }
                 rest = tail;
             }
+
             put(out, &[u32::from(base) << 16 | u32::from(mask)]);
         }
+
         finish(out, start);
     }
 }

@@ -182,6 +182,7 @@ fn participant_difference(tracks: &[&TrackTimings]) -> PiecewiseLinear {
             }));
         }
     }
+
     PiecewiseLinear::new(points).envelope(COMPUTER_DRIFT_PPM)
 }
 
@@ -216,11 +217,13 @@ fn track_clock(track: &TrackTimings, difference: &PiecewiseLinear, delay_us: i64
                 // A packet cannot arrive before it was captured, so the device has stalled since.
                 (timestamp, if offset > latest + REPORT_ERROR_US { latest } else { offset } - delay_us)
             });
+
             let reports = run.reports.iter().map(|report| (report.timestamp, offset(report.timestamp) - delay_us));
             PiecewiseLinear::new(packets.chain(reports).collect())
         };
         clock.runs.push((run.first, line));
     }
+
     clock
 }
 

@@ -40,6 +40,7 @@ impl PiecewiseLinear {
             let neighbour = self.0[index - 1];
             allow(&mut self.0[index], neighbour);
         }
+
         for index in (1..self.0.len()).rev() {
             let neighbour = self.0[index];
             allow(&mut self.0[index - 1], neighbour);

@@ -30,6 +30,7 @@ fn simulate(senders: &[Sender], seconds: i64) -> Vec<Vec<(i64, i64)>> {
     let mut tracks: Vec<_> = senders.iter().map(|sender| TrackTimings::new(sender.clock_rate as u32)).collect();
     let mut sent = vec![Vec::new(); senders.len()];
     let mut paused = vec![0; senders.len()];
+
     // Timestamp, true time and network delay of each sender's last report.
     let mut reported: Vec<Option<(i64, i64, i64)>> = vec![None; senders.len()];
     for step in 0..seconds * 50 {
@@ -42,16 +43,20 @@ fn simulate(senders: &[Sender], seconds: i64) -> Vec<Vec<(i64, i64)>> {
                 let us = participant.report(ntp(now - way + (sender.clock_error)(at)), now);
                 tracks[index].report(timestamp + (now - way - at) * sender.clock_rate / 1_000_000, us, now);
             }
+
             if !(sender.sends)(now) {
                 paused[index] += if sender.pauses { 20_000 } else { 0 };
                 continue;
             }
+
             let device_us = now - paused[index] + now / 1_000_000 * sender.ppm;
             let timestamp = 4_000_000_000 + device_us * sender.clock_rate / 1_000_000;
+
             // Network delays of 30 to 70 ms; the shortest occurs now and then.
             let way = 30_000 + step * 7919 % 41 * 1000;
             tracks[index].packet(timestamp, now + way);
             sent[index].push((now, timestamp));
+
             // Chromium sends a report for audio about every five seconds.
             if sender.reports && step % 250 == 60 {
                 // Reports of real devices never agree exactly.
@@ -59,6 +64,7 @@ fn simulate(senders: &[Sender], seconds: i64) -> Vec<Vec<(i64, i64)>> {
             }
         }
     }
+
     let clocks = track_clocks(&tracks.iter().collect::<Vec<_>>(), 60_000);
     let errors = sent
         .iter()

@@ -38,6 +38,7 @@ pub(super) fn chapters(manifest: &Manifest) -> Vec<Chapter> {
     let participants: BTreeMap<&str, &Participant> =
         manifest.participants.iter().map(|participant| (participant.sid.as_str(), participant)).collect();
     let mut blocks: BTreeMap<i64, BTreeMap<&str, (Speech, &Participant)>> = BTreeMap::new();
+
     let ends = manifest.speakers.iter().skip(1).map(|next| next.from_us).chain([manifest.duration_us]);
     for (speakers, to_us) in manifest.speakers.iter().zip(ends) {
         let speaker = speakers.participants.first().and_then(|sid| participants.get(sid.as_str()));
@@ -53,6 +54,7 @@ pub(super) fn chapters(manifest: &Manifest) -> Vec<Chapter> {
             from_us = until_us;
         }
     }
+
     let mut chapters: Vec<(Chapter, &str)> = Vec::new();
     for speeches in blocks.values() {
         let Some((identity, (speech, speaker))) = speeches.iter().max_by_key(|(_, (speech, _))| speech.length_us)
@@ -64,6 +66,7 @@ pub(super) fn chapters(manifest: &Manifest) -> Vec<Chapter> {
             chapters.push((Chapter { from_us, title: title(speaker.display_name()) }, identity));
         }
     }
+
     if chapters.len() < 2 { Vec::new() } else { chapters.into_iter().map(|(chapter, _)| chapter).collect() }
 }
 
@@ -80,6 +83,7 @@ pub(super) fn metadata(chapters: &[Chapter], duration_us: i64) -> String {
         text.extend(title.ends_with('\\').then_some('\0'));
         text.push('\n');
     }
+
     text
 }
 
@@ -110,6 +114,7 @@ mod tests {
                 span: Span { from_us: 0, to_us: 1 },
             });
         }
+
         manifest.speakers = speakers
             .iter()
             .map(|(second, name)| SpeakerChange { from_us: second * S, participants: vec![(*name).to_owned()] })

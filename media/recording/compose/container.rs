@@ -24,6 +24,7 @@ pub fn copy_track(folder: &Path, track: &Track, container: Container) -> Result<
     };
     let parts = format!("{OUTPUTS_FOLDER}/parts-track");
     make_folder(&folder.join(&parts))?;
+
     let output = format!("{OUTPUTS_FOLDER}/track.{format}");
     ffmpeg_process::run(folder, &parts, &ffmpeg_task::copy_track(track, format), &output)?;
     let parts = folder.join(parts);

@@ -75,6 +75,7 @@ pub(super) fn run(folder: &Path, parts: &str, task: &FfmpegTask, output: &str) -
         }
         result = ffmpeg(folder, task, &part);
     }
+
     result?;
     std::fs::rename(folder.join(part), folder.join(output))?;
     Ok(())
@@ -96,6 +97,7 @@ fn ffmpeg(folder: &Path, task: &FfmpegTask, output: &str) -> Result<(), FfmpegEr
     for (path, text) in &task.texts {
         std::fs::write(folder.join(path), text)?;
     }
+
     let mut child = command_tied_to_thread()
         .map_err(|_| FfmpegError::Missing)?
         .args("-y -v warning -nostats -progress pipe:1 -filter_complex_threads 1".split(' '))
@@ -105,11 +107,13 @@ fn ffmpeg(folder: &Path, task: &FfmpegTask, output: &str) -> Result<(), FfmpegEr
         .stdin(Stdio::null())
         .stderr(File::create(&log_path)?)
         .spawn()?;
+
     let time_limit = TIME_LIMIT + Duration::from_micros(task.length_us.unsigned_abs()) * TIME_LIMIT_PER_LENGTH;
     let has_ended = watch(&mut child, time_limit);
     if !has_ended {
         child.kill()?;
     }
+
     let status = child.wait()?;
     if !has_ended {
         return Err(FfmpegError::Stuck(task.title.clone()));
@@ -118,6 +122,7 @@ fn ffmpeg(folder: &Path, task: &FfmpegTask, output: &str) -> Result<(), FfmpegEr
         let log = last_lines(&std::fs::read(&log_path)?);
         return Err(FfmpegError::Failed { title: task.title.clone(), status, log });
     }
+
     std::fs::remove_file(log_path)?;
     Ok(())
 }
@@ -135,6 +140,7 @@ fn watch(child: &mut Child, time_limit: Duration) -> bool {
             }
         }
     });
+
     loop {
         match progress.recv_timeout(PROGRESS_TIMEOUT.min(until.saturating_duration_since(Instant::now()))) {
             Ok(()) if Instant::now() < until => {}

@@ -70,12 +70,14 @@ pub(super) fn encode_scene(
     let key_frame_distance = (i64::from(key_frame_ms.unwrap_or(KEY_FRAME_MS)) * frame_rate(composition) / 1_000).max(1);
     let mut encoder = "-c:v libx264 -preset veryfast -crf 23 -pix_fmt yuv420p -threads 1 -an".to_owned();
     let _ = write!(encoder, " -g {key_frame_distance}");
+
     if let Some(profile) = profile {
         let _ = write!(encoder, " -profile:v {profile}");
     }
     if let Some(kbps) = video_kbps_max {
         let _ = write!(encoder, " -maxrate {kbps}k -bufsize {}k", 2 * kbps);
     }
+
     render_scene(manifest, scene, composition, parts_folder).encoded(&encoder, "mp4")
 }
 
@@ -97,6 +99,7 @@ pub(super) fn render_scene(
     let mut arguments = String::new();
     let mut graph = background(composition, names.as_ref().and_then(|names| names.plates.as_ref()));
     let videos = scene.tiles.iter().filter_map(|tile| Some((tile, &manifest.tracks[tile.track?])));
+
     let mut count = 0;
     for (index, (tile, track)) in videos.enumerate() {
         let offset_us = track.span.from_us - start_us;
@@ -106,10 +109,12 @@ pub(super) fn render_scene(
         if offset_us < 0 {
             let _ = write!(arguments, "-noaccurate_seek -ss {} ", seconds(-offset_us));
         }
+
         let _ = write!(arguments, "-i {TRACKS_FOLDER}/{} ", track.file_name());
         graph += &tile_filters(index, tile, offset_us, rate);
         count = index + 1;
     }
+
     let mut output = format!("canvas{count}");
     let mut texts = Vec::new();
     if let Some(SceneNames { plates, names, areas }) = names {
@@ -119,12 +124,14 @@ pub(super) fn render_scene(
         }
         texts.extend(plates.into_iter().chain(names));
     }
+
     let frames = scene.to - scene.from;
     let title = format!("frames {} to {}", scene.from, scene.to);
     let task = FfmpegTask::new(&arguments, NULL_FORMAT, title, frames * 1_000_000 / FRAME_RATE)
         .with("-filter_complex", graph)
         .with("-map", format!("[{output}]"))
         .with("-frames:v", (frames * rate / FRAME_RATE).to_string());
+
     FfmpegTask { texts, ..task }
 }
 
@@ -173,6 +180,7 @@ fn name_filters(path: &str, areas: &[TileRect], canvas: Canvas, videos: usize) -
     for index in 0..areas.len() {
         let _ = write!(graph, "[text{index}]");
     }
+
     let mut before = format!("canvas{videos}");
     for (index, TileRect { x, y, width, height }) in areas.iter().enumerate() {
         let after = if index + 1 == areas.len() { format!("named{videos}") } else { format!("names{index}") };
@@ -180,6 +188,7 @@ fn name_filters(path: &str, areas: &[TileRect], canvas: Canvas, videos: usize) -
         let _ = write!(graph, ";[{before}][name{index}]overlay={x}:{y}:eof_action=repeat[{after}]");
         before = after;
     }
+
     graph
 }
 
@@ -206,6 +215,7 @@ fn tile_filters(index: usize, tile: &Tile, offset_us: i64, frame_rate: i64) -> S
     } else {
         format!("fps={frame_rate}:start_time=0")
     };
+
     format!(
         ";[{index}:v]scale={width}:{height}:force_original_aspect_ratio=decrease:force_divisible_by=2,\
          pad={width}:{height}:(ow-iw)/2:(oh-ih)/2:color={BACKGROUND}:eval=frame,setsar=1,{timing}[tile{index}];\
@@ -243,24 +253,29 @@ pub(super) fn render_mix(inputs: &[AudioInput], duration_us: i64) -> FfmpegTask 
         if input.from_us < 0 {
             let _ = write!(arguments, "-ss {} ", seconds(-input.from_us));
         }
+
         let _ = write!(arguments, "-i {} ", input.path);
         // async=1000 compensates for a drifting microphone, but combined with first_pts=0 it inserts silence in the middle, so the start is
         // delayed by prepended silence. adelay would buffer the whole delay in memory.
         let format = "aformat=sample_fmts=fltp:sample_rates=48000:channel_layouts=stereo";
         let samples = input.from_us.max(0) * 48 / 1000;
+
         let pan = match input.channel {
             Channel::Both => "",
             Channel::Left => ",pan=stereo|c0=0.5*c0+0.5*c1|c1=0*c1",
             Channel::Right => ",pan=stereo|c0=0*c0|c1=0.5*c0+0.5*c1",
         };
+
         let _ = write!(graph, "[{index}:a]aresample=48000:async=1000,{format}{pan}[heard{index}];");
         let _ =
             write!(graph, "anullsrc=r=48000:cl=stereo,atrim=end_sample={},{format}[before{index}];", samples.max(1));
         let _ = write!(graph, "[before{index}][heard{index}]concat=n=2:v=0:a=1[in{index}];");
     }
+
     for index in 0..inputs.len() {
         let _ = write!(graph, "[in{index}]");
     }
+
     let duration = seconds(duration_us.max(1));
     // Without normalization the levels stay constant when participants join or leave.
     let _ = write!(graph, "amix=inputs={}:normalize=0:dropout_transition=0,alimiter=limit=0.9:level=0,", inputs.len());
@@ -283,9 +298,11 @@ pub(super) fn join(
     arguments += &audio.map(|audio| format!("-i {audio} ")).unwrap_or_default();
     let inputs = usize::from(list.is_some()) + usize::from(audio.is_some());
     let _ = write!(arguments, "-f ffmetadata -i {} -map_chapters {inputs} ", chapters.0);
+
     for input in 0..inputs {
         let _ = write!(arguments, "-map {input} ");
     }
+
     arguments += if file_type == FileType::Mp4 { "-c copy -movflags +faststart" } else { "-c copy" };
     let task = FfmpegTask::new(&arguments, file_type.ending(), "complete video", duration_us);
     FfmpegTask { texts: vec![chapters], ..task }

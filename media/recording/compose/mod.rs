@@ -92,14 +92,17 @@ pub fn compose(
     let Composition { layout, canvas, file_type, .. } = *composition;
     let parts_folder = format!("{OUTPUTS_FOLDER}/parts-{layout}");
     make_folder(&folder.join(&parts_folder))?;
+
     let wants_names = composition.has_names && layout != Layout::AudioOnly;
     let has_names = wants_names && ffmpeg_process::can_decode(folder, &ffmpeg_task::render_name(&parts_folder));
     let composition = &Composition { has_names, ..composition.clone() };
     let scenes = scenes(manifest, composition);
+
     let audio_inputs = audio_inputs(manifest, &composition.audio_mixing);
     if scenes.is_empty() && audio_inputs.is_empty() {
         return Err(ComposeError::NoTracks);
     }
+
     let mut parts =
         PartEncoder::new(folder, &parts_folder, composition, manifest.duration_us, !scenes.is_empty(), progress);
 
@@ -110,9 +113,11 @@ pub fn compose(
         let name = path.rsplit('/').next().unwrap_or_default();
         list += &format!("file {name}\n");
     }
+
     let audio = parts.mix(audio_inputs)?;
     let list_path = format!("{parts_folder}/list");
     write(&folder.join(&list_path), &list)?;
+
     let list = (!scenes.is_empty()).then_some(&*list_path);
     let chapters = chapters::metadata(&chapters::chapters(manifest), manifest.duration_us);
     let chapters = (format!("{parts_folder}/{:08x}.chapters", crc32fast::hash(chapters.as_bytes())), chapters);
@@ -123,8 +128,10 @@ pub fn compose(
     if !scenes.is_empty() {
         write_poster_and_preview(folder, &parts_folder, &joined, layout, canvas, manifest.duration_us)?;
     }
+
     write(&folder.join(format!("{OUTPUTS_FOLDER}/speakers.vtt")), &speaker_subtitles(manifest))?;
     let path = folder.join(&video);
+
     // Move the video last: if it exists, all other files are complete.
     std::fs::rename(folder.join(joined), &path).map_err(at(&path))?;
     let parts_folder = folder.join(parts_folder);
@@ -144,12 +151,14 @@ fn write_poster_and_preview(
     let duration_s = duration_us / 1_000_000 + 1;
     let interval_s = PREVIEW_S_MIN.max((duration_s + PREVIEWS_MAX - 1) / PREVIEWS_MAX);
     let count = (duration_s + interval_s - 1) / interval_s;
+
     ffmpeg_process::run(
         folder,
         parts,
         &ffmpeg_task::poster(video, duration_us),
         &format!("{OUTPUTS_FOLDER}/{layout}.jpg"),
     )?;
+
     let sprite = format!("{layout}-preview.jpg");
     ffmpeg_process::run(
         folder,
@@ -157,6 +166,7 @@ fn write_poster_and_preview(
         &ffmpeg_task::sprite(video, interval_s, count),
         &format!("{OUTPUTS_FOLDER}/{sprite}"),
     )?;
+
     let index = webvtt::previews(&sprite, canvas, interval_s, count, duration_us);
     write(&folder.join(format!("{OUTPUTS_FOLDER}/{layout}-preview.vtt")), &index)
 }

@@ -73,6 +73,7 @@ fn subtitles(canvas: Canvas, events: impl Iterator<Item = String>) -> String {
          Style: Plate,sans-serif,20,&H00FFFFFF,&H00FFFFFF,&H00FFFFFF,1,0,0,5,-1\n\n\
          [Events]\nFormat: Layer, Start, End, Style, Text\n"
     );
+
     for (layer, event) in events.enumerate() {
         let _ = writeln!(text, "Dialogue: {layer},0:00:00.00,9:59:59.00,{event}");
     }
@@ -99,6 +100,7 @@ fn plate(identity: &str, display_name: &str, tile: TileRect) -> Vec<String> {
         format!("Plate,{{\\an7\\pos({x},{y})\\1c{}\\p1}}{outline}", colour(hue, saturation, lightness))
     };
     let initials = escape(&initials(display_name));
+
     vec![
         shape(x, y, (0.30, 0.24), &area),
         shape(middle_x, middle_y, (0.28, 0.42), &circle(radius)),
@@ -208,6 +210,7 @@ mod tests {
         ] {
             assert_eq!(initials(name), expected);
         }
+
         assert_eq!([hue("ada"), hue("王")], [246.0, 350.0]);
         assert_eq!([colour(0.0, 1.0, 0.5), colour(210.0, 0.5, 0.4)], ["&H0000FF&", "&H996633&"]);
     }

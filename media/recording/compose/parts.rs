@@ -60,12 +60,14 @@ impl<'a, P: FnMut(Progress<'_>)> PartEncoder<'a, P> {
         if !result.as_ref().is_err_and(FfmpegError::may_be_caused_by_input) {
             return Ok(result?);
         }
+
         ffmpeg_process::check_version(self.folder)?;
         let can_decode = |tile: &Tile| {
             let scene = Scene { tiles: vec![*tile], ..*scene };
             let task = ffmpeg_task::render_scene(manifest, &scene, composition, parts_folder);
             ffmpeg_process::can_decode(self.folder, &task)
         };
+
         let mut tiles = scene.tiles.clone();
         for tile in &mut tiles {
             let Some(track) = tile.track else { continue };
@@ -75,6 +77,7 @@ impl<'a, P: FnMut(Progress<'_>)> PartEncoder<'a, P> {
             self.undecodable_tracks.insert(manifest.tracks[track].sid.clone());
             tile.track = None;
         }
+
         Ok(self.create(&encode(&Scene { tiles, ..*scene }), share)?)
     }
 
@@ -92,8 +95,10 @@ impl<'a, P: FnMut(Progress<'_>)> PartEncoder<'a, P> {
                     channel: Channel::Both,
                 }));
             }
+
             inputs = mixed;
         }
+
         self.mix_once(&inputs, share, true)
     }
 
@@ -102,6 +107,7 @@ impl<'a, P: FnMut(Progress<'_>)> PartEncoder<'a, P> {
         if inputs.is_empty() {
             return Ok(None);
         }
+
         let duration_us = self.duration_us;
         let composition = self.composition;
         let task = |inputs: &[AudioInput]| match is_last {
@@ -112,6 +118,7 @@ impl<'a, P: FnMut(Progress<'_>)> PartEncoder<'a, P> {
         if !result.as_ref().is_err_and(FfmpegError::may_be_caused_by_input) {
             return Ok(Some(result?));
         }
+
         ffmpeg_process::check_version(self.folder)?;
         let can_decode = |input: &AudioInput| {
             ffmpeg_process::can_decode(
@@ -119,6 +126,7 @@ impl<'a, P: FnMut(Progress<'_>)> PartEncoder<'a, P> {
                 &ffmpeg_task::render_mix(std::slice::from_ref(input), self.duration_us),
             )
         };
+
         let (decodable, undecodable): (Vec<AudioInput>, Vec<AudioInput>) = inputs.iter().cloned().partition(can_decode);
         self.undecodable_tracks.extend(undecodable.into_iter().map(|input| input.track));
         if decodable.is_empty() {

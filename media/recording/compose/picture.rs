@@ -42,6 +42,7 @@ pub(super) fn pictures(manifest: &Manifest, has_plates: bool) -> Vec<Picture<'_>
             people.map(|(index, participant)| plate(manifest, index, participant, &pictures)).collect();
         pictures.extend(plates);
     }
+
     let sid = |picture: &Picture<'_>| picture.track.map(|index| manifest.tracks[index].sid.as_str());
     pictures.sort_by(|a, b| (a.participant, sid(a), a.track).cmp(&(b.participant, sid(b), b.track)));
     pictures

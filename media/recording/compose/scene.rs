@@ -46,16 +46,19 @@ pub fn scenes(manifest: &Manifest, composition: &Composition) -> Vec<Scene> {
     if layout == Layout::AudioOnly {
         return Vec::new();
     }
+
     let pictures = pictures(manifest, has_names);
     let layouts = manifest.layouts.iter().map(|change| (to_frame(change.from_us), change.layout));
     let layouts: Vec<(i64, Layout)> = [(i64::MIN, layout)].into_iter().chain(layouts).collect();
     let layout_at =
         |frame| layouts.iter().take_while(|(from, _)| *from <= frame).last().map_or(layout, |(_, layout)| *layout);
+
     let speakers = if layouts.iter().any(|(_, layout)| layout.follows_speaker()) {
         leading_speakers(manifest)
     } else {
         Vec::new()
     };
+
     let changes = pictures.iter().flat_map(Picture::changes);
     let changes = changes.chain(speakers.iter().map(|(from, _)| to_frame(*from)));
     let mut changes: Vec<i64> = changes.chain(layouts.iter().map(|(from, _)| *from)).chain([0]).collect();
@@ -71,6 +74,7 @@ pub fn scenes(manifest: &Manifest, composition: &Composition) -> Vec<Scene> {
             _ => scenes.push(Scene { from, to: end, tiles }),
         }
     }
+
     scenes.dedup_by(|next, scene| next.tiles == scene.tiles);
     for index in 1..scenes.len() {
         scenes[index - 1].to = scenes[index].from;
@@ -83,6 +87,7 @@ fn tiles(pictures: &[Picture<'_>], speakers: &[(i64, &str)], frame: i64, layout:
     if visible.len() > layout.tiles_max() {
         visible.sort_by_key(|picture| picture.track.is_none());
     }
+
     if layout.follows_speaker() {
         let speaker =
             speakers.iter().take_while(|(from, _)| to_frame(*from) <= frame).last().map(|(_, speaker)| *speaker);
@@ -92,6 +97,7 @@ fn tiles(pictures: &[Picture<'_>], speakers: &[(i64, &str)], frame: i64, layout:
             front.rotate_right(1);
         }
     }
+
     let rects = tile_rects(layout, canvas, visible.len());
     let tile =
         |(picture, rect): (&&Picture<'_>, _)| Tile { participant: picture.participant, track: picture.track, rect };
@@ -109,6 +115,7 @@ fn leading_speakers(manifest: &Manifest) -> Vec<(i64, &str)> {
             leading.push((from, loudest));
         }
     }
+
     leading
 }
 
@@ -142,6 +149,7 @@ mod tests {
                 let name = sid.clone();
                 manifest.participants.push(Participant { sid, identity, name, is_agent: false, kind: 0, span });
             }
+
             manifest.tracks.push(Track {
                 sid: format!("TR_{number}"),
                 epoch: 1,
@@ -154,6 +162,7 @@ mod tests {
                 lost_packets: 0,
             });
         }
+
         manifest
     }
 
@@ -188,14 +197,17 @@ mod tests {
         let mut manifest = manifest(&tracks, 30);
         manifest.tracks[1].codec = Codec::Opus;
         manifest.tracks[0].muted.push(Span { from_us: 10 * S, to_us: 30 * S });
+
         // This participant has sent nothing.
         let span = Span { from_us: 0, to_us: 30 * S };
         let watcher =
             Participant { sid: "c".into(), identity: "c".into(), name: "c".into(), is_agent: false, kind: 0, span };
         manifest.participants.push(watcher);
+
         let expected =
             [(0, vec![0], vec![1]), (10, vec![], vec![0, 1]), (20, vec![2], vec![0, 1]), (25, vec![], vec![0, 1])];
         assert_eq!(plan_with_names(&manifest, Layout::Grid, true), expected);
+
         manifest.speakers.push(SpeakerChange { from_us: 5 * S, participants: vec!["b".to_owned()] });
         let expected = [(0, vec![0], vec![]), (5, vec![], vec![1]), (20, vec![2], vec![]), (25, vec![], vec![1])];
         assert_eq!(plan_with_names(&manifest, Layout::Single, true), expected);

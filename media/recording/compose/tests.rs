@@ -78,6 +78,7 @@ fn audio_and_video_stay_in_sync_despite_wrong_clocks() {
     meeting.join(0, "ada", ada.delay_us);
     meeting.publish(100 * MS, "ada", 1, Codec::Opus, &beeps(7, 400), ada);
     meeting.publish(100 * MS, "ada", 2, Codec::Vp8, &flashes("160x90", 7, 400), Network { drift_ppm: 0, ..ada });
+
     // Bob joins later with another picture size, and his network loses an audio packet now and then.
     let bob =
         Network { clock_error_us: -900 * MS, delay_us: 60 * MS, loses: |count| count % 90 == 70, ..Network::default() };
@@ -90,10 +91,12 @@ fn audio_and_video_stay_in_sync_despite_wrong_clocks() {
     let manifest = remux(folder.path()).unwrap();
     assert_eq!((manifest.tracks.len(), manifest.gaps.len()), (4, 0));
     assert!(manifest.tracks.iter().any(|track| track.lost_packets > 0));
+
     let video = compose_quietly(folder.path(), &manifest, Layout::Grid, "320x90");
 
     let own: Vec<i64> = (0..7).map(|second| second * S + 500 * MS).collect();
     let other: Vec<i64> = (2..7).map(|second| second * S).collect();
+
     // Until Bob joins, Ada's video fills the canvas, so her flash at 0.5 s appears on both halves.
     assert_in_time(&flash_times(&video, "140:80:10:5"), &own);
     assert_in_time(&flash_times(&video, "60:60:210:15"), &[&own[..2], &other].concat());
@@ -107,12 +110,15 @@ fn audio_and_video_stay_in_sync_despite_wrong_clocks() {
         .output()
         .unwrap();
     assert_eq!(String::from_utf8_lossy(&probe.stderr), "");
+
     let text = String::from_utf8_lossy(&probe.stdout);
     assert!(text.starts_with("h264,320,21"), "{text}");
     assert!(text.contains("aac"), "{text}");
+
     let bytes = std::fs::read(&video).unwrap();
     let offset = |name: &[u8]| bytes.windows(4).position(|window| window == name).unwrap();
     assert!(offset(b"moov") < offset(b"mdat"), "the index must precede the media, so that players can start early");
+
     let mut beside: Vec<_> =
         std::fs::read_dir(video.parent().unwrap()).unwrap().map(|entry| entry.unwrap().file_name()).collect();
     beside.sort();
@@ -149,12 +155,14 @@ fn composition_survives_a_new_recorder_a_resize_and_a_crash() {
         })
     }));
     assert!(killed.is_err() && !first.is_empty());
+
     let mut reused = Vec::new();
     let mut shares = Vec::new();
     let composed = compose(folder.path(), &manifest, &speaker, |part| {
         reused.extend(part.is_reused.then(|| part.title.to_owned()));
         shares.push(part.share);
     });
+
     assert_eq!(reused, first);
     assert!(shares.is_sorted() && (0.99..=1.0).contains(shares.last().unwrap()), "{shares:?}");
 
@@ -171,15 +179,18 @@ fn undecodable_tracks_are_left_out_and_others_are_unaffected() {
         meeting.publish(0, name, number, Codec::Vp8, &flashes("160x90", 3, 500), Network::default());
         meeting.publish(0, name, number + 1, Codec::Opus, &beeps(3, 500), Network::default());
     }
+
     meeting.record(folder.path(), 1, 0, 3 * S);
     let manifest = remux(folder.path()).unwrap();
     let of_ada: Vec<_> = manifest.tracks.iter().filter(|track| track.participant == "ada").collect();
     for track in &of_ada {
         std::fs::write(folder.path().join(TRACKS_FOLDER).join(track.file_name()), "no video").unwrap();
     }
+
     let composed =
         compose(folder.path(), &manifest, &Composition::new(Layout::Grid, "320x90".parse().unwrap()), |_| {}).unwrap();
     assert_eq!(composed.undecodable_tracks, of_ada.iter().map(|track| track.sid.clone()).collect());
+
     let flashed = [500 * MS, 1500 * MS, 2500 * MS];
     assert_eq!(flash_times(&composed.path, "140:80:10:5"), Vec::<i64>::new());
     assert_in_time(&flash_times(&composed.path, "140:80:170:5"), &flashed);
@@ -202,10 +213,12 @@ fn picture_has_names_and_a_plate_instead_of_a_camera() {
         let participant = participant.to_owned();
         meeting.event(0, Event::Joined { participant, identity, name: name.to_owned(), is_agent: false, kind: 0 });
     }
+
     let dark = encode(Codec::Vp8, "color=c=0x303030:s=160x90:r=30:d=2");
     meeting.publish(0, "ada", 1, Codec::Vp8, &dark, Network::default());
     meeting.publish(0, "bob", 2, Codec::Opus, &beeps(2, 500), Network::default());
     meeting.record(folder.path(), 1, 0, 2 * S);
+
     let manifest = remux(folder.path()).unwrap();
 
     // Ada's camera is on the left, Bob's plate on the right. Eve has sent nothing.
@@ -218,6 +231,7 @@ fn picture_has_names_and_a_plate_instead_of_a_camera() {
         assert!(brightest(&video, area) > 120, "text in {area}");
     }
     assert!(brightest(&video, "300:140:10:5") < 70, "text elsewhere on the video");
+
     let corner = ffmpeg(&format!(
         "-ss 1 -i {} -frames:v 1 -vf crop=8:8:330:10,scale=1:1,format=rgb24 -f rawvideo -",
         video.display()
@@ -237,9 +251,11 @@ fn participants_are_heard_on_the_channels_of_the_audio_mixing() {
         meeting.join(0, name, Network::default().delay_us);
         meeting.publish(0, name, number, Codec::Opus, &beeps(2, phase_ms), Network::default());
     }
+
     meeting.record(folder.path(), 1, 0, 2 * S);
     let mut manifest = remux(folder.path()).unwrap();
     manifest.participants.iter_mut().for_each(|participant| participant.is_agent = participant.sid == "bob");
+
     let heard = |audio_mixing, channel| {
         let composition = Composition { audio_mixing, ..Composition::new(Layout::AudioOnly, Canvas::DEFAULT) };
         let path = compose(folder.path(), &manifest, &composition, |_| {}).unwrap().path;
@@ -247,6 +263,7 @@ fn participants_are_heard_on_the_channels_of_the_audio_mixing() {
         let samples: Vec<i16> = samples.chunks_exact(2).map(|pair| i16::from_le_bytes([pair[0], pair[1]])).collect();
         onsets(samples.chunks(16).map(|part| part.iter().any(|sample| sample.unsigned_abs() > 3000)), 2000.0)
     };
+
     let ada = [300 * MS, 1300 * MS];
     let bob = [700 * MS, 1700 * MS];
     assert_in_time(&heard(AudioMixing::Alternate, 0), &ada);
@@ -262,11 +279,13 @@ fn encoding_options_apply_to_the_video() {
     meeting.join(0, "ada", Network::default().delay_us);
     meeting.publish(0, "ada", 1, Codec::Vp8, &flashes("160x90", 2, 500), Network::default());
     meeting.record(folder.path(), 1, 0, 2 * S);
+
     let manifest = remux(folder.path()).unwrap();
     let encoding =
         Encoding { is_60_fps: true, profile: Some("baseline"), video_kbps_max: Some(50), ..Encoding::default() };
     let composition = Composition { encoding, ..Composition::new(Layout::Grid, "160x90".parse().unwrap()) };
     let path = compose(folder.path(), &manifest, &composition, |_| {}).unwrap().path;
+
     // `flash_times` takes 30 pictures for a second.
     let flashed: Vec<i64> = flash_times(&path, "140:80:10:5").into_iter().map(|time| time / 2).collect();
     assert_in_time(&flashed, &[500 * MS, 1500 * MS]);
@@ -276,6 +295,7 @@ fn encoding_options_apply_to_the_video() {
         .output()
         .unwrap();
     let text = String::from_utf8_lossy(&probe.stdout);
+
     assert!(text.starts_with("Constrained Baseline,60/1,11"), "{text}");
 }
 
@@ -288,11 +308,13 @@ fn track_files_of_every_codec_decode_without_warnings() {
         meeting.join(0, "ada", Network::default().delay_us);
         meeting.publish(0, "ada", 1, codec, &frames, Network::default());
         meeting.record(folder.path(), 1, 0, S + S / 2);
+
         let manifest = remux(folder.path()).unwrap();
         let track = folder.path().join(TRACKS_FOLDER).join(manifest.tracks[0].file_name());
         let text = ffmpeg(&format!("-v warning -i {} -fps_mode passthrough -f framemd5 -", track.display()));
         let pictures = String::from_utf8(text).unwrap().lines().filter(|line| !line.starts_with('#')).count();
         assert_eq!((frames.len(), pictures), (30, 30), "{codec:?}");
+
         let size = ffmpeg(&format!("-i {} -frames:v 1 -f rawvideo -pix_fmt gray -", track.display())).len();
         assert_eq!(size, 160 * 120, "{codec:?}");
     }
@@ -307,6 +329,7 @@ fn g711_keeps_its_samples_and_has_silence_for_a_lost_packet() {
         meeting.join(0, "ada", Network::default().delay_us);
         meeting.publish(0, "ada", 1, codec, &frames, Network { loses: |number| number == 20, ..Network::default() });
         meeting.record(folder.path(), 1, 0, S + S / 2);
+
         let track = folder.path().join(TRACKS_FOLDER).join(remux(folder.path()).unwrap().tracks[0].file_name());
         frames[20].data.fill(silence);
         let samples = ffmpeg(&format!("-i {} -ar 8000 -f {format} -", track.display()));
@@ -326,6 +349,7 @@ fn track_is_copied_into_another_container_completely() {
         meeting.join(0, "ada", Network::default().delay_us);
         meeting.publish(0, "ada", 1, codec, &encode(codec, source), Network::default());
         meeting.record(folder.path(), 1, 0, S + S / 2);
+
         let manifest = remux(folder.path()).unwrap();
         let track = &manifest.tracks[0];
         let copy = copy_track(folder.path(), track, container).unwrap();
@@ -334,6 +358,7 @@ fn track_is_copied_into_another_container_completely() {
             String::from_utf8(text).unwrap().lines().filter(|line| !line.starts_with('#')).count()
         };
         let original = frames(&folder.path().join(TRACKS_FOLDER).join(track.file_name()));
+
         assert!(original >= 30 && frames(&copy).abs_diff(original) <= 1, "{codec:?}: {original} {}", frames(&copy));
     }
 }
@@ -346,9 +371,11 @@ fn missing_segment_is_listed_as_a_gap() {
     for second in 0..25 {
         meeting.event(second * S, Event::Speakers { participants: vec![second.to_string()] });
     }
+
     meeting.record(folder.path(), 1, 0, 25 * S);
     assert_eq!(remux(folder.path()).unwrap().gaps, []);
     std::fs::remove_file(folder.path().join("raw/seg-1-1.rlog")).unwrap();
+
     let gaps = remux(folder.path()).unwrap().gaps;
     assert_eq!(gaps.len(), 1);
     let Gap { span, reason } = &gaps[0];
@@ -361,10 +388,12 @@ fn pieces_of_a_track_are_joined_at_their_times() {
     let mut meeting = Meeting::default();
     meeting.join(0, "ada", Network::default().delay_us);
     meeting.publish(0, "ada", 1, Codec::Opus, &beeps(9, 500), Network::default());
+
     // An overlap, a piece within another one, and a gap.
     for (epoch, from, to) in [(1, 0, 3), (2, 2, 6), (3, 4, 5), (4, 7, 10)] {
         meeting.record(folder.path(), epoch, from * S, to * S);
     }
+
     let track = join_pieces(folder.path(), &remux(folder.path()).unwrap().tracks).unwrap().unwrap();
     let found = beep_times(&folder.path().join(TRACKS_FOLDER).join(track.file_name()));
     assert_in_time(&found, &[0, 1, 2, 3, 4, 5, 7, 8].map(|second| second * S + 500 * MS));

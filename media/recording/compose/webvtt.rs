@@ -18,6 +18,7 @@ pub fn speaker_subtitles(manifest: &Manifest) -> String {
         let names: Vec<_> = speakers.participants.iter().filter_map(name).map(escape).collect();
         (!names.is_empty()).then(|| (speakers.from_us, to_us, names.join(", ")))
     });
+
     file(cues)
 }
 
@@ -66,12 +67,14 @@ mod tests {
             let name = name.to_owned();
             manifest.participants.push(Participant { sid, identity, name, is_agent: false, kind: 0, span });
         }
+
         for (from_us, sids) in
             [(1_500_000, &["PA_1", "PA_2"][..]), (2_000_000, &[]), (3_600_000_000, &["PA_2", "PA_9"])]
         {
             let participants = sids.iter().map(|sid| (*sid).to_owned()).collect();
             manifest.speakers.push(SpeakerChange { from_us, participants });
         }
+
         let expected = "WEBVTT\n\n00:00:01.500 --> 00:00:02.000\nAda &lt;b&gt;--&gt; &amp; co, bob\n\n01:00:00.000 --> 01:01:40.000\nbob\n";
         assert_eq!(speaker_subtitles(&manifest), expected);
     }

@@ -15,12 +15,14 @@ pub(super) fn append(payload: &[u8], assembly: &mut FrameAssembly) -> Result<(),
     if !assembly.is_intact && (assembly.at_frame_start || begins_sequence) && !continues {
         assembly.begin();
     }
+
     if !assembly.is_intact {
         return Ok(());
     }
     if continues != assembly.open_unit.is_some() {
         return Err(PayloadError::Malformed("AV1 OBU fragment without the previous one"));
     }
+
     let count = aggregation >> 4 & 3;
     let mut index = 0;
     while !rest.is_empty() {
@@ -29,6 +31,7 @@ pub(super) fn append(payload: &[u8], assembly: &mut FrameAssembly) -> Result<(),
         let is_open = is_continued && rest.is_empty();
         append_element(element, is_open, assembly)?;
     }
+
     Ok(())
 }
 
@@ -45,6 +48,7 @@ fn append_element(element: &[u8], is_open: bool, assembly: &mut FrameAssembly) -
             begin
         }
     };
+
     if is_open {
         assembly.open_unit = Some(begin);
         return Ok(());
@@ -61,6 +65,7 @@ fn append_header(element: &[u8], assembly: &mut FrameAssembly) -> Result<(), Pay
     if has_size {
         leb128(&mut body)?;
     }
+
     assembly.append(&[header | 0x02])?;
     assembly.append(&head[1..])?;
     assembly.append(&[0; SIZE_BYTES])?;
@@ -74,6 +79,7 @@ fn close(begin: usize, assembly: &mut FrameAssembly) {
         assembly.data.truncate(begin);
         return;
     }
+
     assembly.key |= kind == SEQUENCE_HEADER;
     let size_at = begin + 1 + usize::from(assembly.data[begin] & 0x04 != 0);
     let size = assembly.data.len() - size_at - SIZE_BYTES;
@@ -101,5 +107,6 @@ pub(super) fn leb128(rest: &mut &[u8]) -> Result<usize, PayloadError> {
             return Ok(value);
         }
     }
+
     Err(PayloadError::Malformed("AV1 size of more than four bytes"))
 }

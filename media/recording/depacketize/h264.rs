@@ -17,9 +17,11 @@ pub(super) fn append(payload: &[u8], assembly: &mut FrameAssembly) -> Result<(),
     {
         assembly.begin();
     }
+
     if !assembly.is_intact {
         return Ok(());
     }
+
     let is_key = |unit: &[u8]| unit.first().is_some_and(|header| header & 0x1f == IDR);
     match first & 0x1f {
         1..STAP_A => assembly.append_unit(payload, is_key),

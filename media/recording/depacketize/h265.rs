@@ -21,6 +21,7 @@ pub(super) fn append(payload: &[u8], assembly: &mut FrameAssembly) -> Result<(),
     {
         assembly.begin();
     }
+
     let is_key = |unit: &[u8]| RANDOM_ACCESS.contains(&unit_type(unit));
     match unit_type(payload) {
         _ if !assembly.is_intact => Ok(()),

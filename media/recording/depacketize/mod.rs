@@ -67,16 +67,19 @@ impl Depacketizer {
                     self.timestamp = Some(timestamp);
                     self.assembly.at_frame_start = !is_after_loss;
                 }
+
                 if let Err(error) = self.append_payload(payload) {
                     self.drop_frame();
                     return Err(error);
                 }
+
                 self.assembly.at_frame_start = false;
                 if marker {
                     frames.extend(self.complete());
                 }
             }
         }
+
         Ok(())
     }
 
@@ -133,6 +136,7 @@ pub fn opus_ticks(packet: &[u8]) -> i64 {
         configuration @ 12..16 => [480, 960][usize::from(configuration & 1)],
         configuration => [120, 240, 480, 960][usize::from(configuration & 3)],
     };
+
     let count = match toc & 3 {
         0 => 1,
         1 | 2 => 2,

@@ -37,6 +37,7 @@ impl FrameAssembly {
             self.append_unit(header, is_key)?;
             self.open_unit = Some(begin);
         }
+
         let begin = self.open_unit.ok_or(PayloadError::Malformed("fragment of a NAL unit without the first one"))?;
         self.append(data)?;
         if flags & 0x40 != 0 {
@@ -44,6 +45,7 @@ impl FrameAssembly {
             self.data[begin..begin + 4].copy_from_slice(&length.to_be_bytes());
             self.open_unit = None;
         }
+
         Ok(())
     }
 }

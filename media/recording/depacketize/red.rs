@@ -24,14 +24,17 @@ pub(super) fn blocks(payload: &[u8]) -> Result<impl Iterator<Item = Block<'_>>, 
         if sizes.len() == BLOCKS_MAX {
             return Err(PayloadError::Malformed("more than 32 redundant audio blocks"));
         }
+
         let (bytes, rest) = rest.split_first_chunk::<3>().ok_or(PayloadError::Truncated)?;
         let both = u32::from_be_bytes([0, bytes[0], bytes[1], bytes[2]]);
         sizes.push(((both >> 10) as u16, (both & 0x3ff) as usize));
         headers = rest;
     }
+
     let mut data = headers;
     let redundant = sizes.iter().map(|&(_, size)| size).sum();
     let own = data.get(redundant..).ok_or(PayloadError::Truncated)?;
+
     let older = sizes.into_iter().map(move |(age, size)| {
         let (payload, rest) = data.split_at(size);
         data = rest;

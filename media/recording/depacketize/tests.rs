@@ -41,6 +41,7 @@ fn unpack(codec: Codec, packets: &[(i64, bool, Vec<u8>)], lost: Option<usize>) -
             depacketizer.packet(*timestamp, *marker, payload, &mut frames).unwrap();
         }
     }
+
     frames
 }
 
@@ -63,11 +64,13 @@ proptest! {
             packets.extend(payloads.into_iter().enumerate().map(|(at, payload)| (timestamp, has_markers && at == last, payload)));
             sent.push(Frame { timestamp, key: *key, data });
         }
+
         // Without a marker bit a frame is returned only when the next one starts.
         let expected = if has_markers { &sent[..] } else { &sent[..sent.len() - 1] };
         prop_assert_eq!(&unpack(codec, &packets, None)[..], expected);
         let rest = unpack(codec, &packets, Some(lost.index(packets.len())));
         prop_assert!(rest.iter().all(|frame| sent.contains(frame)), "{:?}", rest);
+
         // A loss may drop the frame that it hits, the next one if its start is unmarked, and the one before if its end was unmarked.
         let hit = if has_markers { 2 } else { 3 };
         prop_assert!(rest.len() + hit >= expected.len());
@@ -142,6 +145,7 @@ fn vp9_layers_of_a_picture_become_a_superframe() {
 fn redundant_blocks_replace_only_lost_packets() {
     let mut depacketizer = Depacketizer::new(Codec::Red);
     let mut frames = Vec::new();
+
     // Blocks of 20 ms each: a packet without redundancy, then one with its two predecessors.
     let alone = [0x6f, 0xf8, 1];
     let redundant = [0xef, 0x1e, 0, 2, 0xef, 0x0f, 0, 2, 0x6f, 0xf8, 1, 0xf8, 2, 0xf8, 3];
@@ -149,6 +153,7 @@ fn redundant_blocks_replace_only_lost_packets() {
     depacketizer.lost();
     depacketizer.packet(1920, false, &redundant, &mut frames).unwrap();
     let audio: Vec<_> = frames.iter().map(|frame| (frame.timestamp, frame.data[1])).collect();
+
     assert_eq!(audio, [(0, 1), (960, 2), (1920, 3)]);
 }
 

@@ -48,24 +48,29 @@ fn vp8(frame: &[u8]) -> Result<VideoParameters, PayloadError> {
 /// Uncompressed header of VP9 (VP9 bitstream specification §6.2).
 fn vp9(frame: &[u8]) -> Result<VideoParameters, PayloadError> {
     const SRGB: u32 = 7;
+
     let mut reader = BitReader::new(frame);
     let marker = reader.read(2)?;
     let profile = reader.read(1)? | reader.read(1)? << 1;
     let reserved = profile == 3 && reader.flag()?;
     let shows_existing = reader.flag()?;
     let is_inter = reader.flag()?;
+
     reader.read(2)?;
     if marker != 2 || reserved || shows_existing || is_inter || reader.read(24)? != 0x49_83_42 {
         return Err(PayloadError::Malformed("VP9 key frame has no start code"));
     }
+
     if profile >= 2 {
         reader.read(1)?;
     }
+
     if reader.read(3)? != SRGB {
         reader.read(if profile & 1 == 1 { 4 } else { 1 })?;
     } else if profile & 1 == 1 {
         reader.read(1)?;
     }
+
     Ok(VideoParameters { width: reader.read(16)? + 1, height: reader.read(16)? + 1, codec_private: Vec::new() })
 }
 
@@ -75,6 +80,7 @@ fn h264(frame: &[u8]) -> Result<VideoParameters, PayloadError> {
     let sequence = of_type(7)?;
     let picture = of_type(8)?;
     let &[_, profile, constraints, level, ..] = sequence else { return Err(PayloadError::Truncated) };
+
     let (width, height) = h264_size(sequence)?;
     let mut codec_private = vec![1, profile, constraints, level, 0xff, 0xe1];
     for (count, unit) in [(None, sequence), (Some(1), picture)] {
@@ -82,6 +88,7 @@ fn h264(frame: &[u8]) -> Result<VideoParameters, PayloadError> {
         codec_private.extend_from_slice(&u16::try_from(unit.len()).map_err(|_| PayloadError::Truncated)?.to_be_bytes());
         codec_private.extend_from_slice(unit);
     }
+
     Ok(VideoParameters { width, height, codec_private })
 }
 
@@ -94,12 +101,14 @@ pub fn h264_size(sequence: &[u8]) -> Result<(u32, u32), PayloadError> {
     let profile = plain.get(1).copied().unwrap_or_default();
     let mut reader = BitReader::new(plain.get(4..).ok_or(PayloadError::Truncated)?);
     reader.exp_golomb()?;
+
     let mut chroma = 1;
     if matches!(profile, 100 | 110 | 122 | 244 | 44 | 83 | 86 | 118 | 128) {
         chroma = reader.exp_golomb()?;
         if chroma == 3 {
             reader.read(1)?;
         }
+
         reader.exp_golomb()?;
         reader.exp_golomb()?;
         reader.read(1)?;
@@ -107,6 +116,7 @@ pub fn h264_size(sequence: &[u8]) -> Result<(u32, u32), PayloadError> {
             skip_scaling_lists(&mut reader, if chroma == 3 { 12 } else { 8 })?;
         }
     }
+
     reader.exp_golomb()?;
     match reader.exp_golomb()? {
         0 => {
@@ -122,14 +132,17 @@ pub fn h264_size(sequence: &[u8]) -> Result<(u32, u32), PayloadError> {
         }
         _ => {}
     }
+
     reader.exp_golomb()?;
     reader.read(1)?;
     let columns = reader.exp_golomb()? + 1;
     let rows = reader.exp_golomb()? + 1;
+
     let fields = if reader.flag()? { 1 } else { 2 };
     if fields == 2 {
         reader.read(1)?;
     }
+
     reader.read(1)?;
     let mut crop = [0; 4];
     if reader.flag()? {
@@ -137,6 +150,7 @@ pub fn h264_size(sequence: &[u8]) -> Result<(u32, u32), PayloadError> {
             *side = reader.exp_golomb()?;
         }
     }
+
     let (unit_x, unit_y) = (if matches!(chroma, 1 | 2) { 2 } else { 1 }, if chroma == 1 { 2 } else { 1 } * fields);
     let width = (16 * columns).checked_sub(unit_x * (crop[0] + crop[1]));
     let height = (16 * rows * fields).checked_sub(unit_y * (crop[2] + crop[3]));
@@ -155,6 +169,7 @@ fn skip_scaling_lists(reader: &mut BitReader<'_>, count: usize) -> Result<(), Pa
             left -= 1;
         }
     }
+
     Ok(())
 }
 
@@ -166,22 +181,27 @@ fn h265(frame: &[u8]) -> Result<VideoParameters, PayloadError> {
     let mut reader = BitReader::new(rest);
     let sub_layers = layers >> 1 & 7;
     let present = if sub_layers > 0 { reader.read(16)? } else { 0 };
+
     // Each sub-layer may have a profile of eleven bytes, and a level of one.
     for _ in 0..(present & 0xaaaa).count_ones() * 11 + (present & 0x5555).count_ones() {
         reader.read(8)?;
     }
+
     let _id = reader.exp_golomb()?;
     let chroma = reader.exp_golomb()?;
     reader.read(u32::from(chroma == 3))?;
+
     let mut size = [reader.exp_golomb()?, reader.exp_golomb()?];
     if reader.flag()? {
         for (length, is_subsampled) in size.iter_mut().zip([matches!(chroma, 1 | 2), chroma == 1]) {
             *length = length.saturating_sub((reader.exp_golomb()? + reader.exp_golomb()?) << u32::from(is_subsampled));
         }
     }
+
     let [luma_depth, chroma_depth] =
         [reader.exp_golomb()?, reader.exp_golomb()?].map(|extra_bits| 0xf8 | extra_bits as u8);
     let format = [0xf0, 0, 0xfc, 0xfc | chroma as u8, luma_depth, chroma_depth, 0, 0, 3, 3];
+
     let mut codec_private = [&[1], &profile[..], &format].concat();
     for unit in sets {
         let unit = unit?;
@@ -189,6 +209,7 @@ fn h265(frame: &[u8]) -> Result<VideoParameters, PayloadError> {
         codec_private.extend(u16::try_from(unit.len()).map_err(|_| PayloadError::Truncated)?.to_be_bytes());
         codec_private.extend(unit);
     }
+
     Ok(VideoParameters { width: size[0], height: size[1], codec_private })
 }
 
@@ -206,8 +227,10 @@ fn av1(frame: &[u8]) -> Result<VideoParameters, PayloadError> {
             codec_private.extend_from_slice(&rest[..rest.len() - next.len()]);
             return Ok(VideoParameters { width, height, codec_private });
         }
+
         rest = next;
     }
+
     Err(PayloadError::Malformed("AV1 key frame has no sequence header"))
 }
 
@@ -216,6 +239,7 @@ fn av1_sequence(payload: &[u8]) -> Result<(u32, u32, u32, u32), PayloadError> {
     let mut reader = BitReader::new(payload);
     let profile = reader.read(3)?;
     reader.read(1)?;
+
     let is_reduced = reader.flag()?;
     let mut level = 0;
     if is_reduced {
@@ -224,6 +248,7 @@ fn av1_sequence(payload: &[u8]) -> Result<(u32, u32, u32, u32), PayloadError> {
         if reader.flag()? {
             return Err(PayloadError::Malformed("AV1 timing information, which WebRTC does not use"));
         }
+
         let has_delay = reader.flag()?;
         for point in 0..=reader.read(5)? {
             reader.read(12)?;
@@ -239,6 +264,7 @@ fn av1_sequence(payload: &[u8]) -> Result<(u32, u32, u32, u32), PayloadError> {
             }
         }
     }
+
     let width_bits = reader.read(4)? + 1;
     let height_bits = reader.read(4)? + 1;
     Ok((reader.read(width_bits)? + 1, reader.read(height_bits)? + 1, profile, level))

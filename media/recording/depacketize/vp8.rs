@@ -15,6 +15,7 @@ pub(super) fn append(payload: &[u8], assembly: &mut FrameAssembly) -> Result<(),
         }
         length += usize::from(flags & 0x40 != 0) + usize::from(flags & 0x30 != 0);
     }
+
     let data = payload.get(length..).filter(|data| !data.is_empty()).ok_or(PayloadError::Truncated)?;
     let is_start = first & 0x10 != 0 && first & 0x07 == 0;
     if is_start {
@@ -22,5 +23,6 @@ pub(super) fn append(payload: &[u8], assembly: &mut FrameAssembly) -> Result<(),
         // Inverse key frame flag in the frame header (§4.3).
         assembly.key = data[0] & 1 == 0;
     }
+
     if assembly.is_intact { assembly.append(data) } else { Ok(()) }
 }

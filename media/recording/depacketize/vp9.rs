@@ -17,14 +17,17 @@ struct Descriptor {
 pub(super) fn append(payload: &[u8], assembly: &mut FrameAssembly) -> Result<(), PayloadError> {
     let descriptor = read(payload)?;
     let data = payload.get(descriptor.length..).filter(|data| !data.is_empty()).ok_or(PayloadError::Truncated)?;
+
     // A picture can lack lower layers that no frame refers to, so it may start with a higher layer.
     if !assembly.is_intact && descriptor.begins && (descriptor.spatial == 0 || assembly.at_frame_start) {
         assembly.begin();
         assembly.key = !descriptor.is_predicted;
     }
+
     if !assembly.is_intact {
         return Ok(());
     }
+
     assembly.append(data)?;
     if descriptor.ends {
         if assembly.layer_ends.len() == LAYERS_MAX {
@@ -32,6 +35,7 @@ pub(super) fn append(payload: &[u8], assembly: &mut FrameAssembly) -> Result<(),
         }
         assembly.layer_ends.push(assembly.data.len());
     }
+
     Ok(())
 }
 
@@ -40,15 +44,18 @@ fn read(payload: &[u8]) -> Result<Descriptor, PayloadError> {
     let first = byte(0)?;
     let [has_picture, is_predicted, has_layers, is_flexible, begins, ends, has_structure] =
         [0x80, 0x40, 0x20, 0x10, 0x08, 0x04, 0x02].map(|bit| first & bit != 0);
+
     let mut length = 1;
     if has_picture {
         length += if byte(length)? & 0x80 == 0 { 1 } else { 2 };
     }
+
     let mut spatial = 0;
     if has_layers {
         spatial = byte(length)? >> 1 & 7;
         length += if is_flexible { 1 } else { 2 };
     }
+
     if is_flexible && is_predicted {
         // One to three reference bytes; the lowest bit announces another one.
         let mut references = 1;
@@ -58,6 +65,7 @@ fn read(payload: &[u8]) -> Result<Descriptor, PayloadError> {
         }
         length += 1;
     }
+
     if has_structure {
         length += structure_length(payload.get(length..).unwrap_or_default())?;
     }
@@ -72,6 +80,7 @@ fn structure_length(bytes: &[u8]) -> Result<usize, PayloadError> {
     if first & 0x10 != 0 {
         length += 4 * (usize::from(first >> 5) + 1);
     }
+
     if first & 0x08 != 0 {
         let pictures = byte(length)?;
         length += 1;
@@ -79,6 +88,7 @@ fn structure_length(bytes: &[u8]) -> Result<usize, PayloadError> {
             length += 1 + usize::from(byte(length)? >> 2 & 3);
         }
     }
+
     Ok(length)
 }
 
@@ -87,9 +97,11 @@ pub(super) fn append_index(assembly: &mut FrameAssembly) {
     if assembly.layer_ends.len() < 2 {
         return;
     }
+
     let marker = 0xc0 | 3 << 3 | (assembly.layer_ends.len() - 1) as u8;
     let mut begin = 0;
     assembly.data.push(marker);
+
     for end in std::mem::take(&mut assembly.layer_ends) {
         assembly.data.extend_from_slice(&((end - begin) as u32).to_le_bytes());
         begin = end;

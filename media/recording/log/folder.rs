@@ -120,6 +120,7 @@ pub fn segment_files(folder: &Path) -> io::Result<Vec<SegmentFile>> {
             files.push(SegmentFile { name, path });
         }
     }
+
     files.sort();
     Ok(files)
 }
@@ -137,6 +138,7 @@ mod tests {
         std::os::unix::fs::symlink("/dev/full", folder.path().join("seg-1-0.rlog.part")).unwrap();
         let mut log = LogFolder::create(folder.path(), Epoch { number: 1, started_unix_us: 0, salt: 9 }).unwrap();
         log.writer().rtp(3, b"lost", Duration::ZERO).unwrap();
+
         let error = log.write(Duration::from_secs(1)).unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::StorageFull);
         log.writer().rtp(3, b"kept", Duration::from_secs(3)).unwrap();
@@ -145,6 +147,7 @@ mod tests {
         let files = segment_files(folder.path()).unwrap();
         let last = files.last().unwrap();
         assert_eq!(last.path, folder.path().join("seg-1-1.rlog"));
+
         let bytes = std::fs::read(&last.path).unwrap();
         let contents: Vec<_> = SegmentReader::new(&bytes)
             .unwrap()

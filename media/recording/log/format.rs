@@ -62,6 +62,7 @@ impl<'a> RawRecord<'a> {
         if header[..2] != MAGIC || length > PAYLOAD_BYTES_MAX {
             return None;
         }
+
         let payload = rest.get(..length)?;
         let record = Self { kind: word(4), track: word(6), elapsed_us: long(checked, 8), payload };
         let salt = if record.kind == kind::BEACON { 0 } else { salt };

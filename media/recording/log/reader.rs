@@ -107,12 +107,14 @@ impl<'a> Iterator for SegmentReader<'a> {
                 self.position = damaged.end;
                 return Some(Item::Damaged(damaged));
             };
+
             self.position += raw.length();
             if let Some(content) = content(&raw) {
                 let elapsed = Duration::from_micros(u64::from(raw.elapsed_us));
                 return Some(Item::Record(Record { elapsed, track: raw.track, content }));
             }
         }
+
         None
     }
 }
@@ -144,12 +146,14 @@ mod tests {
         for packet in packets {
             writer.rtp(7, packet, Duration::ZERO).unwrap();
         }
+
         writer.finish();
         while let Some(step) = writer.next_step(Duration::ZERO) {
             if let Step::Write(written) = step {
                 bytes.extend_from_slice(written);
             }
         }
+
         bytes
     }
 
@@ -164,6 +168,7 @@ mod tests {
                 Item::Damaged(range) => damaged.push((range.start, range.end)),
             }
         }
+
         (packets, damaged)
     }
 
@@ -201,6 +206,7 @@ mod tests {
     let mut flipped = whole.clone();
                 let at = first + flip.index(whole.len() - first);
                 flipped[at] ^= 0x10;
+
                 let (read, damaged) = packets(&flipped);
                 prop_assert_eq!(read.len(), sent.len() - 1);
                 prop_assert!(damaged.len() == 1 && (damaged[0].0..damaged[0].1).contains(&at));

@@ -149,6 +149,7 @@ impl LogWriter {
             segment.opened = true;
             return Some(Step::Open(segment.header.name));
         }
+
         let is_over = self.is_finished
             || segment.bytes >= SEGMENT_BYTES_MAX
             || now >= segment.started.saturating_add(SEGMENT_AFTER);
@@ -161,6 +162,7 @@ impl LogWriter {
             self.buffer.clear();
             return Some(Step::Write(&self.writing));
         }
+
         if is_due(segment.oldest_unsynced, SYNC_AFTER) {
             segment.oldest_unsynced = None;
             return Some(Step::Sync);
@@ -193,12 +195,14 @@ impl LogWriter {
             self.lost_records += 1;
             return;
         };
+
         let elapsed_us = segment.elapsed_us(now);
         let before = self.buffer.len();
         if segment.bytes >= segment.beacon_at {
             segment.beacon_at = segment.bytes + BEACON_AFTER_BYTES;
             segment.header.append_beacon(elapsed_us, &mut self.buffer);
         }
+
         RawRecord { kind, track, elapsed_us, payload }.append(self.epoch.salt, &mut self.buffer);
         segment.bytes += self.buffer.len() - before;
         segment.oldest_waiting.get_or_insert(now);
@@ -210,9 +214,11 @@ impl LogWriter {
         if self.segment.is_some() || now < self.retry_at {
             return;
         }
+
         let name = SegmentName { epoch: self.epoch.number, number: self.next_segment };
         let started_unix_us = self.epoch.started_unix_us + now.as_micros() as u64;
         self.next_segment += 1;
+
         self.segment = Some(Segment {
             header: SegmentHeader { name, started_unix_us, salt: self.epoch.salt },
             started: now,
@@ -222,6 +228,7 @@ impl LogWriter {
             oldest_waiting: None,
             oldest_unsynced: None,
         });
+
         let lost_records = std::mem::take(&mut self.lost_records);
         let missing = (lost_records > 0).then_some(Event::RecordsLost { records: lost_records });
         let events: Vec<Event> = missing.into_iter().chain(self.room_state.events()).collect();
@@ -274,6 +281,7 @@ mod tests {
                 Step::Close(name) => format!("close {name}"),
             });
         }
+
         steps
     }
 
@@ -294,15 +302,18 @@ mod tests {
         let mut writer = writer();
         let mut files = Vec::new();
         assert_eq!(writer.deadline(), None);
+
         writer.rtp(1, &[0; 100], 5 * MS).unwrap();
         assert_eq!(drive(&mut writer, 5 * MS, &mut files), ["open seg-2-0.rlog"]);
         assert_eq!(writer.deadline(), Some(255 * MS));
         assert_eq!(drive(&mut writer, 255 * MS, &mut files), ["write"]);
         assert_eq!(writer.deadline(), Some(1255 * MS));
         assert_eq!(drive(&mut writer, 1255 * MS, &mut files), ["sync"]);
+
         writer.rtp(1, &[0; 100], 10_000 * MS).unwrap();
         assert_eq!(drive(&mut writer, 10_005 * MS, &mut files), ["write", "sync", "close seg-2-0.rlog"]);
         assert_eq!(writer.deadline(), None);
+
         writer.rtp(1, &[0; 100], 10_006 * MS).unwrap();
         writer.finish();
         let steps = drive(&mut writer, 10_007 * MS, &mut files);
@@ -331,6 +342,7 @@ mod tests {
             is_agent: false,
             kind: 0,
         };
+
         let published = |track, participant: &str| Event::Published {
             track,
             sid: format!("TR_{track}"),
@@ -338,15 +350,18 @@ mod tests {
             codec: crate::Codec::Opus,
             source: crate::Source::Microphone,
         };
+
         let first = [joined("a"), joined("b"), published(1, "a"), published(2, "b"), Event::Muted { track: 2 }];
         for event in first.iter().chain(&[Event::Left { participant: "a".into() }]) {
             writer.event(event, MS).unwrap();
         }
+
         drive(&mut writer, 10_001 * MS, &mut files);
         writer.event(&Event::Unmuted { track: 2 }, 10_002 * MS).unwrap();
         writer.finish();
         drive(&mut writer, 10_002 * MS, &mut files);
         assert_eq!(events(&files[0]).len(), 6);
+
         let again = [joined("b"), published(2, "b"), Event::Muted { track: 2 }, Event::Unmuted { track: 2 }];
         assert_eq!(events(&files[1]), again);
     }
@@ -360,6 +375,7 @@ mod tests {
         writer.failed(2 * MS);
         writer.rtp(1, &[2; 10], 3 * MS).unwrap();
         assert_eq!(writer.next_step(3 * MS), None);
+
         writer.rtp(1, &[3; 10], 1002 * MS).unwrap();
         writer.finish();
         assert_eq!(drive(&mut writer, 1002 * MS, &mut files)[0], "open seg-2-1.rlog");

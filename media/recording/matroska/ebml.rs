@@ -40,6 +40,7 @@ mod tests {
         unsigned(&mut out, 0xd7, 0);
         unsigned(&mut out, 0x4d80, 0x1234);
         assert_eq!(out, [0xd7, 0x81, 0, 0x4d, 0x80, 0x82, 0x12, 0x34]);
+
         let sizes = [126, 127, 16_382, 16_383].map(|size| {
             let mut out = Vec::new();
             append_size(&mut out, size);

@@ -66,6 +66,7 @@ impl Muxer {
         element(&mut out, id::EBML, &ebml_header(codec));
         append_id(&mut out, id::SEGMENT);
         append_long_size(&mut out, 0);
+
         let segment = out.len() as u64;
 
         // The cues follow the clusters, so their position is patched in at the end.
@@ -75,10 +76,12 @@ impl Muxer {
         let info_at = seek_bytes;
         let tracks_at = info_at + info.len() as u64;
         out.extend(seek_head([info_at, tracks_at, 0]));
+
         let cues_position_at = out.len() as u64 - 8;
         out.extend_from_slice(&info);
         let duration_at = out.len() as u64 - 8;
         out.extend_from_slice(&tracks);
+
         Self {
             is_video: codec.is_video(),
             out,
@@ -101,11 +104,13 @@ impl Muxer {
         if is_over {
             self.end_cluster();
         }
+
         let cluster = self.cluster.get_or_insert_with(|| {
             let mut body = Vec::new();
             unsigned(&mut body, 0xe7, time_ms.max(0) as u64);
             Cluster { start_ms: time_ms, begins_with_key: is_key, body }
         });
+
         let [high, low] = ((time_ms - cluster.start_ms) as i16).to_be_bytes();
         let mut block = Vec::with_capacity(data.len() + 4);
         block.extend_from_slice(&[0x81, high, low, if is_key { 0x80 } else { 0 }]);
@@ -135,9 +140,11 @@ impl Muxer {
             element(&mut point, 0xb7, &cue_position);
             element(&mut cues, 0xbb, &point);
         }
+
         element(&mut self.out, id::CUES, &cues);
         let mut size = Vec::new();
         append_long_size(&mut size, self.length() - self.segment);
+
         let duration = end_ms.max(self.end_ms) as f64;
         let patches = vec![
             Patch { at: self.segment - 8, bytes: size },
@@ -182,6 +189,7 @@ fn seek_head(positions: [u64; 3]) -> Vec<u8> {
         element(&mut seek, 0x53ac, &position.to_be_bytes());
         element(&mut body, 0x4dbb, &seek);
     }
+
     let mut out = Vec::new();
     element(&mut out, id::SEEK_HEAD, &body);
     out
@@ -205,6 +213,7 @@ fn tracks(codec: Codec, parameters: Option<&VideoParameters>) -> Vec<u8> {
     unsigned(&mut track, 0x73c5, 1);
     unsigned(&mut track, 0x83, if codec.is_video() { 1 } else { 2 });
     unsigned(&mut track, 0x9c, 0);
+
     let name = match codec {
         Codec::Opus | Codec::Red => "A_OPUS",
         Codec::Vp8 => "V_VP8",
@@ -215,6 +224,7 @@ fn tracks(codec: Codec, parameters: Option<&VideoParameters>) -> Vec<u8> {
         Codec::Pcmu | Codec::Pcma => "A_MS/ACM",
     };
     element(&mut track, 0x86, name.as_bytes());
+
     if let Some(parameters) = parameters {
         if !parameters.codec_private.is_empty() {
             element(&mut track, 0x63a2, &parameters.codec_private);
@@ -239,6 +249,7 @@ fn tracks(codec: Codec, parameters: Option<&VideoParameters>) -> Vec<u8> {
         unsigned(&mut audio, 0x9f, 2);
         element(&mut track, 0xe1, &audio);
     }
+
     let mut body = Vec::new();
     element(&mut body, 0xae, &track);
     let mut out = Vec::new();

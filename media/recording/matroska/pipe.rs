@@ -30,10 +30,12 @@ pub fn raw_header(canvas: Canvas, frame_rate: u32) -> Vec<u8> {
         element(&mut entry, settings.0, settings.1);
         entry
     };
+
     let (mut video, mut audio, mut entries, mut tracks) = Default::default();
     unsigned(&mut video, 0xb0, canvas.width().into());
     unsigned(&mut video, 0xba, canvas.height().into());
     element(&mut video, 0x2e_b524, b"I420");
+
     let mut video = entry(FIRST_TRACK, "V_UNCOMPRESSED", (0xe0, &video));
     unsigned(&mut video, 0x23_e383, 1_000_000_000 / u64::from(frame_rate));
     element(&mut entries, 0xae, &video);
@@ -42,6 +44,7 @@ pub fn raw_header(canvas: Canvas, frame_rate: u32) -> Vec<u8> {
     unsigned(&mut audio, 0x6264, 16);
     element(&mut entries, 0xae, &entry(SECOND_TRACK, "A_PCM/INT/LIT", (0xe1, &audio)));
     element(&mut tracks, id::TRACKS, &entries);
+
     header(&tracks)
 }
 
@@ -69,5 +72,6 @@ pub fn frame_header(track: u8, time_ms: u64, is_key: bool, length: usize) -> Vec
     append_id(&mut out, id::CLUSTER);
     append_long_size(&mut out, (body.len() + length) as u64);
     out.extend(body);
+
     out
 }

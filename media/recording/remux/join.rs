@@ -28,14 +28,17 @@ pub fn join_pieces(folder: &Path, pieces: &[Track]) -> Result<Option<Track>, Rem
     if let Some(other) = pieces.iter().find(differs) {
         return Err(RemuxError::CodecChanged(first.codec, other.codec));
     }
+
     let (segments, mut scan) = scan_log(folder)?;
     let track = Track { number: JOINED_NUMBER, ..first.clone() };
     let path = folder.join(TRACKS_FOLDER).join(track.file_name());
     File::create(&path).map_err(at(&path))?;
+
     let mut outputs: BTreeMap<_, TrackOutput> = BTreeMap::new();
     for (index, piece) in pieces.iter().enumerate() {
         let key = (piece.epoch, piece.number);
         let Some((_, clock)) = scan.tracks.remove(&key) else { continue };
+
         // The next piece begins with a key frame, so it takes over where they overlap.
         let until_us = pieces.get(index + 1).map_or(i64::MAX, |next| next.span.from_us);
         let writer = TrackWriter::new(piece.codec, clock).until(until_us);
@@ -44,9 +47,11 @@ pub fn join_pieces(folder: &Path, pieces: &[Track]) -> Result<Option<Track>, Rem
             None => TrackOutput { writer, track: track.clone(), path: path.clone(), buffered: Vec::new() },
         };
         outputs.insert(key, output);
+
         for segment in segments.iter().filter(|segment| segment.name.epoch == piece.epoch) {
             write_tracks(&read(segment)?, scan.manifest.started_unix_us, &scan.pauses, &mut outputs)?;
         }
     }
+
     outputs.pop_first().map_or(Ok(None), |(_, output)| output.finish())
 }

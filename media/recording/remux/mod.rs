@@ -86,12 +86,14 @@ fn remux_tracks(folder: &Path, is_wanted: fn(Codec) -> bool) -> Result<Manifest,
             TrackOutput { writer: TrackWriter::new(track.codec, clock), track, path, buffered: Vec::new() },
         );
     }
+
     for segment in &segments {
         write_tracks(&read(segment)?, manifest.started_unix_us, &scan.pauses, &mut outputs)?;
     }
     for output in outputs.into_values() {
         manifest.tracks.extend(output.finish()?);
     }
+
     manifest.tracks.sort_by_key(|track| (track.span.from_us, track.epoch, track.number));
     write_atomically(&folder.join(MANIFEST_FILE), &manifest.to_json())?;
     Ok(manifest)
@@ -113,6 +115,7 @@ fn scan_log(folder: &Path) -> Result<(Vec<SegmentFile>, ScanResult), RemuxError>
             }
         }
     }
+
     let scan = scan.finish().ok_or(RemuxError::NoSegments(raw))?;
     Ok((segments, scan))
 }
@@ -167,6 +170,7 @@ fn write_tracks(
             output.append(APPEND_BYTES)?;
         }
     }
+
     Ok(())
 }
 

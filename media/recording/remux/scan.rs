@@ -98,14 +98,17 @@ impl LogScan {
             None if number > 0 => Some(GapReason::Lost),
             _ => None,
         };
+
         let span = Span { from_us: self.last_us.max(self.closed_us), to_us: self.segment_us };
         // After a move, the former host may have recorded until after the start of this segment.
         let reason = reason.filter(|reason| *reason != GapReason::NoRecorder || span.from_us <= span.to_us);
         manifest.gaps.extend(reason.map(|reason| Gap { span, reason }));
+
         if self.epoch != epoch {
             let present = self.present.values_mut().filter(|participant| participant.epoch == self.epoch);
             present.for_each(|participant| participant.until_us = self.last_us);
         }
+
         self.epoch = epoch;
         self.is_paused = false;
         manifest.segments.push(Segment { epoch, number, bytes, damaged: Vec::new() });
@@ -125,6 +128,7 @@ impl LogScan {
         if std::mem::take(&mut self.is_damaged) {
             self.gap(now_us, GapReason::Damaged);
         }
+
         match &record.content {
             Content::Rtp(bytes) => {
                 let scanned = self.tracks.get_mut(&(self.epoch, record.track));
@@ -140,6 +144,7 @@ impl LogScan {
             }
             Content::Event(event) => self.event(event, now_us),
         }
+
         self.last_us = self.last_us.max(now_us);
     }
 
@@ -149,14 +154,17 @@ impl LogScan {
         let mut manifest = manifest?;
         manifest.duration_us = last_us;
         manifest.logged_until_us = (!self.is_paused).then_some(last_us.max(self.closed_us));
+
         for participant in present.into_values() {
             // A participant who is absent from the last epoch left between the epochs.
             let to_us = if participant.epoch == epoch { last_us } else { participant.until_us };
             manifest.participants[participant.index].span.to_us = to_us;
         }
+
         for scanned in tracks.values_mut() {
             scanned.end_mute(last_us);
         }
+
         let mut track_clocks_by_key = BTreeMap::new();
         for ((epoch, participant), ScannedClock { round_trip_us, .. }) in &clocks {
             let is_own = |track: &Track| track.epoch == *epoch && track.participant == *participant;
@@ -167,6 +175,7 @@ impl LogScan {
                 .unzip();
             track_clocks_by_key.extend(keys.into_iter().zip(track_clocks(&times, round_trip_us.unwrap_or(0))));
         }
+
         let tracks = tracks
             .into_iter()
             .filter_map(|(key, scanned)| Some((key, (scanned.track, track_clocks_by_key.remove(&key)?))));
@@ -307,6 +316,7 @@ mod tests {
             let name = (*name).to_owned();
             write_event(&Event::Joined { participant, identity, name, is_agent: false, kind: 0 }, Duration::ZERO);
         }
+
         let sid = "TR_1".to_owned();
         let participant = participants[0].to_owned();
         let codec = Codec::Opus;
@@ -316,6 +326,7 @@ mod tests {
             Duration::ZERO,
         );
         write_event(&Event::Speakers { participants: vec![participant] }, Duration::ZERO);
+
         for number in 0..=100_u16 {
             let mut packet = vec![0x80, 111];
             packet.extend(number.to_be_bytes());
@@ -323,6 +334,7 @@ mod tests {
             packet.extend([0, 0, 0, 7, 0x78, 1, 2, 3]);
             log.writer().rtp(0, &packet, u32::from(number) * 20 * MS).unwrap();
         }
+
         end.iter().for_each(|event| log.writer().event(event, 2_000 * MS).unwrap());
         log.finish(2_000 * MS).unwrap();
     }
@@ -333,14 +345,17 @@ mod tests {
         record(&folder, 1, 1_000, &["ada", "bob"], Some(Event::Paused));
         record(&folder, 2, 1_060, &["ada"], Some(Event::Paused));
         record(&folder, 5, 1_070, &["ada"], None);
+
         let manifest = remux(folder.path()).unwrap();
         assert_eq!((manifest.duration_us, manifest.gaps.len()), (6_000_000, 0));
         let pause = |at_us, length_us| Pause { at_us, length_us };
         assert_eq!(manifest.pauses, [pause(2_000_000, 58_000_000), pause(4_000_000, 8_000_000)]);
+
         let starts: Vec<i64> = manifest.tracks.iter().map(|track| track.span.from_us).collect();
         assert_eq!(starts, [0, 2_000_000, 4_000_000]);
         let ends: Vec<i64> = manifest.participants.iter().map(|participant| participant.span.to_us).collect();
         assert_eq!(ends, [6_000_000, 2_000_000], "a participant who leaves during a pause is present until the pause");
+
         let speakers: Vec<(i64, usize)> =
             manifest.speakers.iter().map(|speakers| (speakers.from_us, speakers.participants.len())).collect();
         assert_eq!(speakers, [(0, 1), (2_000_000, 0), (2_000_000, 1), (4_000_000, 0), (4_000_000, 1)]);

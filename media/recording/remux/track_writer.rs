@@ -120,6 +120,7 @@ impl TrackWriter {
                     self.awaits_key |= result.is_err() && self.codec.is_video();
                 }
             }
+
             for frame in std::mem::take(&mut self.frames) {
                 self.write(&frame);
             }
@@ -130,11 +131,13 @@ impl TrackWriter {
         if self.awaits_key && !frame.key {
             return;
         }
+
         // A frame cannot be captured after it arrived, whatever its timestamp says.
         let at_us = self.clock.at(frame.timestamp).min(self.newest_us);
         if at_us >= self.until_us {
             return;
         }
+
         if self.file.is_none() {
             let parameters = if self.codec.is_video() {
                 let Ok(parameters) = video_parameters(self.codec, &frame.data) else { return };
@@ -145,6 +148,7 @@ impl TrackWriter {
             let muxer = Muxer::new(self.codec, parameters.as_ref());
             self.file = Some(TrackFile { muxer, start_us: at_us, last_ms: 0, end_us: 0 });
         }
+
         self.awaits_key = false;
         let Some(file) = &mut self.file else { return };
         let from_start_us = (at_us - file.start_us).max(0);

@@ -39,9 +39,11 @@ pub(crate) fn encode(codec: Codec, source: &str) -> Vec<Encoded> {
         Codec::Pcma => ("pcm_alaw -ar 8000", "alaw"),
         Codec::Av1 => ("libaom-av1 -usage realtime -cpu-used 8 -lag-in-frames 0 -g 45 -threads 1", "ivf"),
     };
+
     let folder = TemporaryFolder::new();
     let path = folder.path().join("encoded");
     let kind = if codec.is_video() { "v" } else { "a" };
+
     // Standard error is not checked: encoders print messages at this log level too.
     let status = reference_ffmpeg()
         .args(["-nostdin", "-v", "error", "-f", "lavfi", "-i", source, &format!("-c:{kind}")])
@@ -50,6 +52,7 @@ pub(crate) fn encode(codec: Codec, source: &str) -> Vec<Encoded> {
         .arg(&path)
         .status();
     assert!(status.unwrap().success(), "ffmpeg cannot encode {source}");
+
     let bytes = std::fs::read(path).unwrap();
     match codec {
         Codec::Opus | Codec::Red => ogg(&bytes),
@@ -73,10 +76,12 @@ fn ivf(codec: Codec, bytes: &[u8]) -> Vec<Encoded> {
             // A temporal delimiter of two bytes precedes the first OBU; type 1 is a sequence header.
             _ => data[2] >> 3 == 1,
         };
+
         let data = if codec == Codec::Av1 { &data[2..] } else { data };
         frames.push(Encoded { at_us: frames.len() as i64 * 1_000_000 / 30, is_key, data: data.to_vec() });
         rest = after;
     }
+
     frames
 }
 
@@ -91,6 +96,7 @@ fn annex_b(codec: Codec, bytes: &[u8]) -> Vec<Encoded> {
         while let Some(shorter) = unit.strip_suffix(&[0]) {
             unit = shorter;
         }
+
         data.extend((unit.len() as u32).to_be_bytes());
         data.extend(unit);
         let (is_picture, is_key) = if codec == Codec::H264 {
@@ -98,11 +104,13 @@ fn annex_b(codec: Codec, bytes: &[u8]) -> Vec<Encoded> {
         } else {
             (unit[0] >> 1 < 32, unit[0] >> 1 >= 16)
         };
+
         if is_picture {
             let at_us = frames.len() as i64 * 1_000_000 / 30;
             frames.push(Encoded { at_us, is_key, data: std::mem::take(&mut data) });
         }
     }
+
     frames
 }
 
@@ -120,8 +128,10 @@ fn ogg(bytes: &[u8]) -> Vec<Encoded> {
                 packets.push(std::mem::take(&mut packet));
             }
         }
+
         rest = data;
     }
+
     // The first two packets are headers.
     let audio = packets.into_iter().skip(2).enumerate();
     audio.map(|(index, data)| Encoded { at_us: index as i64 * 20_000, is_key: true, data }).collect()

@@ -63,6 +63,7 @@ impl Meeting {
         let sid = format!("TR_{track}");
         let source = if codec.is_video() { Source::Camera } else { Source::Microphone };
         self.event(at_us, Event::Published { track, sid, participant: participant.to_owned(), codec, source });
+
         let rate = i64::from(codec.clock_rate());
         let mut count: usize = 0;
         for (index, frame) in frames.iter().enumerate() {
@@ -72,12 +73,14 @@ impl Meeting {
             let sent_us = at_us + frame.at_us;
             let payloads = packetize(codec, &frame.data, frame.is_key, 1100);
             let last = payloads.len() - 1;
+
             for (part, payload) in payloads.into_iter().enumerate() {
                 let mut packet = vec![0x80, 96 | u8::from(part == last && codec.is_video()) << 7];
                 packet.extend((count as u16).wrapping_sub(30).to_be_bytes());
                 packet.extend(timestamp.to_be_bytes());
                 packet.extend([0, 0, 0, track as u8]);
                 packet.extend(payload);
+
                 // Jitter of up to 35 ms, which reorders packets.
                 let arrival_us = sent_us + network.delay_us + (count as i64 * 7919 % 8) * 5000;
                 if !(network.loses)(count) {
@@ -85,6 +88,7 @@ impl Meeting {
                 }
                 count += 1;
             }
+
             if index % 50 == 25 {
                 let participant_us = sent_us + network.clock_error_us;
                 let seconds = participant_us / 1_000_000 + 3_000_000_000;
@@ -100,6 +104,7 @@ impl Meeting {
         let mut inputs: Vec<_> = self.0.iter().collect();
         inputs.sort_by_key(|(at_us, _)| *at_us);
         let started_unix_us = 1_700_000_000_000_000 + from_us as u64;
+
         let mut log =
             LogFolder::create(&folder.join(SEGMENTS_FOLDER), Epoch { number: epoch, started_unix_us, salt: 5 })
                 .unwrap();
@@ -114,8 +119,10 @@ impl Meeting {
                 }
                 Input::Rtp(..) | Input::Report(..) => {}
             }
+
             log.write(now).unwrap();
         }
+
         log.finish(Duration::from_micros((to_us - from_us) as u64)).unwrap();
     }
 }

@@ -37,13 +37,16 @@ fn nal_units(frame: &[u8], size: usize, aggregation: &[u8]) -> Vec<Vec<u8>> {
             short.extend(unit);
             continue;
         }
+
         if short.len() > aggregation.len() {
             payloads.push(std::mem::replace(&mut short, aggregation.to_vec()));
         }
+
         if unit.len() <= size {
             payloads.push(unit.to_vec());
             continue;
         }
+
         let count = (unit.len() - aggregation.len()).div_ceil(size);
         for (index, part) in unit[aggregation.len()..].chunks(size).enumerate() {
             let edges = u8::from(index == 0) << 7 | u8::from(index + 1 == count) << 6;
@@ -54,6 +57,7 @@ fn nal_units(frame: &[u8], size: usize, aggregation: &[u8]) -> Vec<Vec<u8>> {
             payloads.push([header, part].concat());
         }
     }
+
     if short.len() > aggregation.len() {
         payloads.push(short);
     }
@@ -75,6 +79,7 @@ fn av1(frame: &[u8], size: usize) -> Vec<Vec<u8>> {
                 break;
             }
         }
+
         let unit = [&[rest[0] & !2], &rest[1..head], &rest[at..at + length]].concat();
         let count = unit.len().div_ceil(size);
         for (index, part) in unit.chunks(size).enumerate() {
@@ -82,7 +87,9 @@ fn av1(frame: &[u8], size: usize) -> Vec<Vec<u8>> {
             let begins = payloads.is_empty() && rest[0] >> 3 & 15 == 1;
             payloads.push([&[flags | 0x10 | u8::from(begins) << 3], part].concat());
         }
+
         rest = &rest[at + length..];
     }
+
     payloads
 }

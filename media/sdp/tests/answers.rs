@@ -21,6 +21,7 @@ fn camera_with_three_layers_keeps_the_clients_payload_types() {
         has(&text, "1", "a=recvonly") && has(&text, "1", "a=simulcast:recv q;h;f") && has(&text, "1", "a=rid:q recv")
     );
     assert!(has(&text, "1", "a=fmtp:112 level-asymmetry-allowed=1;packetization-mode=1;profile-level-id=64001f"));
+
     assert!(
         !text.contains("goog-remb")
             && has(&text, "1", "a=rtcp-fb:96 nack pli")
@@ -69,6 +70,7 @@ fn python_sdk_uses_payload_type_103_for_h264() {
         .replace("a=rtpmap:102 H264/90000", "a=rtpmap:103 H264/90000")
         .replace("a=rtpmap:103 rtx/90000\r\na=fmtp:103 apt=102\r\n", "a=rtpmap:104 rtx/90000\r\na=fmtp:104 apt=103\r\n")
         .replace("a=fmtp:102 ", "a=fmtp:103 ");
+
     let (answer, n) = a.apply_offer(&local(), &text).unwrap();
     let h264 = n.receivers[0].payloads.iter().find(|p| p.codec == Codec::H264).unwrap();
     assert_eq!((h264.pt, h264.rtx_pt), (103, Some(104)));
@@ -85,6 +87,7 @@ fn opus_parameters_and_red_follow_the_track() {
     other.stereo = true;
     other.red = false;
     a.publish(other);
+
     let mic = part("audio", 0, "sendonly").with("a=msid:- mic");
     let music = part("audio", 1, "sendonly").with("a=msid:- music");
     let (text, n) = a.apply_offer(&local(), &offer(&[mic, music, part("audio", 2, "sendonly")])).unwrap();
@@ -115,9 +118,11 @@ fn unknown_track_id_gets_the_first_waiting_track() {
     a.publish(published(1, Kind::Video, "first"));
     let n = a.apply_offer(&local(), &offer(&[part("video", 0, "sendonly").with("a=msid:- other")])).unwrap().1;
     assert_eq!((n.published[0].track, n.published[0].sdp_cid.as_str()), (TrackKey(1), "other"));
+
     a.publish(published(2, Kind::Video, "other"));
     let now = a.current().unwrap();
     assert_eq!((now.published.len(), now.published[0].track), (1, TrackKey(2)));
+
     let both =
         offer(&[part("video", 0, "sendonly").with("a=msid:- other"), part("video", 1, "sendonly").with("a=msid:- x")]);
     let n = a.apply_offer(&local(), &both).unwrap().1;
@@ -130,6 +135,7 @@ fn backup_codec_is_a_second_section_of_the_same_track() {
     let mut track = published(1, Kind::Video, "main");
     track.codec_cids = vec![(Codec::Av1, "main".to_owned()), (Codec::H264, "backup".to_owned())];
     a.publish(track);
+
     let parts =
         [part("video", 0, "sendonly").with("a=msid:- main"), part("video", 1, "sendonly").with("a=msid:- backup")];
     let n = a.apply_offer(&local(), &offer(&parts)).unwrap().1;
@@ -162,6 +168,7 @@ fn section_of_an_unpublished_track_is_inactive() {
     a.publish(published(2, Kind::Video, "other"));
     assert!(a.current().unwrap().receivers.is_empty());
     assert!(has(&a.apply_offer(&local(), &text).unwrap().0, "0", "a=inactive"));
+
     a.publish(published(1, Kind::Video, "cam"));
     assert!(has(&a.apply_offer(&local(), &text).unwrap().0, "0", "a=recvonly"));
 }
@@ -184,11 +191,13 @@ fn subscriptions_use_free_sections_with_one_msid_each() {
     a.subscribe(subscribed(1, Kind::Audio));
     a.subscribe(SubscribedTrack { stream_id: "PA_x|my cam\r\na=x".to_owned(), ..subscribed(2, Kind::Video) });
     assert_eq!(a.sections_requirement(), None);
+
     let (text, n) = a.apply_offer(&local(), &offer(&first_v1())).unwrap();
     assert_eq!(
         n.mid_to_track_id.iter().map(|(m, t)| (m.as_str(), t.as_str())).collect::<Vec<_>>(),
         [("0", "TR_1"), ("3", "TR_2")]
     );
+
     assert!(
         has(&text, "0", "a=sendonly")
             && has(&text, "0", "a=msid:PA_x|s1 TR_1")
@@ -196,6 +205,7 @@ fn subscriptions_use_free_sections_with_one_msid_each() {
     );
     assert!(has(&text, "3", "a=msid:PA_x|my_cam__a_x TR_2") && has(&text, "3", "a=ssrc-group:FID 21 22"));
     assert_eq!(n.senders[1].payloads.iter().map(|p| (p.pt, p.rtx_pt)).collect::<Vec<_>>(), [(96, Some(97))]);
+
     let again = a.apply_offer(&local(), &offer(&first_v1())).unwrap();
     assert_eq!(again.1.senders, n.senders);
     assert!(again.0.contains(" 3 IN IP4") && text.contains(" 2 IN IP4"));
@@ -207,17 +217,21 @@ fn missing_sections_are_requested_once() {
     let mut parts = first_v1();
     a.apply_offer(&local(), &offer(&parts)).unwrap();
     assert_eq!(a.sections_requirement(), None);
+
     (1..=5).for_each(|track| a.subscribe(subscribed(track, Kind::Video)));
     assert_eq!(a.sections_requirement(), Some((0, 2)));
     assert_eq!(a.sections_requirement(), None);
+
     a.subscribe(subscribed(6, Kind::Audio));
     assert_eq!(a.sections_requirement(), None);
     a.subscribe(subscribed(7, Kind::Video));
     assert_eq!(a.sections_requirement(), Some((0, 1)));
+
     // This offer crossed the request: it has no new sections, but the existing ones are used.
     let n = a.apply_offer(&local(), &offer(&parts)).unwrap().1;
     assert_eq!((n.senders.len(), n.unplaced), (4, (0, 3)));
     assert_eq!(a.sections_requirement(), None);
+
     parts.extend((7..10).map(|mid| part("video", mid, "recvonly")));
     let n = a.apply_offer(&local(), &offer(&parts)).unwrap().1;
     assert_eq!((n.senders.len(), n.unplaced, n.mid_to_track_id.len()), (7, (0, 0), 7));
@@ -233,9 +247,11 @@ fn freed_section_is_inactive_once_before_the_next_track() {
     a.unsubscribe(TrackKey(1));
     a.subscribe(subscribed(2, Kind::Video));
     assert_eq!(a.sections_requirement(), Some((0, 0)));
+
     let (text, n) = a.apply_offer(&local(), &offer(&parts)).unwrap();
     assert!(has(&text, "0", "a=inactive") && !text.contains("a=msid:") && n.unplaced == (0, 1));
     assert_eq!(a.sections_requirement(), Some((0, 0)));
+
     let (text, n) = a.apply_offer(&local(), &offer(&parts)).unwrap();
     assert!(has(&text, "0", "a=msid:PA_x|s2 TR_2") && n.unplaced == (0, 0));
     assert_eq!(a.sections_requirement(), None);
@@ -251,6 +267,7 @@ fn new_sections_are_requested_instead_of_freed_ones_if_the_client_is_safari() {
     a.apply_offer(&local(), &offer(&parts)).unwrap();
     a.subscribe(subscribed(2, Kind::Video));
     assert_eq!(a.sections_requirement(), Some((0, 1)));
+
     parts.push(part("video", 1, "recvonly"));
     let (text, n) = a.apply_offer(&local(), &offer(&parts)).unwrap();
     assert!(has(&text, "0", "a=inactive") && has(&text, "1", "a=msid:PA_x|s2 TR_2") && n.unplaced == (0, 0));
@@ -337,12 +354,14 @@ fn invalid_offer_does_not_change_the_state() {
     let mut a = answerer(true);
     a.subscribe(subscribed(1, Kind::Audio));
     a.apply_offer(&local(), &offer(&first_v1())).unwrap();
+
     let passive = a.apply_offer(&local(), &offer_with(&first_v1(), "kPzC", "passive"));
     assert_eq!(passive.unwrap_err(), SdpError::UnsupportedSetup);
     let sha1 = offer(&first_v1()).replace("sha-256", "sha-1");
     assert!(
         matches!(a.apply_offer(&local(), &sha1).unwrap_err(), SdpError::Missing { what } if what.contains("sha-256"))
     );
+
     let no_ice = offer(&first_v1()).replace("a=ice-ufrag", "a=x-ufrag");
     assert!(matches!(a.apply_offer(&local(), &no_ice), Err(SdpError::Missing { .. })));
     assert!(a.apply_offer(&local(), "v=0\r\n").is_err());
@@ -370,6 +389,7 @@ fn captured_chromium_offer_is_answered() {
     a.publish(camera);
     a.publish(published(2, Kind::Audio, "5647f8ac-f504-4d33-bd94-692561d2c2d9"));
     (3..6).for_each(|track| a.subscribe(subscribed(track, Kind::Video)));
+
     let (text, n) = a.apply_offer(&local(), CHROMIUM).unwrap();
     validate_local(&text).unwrap();
     assert_eq!(text.matches("\r\nm=").count(), 9);
@@ -388,12 +408,14 @@ fn subscription_keeps_its_section_when_the_client_publishes_there() {
     a.subscribe(subscribed(1, Kind::Audio));
     a.apply_offer(&local(), &offer(&[part("audio", 0, "recvonly")])).unwrap();
     a.publish(published(7, Kind::Audio, "mic"));
+
     let shared = offer(&[part("audio", 0, "sendrecv").with("a=msid:- mic")]);
     let (text, n) = a.apply_offer(&local(), &shared).unwrap();
     assert!(has(&text, "0", "a=sendrecv") && has(&text, "0", "a=msid:PA_x|s1 TR_1"));
     assert_eq!((n.senders[0].track, n.receivers[0].track), (TrackKey(1), TrackKey(7)));
     assert_eq!(n.senders[0].payloads[0].codec, Codec::Opus);
     assert_eq!(a.sections_requirement(), None);
+
     a.unsubscribe(TrackKey(1));
     assert!(has(&a.apply_offer(&local(), &shared).unwrap().0, "0", "a=recvonly"));
 }

@@ -69,6 +69,7 @@ fn video_formats() -> String {
         (100, "VP9", "profile-id=2"),
         (112, "H264", "level-asymmetry-allowed=1;packetization-mode=1;profile-level-id=64001f"),
     ];
+
     for (pt, name, fmtp) in list {
         let _ = write!(text, "a=rtpmap:{pt} {name}/90000\r\n");
         for message in ["goog-remb", "transport-cc", "ccm fir", "nack", "nack pli"] {
@@ -80,6 +81,7 @@ fn video_formats() -> String {
         let rtx = pt + 1;
         let _ = write!(text, "a=rtpmap:{rtx} rtx/90000\r\na=fmtp:{rtx} apt={pt}\r\n");
     }
+
     text + "a=rtpmap:118 red/90000\r\na=rtpmap:120 ulpfec/90000\r\n"
 }
 
@@ -95,6 +97,7 @@ pub(super) fn offer_with(parts: &[Part], ufrag: &str, setup: &str) -> String {
          a=extmap-allow-mixed\r\na=msid-semantic: WMS\r\n",
         mids.join(" ")
     );
+
     for Part { media, mid, direction, extra } in parts {
         let port = if *direction == "rejected" { 0 } else { 9 };
         let formats = match *media {
@@ -102,21 +105,25 @@ pub(super) fn offer_with(parts: &[Part], ufrag: &str, setup: &str) -> String {
             "video" => "UDP/TLS/RTP/SAVPF 96 97 102 103 108 109 45 46 98 99 100 101 112 113 118 120",
             _ => "UDP/DTLS/SCTP webrtc-datachannel",
         };
+
         let _ = write!(
             text,
             "m={media} {port} {formats}\r\nc=IN IP4 0.0.0.0\r\na=ice-ufrag:{ufrag}\r\na=ice-pwd:0w8OhNzVl5wC6HjvHBRMQO0q\r\n\
              a=ice-options:trickle\r\na=fingerprint:sha-256 {PRINT}\r\na=setup:{setup}\r\na=mid:{mid}\r\n"
         );
+
         if *media == "application" {
             text.push_str("a=sctp-port:5000\r\na=max-message-size:262144\r\n");
             continue;
         }
+
         text.push_str(if *media == "audio" { AUDIO_EXTENSIONS } else { VIDEO_EXTENSIONS });
         let direction = if *direction == "rejected" { "inactive" } else { direction };
         let _ = write!(text, "a={direction}\r\na=rtcp-mux\r\na=rtcp-rsize\r\n");
         text.push_str(&if *media == "audio" { AUDIO_FORMATS.to_owned() } else { video_formats() });
         text.push_str(extra);
     }
+
     text
 }
 

@@ -18,6 +18,7 @@ fn descriptions_beyond_a_limit_are_refused() {
         parse(&("v=0\n".to_owned() + &"\n".repeat(MAX_LINES))),
         Err(SdpError::TooMany { what: "lines", .. })
     ));
+
     let long = format!("v=0\na={}\n", "x".repeat(MAX_LINE_BYTES));
     assert!(matches!(parse(&long), Err(SdpError::Malformed { line: 2, .. })));
     let rtp = "v=0\nm=audio 9 RTP/SAVPF 111\na=mid:0\n";
@@ -26,6 +27,7 @@ fn descriptions_beyond_a_limit_are_refused() {
     {
         assert!(matches!(parse(&(rtp.to_owned() + &line.repeat(count))), Err(SdpError::TooMany { .. })), "{line}");
     }
+
     let many = |line: &dyn Fn(usize) -> String, count| rtp.to_owned() + &(0..count).map(line).collect::<String>();
     assert!(matches!(parse(&many(&|i| format!("a=rid:r{i} send\n"), 17)), Err(SdpError::TooMany { .. })));
     assert!(matches!(parse(&many(&|i| format!("a=ssrc:{i} cname:x\n"), 65)), Err(SdpError::TooMany { .. })));
@@ -86,6 +88,7 @@ fn validation_finds_faults_that_abort_clients() {
     o.subscribe(subscribed(1, Kind::Video));
     let good = o.create_offer(&local()).unwrap();
     validate_local(&good).unwrap();
+
     for (from, to) in [
         ("a=msid:PA_x|s1 TR_1\r\n", "a=msid:PA_x|s1 TR_1\r\na=msid:PA_x|s1 TR_1\r\n"),
         ("a=msid:PA_x|s1 TR_1\r\n", ""),
@@ -132,16 +135,19 @@ let j = usize::from(other) % all.len();
                 _ => all[i].push(letter),
             }
         }
+
         let text = all.join("\r\n");
         let mut a = Answerer::new(policy(), true);
         a.publish(published(1, Kind::Video, "cam"));
         (2..8).for_each(|track| a.subscribe(subscribed(track, if track % 2 == 0 { Kind::Video } else { Kind::Audio })));
+
         if let Ok((answer, n)) = a.apply_offer(&local(), &text) {
             prop_assert_eq!(validate_local(&answer), Ok(()));
             let read = parse(&answer).expect("written descriptions can be parsed");
             prop_assert_eq!(read.sections.len(), parse(&text).expect("the text was parsed before").sections.len());
             prop_assert_eq!(n.mid_to_track_id.len(), n.senders.len());
         }
+
         fuzz::fuzz_answer(answer_to(&text).as_bytes());
         fuzz::fuzz_resume(text.as_bytes());
     }

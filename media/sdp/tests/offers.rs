@@ -30,6 +30,7 @@ fn first_offer_has_a_data_section_and_all_tracks() {
     let h264 = "level-asymmetry-allowed=1;packetization-mode=1;profile-level-id=42001f";
     o.subscribe(SubscribedTrack { codecs: vec![(Codec::H264, h264.to_owned())], ..subscribed(2, Kind::Video) });
     o.subscribe(SubscribedTrack { codecs: vec![(Codec::Vp9, String::new())], ..subscribed(3, Kind::Video) });
+
     let text = o.create_offer(&local()).unwrap();
     validate_local(&text).unwrap();
     assert!(lines(&text, "0")[0].starts_with("m=application 9") && has(&text, "0", "a=setup:actpass"));
@@ -37,10 +38,12 @@ fn first_offer_has_a_data_section_and_all_tracks() {
     assert!(has(&text, "1", "a=fmtp:111 minptime=10;useinbandfec=1;sprop-stereo=1") && has(&text, "1", "a=sendonly"));
     assert_eq!(lines(&text, "2")[0], "m=video 9 UDP/TLS/RTP/SAVPF 102 103 108 109 123 124");
     assert_eq!(lines(&text, "3")[0], "m=video 9 UDP/TLS/RTP/SAVPF 98 99");
+
     let descriptor = |mid| lines(&text, mid).iter().any(|line| line.contains("dependency-descriptor"));
     assert!(descriptor("3") && !descriptor("2") && has(&text, "2", "a=msid:PA_x|s2 TR_2"));
     assert!(text.contains("playout-delay") && !text.contains("rtp-stream-id"));
     assert_eq!(o.mid_to_track_id().into_values().collect::<Vec<_>>(), ["TR_1", "TR_2", "TR_3"]);
+
     let n = o.apply_answer(&answer_to(&text)).unwrap();
     assert_eq!((n.senders.len(), n.mid_to_track_id.len(), n.data), (3, 3, true));
     assert_eq!((n.senders[1].payloads[0].pt, n.senders[1].payloads[0].rtx_pt), (102, Some(103)));
@@ -57,13 +60,16 @@ fn next_offer_waits_for_the_answer() {
     let first = o.create_offer(&local()).unwrap();
     o.subscribe(subscribed(1, Kind::Video));
     assert_eq!(o.create_offer(&local()), None);
+
     o.apply_answer(&answer_to(&first)).unwrap();
     let second = o.create_offer(&local()).unwrap();
     assert!(has(&second, "1", "a=sendonly") && second.contains(" 3 IN IP4"));
+
     o.apply_answer(&answer_to(&second)).unwrap();
     assert_eq!(o.create_offer(&local()), None);
     o.request_offer();
     assert!(o.create_offer(&local()).is_some());
+
     o.forget_unanswered_offer();
     assert!(o.create_offer(&local()).is_some());
 }
@@ -73,15 +79,18 @@ fn section_of_an_ended_track_is_inactive_once_then_reused() {
     let mut o = offerer();
     o.subscribe(subscribed(1, Kind::Video));
     let first = o.create_offer(&local()).unwrap();
+
     // Unsubscribe and subscribe again before the answer arrives.
     o.unsubscribe(TrackKey(1));
     o.subscribe(subscribed(2, Kind::Video));
     assert!(o.apply_answer(&answer_to(&first)).unwrap().senders.is_empty());
+
     let second = o.create_offer(&local()).unwrap();
     assert!(has(&second, "1", "a=inactive") && has(&second, "2", "a=msid:PA_x|s2 TR_2"));
     o.apply_answer(&answer_to(&second)).unwrap();
     o.subscribe(subscribed(3, Kind::Video));
     o.subscribe(subscribed(4, Kind::Audio));
+
     let third = o.create_offer(&local()).unwrap();
     assert!(has(&third, "1", "a=msid:PA_x|TR_3 TR_3") && has(&third, "3", "a=msid:PA_x|s4 TR_4"));
     assert_eq!(o.apply_answer(&answer_to(&third)).unwrap().senders.len(), 3);
@@ -94,6 +103,7 @@ fn section_of_an_ended_track_stays_inactive_if_the_client_is_safari() {
     let first = o.create_offer(&local()).unwrap();
     o.apply_answer(&answer_to(&first)).unwrap();
     o.unsubscribe(TrackKey(1));
+
     let second = o.create_offer(&local()).unwrap();
     o.apply_answer(&answer_to(&second)).unwrap();
     o.subscribe(subscribed(2, Kind::Video));
@@ -106,10 +116,12 @@ fn rejected_section_is_never_reused() {
     let mut o = offerer();
     o.subscribe(subscribed(1, Kind::Video));
     o.subscribe(subscribed(2, Kind::Audio));
+
     let text = o.create_offer(&local()).unwrap();
     let answer = answer_to(&text).replace("m=video 9", "m=video 0").replace("BUNDLE 0 1 2", "BUNDLE 0 2");
     let n = o.apply_answer(&answer).unwrap();
     assert_eq!((n.senders.len(), o.incompatible()), (1, vec![TrackKey(1)]));
+
     o.subscribe(subscribed(3, Kind::Video));
     let next = o.create_offer(&local()).unwrap();
     assert!(lines(&next, "1")[0].starts_with("m=video 0 ") && has(&next, "3", "a=sendonly"));
@@ -124,6 +136,7 @@ fn mismatched_answer_is_refused_and_the_offer_stays_open() {
     let good = answer_to(&text);
     let passive = good.replace("setup:active", "setup:passive");
     assert_eq!(o.apply_answer(&passive).unwrap_err(), SdpError::UnsupportedSetup);
+
     for bad in [
         good.replace("a=mid:1", "a=mid:x"),
         good.replace("m=video", "m=audio"),
@@ -131,6 +144,7 @@ fn mismatched_answer_is_refused_and_the_offer_stays_open() {
     ] {
         assert!(matches!(o.apply_answer(&bad), Err(SdpError::Mismatch { .. })));
     }
+
     assert_eq!(o.apply_answer(&good).unwrap().senders.len(), 1);
 }
 
@@ -149,11 +163,13 @@ fn transport_feedback_needs_the_extension_and_the_feedback_message() {
     o.subscribe(subscribed(1, Kind::Audio));
     o.subscribe(subscribed(2, Kind::Video));
     o.subscribe(subscribed(3, Kind::Video));
+
     let answer = answer_to(&o.create_offer(&local()).unwrap());
     let sections: Vec<String> = answer.split_inclusive("\r\nm=").map(str::to_owned).collect();
     let without = |text: &str, word: &str| -> String {
         text.split_inclusive("\r\n").filter(|line| !line.contains(word)).collect()
     };
+
     // Firefox accepts neither for audio by default.
     let changed = [
         sections[0].clone(),
@@ -162,6 +178,7 @@ fn transport_feedback_needs_the_extension_and_the_feedback_message() {
         without(&sections[3], "transport-wide-cc-extensions"),
         sections[4].clone(),
     ];
+
     let n = o.apply_answer(&changed.concat()).unwrap();
     let numbered: Vec<bool> = n.senders.iter().map(|sender| sender.payloads[0].transport_cc).collect();
     assert_eq!(numbered, [false, false, true]);

@@ -51,6 +51,7 @@ fn answered() -> (Vec<Part>, String) {
     for (track, kind) in [(1, Kind::Audio), (2, Kind::Video), (3, Kind::Video)] {
         a.subscribe(subscribed(track, kind));
     }
+
     let mut parts = first_v1();
     parts.push(Part::camera(7, "cam"));
     let (text, n) = a.apply_offer(&local(), &offer(&parts)).unwrap();
@@ -63,18 +64,22 @@ fn resumed_answer_keeps_the_sections_of_subscribed_tracks() {
     let (parts, last) = answered();
     let mut a = Answerer::new(policy(), true);
     a.publish(published(9, Kind::Video, "cam"));
+
     // Another order than before, and a new track.
     a.subscribe(subscribed(3, Kind::Video));
     a.subscribe(subscribed(4, Kind::Video));
     a.resume(&last, &tracks_without(&[2])).unwrap();
     assert!(a.current().is_none() && a.sections_requirement().is_none());
+
     a.subscribe(subscribed(1, Kind::Audio));
     let (text, n) = a.apply_offer(&next_local(&last), &restarted(&parts)).unwrap();
     assert_eq!(pairs(&n.mid_to_track_id), [("0", "TR_1"), ("4", "TR_3"), ("5", "TR_4")]);
+
     // The section of the removed track is inactive in this answer, and free after it.
     assert!(has(&text, "3", "a=inactive") && has(&text, "0", "a=msid:PA_x|s1 TR_1"));
     assert_eq!((n.receivers.len(), n.published[0].mid.as_str(), n.data), (1, "7", true));
     assert_eq!((n.ice_restart, n.remote.ice.ufrag.as_str(), n.remote.setup), (false, "kNew", Setup::Active));
+
     a.subscribe(subscribed(5, Kind::Video));
     assert_eq!(a.sections_requirement(), Some((0, 0)));
     let n = a.apply_offer(&next_local(&last), &restarted(&parts)).unwrap().1;
@@ -88,6 +93,7 @@ fn resumed_answer_changes_only_the_transport() {
     a.publish(published(9, Kind::Video, "cam"));
     (1..=3).for_each(|track| a.subscribe(subscribed(track, if track == 1 { Kind::Audio } else { Kind::Video })));
     a.resume(&last, &tracks_without(&[])).unwrap();
+
     let (text, _) = a.apply_offer(&next_local(&last), &restarted(&parts)).unwrap();
     assert_eq!(without_transport(&given_back(&text)), without_transport(&last));
     assert!(text.contains("a=setup:passive") && !text.contains("actpass") && !text.contains("setup:active"));
@@ -126,6 +132,7 @@ fn tracks_keep_the_stream_ids_of_an_earlier_version() {
     a.resume(&last, &tracks_without(&[])).unwrap();
     a.subscribe(renamed(2, Kind::Video));
     a.subscribe(renamed(2, Kind::Video));
+
     let text = a.apply_offer(&next_local(&last), &restarted(&parts)).unwrap().0;
     assert!(has(&text, "0", "a=msid:PA_x|s1 TR_1") && has(&text, "3", "a=msid:PA_x|s2 TR_2"), "{text}");
 
@@ -133,6 +140,7 @@ fn tracks_keep_the_stream_ids_of_an_earlier_version() {
     let mut o = Offerer::new(policy());
     o.resume(&last, &tracks_without(&[])).unwrap();
     o.subscribe(renamed(1, Kind::Audio));
+
     let text = o.create_offer(&next_local(&last)).unwrap();
     assert!(has(&text, "1", "a=msid:PA_x|s1 TR_1"), "{text}");
     o.apply_answer(&client_answer(&text)).unwrap();
@@ -159,6 +167,7 @@ fn resume_requires_a_new_state_and_an_own_description() {
     let mut a = Answerer::new(policy(), true);
     assert!(matches!(a.resume("v=1", &tracks_without(&[])), Err(SdpError::Malformed { line: 1, .. })));
     assert_eq!(a.resume("v=0\r\n", &tracks_without(&[])), Err(SdpError::Missing { what: "an m= section" }));
+
     a.apply_offer(&local(), &offer(&parts)).unwrap();
     assert!(matches!(a.resume(&last, &tracks_without(&[])), Err(SdpError::Mismatch { .. })));
 
@@ -168,6 +177,7 @@ fn resume_requires_a_new_state_and_an_own_description() {
         assert!(matches!(o.resume(&bad, &tracks_without(&[])), Err(SdpError::Mismatch { .. })), "{bad}");
     }
     assert_eq!(o.create_offer(&local()), None, "there is no change to offer");
+
     o.resume(&last, &tracks_without(&[])).unwrap();
     assert!(matches!(o.resume(&last, &tracks_without(&[])), Err(SdpError::Mismatch { .. })));
 }
@@ -190,10 +200,12 @@ fn offered() -> (Offerer, String) {
     for track in first_subscriptions() {
         o.subscribe(track);
     }
+
     let mut text = o.create_offer(&local()).unwrap();
     o.apply_answer(&answer_to(&text)).unwrap();
     o.unsubscribe(TrackKey(2));
     o.unsubscribe(TrackKey(4));
+
     for _ in 0..2 {
         text = o.create_offer(&local()).unwrap();
         o.apply_answer(&answer_to(&text)).unwrap();
@@ -201,6 +213,7 @@ fn offered() -> (Offerer, String) {
         o.subscribe(subscribed(6, Kind::Video));
         o.subscribe(subscribed(5, Kind::Video));
     }
+
     o.unsubscribe(TrackKey(6));
     text = o.create_offer(&local()).unwrap();
     o.apply_answer(&answer_to(&text)).unwrap();
@@ -226,11 +239,13 @@ fn resumed_offer_changes_only_the_transport() {
     o.subscribe(subscribed(5, Kind::Video));
     o.resume(&last, &tracks_without(&[2, 4])).unwrap();
     o.subscribe(tracks[0].clone());
+
     let text = o.create_offer(&next_local(&last)).unwrap();
     validate_local(&text).unwrap();
     assert_eq!(without_transport(&given_back(&text)), without_transport(&last));
     assert!(has(&text, "0", "a=ice-ufrag:srv2") && has(&text, "0", "a=setup:actpass"));
     assert_every_candidate_is_above(&text, &last);
+
     let n = o.apply_answer(&client_answer(&text)).unwrap();
     assert_eq!(pairs(&n.mid_to_track_id), [("1", "TR_1"), ("3", "TR_3"), ("4", "TR_5")]);
     assert_eq!((n.senders.len(), n.data, n.ice_restart, n.remote.setup), (3, true, false, Setup::Active));
@@ -244,16 +259,19 @@ fn sections_of_ended_tracks_are_inactive_once_after_a_resume() {
     o.resume(&last, &tracks_without(&[5])).unwrap();
     o.subscribe(subscribed(7, Kind::Video));
     o.subscribe(subscribed(8, Kind::Video));
+
     let text = o.create_offer(&next_local(&last)).unwrap();
     // Section 2 was free already. Sections 1, 3 and 4 carried tracks until now, so they must be inactive once.
     assert!(has(&text, "2", "a=msid:PA_x|TR_7 TR_7") && has(&text, "5", "a=msid:PA_x|s8 TR_8"), "{text}");
     for mid in ["1", "3", "4"] {
         assert!(has(&text, mid, "a=inactive"));
     }
+
     o.apply_answer(&client_answer(&text)).unwrap();
     // A track that is subscribed late returns to its old section; a new one takes the next free section.
     o.subscribe(subscribed(9, Kind::Video));
     o.subscribe(first_subscriptions()[0].clone());
+
     let text = o.create_offer(&next_local(&last)).unwrap();
     assert!(has(&text, "1", "a=msid:PA_x|TR_1 TR_1") && has(&text, "3", "a=msid:PA_x|TR_9 TR_9"), "{text}");
     assert_eq!(o.apply_answer(&client_answer(&text)).unwrap().senders.len(), 4);
@@ -292,6 +310,7 @@ let j = usize::from(*other) % all.len();
                     _ => all[i].push(*letter),
                 }
             }
+
             let text = all.join("\r\n");
             let subscriptions = || (1..8).map(|track| subscribed(track, if track == 1 { Kind::Audio } else { Kind::Video }));
             if is_answer {

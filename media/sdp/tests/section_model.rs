@@ -137,9 +137,11 @@ impl Single {
             }
             self.exchange();
         }
+
         let n = self.exchange();
         assert_eq!(n.unplaced, (0, 0));
         assert_eq!(n.senders.len(), self.wanted.len());
+
         self.browser.settled(&self.wanted);
         let published: BTreeSet<u64> = n.published.iter().map(|p| p.track.0).collect();
         assert_eq!(published, self.published.iter().map(|n| 100 + u64::from(*n)).collect());
@@ -158,12 +160,14 @@ proptest! {
             published: BTreeSet::new(),
         };
         meeting.exchange();
+
         for (index, step) in list.into_iter().enumerate() {
             meeting.step(step);
             if index % pause == 0 {
                 meeting.settle();
             }
         }
+
         meeting.settle();
         // Twelve tracks at a time never need more than twice as many sections.
         prop_assert!(meeting.browser.parts.len() < 7 + 24 + 40);
@@ -176,6 +180,7 @@ let mut browser = Browser::default();
         let mut wanted = BTreeSet::new();
         let mut open: Option<String> = None;
         server.request_offer();
+
         let answer = |server: &mut Offerer, browser: &mut Browser, text: String| {
             let before: BTreeMap<String, String> = browser.tracks.clone();
             let mut n = server.apply_answer(&answer_to(&text)).unwrap();
@@ -186,6 +191,7 @@ let mut browser = Browser::default();
             browser.apply(&text, &n);
             before.len()
         };
+
         for step in list {
             match step {
                 Step::Subscribe(n) => { server.subscribe(subscribed(track_number(n), kind(n))); wanted.insert(n); }
@@ -197,15 +203,18 @@ let mut browser = Browser::default();
                 Step::Publish(_) | Step::Unpublish(_) => {}
             }
         }
+
         if let Some(text) = open {
             answer(&mut server, &mut browser, text);
         }
+
         let mut rounds = 0;
         while let Some(text) = server.create_offer(&local()) {
             rounds += 1;
             prop_assert!(rounds < 5);
             answer(&mut server, &mut browser, text);
         }
+
         browser.settled(&wanted);
     }
 }

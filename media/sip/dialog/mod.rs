@@ -319,12 +319,14 @@ impl Dialog {
                 self.abandoned.push(request);
             }
         }
+
         if let Some(lost) = self.unacknowledged.take_if(|response| response.has_expired(now))
             && (matches!(self.stage, Stage::Closing(_)) || self.is_established() && lost.message.code() == 200)
         {
             self.bye(Headers::new(), now);
             self.end(End::NoAck);
         }
+
         if self.refresh_at.take_if(|at| *at <= now).is_some() {
             self.set_timer(self.state.interval_s, true, now);
             self.reinvite(now);

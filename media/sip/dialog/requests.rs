@@ -19,10 +19,12 @@ impl Dialog {
         state.routes = invite.list("Record-Route").map(String::from).collect();
         state.remote_sequence = Some(invite.sequence);
         state.follow_contact(&invite);
+
         if let Some(refusal) = self.refusal_of(&invite) {
             self.end(if refusal.code() == 488 { End::NoMedia } else { End::Failed(Status::of(refusal.code())) });
             return self.respond(&peer, refusal, now);
         }
+
         self.respond(&peer, self.with_contact(invite.response(180, &self.state.tag)), now);
         self.stage = Stage::Offered(peer, Box::new(invite));
         self.awaits_first_ack = true;
@@ -57,6 +59,7 @@ impl Dialog {
             response = response.with_sdp(self.state.negotiation.offer());
             self.awaits_answer = true;
         }
+
         let timer = session_timer(request);
         let has_timers = request.list("Supported").any(|name| name == "timer");
         let refreshes = !has_timers || matches!(timer, Some((_, Some("uas"))));
@@ -65,6 +68,7 @@ impl Dialog {
                 .with("Session-Expires", format!("{seconds};refresher={}", if refreshes { "uas" } else { "uac" }));
             response.headers.extend(has_timers.then(|| ("Require".into(), "timer".into())));
         }
+
         self.set_timer(timer.map(|(seconds, _)| seconds), refreshes, now);
         self.state.peer.source = from.source;
         self.state.follow_contact(request);
@@ -84,11 +88,13 @@ impl Dialog {
         if request.method == "ACK" {
             return self.handle_ack(request, now);
         }
+
         let mut replies = self.replies.iter().map(|(_, reply)| reply);
         if let Some(reply) = replies.find(|reply| reply.sequence == request.sequence && reply.method == request.method)
         {
             return self.outbox.push_back((from.clone(), reply.clone()));
         }
+
         let is_old = Some(request.sequence) <= self.state.remote_sequence;
         self.state.remote_sequence = self.state.remote_sequence.max(Some(request.sequence));
         let is_offer = request.method == "INVITE" || request.sdp().is_some();

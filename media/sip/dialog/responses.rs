@@ -17,12 +17,14 @@ impl Dialog {
             }
             return;
         };
+
         if code < 200 {
             if is_invite {
                 self.handle_progress(at, response, now);
             }
             return;
         }
+
         let request = self.requests.remove(at);
         if code < 300 {
             if is_invite {
@@ -30,15 +32,18 @@ impl Dialog {
             }
             return;
         }
+
         if is_invite {
             self.is_proceeding = false;
             self.acknowledge(request.peer.clone(), request.companion("ACK", response));
         }
+
         // Another node may have used higher numbers in an attempt to take over.
         let is_outdated = code == 500 && request.message.tag("To").is_some() && response.method != "OPTIONS";
         if is_outdated {
             self.skip_numbers();
         }
+
         let again = |at| request.repeated(self.local, self.state.sequence + 1, at);
         let again = match code {
             _ if matches!(self.stage, Stage::Cancelling { .. }) => None,
@@ -46,6 +51,7 @@ impl Dialog {
             491 => again(now + Duration::from_millis(rand::random_range(200..2_000))),
             _ => again(now).and_then(|again| again.authorized(response, &self.state.credentials)),
         };
+
         if let Some(again) = again {
             self.state.sequence += 1;
             self.requests.push(again);
@@ -68,6 +74,7 @@ impl Dialog {
                 self.events.push_back(DialogEvent::Negotiated);
             }
         }
+
         self.cancel(now);
     }
 
@@ -77,6 +84,7 @@ impl Dialog {
         } else {
             self.state.follow_contact(response);
         }
+
         self.acknowledge(self.state.peer.clone(), self.state.request("ACK", response.sequence, self.local));
         let event = match self.stage {
             Stage::Calling => DialogEvent::Answered(response.headers.clone()),
@@ -84,10 +92,12 @@ impl Dialog {
             Stage::Cancelling { .. } => return self.bye(Headers::new(), now),
             _ => return,
         };
+
         self.stage = Stage::Established;
         let timer = session_timer(response);
         self.set_timer(timer.map(|(seconds, _)| seconds), !matches!(timer, Some((_, Some("uas")))), now);
         self.apply_answer(response, now);
+
         if self.is_established() {
             self.events.push_back(event);
         }

@@ -74,6 +74,7 @@ impl DataChannels {
             }
             _ => {}
         }
+
         let messages = self.take_events(now);
         self.collect_packets(now);
         messages
@@ -112,6 +113,7 @@ impl DataChannels {
                 _ => {}
             }
         }
+
         while let Some((handle, event)) = self
             .association
             .as_mut()
@@ -119,6 +121,7 @@ impl DataChannels {
         {
             self.endpoint.handle_event(handle, event);
         }
+
         if is_connected {
             self.open_channels(now);
         }
@@ -132,11 +135,13 @@ impl DataChannels {
         self.has_opened = true;
         let is_first = !std::mem::replace(&mut self.was_opened, true);
         let Some((_, association)) = &mut self.association else { return };
+
         for ((id, label), reliability) in CHANNELS.into_iter().zip([Reliability::RELIABLE, Reliability::LOSSY]) {
             if association.stream(id).is_err() {
                 // Fails only for a stream that exists already.
                 let _ = association.open_stream(id, Protocol::Binary);
             }
+
             let Ok(mut stream) = association.stream(id) else { continue };
             if is_first {
                 let _ = stream.write_with_ppi(
@@ -145,9 +150,11 @@ impl DataChannels {
                     Protocol::Dcep,
                 );
             }
+
             let (unordered, kind, value) = reliability.parameters();
             let _ = stream.set_reliability_params(unordered, kind, value);
         }
+
         self.send_queued(now);
     }
 
@@ -157,6 +164,7 @@ impl DataChannels {
             return;
         }
         let Ok(mut stream) = association.stream(CHANNELS[0].0) else { return };
+
         while let Some(message) = self.queue.pop_front() {
             if stream.write_with_ppi(now, &message, Protocol::Binary).is_err() {
                 self.queue.push_front(message);
@@ -179,6 +187,7 @@ impl DataChannels {
                 }
             }
         }
+
         messages
     }
 

@@ -106,6 +106,7 @@ impl Ice {
         if let Some(offered) = self.offered.take() {
             self.previous = Some(std::mem::replace(&mut self.local, offered));
         }
+
         if self.remote.as_ref() != Some(&remote) {
             self.candidates.clear();
             self.pending.clear();
@@ -114,6 +115,7 @@ impl Ice {
                 *priority = 0;
             }
         }
+
         for (priority, address) in candidates {
             self.add(*address, *priority, now);
         }
@@ -129,12 +131,14 @@ impl Ice {
             }
             return;
         }
+
         if self.candidates.len() >= CANDIDATES_MAX {
             let selected = self.selected();
             if let Some(at) = self.candidates.iter().position(|candidate| Some(candidate.address) != selected) {
                 self.candidates.remove(at);
             }
         }
+
         self.candidates.push(Candidate { address, priority, since: now, last_check: None, has_answered: false });
     }
 
@@ -153,11 +157,13 @@ impl Ice {
         else {
             return;
         };
+
         self.out.push_back((
             from,
             Writer::new(MessageType::Success, message.transaction).xor_mapped_address(from).finish(password),
         ));
         self.touch(from, now);
+
         // A known candidate keeps the priority that the server signaled.
         if self.remote.is_some() && !self.candidates.iter().any(|candidate| candidate.address == from) {
             self.add(from, message.priority.unwrap_or(0), now);
@@ -172,6 +178,7 @@ impl Ice {
             return false;
         };
         let Some((_, last_check)) = self.pending.remove(at) else { return false };
+
         let remote = self.remote.as_ref().map(|remote| remote.pwd.clone()).unwrap_or_default();
         if last_check != from || !message.is_authentic(&remote) {
             return false;
@@ -179,14 +186,17 @@ impl Ice {
         let Some(candidate) = self.candidates.iter_mut().find(|candidate| candidate.address == from) else {
             return false;
         };
+
         candidate.has_answered = true;
         let priority = candidate.priority;
         self.touch(from, now);
+
         let is_silent = self.silence(now).is_none_or(|silence| silence > RECEIVING_TIMEOUT);
         let is_better = self.selected.is_none_or(|(_, best)| priority > best || is_silent);
         if !is_better {
             return false;
         }
+
         let moved = self.selected() != Some(from);
         self.selected = Some((from, priority));
         self.last_received = Some(now);
@@ -204,6 +214,7 @@ impl Ice {
         let is_useful = |candidate: &&Candidate| {
             Some(candidate.address) == selected || best.is_none_or(|best| candidate.priority > best)
         };
+
         let due: Vec<SocketAddr> = self
             .candidates
             .iter()
@@ -217,6 +228,7 @@ impl Ice {
             })
             .map(|candidate| candidate.address)
             .collect();
+
         for address in due {
             self.send_check(address, now);
         }
@@ -231,9 +243,11 @@ impl Ice {
             Writer::new(MessageType::Request, transaction).username(&username).priority(OWN_PRIORITY).controlling(1);
         let check = if self.selected() == Some(address) { check.use_candidate() } else { check };
         self.out.push_back((address, check.finish(&remote.pwd)));
+
         if self.pending.len() >= PENDING_MAX {
             self.pending.pop_front();
         }
+
         self.pending.push_back((transaction, address));
         if let Some(candidate) = self.candidates.iter_mut().find(|candidate| candidate.address == address) {
             candidate.last_check = Some(now);
@@ -267,6 +281,7 @@ mod tests {
             &[(PRIORITY, address(1))],
             now,
         );
+
         let response = response(&mut ice, address(1), "secret");
         assert!(ice.handle(address(1), &response, now) && ice.selected() == Some(address(1)));
         (ice, now)
@@ -312,6 +327,7 @@ mod tests {
             .priority(PRIORITY + 7)
             .finish(&ice.local.pwd);
         ice.handle(address(3), &request, now);
+
         let response = response(&mut ice, address(3), "secret");
         assert!(ice.handle(address(3), &response, now));
         assert_eq!(ice.selected(), Some(address(3)));

@@ -131,6 +131,7 @@ impl ClientTransport {
             self.dtls.set_remote(&remote.fingerprint, true);
             self.server_fingerprint.clone_from(&remote.fingerprint);
         }
+
         let credentials = IceCredentials { ufrag: remote.ufrag.clone(), pwd: remote.pwd.clone() };
         self.ice.handle_answer(credentials, &remote.candidates, now);
         self.flush(now);
@@ -184,6 +185,7 @@ impl ClientTransport {
             }
             _ => {}
         }
+
         self.flush(now);
         None
     }
@@ -226,6 +228,7 @@ impl ClientTransport {
         if !self.is_connected() {
             return None;
         }
+
         let media = self.media.as_mut()?;
         if let [_, 192..=223, ..] = packet {
             let mut compound = packet.to_vec();
@@ -241,6 +244,7 @@ impl ClientTransport {
             out.resize(out.len() + media.encryptor.overhead(), 0);
             media.encryptor.encrypt(&mut out[start..], header.length, index);
         }
+
         Some(to)
     }
 

@@ -16,10 +16,12 @@ fn connect(client: &mut ClientTransport, port: u16, now: Instant) -> (Transport,
     let answer = RemoteDescription { ufrag, pwd, fingerprint: certificate.fingerprint(), candidates };
     let mut server =
         Transport::new(TransportConfig { certificate, local, channels: Channels::OpenedByClient, gcm: true }, now);
+
     client.restart();
     let (ice, fingerprint) = client.local();
     server.set_remote(RemoteTransport { ice: ice.clone(), fingerprint, setup: Setup::Active, sctp_port: Some(5_000) });
     assert!(!client.handle_answer(&answer, now));
+
     let path = Path::Udp { socket: 0, remote: ([127, 0, 0, 1], 9).into() };
     while let Some((to, datagram)) = client.poll_transmit() {
         match datagram[0] {
@@ -31,6 +33,7 @@ fn connect(client: &mut ClientTransport, port: u16, now: Instant) -> (Transport,
             client.handle(address, &mut datagram, now);
         }
     }
+
     (server, address)
 }
 
@@ -51,6 +54,7 @@ fn media_flow_across_a_rollover_and_with_the_next_server() {
             let length = server.decrypt_rtp(&mut sent, 12).unwrap();
             assert_eq!(sent[..length], packet(7, sequence));
         }
+
         // More sources than a server accepts from a client.
         for ssrc in 0..300 {
             let mut sent = [packet(ssrc, 1), vec![0; 16]].concat();

@@ -44,6 +44,7 @@ impl Ice {
         if !self.paths.iter().any(|entry| entry.path == path && self.is_current_generation(entry)) {
             return;
         }
+
         let slow = |selected: Path| {
             let is_tcp = matches!((selected, path), (Path::Tcp { .. }, Path::Udp { .. }));
             is_tcp || selected.is_relayed() && !path.is_relayed()
@@ -60,16 +61,19 @@ impl Ice {
             .requests
             .iter()
             .position(|request| request.transaction == response.transaction && request.path == path)?;
+
         let remote = self.remote.as_ref()?;
         if !response.is_authentic(&remote.pwd) {
             return None;
         }
+
         let from = remote.ufrag.clone();
         let request = self.requests.remove(at)?;
         self.record_message(now, path, &from);
         if let Some(entry) = self.paths.iter_mut().find(|entry| entry.path == path) {
             entry.answered = response.kind == MessageType::Success;
         }
+
         if response.kind == MessageType::Error {
             if response.error_code == Some(ROLE_CONFLICT) && request.controlling == self.controlling {
                 // RFC 8445 §7.2.5.1: switch the role and repeat the request. The higher priority makes the client
@@ -79,6 +83,7 @@ impl Ice {
             }
             return Some(());
         }
+
         if self.next_round.is_some() && self.targets.contains(&path) {
             self.next_round = None;
             self.targets.clear();
@@ -86,12 +91,14 @@ impl Ice {
             // selection.
             self.requests.clear();
         }
+
         if let Some(current) = request.select_on_success
             && !self.controlling
             && !self.is_premature_tcp(now, path)
         {
             self.select(path, current);
         }
+
         if request.controlling && self.controlling {
             // A response does not prove that the client has the new credentials; only its own check does.
             self.select(path, self.previous.is_none());
@@ -111,6 +118,7 @@ impl Ice {
             self.select(path, false);
             return true;
         }
+
         // Another address of the client may have answered the redirection before this one was tried.
         let is_new = !self.requests.iter().any(|request| request.path == path);
         if is_new {
@@ -120,6 +128,7 @@ impl Ice {
             self.next_round = Some(now);
             self.send_due_requests(now);
         }
+
         is_new
     }
 
@@ -173,16 +182,19 @@ impl Ice {
             self.rounds += 1;
             self.next_round = (self.rounds < limits::REQUEST_ROUNDS).then(|| now + limits::REQUEST_INTERVAL);
         }
+
         if !self.controlling || self.next_round.is_some() {
             self.next_keepalive = None;
             return;
         }
+
         if self.next_keepalive.is_some_and(|at| at <= now)
             && let Some(path) = self.selected
         {
             self.send_request(path, None);
             self.next_keepalive = None;
         }
+
         self.next_keepalive.get_or_insert(now + limits::KEEPALIVE_INTERVAL);
     }
 
@@ -192,6 +204,7 @@ impl Ice {
         if rand::fill(&mut transaction).is_err() {
             return;
         }
+
         let name = format!("{}:{}", remote.ufrag, self.local.ufrag);
         let request = Writer::new(MessageType::Request, transaction)
             .username(&name)
@@ -201,6 +214,7 @@ impl Ice {
         } else {
             request.controlled(self.tie_breaker)
         };
+
         if self.requests.len() >= limits::MAX_PENDING_REQUESTS {
             self.requests.pop_front();
         }

@@ -13,6 +13,7 @@ impl Ice {
         if self.is_premature_tcp(now, path) {
             return;
         }
+
         let works = |selected: Path| self.nominated && selected != path && !self.is_silent(now, selected);
         let has_answered = self.paths.iter().any(|entry| entry.path == path && entry.answered);
         if has_answered || self.remote.is_none() || !self.selected.is_some_and(works) {

@@ -30,12 +30,14 @@ impl Sctp {
                 ..Self::waiting_for_init(ChannelStart::Client)
             };
         }
+
         for (id, channel) in channels {
             let known = self.channels.contains_key(id) || self.stream_of(*channel).is_some();
             if known || self.channels.len() >= limits::MAX_CHANNELS {
                 self.dropped += 1;
                 continue;
             }
+
             let reliability = Reliability::of(*channel);
             self.channels.insert(*id, ChannelState::of(*channel, true));
             if self.up {
@@ -81,6 +83,7 @@ impl Sctp {
                     }
                     return;
                 }
+
                 let is_custom = channel.is_none();
                 // Ignore data on a second channel with the same label; the first one stays in use.
                 let channel = channel.filter(|channel| self.stream_of(*channel).is_none());

@@ -27,12 +27,14 @@ impl Sctp {
             filter: PacketFilter::initiating(),
             ..Self::waiting_for_init(ChannelStart::Client)
         };
+
         let missing = sctp.previous.as_ref().map(PreviousAssociation::restart_delay).unwrap_or_default();
         if missing.is_zero() {
             sctp.connect(now);
         } else {
             sctp.restart_at = Some(now + missing);
         }
+
         sctp
     }
 
@@ -56,6 +58,7 @@ impl Sctp {
         let messages = previous.receive(packet);
         let is_complete = previous.is_complete();
         self.deliver_from_previous(messages);
+
         if previous_association::has_data(packet) {
             self.last_data_at = Some(now);
             match self.restart_at {
@@ -64,6 +67,7 @@ impl Sctp {
                 _ => {}
             }
         }
+
         true
     }
 

@@ -22,6 +22,7 @@ impl WorkerCore {
             counts.stopped += usize::from(has_sent_within(STOPPED) && !has_sent_within(SENDING));
             counts.silent += usize::from(now >= peer.last_check + SILENT && !has_sent_within(SILENT));
         }
+
         counts
     }
 }

@@ -32,6 +32,7 @@ impl Track {
             }
             _ => false,
         };
+
         let mut layers = SourceLayers { temporal_layers: 1, ..SourceLayers::default() };
         let single = sources().count() == 1;
         for source in sources().filter(|source| flows(&source.rate)) {
@@ -47,6 +48,7 @@ impl Track {
                 *place = Some(source.rate.rates_bps.iter().map(BitRate::expected_bps).sum::<f64>() as u64);
             }
         }
+
         layers
     }
 }
@@ -76,6 +78,7 @@ impl WorkerCore {
         if let Some(peer_sender) = self.peer_senders.get_mut(index).and_then(Option::as_mut) {
             peer_sender.bwe.expire_remb(now);
         }
+
         let Some(peer_sender) = self.peer_senders.get(index).and_then(Option::as_ref) else { return };
         let (estimate, confirmed) = self.estimate(peer_sender);
         let (places, audio_bps) = self.subscribed_videos(index);
@@ -86,12 +89,14 @@ impl WorkerCore {
         let may_pause = allowed && confirmed;
         let is_attempt = may_pause && self.peers[index].resume_attempt.is_running(now);
         let bwe = self.peer_senders[index].as_ref().map(|peer_sender| &peer_sender.bwe);
+
         let budget = Budget {
             estimate_bps: estimate,
             audio_bps,
             may_pause: may_pause && !is_attempt,
             is_reduced: bwe.is_some_and(BandwidthEstimator::is_reduced),
         };
+
         let is_overloaded = bwe.is_some_and(BandwidthEstimator::is_overloaded);
         let allocation = allocate(&budget, &demands);
         if may_pause && !is_attempt {
@@ -99,12 +104,14 @@ impl WorkerCore {
             let paused = choices.into_iter().any(|(demand, choice)| choice.is_none() && !demand.options.is_empty());
             self.peers[index].resume_attempt.update(now, paused);
         }
+
         if let Some(peer_sender) = self.peer_senders.get_mut(index).and_then(Option::as_mut) {
             peer_sender.bwe.set_need(allocation.need, now);
             if demands.iter().any(|demand| !demand.options.is_empty()) {
                 peer_sender.request_feedback(now);
             }
         }
+
         self.update_pacing(now, index);
         for (((track, place), demand), choice) in places.into_iter().zip(&demands).zip(&allocation.choices) {
             if is_overloaded || has_shed {
@@ -127,6 +134,7 @@ impl WorkerCore {
                 places.push((reference.track, place));
             }
         }
+
         (places, audio_bps)
     }
 
@@ -134,6 +142,7 @@ impl WorkerCore {
     fn limit_videos(&mut self, index: usize, places: &[(usize, usize)], active_speaker: Option<Speech>) -> bool {
         let peer = self.peers[index].id;
         let mut has_shed = false;
+
         // A recording would keep the damage.
         let shedding = if self.peers[index].is_recorder { Shedding::NONE } else { self.shedding };
         for &(track, place) in places {
@@ -147,6 +156,7 @@ impl WorkerCore {
                 self.events.push_back(MediaEvent::VideoLimited { peer, track: *key, limit });
             }
         }
+
         has_shed
     }
 
@@ -207,6 +217,7 @@ impl WorkerCore {
         let is_shed = subscriber.preference.enabled && !is_allowed;
         let congested = is_shed || (choice.is_none() && !demand.options.is_empty());
         let target = choice.and_then(|choice| demand.options.get(choice)).map(|option| option.target);
+
         // A track without known layers keeps its target. Its first packet triggers a new allocation.
         let unknown = demand.options.is_empty() && is_allowed;
         if !unknown && subscriber.subscription.target() != target {
@@ -217,15 +228,18 @@ impl WorkerCore {
                 subscriber.subscription.set_key_frame_due(now + SETTINGS_WAIT);
             }
         }
+
         // A recording must not contain pictures from before its start, or from a pause. A recorder's last check is its start.
         let Peer { is_recorder, last_check, .. } = self.peers[index];
         let age_max = if is_recorder { KEY_FRAME_AGE_MAX.min(now - last_check) } else { KEY_FRAME_AGE_MAX };
         let is_reduced = self.peer_senders[index].as_ref().is_some_and(|peer_sender| peer_sender.bwe.is_reduced());
         subscriber.replay_if_due(now, &entry.sources, age_max, is_reduced);
+
         let layer = subscriber.subscription.wants_key_frame(now);
         if std::mem::replace(&mut subscriber.congested, congested) != congested {
             self.events.push_back(MediaEvent::StreamPaused { peer, track: key, paused: congested });
         }
+
         self.subscriptions_changed(track, index);
         if let Some(layer) = layer {
             self.request_layers(now, track, 1 << u32::from(layer).min(31));

@@ -95,15 +95,19 @@ mod tests {
             backlog.take_messages_for(PeerId(2)).iter().map(|(_, payload)| payload[0]).collect::<Vec<_>>(),
             b"122"
         );
+
         let rest: Vec<_> = std::iter::from_fn(|| backlog.next_delivery()).map(|it| (it.0.0, it.2[0])).collect();
         assert_eq!(rest, [(1, b'1'), (3, b'1'), (3, b'2')]);
         assert!(backlog.is_empty() && backlog.message_bytes == 0);
+
         let taken: usize = (0..MESSAGES_MAX + 9).map(|_| usize::from(push(&mut backlog, &[1], &one))).sum();
         assert_eq!(taken, MESSAGES_MAX);
         while backlog.next_delivery().is_some() {}
+
         let large = Bytes::from(vec![0; 1 << 20]);
         let taken: usize = (0..99).map(|_| usize::from(push(&mut backlog, &[1], &large))).sum();
         assert_eq!(taken, 63, "and the lists count");
+
         while backlog.next_delivery().is_some() {}
         assert_eq!(backlog.message_bytes, 0);
     }

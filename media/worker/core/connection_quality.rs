@@ -16,6 +16,7 @@ impl WorkerCore {
         let mut windows = self.published_stats(&sent);
         windows.extend(received);
         self.peers[index].link_sample = self.sample_link(index, &sent, received);
+
         let peer = &mut self.peers[index];
         if let Some((quality, score)) = peer.quality.poll(now, windows) {
             let peer = peer.id;
@@ -38,6 +39,7 @@ impl WorkerCore {
                 octets += total.saturating_sub(std::mem::replace(&mut subscriber.evaluated_octets, total));
             }
         }
+
         // The relay of a former host is not the client's own path.
         let path = peer.transport.selected_path().filter(|path| peer.transport.is_connected() && !path.is_relayed())?;
         Some(LinkSample {
@@ -64,6 +66,7 @@ impl WorkerCore {
                 muted: track.muted,
             })
         };
+
         // A silent layer is paused: by dynacast if nobody requests it, or by the publisher's congestion control. Only a
         // track of which no layer arrives, although somebody wants it, is lost.
         let is_paused = |stream: &&TrackStats| {
@@ -93,6 +96,7 @@ impl WorkerCore {
             let Some(track) = self.tracks.get_mut(reference.track) else { continue };
             let carried = track.sources.first().map(|source| source.codec);
             let Some(subscriber) = track.subscriber_mut(index, reference.ssrc) else { continue };
+
             layers_missing = layers_missing.max(u8::from(subscriber.congested));
             let packets = subscriber.subscription.snapshot().packets;
             let sent = packets.saturating_sub(std::mem::replace(&mut subscriber.evaluated_packets, packets));
@@ -101,10 +105,12 @@ impl WorkerCore {
             lost += sent as f64 * f64::from(loss);
             codec = codec.or(carried);
         }
+
         if expected == 0 && layers_missing == 0 {
             // No packet was sent, so there is no loss either.
             return None;
         }
+
         let rtt = self.peer_senders[index].as_ref().and_then(PeerSender::rtt).unwrap_or_default();
         Some(StreamStats {
             codec: codec?,

@@ -47,12 +47,14 @@ impl WorkerCore {
             self.counters.datagrams_refused += 1;
             return;
         };
+
         let compound = &datagram[..length];
         let mut limits = DatagramLimits {
             nacks: NACKS_PER_DATAGRAM_MAX,
             feedbacks: FEEDBACKS_PER_DATAGRAM_MAX,
             blocks: BLOCKS_PER_DATAGRAM_MAX,
         };
+
         let visited = rtcp::visit(compound, |item| self.handle_rtcp_item(now, index, item, &mut limits, arena));
         if visited.is_err() {
             self.counters.datagrams_refused += 1;
@@ -126,6 +128,7 @@ impl WorkerCore {
         self.peers[index].ingress.handle_sender_report(now, ssrc, ntp, rtp);
         let Some((track, layer)) = self.peers[index].ingress.layer_of(ssrc) else { return };
         let Some(track) = self.published_index(track) else { return };
+
         let entry = &mut self.tracks[track];
         for source in entry.sources.iter_mut().filter(|source| source.layer == layer) {
             source.report = Some(SourceReport { at: now, ntp, rtp });
@@ -142,12 +145,14 @@ impl WorkerCore {
         let Some(subscription) = subscription else { return };
         let Some(peer_sender) = self.peer_senders.get_mut(index).and_then(Option::as_mut) else { return };
         let Some(subscriber) = self.tracks[subscription.track].subscriber_mut(index, subscription.ssrc) else { return };
+
         let reported = subscriber.subscription.handle_report_block(now, block);
         subscriber.reported_loss = Some(reported.loss);
         if let Some(rtt) = reported.rtt {
             peer_sender.set_rtt(rtt);
             self.peers[index].ingress.observe_rtt(rtt);
         }
+
         if reported.loss > 0.0 {
             peer_sender.request_feedback(now);
         }
@@ -187,12 +192,14 @@ impl WorkerCore {
         peer_sender.request_feedback(now);
         let track = &mut self.tracks[subscription.track];
         let Ok(place) = track.place_of(index, subscription.ssrc) else { return };
+
         let sources = &track.sources;
         let subscriber = &mut track.subscribers[place];
         if !subscriber.subscription.is_sending() {
             // The next key frame replaces what is missing.
             return;
         }
+
         let codec = subscriber.codec;
         let replay = subscriber.replay.as_deref();
         let missed = Cell::new(None);
@@ -204,11 +211,13 @@ impl WorkerCore {
                 .find(|(_, source)| source.layer == layer && codec.is_none_or(|codec| codec == source.codec))?;
             let packet = source.history.get(source_sequence);
             size.set(packet.as_ref().map_or(0, |packet| packet.payload.len() + PACKET_OVERHEAD));
+
             if packet.is_none() {
                 missed.set(Some((source.numbering_id, source_sequence)));
             }
             packet.map(|packet| replay.map_or(packet, |replay| replay.retime(place, packet)))
         };
+
         let sent = match retransmission {
             Retransmission::Requested(sequence) => {
                 subscriber.subscription.retransmit(now, sequence, history, peer_sender, arena)
@@ -216,6 +225,7 @@ impl WorkerCore {
             Retransmission::Lost(lost) => subscriber.subscription.repair(now, lost, history, peer_sender, arena),
         };
         self.counters.retransmissions += u64::from(sent);
+
         if sent {
             self.pacing.spend(index, size.get());
         }

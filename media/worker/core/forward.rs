@@ -34,19 +34,23 @@ impl WorkerCore {
             self.counters.datagrams_refused += 1;
             return;
         };
+
         self.counters.packets_in += 1;
         let packet = &datagram[..length];
         let accepted = peer.ingress.handle_rtp(now, &header, packet);
+
         if peer.due > now + TICK {
             let due = peer.wake_for_ingress(now);
             self.wake_by(due);
         }
+
         if let Some(accepted) = accepted {
             while let Some(recovered) = self.peers[index].ingress.recover_redundant(&accepted, packet) {
                 self.accept(now, index, &recovered, packet);
             }
             self.accept(now, index, &accepted, packet);
         }
+
         while let Some((recovered, packet)) = self.peers[index].ingress.recover_protected(now) {
             self.accept(now, index, &recovered, &packet);
         }
@@ -59,10 +63,12 @@ impl WorkerCore {
                 .filter(|it| !is_video(accepted) && !accepted.recovered && !it.is_empty());
             payload.map(|payload| assumed_level(payload, self.config.speech))
         };
+
         if let Some(level) = accepted.audio.map(|audio| audio.level).or_else(assume) {
             let room = self.peers[index].room;
             self.record_audio_level(now, room, accepted.track, level);
         }
+
         let known =
             if accepted.first { None } else { self.peers[index].sources.get(accepted.stream).copied().flatten() };
         let Some((track, source)) = known.or_else(|| self.add_source(now, index, accepted)) else { return };
@@ -71,21 +77,25 @@ impl WorkerCore {
             // The client has a new peer that publishes the track, and this is a late packet to the old one.
             return;
         }
+
         let stored = accepted.source(packet);
         let place = &mut entry.sources[source];
         let is_resumed = place.rate.count(now, &stored);
         place.history.insert(&stored);
+
         if accepted.restarted {
             place.numbering_id = self.cascade.next_numbering_id();
             place.newest = 0;
             place.history.forget_key_frame();
             entry.restart_source(source);
         }
+
         let place = &mut entry.sources[source];
         place.newest = place.newest.max(accepted.sequence);
         if entry.muted {
             return;
         }
+
         if !entry.subscriber_workers.is_empty() {
             self.cascade.send_to_workers(
                 &entry.subscriber_workers,
@@ -94,9 +104,11 @@ impl WorkerCore {
                 accepted.recovered,
             );
         }
+
         if !entry.is_forwarded() {
             return;
         }
+
         // If all layers resume, the highest may come first, and would be the only choice of every subscriber.
         let is_steady_below = |other: &Source| other.layer < accepted.layer && other.rate.is_steady(now);
         let is_added = is_resumed && entry.sources.iter().any(is_steady_below);
@@ -104,6 +116,7 @@ impl WorkerCore {
             // Subscribers switch at this key frame. After the next regular allocation they would need another one.
             self.allocate_track(now, track);
         }
+
         if is_added || known.is_none() {
             // The allocation has requested a key frame, because this one is not forwarded yet.
             self.peers[index].ingress.answer_key_frame_requests(accepted);
@@ -148,6 +161,7 @@ impl WorkerCore {
                 let goes_on = !accepted.first;
                 let numbering_id = self.cascade.next_numbering_id();
                 entry.sources.push(Source::new(accepted.layer, accepted.codec, entry.kind, numbering_id));
+
                 let source = entry.sources.len() - 1;
                 if !goes_on {
                     entry.restart_source(source);
@@ -156,13 +170,16 @@ impl WorkerCore {
             }
             None => return None,
         };
+
         let sources = &mut self.peers[index].sources;
         if sources.len() <= accepted.stream {
             sources.resize(accepted.stream + 1, None);
         }
+
         sources[accepted.stream] = Some((track, source));
         self.cascade.queue_track_info(&self.tracks[track]);
         self.choose_codecs(track);
+
         self.events.push_back(MediaEvent::LayerStarted {
             peer: self.peers[index].id,
             track: accepted.track,
@@ -170,6 +187,7 @@ impl WorkerCore {
             layer: accepted.layer,
             ssrc: accepted.ssrc,
         });
+
         self.allocate_track(now, track);
         Some((track, source))
     }
@@ -186,6 +204,7 @@ impl WorkerCore {
                 section.and_then(|section| self.tracks[track].codec_for(section))
             })
             .collect();
+
         for (subscriber, codec) in self.tracks[track].subscribers.iter_mut().zip(chosen) {
             subscriber.codec = codec.or(subscriber.codec);
         }
@@ -196,6 +215,7 @@ impl WorkerCore {
         if self.forwarding.due(self.config.hold).is_none_or(|due| due > now) {
             return;
         }
+
         self.forwarding.since = None;
         self.forwarding.complete = false;
         let mut waiting_tracks = std::mem::take(&mut self.forwarding.waiting_tracks);
@@ -204,6 +224,7 @@ impl WorkerCore {
                 self.forward_track(now, track, arena);
             }
         }
+
         self.forwarding.waiting_tracks = waiting_tracks;
     }
 
@@ -218,6 +239,7 @@ impl WorkerCore {
         if !self.tracks[index].subscriber_trunks.is_empty() {
             self.forward_to_trunks(now, index, &pending, arena);
         }
+
         let mut wanted_layers = 0;
         for chunk in pending.chunks(BATCH) {
             wanted_layers |= match chunk.len() {
@@ -225,6 +247,7 @@ impl WorkerCore {
                 _ => self.forward_batch::<BATCH>(now, index, chunk, arena),
             };
         }
+
         pending.clear();
         self.tracks[index].pending = pending;
         if wanted_layers != 0 {
@@ -246,15 +269,18 @@ impl WorkerCore {
             let Source { layer, history, .. } = &track.sources[usize::from(*source)];
             *place = history.get(*sequence).map(|packet| (*source, *layer, packet));
         }
+
         let packets = || packets[..chunk.len()].iter().flatten();
         let is_video = track.kind == Kind::Video;
         let mut wanted_layers = 0;
         let is_far_behind = self.pressure.is_far_behind();
+
         let mut subscribers = track.subscribers.iter_mut();
         while let Some(subscriber) = subscribers.next() {
             prefetch_next(subscribers.as_slice(), &self.peer_senders);
             let peer = subscriber.peer;
             let subscription = &mut subscriber.subscription;
+
             let Some(peer_sender) = self.peer_senders[peer].as_mut() else {
                 if subscription.is_sending() {
                     for (source, sequence) in chunk.iter() {
@@ -266,8 +292,10 @@ impl WorkerCore {
                         });
                     }
                 }
+
                 continue;
             };
+
             let is_skipped = is_far_behind && !self.peers[peer].is_recorder;
             if is_video && (is_skipped || arena.connections.is_behind(&peer_sender.destination, now)) {
                 // The key frame that is requested once the worker or the connection has caught up replaces these packets.
@@ -277,17 +305,20 @@ impl WorkerCore {
                 }
                 continue;
             }
+
             if subscriber.replay.as_ref().is_some_and(|replay| replay.is_running())
                 && let Some(sent) = subscriber.continue_replay(now, &track.sources, chunk, peer_sender, arena)
             {
                 self.counters.packets_forwarded += sent;
                 continue;
             }
+
             if let Some(pacer) = self.pacing.pacer(peer)
                 && is_video
             {
                 pacer.refill(peer_sender.bwe.pacing_bps(), now);
             }
+
             for (source, layer, packet) in packets() {
                 if is_video && self.pacing.must_wait(peer, &peer_sender.bwe, now) {
                     let origin = PacketOrigin { track: index, key: track.key, source: *source, layer: *layer };
@@ -299,11 +330,13 @@ impl WorkerCore {
                     self.pacing.spend(peer, packet.payload.len() + PACKET_OVERHEAD);
                 }
             }
+
             if let Some(layer) = subscriber.subscription.wants_key_frame(now) {
                 wanted_layers |= 1 << u32::from(layer).min(31);
             }
             arena.flush_if_full();
         }
+
         wanted_layers
     }
 
@@ -313,6 +346,7 @@ impl WorkerCore {
         let Some(entry) = self.tracks.get(track) else { return };
         let Some(subscriber) = entry.subscriber(peer, ssrc) else { return };
         let Some((layer, after)) = subscriber.subscription.newest_source() else { return };
+
         let numbering_id = entry.numbering_id_of(subscriber);
         let source =
             entry.sources.iter().position(|source| source.layer == layer && Some(source.numbering_id) == numbering_id);
@@ -320,6 +354,7 @@ impl WorkerCore {
         if entry.muted {
             return;
         }
+
         let newest = entry.sources[source].newest;
         if newest.saturating_sub(after) <= MISSED_MAX {
             let track = entry.key;
@@ -336,6 +371,7 @@ impl WorkerCore {
         let held = std::mem::take(&mut self.forwarding.held);
         let (due, rest) = held.into_iter().partition(|held| held.peer == index);
         self.forwarding.held = rest;
+
         let due: VecDeque<HeldPacket> = due;
         for HeldPacket { track, source, sequence, .. } in due {
             let Some(peer_sender) = self.peer_senders.get_mut(index).and_then(Option::as_mut) else { return };
@@ -343,6 +379,7 @@ impl WorkerCore {
             let Some(Track { sources, subscribers, .. }) = entry else { continue };
             let Some(source) = sources.get(usize::from(source)) else { continue };
             let Some(packet) = source.history.get(sequence) else { continue };
+
             let wanted = subscribers.iter_mut().filter(|subscriber| {
                 subscriber.peer == index && subscriber.codec.is_none_or(|codec| codec == packet.codec)
             });
@@ -361,9 +398,11 @@ impl WorkerCore {
             self.request_remote_layers(track, layers);
             return;
         };
+
         for layer in (0..8_u8).filter(|layer| layers & (1 << layer) != 0) {
             self.peers[publisher].ingress.request_key_frame(now, key, layer);
         }
+
         if layers != 0 {
             let due = self.peers[publisher].wake_now(now);
             self.wake_by(due);

@@ -155,15 +155,18 @@ impl MigratedPeers {
         let Some(migrated_peer) = self.peers.get_mut(&peer).filter(|migrated_peer| migrated_peer.until > now) else {
             return false;
         };
+
         if migrated_peer.to.is_some() && migrated_peer.close_alert.is_none() {
             migrated_peer.until = migrated_peer.ends.min(now + RELAY_QUIET);
         }
+
         migrated_peer.client.client_sent(now, path, datagram);
         match &migrated_peer.to {
             Some(to) => self.out.push_back(RelayedDatagram { peer, to: to.clone(), path, datagram: datagram.into() }),
             None if migrated_peer.held.len() < HELD_MAX => migrated_peer.held.push_back((path, datagram.into())),
             None => return false,
         }
+
         true
     }
 
@@ -210,9 +213,11 @@ mod tests {
         assert_eq!(migrated_peers.find(Some(b"frag"), &path(2)), Some(peer));
         assert_eq!(migrated_peers.find(None, &path(2)), None);
         assert!(migrated_peers.receive(now, peer, path(1), b"a") && migrated_peers.poll().is_none());
+
         migrated_peers.relay_to(peer, RelayTarget::Worker(3));
         assert_eq!(migrated_peers.client_path(peer), Some(path(1)));
         assert!(migrated_peers.receive(now, peer, path(1), b"b"));
+
         for datagram in [b"a", b"b"] {
             let relayed = migrated_peers.poll().unwrap();
             assert!(matches!(relayed.to, RelayTarget::Worker(3)));
@@ -228,6 +233,7 @@ mod tests {
         migrated_peers.add(now, peer, Vec::new(), vec![path(1)], Some(path(1)));
         migrated_peers.make_lasting(now, peer, Some(b"alert".to_vec()));
         migrated_peers.relay_to(peer, RelayTarget::Node(tokio::sync::mpsc::channel(1).0));
+
         for _ in 0..1_000 {
             now += Duration::from_secs(6);
             assert!(
@@ -235,6 +241,7 @@ mod tests {
             );
             migrated_peers.importer_sent(now, peer);
         }
+
         now += IMPORTER_SILENCE;
         assert!(migrated_peers.receive(now, peer, path(1), b"media") && migrated_peers.has_lost_importer(now, peer));
         assert_eq!(migrated_peers.handle_timeout(now + IMPORTER_SILENCE), [path(1)]);
@@ -246,9 +253,11 @@ mod tests {
         let now = Instant::now();
         let peer = PeerId(1);
         migrated_peers.add(now, peer, Vec::new(), vec![path(1)], None);
+
         let taken: usize =
             (0..HELD_MAX + 10).map(|_| usize::from(migrated_peers.receive(now, peer, path(1), b"a"))).sum();
         assert_eq!(taken, HELD_MAX);
+
         let end = migrated_peers.poll_timeout().unwrap();
         assert!(!migrated_peers.receive(end, peer, path(1), b"late"));
         assert_eq!(migrated_peers.handle_timeout(end), []);

@@ -36,19 +36,23 @@ impl WorkerCore {
         let index = *self.by_id.get(&id)?;
         self.forward_now(now, arena);
         self.send_waiting(now, index, None, arena);
+
         // Packets without feedback would count as lost in the client's congestion control.
         if self.peers[index].transport.selected_path().is_some() {
             self.peers[index].ingress.make_feedback_due(now);
             self.send_ingress_feedback(now, index, arena);
         }
+
         // Datagrams encrypted here must leave before any that the importer encrypts.
         arena.flush();
         let Some(mut state) = self.peer_state(now, index, arena) else {
             self.end_peer(index, Some(PeerEnd::Fault));
             return None;
         };
+
         let queue = self.peers[index].reliable.as_mut();
         let backlog = queue.map_or(Some(Vec::new()), |queue| queue.take_backlog(&mut self.backlog_budget, now));
+
         // A client whose backlog is too large resumes, and gets what the room's log has.
         let bytes = backlog.and_then(|backlog| {
             state.backlog = backlog.into_iter().map(ByteBuf::from).collect();
@@ -57,9 +61,11 @@ impl WorkerCore {
         let paths = self.peers[index].paths.clone();
         let selected = self.peers[index].transport.selected_path();
         self.migrated_peers.add(now, id, self.peers[index].ufrags.clone(), paths, selected);
+
         if self.peers[index].has_fixed_address {
             self.migrated_peers.make_lasting(now, id, self.peers[index].transport.close_alert());
         }
+
         self.detach_tracks(index);
         self.end_peer(index, None);
         if let Some(until) = self.migrated_peers.poll_timeout() {
@@ -92,11 +98,13 @@ impl WorkerCore {
             }
             (None, None) => return None,
         };
+
         let path = match peer.transport.selected_path() {
             Some(Path::Udp { socket, remote }) => arena.sockets.local_of(socket).map(|local| (local, remote)),
             Some(path @ Path::Tcp { .. }) => Some((([0, 0, 0, 0], 0).into(), path.remote())),
             None => None,
         };
+
         let subscriptions = peer.subscriptions.iter().filter_map(|reference| {
             let track = self.tracks.get(reference.track)?;
             Some(track.subscriber(index, reference.ssrc)?.subscription.export())
@@ -166,42 +174,52 @@ impl WorkerCore {
         if self.by_id.contains_key(&id) {
             return Err(format!("peer {} exists already", id.0));
         }
+
         let mut state: PeerState = rmp_serde::from_slice(bytes).map_err(|error| format!("peer state: {error}"))?;
         if state.version != VERSION {
             return Err(format!("peer state has version {}, this node reads {VERSION}", state.version));
         }
+
         if let Some(context) = &context {
             state.renumber(&context.tracks)?;
         }
+
         let age = context.as_ref().map_or(Duration::ZERO, |context| context.age);
         let transport = self.imported_transport(now, state.transport)?;
         let has_relay = state.path.is_some() && context.as_ref().is_some_and(|context| context.relay.is_some());
         if context.is_some() && transport.is_connected() && !transport.can_redirect_peer() && !has_relay {
             return Err("peer is reached by ICE-TCP only through its former node".into());
         }
+
         let ufrags = state.ufrags.into_iter().map(Vec::into_boxed_slice).collect();
         let mut peer = Peer::new(id, room, transport, ufrags, now);
         peer.ingress = Ingress::import(now, state.ingress, age).map_err(|error| format!("peer state: {error}"))?;
         peer.preferences = state.preferences.into_iter().collect();
         peer.muted = state.muted;
         peer.has_migrated = true;
+
         if !state.backlog.is_empty() {
             let queue = ReliableQueue::new(self.config.slow_reader_threshold, true, now);
             peer.reliable = Some(Box::new(queue.with_backlog(state.backlog.into_iter().map(ByteBuf::into_vec))));
         }
+
         peer.has_fixed_address = state.has_fixed_address;
         peer.allow_pause = state.allow_pause;
         peer.imported_peer_sender = state.peer_sender;
+
         // Imported subscriptions use their SSRCs again. Other subscriptions must not.
         let going_on = |ssrc: &u32| state.subscriptions.iter().any(|it| it.ssrc() == *ssrc || it.rtx_ssrc() == *ssrc);
         peer.used_ssrcs = state.used_ssrcs.into_iter().filter(|ssrc| !going_on(ssrc)).collect();
         self.migrated_peers.remove(id);
+
         let index = self.insert_peer(peer, now);
         self.import_receivers(index);
         self.import_layers(now, index, state.layers);
+
         let (extensions, sections) = state.senders;
         self.set_senders(now, id, extensions, sections);
         self.import_subscriptions(now, index, state.subscriptions, &state.numbering_ids, age);
+
         match context {
             Some(context) => {
                 self.peers[index].transport.set_generation(context.generation);
@@ -209,6 +227,7 @@ impl WorkerCore {
             }
             None => self.continue_from_worker(now, index, state.path, arena),
         }
+
         if self.by_id.get(&id) == Some(&index) {
             self.forward_held(now, index, arena);
         }
@@ -239,14 +258,17 @@ impl WorkerCore {
         peer.next_redirect = now + REDIRECT_INTERVAL;
         let transport = &mut peer.transport;
         transport.set_generation(next_local_preference(Some(transport.generation())));
+
         if !transport.is_connected() {
             return;
         }
+
         if let Some((local, remote)) = before
             && let Some(socket) = arena.sockets.socket_at(local)
         {
             transport.use_imported_path(now, Path::Udp { socket, remote });
         }
+
         let beside = before.map(|(local, _)| local);
         let requests = transport.redirect_peer(now, |remote| arena.sockets.towards(remote, beside));
         if requests == 0 {
@@ -255,6 +277,7 @@ impl WorkerCore {
             self.end_peer(index, None);
             return;
         }
+
         self.bind_redirect_paths(now, index, arena);
         self.open_peer_sender(now, index);
         self.pump(now, index, arena);
@@ -274,16 +297,19 @@ impl WorkerCore {
         if !peer.transport.is_connected() {
             return;
         }
+
         if let Some((_, remote)) = before
             && let Some(DatagramRelay { connection, out }) = relay
         {
             arena.connections.open(connection, out);
             peer.transport.use_imported_path(now, Path::Tcp { connection, remote });
         }
+
         // Sockets of another machine may have the same addresses as ours, so they must not select a socket.
         if !peer.has_fixed_address {
             peer.transport.redirect_peer(now, |remote| arena.sockets.towards(remote, None));
         }
+
         self.bind_redirect_paths(now, index, arena);
         self.open_peer_sender(now, index);
         self.pump(now, index, arena);
@@ -297,9 +323,11 @@ impl WorkerCore {
         {
             return;
         }
+
         peer.next_redirect = now + REDIRECT_INTERVAL;
         let needs_redirect = |path: &Path| arena.sockets.is_shared(*path) || path.is_relayed();
         let Some(path) = peer.transport.selected_path().filter(needs_redirect) else { return };
+
         let beside = match path {
             Path::Udp { socket, .. } => arena.sockets.local_of(socket),
             Path::Tcp { .. } => None,
@@ -320,11 +348,13 @@ impl WorkerCore {
     fn import_layers(&mut self, now: Instant, index: usize, layers: Vec<LayerState>) {
         /// Streams of one peer.
         const STREAMS_MAX: usize = crate::ingress::STREAMS_MAX;
+
         for state in layers.into_iter().take(STREAMS_MAX).filter(|state| state.stream < STREAMS_MAX) {
             let Some(track) = self.published_index(state.track) else { continue };
             let Some(entry) = self.tracks.get_mut(track).filter(|entry| entry.publisher == Some(index)) else {
                 continue;
             };
+
             // The state of a checkpoint has no numbering id.
             let numbering_id =
                 if state.numbering_id == 0 { self.cascade.next_numbering_id() } else { state.numbering_id };
@@ -332,6 +362,7 @@ impl WorkerCore {
             let rate = &mut entry.sources[source].rate;
             *rate = state.rate;
             rate.last_packet = Some(now);
+
             let sources = &mut self.peers[index].sources;
             if sources.len() <= state.stream {
                 sources.resize(state.stream + 1, None);
@@ -360,6 +391,7 @@ impl WorkerCore {
             let ssrc = state.ssrc();
             let Some(reference) = references.iter().find(|reference| reference.ssrc == ssrc) else { continue };
             let Some(section) = self.peers[index].senders.iter().find(|section| section.ssrc == ssrc) else { continue };
+
             let imported = Subscription::import(section, state, age, now);
             let muted = self.tracks[reference.track].muted;
             let is_video = section.kind == Kind::Video;
@@ -372,8 +404,10 @@ impl WorkerCore {
                     } else {
                         imported.resume();
                     }
+
                     subscriber.evaluated_packets = imported.snapshot().packets;
                     subscriber.evaluated_octets = imported.octets();
+
                     // The client may show the video as paused, also since a checkpoint. The next allocation corrects that.
                     let may_be_paused = imported.target().is_none() || !age.is_zero();
                     subscriber.congested |= is_video && may_be_paused && subscriber.preference.enabled;

@@ -98,6 +98,7 @@ impl WorkerCore {
             None if class == DatagramClass::Unknown => None,
             None => self.by_path.get(&path),
         };
+
         let Some(&index) = peer else {
             match Address::parse(datagram) {
                 Some(to) => self.handle_trunk_datagram(now, to, path, origin == Origin::Network, datagram, arena),
@@ -105,15 +106,18 @@ impl WorkerCore {
             }
             return;
         };
+
         if class != DatagramClass::Stun && self.peers[index].transport.media_received_on(now, path) {
             self.pump(now, index, arena);
             if !self.peers.contains(index) {
                 return;
             }
         }
+
         if matches!(class, DatagramClass::Rtp | DatagramClass::Rtcp) && !path.is_relayed() {
             self.peers[index].last_media = Some(now);
         }
+
         match class {
             DatagramClass::Rtp => self.handle_rtp(now, index, datagram),
             DatagramClass::Rtcp => self.handle_rtcp(now, index, datagram, arena),
@@ -157,10 +161,12 @@ impl WorkerCore {
             arena.send(path, &response);
             return;
         }
+
         if self.config.has_turn_server && is_for_turn_server(datagram) {
             self.turn_requests.push_back((path, datagram.into()));
             return;
         }
+
         let migrated = self.migrated_peers.find(ufrag, &path);
         // A peer that has left the node may have returned to another worker.
         let may_be_elsewhere =
@@ -171,6 +177,7 @@ impl WorkerCore {
         if let Some(peer) = migrated.filter(|peer| self.migrated_peers.has_lost_importer(now, *peer)) {
             return self.close_relayed(peer, arena);
         }
+
         if !migrated.is_some_and(|peer| self.migrated_peers.receive(now, peer, path, datagram)) {
             self.counters.datagrams_refused += 1;
         }
@@ -183,10 +190,12 @@ impl WorkerCore {
         while let Some((path, datagram)) = self.peers[index].transport.poll_transmit() {
             arena.send(path, &datagram);
         }
+
         while let Some(event) = self.peers[index].transport.poll_event() {
             eventful = true;
             ended = ended.or(self.handle_transport_event(now, index, event, arena));
         }
+
         match ended {
             Some(end) => self.end_peer(index, Some(end)),
             None => {
@@ -236,6 +245,7 @@ impl WorkerCore {
                         self.forward_held(now, index, arena);
                     }
                 }
+
                 // The relayed path is the one used before the migration. A client that only answers checks here still
                 // sends through the relay.
                 let is_used = !path.is_relayed() && self.peers[index].transport.is_used_by_peer(path);
@@ -248,6 +258,7 @@ impl WorkerCore {
             TransportEvent::Data { channel, payload } => self.push_data(index, channel, payload),
             TransportEvent::Closed(end) => return Some(end),
         }
+
         None
     }
 }

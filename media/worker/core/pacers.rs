@@ -81,6 +81,7 @@ impl Pacers {
         if !subscription.accepts(layer) || subscriber.codec.is_some_and(|codec| codec != packet.codec) {
             return;
         }
+
         let ssrc = subscription.ssrc();
         let Some(pacer) = self.pacer(peer) else { return };
         if subscription.switches_at(layer, packet) {
@@ -91,6 +92,7 @@ impl Pacers {
                 kept || waiting.ssrc != ssrc
             });
         }
+
         let sequence = packet.sequence;
         let starts_frame = packet.info.frame_start;
         let waiting = PacedPacket { track, key, ssrc, source, starts_frame, sequence };
@@ -117,12 +119,14 @@ impl Pacers {
         if !self.active.contains(&peer) {
             self.active.push(peer);
         }
+
         if with_pacer && !self.is_paced(peer) {
             if self.pacers.len() <= peer {
                 self.pacers.resize_with(peer + 1, || None);
             }
             self.pacers[peer] = Some(Box::default());
         }
+
         self.due.get_or_insert(now + PACING_INTERVAL);
     }
 }

@@ -27,6 +27,7 @@ impl WorkerCore {
         if self.pacing.due.is_none_or(|due| due > now) {
             return;
         }
+
         let mut active = std::mem::take(&mut self.pacing.active);
         let mut is_busy = false;
         active.retain(|&index| {
@@ -34,17 +35,21 @@ impl WorkerCore {
             let rate = peer_sender.bwe.pacing_bps();
             self.send_waiting(now, index, rate, arena);
             self.send_probe(now, index, arena);
+
             let is_probing = self.peer_senders[index].as_ref().is_some_and(|peer_sender| peer_sender.bwe.is_probing());
             let is_waiting = self.pacing.pacer(index).is_some_and(|pacer| !pacer.is_empty());
             is_busy |= is_probing || is_waiting;
+
             if rate.is_none()
                 && !is_waiting
                 && let Some(pacer) = self.pacing.pacers.get_mut(index)
             {
                 *pacer = None;
             }
+
             is_probing || self.pacing.is_paced(index)
         });
+
         self.pacing.active = active;
         self.pacing.due = is_busy.then_some(now + PACING_INTERVAL);
     }
@@ -79,6 +84,7 @@ impl WorkerCore {
         if left == 0 {
             return;
         }
+
         let videos = self.peers[index].subscriptions.iter().filter_map(|reference| {
             let track = self.tracks.get(reference.track).filter(|track| track.kind == Kind::Video)?;
             let layer = track.subscriber(index, reference.ssrc)?.subscription.newest_source()?.0;
@@ -87,6 +93,7 @@ impl WorkerCore {
         let Some((_, reference)) = videos.max_by_key(|(layer, _)| *layer) else { return };
         let track = &mut self.tracks[reference.track];
         let Ok(place) = track.place_of(index, reference.ssrc) else { return };
+
         let sources = &track.sources;
         let subscriber = &mut track.subscribers[place];
         let codec = subscriber.codec;

@@ -30,6 +30,7 @@ impl WorkerCore {
         if self.by_path.get(&path).is_some_and(|owner| *owner != index && self.is_in_use(now, *owner, path)) {
             return;
         }
+
         if let Some(Addresses { local, .. }) = udp_addresses(path, arena) {
             let peer = &self.peers[index];
             let rank = match (peer.transport.selected_path() == Some(path), peer.published.is_empty()) {
@@ -41,6 +42,7 @@ impl WorkerCore {
                 return;
             }
         }
+
         if let Some(owner) = self.by_path.insert(path, index) {
             self.peers[owner].paths.retain(|bound| *bound != path);
         }
@@ -105,15 +107,18 @@ impl WorkerCore {
     ) -> bool {
         let Some(addresses) = udp_addresses(path, arena) else { return false };
         let Some(worker) = self.routes.find(ufrag, addresses) else { return false };
+
         // A NAT has given the address of a silent peer to a new client, whose next datagrams must not go to that peer.
         if self.by_path.get(&path).is_some_and(|owner| !self.is_in_use(now, *owner, path)) {
             self.unbind_path(path);
         }
+
         if self.routes.hand_over(worker, addresses, datagram) {
             self.counters.datagrams_handed_over += 1;
         } else {
             self.counters.datagrams_refused += 1;
         }
+
         true
     }
 
@@ -132,6 +137,7 @@ impl WorkerCore {
             has_more |= self.routes.next_ring(ring) == Some(ring);
             start = ring + 1;
         }
+
         has_more
     }
 }

@@ -32,6 +32,7 @@ impl WorkerCore {
             self.events.push_back(MediaEvent::PeerEnded { peer: id, end: PeerEnd::Fault });
             return;
         }
+
         let mut transport = Transport::new(config, now);
         transport.set_generation(generation);
         let ufrags = ufrags(&transport);
@@ -49,12 +50,14 @@ impl WorkerCore {
         if self.peer_senders.len() <= index {
             self.peer_senders.resize_with(index + 1, || None);
         }
+
         self.by_id.insert(id, index);
         self.by_room.insert((self.peers[index].room, index));
         for ufrag in ufrags {
             self.routes.claim_ufrag(now, &ufrag);
             self.by_ufrag.insert(ufrag, index);
         }
+
         self.wake_by(due);
         index
     }
@@ -82,12 +85,14 @@ impl WorkerCore {
         let peer = &mut self.peers[index];
         peer.transport.restart_ice(local);
         peer.transport.set_generation(generation);
+
         let valid = ufrags(&peer.transport);
         for outdated in std::mem::replace(&mut peer.ufrags, valid.clone()).iter().filter(|ufrag| !valid.contains(ufrag))
         {
             self.by_ufrag.remove(outdated);
             self.drop_ufrag_route(outdated);
         }
+
         for ufrag in valid {
             self.routes.claim_ufrag(now, &ufrag);
             self.by_ufrag.insert(ufrag, index);
@@ -111,10 +116,12 @@ impl WorkerCore {
             self.by_ufrag.remove(ufrag);
             self.drop_ufrag_route(ufrag);
         }
+
         for path in &peer.paths {
             self.by_path.remove(path);
             self.drop_path_route(*path);
         }
+
         self.by_room.remove(&(peer.room, index));
         self.forwarding.remove_peer(index);
         self.pacing.remove_peer(index);
@@ -127,6 +134,7 @@ impl WorkerCore {
         for track in peer.published {
             self.end_published(track);
         }
+
         self.remove_room_if_empty(peer.room);
         if let Some(end) = end {
             self.events.push_back(MediaEvent::PeerEnded { peer: peer.id, end });

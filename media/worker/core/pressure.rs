@@ -54,6 +54,7 @@ impl WorkerCore {
             send_drops: arena.backlog.dropped(),
             ..Pressure::default()
         };
+
         let before = std::mem::replace(&mut self.pressure.totals, totals);
         Pressure {
             cpu: totals.cpu.saturating_sub(before.cpu),
@@ -75,12 +76,14 @@ impl WorkerCore {
             let is_full = peer_sender.as_ref()?.bwe.is_path_full(now)?;
             Some((self.peers.get(index)?.transport.selected_path()?.remote().ip(), is_full))
         });
+
         let mut majorities = BTreeMap::<IpAddr, i32>::new();
         let mut congested_peers = 0;
         for (address, is_full) in paths {
             *majorities.entry(address).or_default() += if is_full { 1 } else { -1 };
             congested_peers += usize::from(is_full);
         }
+
         let congested_addresses = majorities.values().filter(|majority| **majority > 0).count();
         Pressure { congested_peers, addresses: majorities.len(), congested_addresses, ..Pressure::default() }
     }

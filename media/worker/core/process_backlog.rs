@@ -34,6 +34,7 @@ impl WorkerCore {
             self.send_data(now, peer, channel, payload, arena);
             arena.flush_if_full();
         }
+
         let mut handshakes = 0;
         while handshakes < HANDSHAKES_PER_TURN {
             let Some((peer, path, datagram)) = self.backlog.handshakes.pop_front() else { break };
@@ -45,6 +46,7 @@ impl WorkerCore {
             peer.transport.handle_dtls(now, path, &datagram);
             self.pump(now, index, arena);
         }
+
         !self.backlog.is_empty()
     }
 
@@ -74,16 +76,19 @@ impl WorkerCore {
             peer.reliable = None;
             return None;
         };
+
         queue.set_buffered(buffered, now);
         queue.drop_acknowledged(peer.transport.has_data_gaps());
         while let Some(message) = queue.poll_message(now) {
             write(&mut peer.transport, now, Channel::Reliable, &message);
         }
+
         count_dropped_data("slow_reader", queue.judge_rate(now));
         self.events.extend(queue.poll_lag(now).map(|is_behind| MediaEvent::ReaderLag { peer: peer.id, is_behind }));
         if !queue.has_overflowed() {
             return None;
         }
+
         tracing::info!(peer = peer.id.0, "closing connection: the client does not read its reliable messages");
         count_dropped_data("slow_reader", queue.take_all().len());
         Some(PeerEnd::Fault)
@@ -99,6 +104,7 @@ impl WorkerCore {
             self.counters.handshakes_dropped += 1;
             return;
         }
+
         peer.handshakes_waiting += 1;
         self.backlog.handshakes.push_back((peer.id, path, datagram.into()));
     }
@@ -121,6 +127,7 @@ impl WorkerCore {
         } else {
             write(&mut peer.transport, now, channel, &payload);
         }
+
         self.pump(now, index, arena);
     }
 }

@@ -24,6 +24,7 @@ impl WorkerCore {
         let named: BTreeSet<TrackKey> = sections.iter().map(|section| section.track).collect();
         let published = self.peers[index].published.iter().copied();
         let ended: Vec<usize> = published.filter(|track| !named.contains(&self.tracks[*track].key)).collect();
+
         for section in &sections {
             // Sources of an earlier publisher of this track have a different numbering.
             if let Some(track) = self.published_index(section.track)
@@ -33,9 +34,11 @@ impl WorkerCore {
             }
             self.publish(index, section.track, section.kind);
         }
+
         if sections.iter().any(ReceiveSection::needs_repeated_audio) {
             self.peers[index].transport.prefer_repeated_indices();
         }
+
         self.peers[index].ingress.configure(now, extensions, sections);
         for track in ended {
             for source in self.peers[index].sources.iter_mut() {
@@ -51,15 +54,18 @@ impl WorkerCore {
         let Some(&index) = self.by_id.get(&peer) else { return };
         let known = &mut self.peers[index].muted;
         known.retain(|track| *track != key);
+
         if muted
             && known.len() >= MUTED_MAX
             && let Some(gone) = known.iter().position(|track| !self.track_by_key.contains_key(track))
         {
             known.remove(gone);
         }
+
         if muted && known.len() < MUTED_MAX {
             known.push(key);
         }
+
         if let Some(track) = self.published_index(key)
             && let Some(entry) = self.tracks.get_mut(track).filter(|entry| entry.publisher == Some(index))
         {
@@ -92,13 +98,16 @@ impl WorkerCore {
         } else {
             self.track_index(key, kind)
         };
+
         let muted = self.peers[index].muted.contains(&key);
         let entry = &mut self.tracks[track];
         let before = entry.publisher.replace(index);
         entry.set_muted(muted);
+
         if before == Some(index) {
             return;
         }
+
         self.remove_from_published(before, track);
         self.peers[index].published.push(track);
         if !is_hidden {

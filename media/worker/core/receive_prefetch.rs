@@ -22,6 +22,7 @@ impl WorkerCore {
             let Some(&index) = self.by_path.get(&path) else { continue };
             let peer = &self.peers[index];
             peer.transport.prefetch_inbound(class);
+
             if class == DatagramClass::Rtp {
                 prefetch(&peer.ingress);
                 prefetch(&peer.sources);
@@ -33,12 +34,14 @@ impl WorkerCore {
                 prefetch(peer_sender);
             }
         }
+
         let publishers = || publishers[..count].iter().map(|index| &self.peers[*index]);
         for peer in publishers() {
             peer.ingress.prefetch_streams();
             prefetch_slice(&peer.sources);
             prefetch_slice(&peer.published);
         }
+
         for track in publishers().flat_map(|peer| &peer.published).filter_map(|track| self.tracks.get(*track)) {
             prefetch_slice(&track.sources);
             prefetch_slice(&track.subscribers[..track.subscribers.len().min(FIRST_SUBSCRIBERS)]);

@@ -18,10 +18,12 @@ impl WorkerCore {
         while peer.transport.poll_transmit().is_some() {}
         peer.is_recorder = true;
         arena.open_recorder(peer.id, capture);
+
         let destination = Destination::Recorder(peer.id);
         let peer_sender =
             PeerSender::new(RtpEncryption::Recorder, destination, ExtensionIds::default(), REPORTER_SSRC, now);
         self.peer_senders[index] = Some(peer_sender);
+
         let due = self.peers[index].wake_now(now);
         self.wake_by(due);
         self.allocate(now, index);

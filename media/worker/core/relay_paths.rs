@@ -45,6 +45,7 @@ impl RelayPaths {
             None if self.confirmed.contains(&path) => self.selected = Some(path),
             _ => {}
         }
+
         if self.selected == Some(path) {
             self.heard_at = now;
         }
@@ -64,15 +65,18 @@ impl RelayPaths {
                 self.confirmed.push_back(path);
                 delivery.confirmed = Some(path);
             }
+
             if kind == MessageType::Success && now >= self.heard_at + SILENCE {
                 self.selected = Some(path);
                 self.heard_at = now;
             }
+
             if self.confirmed.len() > ENTRIES_MAX {
                 delivery.forgotten =
                     self.confirmed.remove(usize::from(self.confirmed.front() == self.selected.as_ref()));
             }
         }
+
         delivery
     }
 }

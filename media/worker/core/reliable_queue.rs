@@ -159,6 +159,7 @@ impl ReliableQueue {
             self.is_slow = false;
             return 0;
         }
+
         let (minimum, length) = if self.threshold > 0 { (self.threshold, THRESHOLD_PERIOD) } else { DEFAULT_MINIMUM };
         let period = self.period.get_or_insert(Progress { since: now, bytes: 0 });
         let elapsed = now.saturating_duration_since(period.since);
@@ -170,6 +171,7 @@ impl ReliableQueue {
             }
             self.is_slow = is_slow;
         }
+
         if self.is_slow && self.threshold > 0 { self.take_all().len() } else { 0 }
     }
 
@@ -197,6 +199,7 @@ mod tests {
         let start = Instant::now();
         let mut queue = ReliableQueue::new(0, false, start);
         (0..8).for_each(|_| queue.push(vec![0; SEND_AHEAD_BYTES.0].into()));
+
         let changes = (0..12).filter_map(|step| {
             let now = start + SEND_AHEAD * step;
             queue.set_buffered(0, now);

@@ -79,6 +79,7 @@ impl Subscriber {
         let layer = self.subscription.newest_source().map(|(layer, _)| layer);
         let source = sources.iter().find(|source| Some(source.layer) == layer && Some(source.codec) == self.codec);
         let Some(key_frame) = source.and_then(|source| source.history.key_frame()) else { return false };
+
         let replay = self.replay.get_or_insert_default();
         let restarts = replay.requests.add(key_frame.first, now);
         if restarts {
@@ -87,6 +88,7 @@ impl Subscriber {
             replay.waiting_since = now.checked_sub(REQUEST_WAIT);
             self.subscription.stop_until_key_frame();
         }
+
         restarts
     }
 
@@ -100,18 +102,23 @@ impl Subscriber {
             self.replay.iter_mut().for_each(|replay| replay.waiting_since = None);
             return;
         };
+
         let replay = self.replay.get_or_insert_default();
         let Source { history, newest, .. } = &sources[index];
         let Some(live) = history.get(*newest).map(|packet| packet.timestamp) else { return };
+
         let age = live.wrapping_sub(key_frame.timestamp);
         let age_time = Duration::from_millis((age / TICKS_PER_MS).into());
+
         // The frames of a fast stream would leave the history during the wait.
         let is_fast = age_time < REQUEST_WAIT && *newest > key_frame.first + VIDEO_HISTORY_PACKETS as u64 / 4;
         let is_due = now >= *replay.waiting_since.get_or_insert(now) + REQUEST_WAIT || is_fast;
+
         // A key frame is replayed once, or an overloaded path would get it over and over.
         if !is_due || replay.start == found || age_time > age_max {
             return;
         }
+
         let mut missing = (key_frame.first..*newest).filter(|sequence| history.get(*sequence).is_none());
         let is_still = is_congested || missing.nth(MISSING_MAX).is_some();
         let meets_at = live.wrapping_add(age / (SPEED - 1));
@@ -134,24 +141,28 @@ impl Subscriber {
         let ((index, key_frame), first) = replay.start.zip(replay.next.take())?;
         let has_stopped = first > key_frame.first && !subscription.is_sending();
         let source = sources.get(index).filter(|source| !has_stopped && source.history.key_frame() == Some(key_frame));
+
         let Some(Source { layer, history, newest, .. }) = source else {
             // The next key frame has arrived. Its timestamp and later ones stay as they are.
             subscription.stop_until_key_frame();
             replay.meets_at = key_frame.timestamp;
             return None;
         };
+
         let live = history.get(*newest)?.timestamp;
         let last = if replay.is_still { key_frame.last } else { *newest };
         let retimed = |sequence: u64| history.get(sequence).map(|packet| replay.retime(index, packet));
         let is_early = |packet: SourcePacket<'_>| packet.timestamp.wrapping_sub(live).cast_signed() > 0;
         let next = (first..=last).find(|sequence| retimed(*sequence).is_some_and(is_early)).unwrap_or(last + 1);
         let late = arrived.iter().filter(|(source, sequence)| usize::from(*source) == index && *sequence < first);
+
         let mut sent = 0;
         for packet in late.map(|(_, sequence)| *sequence).chain(first..next).filter_map(retimed) {
             sent += u64::from(subscription.forward(now, *layer, &packet, peer_sender, arena).sent);
             arena.flush_if_full();
         }
         replay.next = Some(next).filter(|next| replay.is_still || next <= newest);
+
         Some(sent)
     }
 }
@@ -169,6 +180,7 @@ mod tests {
             let asks = |at_ms: &u64| requests.add(at_ms / key_frame_interval_ms, start + Duration::from_millis(*at_ms));
             (0..20_000).step_by(gap_ms).filter(asks).collect()
         };
+
         assert_eq!(
             [restarts(200, 10_000), restarts(200, 1_000), restarts(1_000, 10_000)],
             [vec![1_400], vec![], vec![]]

@@ -44,6 +44,7 @@ impl<H> Writer<H> {
             let _ = self.new_buffers.push((headers.1, bytes.1));
             (headers.0, bytes.0)
         });
+
         let length = parts.iter().map(|part| part.len()).sum();
         // The header is written last, so that a reader that sees it also finds the bytes.
         !headers.is_full()

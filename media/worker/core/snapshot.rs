@@ -76,6 +76,7 @@ impl WorkerCore {
             let track = self.tracks.get(reference.track)?;
             Some(track.subscriber(index, reference.ssrc)?.subscription.snapshot())
         });
+
         PeerSnapshot {
             peer: peer.id,
             connected: peer.transport.is_connected(),

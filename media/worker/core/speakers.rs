@@ -27,10 +27,12 @@ impl WorkerCore {
             due = Some(audio.due());
             audio
         });
+
         if audio.meters.len() < METERS_MAX || audio.meters.contains_key(&track) {
             let meter = || SpeakerMeter::with_threshold(self.config.speech, now);
             audio.meters.entry(track).or_insert_with(meter).observe(level, AUDIO_PACKET_MS, now);
         }
+
         if let Some(due) = due {
             self.wake_by(due);
         }
@@ -49,12 +51,14 @@ impl WorkerCore {
                 None => events.push(MediaEvent::Speakers { room: *room, levels }),
             }
         }
+
         for event in events {
             self.push_replaceable(event);
         }
         for track in speaking {
             self.record_speech(now, track);
         }
+
         self.rooms.retain(|room, audio| !audio.is_idle() || has_peers(&self.by_room, *room));
         self.rooms.values().map(|audio| audio.reporter.due()).min()
     }
@@ -88,6 +92,7 @@ impl WorkerCore {
         if has_peers(&self.by_room, room) {
             return;
         }
+
         match self.cascade.home_worker_of(room) {
             Some(_) => {
                 let spoke = self.rooms.remove(&room).is_some_and(|audio| audio.reporter.spoke());

@@ -45,15 +45,18 @@ impl WorkerCore {
             .filter(|subscription| self.keep_or_remove(index, *subscription, &sections))
             .collect();
         self.peers[index].subscriptions = kept;
+
         for section in &sections {
             self.set_sender(now, index, section);
         }
+
         let peer = &mut self.peers[index];
         peer.senders = sections;
         peer.send_extensions = extensions;
         if let Some(peer_sender) = self.peer_senders.get_mut(index).and_then(Option::as_mut) {
             peer_sender.extensions = extensions;
         }
+
         self.allocate(now, index);
     }
 
@@ -74,12 +77,14 @@ impl WorkerCore {
         let codec = entry.codec_for(section);
         let known = entry.subscriber_mut(index, section.ssrc);
         let peer = &mut self.peers[index];
+
         if let Some(subscriber) = known {
             let before = subscriber.subscription.rtx_ssrc();
             if before != section.rtx_ssrc && !mark_used(&mut peer.used_ssrcs, &[section.rtx_ssrc]) {
                 tracing::warn!(ssrc = section.rtx_ssrc, "refused to retransmit with an SSRC that was used before");
                 return;
             }
+
             subscriber.subscription.reconfigure(section, now);
             subscriber.codec = codec;
             for reference in peer.subscriptions.iter_mut().filter(|reference| reference.ssrc == section.ssrc) {
@@ -87,20 +92,24 @@ impl WorkerCore {
             }
             return;
         }
+
         if !mark_used(&mut peer.used_ssrcs, &[section.ssrc, section.rtx_ssrc]) {
             tracing::warn!(ssrc = section.ssrc, "refused to send with an SSRC that was used before");
             return;
         }
+
         let mut subscription = Subscription::new(section, now);
         if entry.muted {
             subscription.pause();
         }
+
         if peer.is_recorder {
             // A live stream needs the publisher's clock from its first picture on, and the next report may take seconds.
             for (layer, report) in entry.sources.iter().filter_map(|source| Some((source.layer, source.report?))) {
                 subscription.handle_source_report(report.at, layer, report.ntp, report.rtp);
             }
         }
+
         entry.add_subscriber(Subscriber::new(index, codec, preference, subscription));
         self.subscriptions_changed(track, index);
         self.peers[index].subscriptions.push(SubscriptionRef { track, ssrc: section.ssrc, rtx_ssrc: section.rtx_ssrc });
@@ -127,6 +136,7 @@ impl WorkerCore {
             let Some(gone) = gone else { return };
             preferences.remove(&gone);
         }
+
         preferences.insert(track, preference);
         if let Some(&track) = self.track_by_key.get(&track)
             && let Some(entry) = self.tracks.get_mut(track)
@@ -139,6 +149,7 @@ impl WorkerCore {
                 }
             }
         }
+
         self.allocate(now, index);
     }
 
@@ -148,12 +159,14 @@ impl WorkerCore {
         let (Some(encryptor), Some(path)) = (peer.transport.rtp_encryptor(), peer.transport.selected_path()) else {
             return;
         };
+
         peer.ingress.allow_repeated_audio(peer.transport.allows_repeated_indices());
         let mut peer_sender =
             PeerSender::new(RtpEncryption::Client(encryptor), path.into(), peer.send_extensions, REPORTER_SSRC, now);
         if let Some(state) = peer.imported_peer_sender.take() {
             peer_sender.import(state, now);
         }
+
         self.peer_senders[index] = Some(peer_sender);
         self.allocate(now, index);
     }

@@ -42,6 +42,7 @@ impl WorkerCore {
                 self.tick_peer(now, ntp, index, arena);
             }
         }
+
         let speakers = self.update_speakers(now);
         let (earliest, urgent) = self.earliest_visits();
         for path in self.migrated_peers.handle_timeout(now) {
@@ -51,6 +52,7 @@ impl WorkerCore {
                 arena.connections.close(connection);
             }
         }
+
         self.drop_migrated_routes();
         let migrated_peers = self.migrated_peers.poll_timeout();
         let next = |times: &[Option<Instant>]| times.iter().flatten().min().map(|due| (now + TICK).max(*due));
@@ -87,6 +89,7 @@ impl WorkerCore {
         if !self.peers.contains(index) {
             return;
         }
+
         // Feedback for a migrated client that has no path here yet would be lost, so it must stay due.
         let is_heard = self.peers[index].transport.selected_path().is_some();
         if is_heard {
@@ -95,6 +98,7 @@ impl WorkerCore {
         if self.peers[index].is_connected() {
             self.tick_connected(now, ntp, index, arena);
         }
+
         let peer = &mut self.peers[index];
         let connected = peer.is_connected();
         let mut due = if connected { peer.next_allocation.max(now + TICK) } else { now + UNCONNECTED_INTERVAL };
@@ -102,6 +106,7 @@ impl WorkerCore {
         for part in [peer.transport.poll_timeout(), ingress].into_iter().flatten() {
             due = due.min(part);
         }
+
         peer.due = due;
     }
 
@@ -111,6 +116,7 @@ impl WorkerCore {
             self.refresh_bitrates(now, index);
             self.allocate(now, index);
         }
+
         if self.peers[index].next_report <= now + VISIT_SLACK {
             self.peers[index].next_report = now + REPORT_INTERVAL;
             self.send_reports(now, ntp, index, false, arena);
@@ -120,6 +126,7 @@ impl WorkerCore {
         } else if self.peers[index].is_recorder {
             self.send_reports(now, ntp, index, true, arena);
         }
+
         if self.peers.get(index).is_some_and(|peer| peer.next_quality <= now) {
             self.peers[index].next_quality = now + QUALITY_INTERVAL;
             self.evaluate_quality(now, index);
@@ -140,6 +147,7 @@ impl WorkerCore {
                 break;
             }
         }
+
         let after = self.peers[index].ingress.counters();
         self.counters.to_publishers.plis += after.key_frame_requests - before.key_frame_requests;
         self.counters.to_publishers.nacks += after.packets_requested - before.packets_requested;
@@ -174,6 +182,7 @@ impl WorkerCore {
                     subscriber.subscription.sender_report(now, ntp, &mut rtcp);
                 }
             }
+
             if !rtcp.is_empty() {
                 if let Some(peer_sender) = self.peer_senders[index].as_mut() {
                     peer_sender.write_dlrr(now, &mut rtcp);
@@ -181,6 +190,7 @@ impl WorkerCore {
                 self.send_rtcp(index, &mut rtcp, arena);
             }
         }
+
         self.rtcp = rtcp;
     }
 
@@ -206,6 +216,7 @@ impl WorkerCore {
             arena.send_to(&Destination::Recorder(self.peers[index].id), rtcp);
             return;
         }
+
         let transport = &mut self.peers[index].transport;
         if let Some(path) = transport.selected_path()
             && transport.encrypt_rtcp(rtcp).is_ok()

@@ -245,6 +245,7 @@ impl Track {
         if std::mem::replace(&mut self.muted, muted) == muted {
             return;
         }
+
         // Pictures from a muted time must never be replayed.
         self.sources.iter_mut().for_each(|source| source.history.forget_key_frame());
         for subscriber in &mut self.subscribers {
@@ -300,6 +301,7 @@ impl Track {
         else {
             return;
         };
+
         if let Some(subscriber) = self.subscriber_mut(peer, ssrc)
             && last_numbering_id != numbering_id
             && let Some((layer, _)) = subscriber.subscription.newest_source()
@@ -379,10 +381,12 @@ impl SourceRate {
         self.bytes[spatial] += (packet.payload.len() + PACKET_OVERHEAD) as u64;
         self.spatial_seen = self.spatial_seen.max(spatial as u8);
         self.temporal_seen = self.temporal_seen.max(packet.info.temporal);
+
         let last = self.last_packet.replace(now);
         if packet.timestamp == self.frame && last.is_some() {
             return false;
         }
+
         self.frame = packet.timestamp;
         self.pause = last.map_or(Duration::ZERO, |last| now.saturating_duration_since(last)).min(STILL_PICTURE_MAX);
         let is_resumed = self.pause >= LAYER_TIMEOUT && packet.info.key_frame && packet.info.frame_start;
@@ -390,6 +394,7 @@ impl SourceRate {
             // The rest of this interval would make the layer seem cheap.
             self.measured_at = None;
         }
+
         is_resumed
     }
 

@@ -53,6 +53,7 @@ impl WorkerRoutes {
             all[from].writers.push(writer);
             all[to].readers.extend(reader);
         }
+
         all
     }
 
@@ -84,6 +85,7 @@ impl WorkerRoutes {
         if claim == Claim::Refused {
             return false;
         }
+
         // A socket's index gets another address when the machine has lost the former one.
         if let Some(former) = self.paths.insert(path, key).filter(|former| *former != key) {
             table.remove(former, self.worker);

@@ -69,6 +69,7 @@ pub(crate) fn run(arguments: &Autoscale, now_s: fn() -> i64) -> Result<(), AnyEr
     if arguments.billing_period.is_some_and(|period| period < arguments.interval * 20) {
         return Err("--billing-period must be at least 20 times --interval, or its end could be missed".into());
     }
+
     let api =
         AdminApi::new(arguments.url.as_slice(), &arguments.key, arguments.dry_run, arguments.drain_timeout, now_s)?;
     let Autoscale { interval, join_timeout, billing_period, dry_run, .. } = *arguments;
@@ -81,10 +82,12 @@ async fn follow(options: Options, mut api: AdminApi, program: Option<Program>) -
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
     api.check().await?;
+
     let mut autoscaler = Autoscaler::new(options);
     let mut calls = JoinSet::new();
     let mut rounds = interval(options.interval);
     rounds.set_missed_tick_behavior(MissedTickBehavior::Delay);
+
     loop {
         let input = tokio::select! {
             _ = rounds.tick() => Input::Advice(api.advice().await),
@@ -92,6 +95,7 @@ async fn follow(options: Options, mut api: AdminApi, program: Option<Program>) -
             _ = terminate.recv() => break,
             _ = interrupt.recv() => break,
         };
+
         let mut effects = VecDeque::from(autoscaler.handle(input, clock::now()));
         while let Some(effect) = effects.pop_front() {
             let answer = match effect {
@@ -117,6 +121,7 @@ async fn follow(options: Options, mut api: AdminApi, program: Option<Program>) -
             effects.extend(answer.into_iter().flat_map(|input| autoscaler.handle(input, clock::now())));
         }
     }
+
     // A call that is cut short could leave a stopped machine behind. A drain continues at the next start.
     while !calls.is_empty() {
         println!("waiting for the command to end; a second signal leaves it running");
@@ -129,6 +134,7 @@ async fn follow(options: Options, mut api: AdminApi, program: Option<Program>) -
             return Err(format!("{call} failed: {error}").into());
         }
     }
+
     Ok(())
 }
 

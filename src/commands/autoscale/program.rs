@@ -44,6 +44,7 @@ impl Program {
         let group = child.id();
         let errors = Arc::new(Mutex::new(Vec::new()));
         let (is_open, closed) = oneshot::channel::<()>();
+
         if let Some(pipe) = child.stderr.take() {
             let errors = Arc::clone(&errors);
             std::thread::spawn(move || {
@@ -51,6 +52,7 @@ impl Program {
                 drop(is_open);
             });
         }
+
         let (ended, status) = oneshot::channel();
         std::thread::spawn(move || ended.send(child.wait()));
         let failure = match timeout(self.time_limit, status).await {
@@ -63,6 +65,7 @@ impl Program {
                 format!("killed after {:?}", self.time_limit)
             }
         };
+
         let _ = timeout(ERROR_WAIT, closed).await;
         let errors = String::from_utf8_lossy(&errors.lock()).into_owned();
         let errors =
@@ -77,12 +80,14 @@ impl Program {
             Role::Record => "record",
             Role::Transcode => "transcode",
         };
+
         let mut command = Command::new(&self.path);
         command.args(call.arguments()).stdin(Stdio::null()).stderr(Stdio::piped()).process_group(0);
         command.env("STARLING_POOL", pool).env("STARLING_ROLES", roles.iter().map(name).collect::<Vec<_>>().join(","));
         if let Call::Remove { address, .. } = call {
             command.env("STARLING_NODE_ADDRESS", address);
         }
+
         command
     }
 

@@ -120,11 +120,13 @@ pub(crate) fn findings(config: &Config, facts: &Facts) -> Vec<Finding> {
         let text = "This node has no domain: browsers use cameras only over HTTPS, which a proxy in front of port {} has to provide.";
         findings.push(unknown(text.replace("{}", &config.port.to_string())));
     }
+
     for domain in &facts.domains {
         findings.push(dns(domain, facts));
         findings.extend(domain.servers.iter().flat_map(ports));
         findings.extend(certificates(domain));
     }
+
     findings.extend(facts.media_servers.iter().flat_map(ports));
     findings.extend(media_address(facts));
     findings.extend(facts.clock.as_ref().map(clock));
@@ -147,6 +149,7 @@ fn dns(domain: &Domain, facts: &Facts) -> Finding {
             ));
         }
     };
+
     let all = list(addresses);
     let place = |wanted: Place| domain.servers.iter().find(|server| server.place == wanted);
     if addresses.iter().all(IpAddr::is_loopback) {
@@ -154,15 +157,18 @@ fn dns(domain: &Domain, facts: &Facts) -> Finding {
             format!("{name} leads to {all} here, probably by /etc/hosts. The address that browsers get is unknown.");
         return unknown(text);
     }
+
     if let Some(server) = place(Place::Here) {
         return match addresses.len() {
             1 => good(format!("{name} leads to this machine, {all}.")),
             _ => good(format!("{name} leads to {all}. This machine is {}.", server.address)),
         };
     }
+
     if facts.media.iter().any(|address| addresses.contains(address)) {
         return good(format!("{name} leads to {all}, the public address of this machine."));
     }
+
     if let Some(server) = place(Place::Router) {
         return unknown(format!(
             "{name} leads to {all}, and this machine has only private addresses. If {} is its public address, set \
@@ -170,6 +176,7 @@ fn dns(domain: &Domain, facts: &Facts) -> Finding {
             server.address
         ));
     }
+
     unknown(format!(
         "{name} leads to {all}, and not to this machine ({}). That is right if these are other nodes or a load balancer; \
          otherwise browsers open another server.",
@@ -181,6 +188,7 @@ fn ports(server: &Server) -> Vec<Finding> {
     let Server { address, place, ports, .. } = server;
     let open: Vec<&str> = ports.iter().filter(|port| port.answers).map(|port| port.name.as_str()).collect();
     let open = open.join(", ");
+
     let mut findings = Vec::new();
     match place {
         _ if open.is_empty() => {}
@@ -190,6 +198,7 @@ fn ports(server: &Server) -> Vec<Finding> {
         ))),
         Place::Router | Place::Elsewhere => findings.push(good(format!("{address} answers at {open}."))),
     }
+
     for Port { name, consequence, .. } in ports.iter().filter(|port| !port.answers) {
         findings.push(match place {
             Place::Here => problem(format!(
@@ -204,6 +213,7 @@ fn ports(server: &Server) -> Vec<Finding> {
             )),
         });
     }
+
     findings
 }
 
@@ -219,6 +229,7 @@ fn certificates(domain: &Domain) -> Vec<Finding> {
             if left >= 2 * DAY { (left.as_secs() / DAY.as_secs(), "days") } else { (left.as_secs() / 3_600, "hours") };
         findings.push(good(format!("Browsers accept the certificate of {name}. It is valid for {count} more {unit}.")));
     }
+
     for Server { address, certificate, .. } in &domain.servers {
         match certificate {
             Certificate::Missing => findings.push(problem(format!(
@@ -231,6 +242,7 @@ fn certificates(domain: &Domain) -> Vec<Finding> {
             Certificate::Unreachable | Certificate::Trusted(_) => {}
         }
     }
+
     findings
 }
 
@@ -301,6 +313,7 @@ mod tests {
         let here = server("198.51.100.1", Place::Here, true, Certificate::Trusted(90 * DAY));
         let other = server("198.51.100.2", Place::Elsewhere, true, Certificate::Trusted(90 * DAY));
         let text = texts(&facts(&["198.51.100.1", "198.51.100.2"], vec![here, other], "198.51.100.1"));
+
         let expected = [
             "ok       meet.example.org leads to 198.51.100.1, 198.51.100.2. This machine is 198.51.100.1.",
             "unknown  198.51.100.1 is this machine, and answers at TCP port 443, TCP port 80. Whether",
@@ -317,11 +330,13 @@ mod tests {
         let wrong = server("198.51.100.2", Place::Elsewhere, true, Certificate::Refused("it has expired".into()));
         let mut no_dns = facts(&[], Vec::new(), "198.51.100.1");
         no_dns.clock = Some(Clock { host: "acme.example".into(), ahead_s: Ok(-40) });
+
         let behind_nat = facts(
             &["198.51.100.2"],
             vec![server("198.51.100.2", Place::Router, false, Certificate::Unreachable)],
             "10.0.0.1",
         );
+
         let cases = [
             (
                 &no_dns,
@@ -352,6 +367,7 @@ mod tests {
             ),
             (&Facts::default(), "unknown  This node has no domain"),
         ];
+
         for (facts, expected) in cases {
             let text = texts(facts);
             assert!(text.lines().any(|line| line.starts_with(expected)), "{expected} is missing in {text}");

@@ -19,6 +19,7 @@ pub(crate) fn ports(config: &Config) -> Vec<(PortRange, &'static str)> {
     let udp = [config.rtc.udp_ports(), one(if tls.is_on() { tls.port } else { 0 }), one(config.cluster.port)];
     let udp = udp.into_iter().chain(config.turn_udp_port().map(one));
     let Telephone { port, tls_port, rtp_ports, .. } = config.telephone;
+
     let sip = if port == 0 {
         Vec::new()
     } else {
@@ -44,6 +45,7 @@ impl Firewall {
             false => format!("{first}{dash}{last}"),
         };
         let words = |text: String| text.split(' ').map(str::to_owned).collect();
+
         match self {
             Self::Ufw => ports(config)
                 .into_iter()
@@ -68,12 +70,14 @@ mod tests {
         let mut config = Config::default();
         config.tls.domain = vec!["meet.example.org".into()];
         config.rtc.udp_port = PortRange { first: 7882, last: 7885 };
+
         let text = |firewall: Firewall| {
             let commands = firewall.commands(&config);
             commands.iter().map(|words| words.join(" ")).collect::<Vec<_>>().join("\n")
         };
         let ufw = ["443/tcp", "80/tcp", "7881/tcp", "7946/tcp", "7882:7885/udp", "443/udp", "7946/udp"];
         assert_eq!(text(Firewall::Ufw), ufw.map(|port| format!("ufw allow {port}")).join("\n"));
+
         let firewalld = ["443/tcp", "80/tcp", "7881/tcp", "7946/tcp", "7882-7885/udp", "443/udp", "7946/udp"];
         let expected = firewalld.map(|port| format!("--add-port={port}")).join(" ");
         assert_eq!(text(Firewall::Firewalld), format!("firewall-cmd --permanent {expected}\nfirewall-cmd --reload"));

@@ -53,6 +53,7 @@ impl JoinToken {
         seeds.extend(config.cluster.seeds.iter().cloned());
         let mut known = std::collections::BTreeSet::new();
         seeds.retain(|seed| known.insert(seed.clone()));
+
         let acme_url = Some(&config.tls.acme_url).filter(|url| **url != Tls::default().acme_url);
         Self {
             cluster_name: config.cluster.name.clone(),
@@ -75,18 +76,22 @@ impl JoinToken {
         if config.cluster.key.reveal() == self.cluster_key && !config.keys.is_empty() {
             return;
         }
+
         config.cluster.name.clone_from(&self.cluster_name);
         config.cluster.key = Secret::new(&self.cluster_key);
         config.cluster.seeds.clone_from(&self.seeds);
         config.keys = KeyRing::default();
+
         for (key, secret) in &self.api_keys {
             config.keys.extend(KeyRing::single(key, secret));
         }
+
         config.tls.domain.clone_from(&self.domain);
         config.tls.email.clone_from(&self.email);
         if !self.acme_url.is_empty() {
             config.tls.acme_url.clone_from(&self.acme_url);
         }
+
         if let Some((id, key)) = &self.external_account {
             config.tls.eab_key_id = id.clone();
             config.tls.eab_hmac_key = Secret::new(key);
@@ -113,6 +118,7 @@ impl JoinToken {
         if Sha256::digest(content)[..CHECK_BYTES] != *check {
             return Err(JoinTokenError::Damaged);
         }
+
         let token = rmp_serde::from_read(&mut content).map_err(|_| JoinTokenError::Damaged)?;
         Ok(Self { shared_settings: String::from_utf8(content.into()).map_err(|_| JoinTokenError::Damaged)?, ..token })
     }
@@ -139,11 +145,13 @@ mod tests {
         let wrapped = format!(" {}\r\n{}\n", &text[..30], &text[30..]);
         let token = JoinToken::parse(&wrapped).expect("a token");
         assert_eq!(token.environment, environment);
+
         let mut second = Config::default();
         token.apply(&mut second);
         let mut expected = first;
         expected.cluster.seeds = vec!["192.0.2.1:7946".into()];
         assert!(second == expected);
+
         let third = JoinToken::new(&second, vec!["192.0.2.2:7946".into(), "192.0.2.1:7946".into()], environment);
         assert_eq!(third.seeds, ["192.0.2.2:7946", "192.0.2.1:7946"]);
         third.apply(&mut second);

@@ -30,10 +30,12 @@ pub(crate) fn read_configuration(path: &Path) -> Result<Option<Config>, AnyError
     if !path.try_exists().map_err(|error| format!("cannot read {}: {error}", path.display()))? {
         return Ok(None);
     }
+
     let loaded = load(&Sources { yaml: Some(read_file(path)?), ..Sources::default() });
     if let Some(error) = loaded.errors.first() {
         return Err(format!("{}: {error}", path.display()).into());
     }
+
     let mut config = loaded.config;
     if !config.cluster.key_file.is_empty() {
         let keys = ClusterKeys::read_file(Path::new(&config.cluster.key_file))?;
@@ -41,6 +43,7 @@ pub(crate) fn read_configuration(path: &Path) -> Result<Option<Config>, AnyError
         config.cluster.key = Secret::new(lines.join("\n"));
         config.cluster.key_file.clear();
     }
+
     Ok(Some(config))
 }
 
@@ -50,6 +53,7 @@ pub(crate) fn write_file(path: &Path, text: &str) -> Result<Option<PathBuf>, Any
     if let Some(folder) = path.parent() {
         fs::create_dir_all(folder).map_err(|error| failed(folder, error))?;
     }
+
     let copy = path.exists().then(|| {
         let named = |number: u32| PathBuf::from(format!("{}.old{number}", path.display()));
         (1..).map(named).find(|copy| !copy.exists()).unwrap_or_else(|| named(0))
@@ -59,6 +63,7 @@ pub(crate) fn write_file(path: &Path, text: &str) -> Result<Option<PathBuf>, Any
             .and_then(|_| fs::set_permissions(copy, Permissions::from_mode(0o600)))
             .map_err(|error| failed(copy, error))?;
     }
+
     // A second file is renamed, so that the configuration is never incomplete.
     let partial = path.with_extension("partial");
     let _ = fs::remove_file(&partial);
@@ -70,6 +75,7 @@ pub(crate) fn write_file(path: &Path, text: &str) -> Result<Option<PathBuf>, Any
         .and_then(|mut file| file.write_all(text.as_bytes()).and_then(|()| file.sync_all()))
         .and_then(|()| fs::rename(&partial, path))
         .map_err(|error| failed(path, error))?;
+
     Ok(copy)
 }
 
@@ -141,6 +147,7 @@ pub(crate) fn seeds(config: &Config) -> Vec<String> {
         let has_port = advertise.parse::<IpAddr>().is_err() && advertise.contains(':');
         return vec![if has_port { advertise.clone() } else { format!("{advertise}:{port}") }];
     }
+
     // Machines in the same private network may not reach each other at their public addresses.
     let public = config.rtc.node_ips().unwrap_or_default();
     let addresses = [default_address()].into_iter().chain(public);

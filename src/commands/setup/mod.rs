@@ -55,17 +55,20 @@ pub(crate) fn run(arguments: &Setup) -> Result<(), AnyError> {
         let problems = test(config, Duration::ZERO)?;
         return if problems == 0 { Ok(()) } else { Err(format!("browsers outside meet {problems} problems").into()) };
     }
+
     let flags = &arguments.flags;
     let file = flags.folder.join(machine::NODE_FILE);
     let token = flags.join.as_deref().map(machine::read_token).transpose()?;
     let Configured { config, environment, has_changed } = configure(flags, &file, token)?;
     open_firewall(&config, flags.firewall)?;
+
     let is_started = !flags.no_start && start(flags, &file, has_changed)?;
     print_next_machine(&config, environment, shared_settings(&read_file(&file)?), flags.firewall);
     if is_started {
         println!();
         test(&file, CERTIFICATE_PATIENCE)?;
     }
+
     Ok(())
 }
 
@@ -87,6 +90,7 @@ fn configure(flags: &SetupFlags, file: &Path, token: Option<JoinToken>) -> Resul
     let token = if is_new { complete(&mut config, flags, token)? } else { token };
     settings::apply(&mut config, token.as_ref(), flags);
     config.validate()?;
+
     let shared = token.as_ref().map(|token| token.shared_settings.clone()).unwrap_or_default();
     let environment = environment(&config, flags, token);
     let mut has_changed = true;
@@ -101,15 +105,18 @@ fn configure(flags: &SetupFlags, file: &Path, token: Option<JoinToken>) -> Resul
                 )
                 .into());
             }
+
             if shared.is_empty() || shared == shared_settings(&read_file(file)?) {
                 println!("{} has these settings already.", file.display());
             } else {
                 println!("{} stays as it is, but the token has other settings: --force takes them.", file.display());
             }
+
             has_changed = false;
         }
         _ => write(&mut config, &shared, file)?,
     }
+
     if let Some(path) = machine::write_environment(&flags.folder, &environment)? {
         println!("{} has the credentials of the storage.", path.display());
         has_changed = true;
@@ -127,15 +134,18 @@ fn complete(config: &mut Config, flags: &SetupFlags, token: Option<JoinToken>) -
         (Some(terminal), None) => terminal.ask_token(flags)?,
         (_, token) => token,
     };
+
     settings::apply(config, token.as_ref(), flags);
     // A further machine gets the setting of its cluster from the token.
     config.meetings.private = token.is_none();
     settings::complete(config, new_api_key(), ClusterKey::generate()?.to_base64());
+
     match &mut terminal {
         Some(terminal) => terminal.ask_settings(config, flags, token.is_some(), machine::is_private())?,
         None if token.is_none() && flags.domain.is_empty() => return Err(NO_DOMAIN.into()),
         None => {}
     }
+
     Ok(token)
 }
 
@@ -149,6 +159,7 @@ fn write(config: &mut Config, shared: &str, file: &Path) -> Result<(), AnyError>
         text += &format!("\n# Settings from the join token, which are the same on all nodes.\n{shared}");
         *config = check(&text).map_err(|error| format!("the settings of the join token do not work here: {error}"))?;
     }
+
     let copy = machine::write_file(file, &text)?;
     println!("{} has the configuration.", file.display());
     if let Some(copy) = copy {
@@ -156,6 +167,7 @@ fn write(config: &mut Config, shared: &str, file: &Path) -> Result<(), AnyError>
         let lost = if lost.is_empty() { lost } else { format!(", with settings that the new one lacks: {lost}") };
         println!("The previous file is {}{lost}.", copy.display());
     }
+
     Ok(())
 }
 
@@ -176,6 +188,7 @@ fn environment(config: &Config, flags: &SetupFlags, token: Option<JoinToken>) ->
     if config.storage.is_empty() {
         return BTreeMap::new();
     }
+
     let mut variables = machine::storage_variables(&flags.folder);
     variables.extend(token.into_iter().flat_map(|token| token.environment));
     if variables.is_empty() {
@@ -183,6 +196,7 @@ fn environment(config: &Config, flags: &SetupFlags, token: Option<JoinToken>) ->
             "The storage needs credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and repeat this command."
         );
     }
+
     variables
 }
 
@@ -199,12 +213,14 @@ fn open_firewall(config: &Config, is_wanted: bool) -> Result<(), AnyError> {
         println!("\nBrowsers and other nodes need these ports: {ports}. This machine has neither ufw nor firewalld.");
         return Ok(());
     }
+
     let hint = if is_wanted { "" } else { "; --firewall runs these commands" };
     println!("\nPorts for browsers and other nodes{hint}:");
     let commands: Vec<Vec<String>> = installed.iter().flat_map(|firewall| firewall.commands(config)).collect();
     for command in &commands {
         println!("  {}", command.join(" "));
     }
+
     if is_wanted { commands.iter().try_for_each(|command| machine::run(command)) } else { Ok(()) }
 }
 
@@ -247,9 +263,11 @@ fn test(file: &Path, patience: Duration) -> Result<usize, AnyError> {
     if let Some(error) = loaded.errors.first() {
         return Err(format!("{}: {error}", file.display()).into());
     }
+
     if let Some(advice) = udp_buffers::advice() {
         println!("{advice}\n");
     }
+
     let hint = if patience.is_zero() { "" } else { " (a new certificate takes up to a minute)" };
     println!("Browsers outside meet this{hint}:");
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
@@ -258,5 +276,6 @@ fn test(file: &Path, patience: Duration) -> Result<usize, AnyError> {
     for finding in &findings {
         println!("  {finding}");
     }
+
     Ok(findings.iter().filter(|finding| finding.verdict == Verdict::Problem).count())
 }

@@ -36,6 +36,7 @@ pub(crate) async fn observe(config: &Config, patience: Duration) -> Facts {
     let (domains, clock) = tokio::join!(domains, clock(config));
     let in_dns =
         |address: &IpAddr| domains.iter().flat_map(|domain| &domain.servers).any(|server| server.address == *address);
+
     // Browsers also get private addresses, such as those of containers, which they cannot reach.
     let public = media.iter().copied().filter(|address| is_public(*address)).collect::<Vec<_>>();
     let used = if public.is_empty() { vec![default_address()] } else { public };
@@ -79,6 +80,7 @@ async fn domain(config: &Config, name: String, machine: &[IpAddr], media: &[IpAd
         Ok(Err(error)) => Err(error.to_string()),
         Err(_) => Err("DNS does not answer".to_owned()),
     };
+
     let contacted = addresses.iter().flatten().filter(|address| !address.is_loopback()).take(ADDRESSES_MAX);
     let is_private = !machine.iter().any(|address| is_public(*address));
     let servers = contacted.map(|address| {
@@ -92,6 +94,7 @@ async fn domain(config: &Config, name: String, machine: &[IpAddr], media: &[IpAd
         server(config, &name, *address, place, patience)
     });
     let servers = join_all(servers).await;
+
     Domain { name, addresses, servers }
 }
 
@@ -103,11 +106,13 @@ async fn server(config: &Config, name: &str, address: IpAddr, place: Place, pati
     let (certificate, is_redirected, media) =
         tokio::join!(certificate(https, name, patience), redirect, media_ports(config, address, place));
     let port = |name: String, answers, consequence| Port { name, answers, consequence };
+
     let mut ports = vec![port(
         format!("TCP port {}", tls.port),
         certificate != Certificate::Unreachable,
         "browsers that get this address cannot open the page",
     )];
+
     if tls.redirect_port != 0 {
         ports.push(port(
             format!("TCP port {}", tls.redirect_port),
@@ -115,6 +120,7 @@ async fn server(config: &Config, name: &str, address: IpAddr, place: Place, pati
             "http:// links fail, and the certificate authority may be unable to verify the domain",
         ));
     }
+
     ports.extend(media);
     Server { address, place, ports, certificate }
 }
@@ -132,6 +138,7 @@ async fn media_ports(config: &Config, address: IpAddr, place: Place) -> Vec<Port
     let common = async { !config.tls.is_on() || answers(config.tls.port, config.tls.port).await };
     let (own, common) = tokio::join!(answers(first, last), common);
     let port = |name, answers, consequence| Port { name, answers, consequence };
+
     let mut ports = vec![port(name, own, "audio and video have to use port 443")];
     if config.tls.is_on() {
         let consequence = "browsers whose firewall passes only this UDP port use TCP, with more delay";
@@ -151,6 +158,7 @@ async fn answers_stun(address: SocketAddr) -> bool {
     if socket.connect(address).await.is_err() {
         return false;
     }
+
     let request = binding_request(rand::random());
     let mut response = [0; 128];
     for _ in 0..STUN_REQUESTS {
@@ -164,6 +172,7 @@ async fn answers_stun(address: SocketAddr) -> bool {
             return true;
         }
     }
+
     false
 }
 
@@ -231,6 +240,7 @@ async fn clock(config: &Config) -> Option<Clock> {
         (true, Some(host)) => format!("http://{host}:{}/", config.port),
         (true, None) => return None,
     };
+
     let host = url.parse::<Uri>().ok().and_then(|uri| Some(uri.host()?.to_owned())).unwrap_or_else(|| url.clone());
     let ahead_s = match date(&url).await {
         Ok(date) => {

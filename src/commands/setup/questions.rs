@@ -29,6 +29,7 @@ impl Terminal<'_> {
             if (&mut *self.input).take(ANSWER_BYTES_MAX).read_line(&mut line)? == 0 {
                 return Err(Error::new(ErrorKind::UnexpectedEof, "the input ended before all questions had answers"));
             }
+
             let answer = line.trim();
             match accept(if answer.is_empty() { default } else { answer }) {
                 Ok(value) => return Ok(value),
@@ -64,11 +65,13 @@ impl Terminal<'_> {
                 config.tls.domain = answer.split_whitespace().map(str::to_owned).collect();
             })?;
         }
+
         if !has_token && flags.email.is_none() && !config.tls.domain.is_empty() {
             let default = config.tls.email.clone();
             let question = "E-mail address for messages of the certificate authority";
             self.ask_setting(config, question, &default, |config, answer| config.tls.email = answer.to_owned())?;
         }
+
         if !has_token && flags.seed.is_empty() {
             let default = config.cluster.seeds.join(" ");
             let question = "Other nodes with the same cluster key, as HOST:PORT; none on the first machine";
@@ -76,16 +79,19 @@ impl Terminal<'_> {
                 config.cluster.seeds = answer.split_whitespace().map(str::to_owned).collect();
             })?;
         }
+
         if !has_token && flags.storage.is_none() {
             let default = config.storage.clone();
             let question = "Bucket for recordings and files, as s3://BUCKET/PREFIX; none for the disks of the nodes";
             self.ask_setting(config, question, &default, |config, answer| config.storage = answer.to_owned())?;
         }
+
         if is_private && flags.node_ip.is_none() {
             let default = config.rtc.node_ip.clone();
             let question = "Public IP address of this machine, which has only private ones; none in a private network";
             self.ask_setting(config, question, &default, |config, answer| config.rtc.node_ip = answer.to_owned())?;
         }
+
         Ok(())
     }
 
@@ -105,6 +111,7 @@ impl Terminal<'_> {
             }
         };
         *config = self.ask(question, default, valid)?;
+
         Ok(())
     }
 }
@@ -121,6 +128,7 @@ mod tests {
         let mut terminal = Terminal { input: &mut input, output: &mut output };
         let mut config = Config::default();
         complete(&mut config, ("key".into(), "secret".into()), "AAAB".into());
+
         let asked = terminal.ask_token(flags).and_then(|token| {
             assert!(token.is_none());
             terminal.ask_settings(&mut config, flags, false, true)

@@ -30,10 +30,12 @@ pub(crate) fn differences(one: &Config, other: &Config) -> Vec<&'static str> {
 pub(crate) fn lost(config: &Config, text: &str) -> Vec<String> {
     let written = load(&Sources { yaml: Some(text.to_owned()), ..Sources::default() }).config;
     let mut lost = Vec::new();
+
     // The values of both have the same form, because they are of the same type. Secrets are equal in it.
     if let (Ok(config), Ok(written)) = (serde_json::to_value(config), serde_json::to_value(written)) {
         add_differences(&config, &written, "", &mut lost);
     }
+
     // A setting that had its default is not lost when the text gives it a value.
     let mut given = Vec::new();
     add_differences(&serde_json::json!(config), &serde_json::json!(Config::default()), "", &mut given);
@@ -58,6 +60,7 @@ pub(crate) fn apply(config: &mut Config, token: Option<&JoinToken>, flags: &Setu
     if let Some(token) = token {
         token.apply(config);
     }
+
     let given = |list: &[String]| -> Option<Vec<String>> {
         // An empty text unsets the setting.
         (!list.is_empty()).then(|| list.iter().filter(|text| !text.is_empty()).cloned().collect())
@@ -68,11 +71,13 @@ pub(crate) fn apply(config: &mut Config, token: Option<&JoinToken>, flags: &Setu
     if let Some(seeds) = given(&flags.seed) {
         config.cluster.seeds = seeds;
     }
+
     let texts = [
         (&mut config.tls.email, &flags.email),
         (&mut config.storage, &flags.storage),
         (&mut config.rtc.node_ip, &flags.node_ip),
     ];
+
     for (setting, flag) in texts {
         if let Some(text) = flag {
             setting.clone_from(text);
@@ -108,6 +113,7 @@ pub(crate) fn file_text(config: &Config, path: &str) -> String {
         "# Configuration of this node, written by `starling setup`. `node.example.yaml` has all settings.\n\
          # After a change: starling config check {path} && systemctl restart starling\n\n"
     );
+
     let tls = &config.tls;
     if !tls.domain.is_empty() {
         text += &format!("tls:\n  domain: {}\n", list(&tls.domain));
@@ -121,27 +127,33 @@ pub(crate) fn file_text(config: &Config, path: &str) -> String {
         .filter(|(_, value, default)| value != default)
         .map(|(name, value, _)| format!("  {name}: {}\n", quoted(value)))
         .collect::<String>();
+
         text.push('\n');
     }
+
     text += &format!("data_dir: {}\n", quoted(&config.data_dir));
     if !config.storage.is_empty() {
         text += &format!("storage: {}\n", quoted(&config.storage));
     }
+
     let PortRange { first, last } = config.rtc.udp_port;
     let ports = if first == last { first.to_string() } else { format!("{first}-{last}") };
     text += &format!("\nrtc:\n  udp_port: {ports}\n");
     if !config.rtc.node_ip.is_empty() {
         text += &format!("  node_ip: {}\n", quoted(&config.rtc.node_ip));
     }
+
     text += "\n# API keys and their secrets, which sign access tokens.\nkeys:\n";
     for (key, secret) in config.keys.iter() {
         text += &format!("  {}: {}\n", quoted(key), quoted(secret.reveal()));
     }
+
     let cluster = &config.cluster;
     text += "\n# All nodes have the same keys.\ncluster:\n";
     if cluster.name != Cluster::default().name {
         text += &format!("  name: {}\n", quoted(&cluster.name));
     }
+
     text += &format!("  key: {}\n  seeds: {}\n", quoted(cluster.key.reveal()), list(&cluster.seeds));
     if config.meetings.private {
         text += "\n# Only its owner and co-owners are hosts of a meeting by their login. Add access and users here.\n";
@@ -177,16 +189,19 @@ mod tests {
             node_ip: Some("203.0.113.7".into()),
             ..SetupFlags::default()
         };
+
         for last in [7882, 7885] {
             let mut config = completed(&flags);
             config.rtc.udp_port.last = last;
             assert!(read(&file_text(&config, "node.yaml")) == config, "{}", file_text(&config, "node.yaml"));
         }
+
         assert!(file_text(&completed(&flags), "node.yaml").contains("udp_port: 7882\n"));
         let mut more = completed(&flags);
         more.port = 80;
         more.rtc.tcp_port = 0;
         assert_eq!(lost(&more, &file_text(&more, "node.yaml")), ["port", "rtc.tcp_port"]);
+
         let plain = completed(&SetupFlags::default());
         assert!(read(&file_text(&plain, "node.yaml")) == plain && !file_text(&plain, "").contains("tls:"));
     }

@@ -90,6 +90,7 @@ pub(super) async fn audit(_: Viewer, State(state): State<Arc<HttpState>>, uri: U
         room: query.room,
         period: query.since_ms.unwrap_or(i64::MIN)..query.before_ms.unwrap_or(i64::MAX),
     };
+
     let found = state.audit_trail.search(&filter, after, limit + 1).await?;
 
     let next = (found.len() > limit).then(|| found[limit - 1].id.clone());

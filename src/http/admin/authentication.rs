@@ -83,6 +83,7 @@ impl Administrator {
             ..Claims::default()
         };
         self.stamp?.write(&mut claims);
+
         if let Some(password) = &self.password {
             claims.attributes.insert(PASSWORD_ATTRIBUTE.to_owned(), "password".to_owned());
             password.write(&mut claims);
@@ -187,6 +188,7 @@ pub(super) fn read_request(
     if let Some(ticket) = ticket(headers) {
         return read_claims(&token::verify(ticket, &state.keys.get(), now)?);
     }
+
     // Browsers also send cookies, and connect to this machine, for pages of other sites.
     if !is_same_origin(state, headers) {
         return Err(Refusal::Permission);
@@ -194,6 +196,7 @@ pub(super) fn read_request(
     if let Some(cookie) = COOKIE.read(headers) {
         return read_claims(&token::verify(cookie, &state.keys.get(), now)?);
     }
+
     let at_this_machine =
         remote.is_some_and(|remote| remote.to_canonical().is_loopback()) && names_this_machine(headers);
     if state.development && at_this_machine {
@@ -206,6 +209,7 @@ pub(super) fn read_request(
             stamp: None,
         });
     }
+
     Err(Refusal::Permission)
 }
 

@@ -48,6 +48,7 @@ pub(super) async fn restore(
     if headers.get(header::CONTENT_TYPE).is_none_or(|it| it != TAR) {
         return Err(Refusal::Body(format!("content-type must be {TAR}")));
     }
+
     let input = body.into_data_stream().map_err(std::io::Error::other).boxed();
     match import(state.node()?.objects(), &tables(&state).await?, &state.keys.get(), input).await {
         Ok(restored) => record(&state, who, remote, "restore").and_then(|()| answer(restored)),

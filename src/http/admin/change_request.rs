@@ -52,6 +52,7 @@ where
         let bytes = bytes.map_err(IntoResponse::into_response)?;
         let body = read(&headers, &bytes).map_err(|refusal| refusal.response())?;
         let key = request_key(state, &headers);
+
         Ok(Self { state: Arc::clone(state), target, body, key, administrator, object, address })
     }
 }

@@ -87,12 +87,14 @@ async fn forget_everywhere(state: &HttpState, name: &str) -> Result<Vec<String>,
     if view.members.get(&node).is_some_and(Member::is_alive) {
         return Err(OperatorError::Alive { node, by: view.me.node_id.clone() }.into());
     }
+
     let read = |answer| if let NodeAnswer::Forgotten(it) = answer { Some(it) } else { None };
     let call = |_: &_| Some(NodeCall::Forget { node: node.clone() });
     let answers = ask_all(&*services.rooms, ids(view.living()), call, read).await;
     if let Some((by, _)) = answers.answered.iter().find(|(_, outcome)| *outcome == ForgetOutcome::Alive) {
         return Err(OperatorError::Alive { node, by: by.node_id.clone() }.into());
     }
+
     let was_listed = answers.answered.iter().any(|(_, outcome)| *outcome == ForgetOutcome::Done);
     if was_listed { Ok(answers.missing()) } else { Err(Refusal::Unknown("node")) }
 }
@@ -147,6 +149,7 @@ pub(super) async fn record(change: ChangeRequest<Empty>) -> Answer {
     let request = lk::egress_info::Request::RoomComposite(request);
     let rooms = &change.state.services()?.rooms;
     let of_room = EgressFilter { room: change.target.clone(), active: true, ..EgressFilter::default() };
+
     // Stopped recordings are listed as active until their file is composed.
     let is_same = |info: &lk::EgressInfo| {
         info.request.as_ref() == Some(&request) && info.status() < lk::EgressStatus::EgressEnding
@@ -154,6 +157,7 @@ pub(super) async fn record(change: ChangeRequest<Empty>) -> Answer {
     if let Some(same) = rooms.recordings(of_room).await?.into_iter().find(is_same) {
         return answer(RecordingBody::of(same));
     }
+
     let info = rooms.record_once(request).await?;
     change.record("record", EventFacts { room: Some(change.target.clone()), ..EventFacts::default() });
     answer(RecordingBody::of(info))

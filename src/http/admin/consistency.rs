@@ -50,6 +50,7 @@ pub(super) async fn storage(monitor: Monitor, State(state): State<Arc<HttpState>
     let status = objects.copy_status().await;
     let [no_copy, one_copy] = [Shortage::NoCopy, Shortage::OneCopy].map(|shortage| status.count(shortage));
     let named_max = if monitor.sees_content() { NAMED_MAX } else { 0 };
+
     let at_risk = status.short.into_iter().take(named_max).filter_map(|(shortage, id)| {
         let entry = objects.entry(&id)?;
         Some(ObjectAtRisk {
@@ -85,6 +86,7 @@ pub(super) async fn settings(_: Monitor, State(state): State<Arc<HttpState>>) ->
     let answers = ask_all(&*services.rooms, ids(view.living()), call, read).await;
     let mut values = BTreeMap::<String, BTreeMap<String, Vec<String>>>::new();
     let missing = answers.missing();
+
     for (node, mut hashes) in answers.answered {
         // A released node lacks the setting, and makes every user a host.
         if state.meetings.config.private {
@@ -94,6 +96,7 @@ pub(super) async fn settings(_: Monitor, State(state): State<Arc<HttpState>>) ->
             values.entry(setting).or_default().entry(hash).or_default().push(node.node_id.to_string());
         }
     }
+
     let sorted = |groups: BTreeMap<String, Vec<String>>| Vec::from_iter(BTreeSet::from_iter(groups.into_values()));
     answer(SettingsBody {
         differing: values

@@ -65,6 +65,7 @@ pub(super) async fn erase_meeting(change: ChangeRequest<ErasureRequest>) -> Answ
         remaining: data.remaining.clone(),
         ..Erasure::default()
     };
+
     if change.body.dry_run {
         return answer(erasure.completed(&eraser.stores.rooms, &data.objects, BTreeMap::new()));
     }
@@ -98,6 +99,7 @@ pub(super) async fn erase_person(change: ChangeRequest<ErasureRequest>) -> Answe
         remaining: data.remaining.clone(),
         ..Erasure::default()
     };
+
     if change.body.dry_run {
         return answer(erasure.completed(&eraser.stores.rooms, &data.objects, BTreeMap::new()));
     }
@@ -146,6 +148,7 @@ impl Erasure {
         for node in absent.chain(rooms.objects().unreachable_holders(objects)) {
             nodes.entry(node).or_insert_with(|| "it removes them once it runs this version in the cluster".into());
         }
+
         self.remaining.extend(nodes.iter().map(|(node, reason)| format!("copies on node {node}: {reason}")));
 
         let since_ms = clock::calendar().unix_ms.unsigned_abs().saturating_sub(RECOVERY_MS);
@@ -156,6 +159,7 @@ impl Erasure {
                 "any meeting that a crash has interrupted: erase again once all nodes have run for six minutes".into(),
             );
         }
+
         self.remaining.push("earlier backups, the logs of the nodes, and what webhooks have delivered".into());
         self
     }

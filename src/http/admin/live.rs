@@ -188,10 +188,12 @@ pub(crate) async fn poll_cluster(state: Arc<HttpState>) {
             let _ = timeout(ALIVE_INTERVAL, live.page_opened.notified()).await;
             continue;
         }
+
         let mut view = services.view.clone();
         view.mark_unchanged();
         let began = now();
         read_cluster(&state, services, &mut rooms, &mut last_events, &pseudonyms).await;
+
         let pause = POLL_INTERVAL.max(began.elapsed() * PAUSE_FACTOR);
         // A change of the members triggers the next request early, but with a short pause.
         tokio::select! {
@@ -218,6 +220,7 @@ async fn read_cluster(
     let (overview, (entries, _)) =
         tokio::join!(services.rooms.cluster_rooms(), journal(&*services.rooms, &view, last_events, None));
     update_rooms(rooms, &overview);
+
     let listed = view.members.values().filter(|member| member.is_listed());
     let nodes = listed.map(|member| (member.id.node_id.to_string(), json!(MemberBody::of(member))));
     let audit = state.admin.audit.lock().clone();
@@ -227,6 +230,7 @@ async fn read_cluster(
         missing: overview.missing.iter().map(ToString::to_string).collect(),
         audit,
     };
+
     let health = ClusterState {
         nodes: cluster.nodes.clone(),
         rooms: by_name_and_host(&live_health::rooms(rooms, pseudonyms)),

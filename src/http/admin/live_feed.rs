@@ -112,9 +112,11 @@ impl Feed {
         if !events.is_empty() {
             change.insert("events".into(), json!(events));
         }
+
         if change.is_empty() {
             return None;
         }
+
         self.cluster = cluster;
         self.events.extend(events);
         let beyond = self.events.len().saturating_sub(EVENTS_MAX);
@@ -122,6 +124,7 @@ impl Feed {
         self.sequence += 1;
         change.insert("type".into(), json!("change"));
         change.insert("sequence".into(), json!(self.sequence));
+
         let update = Update { sequence: self.sequence, text: Value::Object(change).to_string().into() };
         self.store(update.clone());
         Some(update)
@@ -207,10 +210,12 @@ mod tests {
         for count in 0..10 {
             feed.replace(cluster(&[("a", count)]), Vec::new());
         }
+
         let (sequence, missed) = feed.catch_up("n@1", Some(8));
         assert_eq!((sequence, missed.len()), (10, 2));
         assert_eq!(parsed(&missed[0])["sequence"], 9);
         assert_eq!(feed.catch_up("n@1", Some(10)).1.len(), 0);
+
         for (name, received) in [("n@1", None), ("n@2", Some(8)), ("n@1", Some(11))] {
             let (_, update) = feed.catch_up(name, received);
             assert_eq!((update.len(), &parsed(&update[0])["type"]), (1, &json!("snapshot")), "{name} {received:?}");

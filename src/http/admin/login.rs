@@ -36,6 +36,7 @@ pub(super) async fn log_in(
     tracing::info!(user = administrator.name, rank = ?administrator.role, %remote, "login to the admin page");
     audit(&state, admin_actor(&administrator.name), AuditAction::Login, remote);
     note(&state, Some(&administrator.name), format!("as {}", administrator.role.claim()));
+
     Ok(match administrator.token(&state, administrator.until) {
         Some(token) => {
             let age = administrator.until - clock::now_s();
@@ -94,15 +95,18 @@ async fn identify(state: &Arc<HttpState>, remote: SocketAddr, login: Login) -> R
     let from = remote.ip().to_canonical();
     let now = clock::now_s();
     let actor = configured_user(state, &login).unwrap_or_default();
+
     let result = match &login.token {
         Some(token) => {
             verify_token(state, token, now).map_err(|refusal| state.admin_passwords.count_invalid_token(from, refusal))
         }
         None => verify_password(state, from, login, now).await,
     };
+
     if result.is_err() {
         audit(state, actor, AuditAction::LoginRefused, remote);
     }
+
     let outcome = match &result {
         Ok(_) => "ok",
         Err(Refusal::TooManyAttempts | Refusal::Unavailable(_)) => "limited",
@@ -113,6 +117,7 @@ async fn identify(state: &Arc<HttpState>, remote: SocketAddr, login: Login) -> R
         }
     };
     metrics::counter!("starling_admin_logins_total", "result" => outcome).increment(1);
+
     result
 }
 

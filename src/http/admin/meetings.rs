@@ -78,6 +78,7 @@ pub(super) async fn meetings(_: Viewer, State(state): State<Arc<HttpState>>, uri
     };
     let found = state.stored_meetings().await?.page(&query.after.unwrap_or_default(), limit + 1, is_wanted);
     let next = (found.len() > limit).then(|| found[limit - 1].room.clone());
+
     answer(MeetingsBody { meetings: found.into_iter().take(limit).map(MeetingBody::of).collect(), next })
 }
 

@@ -72,9 +72,11 @@ fn api() -> OpenApiRouter<Arc<HttpState>> {
         "login",
         SecurityScheme::ApiKey(ApiKey::Cookie(ApiKeyValue::new(authentication::COOKIE.name))),
     );
+
     let none: [String; 0] = [];
     described.security =
         Some(vec![SecurityRequirement::new("token", none.clone()), SecurityRequirement::new("login", none)]);
+
     let routes = OpenApiRouter::new()
         .routes(routes!(login::who_am_i, login::log_in, login::log_out))
         .routes(routes!(queries::cluster))
@@ -194,6 +196,7 @@ pub(super) fn may_operate(state: &HttpState, remote: SocketAddr, headers: &Heade
 pub(super) async fn protected(mut response: Response) -> Response {
     const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; font-src 'self'; \
         connect-src 'self' http: https: ws: wss:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+
     let headers = response.headers_mut();
     for (name, value) in [
         (header::CONTENT_SECURITY_POLICY, POLICY),
@@ -203,5 +206,6 @@ pub(super) async fn protected(mut response: Response) -> Response {
     ] {
         headers.insert(name, HeaderValue::from_static(value));
     }
+
     response
 }

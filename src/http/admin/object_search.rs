@@ -83,6 +83,7 @@ impl<'a> Search<'a> {
         let people =
             identity.as_deref().map(|it| [Person::with_identity(it), Person::with_account(it), Person::named(it)]);
         let catalog = self.objects.catalog();
+
         let is_wanted = |entry: &Entry| {
             let has_text = |it: &str| text.is_empty() || it.to_lowercase().contains(&text);
             let names = [entry.about.room.as_str(), &entry.id, if kind == Kind::File { entry.file_name() } else { "" }];
@@ -93,6 +94,7 @@ impl<'a> Search<'a> {
                 })
                 && (names.into_iter().any(has_text) || self.title(entry).is_some_and(|title| has_text(&title)))
         };
+
         let replaced: BTreeSet<String> = recent.iter().map(|entry| entry.id.clone()).collect();
         recent.retain(|entry| room.as_ref().is_none_or(|room| *room == entry.about.room) && is_wanted(entry));
         let is_listed = |entry: &&Entry| entry.kind() == kind && !replaced.contains(&entry.id) && is_wanted(entry);
@@ -108,6 +110,7 @@ impl<'a> Search<'a> {
         found.extend(&recent);
         found.sort_by(|one, other| position(other).cmp(&position(one)));
         let next = (found.len() > limit).then(|| format!("{}.{}", found[limit - 1].about.time_ms, found[limit - 1].id));
+
         (found.into_iter().take(limit).cloned().collect(), next)
     }
 }

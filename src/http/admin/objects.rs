@@ -101,6 +101,7 @@ async fn delete(change: &ChangeRequest<Empty>, kind: Kind, noun: &'static str) -
     let objects = change.state.node()?.objects();
     objects.imported().await?;
     let entry = objects.entry(&change.target).filter(|entry| entry.kind() == kind).ok_or(Refusal::Unknown(noun))?;
+
     // Also for a tombstone: this may repeat a request that a node has failed.
     objects.delete(vec![entry.clone()]).await?;
     if entry.is_deleted() {

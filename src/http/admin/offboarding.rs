@@ -58,6 +58,7 @@ pub(super) async fn offboard(change: ChangeRequest<OffboardingRequest>) -> Answe
     let request = &change.body;
     let stored = state.stored_meetings().await?;
     let account = find_account(state, stored, &change.target, request.force)?;
+
     let to = request.to.as_deref().map(|name| find_successor(state, stored, name, request.force)).transpose()?;
     if to.as_ref() == Some(&account) {
         return Err(Refusal::Body(format!("to must be another user than {account}")));
@@ -72,6 +73,7 @@ pub(super) async fn offboard(change: ChangeRequest<OffboardingRequest>) -> Answe
     {
         return Err(Refusal::Body("email must be an email address".into()));
     }
+
     let names: BTreeSet<String> =
         request.email.as_deref().map(email_name).into_iter().chain([account.clone()]).collect();
     let co_owner_removed = rooms_where(stored, |meeting| !meeting.co_owners().is_disjoint(&names));
@@ -133,6 +135,7 @@ fn find_successor(state: &HttpState, stored: &StoredMeetings, name: &str, is_for
     if !can_log_in {
         return Err(Refusal::Body(format!("to is {account}, who cannot log in to the meeting page")));
     }
+
     Ok(account)
 }
 
@@ -162,6 +165,7 @@ fn remaining_access(state: &HttpState, account: &str, request: &OffboardingReque
                 .push("meetings that name the user as a co-owner by address: repeat with the email address".into());
         }
     }
+
     remaining
         .push("host links, guest links and PINs that the user has: `starling meeting withdraw ROOM` ends them".into());
     remaining
@@ -192,10 +196,12 @@ async fn disconnect(
             }
             Ok::<_, Refusal>(())
         };
+
         match removal.await {
             Ok(()) => drop(rooms.insert(device.room)),
             Err(error) => remaining.push(format!("the running meeting {} ({error}): repeat the request", device.room)),
         }
     }
+
     rooms
 }

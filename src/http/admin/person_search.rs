@@ -47,6 +47,7 @@ impl<'a> PersonData<'a> {
         let rooms = state.node()?;
         let mut data = Self { name, ..Self::default() };
         data.search_running_rooms(rooms).await?;
+
         let unfinished = unfinished_recordings(rooms).await?;
         data.search_reports(rooms.objects()).await?;
         data.objects = rooms.objects().select(|entry| data.is_erased(entry).then(|| entry.clone())).await;
@@ -56,6 +57,7 @@ impl<'a> PersonData<'a> {
                 data.remaining.push(format!("recording {} of {}: it has not ended", info.egress_id, info.room_name));
             }
         }
+
         data.name_kept_objects(rooms.objects()).await;
         data.name_settings(state).await?;
         Ok(data)
@@ -88,6 +90,7 @@ impl<'a> PersonData<'a> {
             }
             result?;
         }
+
         Ok(())
     }
 
@@ -130,6 +133,7 @@ impl<'a> PersonData<'a> {
                     .iter()
                     .any(|hash| entry.erased.contains(&hash(self.name)))
         };
+
         match entry.kind() {
             Kind::Recording | Kind::Transcript => false,
             Kind::File => self.has_identity(&entry.about.room, &entry.about.sender),
@@ -173,6 +177,7 @@ impl<'a> PersonData<'a> {
         self.obstacle = running.rooms.iter().find(has_person).map(|room| {
             format!("{} is in room {}, whose report is written when it ends", self.name, public_name(&room.name))
         });
+
         Ok(())
     }
 
@@ -208,6 +213,7 @@ impl<'a> PersonData<'a> {
             Kind::Report => entry.has(namesake) && !self.has(entry),
             Kind::Connections | Kind::Transcript => false,
         };
+
         let candidates = objects.select(|entry| (!entry.is_deleted() && may_have(entry)).then(|| entry.clone())).await;
         let attended: BTreeSet<u128> = self.objects.iter().map(Entry::room_tag).collect();
 
@@ -227,13 +233,16 @@ impl<'a> PersonData<'a> {
                 }
                 _ => {}
             }
+
             tokio::task::consume_budget().await;
         }
+
         for entry in &self.objects {
             if objects.catalog().parts_of(&entry.id).any(Entry::is_shared_content) {
                 kept.push(format!("notes and polls of {}: they name no authors", entry.id));
             }
         }
+
         self.remaining.extend(kept);
     }
 

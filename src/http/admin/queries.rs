@@ -65,6 +65,7 @@ pub(super) async fn room(_: Viewer, State(state): State<Arc<HttpState>>, Path(ro
     let Ok(limit) = query.get("limit").map(|text| text.parse::<usize>()).transpose() else {
         return Err(Refusal::Body("limit must be a number".into()));
     };
+
     let search = query.get("search").map(String::as_str);
     let services = state.services()?;
     let rooms = &services.rooms;
@@ -72,6 +73,7 @@ pub(super) async fn room(_: Viewer, State(state): State<Arc<HttpState>>, Path(ro
         let overview = rooms.cluster_rooms().await;
         let view = Arc::clone(&services.view.borrow());
         let parts = overview.rooms.iter().filter(|other| public_name(&other.name) == room);
+
         // After a partition a room may have two hosts: return the later placement.
         let found = RoomBody::all(parts, &view).into_iter().max_by_key(|other| other.epoch);
         if let Some(mut found) = found {
@@ -80,11 +82,13 @@ pub(super) async fn room(_: Viewer, State(state): State<Arc<HttpState>>, Path(ro
             }
             return answer(found);
         }
+
         // The call waits for a room that is moving or has lost its host.
         if !rooms.call_room(&room, RoomCall::Room).await?.is_done() {
             return Err(Refusal::Unknown("room"));
         }
     }
+
     Err(Unavailable::new("the room is moving").into())
 }
 
@@ -137,6 +141,7 @@ pub(super) async fn events(_: Viewer, State(state): State<Arc<HttpState>>, uri: 
         Some(Ok(after_ms)) => after_ms,
         None => i64::MIN,
     };
+
     let services = state.services()?;
     let view = Arc::clone(&services.view.borrow());
     let (entries, missing) = journal(&*services.rooms, &view, &mut BTreeMap::new(), query.get("room")).await;
@@ -148,6 +153,7 @@ pub(super) async fn events(_: Viewer, State(state): State<Arc<HttpState>>, uri: 
         is("kind", Some(&event.kind)) && of_node && event.at_ms > after_ms
     });
     let skip = events.len().saturating_sub(EVENTS_MAX);
+
     answer(EventsBody { events: events.split_off(skip), missing })
 }
 
@@ -165,6 +171,7 @@ pub(super) async fn journal(
     let answers = ask_all(rooms, ids(view.living()), call, read).await;
     let mut entries = Vec::new();
     let missing = answers.missing();
+
     for (member, answer) in answers.answered {
         if let Some(last) = answer.last() {
             known.insert(member.clone(), last.number);
@@ -173,6 +180,7 @@ pub(super) async fn journal(
         let own = member == view.me;
         entries.extend(answer.into_iter().filter(|entry| own || entry.kind != EventKind::Member));
     }
+
     entries.sort_by(|one, other| (one.at_ms, &one.node, one.number).cmp(&(other.at_ms, &other.node, other.number)));
     (entries, missing)
 }

@@ -39,6 +39,7 @@ impl<'a> RoomData<'a> {
         for number in 0..=ROOMS_MAX {
             objects.extend(rooms.objects().catalog().of_room(&room_name(room, number)).cloned());
         }
+
         let mut ingresses = stores.ingress.list("", "").await.map_err(of_ingress)?;
         ingresses.retain(|ingress| subject.has_room(&ingress.room_name));
         let rules = stores.telephone.routing().list_rules(lk::ListSipDispatchRuleRequest::default()).await;
@@ -75,12 +76,14 @@ impl<'a> RoomData<'a> {
                 Err(error) => return Err(of_ingress(error).into()),
             }
         }
+
         for id in &self.dispatch_rules {
             match stores.telephone.routing().delete_rule(id).await {
                 Ok(_) | Err(TelephoneError::Unknown(_)) => {}
                 Err(error) => return Err(of_telephone(error).into()),
             }
         }
+
         stores.bigbluebutton.erase_meeting(self.room).await?;
         if self.has_stored_meeting {
             delete_stored(state, self.room, |_| true).await?;
@@ -139,9 +142,11 @@ fn sent_away(info: &EgressInfo) -> Vec<String> {
         .iter()
         .map(|it| &it.location)
         .chain(info.segment_results.iter().map(|it| &it.playlist_location));
+
     let places = files
         .chain(info.stream_results.iter().map(|it| &it.url))
         .chain(info.image_results.iter().map(|it| &it.filename_prefix));
+
     // A presigned address is a permission to download.
     let places = places.filter(|it| !it.is_empty() && !it.starts_with('/')).filter_map(|it| it.split('?').next());
     places.map(|place| format!("{place}: {} was sent there", info.egress_id)).collect()

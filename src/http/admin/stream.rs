@@ -49,6 +49,7 @@ impl StreamRequest {
         if self.urls.is_empty() && !self.hls {
             return Err(Refusal::Body("a stream needs urls or hls".into()));
         }
+
         let to_servers = lk::StreamOutput { urls: self.urls.clone(), ..Default::default() };
         Ok(lk::egress_info::Request::RoomComposite(lk::RoomCompositeEgressRequest {
             room_name: room.to_owned(),

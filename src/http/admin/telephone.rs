@@ -81,12 +81,14 @@ pub(super) async fn telephone(_: Viewer, State(state): State<Arc<HttpState>>) ->
         started_ms: call.started_ms,
         reason: call.reason,
     });
+
     let mut body = TelephoneBody {
         nodes: Vec::new(),
         missing: gateways.missing(),
         registrations: Vec::new(),
         calls: calls.collect(),
     };
+
     for (node, status) in gateways.answered {
         let node_id = node.node_id.to_string();
         let (last_refusal_ms, last_refusal) = status.last_refusal.unzip();
@@ -98,5 +100,6 @@ pub(super) async fn telephone(_: Viewer, State(state): State<Arc<HttpState>>) ->
         }));
         body.nodes.push(SipNodeBody { node_id, address: status.address, last_refusal, last_refusal_ms });
     }
+
     answer(&body)
 }

@@ -33,6 +33,7 @@ impl<'a, T> WholeRoom<'a, T> {
                 *known = entry;
             }
         }
+
         let mut rooms = Vec::new();
         for (name, (roots, subrooms)) in by_name {
             let mut subrooms: Vec<&'a T> = subrooms.into_values().collect();
@@ -45,6 +46,7 @@ impl<'a, T> WholeRoom<'a, T> {
                 rooms.push(Self { name, first: *first, others: others.to_vec(), is_large: true });
             }
         }
+
         rooms
     }
 

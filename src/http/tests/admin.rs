@@ -11,6 +11,7 @@ async fn cluster_and_rooms_have_the_documented_fields() {
         let (status, body) = server.get(&format!("/admin/api/v1/{path}"), &viewer).await;
         (status, serde_json::from_str::<serde_json::Value>(&body).expect("JSON"))
     };
+
     let cluster = json!({"node_id": "one", "members": [{
         "node_id": "one", "boot_id": 1_700_000_000_000_u64, "state": "serving", "address": "127.0.0.1:0",
         "roles": ["room", "record"], "region": "eu", "version": "0.1.0",
@@ -21,6 +22,7 @@ async fn cluster_and_rooms_have_the_documented_fields() {
         "rooms": 4, "http": "http://127.0.0.1:7880", "ready": true, "cordoned": false, "fault": null,
     }]});
     assert_eq!(ask("cluster").await, (200, cluster));
+
     let rooms = json!({"missing": ["three"], "rooms": [{
         "name": "r", "sid": "RM_1", "host": "one", "epoch": 3, "standby": null, "exceeds_standby": false,
         "participants": [{"identity": "ada", "sid": "PA_1", "name": "Ada", "state": "ACTIVE", "entry": "two", "connected": true,
@@ -29,11 +31,13 @@ async fn cluster_and_rooms_have_the_documented_fields() {
     }]});
     assert_eq!(ask("rooms").await, (200, rooms.clone()));
     assert_eq!(ask("rooms/r").await, (200, rooms["rooms"][0].clone()));
+
     for (query, found) in [("search=AD", 1), ("search=bob", 0), ("limit=0", 0)] {
         let (_, room) = ask(&format!("rooms/r?{query}")).await;
         assert_eq!(room["participants"].as_array().map(Vec::len), Some(found), "{query}");
         assert_eq!(room["participant_count"], 1, "{query}");
     }
+
     assert_eq!(server.get("/admin/api/v1/rooms/r?limit=many", &viewer).await.0, 400);
     assert_eq!(server.get("/admin/api/v1/rooms/x", &viewer).await, (404, "no such room".into()));
 }
@@ -43,12 +47,14 @@ async fn admin_routes_refuse_missing_and_insufficient_tokens() {
     let strict = server(|_| {}).await;
     let paths = documented(&strict).await;
     assert!(paths.len() > 18, "{paths:?}");
+
     let lister = changed(|claims| {
         claims.video.room_list = true;
         claims.video.room_admin = true;
     });
     let lister = format!("Authorization: Bearer {lister}\r\n{JSON}");
     let viewer = format!("{}{JSON}", bearer("viewer"));
+
     // Login and logout need no token.
     let is_guarded = |(method, path): &&(String, String)| method == "GET" || !path.ends_with("/session");
     for (method, path) in paths.iter().filter(is_guarded) {
@@ -60,6 +66,7 @@ async fn admin_routes_refuse_missing_and_insufficient_tokens() {
         let needs_operator = method == "POST" || path.ends_with("/backup");
         assert_eq!(status == 403, needs_operator, "{method} {path} answered a viewer {status}");
     }
+
     let changes = |call: &NodeCall| matches!(call, NodeCall::Drain(_) | NodeCall::Cordon(_) | NodeCall::Roles(_));
     assert!(!strict.rooms.calls.lock().expect("calls").iter().any(|(_, call)| changes(call)));
     assert_eq!(strict.get("/admin/api/v1/nothing", "").await.0, 404);
@@ -68,16 +75,19 @@ async fn admin_routes_refuse_missing_and_insufficient_tokens() {
 #[tokio::test]
 async fn development_mode_accepts_only_same_origin_local_requests() {
     const HERE: &str = "Host: localhost:7880\r\n";
+
     let open = server(|config| config.development = true).await;
     let cluster = "/admin/api/v1/cluster";
     assert_eq!(open.get(cluster, HERE).await.0, 200);
     assert_eq!(open.get(cluster, &format!("{HERE}Origin: https://evil.example\r\n")).await.0, 401);
     assert_eq!(open.get(cluster, &format!("{HERE}Sec-Fetch-Site: cross-site\r\n")).await.0, 401);
+
     assert_eq!(
         open.get(cluster, "Host: evil.example\r\n").await.0,
         401,
         "a foreign name that resolves to this machine"
     );
+
     let joiner = format!("{HERE}Authorization: Bearer {}\r\n", token(&good()));
     assert_eq!(open.get(cluster, &joiner).await.0, 403);
     let drain = "/admin/api/v1/nodes/one/drain";
@@ -97,14 +107,17 @@ async fn login_sets_an_http_only_cookie_and_limits_attempts() {
         server.ask_exactly("POST", "/admin/api/v1/session", JSON, &body).await
     };
     let (status, head, body) = log_in("ada", "correct horse").await;
+
     assert_eq!(status, 200, "{body}");
     let line = head.lines().find_map(|line| line.strip_prefix("set-cookie: ")).expect("a cookie");
     assert!(line.contains("; HttpOnly; SameSite=Strict; Max-Age="), "{line}");
+
     let cookie = format!("Cookie: {}\r\n", line.split(';').next().unwrap_or_default());
     let (status, body) = server.get("/admin/api/v1/session", &cookie).await;
     assert_eq!(status, 200, "{body}");
     assert!(body.contains("\"name\":\"ada\"") && body.contains("\"role\":\"operator\""), "{body}");
     assert_eq!(server.get("/admin/api/v1/cluster", &format!("{cookie}Origin: http://evil\r\n")).await.0, 401);
+
     let (_, head, _) = log_in("vic", "correct horse").await;
     let line = head.lines().find_map(|line| line.strip_prefix("set-cookie: ")).expect("a cookie");
     let viewer = format!("Cookie: {}\r\n{JSON}", line.split(';').next().unwrap_or_default());
@@ -112,6 +125,7 @@ async fn login_sets_an_http_only_cookie_and_limits_attempts() {
     assert_eq!(server.ask("POST", "/admin/api/v1/nodes/one/drain", &viewer, "").await.0, 403);
     assert_eq!(log_in("ada", "wrong").await.0, 401);
     assert_eq!(log_in("nobody", "correct horse").await.0, 401);
+
     let mut last = 0;
     for _ in 0..12 {
         last = log_in("ada", "wrong").await.0;
@@ -127,6 +141,7 @@ async fn wrong_passwords_of_one_client_behind_a_proxy_do_not_lock_out_others() {
         let headers = format!("{JSON}X-Forwarded-For: {client}\r\n");
         server.ask("POST", "/admin/api/v1/session", &headers, r#"{"user":"ada","password":"wrong"}"#).await.0
     };
+
     let mut last = 0;
     for _ in 0..12 {
         last = log_in("203.0.113.5").await;
@@ -152,14 +167,17 @@ async fn live_stream_starts_with_a_snapshot_and_a_ticket() {
     tokio::spawn(crate::http::admin::live::poll_cluster(Arc::clone(&server.state)));
     let claims = Claims { admin: "viewer".into(), exp: crate::http::clock::now_s() + 60, ..Claims::default() };
     let ticket = sign(&claims, "devkey", &Secret::new("secret")).expect("ticket");
+
     let mut request = tokio_tungstenite::tungstenite::client::IntoClientRequest::into_client_request(format!(
         "ws://{}/admin/api/v1/live",
         server.address
     ))
     .expect("request");
+
     let protocols = format!("starling.admin, ticket.{ticket}").parse().expect("header");
     request.headers_mut().insert("sec-websocket-protocol", protocols);
     let (mut client, _) = connect_async(request).await.expect("stream");
+
     let mut kinds = Vec::new();
     while kinds.len() < 3 {
         let Some(Ok(Message::Text(text))) = client.next().await else { panic!("the stream ended after {kinds:?}") };
@@ -171,6 +189,7 @@ async fn live_stream_starts_with_a_snapshot_and_a_ticket() {
         }
         kinds.push(message["type"].as_str().unwrap_or_default().to_owned());
     }
+
     assert_eq!(kinds, ["snapshot", "ticket", "alive"]);
     let (status, _) = server.get("/admin/api/v1/live", &bearer("viewer")).await;
     assert_eq!(status, 426);
@@ -189,6 +208,7 @@ async fn documented(server: &Server) -> Vec<(String, String)> {
     let (status, body) = server.get("/admin/api/v1/openapi.json", &bearer("viewer")).await;
     assert_eq!(status, 200, "{body}");
     let document: serde_json::Value = serde_json::from_str(&body).expect("JSON");
+
     let mut found = Vec::new();
     for (path, item) in document["paths"].as_object().expect("paths") {
         let path =
@@ -197,6 +217,7 @@ async fn documented(server: &Server) -> Vec<(String, String)> {
             found.push((method.to_uppercase(), path.clone()));
         }
     }
+
     found
 }
 
@@ -211,6 +232,7 @@ async fn routes_return_503_before_the_node_has_joined_its_cluster() {
         assert_eq!((status, body.as_str()), (503, "node is starting"), "{path}");
         assert!(head.contains("retry-after: 1"), "{head}");
     }
+
     assert_eq!(server.get("/live", "").await.0, 200);
     assert_eq!(server.get("/", "").await.0, 406);
     server.state.start_serving(Arc::clone(&server.rooms) as Arc<dyn RoomBackend>, alone().view());

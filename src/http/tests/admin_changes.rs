@@ -20,21 +20,25 @@ async fn drain_routes_have_the_documented_fields() {
     let progress = json!({"node_id": "one", "stage": "late", "rooms_left": 1, "entries": 3, "streams_left": 0, "data_left": 3, "scale_in": false,
         "data_why": "2 chat files or reports and 1 recording may exist only on this node: no node that stays can store them",
         "rooms": [{"room": "b", "participants": 0, "why": "full"}]});
+
     assert_eq!(body(server.ask("POST", &path("drain"), &operator, "{\"deadline_s\": 5}").await), progress);
     assert_eq!(body(server.ask("POST", &path("drain"), &operator, "").await), progress);
     assert_eq!(body(server.ask("GET", &path("drain"), &operator, "").await), progress);
     assert_eq!(body(server.ask("POST", &path("undrain"), &operator, "").await), progress);
+
     let preview = json!({"node_id": "one", "fits": false, "rooms": [
         {"room": "a", "participants": 2, "to": "two", "why": null},
         {"room": "b", "participants": 0, "to": null, "why": "full"},
     ]});
     assert_eq!(body(server.ask("GET", &path("drain/preview"), &operator, "").await), preview);
+
     let plan = |seconds| DrainPlan {
         deadline: Duration::from_secs(seconds),
         notice: None,
         keeps_websockets: false,
         is_scale_in: false,
     };
+
     let calls: Vec<NodeCall> = server.rooms.calls.lock().expect("calls").iter().map(|(_, call)| call.clone()).collect();
     let expected =
         [NodeCall::Drain(plan(5)), NodeCall::Drain(plan(60)), NodeCall::Progress, NodeCall::Undrain, NodeCall::Preview];
@@ -49,10 +53,12 @@ async fn room_is_moved_or_the_reason_is_returned() {
     let (status, _, body) = server.ask("POST", &path("a%20b"), &operator, "{\"to\": \"two\"}").await;
     let body: serde_json::Value = serde_json::from_str(&body).expect("JSON");
     assert_eq!((status, body), (200, json!({"room": "a b", "host": "two", "epoch": 7})));
+
     let (status, _, body) = server.ask("POST", &path("x"), &operator, "").await;
     assert_eq!((status, body.as_str()), (404, "no such room"));
     assert_eq!(server.ask("POST", &path("x"), &operator, "{\"from\": 1}").await.0, 400);
     assert_eq!(server.ask("POST", &path("x"), &bearer("operator"), "").await.0, 415);
+
     let nowhere = "/admin/api/v1/nodes/nine/drain";
     let (status, _, body) = server.ask("GET", nowhere, &operator, "").await;
     assert_eq!((status, body.as_str()), (404, "no living node \"nine\""));
@@ -69,6 +75,7 @@ async fn changes_are_recorded_with_the_users_name() {
     assert_eq!(post("rooms/a%20b/participants/bob/remove").await, 404);
     assert_eq!(post("nodes/one/cordon").await, 200);
     assert_eq!(post("nodes/nine/cordon").await, 404);
+
     let events = server.rooms.events.lock().expect("notes").clone();
     let recorded: Vec<_> = events.iter().map(|facts| (facts.who.as_deref(), facts.action.as_deref())).collect();
     let me = Some("key devkey");
@@ -85,15 +92,18 @@ async fn recordings_are_started_stopped_retried_and_deleted() {
     };
     let (status, begun) = post("rooms/r/record").await;
     assert!(status == 200 && begun.contains("EG_new"), "{begun}");
+
     let (status, same) = post("rooms/recorded/record").await;
     assert!(status == 200 && same.contains("EG_old"), "a second request does not start another recording: {same}");
     let (status, next) = post("rooms/ended/record").await;
     assert!(status == 200 && next.contains("EG_new"), "a stopped recording does not count: {next}");
+
     let late = "egress with status EGRESS_COMPLETE cannot be stopped";
     assert_eq!(post("recordings/EG_old/stop").await, (409, late.into()));
     assert_eq!((post("recordings/EG_new/pause").await.0, post("recordings/EG_old/resume").await.0), (200, 409));
     assert_eq!((post("recordings/EG_old/retry").await.0, post("recordings/EG_x/retry").await.0), (200, 404));
     assert_eq!((post("recordings/EG_old/delete").await.0, post("recordings/EG_x/delete").await.0), (200, 404));
+
     let early = "egress with status EGRESS_ACTIVE cannot be deleted";
     assert_eq!(post("recordings/EG_new/delete").await, (409, early.into()));
 }
@@ -108,14 +118,17 @@ async fn roles_are_replaced_and_unknown_ones_refused() {
     };
     let (status, body) = post(r#"{"roles": ["record", "transcode"]}"#).await;
     let body: serde_json::Value = serde_json::from_str(&body).expect("JSON");
+
     assert_eq!((status, body), (200, json!({"node_id": "one", "roles": ["record", "transcode"]})));
     assert_eq!(post(r#"{"roles": []}"#).await.0, 200, "a node without roles");
     for body in ["", "{}", r#"{"roles": ["cook"]}"#, r#"{"roles": "room"}"#] {
         assert_eq!(post(body).await.0, 400, "{body}");
     }
+
     let calls = server.rooms.calls.lock().expect("calls").clone();
     let roles = |roles: &[Role]| ("one".to_owned(), NodeCall::Roles(roles.iter().copied().collect()));
     assert_eq!(calls, [roles(&[Role::Record, Role::Transcode]), roles(&[])]);
+
     let events = server.rooms.events.lock().expect("notes").clone();
     assert_eq!(events[0].action.as_deref(), Some("roles record, transcode"));
 }
@@ -144,10 +157,12 @@ async fn dead_node_is_removed_and_a_living_one_refused() {
             server.ask("POST", &format!("/admin/api/v1/nodes/{node}/forget"), &operator, "{}").await;
         (status, body)
     };
+
     let (status, body) = forget("gone").await;
     let body: serde_json::Value = serde_json::from_str(&body).expect("JSON");
     assert_eq!((status, body), (200, json!({"node_id": "gone", "missing": []})));
     assert_eq!(forget("nine").await, (404, "no such node".into()));
+
     for living in ["one", "hidden"] {
         let (status, body) = forget(living).await;
         assert!(status == 409 && body.starts_with(&format!("{living} is alive: one reaches it")), "{status} {body}");

@@ -21,10 +21,12 @@ async fn egress_calls_need_the_record_grant_and_return_twirp_errors() {
     let start = "{\"roomName\": \"r\", \"layout\": \"grid\"}";
     assert_eq!(call(&server, "StartRoomCompositeEgress", "", start).await.0, 401);
     assert_eq!(call(&server, "StartRoomCompositeEgress", &recorder(false), start).await.0, 401);
+
     let may = recorder(true);
     let (status, info) = call(&server, "StartRoomCompositeEgress", &may, start).await;
     assert_eq!((status, &info["egress_id"]), (200, &json!("EG_new")));
     assert_eq!(info["room_composite"]["room_name"], "r");
+
     let (status, listed) = call(&server, "ListEgress", &may, "{\"room_name\": \"r\"}").await;
     assert_eq!((status, &listed["items"][0]["room_name"]), (200, &json!("r")));
     let orders =
@@ -33,6 +35,7 @@ async fn egress_calls_need_the_record_grant_and_return_twirp_errors() {
         let (status, info) = call(&server, method, &may, "{\"egress_id\": \"EG_new\", \"layout\": \"speaker\"}").await;
         assert_eq!((status, info["details"].as_str().unwrap_or_default()), (200, details));
     }
+
     let refused = [
         ("StopEgress", "{\"egress_id\": \"EG_old\"}", 412, "failed_precondition"),
         ("StopEgress", "{\"egress_id\": \"EG_x\"}", 404, "not_found"),
@@ -49,6 +52,7 @@ async fn egress_calls_need_the_record_grant_and_return_twirp_errors() {
         ("starling.Egress/PauseEgress", "{\"egress_id\": \"EG_old\"}", 412, "failed_precondition"),
         ("starling.Egress/StopEgress", "{\"egress_id\": \"EG_new\"}", 404, "bad_route"),
     ];
+
     for (method, body, status, code) in refused {
         let (answered, error) = call(&server, method, &may, body).await;
         assert_eq!((answered, &error["code"]), (status, &json!(code)), "{method} {body}");
@@ -62,11 +66,13 @@ async fn recording_is_downloaded_whole_or_in_part() {
     let may = recorder(true);
     let (status, head, body) = server.ask("GET", "/recordings/EG_old", &may, "").await;
     assert_eq!((status, body.as_str()), (200, "0123456789"), "{head}");
+
     let (status, head, body) = server.ask("GET", "/recordings/EG_old", &format!("{may}Range: bytes=3-8\r\n"), "").await;
     assert_eq!((status, body.as_str()), (206, "345678"));
     assert!(head.to_ascii_lowercase().contains("content-range: bytes 3-8/10"), "{head}");
     assert_eq!(server.ask("GET", "/recordings/EG_old", &format!("{may}Range: bytes=10-\r\n"), "").await.0, 416);
     assert_eq!(server.get("/recordings/EG_unknown", &may).await, (404, "no such recording".into()));
+
     let running = "the recording has no file: its status is EGRESS_ACTIVE";
     assert_eq!(server.get("/recordings/EG_new", &may).await, (404, running.into()));
 }
@@ -84,6 +90,7 @@ async fn token_for_one_room_controls_only_recordings_of_that_room() {
         };
         format!("Authorization: Bearer {}\r\n", changed(|claims| claims.video = video))
     };
+
     let webhook = "{\"room_name\": \"r\", \"webhooks\": [{\"url\": \"http://a\"}]}";
     for (method, body, own, other) in [
         ("StartRoomCompositeEgress", "{\"room_name\": \"r\"}", 200, 401),
@@ -100,6 +107,7 @@ async fn token_for_one_room_controls_only_recordings_of_that_room() {
         assert_eq!(call(&server, method, &of("r"), body).await.0, own, "{method} {body}");
         assert_eq!(call(&server, method, &of("x"), body).await.0, other, "{method} {body}, of another room");
     }
+
     assert_eq!(server.ask("GET", "/recordings/EG_old", &of("r"), "").await.0, 200);
     assert_eq!(server.ask("GET", "/recordings/EG_old", &of("x"), "").await.0, 404);
 }
@@ -112,6 +120,7 @@ async fn recording_is_watched_by_link_without_a_token() {
         let (status, _, answer) = server.ask("POST", &path, &format!("{headers}{JSON}"), body).await;
         (status, serde_json::from_str::<serde_json::Value>(&answer).unwrap_or_default())
     };
+
     let of = |room: &str| {
         let video = VideoGrants { room_record: true, only_room: true, room: room.into(), ..VideoGrants::default() };
         format!("Authorization: Bearer {}\r\n", changed(|claims| claims.video = video))
@@ -120,6 +129,7 @@ async fn recording_is_watched_by_link_without_a_token() {
     assert_eq!(link("EG_old", &recorder(false), "{}").await.0, 403);
     assert_eq!(link("EG_old", &of("x"), "{}").await.0, 404, "of another room");
     assert_eq!(link("EG_old", &of("r"), "{\"expires_s\": 0}").await.0, 400);
+
     let (status, answer) = link("EG_old", &of("r"), "{}").await;
     assert_eq!(status, 200, "{answer}");
     let path = answer["path"].as_str().expect("a path");
@@ -130,9 +140,11 @@ async fn recording_is_watched_by_link_without_a_token() {
     let (status, _, body) =
         server.ask("GET", &format!("/recordings/EG_old?link={query}"), "Range: bytes=3-8\r\n", "").await;
     assert_eq!((status, body.as_str()), (206, "345678"));
+
     let (status, _, body) = server.ask("GET", &format!("/recordings/EG_old/status?link={query}"), "", "").await;
     let progress: serde_json::Value = serde_json::from_str(&body).expect("JSON");
     assert_eq!((status, &progress["room"], &progress["status"]), (200, &json!("r"), &json!("EGRESS_ACTIVE")));
+
     for path in ["/recordings/EG_x", "/recordings/EG_x/status", "/recordings/EG_old/status"] {
         let query = if path.contains("EG_old") { "x" } else { query };
         assert_eq!(server.ask("GET", &format!("{path}?link={query}"), "", "").await.0, 401, "{path}");

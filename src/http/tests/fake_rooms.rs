@@ -149,6 +149,7 @@ impl RoomBackend for FakeRooms {
                 subscriptions: Vec::new(),
                 joined_at_ms: 7,
             };
+
             let room = RoomSnapshot {
                 name: "r".into(),
                 sid: "RM_1".into(),
@@ -316,6 +317,7 @@ impl RoomBackend for FakeRooms {
                 RecordingControl::UpdateStream(change) => format!("{change:?}"),
                 RecordingControl::Resume | RecordingControl::Stop => String::new(),
             };
+
             match id {
                 "EG_new" => Ok(lk::EgressInfo { egress_id: id.into(), details, ..Default::default() }),
                 "EG_old" => Err(EgressError::Over { status: "EGRESS_COMPLETE", action: "stopped" }),
@@ -353,6 +355,7 @@ impl RoomBackend for FakeRooms {
             let request = lk::RoomCompositeEgressRequest { room_name: room_name.clone(), ..Default::default() };
             lk::egress_info::Request::RoomComposite(request)
         });
+
         let info = lk::EgressInfo {
             egress_id: "EG_old".into(),
             room_name,
@@ -360,6 +363,7 @@ impl RoomBackend for FakeRooms {
             status: status.into(),
             ..Default::default()
         };
+
         Box::pin(async move {
             answers(&info.room_name).map(|()| if filter.id == "EG_unknown" { vec![] } else { vec![info] })
         })

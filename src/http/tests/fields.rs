@@ -58,6 +58,7 @@ fn protobuf_fields(applied: &[Field]) -> BTreeSet<Field> {
         let methods: Vec<_> = pool.get_service_by_name(&format!("livekit.{service}")).unwrap().methods().collect();
         messages.extend(methods.iter().filter(|method| add(service, method.name())).map(|method| method.input()));
     }
+
     while let Some(message) = messages.pop() {
         let fields = message.fields().filter(|field| add(message.full_name(), field.name()) && !field.is_map());
         messages.extend(fields.filter_map(|field| field.kind().as_message().cloned()));
@@ -75,12 +76,14 @@ fn token_fields() -> Vec<Field> {
         "nbf": 1, "iat": 1, "jti": "a", "originalExp": 1, "omitsValues": true, "roomConfig": {}, "admin": "a", "sip": {}, "video": video,
     });
     let claims: Claims = serde_json::from_value(optional).unwrap();
+
     assert!(!format!("{claims:?}").contains("None"), "a new optional claim needs a value here");
     let claims = serde_json::to_value(claims).unwrap();
     let keys = |name: &str, object: &serde_json::Value| -> Vec<Field> {
         object.as_object().unwrap().keys().map(|key| (name.to_owned(), key.clone())).collect()
     };
     let others = OTHER_CLAIMS.map(|claim| ("token".to_owned(), claim.to_owned())).to_vec();
+
     [keys("token", &claims), keys("video", &claims["video"]), others].concat()
 }
 
@@ -107,6 +110,7 @@ fn every_field_is_applied_or_listed_in_the_manual() {
     for (message, field) in applied.into_iter().chain(listed(PAGE)) {
         assert!(classified.insert((message.clone(), field.replace('*', ""))), "{message}.{field} is listed twice");
     }
+
     let new: Vec<_> = existing.difference(&classified).collect();
     let gone: Vec<_> = classified.difference(&existing).collect();
     assert!(new.is_empty() && gone.is_empty(), "neither applied nor listed: {new:?}\nlisted, but never sent: {gone:?}");
@@ -119,6 +123,7 @@ fn with_field(message: &str, name: &str) -> DynamicMessage {
         // Each request has only some of them.
         let _ = message.try_set_field_by_name(required, Value::String("any".into()));
     }
+
     let field = prost_reflect::ReflectMessage::descriptor(&message).get_field_by_name(name).expect(name);
     let value = match field.kind() {
         Kind::Message(inner) => Value::Message(DynamicMessage::new(inner)),
@@ -126,6 +131,7 @@ fn with_field(message: &str, name: &str) -> DynamicMessage {
         _ => Value::I32(1),
     };
     message.set_field(&field, if field.is_list() { Value::List(vec![value]) } else { value });
+
     message
 }
 
@@ -134,6 +140,7 @@ fn refusal(name: &str, message: &DynamicMessage) -> Option<PlanError> {
     fn typed<M: prost::Message + Default>(message: &DynamicMessage) -> M {
         message.transcode_to().unwrap()
     }
+
     let of_room = || typed::<lk::RoomCompositeEgressRequest>(&with_field("RoomCompositeEgressRequest", "room_name"));
     let file = || lk::Output { config: Some(lk::output::Config::File(Default::default())), storage: None };
     let unified = |source, output| {
@@ -141,6 +148,7 @@ fn refusal(name: &str, message: &DynamicMessage) -> Option<PlanError> {
         let outputs = vec![output];
         Request::Egress(lk::StartEgressRequest { room_name, source: Some(source), outputs, ..Default::default() })
     };
+
     let request = match name {
         "RoomCompositeEgressRequest" => Request::RoomComposite(typed(message)),
         "TrackCompositeEgressRequest" => Request::TrackComposite(typed(message)),

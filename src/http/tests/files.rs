@@ -14,6 +14,7 @@ async fn chat_file_needs_a_token_of_the_room_and_is_only_saved() {
     let ada = bearer("ada", "r");
     let path = "/files?name=plan.pdf";
     assert_eq!(server.ask("POST", path, "", "hello").await.0, 401);
+
     let (status, _, answer) = server.ask("POST", path, &ada, "hello").await;
     assert_eq!((status, answer.as_str()), (201, "{\"bytes\":5,\"id\":\"FI_a\",\"name\":\"plan.pdf\"}"));
     let (status, _, answer) = server.ask("POST", path, &bearer("stranger", "r"), "hello").await;
@@ -29,6 +30,7 @@ async fn chat_file_needs_a_token_of_the_room_and_is_only_saved() {
     ] {
         assert!(head.contains(line), "{line} is not in {head}");
     }
+
     assert_eq!(server.ask("GET", "/files/FI_a", &bearer("ada", "other"), "").await.0, 404, "a token of another room");
     assert_eq!(server.ask("GET", "/files/FI_a", "", "").await.0, 401);
 }

@@ -32,6 +32,7 @@ async fn join(server: &Server, headers: &str, room: &str, link: Option<&str>) ->
     let Some(token) = answer["token"].as_str() else {
         return answer["code"].as_str().map_or_else(|| status.to_string(), str::to_owned);
     };
+
     let claims = verify(token, &KeyRing::single("devkey", "secret"), clock::now_s()).expect("a token");
     let VideoGrants { room_admin, room_create, room_record, .. } = claims.video;
     assert!(claims.sub.starts_with("eve-") && claims.name == "Eve" && claims.exp <= clock::now_s() + 600);
@@ -73,6 +74,7 @@ pub(super) fn host_of(room: &str) -> String {
 #[tokio::test]
 async fn access_mode_decides_who_joins_and_who_is_host() {
     use MeetingAccess::{Link, Login, Off, Open};
+
     // The room "empty" has no other participant, and the room "busy" has one.
     let cases = [
         (Off, ["off", "off", "off", "off", "off"]),
@@ -80,6 +82,7 @@ async fn access_mode_decides_who_joins_and_who_is_host() {
         (Link, ["link_required", "link_required", "guest", "host", "host"]),
         (Login, ["login_required", "login_required", "login_required", "login_required", "guest"]),
     ];
+
     let links = meetings(Link).await;
     let guest = link(&links, "busy", "guest").await;
     let host = link(&links, "busy", "host").await;
@@ -94,6 +97,7 @@ async fn access_mode_decides_who_joins_and_who_is_host() {
             join(&server, &user, "busy", None).await,
         ];
         assert_eq!(found, expected, "{access:?}");
+
         let host_by_link = join(&server, &user, "busy", Some(&host)).await;
         assert_eq!(host_by_link, if access == Off { "off" } else { "host" }, "{access:?}");
     }
@@ -116,11 +120,13 @@ async fn google_login_without_the_check_of_hd_must_be_repeated() {
         let token = starling_protocol::token::sign(&claims, key, secret).expect("a token");
         format!("Cookie: starling_meetings={token}\r\n")
     };
+
     let cases = [
         ("https://accounts.google.com", vec!["example.org".into()], "link_required"),
         ("https://accounts.google.com", Vec::new(), "host"),
         ("https://login.example.org", vec!["example.org".into()], "host"),
     ];
+
     for (issuer, domains, released) in cases {
         let server = server(|config| {
             config.meetings.access = MeetingAccess::Link;
@@ -157,6 +163,7 @@ async fn withdrawn_and_foreign_links_have_their_own_codes() {
     assert_eq!(withdraw(&host, Some(&first)).await, 200, "again");
     assert_eq!(withdraw(&host, None).await, 200);
     assert_eq!(problem(&second).await, "link_withdrawn");
+
     let new = link(&server, "a b/ü", "guest").await;
     assert_eq!(join(&server, "", "a b/ü", Some(&new)).await, "guest");
     assert_eq!([withdraw("", None).await, withdraw(&host_of("r"), None).await], [401, 403]);
@@ -192,10 +199,12 @@ async fn only_hosts_applications_and_operators_create_links() {
         (bearer("viewer"), 403),
         (log_in(&server).await, 401),
     ];
+
     for (index, (headers, expected)) in cases.iter().enumerate() {
         let (status, answer) = post(&server, "/meet/links", headers, json!({ "room": "r" })).await;
         assert_eq!(status, *expected, "case {index}: {answer}");
     }
+
     for body in [json!({ "room": "r", "expires_s": 0 }), json!({ "room": "r", "role": "king" }), json!({})] {
         assert_eq!(post(&server, "/meet/links", &bearer("operator"), body.clone()).await.0, 400, "{body}");
     }
@@ -214,17 +223,20 @@ async fn login_of_the_meeting_page_is_valid_for_nothing_else() {
     let server = meetings(MeetingAccess::Login).await;
     let cookie = log_in(&server).await;
     let (_, session) = server.get("/meet/session", &cookie).await;
+
     let expected = json!({
         "access": "login", "passwords": true, "openid": false, "user": "ada", "problem": null, "title": null, "viewer": false,
         "calendar": false, "demo": false, "kept": null, "next_start": null,
         "brand": { "name": "Starling", "logo": null, "color": null },
     });
     assert_eq!(serde_json::from_str::<serde_json::Value>(&session).expect("JSON"), expected);
+
     let token = cookie.trim_end().split_once('=').expect("a value").1;
     for path in ["/admin/api/v1/session", "/rtc/validate"] {
         assert_eq!(server.get(path, &format!("Authorization: Bearer {token}\r\n")).await.0, 401, "{path}");
     }
     assert_eq!(server.get("/admin/api/v1/session", &format!("Cookie: starling_admin={token}\r\n")).await.0, 401);
+
     let forged = token_of_application();
     assert_eq!(join(&server, &format!("Cookie: starling_meetings={forged}\r\n"), "r", None).await, "login_required");
     let mut last = 0;
@@ -248,17 +260,20 @@ async fn sites_control_the_meeting_page_only_if_the_operator_allows_them() {
             config.meetings.embed_origins = origins;
         })
         .await;
+
         let (_, head, page) = server.ask_exactly("GET", "/m/weekly", "", "").await;
         let policy = head.lines().find_map(|line| line.strip_prefix("content-security-policy: "));
         let (_, rest) = page.split_once("<meta name=\"embed-origins\" content=\"").expect("the origins");
         (policy.map(str::to_owned), rest.split('"').next().unwrap_or_default().to_owned())
     };
     assert_eq!(head(false, &[]).await, (None, String::new()));
+
     let origins = "https://a.example https://*.b.example";
     assert_eq!(
         head(false, &["https://a.example", "https://*.b.example"]).await,
         (Some(format!("frame-ancestors 'self' {origins}")), origins.to_owned())
     );
+
     let (policy, origins) = head(true, &[]).await;
     assert!(policy.is_none() && origins.starts_with("http://localhost:* "));
 

@@ -46,10 +46,12 @@ async fn files_are_sent_in_an_encoding_that_the_client_accepts() {
         assert_eq!(header(&head, "content-length"), Some(&*body.len().to_string()));
         (header(&head, "content-encoding").map(str::to_owned), body)
     };
+
     let plain = fetch("identity").await;
     let gzip = fetch("gzip").await;
     let brotli = fetch("gzip, br").await;
     assert_eq!([plain.0.as_deref(), gzip.0.as_deref(), brotli.0.as_deref()], [None, Some("gzip"), Some("br")]);
+
     let mut unpacked = String::new();
     flate2::read::GzDecoder::new(&gzip.1[..]).read_to_string(&mut unpacked).expect("gzip");
     assert!(unpacked.as_bytes() == plain.1 && brotli.1.len() < gzip.1.len() && gzip.1.len() < plain.1.len() / 2);
@@ -83,6 +85,7 @@ async fn every_request_of_an_open_page_is_answered_to_other_origins() {
         let (status, head, _) = server.ask("OPTIONS", path, &asked, "").await;
         assert!(status == 204 && is_allowed(&head), "{path}: {head}");
         assert_eq!(header(&head, "access-control-allow-headers"), Some("authorization, content-type"), "{path}");
+
         for token in [meetings::host_of("r"), String::new()] {
             let (status, head, _) =
                 server.ask(method, path, &format!("{origin}{JSON}{token}"), r#"{"room":"r"}"#).await;

@@ -11,9 +11,11 @@ async fn draining_node_is_not_ready_but_live_and_accepts_sessions() {
     let cluster = alone();
     let rooms = Arc::new(FakeRooms::default());
     state.start_serving(Arc::clone(&rooms) as Arc<dyn RoomBackend>, cluster.view());
+
     let server = serve(state, rooms).await;
     assert_eq!(server.get("/ready", "").await, (200, "OK".into()));
     cluster.set_draining(true);
+
     // HAProxy's `disable-on-404`: no new connections, and the existing ones stay.
     for path in ["/ready", "/readyz"] {
         assert_eq!(server.get(path, "").await, (404, "node is draining".into()), "{path}");
@@ -21,6 +23,7 @@ async fn draining_node_is_not_ready_but_live_and_accepts_sessions() {
     for path in ["/live", "/livez", "/"] {
         assert_eq!(server.get(path, "").await.0, 200, "{path}");
     }
+
     server.joined().await;
     cluster.set_draining(false);
     assert_eq!(server.get("/ready", "").await.0, 200);
@@ -34,6 +37,7 @@ async fn requests_wait_until_the_node_has_started() {
     let server = serve(Arc::clone(&state), Arc::new(FakeRooms::default())).await;
     let wrong = changed(|claims| claims.exp = 1);
     assert_eq!(server.get(&format!("/rtc/validate?access_token={wrong}"), "").await.0, 401, "no request waits in vain");
+
     let validate = format!("/rtc/validate?access_token={}", token(&good()));
     let list = async {
         let bearer = format!("Authorization: Bearer {}\r\n{JSON}", changed(|claims| claims.video.room_list = true));
@@ -44,6 +48,7 @@ async fn requests_wait_until_the_node_has_started() {
         state.start_serving(Arc::clone(&server.rooms) as Arc<dyn RoomBackend>, alone().view());
     };
     let (_joined, valid, list, ()) = tokio::join!(server.joined(), server.get(&validate, ""), list, start);
+
     assert_eq!((valid.0, list), (200, 200));
 }
 

@@ -29,6 +29,7 @@ async fn rust_based_sdks_and_flutter_resume_after_the_websocket_closes() {
             assert_eq!(frame.code, CloseCode::Restart, "{sdk}");
         });
     }
+
     clients.join_all().await;
 }
 

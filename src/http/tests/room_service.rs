@@ -30,6 +30,7 @@ async fn room_service_needs_the_grant_of_each_method() {
         room: "other".into(),
         ..VideoGrants::default()
     });
+
     for (method, body) in [
         ("CreateRoom", json!({"name": "r"})),
         ("ListRooms", json!({})),
@@ -62,6 +63,7 @@ async fn create_room_refuses_recordings_and_agents_that_cannot_start() {
         let (status, error) = call(&server, "CreateRoom", &administrator(), &body).await;
         assert!(status == 400 && error["msg"].as_str().is_some_and(|message| message.starts_with(text)), "{error}");
     }
+
     let local = json!({"name": "r", "egress": {"room": {}, "participant": {}, "tracks": {}}});
     assert_eq!(call(&server, "CreateRoom", &administrator(), &local).await.0, 200);
 }
@@ -117,16 +119,19 @@ async fn refused_calls_have_livekits_codes_and_texts() {
         ),
         ("Sing", json!({}), 404, "bad_route", "no handler for path"),
     ];
+
     for (method, body, status, code, text) in cases {
         let (answered, error) = call(&server, method, &may, &body).await;
         assert_eq!((answered, &error["code"]), (status, &json!(code)), "{method}: {error}");
         assert!(error["msg"].as_str().expect("text").starts_with(text), "{method}: {error}");
     }
+
     let (status, _, body) = server.ask("GET", "/twirp/livekit.RoomService/ListRooms", &may, "").await;
     assert!(status == 404 && body.contains("bad_route"), "{body}");
     let (status, _, body) =
         server.ask("POST", "//twirp/livekit.RoomService/ListRooms", &format!("{may}{JSON}"), "{}").await;
     assert_eq!((status, body.as_str()), (200, "{\"rooms\":[]}"));
+
     let (status, _, body) = server.ask("POST", "/twirp/livekit", &may, "").await;
     assert!(status == 404 && body.contains("bad_route"), "{body}");
 }
@@ -136,6 +141,7 @@ async fn room_that_does_not_answer_is_unavailable_on_every_route() {
     let server = server(|_| {}).await;
     let room = "silent".to_owned();
     let destination_room = "other".to_owned();
+
     let all = VideoGrants {
         room_admin: true,
         room_create: true,
@@ -143,6 +149,7 @@ async fn room_that_does_not_answer_is_unavailable_on_every_route() {
         room_record: true,
         ..VideoGrants::default()
     };
+
     let headers = format!("{}{JSON}", authorization(VideoGrants { room, destination_room, ..all }));
     let body = json!({"room": "silent", "room_name": "silent", "names": ["silent"], "identity": "ada", "muted": true,
         "destination_identity": "ada", "destination_room": "other"});
@@ -151,6 +158,7 @@ async fn room_that_does_not_answer_is_unavailable_on_every_route() {
     let paths = room_service.split(' ').map(|method| format!("/twirp/livekit.RoomService/{method}"));
     let dispatches =
         ["Create", "Delete", "List"].map(|verb| format!("/twirp/livekit.AgentDispatchService/{verb}Dispatch"));
+
     let others = ["/twirp/livekit.Egress/ListEgress", "/meet/room/polls/list"].map(str::to_owned);
     for path in paths.chain(dispatches).chain(others) {
         let (status, _, answer) = server.ask("POST", &path, &headers, &body.to_string()).await;
@@ -174,6 +182,7 @@ async fn empty_fields_of_an_update_keep_the_current_values() {
     let server = server(|_| {}).await;
     let request = json!({"room": "r", "identity": "ada", "name": "", "attributes": {"seat": "", "aB": "c"}});
     assert_eq!(call(&server, "UpdateParticipant", &administrator(), &request).await.0, 200);
+
     let calls = server.rooms.room_calls.lock().expect("calls");
     let [RoomCall::UpdateParticipant(request)] = calls.as_slice() else { panic!("{calls:?}") };
     assert_eq!((&*request.name, &*request.metadata, &request.permission), ("", "", &None));

@@ -9,9 +9,11 @@ async fn responses_have_the_encoding_of_the_last_request() {
     let ping = lk::SignalRequest { message: Some(lk::signal_request::Message::Ping(3)) };
     client.send(Message::Binary(ping.encode_to_vec().into())).await.expect("sent");
     assert_eq!(response(&mut client).await, pong(7));
+
     client.send(Message::Text(r#"{"ping":"3"}"#.into())).await.expect("sent");
     let text = client.next().await.expect("frame").expect("frame").into_text().expect("text");
     assert_eq!(text.as_str(), r#"{"pong":"7"}"#);
+
     let leave = lk::SignalRequest { message: Some(lk::signal_request::Message::Leave(Default::default())) };
     client.send(Message::Binary(leave.encode_to_vec().into())).await.expect("sent");
     assert_eq!(close_code(&mut client).await, (CloseCode::Normal, String::new()));
@@ -31,6 +33,7 @@ async fn invalid_large_and_too_many_messages_close_the_websocket() {
         (vec![Message::Binary(large.into())], CloseCode::Size, "signalling frame is larger than 2097152 bytes"),
         (vec![Message::Binary(Vec::new().into()); 12], CloseCode::Policy, "more than 1 signalling messages per second"),
     ];
+
     for (frames, code, reason) in cases {
         let mut client = server.joined().await;
         for frame in frames {
@@ -39,6 +42,7 @@ async fn invalid_large_and_too_many_messages_close_the_websocket() {
         }
         assert_eq!(close_code(&mut client).await, (code, reason.to_owned()));
     }
+
     // Other clients are not affected.
     server.joined().await;
 }
@@ -52,6 +56,7 @@ async fn join_has_the_claims_and_parameters_of_the_request() {
     });
     let path = format!("/rtc?access_token={token}&sdk=js&protocol=17&publish=cam&auto_subscribe=0");
     server.connect(&path).await.expect("session");
+
     let joins = server.rooms.joins.lock().expect("joins");
     let join = joins.first().expect("a join");
     assert_eq!(join.claims.identity(), "old#cam");

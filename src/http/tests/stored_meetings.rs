@@ -41,6 +41,7 @@ async fn only_its_owner_sees_changes_and_deletes_a_meeting() {
     let (_, made) = post(&server, "/meet/meetings", &ada, request).await;
     let room = made["room"].as_str().expect("a room");
     let path = made["path"].as_str().expect("a path");
+
     let expected = json!({
         "room": room, "title": "Maths 7B", "path": path, "url": format!("http://node:7880{path}"), "entry": "waiting",
         "wait_for_host": false, "locks": ["chat", "notes"], "created_at": made["created_at"],
@@ -59,6 +60,7 @@ async fn only_its_owner_sees_changes_and_deletes_a_meeting() {
         assert_eq!(send(&server, method, path, &other_site, json!({})).await.0, 401, "{method}");
         assert_eq!(send(&server, method, path, "", json!({})).await.1["code"], "login_required", "{method}");
     }
+
     assert_eq!(post(&server, "/meet/meetings", &other_site, json!({ "title": "a" })).await.0, 401);
     assert_eq!(server.ask("POST", "/meet/meetings", &ada, r#"{"title":"a"}"#).await.0, 415);
     let long = "a".repeat(257);
@@ -71,6 +73,7 @@ async fn only_its_owner_sees_changes_and_deletes_a_meeting() {
     let (answer, guest) = join(&server, "", json!({ "room": room, "link": link, "title": "Mine" })).await;
     let expected = json!({ "starling.entry": "waiting", "starling.wait_for_host": "true", "starling.locks": "screen" });
     assert_eq!((&answer["title"], tags(&guest)), (&json!("Maths 7B"), expected));
+
     let session = async |link| get(&server, &format!("/meet/session?room={room}&link={link}"), "").await;
     assert_eq!([&session(link).await["title"], &session("x").await["title"]], [&json!("Maths 7B"), &json!(null)]);
 
@@ -101,6 +104,7 @@ async fn owner_is_host_and_an_early_guest_is_not() {
         let typed = json!("team");
         assert_eq!(join(&server, &ada, json!({ "room": typed, "title": "Team" })).await.0["title"], "Team");
         assert_eq!(role(&other, &typed).await, "host", "the meeting does not restrict guests");
+
         send(&server, "PATCH", "/meet/meetings/team", &ada, json!({ "entry": "waiting" })).await;
         assert_eq!([role(&other, &typed).await, role(&ada, &typed).await], ["guest", "host"]);
     }
@@ -116,12 +120,14 @@ async fn changes_of_hosts_reach_older_tokens_but_not_applications() {
     let mut application = good();
     application.video.room = "class".into();
     application.video.room_admin = true;
+
     let change =
         async |by, path: &str, body| post(&server, &format!("/meet/room/{path}"), &with_token(by), body).await.0;
     let tags_at_join = async |claims| {
         server.connect(&format!("/rtc?access_token={}", token(claims))).await.expect("a session");
         tags(&server.rooms.joins.lock().expect("joins").last().expect("a join").claims)
     };
+
     assert_eq!(change(&guest, "entry/mode", json!({ "mode": "waiting" })).await, 403);
     assert_eq!(change(&application, "entry/mode", json!({ "mode": "waiting" })).await, 200);
     assert_eq!(change(&host, "locks/set", json!({ "locks": { "notes": true }, "identity": "cem" })).await, 200);
@@ -136,6 +142,7 @@ async fn changes_of_hosts_reach_older_tokens_but_not_applications() {
     server.rooms.room_calls.lock().expect("calls").clear();
     let request = json!({ "room": "class", "entry": "open", "locks": [] });
     assert_eq!(post(&server, "/meet/links", &bearer("operator"), request).await.0, 200);
+
     let calls = server.rooms.room_calls.lock().expect("calls").clone();
     let paths =
         calls.iter().filter_map(|call| if let RoomCall::Meeting { path, .. } = call { Some(path) } else { None });
@@ -153,6 +160,7 @@ async fn browser_keeps_one_identity_for_each_room_and_link_role() {
     };
     let first = identity(&one, "a", &links[0], "Cem", Some("secret")).await;
     assert_eq!(identity(&two, "a", &link(&two, "a", "guest").await, "Eve", Some("secret")).await, first);
+
     let others = [
         identity(&one, "a", &links[1], "Cem", Some("secret")).await,
         identity(&one, "b", &links[2], "Cem", Some("secret")).await,
@@ -160,6 +168,7 @@ async fn browser_keeps_one_identity_for_each_room_and_link_role() {
         identity(&one, "a", &links[0], &first, None).await,
     ];
     assert!(!others.contains(&first), "{first} is in {others:?}");
+
     for browser in [String::new(), "a".repeat(65)] {
         let request = json!({ "room": "a", "link": links[0], "browser": browser });
         assert_eq!(post(&one, "/meet/join", "", request).await.0, 400);
@@ -173,6 +182,7 @@ async fn pages_have_the_name_logo_and_colour_of_the_operator() {
     let plain = server(|_| ()).await;
     let brand = json!({ "name": "Starling", "logo": null, "color": null });
     assert_eq!((&get(&plain, "/meet/session", "").await["brand"], plain.get("/meet/logo", "").await.0), (&brand, 404));
+
     let file = std::env::temp_dir().join(format!("starling-logo-{}", std::process::id()));
     std::fs::write(&file, "<svg/>").expect("a logo");
     let server = server(|config| {
@@ -181,12 +191,14 @@ async fn pages_have_the_name_logo_and_colour_of_the_operator() {
         config.meetings.logo = file.display().to_string();
     })
     .await;
+
     std::fs::remove_file(file).expect("the logo");
     let brand = json!({ "name": "A&B </title>", "logo": "/meet/logo", "color": "#1a73e8" });
     assert_eq!(get(&server, "/meet/session", "").await["brand"], brand);
     for page in ["/meet", "/r/a/b", "/w/a"] {
         assert!(server.get(page, "").await.1.contains("<title>A&amp;B &lt;/title&gt;</title>"), "{page}");
     }
+
     let (_, head, logo) = server.ask("GET", "/meet/logo", "", "").await;
     assert!(logo == "<svg/>" && head.contains("image/svg+xml") && head.contains("; sandbox"), "{head}");
 }

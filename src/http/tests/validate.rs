@@ -7,11 +7,13 @@ async fn refusals_have_livekits_status_and_text() {
     let server = server(|_| {}).await;
     let other_secret = sign(&good(), "devkey", &Secret::new("other")).expect("token");
     let other_key = sign(&good(), "nokey", &Secret::new("secret")).expect("token");
+
     let unsigned = {
         let signed = token(&good());
         let payload = signed.split('.').nth(1).expect("payload").to_owned();
         format!("eyJhbGciOiJub25lIn0.{payload}.")
     };
+
     let now = clock::now_s();
     let cases: Vec<(String, u16, &str)> = vec![
         (String::new(), 401, "permissions denied"),
@@ -45,6 +47,7 @@ async fn refusals_have_livekits_status_and_text() {
         (changed(|claims| claims.video.room = "full".into()), 429, "room has 2 participants, which is its limit"),
         (token(&good()), 200, "success"),
     ];
+
     for (token, status, text) in cases {
         let query = server.get(&format!("/rtc/validate?access_token={token}"), "").await;
         assert_eq!(query, (status, text.to_owned()), "{token}");
@@ -88,6 +91,7 @@ async fn too_large_metadata_and_attributes_are_refused() {
         config.limit.max_attributes_size = 10;
     })
     .await;
+
     let metadata = changed(|claims| claims.metadata = "m".repeat(11));
     let attributes = changed(|claims| claims.attributes = [("k".to_owned(), "v".repeat(10))].into());
     for (token, what) in [(metadata, "metadata size"), (attributes, "attributes size")] {
@@ -108,8 +112,10 @@ async fn v1_requires_a_valid_join_request() {
         let answer = server.get(&format!("/rtc/v1/validate?access_token={token}{query}"), "").await;
         assert_eq!(answer, (400, text.to_owned()));
     }
+
     let answer = server.get(&format!("/rtc/validate?access_token={token}&attributes=%25"), "").await;
     assert_eq!(answer, (400, "cannot decode attributes".to_owned()));
+
     // An empty join request has all default values.
     let answer = server.get(&format!("/rtc/v1/validate?access_token={token}&join_request=CAA"), "").await;
     assert_eq!(answer, (200, "success".to_owned()));
@@ -146,16 +152,19 @@ async fn root_returns_ok_or_a_page_for_browsers() {
     let server = server(|_| {}).await;
     assert_eq!(server.get("/", "").await, (200, "OK".into()));
     assert_eq!(server.ask("HEAD", "/", "", "").await.0, 200);
+
     for method in ["GET", "POST"] {
         let (_, head, _) = server.ask(method, "/", "Origin: https://app.example.org\r\n", "").await;
         assert!(head.contains("access-control-allow-origin: https://app.example.org"), "{head}");
     }
+
     let (_, page) = server.get("/", "Accept: text/html,*/*\r\n").await;
     assert!(page.contains("href=\"/meet\"") && page.contains("href=\"/admin\""));
     server.state.stop();
     assert_eq!(server.get("/", "").await.0, 406);
     assert_eq!(server.get("/ready", "").await.0, 503);
     assert_eq!(server.get("/live", "").await.0, 200);
+
     let validate = server.get(&format!("/rtc/validate?access_token={}", token(&good())), "").await;
     assert_eq!(validate, (503, "node is shutting down".into()));
 }

@@ -68,6 +68,7 @@ async fn create(
         Err(error) if auto_create && error == no_room => {}
         answer => return answer,
     }
+
     rooms.create_room(lk::CreateRoomRequest { name: name.clone(), ..Default::default() }).await?;
     let ended = || TwirpError::new(Code::Unavailable, "the room has just ended, try again");
     ask_room(rooms, &name, call).await.map_err(|error| if error == no_room { ended() } else { error })

@@ -54,6 +54,7 @@ impl Call {
             DynamicMessage::decode(self.method.input(), self.body.clone()).map_err(malformed)?
         };
         adapt(&mut message).map_err(invalid)?;
+
         Ok(message)
     }
 
@@ -64,6 +65,7 @@ impl Call {
             let content_type = (header::CONTENT_TYPE, HeaderValue::from_static("application/protobuf"));
             return ([content_type], bytes).into_response();
         }
+
         let options = SerializeOptions::new().use_proto_field_name(true).skip_default_fields(false);
         let body = DynamicMessage::decode(self.method.output(), bytes.as_slice())
             .ok()
@@ -117,6 +119,7 @@ mod tests {
         let tracks = vec![lk::TrackInfo { source: 9, ..Default::default() }];
         let participant = lk::ParticipantInfo { tracks, ..Default::default() };
         assert_eq!(written("livekit.RoomService", "GetParticipant", &participant).await["tracks"][0]["source"], 9);
+
         for kind in [json!("NEWER"), json!(7)] {
             let request = call("livekit.RoomService", "SendData", &json!({"room": "a", "kind": kind}));
             assert!(
@@ -135,10 +138,12 @@ mod tests {
         let request: lk::RoomCompositeEgressRequest =
             call("livekit.Egress", "StartRoomCompositeEgress", &body).read().unwrap();
         assert_eq!(request.stream_outputs[0].urls, ["a", "b"]);
+
         let update = call("livekit.Egress", "UpdateStream", &json!({"addDestinations": [{"id": "x", "url": "b"}]}));
         assert_eq!(update.read::<lk::UpdateStreamRequest>().unwrap().add_output_urls, ["b"]);
         let binary = Call { body: Bytes::from_static(b"\x22\x06\x0a\x01x\x12\x01b"), is_json: false, ..update };
         assert_eq!(binary.read::<lk::UpdateStreamRequest>().unwrap().add_output_urls, ["b"]);
+
         let body = json!({"media": {"audio": {"routes": [{"participantIdentity": "a", "exclude": true}]}}});
         let refusal = call("livekit.Egress", "StartEgress", &body).read::<lk::StartEgressRequest>().unwrap_err();
         assert_eq!(refusal.to_string(), "AudioRoute.exclude is not supported");

@@ -90,6 +90,7 @@ async fn start(
     let buckets = plan.as_ref().map(Plan::buckets).unwrap_or_default();
     let is_plain = buckets.is_empty() && is_offered_by_page(&request);
     caller.may(if is_plain { Action::Record } else { Action::RecordWithOptions }, Object::Room(room))?;
+
     if caller.may(Action::RecordAsApplication, Object::Room(room)).is_err() {
         // The node would send requests to any URL that the host of a meeting names.
         if !requested_webhooks(&request).is_empty() {

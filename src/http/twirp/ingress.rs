@@ -30,17 +30,20 @@ pub(super) async fn serve(
         url: url(state, headers, info.input_type()).unwrap_or_default(),
         ..info
     };
+
     let info = match method {
         "CreateIngress" => {
             let request: lk::CreateIngressRequest = call.read()?;
             let action = action_for(&request.name, &request.participant_identity, &request.url);
             caller.may(action, Object::Room(&request.room_name))?;
+
             if request.url.is_empty() && url(state, headers, request.input_type()).is_none() {
                 return Err(TwirpError::new(
                     Code::FailedPrecondition,
                     "RTMP is off: set ingress.rtmp_port, or use WHIP",
                 ));
             }
+
             let info = ingress.create(request, &limits).await?;
             audit(state, caller, AuditAction::LinkCreated, &info);
             info

@@ -65,6 +65,7 @@ pub(super) fn adapt_json(json: &mut Json, message: &MessageDescriptor) -> Result
         let url = |destination: &Json| destination.get("url").cloned();
         let added: Vec<Json> =
             value.as_array().and_then(|list| list.iter().map(url).collect()).ok_or_else(|| newer.lacks_url())?;
+
         match object.entry(if object.contains_key(name) { name } else { json_name }).or_insert(Json::Null) {
             Json::Array(urls) => urls.extend(added),
             urls @ Json::Null => *urls = added.into(),
@@ -72,10 +73,12 @@ pub(super) fn adapt_json(json: &mut Json, message: &MessageDescriptor) -> Result
             _ => {}
         }
     }
+
     for (name, value) in object {
         let Some(field) = message.get_field_by_name(name).or_else(|| message.get_field_by_json_name(name)) else {
             continue;
         };
+
         for item in if let Json::Array(items) = value { &mut items[..] } else { std::slice::from_mut(value) } {
             match (field.kind(), item) {
                 (Kind::Enum(known), Json::String(name)) if known.get_value_by_name(name).is_none() => {
@@ -86,6 +89,7 @@ pub(super) fn adapt_json(json: &mut Json, message: &MessageDescriptor) -> Result
             }
         }
     }
+
     Ok(())
 }
 
@@ -101,6 +105,7 @@ pub(super) fn adapt(message: &mut DynamicMessage) -> Result<(), String> {
             urls.push(Value::String(url));
         }
     }
+
     for (field, value) in message.fields_mut() {
         for item in if let Value::List(items) = value { &mut items[..] } else { std::slice::from_mut(value) } {
             match (field.kind(), item) {
@@ -112,6 +117,7 @@ pub(super) fn adapt(message: &mut DynamicMessage) -> Result<(), String> {
             }
         }
     }
+
     Ok(())
 }
 

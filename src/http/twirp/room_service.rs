@@ -115,11 +115,13 @@ impl RoomService<'_> {
         if request.name.is_empty() {
             return Err(TwirpError::new(Code::InvalidArgument, "no room name"));
         }
+
         check_length("room name length", request.name.len(), self.limits.max_room_name_length)?;
         check_length("metadata size", request.metadata.len(), self.limits.max_metadata_size)?;
         for agent in &request.agents {
             check_agent(&agent.metadata, &agent.attributes, &agent.deployment, self.limits)?;
         }
+
         let plans = request.egress.as_ref().map_or(Ok(Vec::new()), starling_core::check_auto_egress);
         for plan in plans.map_err(|error| TwirpError::new(Code::InvalidArgument, format!("egress: {error}")))? {
             self.rooms.check_destinations(plan).await?;
@@ -163,10 +165,12 @@ impl RoomService<'_> {
         self.caller.may(Action::Moderate, Object::Room(&request.room))?;
         let lk::RoomParticipantIdentity { room, identity, revoke_token_ts } = request;
         let person = self.check_target(&room, &identity).await?;
+
         // Without a time, an application's participant may join again with the same token, as with LiveKit's server.
         if revoke_token_ts != 0 {
             self.revoke_tokens(&room, &identity, revoke_token_ts).await?;
         }
+
         call_room(self.rooms, &room, RoomCall::Disconnect { identity }).await?;
         self.audit(AuditAction::Removed, &room, &person);
         Ok(lk::RemoveParticipantResponse {})
@@ -194,8 +198,10 @@ impl RoomService<'_> {
             let text = format!("revoke_token_ts is {valid_from}, but must be a Unix time in seconds");
             return Err(TwirpError::new(Code::InvalidArgument, text));
         }
+
         check_length("room name length", room.len(), self.limits.max_room_name_length)?;
         check_length("participant identity length", identity.len(), self.limits.max_participant_identity_length)?;
+
         // A revocation without an identity would be for everybody. The room answers that it has no such participant.
         if identity.is_empty() {
             return Ok(());
@@ -211,6 +217,7 @@ impl RoomService<'_> {
             Err(denial) => return Err(denial.into()),
         };
         self.rooms.revoke_tokens(revocation).await;
+
         Ok(())
     }
 
@@ -283,6 +290,7 @@ impl RoomService<'_> {
             let text = format!("nonce should be 16-bytes or not present, got: {} bytes", request.nonce.len());
             return Err(TwirpError::new(Code::InvalidArgument, text));
         }
+
         let room = request.room.clone();
         // The index in `starling_core::CHANNELS`.
         let channel = u8::from(request.kind() == lk::data_packet::Kind::Lossy);
@@ -305,9 +313,11 @@ impl RoomService<'_> {
             let text = format!("response_timeout_ms is {}, at most {RPC_TIMEOUT_MAX_MS}", request.response_timeout_ms);
             return Err(TwirpError::new(Code::InvalidArgument, text));
         }
+
         if request.response_timeout_ms == 0 {
             request.response_timeout_ms = RPC_TIMEOUT_MS;
         }
+
         let room = request.room.clone();
         let timeout_ms = request.response_timeout_ms;
         let call = RoomCall::PerformRpc { request: Blob::of(&request), timeout_ms };
@@ -347,6 +357,7 @@ fn rpc_error(error: &lk::RpcError) -> TwirpError {
         1503 => Code::Unavailable,
         _ => Code::Internal,
     };
+
     let details = if error.data.is_empty() { String::new() } else { format!(": {}", error.data) };
     TwirpError::new(code, format!("RpcError {}: {}{details}", error.code, error.message))
 }
@@ -364,6 +375,7 @@ fn data_packet(request: lk::SendDataRequest) -> lk::DataPacket {
         nonce: request.nonce,
         ..Default::default()
     };
+
     #[expect(deprecated, reason = "older clients read it")]
     lk::DataPacket {
         kind,

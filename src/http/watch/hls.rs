@@ -40,6 +40,7 @@ async fn answer(state: &HttpState, Address { id, link, file }: Address, uri: &Ur
     if !link.map_or_else(|| rooms.is_hls_public(), is_valid) {
         return Ok(text(StatusCode::UNAUTHORIZED, "permissions denied: the link is missing, wrong or has expired"));
     }
+
     // Nodes keep the last segments for a while after the end.
     if rooms.node().is_some_and(|node| node.objects().catalog().is_deleted(&id)) {
         return Err(Refusal::Unknown("stream"));
@@ -49,6 +50,7 @@ async fn answer(state: &HttpState, Address { id, link, file }: Address, uri: &Ur
         let is_live = matches!(rooms.hls_file(&id, HlsRequest::Playlist(None)).await, HlsFile::Found(_));
         return if is_live { other_nodes(state) } else { Err(Refusal::Unknown("running stream")) };
     }
+
     let (request, content_type, cache) = if file == PLAYLIST {
         let Some(awaited) = awaited_part(uri) else {
             return Ok(text(
@@ -61,6 +63,7 @@ async fn answer(state: &HttpState, Address { id, link, file }: Address, uri: &Ur
     } else {
         (HlsRequest::of_media(&file).ok_or(Refusal::Unknown("file"))?, "video/mp4", "max-age=60, immutable")
     };
+
     match rooms.hls_file(&id, request).await {
         HlsFile::Found(bytes) => {
             return Ok(([(header::CONTENT_TYPE, content_type), (header::CACHE_CONTROL, cache)], bytes).into_response());
@@ -79,6 +82,7 @@ async fn answer(state: &HttpState, Address { id, link, file }: Address, uri: &Ur
             }
         }
     }
+
     let waiting = text(StatusCode::SERVICE_UNAVAILABLE, "the stream has not started, or is interrupted");
     Ok(([(header::RETRY_AFTER, "1")], waiting).into_response())
 }

@@ -98,22 +98,26 @@ async fn create(
     let LinkRequest { expires_s } = read_json(&headers, &body)?;
     let rooms = Arc::clone(&state.services()?.rooms);
     let recording = find(&*rooms, &id).await?.ok_or(Refusal::Unknown("recording"))?;
+
     // The check below refuses a recording that is no longer shared, for every caller.
     check_recording(&state, &caller, &recording, false).await?;
     if is_unshared(&state, &id).await? {
         return Err(Refusal::InUse("the owner of the meeting has stopped sharing this recording".into()));
     }
+
     let validity_s = expires_s.unwrap_or(VALIDITY_S);
     if !(1..=VALIDITY_MAX_S).contains(&validity_s) {
         let error = format!("expires_s is {validity_s}, but must be from 1 to {VALIDITY_MAX_S} (366 days)");
         return Err(Refusal::Body(error));
     }
+
     let (link, expires_at) = new_link(&state, &id, validity_s, Some(&caller.claims.iss))?;
     let is_live = is_served(&recording);
     let path = format!("/{}/{id}/{link}", if is_live { "w" } else { "r" });
     let who = actor_of(&caller.claims);
     state.audit(AuditEvent::new(&who, AuditAction::RecordingLinkCreated).room(&recording.room_name).object(&id));
     tracing::info!(who, recording = id, room = recording.room_name, validity_s, "link to a recording created");
+
     let base = public_url(&state, &headers);
     let mut answer = json!({ "url": format!("{base}{path}"), "path": path, "expires_at": expires_at });
     if is_live {
@@ -122,6 +126,7 @@ async fn create(
             answer["watch_path"] = watch_path(&state, &meeting)?.into();
         }
     }
+
     Ok(json(StatusCode::OK, &answer))
 }
 
@@ -132,6 +137,7 @@ async fn status(State(state): State<Arc<HttpState>>, Path(id): Path<String>, uri
     if title.is_none() && !has_link(&state, &uri, &id).await? {
         return Err(Refusal::Permission);
     }
+
     let rooms = Arc::clone(&state.services()?.rooms);
     let info = find(&*rooms, &id).await?.ok_or(Refusal::Unknown("recording"))?;
     let work = match info.status() {
@@ -143,6 +149,7 @@ async fn status(State(state): State<Arc<HttpState>>, Path(id): Path<String>, uri
         RecordingWork::Records => None,
     });
     let file = info.file_results.first().filter(|file| !file.location.is_empty());
+
     // The player works without the title.
     let meeting = state.stored_meetings().await.ok().and_then(|stored| stored.get(&info.room_name));
     let answer = json!({

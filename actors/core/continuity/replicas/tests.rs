@@ -67,12 +67,14 @@ fn missing_changes_cause_one_request_for_a_snapshot() {
     let now = crate::tests::now();
     replicas.receive(&member("ND_a"), changes(1, 4, 5), now).unwrap();
     assert_eq!(replicas.take_effects(), [to("ND_a", want(1))], "there is no replica yet");
+
     replicas.receive(&member("ND_a"), snapshot(1, 5), now).unwrap();
     replicas.take_effects();
     replicas.receive(&member("ND_a"), changes(1, 6, 7), now).unwrap();
     replicas.receive(&member("ND_a"), changes(1, 7, 8), now).unwrap();
     assert_eq!(replicas.take_effects(), [to("ND_a", want(1))]);
     assert_eq!(replicas.fetch("r"), Some((epoch(1), document(5))), "the replica is unchanged");
+
     replicas.receive(&member("ND_a"), snapshot(1, 8), now).unwrap();
     replicas.receive(&member("ND_a"), changes(1, 8, 9), now).unwrap();
     assert_eq!(replicas.fetch("r"), Some((epoch(1), document(9))));
@@ -84,6 +86,7 @@ fn a_replica_is_never_replaced_by_one_of_an_earlier_epoch() {
     let now = crate::tests::now();
     replicas.receive(&member("ND_b"), snapshot(3, 1), now).unwrap();
     replicas.take_effects();
+
     let refused = |counter| Message::Refused { room: "r".into(), epoch: epoch(counter), known: Some(epoch(3)) };
     let asked = to("ND_b", Message::KeepOnlyAsStandby { room: "r".into(), epoch: epoch(3) });
     for (message, counter) in [(snapshot(2, 9), 2), (snapshot(3, 9), 3)] {
@@ -91,10 +94,12 @@ fn a_replica_is_never_replaced_by_one_of_an_earlier_epoch() {
         assert_eq!(error, ReplicaRefusal::Older { known: epoch(3) });
         assert_eq!(replicas.take_effects(), [asked.clone(), to("ND_a", refused(counter))]);
     }
+
     assert!(replicas.receive(&member("ND_a"), changes(2, 1, 2), now).is_err());
     assert_eq!(replicas.take_effects(), [to("ND_a", refused(2))]);
     replicas.receive(&member("ND_a"), Message::Drop { room: "r".into(), epoch: epoch(9) }, now).unwrap();
     assert_eq!(replicas.fetch("r"), Some((epoch(3), document(1))), "only the host can drop its replica");
+
     replicas.receive(&member("ND_a"), snapshot(4, 9), now).unwrap();
     replicas.receive(&member("ND_b"), Message::Drop { room: "r".into(), epoch: epoch(3) }, now).unwrap();
     assert_eq!(replicas.fetch("r"), Some((epoch(4), document(9))), "the former host cannot drop the new replica");
@@ -120,17 +125,21 @@ fn replicas_are_limited_in_number_and_bytes() {
         version: 1,
         document: Box::new(document),
     };
+
     let room = RoomRecord { room: vec![0; REPLICA_BYTES_MAX + 1].into(), ..RoomRecord::default() };
     let large = Document { room, ..Document::default() };
     let error = replicas.receive(&member("ND_a"), named("l".into(), large.clone()), now).unwrap_err();
     assert_eq!(error, ReplicaRefusal::TooLarge { bytes: REPLICA_BYTES_MAX + 1 });
+
     for room in 0..REPLICAS_MAX {
         replicas.receive(&member("ND_a"), named(format!("{room}"), Document::default()), now).unwrap();
     }
+
     let error = replicas.receive(&member("ND_a"), named("one more".into(), Document::default()), now).unwrap_err();
     assert_eq!(error, ReplicaRefusal::TooMany);
     replicas.receive(&member("ND_a"), named("7".into(), document(1)), now).unwrap();
     assert_eq!(replicas.size().0, REPLICAS_MAX, "an existing replica can be replaced");
+
     let change = Change::Room(Box::new(large.room));
     let grown = Message::Changes { room: "7".into(), epoch: epoch(1), after: 1, version: 2, changes: vec![change] };
     assert!(matches!(replicas.receive(&member("ND_a"), grown, now), Err(ReplicaRefusal::TooLarge { .. })));
@@ -157,10 +166,12 @@ fn a_lost_host_is_reported_once_and_its_replica_kept_for_a_while() {
     replicas.take_effects();
     replicas.view_changed(&view(&["ND_a", "ND_b"]), start);
     assert_eq!(replicas.take_effects(), []);
+
     replicas.view_changed(&view(&["ND_b"]), start);
     replicas.view_changed(&view(&["ND_b"]), start);
     let orphaned = ReplicaEffect::Orphaned { room: "r".into(), epoch: epoch(1), host: member("ND_a") };
     assert_eq!(replicas.take_effects(), [orphaned]);
+
     replicas.tick(start + ORPHANED_REPLICA_KEPT - Duration::from_millis(1));
     assert!(replicas.fetch("r").is_some());
     let end = replicas.next_deadline().unwrap();
@@ -174,11 +185,13 @@ fn a_replica_expires_without_changes_and_empty_ones_keep_it() {
     let mut replicas = Replicas::default();
     let start = crate::tests::now();
     replicas.receive(&member("ND_a"), snapshot(1, 1), start).unwrap();
+
     let mention = Message::Changes { room: "r".into(), epoch: epoch(1), after: 1, version: 1, changes: Vec::new() };
     let later = start + QUIET_REPLICA_KEPT - Duration::from_secs(1);
     replicas.receive(&member("ND_a"), mention, later).unwrap();
     replicas.tick(later + Duration::from_secs(2));
     assert!(replicas.fetch("r").is_some());
+
     replicas.tick(later + QUIET_REPLICA_KEPT + REPLICA_SWEEP_INTERVAL);
     assert!(replicas.fetch("r").is_none());
 }
@@ -189,15 +202,18 @@ fn a_migration_gets_its_replica_or_fails() {
     let now = crate::tests::now();
     replicas.prepare_migration("r", &epoch(7), &member("ND_a"), now);
     assert_eq!(replicas.take_effects(), [to("ND_a", want(7))]);
+
     replicas.receive(&member("ND_a"), snapshot(1, 1), now).unwrap();
     let prepared = ReplicaEffect::Prepared { room: "r".into(), epoch: epoch(7) };
     assert_eq!(replicas.take_effects(), [to("ND_a", have(1, 1)), prepared]);
+
     replicas.end_migration("r", &epoch(7), false);
     assert_eq!(replicas.take_effects(), [to("ND_a", Message::KeepOnlyAsStandby { room: "r".into(), epoch: epoch(7) })]);
     replicas.prepare_migration("other", &epoch(8), &member("ND_a"), now);
     replicas.take_effects();
     replicas.tick(now + MIGRATION_REPLICA_TIMEOUT);
     assert_eq!(replicas.take_effects(), [ReplicaEffect::PrepareFailed { room: "other".into(), epoch: epoch(8) }]);
+
     replicas.tick(now + MIGRATION_REPLICA_TIMEOUT);
     assert_eq!(replicas.take_effects(), [], "the failure is reported once");
 }
@@ -221,10 +237,12 @@ fn another_host_cannot_replace_the_replica_of_a_migration() {
     replicas.prepare_migration("r", &epoch(7), &member("ND_a"), now);
     replicas.receive(&member("ND_a"), snapshot(1, 1), now).unwrap();
     replicas.take_effects();
+
     for counter in [2, 8] {
         let refused = replicas.receive(&member("ND_b"), snapshot(counter, 9), now);
         assert_eq!(refused, Err(ReplicaRefusal::Older { known: epoch(7) }));
     }
+
     replicas.receive(&member("ND_a"), changes(1, 1, 2), now).unwrap();
     assert_eq!(replicas.take("r", false), Some((epoch(1), document(2))));
     replicas.receive(&member("ND_b"), snapshot(2, 9), now).unwrap();
@@ -255,9 +273,11 @@ fn the_replica_of_a_lost_host_yields_to_a_living_earlier_epoch() {
     let start = crate::tests::now();
     replicas.receive(&member("ND_a"), snapshot(4, 1), start).unwrap();
     replicas.view_changed(&view(&["ND_b"]), start);
+
     let refused =
         replicas.receive(&member("ND_b"), snapshot(1, 2), start + ORPHANED_REPLICA_YIELDS - Duration::from_millis(1));
     assert_eq!(refused, Err(ReplicaRefusal::Older { known: epoch(4) }));
+
     replicas.take_effects();
     replicas.receive(&member("ND_b"), snapshot(1, 2), start + ORPHANED_REPLICA_YIELDS).unwrap();
     assert_eq!(replicas.take_effects(), [to("ND_b", have(1, 2))]);
@@ -272,22 +292,27 @@ fn a_departed_rooms_document_is_kept_for_a_while() {
     replicas.view_changed(&view(&["ND_me"]), now);
     assert!(replicas.take_effects().is_empty(), "the standby reports the loss");
     assert_eq!(replicas.fetch("r"), Some((epoch(2), document(7))));
+
     replicas.receive(&member("ND_b"), snapshot(1, 3), now).unwrap();
     assert_eq!(replicas.fetch("r"), Some((epoch(1), document(3))), "the departed document yields to a living host");
     replicas.keep_departed(departed(3, 8), now);
     assert_eq!(replicas.fetch("r"), Some((epoch(3), document(8))));
     assert_eq!(replicas.take("r", false), None, "the room has ended, and this is a new one");
+
     replicas.keep_departed(departed(3, 8), now);
     assert_eq!(replicas.take("r", true), Some((epoch(3), document(8))));
     replicas.keep_departed(departed(3, 8), now);
     replicas.view_changed(&view(&["ND_me", "ND_a"]), now);
     assert_eq!(replicas.take("r", false), None, "the new host is alive");
+
     replicas.keep_departed(departed(3, 8), now);
     replicas.view_changed(&view(&["ND_me"]), now);
     assert_eq!(replicas.take("r", false), Some((epoch(3), document(8))), "the new host is lost");
+
     replicas.keep_departed(departed(3, 8), now);
     replicas.tick(now + DEPARTED_DOCUMENT_KEPT);
     assert_eq!(replicas.size().0, 0);
+
     replicas.tick(now + LATE_REPLICA_SEARCH + REPLICA_SWEEP_INTERVAL);
     assert_eq!(replicas.size(), (0, 0), "the document that ND_b's replica replaced is gone too");
 }

@@ -119,6 +119,7 @@ impl Follower {
             backlog: None,
             reminders: 0,
         });
+
         self.was_sent = version;
         self.begun_at = version;
         self.rests_until = now + REPLICA_SNAPSHOT_PAUSE;
@@ -131,12 +132,14 @@ impl Follower {
         if flight.overflowed {
             return false;
         }
+
         if flight.bytes + weight > REPLICA_WINDOW_BYTES {
             flight.overflowed = true;
             flight.backlog = None;
             self.drained(now);
             return false;
         }
+
         if flight.sent.len() >= REPLICA_WINDOW_VERSIONS || flight.backlog.is_some() {
             let (latest, backlog) = flight.backlog.get_or_insert_default();
             backlog.extend_from_slice(changes);
@@ -144,9 +147,11 @@ impl Follower {
             flight.bytes += weight;
             return false;
         }
+
         if flight.sent.is_empty() {
             flight.at = now;
         }
+
         flight.sent.push_back((version, weight));
         flight.bytes += weight;
         flight.last = version;
@@ -160,9 +165,11 @@ impl Follower {
         if version > flight.last || version < self.begun_at {
             return;
         }
+
         while let Some((_, weight)) = flight.sent.pop_front_if(|(sent, _)| *sent <= version) {
             flight.bytes -= weight;
         }
+
         flight.at = now;
         flight.reminders = 0;
         self.has = self.has.max(version);
@@ -205,6 +212,7 @@ impl Follower {
             self.progress = Progress::Due { at: now };
             return None;
         }
+
         flight.at = now;
         flight.reminders += 1;
         Some(flight.last)

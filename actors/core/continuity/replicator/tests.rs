@@ -57,13 +57,16 @@ fn outputs_wait_for_the_standby_and_not_beyond_the_limit() {
     let now = crate::tests::now();
     let mut room = followed(now);
     room.changed(&[change(1, 1)], now);
+
     let sent = ReplicatorEffect::Changes { to: member("ND_b"), after: 1, version: 2, changes: vec![change(1, 1)] };
     assert_eq!(all(&mut room, now), [sent]);
     assert_eq!(room.released(), 1);
+
     room.acknowledged(&member("ND_b"), &epoch(1), 2, now);
     assert_eq!(all(&mut room, now), [released(2, 0)]);
     room.changed(&[change(1, 2)], now);
     assert_eq!(room.next_deadline(), Some(now + REPLICA_LAG_MAX));
+
     room.tick(now + REPLICA_LAG_MAX - Duration::from_millis(1));
     assert_eq!(room.released(), 2);
     room.tick(now + REPLICA_LAG_MAX);
@@ -78,10 +81,12 @@ fn a_lost_standby_delays_nothing_and_returns_with_a_snapshot() {
     all(&mut room, now);
     room.send_failed(&member("ND_b"), Failure::NoLink, now);
     assert_eq!(all(&mut room, now), [released(2, 1)]);
+
     room.changed(&[change(1, 2)], now);
     assert_eq!(all(&mut room, now), [released(3, 1)]);
     let later = room.next_deadline().unwrap();
     assert_eq!(all(&mut room, later), [ReplicatorEffect::Snapshot { to: member("ND_b"), version: 3 }]);
+
     room.acknowledged(&member("ND_b"), &epoch(1), 3, later);
     assert!(room.replicates());
 }
@@ -92,15 +97,18 @@ fn the_previous_standby_keeps_its_replica_until_the_next_has_one() {
     let mut room = followed(now);
     room.view_changed(Some(member("ND_c")), |_| true, now);
     assert_eq!(all(&mut room, now), [ReplicatorEffect::Snapshot { to: member("ND_c"), version: 1 }]);
+
     room.changed(&[change(1, 1)], now);
     assert_eq!(all(&mut room, now).len(), 2, "both nodes receive changes");
     room.acknowledged(&member("ND_b"), &epoch(1), 2, now);
     assert_eq!(all(&mut room, now), [released(2, 0)], "the previous standby's acknowledgement counts");
+
     room.acknowledged(&member("ND_c"), &epoch(1), 1, now);
     assert_eq!(all(&mut room, now), [ReplicatorEffect::Drop { to: member("ND_b") }]);
     room.changed(&[change(1, 2)], now);
     room.acknowledged(&member("ND_b"), &epoch(1), 3, now);
     assert_eq!(room.released(), 2, "acknowledgements of a dropped replica are ignored");
+
     room.view_changed(Some(member("ND_b")), |it| *it != member("ND_c"), now);
     assert!(all(&mut room, now).contains(&ReplicatorEffect::Snapshot { to: member("ND_b"), version: 3 }));
 }
@@ -110,6 +118,7 @@ fn an_acknowledgement_of_a_dropped_replica_is_ignored() {
     let now = crate::tests::now();
     let mut room = followed(now);
     room.changed(&[change(1, 1)], now);
+
     let b = member("ND_b");
     let c = member("ND_c");
     room.view_changed(Some(c.clone()), |_| true, now);
@@ -117,11 +126,13 @@ fn an_acknowledgement_of_a_dropped_replica_is_ignored() {
     all(&mut room, now);
     room.acknowledged(&c, &epoch(1), 2, now);
     assert!(all(&mut room, now).contains(&ReplicatorEffect::Drop { to: b.clone() }));
+
     // B is the standby again before its acknowledgement of version 2 arrives.
     room.view_changed(Some(b.clone()), |member| *member != c, now);
     assert!(all(&mut room, now).contains(&ReplicatorEffect::Snapshot { to: b.clone(), version: 3 }));
     room.acknowledged(&b, &epoch(1), 2, now);
     assert_eq!(room.released(), 2, "the acknowledged replica was dropped");
+
     room.acknowledged(&b, &epoch(1), 3, now);
     assert_eq!(room.released(), 3);
 }
@@ -132,11 +143,13 @@ fn the_only_replica_is_kept() {
     let mut room = followed(now);
     room.view_changed(None, |_| true, now);
     assert_eq!(all(&mut room, now), [], "the only replica is not dropped");
+
     room.changed(&[change(1, 1)], now);
     assert_eq!(all(&mut room, now).len(), 1, "the previous standby still receives changes");
     room.view_changed(Some(member("ND_c")), |_| true, now);
     all(&mut room, now);
     room.view_changed(Some(member("ND_d")), |_| true, now);
+
     let outs = all(&mut room, now);
     assert!(
         !outs.contains(&ReplicatorEffect::Drop { to: member("ND_b") }),
@@ -146,6 +159,7 @@ fn the_only_replica_is_kept() {
         outs.contains(&ReplicatorEffect::Drop { to: member("ND_c") }),
         "a node without a replica is dropped at once"
     );
+
     room.acknowledged(&member("ND_d"), &epoch(1), 2, now);
     assert!(all(&mut room, now).contains(&ReplicatorEffect::Drop { to: member("ND_b") }));
 }
@@ -158,20 +172,24 @@ fn changes_beyond_a_full_window_follow_in_one_message() {
         room.changed(&[change(1, protocol)], now);
     }
     assert_eq!(all(&mut room, now).len(), REPLICA_WINDOW_VERSIONS, "the change beyond the window is not sent");
+
     let last_sent = 1 + REPLICA_WINDOW_VERSIONS as u64;
     room.acknowledged(&member("ND_b"), &epoch(1), last_sent - 1, now);
     room.changed(&[change(1, -1)], now);
+
     assert!(
         !all(&mut room, now)
             .iter()
             .any(|out| matches!(out, ReplicatorEffect::Changes { .. } | ReplicatorEffect::Snapshot { .. }))
     );
+
     let later = now + REPLICA_RETRY;
     room.acknowledged(&member("ND_b"), &epoch(1), last_sent, later);
     let version = room.version();
     let changes = vec![change(1, i32::try_from(REPLICA_WINDOW_VERSIONS).unwrap()), change(1, -1)];
     let backlog = ReplicatorEffect::Changes { to: member("ND_b"), after: last_sent, version, changes };
     assert_eq!(all(&mut room, later), [backlog, released(last_sent, 0)]);
+
     room.acknowledged(&member("ND_b"), &epoch(1), version, later);
     assert_eq!(room.released(), version);
 }
@@ -195,17 +213,20 @@ fn a_target_is_replicated_until_the_migration_ends() {
     let mut room = followed(now);
     room.snapshot_requested(&member("ND_c"), &epoch(9), now);
     assert_eq!(all(&mut room, now), [ReplicatorEffect::Snapshot { to: member("ND_c"), version: 1 }]);
+
     room.changed(&[change(1, 1)], now);
     room.acknowledged(&member("ND_b"), &epoch(1), 2, now);
     all(&mut room, now);
     assert!(room.begin_migration(&member("ND_c")));
     assert_eq!(all(&mut room, now), []);
+
     room.acknowledged(&member("ND_c"), &epoch(1), 2, now);
     assert_eq!(all(&mut room, now), [ReplicatorEffect::TargetCaughtUp { to: member("ND_c") }]);
     room.end_migration();
     room.migration_cancelled(&member("ND_c"), now);
     assert_eq!(all(&mut room, now), [ReplicatorEffect::Drop { to: member("ND_c") }]);
     assert!(!room.begin_migration(&member("ND_c")));
+
     room.snapshot_requested(&member("ND_c"), &epoch(9), now);
     all(&mut room, now);
     room.tick(now + REPLICA_TARGET_MAX);
@@ -232,14 +253,17 @@ fn the_number_of_replicas_of_a_room_is_limited() {
     let now = crate::tests::now();
     let mut room = followed(now);
     room.snapshot_requested(&member("ND_x"), &epoch(1), now);
+
     assert_eq!(
         all(&mut room, now),
         [ReplicatorEffect::Drop { to: member("ND_x") }],
         "the request belongs to no migration"
     );
+
     for target in ["ND_1", "ND_2"] {
         room.snapshot_requested(&member(target), &epoch(5), now);
     }
+
     all(&mut room, now);
     room.snapshot_requested(&member("ND_3"), &epoch(5), now);
     assert_eq!(all(&mut room, now), [ReplicatorEffect::Drop { to: member("ND_3") }]);
@@ -262,13 +286,16 @@ fn an_acknowledgement_of_another_epoch_is_ignored() {
     let now = crate::tests::now();
     let mut room = followed(now);
     room.changed(&[change(1, 1)], now);
+
     for (counter, version) in [(0, 2), (2, 2), (1, 77)] {
         room.acknowledged(&member("ND_b"), &epoch(counter), version, now);
         assert_eq!(room.released(), 1);
     }
+
     room.set_epoch(epoch(5), now);
     let mention = ReplicatorEffect::Changes { to: member("ND_b"), after: 2, version: 2, changes: Vec::new() };
     assert!(all(&mut room, now).contains(&mention), "the replica receives the later epoch at once");
+
     room.acknowledged(&member("ND_b"), &epoch(1), 2, now);
     assert_eq!(room.released(), 2, "acknowledgements of the earlier epoch still count");
 }
@@ -279,6 +306,7 @@ fn an_idle_replica_is_kept_by_empty_changes() {
     let mut room = followed(now);
     let quiet = room.next_deadline().unwrap();
     assert_eq!(quiet, now + REPLICA_KEEPALIVE);
+
     room.tick(quiet);
     let mention = ReplicatorEffect::Changes { to: member("ND_b"), after: 1, version: 1, changes: Vec::new() };
     let mut at = quiet;
@@ -287,6 +315,7 @@ fn an_idle_replica_is_kept_by_empty_changes() {
         at += REPLICA_RECEIPT_MAX;
         room.tick(at);
     }
+
     let again = all(&mut room, at);
     assert_eq!(
         again,
@@ -400,6 +429,7 @@ impl World {
                 }
                 ReplicatorEffect::TargetCaughtUp { .. } => continue,
             };
+
             let place = NODES.iter().position(|node| member(node) == to).unwrap();
             if self.far[place].congested {
                 self.troubled[place] = true;
@@ -457,6 +487,7 @@ impl World {
                 self.room.tick(self.now);
             }
         }
+
         self.perform();
     }
 
@@ -464,6 +495,7 @@ impl World {
         let Some(message) = self.far[place].there.pop_front() else { return };
         let far = &mut self.far[place];
         far.replicas.receive(&member("ND_a"), message, self.now).unwrap();
+
         for effect in far.replicas.take_effects() {
             if let ReplicaEffect::Send { message, .. } = effect {
                 if let Message::Ack { version, .. } = &message {

@@ -19,6 +19,7 @@ fn lecture(listed_max: usize, listeners: usize) -> Host {
         connect(&mut host, &identity(number));
         host.effects.clear();
     }
+
     host.pass(Duration::from_secs(10));
     host.replicate();
     host.effects.clear();
@@ -114,6 +115,7 @@ fn visit_times<const N: usize>(mut hosts: [&mut Host; N]) -> [Duration; N] {
             host.effects.clear();
         }
     }
+
     times.map(|mut times| *times.select_nth_unstable(100).1)
 }
 
@@ -132,13 +134,16 @@ fn ten_thousandth_join_costs_at_most_twice_the_hundredth() {
         host.effects = Vec::new();
         host
     };
+
     let before = resident_bytes();
     let mut large = alone(0, 10_000);
     println!("memory per listener: {} bytes", (resident_bytes() - before) / 10_000);
+
     let bytes = document_bytes(&large) / 10_000;
     println!("document per listener: {bytes} bytes; {} fit into a message", BODY_BYTES_MAX / bytes);
     let [small, large] = visit_times([&mut alone(0, 100), &mut large]);
     println!("listed_max 0: visit 100 takes {small:?}, visit 10,000 takes {large:?}");
+
     let [first, full, last] =
         visit_times([&mut alone(1_000, 100), &mut alone(1_000, 1_001), &mut alone(1_000, 10_000)]);
     println!("listed_max 1,000: visit 100 takes {first:?}, visit 1,001 takes {full:?}, visit 10,000 takes {last:?}");

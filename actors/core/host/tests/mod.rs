@@ -65,11 +65,13 @@ impl Host {
         config.room.defaults.empty_timeout_s = 100_000;
         config.webhook_urls.set(vec!["hook".into()]);
         change(&mut config);
+
         let now = calendar.at;
         let mut state = RoomState::new(Arc::new(config), RoomKey(1), name, Numbers::default(), calendar, seed);
         if let Some(document) = document {
             state = state.restore(document);
         }
+
         let room = HostedRoom::new(state, member("ND_me"), epoch(1));
         let mut host =
             Self { room, standby: Replicas::default(), in_flight: Vec::new(), effects: Vec::new(), now, requests: 0 };

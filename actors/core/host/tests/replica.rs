@@ -24,6 +24,7 @@ fn from_endpoint((kind, who, variant): Step, sid: &str, document: &Document) -> 
     let facts = track(sid, who, variant);
     let text = variant.to_string();
     let is_on = variant % 2 == 0;
+
     let mut infos = document.sessions.values().map(|session| session.info.read::<lk::ParticipantInfo>().unwrap());
     match kind {
         0 => FromEndpoint::Left { reason: lk::DisconnectReason::ClientInitiated },
@@ -97,6 +98,7 @@ fn call((kind, who, variant): Step, document: &Document) -> RoomCall {
                 hidden: variant > 1,
                 ..Default::default()
             };
+
             RoomCall::UpdateParticipant(lk::UpdateParticipantRequest {
                 identity,
                 name: text,
@@ -158,6 +160,7 @@ fn perform(host: &mut Host, step: Step, other: &Document) {
     let jobs =
         document.room.dispatches.values().filter_map(|dispatch| dispatch.read::<lk::AgentDispatch>().unwrap().state);
     let job_id = jobs.flat_map(|state| state.jobs).map(|job| job.id).next().unwrap_or_default();
+
     match kind {
         0..=15 => host.endpoint(&sid, from_endpoint(step, &sid, &document)),
         16..=30 => drop(host.call(call(step, &document))),
@@ -197,6 +200,7 @@ fn perform(host: &mut Host, step: Step, other: &Document) {
                 state,
                 ..Default::default()
             };
+
             let participant = ForwardedParticipant {
                 source: RoomKey(9),
                 node: None,
@@ -229,6 +233,7 @@ fn run(host: &mut Host, steps: &[(Step, bool)], other: &Document) -> Result<(), 
             }
         }
     }
+
     Ok(())
 }
 

@@ -37,11 +37,13 @@ fn frozen_room_changes_nothing_until_it_thaws() {
     let joined = host.join_with(join("room", "bob"));
     let called = host.call(metadata());
     host.input(RoomInput::Thaw(epoch(3)));
+
     assert_eq!(
         (host.room.room().document(), host.room.queued_inputs()),
         (document, 2),
         "the thaw is that of another migration"
     );
+
     host.input(RoomInput::Thaw(epoch(2)));
     host.replicate();
     assert!(matches!(host.reply(joined), Some(RoomReply::Session(Ok(_)))) && host.reply(called).is_some());
@@ -55,11 +57,13 @@ fn freeze_that_its_thaw_has_overtaken_leaves_the_room_running() {
     host.input(RoomInput::Thaw(epoch(2)));
     host.input(RoomInput::Thaw(epoch(3)));
     host.effects.clear();
+
     for cancelled in [2, 3] {
         host.input(RoomInput::Freeze { to: member("ND_standby"), epoch: epoch(cancelled) });
         assert!(host.room.is_serving());
     }
     assert_eq!(host.count(|effect| matches!(effect, RoomEffect::ContinueRequests)), 2);
+
     host.input(RoomInput::Freeze { to: member("ND_standby"), epoch: epoch(4) });
     assert!(host.room.is_frozen());
 }
@@ -90,6 +94,7 @@ fn departed_room_answers_every_request_and_forwards_late_data() {
     host.send(&sid, Channel::Reliable, 1, Vec::new());
     host.input(RoomInput::ServedElsewhere { winner: member("ND_standby"), epoch: epoch(2) });
     assert_eq!(host.count(|effect| matches!(effect, RoomEffect::TransferSessions { .. })), 1);
+
     host.input(RoomInput::Depart { transferred: [].into() });
     host.send(&sid, Channel::Reliable, 2, Vec::new());
 
@@ -101,12 +106,14 @@ fn departed_room_answers_every_request_and_forwards_late_data() {
         ),
         2
     );
+
     assert_eq!(
         host.count(
             |it| matches!(it, RoomEffect::To { message, .. } if matches!(**message, ToEndpoint::ResumeElsewhere { .. }))
         ),
         1
     );
+
     host.pass(LINGER);
     host.pass(LINGER);
     assert_eq!(host.count(|effect| matches!(effect, RoomEffect::Stop)), 1);
@@ -134,6 +141,7 @@ fn members_of_a_large_room_share_the_bytes_of_each_update() {
         host.count(|effect| matches!(effect, RoomEffect::To { .. })) == 0,
         "a join reaches nobody before the batch"
     );
+
     host.pass(Duration::from_secs(3));
     let updates = host.effects.iter().filter_map(|effect| match effect {
         RoomEffect::To { message, .. } => {
@@ -146,5 +154,6 @@ fn members_of_a_large_room_share_the_bytes_of_each_update() {
         _ => None,
     });
     let updates: Vec<_> = updates.collect();
+
     assert!(updates.len() == 200 && updates.iter().all(|bytes| *bytes == updates[0]));
 }

@@ -36,6 +36,7 @@ impl RoomState {
             RoomCall::Meeting { from, .. } if !from.is_host => Some(from.identity.clone()),
             call => session_of(call),
         };
+
         // A call about a session follows the participant's ticket.
         let may_be_missing = |identity: &String| {
             root.lacks_members() || (root.admissions.contains_key(identity) && session_of(call).is_none())
@@ -52,6 +53,7 @@ impl RoomState {
             // The client may have joined, and its subroom's report may be on its way.
             None => &self.part.role.root()?.admissions.get(&identity)?.subroom,
         };
+
         Some(match self.part.role.root() {
             Some(_) => RoomAnswer::Delegated(name(&self.room.name, home)),
             None => RoomAnswer::Refused(CallRefusal::NoParticipant),

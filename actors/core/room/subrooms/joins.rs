@@ -46,10 +46,12 @@ impl RoomState {
         if !self.part.decides() {
             return self.check_ticket(join, now).map(|()| None);
         }
+
         self.check_exclusion(&join.claims)?;
         if join.parameters.reconnect {
             return Ok(self.route_resume(join));
         }
+
         self.note_refusal(join, now);
         let id = match self.destination(join, now) {
             Destination::Root => return join.routing.surroundings.full.clone().map_or(Ok(None), Err),
@@ -64,6 +66,7 @@ impl RoomState {
                 id
             }
         };
+
         let identity = &join.claims.sub;
         let waits = self.must_wait(join)?;
         let present = self.members.by_identity(identity);
@@ -72,6 +75,7 @@ impl RoomState {
         let returns = self.may_have_events_elsewhere(join);
         let cursor = self.log.end();
         let ticket = Ticket { waits, participants, returns, cursor, ..self.ticket(&id) };
+
         self.end_reservation(identity);
         let admission = Admission { subroom: id, takes_place, until: now + ADMISSION_KEPT };
         if let Some(root) = self.part.role.root_mut() {
@@ -115,11 +119,13 @@ impl RoomState {
         self.report_start(now);
         self.restore_role(&mut join.claims, now);
         self.validate(join)?;
+
         if self.part.role.root().is_some_and(|root| root.admissions.len() >= ADMISSIONS_MAX) {
             return Err(JoinError::Unavailable {
                 reason: format!("{ADMISSIONS_MAX} people are joining the room").into(),
             });
         }
+
         if join.claims.video.only_room {
             self.meeting.mark_page(self.calendar.unix_ms(now));
         }
@@ -131,6 +137,7 @@ impl RoomState {
         let Routing { refused_by, surroundings, .. } = &join.routing;
         let identity = &join.claims.sub;
         let size = self.config.room.subroom_size;
+
         // The agent and egress services work with the root, and a pinned session should keep no other part in its place.
         if permission::kind(&join.claims) != Kind::Standard
             || permission::is_dependent(&join.claims)
@@ -138,20 +145,24 @@ impl RoomState {
         {
             return Destination::Root;
         }
+
         let has_refused = |id: &str| refused_by.iter().any(|subroom| id_of(subroom) == Some(id));
         if let Some(id) = self.home_of(identity).filter(|id| !has_refused(id)) {
             return Destination::Subroom(id.into());
         }
+
         // The root has the values that such a token lacks.
         let stays =
             join.claims.omits_values || self.members.by_identity(identity).is_some_and(|it| it.remote().is_none());
         let fits = surroundings.far_region.is_none()
             && self.members.counts().sessions < size
             && !self.is_crowded(surroundings);
+
         // A client in a subroom would neither hear nor see the others.
         if size == 0 || stays || fits || surroundings.is_cut_off || refused_by.len() >= REFUSALS_MAX {
             return Destination::Root;
         }
+
         let region = surroundings.far_region.as_ref().unwrap_or(&self.config.node.region);
         let may_grow = self.part.role.root().is_none_or(|root| {
             root.subrooms.len() < SUBROOMS_MAX && root.no_growth_until.is_none_or(|until| until <= now)
@@ -187,11 +198,13 @@ impl RoomState {
         else {
             return;
         };
+
         root.admissions.remove(&join.claims.sub);
         let node = root.link(id).map(|link| link.node.clone());
         if node.is_none() {
             root.no_growth_until = Some(now + FULL_PAUSE);
         }
+
         for (other, branch) in &mut root.subrooms {
             if other == id || branch.link.as_ref().is_some_and(|link| Some(&link.node) == node.as_ref()) {
                 branch.full_until = Some(now + FULL_PAUSE);
@@ -205,6 +218,7 @@ impl RoomState {
         if ticket.is_tentative {
             self.check_tentative_resume(join, now)?;
         }
+
         if join.parameters.reconnect {
             return Ok(());
         }
@@ -215,6 +229,7 @@ impl RoomState {
             let busy = JoinError::NodeFull { what: "percent of its capacity".into(), limit: BUSY_PERCENT as usize };
             return Err(surroundings.full.clone().unwrap_or(busy));
         }
+
         self.counted.0 = ticket.participants;
         Ok(())
     }

@@ -75,23 +75,27 @@ impl RoomState {
             let is_for_subroom = || self.homes_of_destinations(message).is_none_or(|homes| homes.contains(id));
             message.has_name() && now_ms - message.at_ms <= REPEATED_AGE_MS && (id == ROOT || is_for_subroom())
         };
+
         let newest = self.log.messages().iter().rev().filter(is_needed).take_while(|message| {
             bytes += message.payload.len();
             bytes <= REPEATED_BYTES_MAX
         });
         let mut items: Vec<Blob> = newest.map(|message| Item::Message(repeated(message, now_ms)).encoded()).collect();
         items.reverse();
+
         items
     }
 
     pub(super) fn message_arrived(&mut self, from: &str, shared: SharedMessage, now: Instant) {
         let Some(channel) = CHANNELS.get(usize::from(shared.channel)).copied() else { return };
         let at_ms = self.calendar.unix_ms(now).saturating_sub(shared.age_ms.unwrap_or(0).max(0));
+
         // Nodes of earlier versions send no position.
         let position =
             shared.message.position.or_else(|| (channel == Channel::Reliable).then(|| self.log.next_position()));
         let message = ReliableMessage::from(ReliableMessageBody { at_ms, position, ..(*shared.message).clone() });
         let is_repeated = shared.age_ms.is_some();
+
         if shared.is_metrics {
             self.deliver(&message, channel, |member| member.permission.can_subscribe_metrics);
             return self.pass_on(Some(from), shared);
@@ -99,19 +103,23 @@ impl RoomState {
         if channel == Channel::Reliable && !self.is_new_message(&message, is_repeated) {
             return;
         }
+
         if channel == Channel::Reliable
             && let Some(packet) = self.part.role.root().and_then(|_| message.payload.read().ok())
         {
             self.observe_message(&message.sender, &packet, now);
         }
+
         if is_repeated {
             self.skip_late_message(&message);
         }
+
         self.deliver_in_turn(&message, channel, now);
         if self.has_subrooms() {
             self.share_member(&message.sender);
             self.pass_on(Some(from), SharedMessage { message: message.clone(), ..shared });
         }
+
         if channel == Channel::Reliable {
             self.log.keep(message);
         }
@@ -125,10 +133,12 @@ impl RoomState {
         {
             return false;
         }
+
         let Some(sender) = self.members.get_mut(&message.sender) else { return true };
         if message.sequence == 0 {
             return true;
         }
+
         let is_new = message.sequence > sender.reliable_sequence;
         sender.reliable_sequence = sender.reliable_sequence.max(message.sequence);
         is_new

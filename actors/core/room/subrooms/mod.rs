@@ -110,12 +110,14 @@ impl RoomState {
         if message.is_for_root != self.part.decides() {
             return;
         }
+
         let id = if message.is_for_root { id.to_owned() } else { ROOT.to_owned() };
         if let Some(origin) = message.origin.take()
             && message.is_for_root
         {
             self.begin_attachment(&id, &from, &message, origin, now);
         }
+
         let Some(link) = self.link(&id).filter(|link| link.node == from && link.attachment == message.attachment)
         else {
             self.root_has_moved(&from, &message, now);
@@ -125,14 +127,17 @@ impl RoomState {
             self.refuse(from, &message);
             return self.detach(&id, false, now);
         }
+
         let items: Vec<Item> = message.items.iter().filter_map(|item| decode(&item.bytes()).ok()).collect();
         let has_data = items.iter().any(|item| matches!(item, Item::Message(shared) if shared.channel == 0));
         let credit = has_data.then(|| link.watch(message.number, now));
+
         for item in items {
             if !self.closed && self.link(&id).is_some() {
                 self.handle_item(&id, item, now);
             }
         }
+
         self.attach_credit(credit);
     }
 
@@ -251,12 +256,14 @@ impl RoomState {
         if self.part.sharing.sources_of == changes {
             return;
         }
+
         self.part.sharing.sources_of = changes;
         let mut sources = BTreeMap::new();
         for publisher in self.members.publishers().filter(|publisher| !self.is_arriving(publisher)) {
             let node = publisher.media_node(me);
             sources.extend(publisher.tracks().values().filter_map(|track| Some((track.facts.key, node?.clone()))));
         }
+
         if sources != self.part.sharing.sources {
             self.part.sharing.sources.clone_from(&sources);
             self.effects.push_back(RoomEffect::TrackSources(sources));

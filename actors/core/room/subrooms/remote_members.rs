@@ -30,13 +30,16 @@ impl RoomState {
         if !self.part.decides() && member.remote().is_some() {
             return;
         }
+
         let home = member.remote().map(|remote| remote.home.clone());
         if self.has_subrooms() && !member.is_shared() {
             return self.share_departure(sid, home.as_deref(), DisconnectReason::UnknownReason);
         }
+
         let mut record = member.remote_record();
         let has_tracks = !record.tracks.is_empty();
         record.is_arriving = has_tracks && self.is_arriving(member);
+
         if self.has_subrooms() {
             record.tracks.iter_mut().for_each(|track| track.is_idle = self.room.idle_microphones.contains(&track.sid));
             // Clients receive the quality of publishers only.
@@ -47,6 +50,7 @@ impl RoomState {
                 record.node = self.part.host.as_ref().and_then(|(me, _)| member.media_node(me)).cloned();
             }
         }
+
         let item = Item::Member(Box::new(record)).encoded();
         if self.part.sharing.records.get(sid) != Some(&item) {
             if has_tracks {
@@ -119,6 +123,7 @@ impl RoomState {
             else {
                 continue;
             };
+
             if self.is_large() && info.sid == sid && !self.members.has_identity(&info.identity) {
                 self.insert_remote(&info, &record.token, session.data.handles);
                 if let Some(member) = self.members.get_mut(&sid) {
@@ -155,16 +160,19 @@ impl RoomState {
         let sid = info.sid.clone();
         let tracks = track_facts(record.tracks, &info);
         let Some(member) = self.members.get_mut(&sid) else { return Vec::new() };
+
         let was_visible = member.visible();
         let was_listed = member.is_listed();
         let had_tracks = !member.tracks().is_empty();
         let RemoteRecord { home, node, is_host, may_record, token, .. } = record;
         let token = TokenFacts { may_record, ..token };
+
         let node =
             if record.is_arriving { member.remote().and_then(|remote| remote.node.clone()).or(node) } else { node };
         if member.remote().is_some_and(|remote| remote.node != node) {
             self.part.sharing.sources_of = None;
         }
+
         let has_new_role = member.is_host() != is_host;
         member.endpoint = Endpoint::Remote(Remote { home, node, is_host, token });
         member.dependent = record.is_dependent;
@@ -174,8 +182,10 @@ impl RoomState {
         member.data.blobs = record.blobs;
         member.quality = record.quality.unwrap_or((Quality::Excellent, 5.0));
         member.permission = info.permission.clone().unwrap_or_default();
+
         let audience: lk::SubscriptionPermission = record.audience.read().unwrap_or_default();
         let has_new_audience = std::mem::replace(&mut member.audience, audience.clone()) != audience;
+
         // Of two hosts of its part, the one with the lower version may have won. Clients would ignore its updates.
         info.version = info.version.max(member.info.version);
         // An equal info would encode its attributes in another order, which looks like a change.
@@ -189,6 +199,7 @@ impl RoomState {
         } else if had_tracks && (has_new_audience || has_new_role || (is_visible && !was_visible)) {
             self.reconcile_publisher(&sid);
         }
+
         self.update_remote_data_tracks(&sid, before.map(|info| info.data_tracks), has_new_audience);
         opened
     }
@@ -206,12 +217,14 @@ impl RoomState {
         if self.members.all().next().is_none() {
             return;
         }
+
         let is_urgent = had_tracks || member.info.is_publisher;
         if member.is_listed() && (is_changed || !was_listed) {
             let may_send = !was_listed && member.listing != Listing::Viewer;
             let identity = member.info.identity.clone();
             let info = member.encoded_info().clone();
             self.broadcast_participant(Update { sid: sid.into(), identity, info }, is_urgent, now);
+
             if may_send {
                 let sent_at = match self.updates.hasten(now) {
                     Some(at) if !is_urgent => at,
@@ -233,6 +246,7 @@ impl RoomState {
             self.members.remove_track(sid, &track_sid);
             self.drop_subscribers(&track_sid);
         }
+
         let mut opened = Vec::new();
         for facts in tracks {
             match self.members.get_mut(sid).and_then(|member| member.track_mut(&facts.info.sid)) {
@@ -249,6 +263,7 @@ impl RoomState {
                 }
             }
         }
+
         opened
     }
 
@@ -260,14 +275,17 @@ impl RoomState {
         let current = member.info.data_tracks.clone();
         ended.retain(|old| current.iter().all(|info| info.sid != old.sid));
         member.data.handles.retain(|published, _| ended.iter().all(|old| old.pub_handle != u32::from(*published)));
+
         let published = current.iter().filter_map(|info| u16::try_from(info.pub_handle).ok());
         let new: Vec<u16> = published.filter(|published| !member.data.handles.contains_key(published)).collect();
         self.drop_data_subscribers(&ended);
+
         for published in new {
             if let Some((handle, member)) = self.next_data_handle().zip(self.members.get_mut(sid)) {
                 member.data.handles.insert(published, handle);
             }
         }
+
         if !current.is_empty() && (is_changed || has_new_audience) {
             self.reconcile_data_tracks();
         }

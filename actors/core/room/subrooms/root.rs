@@ -52,13 +52,16 @@ impl RoomState {
         if !subrooms.contains_key(id) && subrooms.len() < 2 * SUBROOMS_MAX {
             self.add_subroom(id, origin.region, now);
         }
+
         let Some(branch) = self.part.role.root_mut().and_then(|root| root.subrooms.get_mut(id)) else { return };
         if branch.link.is_some() && branch.epoch.as_ref() > Some(&origin.epoch) {
             return;
         }
+
         let link = Link::new(from.clone(), first.subroom.clone(), first.attachment, None, now);
         branch.link = Some(link);
         branch.epoch = Some(origin.epoch);
+
         if let Some(record) = self.room.parts.subrooms.get_mut(id) {
             branch.was_lost |= record.node.is_some() && record.instance != origin.instance;
             record.node = Some(from.clone());
@@ -83,9 +86,11 @@ impl RoomState {
         let branch = self.part.role.root_mut().and_then(|root| root.subrooms.get_mut(id));
         let was_lost = branch.is_some_and(|branch| std::mem::take(&mut branch.was_lost));
         self.remove_members_of(id, &named, was_lost, now);
+
         for sid in std::mem::take(&mut self.part.sharing.touched) {
             self.share_member(&sid);
         }
+
         let changes = self.meeting.rules().into_iter().map(|(key, record)| (key, Some(record))).collect();
         // The subroom may have missed an announcement.
         let mut items = vec![self.room_item(true).encoded(), Item::Rules { changes, is_whole: true }.encoded()];
@@ -94,9 +99,11 @@ impl RoomState {
         items.extend(self.part.sharing.records.iter().filter(|(sid, _)| is_needed(sid)).map(|(_, item)| item.clone()));
         items.push(Item::Complete.encoded());
         items.extend(self.recent_messages(id, now));
+
         let Some(root) = self.part.role.root_mut() else { return };
         root.has_new_levels = true;
         let Some(Branch { link: Some(link), is_known, .. }) = root.subrooms.get_mut(id) else { return };
+
         link.named = None;
         *is_known = true;
         items.into_iter().for_each(|item| link.push(item));
@@ -109,13 +116,16 @@ impl RoomState {
         if self.room.is_configured || !self.take_over_room(room) {
             return;
         }
+
         // This metadata was set after the loss.
         if self.metadata_changed || !metadata.is_empty() {
             self.room.settings.metadata = metadata;
         }
+
         tracing::warn!("the room was lost with its standby, and continues with what a subroom knows of it");
         self.room.is_configured = true;
         self.room.start_is_unreported = false;
+
         // The room is as old as the lost one now, but lacks its log of calls.
         self.log.forget_calls(self.calendar.unix_ms(now));
         self.meeting.merge(rules);
@@ -142,6 +152,7 @@ impl RoomState {
                 self.request_quality(&format!("{id}/{codec}"), &track_sid, codec, None, now);
             }
         }
+
         self.room.parts.subrooms.remove(id);
         if let Some(root) = self.part.role.root_mut() {
             root.subrooms.remove(id);
@@ -163,6 +174,7 @@ impl RoomState {
         let Some(root) = self.part.role.root_mut().filter(|root| root.has_new_levels && root.merge_from <= now) else {
             return;
         };
+
         root.has_new_levels = false;
         root.merge_from = now + MERGE_INTERVAL;
         let mut levels: Vec<(TrackKey, f32)> = root.levels.values().flatten().copied().collect();
@@ -221,9 +233,11 @@ impl RoomState {
         if now < root.tick_at {
             return;
         }
+
         root.tick_at = now + HEARTBEAT_INTERVAL;
         root.admissions.retain(|_, admission| now < admission.until);
         let grace = Duration::from_secs(self.config.reconnect_grace_s.into());
+
         let mut silent = Vec::new();
         let mut lost = Vec::new();
         for (id, branch) in &mut root.subrooms {
@@ -234,6 +248,7 @@ impl RoomState {
                 None => {}
             }
         }
+
         silent.iter().for_each(|id| self.detach(id, true, now));
         lost.iter().for_each(|id| self.remove_subroom(id, true, now));
     }
@@ -242,29 +257,35 @@ impl RoomState {
         if !self.has_subrooms() {
             return;
         }
+
         self.announce_new_host();
         self.merge_speakers(now);
         self.share_rules();
+
         let terms = Some(self.terms());
         if self.part.role.root_mut().is_some_and(|root| std::mem::replace(&mut root.terms, terms) != terms) {
             let item = self.room_item(false);
             self.share_item(None, &item);
         }
+
         let Some(root) = self.part.role.root_mut() else { return };
         if !root.lacks_members() {
             root.awaits_until = None;
         }
+
         if root.flush_from <= now || self.closed {
             for link in root.subrooms.values_mut().filter_map(|it| it.link.as_mut()).filter(|link| link.has_items()) {
                 link.flush(&mut self.effects);
                 root.flush_from = now + FLUSH_INTERVAL;
             }
         }
+
         if root.subrooms.is_empty() {
             self.part.role = Role::Alone;
             self.part.sharing = Sharing::default();
             self.effects.push_back(RoomEffect::TrackSources(BTreeMap::new()));
         }
+
         if !self.closed {
             self.update_closing_time(now);
         }

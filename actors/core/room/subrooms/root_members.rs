@@ -21,9 +21,11 @@ impl RoomState {
         if sid.is_empty() || identity.is_empty() {
             return;
         }
+
         let is_attaching = link.named.as_mut().map(|named| named.insert(sid.clone())).is_some();
         record.home = id.into();
         record.node = (!record.tracks.is_empty()).then(|| link.node.clone());
+
         let is_new = !self.is_behind(id, &sid);
         let has_joined = is_new && self.end_admission(id, &identity);
         if is_new {
@@ -33,9 +35,11 @@ impl RoomState {
             }
             self.insert_remote(&info, &record.token, BTreeMap::new());
         }
+
         let Some(before) = self.members.get(&sid) else { return };
         let had_entered = !is_new && !before.waits;
         let was_active = before.info.state() == State::Active;
+
         // One report can bring several tracks.
         let is_first = before.tracks().is_empty();
         let is_visible = !record.is_concealed && !info.permission.as_ref().is_some_and(|permission| permission.hidden);
@@ -44,6 +48,7 @@ impl RoomState {
             record.listing = Listing::Viewer;
             self.command(&sid, Command::List);
         }
+
         let waits = record.waits;
         let is_active = info.state() == State::Active;
 
@@ -55,17 +60,21 @@ impl RoomState {
                 self.reconcile_track(&sid, &track.info.sid);
             }
         }
+
         if is_attaching {
             self.repeat_quality_requests(&sid);
         }
+
         // The removal may have crossed the participant's ticket, or its command was lost.
         if (is_new || is_attaching) && self.evict_if_excluded(&sid, now) {
             return;
         }
+
         self.settle_entry(&sid, is_new || is_attaching, has_joined, now);
         if !waits && !had_entered {
             self.entered(&sid, now);
         }
+
         if !waits
             && is_active
             && !was_active
@@ -73,6 +82,7 @@ impl RoomState {
         {
             self.meeting.connected(&member.caller(), self.calendar.unix_ms(now));
         }
+
         self.apply_meeting_effects(now);
         self.count_participants(now);
         self.update_forwards(&sid);
@@ -83,12 +93,14 @@ impl RoomState {
         let Some(other) = self.members.get(&info.sid).or_else(|| self.members.by_identity(&info.identity)) else {
             return true;
         };
+
         let other_sid = other.info.sid.clone();
         if self.is_behind(id, &other_sid) {
             // The subroom decides between its own sessions. After a merge with its second host, a command could hit the connected one.
             self.remove(&other_sid, DisconnectReason::DuplicateIdentity, now);
             return true;
         }
+
         // A root that could not reach the subroom has rebuilt the session. Its client may be at either, and can resume at the other.
         let is_same = other_sid == info.sid;
         // A root that was paused has handled joins whose clients have given up.
@@ -96,12 +108,15 @@ impl RoomState {
         let is_later = has_joined || is_abandoned || info.joined_at_ms > other.info.joined_at_ms;
         let reason = DisconnectReason::DuplicateIdentity;
         let action = if is_same { Action::Resume } else { Action::Disconnect };
+
         if (is_same && other.is_disconnected()) || (!is_same && is_later) {
             self.disconnect(&other_sid, reason, action, now);
             return true;
         }
+
         let command = Command::Disconnect { reason: reason as i32, action: action as i32 };
         self.send_item(id, &Item::Command { sid: info.sid.clone(), command });
+
         // The subroom has skipped the other session, because it had one with this identity.
         if let Some((item, link)) = self.part.sharing.records.get(&other_sid).cloned().zip(self.link(id)) {
             link.push(item);
@@ -125,9 +140,11 @@ impl RoomState {
                 _ => {}
             }
         }
+
         if !waits && self.meeting.is_waiting(&who.identity) {
             self.meeting.admit_by_api(&who.identity, now_ms);
         }
+
         if is_first_report
             && !who.is_host
             && let Some(role) = self.meeting.cohost(&who)
@@ -149,6 +166,7 @@ impl RoomState {
         let gone: Vec<lk::ParticipantInfo> =
             self.members.everybody().filter(is_gone).map(|it| it.info.clone()).collect();
         let reason = if was_lost { DisconnectReason::ConnectionTimeout } else { DisconnectReason::UnknownReason };
+
         for info in gone {
             self.remove(&info.sid, reason, now);
             if was_lost {

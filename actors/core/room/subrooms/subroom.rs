@@ -25,18 +25,22 @@ impl RoomState {
         let Some(((_, epoch), node)) = self.part.host.clone().zip(host) else {
             return self.detach_from_root(false, now);
         };
+
         for sid in self.members.sids() {
             self.share_member(&sid);
         }
+
         let origin = Origin { instance: self.room.parts.instance, epoch, region: self.config.node.region.clone() };
         let attachment = self.ids.seed().max(ANY_ATTACHMENT + 1);
         let mut link = Link::new(node, self.room.name.clone(), attachment, Some(origin), now);
         if self.room.is_configured {
             link.push(Item::LastKnown { room: self.shared_room(false), rules: self.meeting.rules() }.encoded());
         }
+
         self.part.sharing.records.values().for_each(|item| link.push(item.clone()));
         link.push(Item::Complete.encoded());
         self.recent_messages(ROOT, now).into_iter().for_each(|item| link.push(item));
+
         if let Some(subroom) = self.part.role.subroom_mut() {
             subroom.link = Some(link);
             subroom.locate = None;
@@ -138,8 +142,10 @@ impl RoomState {
         if !self.take_over_room(room) {
             return;
         }
+
         self.counted = (info.num_participants as usize, info.num_publishers as usize, info.active_recording);
         self.room.parts.counted = self.counted;
+
         // A replica that is found later must not replace the root's metadata.
         self.metadata_changed = true;
         if let Some(subroom) = self.part.role.subroom_mut() {
@@ -167,11 +173,13 @@ impl RoomState {
         else {
             return;
         };
+
         let sid = info.sid.clone();
         let is_own = record.home == subroom.id;
         if let Some(named) = subroom.link.as_mut().and_then(|link| link.named.as_mut()) {
             named.insert(sid.clone());
         }
+
         let idle: Vec<(String, bool)> = record.tracks.iter().map(|track| (track.sid.clone(), track.is_idle)).collect();
         let mut opened = Vec::new();
         if !is_own {
@@ -186,9 +194,11 @@ impl RoomState {
                     self.insert_remote(&info, &record.token, BTreeMap::new());
                 }
             }
+
             opened = self.update_remote(record, info, now);
             self.repeat_quality_requests(&sid);
         }
+
         for (track_sid, is_idle) in idle {
             let is_new = opened.iter().any(|(track, is_new)| *is_new && track.info.sid == track_sid);
             let is_published = self.members.publisher_of(&track_sid) == Some(&sid);

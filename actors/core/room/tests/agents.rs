@@ -35,6 +35,7 @@ impl Room {
                 _ => {}
             }
         }
+
         (started, terminated)
     }
 
@@ -91,17 +92,20 @@ fn each_kind_of_agent_gets_its_jobs_once() {
     let mut room = Room::new();
     room.configure(serde_json::json!({}));
     assert!(room.jobs().0.is_empty(), "there are no workers");
+
     let all = [(JobType::JtRoom, ""), (JobType::JtParticipant, ""), (JobType::JtPublisher, ""), (JobType::JtRoom, "x")];
     room.state.with_agents(room.now, |it, cx| it.set_kinds(kinds(&all), cx));
     let of = |jobs: &[lk::Job]| -> Vec<(JobType, Option<String>)> {
         jobs.iter().map(|job| (job.r#type(), job.participant.clone().map(|it| it.identity))).collect()
     };
     assert_eq!(of(&room.jobs().0), [(JobType::JtRoom, None)]);
+
     let ada = room.try_join("ada", |_| {}).unwrap().sid;
     assert_eq!(of(&room.jobs().0), [(JobType::JtParticipant, Some("ada".into()))]);
     room.state.handle_endpoint(&ada, FromEndpoint::TrackChanged(Box::new(facts(&ada, 1, Kind::Audio))), room.now);
     room.state.handle_endpoint(&ada, FromEndpoint::TrackChanged(Box::new(facts(&ada, 2, Kind::Video))), room.now);
     assert_eq!(of(&room.jobs().0), [(JobType::JtPublisher, Some("ada".into()))]);
+
     room.state.with_agents(room.now, |it, cx| it.set_kinds(kinds(&all), cx));
     room.agent_joins();
     assert!(room.jobs().0.is_empty());
@@ -133,6 +137,7 @@ fn job_moves_to_another_worker_after_its_worker_and_agent_are_lost() {
     room.report(lost(&job));
     room.pass(RETURN_TIME * 3);
     assert!(room.jobs().0.is_empty(), "the agent is still connected");
+
     room.state.websocket_closed(&sid, 0);
     room.pass(RETURN_TIME);
     let (started, terminated) = room.jobs();
@@ -149,6 +154,7 @@ fn worker_that_returns_keeps_its_job() {
     room.report(JobReport::WorkerReturned { worker_id: "AW_2".into(), job_id: job.clone() });
     room.pass(RETURN_TIME * 2);
     assert!(room.jobs().0.is_empty());
+
     room.report(lost(&job));
     room.pass(RETURN_TIME * 2);
     assert!(room.jobs().0.is_empty(), "a late report about the old connection");
@@ -192,6 +198,7 @@ fn failed_job_starts_again_with_growing_pauses() {
         job = room.jobs().0.pop().unwrap().id;
         assert!(room.state.with_agents(room.now, |it, cx| it.job_accepted(&job, "AW_1".into(), "agent".into(), cx)));
     }
+
     assert_eq!(room.state.room.agents.jobs().count(), 1);
 }
 
@@ -219,9 +226,11 @@ fn hung_agent_is_removed_3_s_after_its_dispatch_also_on_a_new_host() {
             let document = room.state.document();
             room.state = RoomState::new(config, RoomKey(2), "room", Numbers::default(), calendar, 8).restore(document);
         }
+
         room.pass(Duration::from_millis(2_999));
         assert!(room.state.members.contains(&sid));
         room.pass(Duration::from_millis(1));
+
         let is_removal = |(to, message): &(String, ToEndpoint)| {
             *to == sid && matches!(message, ToEndpoint::Leave { reason: DisconnectReason::ParticipantRemoved, .. })
         };
@@ -247,6 +256,7 @@ fn job_for_a_participant_who_has_left_neither_starts_nor_restarts() {
     let mut room = Room::new();
     room.configure(serde_json::json!({}));
     room.state.with_agents(room.now, |it, cx| it.set_kinds(kinds(&[(JobType::JtParticipant, "")]), cx));
+
     let mut visit = |identity: &str, is_assigned: bool| {
         let sid = room.try_join(identity, |_| {}).unwrap().sid;
         let job = room.jobs().0.remove(0).id;
@@ -257,10 +267,12 @@ fn job_for_a_participant_who_has_left_neither_starts_nor_restarts() {
         room.leave(&sid, DisconnectReason::ClientInitiated);
         job
     };
+
     let waiting = visit("ada", false);
     let running = (0..150).map(|_| visit("bob", true)).collect::<Vec<_>>().pop().unwrap();
     assert!(!room.state.with_agents(room.now, |it, cx| it.job_accepted(&waiting, "AW_1".into(), "agent".into(), cx)));
     assert_eq!(room.state.room.agents.jobs().count(), 100, "the list of past jobs is limited");
+
     room.report(ended(&running, JobStatus::JsFailed));
     room.pass(RETURN_TIME);
     assert_eq!((room.jobs().0.len(), room.status(&running)), (0, JobStatus::JsFailed));
@@ -275,6 +287,7 @@ fn jobs_of_a_configuration_have_its_settings_and_each_of_its_agents() {
         metadata: metadata.into(),
         ..Default::default()
     };
+
     let metadata = "topic".into();
     let agents = vec![agent("de"), agent("fr")];
     room.configure(serde_json::to_value(lk::RoomConfiguration { metadata, agents, ..Default::default() }).unwrap());
@@ -314,12 +327,14 @@ fn dispatches_and_jobs_survive_their_host() {
     room.state.with_agents(room.now, |it, cx| {
         it.set_kinds(kinds(&[(JobType::JtRoom, ""), (JobType::JtParticipant, "")]), cx)
     });
+
     let waiting = room.jobs().0.remove(0).id;
     let config = Arc::clone(&room.state.config);
     let calendar = Calendar { at: room.now, unix_ms: 2_000_000 };
     let document = room.state.document();
     let mut state = RoomState::new(config, RoomKey(2), "room", Numbers::default(), calendar, 8).restore(document);
     assert_eq!(dispatches(&state).len(), 1);
+
     let commands = std::iter::from_fn(|| state.poll_effect()).filter_map(|effect| match effect {
         RoomEffect::Agent(AgentCommand::Start { job, .. }) => Some(("start", job.id)),
         RoomEffect::Agent(AgentCommand::Watch { job_id, .. }) => Some(("watch", job_id)),

@@ -29,6 +29,7 @@ fn report_counts_presence_and_speech_across_hosts() {
     pass(&mut room, 0);
     pass(&mut room, 4);
     room.state.speakers(&[], room.now);
+
     let bob = room.join("bob");
     pass(&mut room, 0);
     pass(&mut room, 10);
@@ -44,6 +45,7 @@ fn report_counts_presence_and_speech_across_hosts() {
     next.join("bob");
     pass(&mut next, 0);
     pass(&mut next, 6);
+
     let attendances = end(next);
     let of = |person: &Attendance| (person.identity.clone(), person.sessions, person.present_ms, person.spoke_ms);
     assert_eq!(
@@ -59,12 +61,14 @@ fn merged_attendance_keeps_the_longer_durations() {
     room.join("alice");
     pass(&mut room, 0);
     pass(&mut room, 10);
+
     let mut other = restored(&room, room.state.document());
     pass(&mut other, 20);
     let document = other.state.document();
     pass(&mut room, 5);
     room.state.merge(document, room.now);
     let attendances = end(room);
+
     assert_eq!((attendances.len(), attendances[0].present_ms), (1, 30_000));
 }
 
@@ -76,6 +80,7 @@ fn time_in_the_waiting_room_is_not_attendance() {
     for guest in ["admitted", "denied", "waits"] {
         room.join(guest);
     }
+
     pass(&mut room, 0);
     pass(&mut room, 30);
     super::entry::ask(&mut room, "host", "entry/admit", r#"{"identities":["admitted"]}"#);
@@ -83,5 +88,6 @@ fn time_in_the_waiting_room_is_not_attendance() {
     pass(&mut room, 0);
     pass(&mut room, 10);
     let present: Vec<_> = end(room).into_iter().map(|person| (person.identity, person.present_ms)).collect();
+
     assert_eq!(present, [("admitted".into(), 10_000), ("host".into(), 40_000)]);
 }

@@ -112,10 +112,12 @@ fn messages_follow_the_listing_of_their_sender_in_order() {
     let (mut room, sids) = room_of(0, LARGE_ROOM_PARTICIPANTS + 2);
     say(&mut room, &sids[1], &user(1, &[]));
     room.pass(Duration::ZERO);
+
     let effects = room.effects();
     assert!(effects.iter().all(|effect| matches!(effect, RoomEffect::To { .. })));
     assert_eq!(effects.len(), sids.len() - 1, "one update for each other participant");
     assert!(room.send(&sids[1], &user(2, &[])).is_empty());
+
     room.now += UPDATE_HEAD_START;
     let sent = room.send(&sids[1], &user(3, &[]));
     assert_eq!(sent.iter().map(|(_, packet)| packet.sequence).collect::<Vec<_>>(), [1, 2, 3]);
@@ -127,11 +129,13 @@ fn resume_neither_doubles_a_waiting_message_nor_sends_it_before_the_listing() {
     say(&mut room, &sids[1], &user(1, &[]));
     let state = lk::DataChannelReceiveState { publisher_sid: sids[1].clone(), last_seq: 0 };
     room.state.handle_endpoint(&sids[0], FromEndpoint::ReceiveStates(vec![state]), room.now);
+
     let receptions = |room: &mut Room| {
         let is_for_first = |effect: &&RoomEffect| matches!(effect, RoomEffect::SendData { peers, .. } if peers.contains(&peer(&sids[0])));
         room.effects().iter().filter(is_for_first).count()
     };
     assert_eq!(receptions(&mut room), 0);
+
     room.pass(UPDATE_HEAD_START);
     assert_eq!(receptions(&mut room), 1);
 }
@@ -144,6 +148,7 @@ fn many_senders_share_one_update_and_wait_for_a_bounded_time() {
     room.effects();
     sids[2..].iter().for_each(|sid| say(&mut room, sid, &user(1, &[])));
     room.pass(LISTING_INTERVAL);
+
     let messages = room.messages();
     assert_eq!((message_names(&messages, &sids[0]), updates(&messages, &sids[0]).len()), (vec!["update"], 98));
     room.pass(UPDATE_HEAD_START);
@@ -169,6 +174,7 @@ fn senders_displace_idle_senders_but_no_raised_hand() {
         room.now += Duration::from_millis(1);
         say(&mut room, sid, &user(1, &[]));
     }
+
     let last = sids.last().unwrap();
     assert!(!room.state.members[last].is_listed(), "all places are in use");
     assert_eq!(
@@ -176,6 +182,7 @@ fn senders_displace_idle_senders_but_no_raised_hand() {
         Some(last),
         "its message is delivered all the same"
     );
+
     room.pass(ACTIVE_LISTED_KEPT);
     say(&mut room, &sids[2], &user(2, &[]));
     room.effects();

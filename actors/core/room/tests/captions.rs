@@ -13,6 +13,7 @@ fn captioned(transcribes: bool) -> (Room, String, String) {
     [&ada, &bob].into_iter().for_each(|sid| room.open(sid));
     room.publish(&ada, 1, Kind::Audio);
     room.publish(&ada, 2, Kind::Video);
+
     let caller = Caller { identity: "bob".into(), ..Caller::default() };
     assert_eq!(
         room.state.meeting_request(&caller, "captions/read", br#"{"reads": true}"#, room.now).unwrap().status,

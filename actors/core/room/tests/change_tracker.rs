@@ -115,6 +115,7 @@ fn do_step(room: &mut Room, step: &Step) {
         }
         Step::Connected(_) => FromEndpoint::Connected,
     };
+
     let who = match step {
         Step::Leave(who)
         | Step::Publish(who, ..)
@@ -127,6 +128,7 @@ fn do_step(room: &mut Room, step: &Step) {
         _ => return,
     };
     let sid = sid(room, who);
+
     room.state.handle_endpoint(&sid, message, room.now);
 }
 
@@ -142,13 +144,16 @@ proptest! {
         let mut other = restored(&room, room.state.document());
         here.iter().for_each(|step| do_step(&mut room, step));
         there.iter().for_each(|step| do_step(&mut other, step));
+
         let document = other.state.document();
         prop_assume!(!room.state.closed && !other.state.closed);
         let mut sids: Vec<String> = room.state.members.sids();
         room.state.merge(document.clone(), room.now);
+
         let once = room.state.document();
         sids.retain(|sid| !room.state.members.contains(sid) && !document.room.removed.contains(sid));
         prop_assert!(sids.is_empty(), "connected sessions stay: {:?}", sids);
+
         let again = room.merge(document);
         prop_assert!(again.is_empty());
         prop_assert_eq!(once, room.state.document());
@@ -169,6 +174,7 @@ fn unchanged_room_replicates_nothing() {
     let alice = room.join("alice");
     assert!(!room.state.take_changes().is_empty());
     assert!(room.state.take_changes().is_empty());
+
     room.send(&alice, &user(1, &[]));
     let changes = room.state.take_changes();
     assert!(

@@ -12,9 +12,11 @@ fn data_carries_true_sender_and_reaches_only_destinations() {
     for sid in [&alice, &bob, &carol] {
         room.open(sid);
     }
+
     let all = room.send(&alice, &user(1, &[]));
     assert_eq!(all[0].0, 2);
     assert_eq!((all[0].1.participant_sid.as_str(), all[0].1.participant_identity.as_str()), (&*alice, "alice"));
+
     let Some(lk::data_packet::Value::User(inner)) = &all[0].1.value else { panic!("a user packet") };
     assert_eq!(crate::legacy::sender(inner), alice);
     assert_eq!(room.send(&alice, &user(2, &["carol"]))[0].0, 1);
@@ -27,6 +29,7 @@ fn overtaken_message_is_awaited_for_limited_time() {
     let alice = room.join("alice");
     let bob = room.join("bob");
     room.open(&bob);
+
     let sequences = |sent: Vec<(usize, lk::DataPacket)>| -> Vec<u32> {
         sent.into_iter().map(|(_, packet)| packet.sequence).collect()
     };
@@ -34,13 +37,16 @@ fn overtaken_message_is_awaited_for_limited_time() {
     assert!(room.send(&alice, &user(8, &[])).is_empty() && room.send(&alice, &user(7, &[])).is_empty());
     assert_eq!(sequences(room.send(&alice, &user(6, &[]))), [6, 7, 8]);
     assert!(room.send(&alice, &user(10, &[])).is_empty());
+
     room.pass(REORDER_WAIT);
     assert_eq!(sequences(room.sent()), [10]);
     assert!(room.send(&alice, &user(9, &[])).is_empty(), "receivers would drop a late message");
+
     let many = 12..12 + REORDER_MESSAGES_MAX as u32;
     let sent: Vec<u32> = many.clone().flat_map(|sequence| sequences(room.send(&alice, &user(sequence, &[])))).collect();
     assert_eq!(sent, many.collect::<Vec<_>>(), "a full buffer does not wait");
     assert!(room.send(&alice, &user(1_000, &[])).is_empty());
+
     room.state.remove(&alice, DisconnectReason::ClientInitiated, room.now);
     assert_eq!(sequences(room.sent()), [1_000], "leaving flushes the buffer");
 }
@@ -52,6 +58,7 @@ fn message_that_a_busy_former_host_relays_is_awaited() {
     let bob = room.join("bob");
     room.open(&bob);
     room.send(&alice, &user(1, &[]));
+
     let session = crate::ImportedSession {
         sid: alice.clone(),
         data_peer: PeerId(99),
@@ -59,11 +66,13 @@ fn message_that_a_busy_former_host_relays_is_awaited() {
         is_rescued: false,
     };
     room.state.sessions_imported(vec![session], room.now);
+
     assert!(room.send(&alice, &user(3, &[])).is_empty());
     room.pass(Duration::from_secs(2));
     let sent = room.send(&alice, &user(2, &[]));
     assert_eq!(sent.iter().map(|(_, packet)| packet.sequence).collect::<Vec<_>>(), [2, 3]);
     assert!(room.send(&alice, &user(5, &[])).is_empty());
+
     room.pass(RELAYED_WAIT);
     assert_eq!(room.sent().len(), 1, "a lost message holds the others back no longer");
 }
@@ -73,6 +82,7 @@ fn resumed_client_does_not_overtake_its_messages_at_the_former_host() {
     let mut room = Room::new();
     let alice = room.join("alice");
     room.send(&alice, &user(1, &[]));
+
     let config = Arc::clone(&room.state.config);
     let calendar = room.state.calendar;
     room.state =
@@ -88,23 +98,28 @@ fn data_without_permission_and_garbage_are_dropped() {
     let mut room = Room::new();
     let bob = room.join("bob");
     room.open(&bob);
+
     let mute = room.try_join("mute", |join| join.claims.video.can_publish_data = Some(false)).unwrap().sid;
     let alice = room.join("alice");
     assert!(room.send(&mute, &user(1, &[])).is_empty());
+
     let metrics = lk::DataPacket {
         value: Some(lk::data_packet::Value::Metrics(lk::MetricsBatch::default())),
         ..Default::default()
     };
     assert!(room.send(&alice, &metrics).is_empty());
+
     let observer = room.try_join("observer", |join| join.claims.video.can_subscribe_metrics = Some(true)).unwrap().sid;
     room.effects();
     room.open(&observer);
     assert_eq!(room.send(&alice, &metrics).len(), 1, "only the observer may receive metrics");
+
     let transcription = lk::DataPacket {
         value: Some(lk::data_packet::Value::Transcription(lk::Transcription::default())),
         ..Default::default()
     };
     assert!(room.send(&alice, &transcription).is_empty(), "only agents transcribe");
+
     room.state.data_from(&alice, Channel::Reliable, &Bytes::from_static(&[255; 40]), room.now);
     assert!(room.sent().is_empty());
 }
@@ -125,6 +140,7 @@ fn repeated_nonce_is_dropped() {
     let alice = room.join("alice");
     let bob = room.join("bob");
     room.open(&bob);
+
     let mut packet = user(0, &[]);
     if let Some(lk::data_packet::Value::User(user)) = &mut packet.value {
         user.nonce = vec![1; 16];
@@ -143,10 +159,12 @@ fn joining_client_gets_the_reliable_messages_since_its_join() {
     room.send(&alice, &user(2, &[]));
     room.send(&alice, &user(3, &[]));
     room.open_channel(&bob, Channel::Reliable);
+
     let sequences: Vec<u32> = room.sent().iter().map(|(_, packet)| packet.sequence).collect();
     assert_eq!(sequences, [1, 2, 3]);
     let states = vec![lk::DataChannelReceiveState { publisher_sid: alice.clone(), last_seq: 2 }];
     room.state.handle_endpoint(&bob, FromEndpoint::ReceiveStates(states), room.now);
+
     let sequences: Vec<u32> = room.sent().iter().map(|(_, packet)| packet.sequence).collect();
     assert_eq!(sequences, [3]);
     assert_eq!(room.resume(&crate::tests::join("room", "alice")).unwrap().response.last_message_seq, 3);

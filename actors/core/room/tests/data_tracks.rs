@@ -40,6 +40,7 @@ impl Room {
         let mut packet = vec![0; 12];
         packet[2..4].copy_from_slice(&handle.to_be_bytes());
         self.state.data_from(sid, Channel::DataTrack, &packet.into(), self.now);
+
         let sent = self.effects().into_iter().filter_map(|effect| match effect {
             RoomEffect::SendData { peers, channel: Channel::DataTrack, payload } => {
                 Some((peers.len(), u16::from_be_bytes([payload[2], payload[3]])))
@@ -58,10 +59,12 @@ fn subscribers_receive_frames_under_the_handle_that_they_were_sent() {
     let cy = room.join("cy");
     let of_ada = room.publish_data(&ada, 7, "place").unwrap();
     let of_bob = room.publish_data(&bob, 7, "place").unwrap();
+
     for sid in [&ada, &bob, &cy] {
         room.open_channel(sid, Channel::DataTrack);
     }
     assert!(room.send_frame(&ada, 7).is_empty(), "there is no subscriber");
+
     let handles = room.subscribe_data(&cy, &of_ada, true);
     let [(handle, sid)] = handles.as_slice() else { panic!("{handles:?}") };
     assert_eq!(*sid, of_ada);
@@ -70,6 +73,7 @@ fn subscribers_receive_frames_under_the_handle_that_they_were_sent() {
     assert_eq!(room.subscribe_data(&cy, &of_bob, true).len(), 2);
     assert_eq!(room.subscribe_data(&cy, "DTR_unknown", true).len(), 2);
     assert_eq!(room.subscribe_data(&cy, &of_ada, false).len(), 1);
+
     room.state.remove(&bob, DisconnectReason::ClientInitiated, room.now);
     assert!(room.state.members[&cy].data.subscriptions.is_empty());
 }
@@ -79,6 +83,7 @@ fn invalid_data_tracks_are_refused_with_livekits_reasons() {
     let mut room = Room::new();
     let ada = room.join("ada");
     room.publish_data(&ada, 1, "one").unwrap();
+
     for (handle, name, reason) in [
         (0, "x", Reason::InvalidHandle),
         (65_536, "x", Reason::InvalidHandle),
@@ -88,9 +93,11 @@ fn invalid_data_tracks_are_refused_with_livekits_reasons() {
     ] {
         assert_eq!(room.publish_data(&ada, handle, name), Err(reason));
     }
+
     let mute = room.try_join("mute", |join| join.claims.video.can_publish_data = Some(false)).unwrap().sid;
     room.effects();
     assert_eq!(room.publish_data(&mute, 1, "x"), Err(Reason::NotAllowed));
+
     room.state.data_from(&ada, Channel::DataTrack, &Bytes::from_static(&[0; 3]), room.now);
     assert!(room.effects().is_empty());
 }
@@ -106,9 +113,11 @@ fn blobs_are_stored_by_key_up_to_a_limit() {
         FromEndpoint::StoreDataBlob(lk::StoreDataBlobRequest { request_id: 3, blob })
     };
     let is_stored = |answer: &[Message]| matches!(answer, [Message::StoreDataBlobResponse(it)] if it.request_id == 3);
+
     assert!(is_stored(&room.ask(&ada, store("a", 10))) && is_stored(&room.ask(&ada, store("a", 50_000))));
     assert!(!is_stored(&room.ask(&ada, store("b", 200_000))));
     assert_eq!((0..10).filter(|name| is_stored(&room.ask(&ada, store(&name.to_string(), 49_000)))).count(), 4);
+
     let mut get = |name: &str| {
         let participant_identity = "ada".into();
         let request = lk::GetDataBlobRequest { request_id: 4, participant_identity, key: Some(key(name)) };
@@ -144,6 +153,7 @@ fn auto_subscriber_receives_earlier_and_later_data_tracks_of_others() {
     room.effects();
     assert_eq!(room.data_subscriptions(&cy), [earlier.as_str()]);
     assert!(room.subscribe_data(&cy, &earlier, false).is_empty());
+
     room.publish_data(&cy, 1, "own").unwrap();
     let later = room.publish_data(&ada, 2, "later").unwrap();
     assert_eq!(room.data_subscriptions(&cy), [later], "neither its own track nor the one it unsubscribed from");
@@ -159,6 +169,7 @@ fn data_tracks_follow_the_permissions_of_both_sides() {
     room.subscribe_data(&bob, &track, true);
     room.permit("bob", false, true);
     assert!(room.data_subscriptions(&bob).is_empty());
+
     room.permit("bob", true, true);
     assert_eq!(room.data_subscriptions(&bob), [track.as_str()]);
 
@@ -183,11 +194,13 @@ fn settings_switch_off_and_limit_data_tracks_and_blobs() {
         }
     };
     assert_eq!(refusal(&mut Room::new(), "key", 63_000), None, "LiveKit's default accepts it");
+
     let mut off = Room::with(|config| {
         config.data_blobs = false;
         config.room.enable_data_tracks = false;
     });
     assert_eq!(refusal(&mut off, "key", 1), Some(Reason::NotAllowed));
+
     let bob = off.join("bob");
     assert_eq!(off.publish_data(&bob, 1, "place"), Err(Reason::NotAllowed));
 
@@ -201,11 +214,13 @@ fn settings_switch_off_and_limit_data_tracks_and_blobs() {
     assert_eq!(refusal(&mut limited, "key", 50), None);
     assert_eq!(refusal(&mut limited, "key", 100), Some(Reason::LimitExceeded));
     assert_eq!(refusal(&mut limited, "long", 1), Some(Reason::InvalidRequest));
+
     let bob = limited.join("bob");
     let value = Some(lk::data_track_frame_encoding::Value::Custom("long".into()));
     let frame_encoding = Some(lk::DataTrackFrameEncoding { value });
     let request =
         lk::PublishDataTrackRequest { pub_handle: 1, name: "place".into(), frame_encoding, ..Default::default() };
     let answer = limited.ask(&bob, FromEndpoint::PublishDataTrack(request));
+
     assert!(matches!(answer.last(), Some(Message::RequestResponse(it)) if it.reason() == Reason::InvalidRequest));
 }

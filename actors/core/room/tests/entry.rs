@@ -44,11 +44,13 @@ fn admission_gives_the_permissions_of_the_token() {
         *sid == guest && matches!(message, ToEndpoint::PermissionChanged(permission) if permission.can_publish)
     });
     assert!(changed, "{messages:?}");
+
     let member = &room.state.members[&guest];
     assert!(
         member.permission.can_subscribe && !member.permission.hidden && !member.info.attributes.contains_key(ENTRY)
     );
     assert_eq!(room.state.info().num_participants, 2);
+
     // The participant returns with the same token, and is not asked again.
     room.state.handle_endpoint(&guest, FromEndpoint::Left { reason: DisconnectReason::ClientInitiated }, room.now);
     assert_eq!(room.try_join("guest", |_| {}).unwrap().response.other_participants.len(), 1);
@@ -62,6 +64,7 @@ fn messages_from_before_the_admission_are_not_replayed() {
     ask(&mut room, "host", "entry/admit", "{}");
     room.send(&host, &user(2, &[]));
     room.open_channel(&guest, Channel::Reliable);
+
     for states in [vec![], vec![lk::DataChannelReceiveState { publisher_sid: host, last_seq: 0 }]] {
         room.state.handle_endpoint(&guest, FromEndpoint::ReceiveStates(states), room.now);
     }
@@ -117,9 +120,11 @@ fn a_cohost_has_the_rights_of_a_host_also_with_its_first_token() {
     let bob = room.join("bob");
     assert_eq!(ask(&mut room, "bob", "entry/state", "{}"), 403);
     assert_eq!(ask(&mut room, "host", "entry/cohost", r#"{"identity":"bob"}"#), 200);
+
     let messages = room.messages();
     assert!(messages.iter().any(|(sid, it)| *sid == bob && matches!(it, ToEndpoint::HostGranted { .. })));
     assert_eq!(ask(&mut room, "bob", "entry/state", "{}"), 200);
+
     let mut claims = crate::tests::join("room", "bob").claims;
     room.state.restore_role(&mut claims, room.now);
     assert!(claims.video.room_admin);
@@ -132,10 +137,12 @@ fn the_main_room_stays_open_while_everybody_is_in_breakout_rooms() {
     let body = r#"{"id":"1","rooms":["Red"],"places":{"host":1},"minutes":60}"#;
     assert_eq!(ask(&mut room, "host", "breakouts/open", body), 200);
     assert!(room.effects().iter().any(|effect| matches!(effect, RoomEffect::Breakout(_))));
+
     room.state.handle_endpoint(&host, FromEndpoint::Left { reason: DisconnectReason::Migration }, room.now);
     room.pass(Duration::from_secs(1800));
     assert!(!room.state.closed);
     assert_eq!(ask(&mut room, "host", "breakouts/close", "{}"), 200, "the host asks from the breakout room");
+
     room.pass(Duration::from_secs(60));
     assert!(room.state.closed, "nobody came back");
 }
@@ -148,6 +155,7 @@ fn guests_wait_for_the_first_host_and_then_for_the_mode() {
             serde_json::json!({ ENTRY: mode, "starling.wait_for_host": "true", "starling.locks": "chat, screen" });
         room.configure(serde_json::json!({ "tags": tags }));
         room.join("early");
+
         let mut room = super::change_tracker::restored(&room, room.state.document());
         assert_eq!(attribute(&room, "early", ENTRY), "host");
         let host = room.try_join("host", |join| join.claims.video.room_admin = true).unwrap().sid;

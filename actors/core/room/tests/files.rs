@@ -32,6 +32,7 @@ fn only_people_in_the_meeting_have_its_files() {
     let [reconnects, removed, away] = ["reconnects", "removed", "away"].map(|who| room.join(who));
     assert_eq!(access(&mut room, "stranger", true), [403, 403]);
     assert_eq!(access(&mut room, "application", false)[0], 200);
+
     ask(&mut room, "host", "breakouts/open", r#"{"id":"1","rooms":["Red"],"places":{"away":1}}"#);
     room.state.remove(&away, DisconnectReason::Migration, room.now);
     room.state.remove(&reconnects, DisconnectReason::ClientInitiated, room.now);
@@ -46,9 +47,11 @@ fn only_people_in_the_meeting_have_its_files() {
     room.join("waits");
     room.join("denied");
     ask(&mut room, "host", "entry/refuse", r#"{"identities":["denied"]}"#);
+
     for who in ["waits", "denied", "application"] {
         assert_eq!(access(&mut room, who, false), [403, 403], "{who}");
     }
+
     ask(&mut room, "host", "entry/admit", "{}");
     ask(&mut room, "host", "locks/set", r#"{"locks":{"chat":true}}"#);
     assert_eq!(access(&mut room, "waits", true), [200, 403]);
@@ -68,6 +71,7 @@ fn file_ends_with_the_message_of_its_first_sender() {
         let sid = room.join(sender);
         room.send(&sid, &lk::DataPacket { value: Some(lk::data_packet::Value::StreamHeader(header)), ..user(0, &[]) });
     }
+
     for (author, status) in [("bob", 200), ("ada", 410)] {
         ask(&mut room, "host", "chat/delete", &json!({ "id": "1", "identity": author }).to_string());
         assert_eq!(access(&mut room, "host", true)[0], status);

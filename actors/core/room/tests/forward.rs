@@ -28,6 +28,7 @@ fn rooms() -> (Room, Room, String, String) {
     let mut from = Room::new();
     let mut to = Room::new();
     to.state.room.name = "other".into();
+
     // Both rooms have the same seed. With the first participant, the others have different ids.
     from.join("eve");
     let ada = from.join("ada");
@@ -35,6 +36,7 @@ fn rooms() -> (Room, Room, String, String) {
     from.publish(&ada, 7, Kind::Video);
     assert!(from.state.forward_participant("ada", "other".into()).is_ok());
     assert!(from.state.forward_participant("nobody", "other".into()).is_err());
+
     let copy = from.forwarded().unwrap();
     let messages = to.receive(copy);
     assert!(message_names(&messages, &bob).contains(&"subscribe"));
@@ -46,9 +48,11 @@ fn forwarded_participant_has_its_tracks_and_ends_with_its_session() {
     let (mut from, mut to, ada, bob) = rooms();
     let info = to.infos("ada").remove(0);
     assert_eq!((info.tracks.len(), info.kind_details), (1, vec![KindDetail::Forwarded as i32]));
+
     from.state.handle_endpoint(&ada, FromEndpoint::TrackUnpublished { track_sid: "TR_7".into() }, from.now);
     let copy = from.forwarded().unwrap();
     assert!(message_names(&to.receive(copy), &bob).contains(&"unsubscribe"));
+
     from.state.remove(&ada, DisconnectReason::ClientInitiated, from.now);
     let copy = from.forwarded().unwrap();
     to.receive(copy);
@@ -61,12 +65,14 @@ fn publisher_sends_the_quality_that_the_other_room_needs() {
     let (mut from, mut to, ada, bob) = rooms();
     let request = FromEndpoint::RequestQuality { track_sid: "TR_7".into(), codec: "vp8".into(), quality: Some(2) };
     to.state.handle_endpoint(&bob, request, to.now);
+
     let forwarded = to.effects().into_iter().find_map(|effect| match effect {
         RoomEffect::ToForwardingRoom { source, message } => Some((source, message)),
         _ => None,
     });
     let (source, message) = forwarded.unwrap();
     assert_eq!(source, from.state.key);
+
     from.state.handle_forward(message, from.now);
     assert_eq!(message_names(&from.messages(), &ada), ["quality wanted"]);
 }

@@ -24,6 +24,7 @@ fn video_and_audio_limits_are_separate_and_free_places_are_used() {
             limits.audio_subscriptions = 2;
         });
     });
+
     let alice = room.join("alice");
     let bob = room.join("bob");
     for key in 1..=3 {
@@ -31,13 +32,16 @@ fn video_and_audio_limits_are_separate_and_free_places_are_used() {
         room.publish(&alice, 10 + key, Kind::Audio);
     }
     assert_eq!(subscribed(&room, &bob), ["TR_1", "TR_11", "TR_12"]);
+
     let messages = room.handle(&bob, choose("TR_1", false));
     assert_eq!(message_names(&messages, &bob), ["unsubscribe", "subscribe"], "the next video takes the free place");
     assert_eq!(subscribed(&room, &bob), ["TR_11", "TR_12", "TR_2"]);
+
     room.handle(&alice, FromEndpoint::TrackUnpublished { track_sid: "TR_2".into() });
     room.handle(&alice, FromEndpoint::TrackUnpublished { track_sid: "TR_11".into() });
     assert_eq!(subscribed(&room, &bob), ["TR_12", "TR_13", "TR_3"]);
     assert_eq!(room.state.track_count(), 4 + 3);
+
     room.handle(&alice, FromEndpoint::Left { reason: DisconnectReason::ClientInitiated });
     assert_eq!(room.state.track_count(), 0);
     assert!(room.state.members[&bob].crowded_out.is_empty());
@@ -52,10 +56,12 @@ fn agents_and_recorders_neither_count_nor_keep_room_open() {
     assert_eq!(info.kind, lk::participant_info::Kind::Agent as i32);
     assert_eq!(room.state.info().num_participants, 1);
     assert!(room.try_join("bob", |_| {}).is_err());
+
     room.handle(&alice, FromEndpoint::Left { reason: DisconnectReason::ClientInitiated });
     room.pass(Duration::from_secs(19));
     room.effects();
     room.pass(Duration::from_secs(2));
+
     let effects = room.effects();
     let reason = effects.iter().find_map(|effect| match effect {
         RoomEffect::To { sid, message } if *sid == agent.sid => match &**message {
@@ -90,9 +96,11 @@ fn hidden_recorder_only_sets_recording_flag_of_room() {
         })
         .unwrap()
         .sid;
+
     let messages = room.messages();
     assert_eq!(message_names(&messages, &alice), ["room"], "a room update at once, and no participant update");
     assert!(room.state.info().active_recording);
+
     let messages = room.handle(&recorder, FromEndpoint::Left { reason: DisconnectReason::ClientInitiated });
     assert_eq!(message_names(&messages, &alice), ["room"]);
     assert!(!room.state.info().active_recording);
@@ -107,9 +115,11 @@ fn room_configuration_of_token_ignores_malformed_fields() {
     let read = RoomSettings::from_json(&json);
     assert_eq!((read.empty_timeout_s, read.departure_timeout_s, read.max_participants), (30, 7, 0));
     assert_eq!(read.metadata, "hello");
+
     for odd in [serde_json::json!(null), serde_json::json!([1]), serde_json::json!("text")] {
         assert_eq!(RoomSettings::from_json(&odd), RoomSettings::default());
     }
+
     let wrong =
         RoomSettings::from_json(&serde_json::json!({"metadata": 5, "emptyTimeout": {}, "maxParticipants": 1e99}));
     assert_eq!(wrong, RoomSettings::default());
@@ -123,6 +133,7 @@ fn client_metadata_needs_permission_of_token() {
         join.parameters.attributes = [("role".to_owned(), "king".to_owned()), ("x".to_owned(), String::new())].into();
         join.parameters.metadata = "mine".into();
     };
+
     let info = room.try_join("alice", with_metadata).unwrap().response.participant.unwrap();
     assert_eq!((info.attributes["role"].as_str(), info.metadata.as_str()), ("host", ""));
     let allowed = |join: &mut Join| {
@@ -132,6 +143,7 @@ fn client_metadata_needs_permission_of_token() {
     let info = room.try_join("alice", allowed).unwrap().response.participant.unwrap();
     assert_eq!((info.attributes["role"].as_str(), info.metadata.as_str()), ("king", "mine"));
     assert_eq!(info.attributes.len(), 1, "an empty value is no attribute");
+
     let emptied = |join: &mut Join| {
         allowed(join);
         join.parameters.attributes = [("role".to_owned(), String::new())].into();
@@ -149,15 +161,18 @@ fn spotlight_is_set_only_by_token_and_server_api() {
     };
     let alice = room.try_join("alice", own).unwrap().sid;
     assert!(room.state.members[&alice].info.attributes.is_empty());
+
     let request = lk::UpdateParticipantMetadata { attributes: [(key(), "1".to_owned())].into(), ..Default::default() };
     room.handle(&alice, FromEndpoint::UpdateMetadata(Box::new(request)));
     assert!(room.state.members[&alice].info.attributes.is_empty());
+
     room.state
         .update_participant(
             lk::UpdateParticipantRequest { attributes: [(key(), "1".to_owned())].into(), ..update("alice") },
             room.now,
         )
         .unwrap();
+
     assert_eq!(room.state.members[&alice].info.attributes[&key()], "1");
 }
 
@@ -169,6 +184,7 @@ fn webhook_of_a_track_has_the_whole_room_if_configured() {
             config.room.defaults.metadata = "about".into();
             config.room.full_room_in_webhooks = is_full;
         });
+
         let ada = room.join("ada");
         room.publish(&ada, 1, Kind::Audio);
         let mut events =
@@ -184,11 +200,13 @@ fn settings_of_a_token_replace_those_of_its_preset() {
     let presets = [("webinar".to_owned(), preset)].into();
     let mut claims = crate::tests::join("room", "ada").claims;
     claims.room_preset = "webinar".into();
+
     let of = |claims: &Claims| {
         let settings = RoomSettings::of_token(claims, &presets);
         (settings.max_participants, settings.media.playout_delay.unwrap())
     };
     assert_eq!(of(&claims), (500, PlayoutDelay { min_ms: 100, max_ms: 0 }));
+
     claims.room_config = Some(serde_json::json!({"maxParticipants": 7, "maxPlayoutDelay": 900}));
     assert_eq!(of(&claims), (7, PlayoutDelay { min_ms: 100, max_ms: 900 }));
 }
@@ -205,6 +223,7 @@ fn every_setting_of_a_preset_reaches_the_room_and_its_next_host() {
         agents: vec![lk::RoomAgentDispatch::default()],
         tags: [("starling.entry".to_owned(), "waiting".to_owned())].into(),
     };
+
     let with_preset = |request: lk::CreateRoomRequest| {
         RoomSettings::of_request(&request).with_preset(preset.clone()).into_request(request)
     };

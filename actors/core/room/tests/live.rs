@@ -52,9 +52,11 @@ fn changes_are_sent_only_in_rooms_with_streams() {
     let sent = |room: &Room| room.state.log.messages().len();
     activate(&mut room, json!({"fileResults": [{}]}));
     assert_eq!(sent(&room), 0);
+
     let stream = activate(&mut room, json!({"streamResults": [{}]}));
     room.state.finish_input(room.now);
     assert_eq!(sent(&room), 1);
+
     room.order_recording(&stream, RecordingControl::Stop);
     room.state.finish_input(room.now);
     assert_eq!(sent(&room), 2);

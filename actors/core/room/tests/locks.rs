@@ -86,12 +86,14 @@ fn locks_hold_for_late_joiners_rejoins_and_at_the_next_host() {
     set(&mut room, &json!({ "locks": { "chat": true, "camera": true } }));
     set(&mut room, &json!({ "locks": { "chat": false, "notes": true }, "identity": "bob" }));
     room.handle(&bob, FromEndpoint::Left { reason: DisconnectReason::ClientInitiated });
+
     let mut room = restored(&room, room.state.document());
     room.join("bob");
     room.join("late");
     room.try_join("obs", |join| join.claims.kind = "ingress".into()).unwrap();
     room.try_join("agent", |join| join.claims.kind = "agent".into()).unwrap();
     ask(&mut room, "host", "entry/cohost", r#"{"identity":"cem"}"#);
+
     let locks = ["bob", "late", "host", "cem", "obs", "agent"].map(|who| attribute(&room, who, LOCKS_ATTRIBUTE));
     assert_eq!(locks, ["camera,notes", "chat,camera", "", "", "", ""]);
     set(&mut room, &json!({ "locks": { "chat": true } }));
@@ -117,15 +119,18 @@ fn chat_lock_drops_each_form_of_a_message_and_nothing_else() {
     let (mut room, host, bob) = class();
     assert!(passes(&mut room, &bob, &packet(header("lk.chat", "1"), &[])), "a stream that is open before the lock");
     set(&mut room, &json!({ "locks": { "chat": true } }));
+
     for form in chat_forms().into_iter().rev().chain([Value::EncryptedPacket(lk::EncryptedPacket::default())]) {
         assert!(!passes(&mut room, &bob, &packet(form.clone(), &[])), "{form:?}");
         assert!(passes(&mut room, &host, &packet(form, &[])));
     }
+
     for other in
         [header("lk.transcription", "2"), chunk("2"), on_topic("starling.gesture"), on_topic("starling.pointer")]
     {
         assert!(passes(&mut room, &bob, &packet(other, &[])));
     }
+
     assert_eq!(ask(&mut room, "bob", "polls/create", r#"{"id":"a","question":"?","options":["a","b"]}"#), 403);
     assert!(!passes(&mut room, &bob, &packet(on_topic(starling_meeting::TOPIC), &[])), "only the server sends events");
 }
@@ -139,6 +144,7 @@ fn private_chat_lock_leaves_messages_to_everybody_and_to_hosts() {
         let to: [&[&str]; 4] = [&[], &["host"], &["cem"], &["host", "cem"]];
         assert_eq!(to.map(|to| passes(&mut room, &bob, &packet(form.clone(), to))), [true, true, false, false]);
     }
+
     let Value::User(json) = on_topic("lk-chat-topic") else { panic!() };
     let cem = room.infos("cem")[0].sid.clone();
     let older = [
@@ -163,6 +169,7 @@ fn whiteboard_lock_refuses_updates_and_drops_the_pointer() {
 #[test]
 fn track_with_a_false_source_is_locked_too() {
     use lk::TrackSource::{Camera, Microphone, ScreenShare, ScreenShareAudio, Unknown};
+
     let allowed = |lock: &str, kind: lk::TrackType| {
         let info =
             lk::ParticipantInfo { attributes: [(LOCKS_ATTRIBUTE.into(), lock.into())].into(), ..Default::default() };
@@ -197,6 +204,7 @@ fn no_token_or_request_forges_a_role_or_lifts_a_lock() {
         join.claims.attributes = forged.clone().into();
         join.parameters.attributes = forged.clone().into();
     });
+
     let eve = eve.unwrap().sid;
     let own = |attributes| {
         FromEndpoint::UpdateMetadata(Box::new(lk::UpdateParticipantMetadata { attributes, ..Default::default() }))
@@ -204,9 +212,11 @@ fn no_token_or_request_forges_a_role_or_lifts_a_lock() {
     for attribute in forged.clone() {
         room.handle(&eve, own([attribute].into()));
     }
+
     room.state
         .update_participant(lk::UpdateParticipantRequest { attributes: forged.into(), ..update("eve") }, room.now)
         .unwrap();
+
     let mut attributes = room.infos("eve")[0].attributes.clone();
     assert_eq!(attributes, [(LOCKS_ATTRIBUTE.to_owned(), "chat".to_owned())].into());
     attributes.insert("starling.hand".into(), "1".into());
@@ -234,14 +244,17 @@ fn deleted_message_does_not_return_as_an_edit() {
     let (mut room, host, bob) = class();
     room.send(&bob, &packet(message(), &["host"]));
     room.send(&host, &packet(message(), &[]));
+
     let body = r#"{"id":"1","identity":"bob"}"#;
     assert_eq!(ask(&mut room, "cem", "chat/delete", body), 403);
     assert_eq!(ask(&mut room, "host", "chat/delete", body), 200);
+
     let [(2, event)] = &room.sent()[..] else { panic!("one event for the author and the recipient") };
     assert_eq!(event.destination_identities, ["host", "bob"]);
     for form in chat_forms() {
         assert!(!passes(&mut room, &bob, &packet(form, &[])));
     }
+
     let history = reply(&mut room, "host", "chat/history", b"{}");
     let [kept] = &history["messages"].as_array().unwrap()[..] else { panic!("{history}") };
     assert_eq!((&kept["identity"], &kept["is_host"]), (&json!("host"), &json!(true)));
@@ -265,11 +278,13 @@ fn removed_participant_stays_out_of_breakout_rooms_until_it_is_back() {
     let (mut main, _, bob) = class();
     let mut breakout = Room::new();
     ask(&mut main, "host", "locks/state", "{}");
+
     let mut may_join = |main: &mut Room| {
         let copy = reply(main, "", internal::READ_RULES, b"").to_string();
         reply(&mut breakout, "", internal::INHERIT_RULES, copy.as_bytes());
         breakout.try_join("bob", |_| {}).is_ok()
     };
+
     main.state.remove(&bob, DisconnectReason::ParticipantRemoved, main.now);
     assert!(!may_join(&mut main));
     main.join("bob");

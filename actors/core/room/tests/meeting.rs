@@ -40,6 +40,7 @@ fn a_late_participant_has_the_chat_and_messages_of_the_server_api() {
     room.send(&ada, &chat("2", &["bob"]));
     room.state.observe_server_message(&chat("3", &[]), Channel::Reliable, room.now);
     room.join("late");
+
     let reply = room.state.meeting_request(&caller("late"), "chat/history", b"{}", room.now).unwrap();
     let json: serde_json::Value = serde_json::from_slice(&reply.body.bytes()).unwrap();
     let texts: Vec<_> = json["messages"].as_array().unwrap().iter().map(|message| &message["text"]).collect();

@@ -13,16 +13,20 @@ fn merge_adds_sessions_and_messages_of_other_host() {
     room.open(&alice);
     room.open(&bob);
     room.send(&alice, &user(1, &[]));
+
     let mut other = restored(&room, room.state.document());
     let carol = other.join("carol");
     other.publish(&carol, 9, Kind::Audio);
     other.send(&carol, &user(1, &[]));
+
     let merged = room.merge(other.state.document());
     assert_eq!(merged.iter().map(|one| &one.info.sid).collect::<Vec<_>>(), [&carol]);
     assert!(room.state.members[&carol].awaits_resume());
+
     let effects = room.effects();
     let sent = effects.iter().filter(|effect| matches!(effect, RoomEffect::SendData { .. })).count();
     assert_eq!(sent, 1, "only Carol's message is new");
+
     let updates = |wanted: &str| {
         effects.iter().any(|effect| {
             matches!(effect, RoomEffect::To { sid, message }
@@ -53,10 +57,12 @@ fn merge_does_not_repeat_expired_messages() {
     let bob = room.join("bob");
     room.open(&bob);
     room.send(&alice, &user(1, &[]));
+
     let other = restored(&room, room.state.document());
     room.pass(RELIABLE_TAIL_AGE + Duration::from_millis(1));
     room.send(&alice, &user(2, &[]));
     assert_eq!(room.state.document().reliable_messages.len(), 1);
+
     room.state.merge(other.state.document(), room.now);
     assert!(room.sent().is_empty());
     assert_eq!(room.state.document().reliable_messages.len(), 1);
@@ -69,11 +75,13 @@ fn merge_skips_messages_of_a_former_host_or_of_an_earlier_session() {
         let alice = room.join("alice");
         let bob = room.join("bob");
         room.open(&bob);
+
         let mut other = restored(&room, room.state.document());
         if source == crate::MergeSource::LosingHost {
             let earlier = other.join("carol");
             other.open(&earlier);
         }
+
         other.send(&alice, &user(1, &[]));
         let carol = room.join("carol");
         room.open(&carol);
@@ -87,6 +95,7 @@ fn merge_keeps_stricter_permission_and_connected_session() {
     let mut room = Room::new();
     let alice = room.join("alice");
     let mut other = restored(&room, room.state.document());
+
     let permission = lk::ParticipantPermission {
         can_subscribe: true,
         can_publish: true,
@@ -94,11 +103,13 @@ fn merge_keeps_stricter_permission_and_connected_session() {
         ..Default::default()
     };
     other.state.grant("alice", permission, other.now);
+
     other.join("dave");
     let dave = room.join("dave");
     let merged = room.merge(other.state.document());
     assert!(merged.is_empty(), "Dave is connected here");
     assert_eq!(room.state.members.sid_of("dave").unwrap(), &dave);
+
     let held = &room.state.members[&alice].permission;
     assert!(held.can_publish && !held.can_publish_data && !held.can_update_metadata);
     assert_eq!(held.can_publish_sources, [lk::TrackSource::Microphone as i32]);
@@ -111,6 +122,7 @@ fn disconnected_session_takes_record_of_serving_host() {
     let bob = live.join("bob");
     let mut room = restored(&live, live.state.document());
     room.effects();
+
     live.handle(
         &alice,
         FromEndpoint::UpdateSubscription(lk::UpdateSubscription {
@@ -118,12 +130,14 @@ fn disconnected_session_takes_record_of_serving_host() {
             ..Default::default()
         }),
     );
+
     live.state
         .update_participant(lk::UpdateParticipantRequest { name: "Alice".into(), ..update("alice") }, live.now)
         .unwrap();
     live.open(&bob);
     live.send(&alice, &user(7, &[]));
     room.state.merge(live.state.document(), room.now);
+
     let messages = room.messages();
     assert!(message_names(&messages, &alice).contains(&"renewed"), "{messages:?}");
     let member = &room.state.members[&alice];
@@ -140,6 +154,7 @@ fn merge_marks_disconnected_client_as_returning() {
     let websocket = room.state.members[&alice].session().unwrap().websocket;
     room.state.websocket_closed(&alice, websocket);
     room.state.merge(other.state.document(), room.now);
+
     let messages = room.messages();
     let returns =
         |sid: &str| messages.iter().any(|(to, message)| to == sid && matches!(message, ToEndpoint::ClientReturning));
@@ -151,14 +166,17 @@ fn room_metadata_of_former_host_is_taken_unless_changed_here() {
     let mut former = Room::new();
     let mut room = restored(&former, former.state.document());
     former.state.update_room_metadata("later".into());
+
     let document = || former.state.document();
     room.state.merge_from(MergeSource::LosingHost, document(), room.now);
     assert_eq!(room.state.info().metadata, "", "the winner of a conflict keeps its own");
+
     room.state.merge_from(MergeSource::FormerHost, document(), room.now);
     assert_eq!(room.state.info().metadata, "later");
     room.state.update_room_metadata("newest".into());
     room.state.merge_from(MergeSource::FormerHost, document(), room.now);
     assert_eq!(room.state.info().metadata, "newest");
+
     let mut moved = restored(&room, room.state.document());
     moved.state.merge_from(MergeSource::BeforeMove, document(), moved.now);
     assert_eq!(moved.state.info().metadata, "newest");

@@ -102,6 +102,7 @@ impl Room {
         let Some(RoomEffect::ResumeSession { sid, resume, .. }) = self.state.effects.pop_back() else {
             panic!("no effect")
         };
+
         Some(Resumed {
             sid,
             response,

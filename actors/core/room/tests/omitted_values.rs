@@ -18,6 +18,7 @@ impl Room {
                 self.now,
             )
             .unwrap();
+
         sid
     }
 
@@ -49,10 +50,12 @@ fn kept_values_are_replicated_limited_and_expire() {
         let sid = room.join_with_values(identity, 400_000);
         room.state.remove(&sid, DisconnectReason::ClientInitiated, room.now);
     }
+
     let kept: Vec<String> = room.state.document().room.omitted_values.into_iter().map(|it| it.identity).collect();
     assert_eq!(kept, ["bob", "cy"]);
     let deadline = room.state.room.omitted_values.deadline(room.state.calendar).unwrap();
     assert!(deadline > room.now + Duration::from_secs(100));
+
     room.state.handle_timeout(deadline);
     assert!(room.state.room.omitted_values.is_empty());
 }

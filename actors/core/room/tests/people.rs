@@ -25,9 +25,11 @@ fn lecture() -> Room {
         join.claims.name = "Host".into();
     })
     .unwrap();
+
     for (identity, name) in [("listed", "Zoë"), ("b", "Émile B"), ("a", "émile A")] {
         room.try_join(identity, |join| join.claims.name = name.into()).unwrap();
     }
+
     room.try_join("hidden", |join| join.claims.video.hidden = true).unwrap();
     assert_eq!(ask(&mut room, "host", "entry/mode", r#"{"mode":"waiting"}"#), 200);
     room.try_join("waits", |_| {}).unwrap();
@@ -69,6 +71,7 @@ fn names_are_found_with_and_without_their_accents() {
         room.try_join(name, |_| {}).unwrap();
     }
     assert_eq!(identities(&search(&mut room, "Zoë", &json!({}))), names);
+
     let expected =
         [("ipek isik", 0..1), ("JOSÉ", 1..3), ("STRASSE", 3..4), ("luk", 4..5), ("nguyen", 5..6), ("zoe", 6..7)];
     for (text, found) in expected.into_iter().chain([("оль", 7..8), ("李", 8..9), ("li", 0..0)]) {

@@ -74,6 +74,7 @@ fn removal_ends_all_devices_and_their_tokens_for_good() {
     let mut room = restored(&room, room.state.document());
     let later = device("bob-phone", START_MS + 60_001);
     assert_eq!(standing(&room, &later).participation, Participation::Left);
+
     open(&mut room, later.clone()).unwrap();
     assert_eq!(standing(&room, &later).participation, Participation::Present);
 
@@ -99,6 +100,7 @@ fn admission_is_for_the_person_and_ends_with_a_removal() {
     ask(&mut room, "ada", "entry/mode", r#"{"mode":"waiting"}"#);
     let waiting = ["bob-laptop", "bob-phone"].map(|identity| open(&mut room, device(identity, START_MS)).unwrap());
     assert_eq!(standing(&room, &device("bob-phone", START_MS)).participation, Participation::Waiting);
+
     ask(&mut room, "ada", "entry/admit", r#"{"identities":["bob-laptop"]}"#);
     let third = open(&mut room, device("bob-tablet", START_MS)).unwrap();
     assert!(waiting.iter().chain([&third]).all(|sid| !room.state.members[sid].waits));
@@ -115,6 +117,7 @@ fn flood_of_removals_frees_neither_a_token_nor_a_ban() {
     let mut room = meeting(&["bob", "cem", "eve"]);
     remove(&mut room, "bob");
     assert_eq!(ask(&mut room, "ada", "entry/ban", r#"{"identity":"eve"}"#), 200);
+
     for number in 0..REVOKED_MAX + 10 {
         let token = TokenFacts { issued_ms: Some(START_MS), ..TokenFacts::default() };
         let guest = Caller { identity: format!("guest-{number}"), token, ..Caller::default() };
@@ -145,9 +148,11 @@ fn cohost_token_counts_only_while_the_meeting_confirms_it() {
     let other_host = room.state.document();
     ask(&mut room, "ada", "locks/set", r#"{"locks":{"chat":true}}"#);
     assert_eq!(ask(&mut room, "ada", "entry/demote", r#"{"identity":"bob-phone"}"#), 200);
+
     let revoked = room.messages().into_iter().filter(|(_, message)| *message == ToEndpoint::HostRevoked);
     assert_eq!(revoked.count(), 2);
     assert_eq!([HOST_ATTRIBUTE, LOCKS_ATTRIBUTE].map(|name| attribute(&room, "bob-laptop", name)), ["", "chat"]);
+
     room.merge(other_host);
     assert!(!standing(&room, &refreshed).is_cohost);
 
@@ -178,6 +183,7 @@ fn locks_votes_and_stage_follow_the_person_and_hide_its_account() {
     ask(&mut room, "ada", "polls/create", r#"{"id":"a","question":"?","options":["a","b"]}"#);
     ask(&mut room, "ada", "questions/ask", r#"{"id":"q","text":"Why?"}"#);
     open(&mut room, device("bob-phone", START_MS)).unwrap();
+
     for identity in ["bob-laptop", "bob-phone"] {
         assert_eq!(ask(&mut room, identity, "polls/vote", r#"{"id":"a","choices":[0]}"#), 200);
         assert_eq!(ask(&mut room, identity, "questions/vote", r#"{"id":"q","voted":true}"#), 200);
@@ -211,6 +217,7 @@ fn later_device_follows_its_group_and_shares_role_and_removal() {
     let sid = open(&mut main, phone.clone()).unwrap();
     main.effects();
     main.state.connected(&sid, main.now);
+
     let moved = BreakoutEffect::Move { identities: vec!["bob-phone".into()], from: 0, to: 2 };
     assert!(main.effects().iter().any(|effect| matches!(effect, RoomEffect::Breakout(it) if *it == moved)));
     main.state.remove(&sid, DisconnectReason::Migration, main.now);
@@ -239,16 +246,19 @@ fn attributes_grow_beyond_their_limit_on_no_path() {
         attributes: large(key),
         ..Default::default()
     };
+
     let mut room = meeting(&["bob"]);
     for _ in 0..2 {
         room.state.update_participant(update("a"), room.now).unwrap();
     }
+
     let refusal = room.state.update_participant(update("b"), room.now).unwrap_err();
     assert_eq!(refusal, CallRefusal::AttributesTooLarge { bytes: 80_002, limit: 65_536 });
 
     let mut again = device("bob", START_MS);
     again.claims.omits_values = true;
     again.parameters.attributes = [("b".to_owned(), "x".repeat(40_000))].into();
+
     let too_long = Err(JoinError::ParticipantFieldTooLong { what: "attributes".into(), bytes: 80_002, limit: 65_536 });
     assert_eq!(open(&mut room, again.clone()), too_long);
     let sid = room.state.members.sid_of("bob").unwrap().clone();

@@ -42,6 +42,7 @@ fn clients_have_exactly_the_people_and_tracks_that_their_locks_allow() {
         let mut clients = Clients::default();
         let mut ids = Ids::from_seed(seed);
         room.try_join("host", |join| join.claims.video.room_admin = true).unwrap();
+
         for _ in 0..80 {
             let [step, who, choice, flag] = [9, 4, 2, 2].map(|count| ids.seed() % count);
             let identity = format!("guest{who}");
@@ -80,6 +81,7 @@ fn clients_have_exactly_the_people_and_tracks_that_their_locks_allow() {
                     room.state.track_changed(&sid, track, room.now);
                 }
             }
+
             if step == 4 && room.state.members.all().all(Member::awaits_resume) {
                 // These records have no tracks, which only the actors of sessions write.
                 for sid in room.state.members.sids() {
@@ -87,6 +89,7 @@ fn clients_have_exactly_the_people_and_tracks_that_their_locks_allow() {
                     room.state.send_resume_updates(&sid, &room.state.roster_updates());
                 }
             }
+
             clients.receive(room.messages());
             room.state.members.all().for_each(|member| {
                 assert_eq!(
@@ -112,6 +115,7 @@ fn allowed(room: &Room, viewer: &Member) -> (BTreeSet<String>, BTreeSet<String>)
             tracks.extend(shown.iter().map(|track| track.sid.clone()));
         }
     }
+
     (people, tracks)
 }
 
@@ -128,6 +132,7 @@ fn recordings_and_searches_leave_out_hidden_guests() {
     let bob = room.join("bob");
     room.join("cem");
     camera(&mut room, &bob, 1);
+
     let seen = |room: &mut Room| {
         let cem = starling_meeting::Caller { identity: "cem".into(), ..Default::default() };
         let found = room.state.meeting_request(&cem, "people/search", b"{}", room.now).unwrap().body;
@@ -138,6 +143,7 @@ fn recordings_and_searches_leave_out_hidden_guests() {
         )
     };
     assert_eq!(seen(&mut room), (false, vec![]));
+
     room.publish(&bob, 2, Kind::Audio);
     assert_eq!(seen(&mut room), (true, vec![1]));
 }

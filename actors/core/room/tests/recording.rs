@@ -27,13 +27,16 @@ fn recording_is_shown_to_clients_and_recorder_gets_roster() {
     room.publish(&ada, 5, Kind::Video);
     room.state.finish_input(room.now);
     assert_eq!(roster(&room.effects()), None, "no recording");
+
     let info = recorded(&mut room);
     assert!(info.egress_id.starts_with("EG_") && info.room_name == "room");
     room.state.finish_input(room.now);
+
     let effects = room.effects();
     assert!(
         matches!(&effects[0], RoomEffect::Record { info: recording, is_paused: false, last_epoch: 0 } if recording.egress_id == info.egress_id)
     );
+
     let people = &roster(&effects).expect("a roster").participants;
     assert_eq!((people.len(), people[0].identity.as_str(), people[0].tracks.len()), (1, "ada", 1));
     let active = effects.iter().any(|effect| match effect {
@@ -41,6 +44,7 @@ fn recording_is_shown_to_clients_and_recorder_gets_roster() {
         _ => false,
     });
     assert!(active, "clients see the recording");
+
     room.state.finish_input(room.now);
     assert_eq!(roster(&room.effects()), None, "nothing has changed");
     room.join("bob");
@@ -59,6 +63,7 @@ fn recording_continues_on_next_host() {
     let info = recorded(&mut room);
     room.state.with_recordings(room.now, |it, _| it.reported(info.clone(), 0, 1_001));
     assert!(room.order_recording(&info.egress_id, RecordingControl::Pause));
+
     let calendar = Calendar { at: room.now, unix_ms: 2_000_000 };
     let config = Arc::clone(&room.state.config);
     let document = room.state.document();
@@ -81,14 +86,17 @@ fn recording_of_encrypted_tracks_alone_is_refused() {
         (info.status(), info.error)
     };
     assert_eq!(record(&mut room).0, EgressStatus::EgressStarting, "nothing is published");
+
     let mut camera = facts(&ada, 5, Kind::Video);
     camera.info.encryption = lk::encryption::Type::Gcm as i32;
     let sid = camera.info.sid.clone();
     room.state.track_changed(&ada, camera, room.now);
     room.effects();
+
     let (status, error) = record(&mut room);
     assert!(status == EgressStatus::EgressFailed && error.contains(&sid), "{error}");
     assert!(!room.effects().iter().any(|effect| matches!(effect, RoomEffect::Record { .. })));
+
     room.publish(&ada, 6, Kind::Audio);
     assert_eq!(record(&mut room).0, EgressStatus::EgressStarting);
 }
@@ -106,16 +114,19 @@ fn configured_recording_starts_with_first_participant() {
         });
         recorded.collect::<Vec<_>>()
     };
+
     let request = |layout: &str| {
         let room_name = "room".to_owned();
         let layout = layout.to_owned();
         egress_info::Request::RoomComposite(lk::RoomCompositeEgressRequest { room_name, layout, ..Default::default() })
     };
+
     assert_eq!(
         started(serde_json::json!({ "room": { "roomName": "other", "layout": "speaker" } })),
         [request("speaker")]
     );
     assert_eq!(started(serde_json::json!({ "room": {} })), [request("")]);
+
     for nothing in [
         serde_json::json!({ "room": { "layout": "pyramid" } }),
         serde_json::json!({ "room": { "customBaseUrl": "https://example.org" } }),
@@ -132,6 +143,7 @@ fn paused_recording_is_not_shown_to_clients() {
     room.join("ada");
     let id = recorded(&mut room).egress_id;
     assert!(room.state.info().active_recording);
+
     for is_paused in [true, false] {
         room.effects();
         for _ in 0..2 {
@@ -139,12 +151,14 @@ fn paused_recording_is_not_shown_to_clients() {
                 room.order_recording(&id, if is_paused { RecordingControl::Pause } else { RecordingControl::Resume })
             );
         }
+
         let order = if is_paused { RecordingControl::Pause } else { RecordingControl::Resume };
         let is_expected =
             |effect: &RoomEffect| matches!(effect, RoomEffect::OrderRecording { order: sent, .. } if *sent == order);
         let orders = room.effects().into_iter().filter(is_expected);
         assert_eq!((orders.count(), room.state.info().active_recording), (1, !is_paused));
     }
+
     assert!(!room.order_recording("EG_x", RecordingControl::Pause));
 }
 
@@ -160,10 +174,12 @@ fn second_of_two_racing_stream_updates_is_refused() {
             .with_recordings(room.now, |it, cx| it.order(&before.egress_id, RecordingControl::UpdateStream(change), cx))
     };
     assert_eq!(add(&mut room), Ok(true));
+
     room.state.with_recordings(room.now, |it, _| it.reported(before.clone(), 0, 0));
     assert_eq!(add(&mut room), Err(crate::CallRefusal::StreamChanged), "an earlier status does not undo the update");
     let mut stored: lk::EgressInfo = room.state.document().room.recordings[&before.egress_id].read().unwrap();
     assert_eq!(stored.stream_results.len(), 2, "the next host has the new destination");
+
     crate::streams::end_stream(&mut stored, &"rtmp://b/live/k".parse().unwrap(), Some("refused".into()), 1);
     room.state.with_recordings(room.now, |it, _| it.reported(stored, 1, 0));
     assert_eq!(add(&mut room), Ok(true), "the destination has failed");
@@ -185,6 +201,7 @@ fn started_and_stopped(room: &mut Room) -> (Vec<String>, usize) {
             _ => {}
         }
     }
+
     (started, ended)
 }
 
@@ -194,6 +211,7 @@ fn automatic_egress_ends_with_its_participant_or_track() {
     let egress =
         serde_json::json!({ "egress": { "participant": { "fileOutputs": [] }, "tracks": { "filepath": "a/" } } });
     room.configure(egress);
+
     let ada = room.join("ada");
     assert_eq!(started_and_stopped(&mut room), (vec![], 0), "nothing is published");
     let publish = |room: &mut Room, key, kind| {
@@ -201,10 +219,12 @@ fn automatic_egress_ends_with_its_participant_or_track() {
         room.state.track_changed(&ada, track.clone(), room.now);
         track.info.sid
     };
+
     let microphone = publish(&mut room, 5, Kind::Audio);
     assert_eq!(started_and_stopped(&mut room), (vec!["ada".into(), microphone.clone()], 0));
     let camera = publish(&mut room, 6, Kind::Video);
     assert_eq!(started_and_stopped(&mut room), (vec![camera], 0));
+
     room.state.track_unpublished(&ada, &microphone, room.now);
     assert_eq!(started_and_stopped(&mut room), (vec![], 1));
     room.state.remove(&ada, lk::DisconnectReason::ClientInitiated, room.now);

@@ -46,6 +46,7 @@ fn new_messages_do_not_overtake_missed_ones_before_a_late_report() {
         let mut room = restored(&room, room.state.document());
         room.open_channel(&bob, Channel::Reliable);
         assert!(room.send(&alice, &user(4, &[])).is_empty());
+
         if reports {
             report(&mut room, &bob, Some((&alice, 2)));
             assert_eq!(sequences(&mut room), [3, 4]);
@@ -53,6 +54,7 @@ fn new_messages_do_not_overtake_missed_ones_before_a_late_report() {
             room.pass(REPORT_WAIT);
             assert_eq!(sequences(&mut room), [2, 3, 4]);
         }
+
         assert_eq!(room.send(&alice, &user(5, &[])).len(), 1);
     }
 }
@@ -66,6 +68,7 @@ fn takeover_repeats_the_backlog_only_for_a_reader_that_is_behind() {
         room.pass(Duration::from_secs(9));
         room.state.handle_endpoint(&bob, FromEndpoint::ReaderLag { is_behind }, room.now);
         room.send(&alice, &user(4, &[]));
+
         let mut room = restored(&room, room.state.document());
         room.pass(Duration::from_secs(4));
         let session =
@@ -152,6 +155,7 @@ fn guest_gets_nothing_that_a_second_host_accepted_during_the_wait() {
     let mut other = Room::new();
     let host = other.try_join("host", |join| join.claims.video.room_admin = true).unwrap().sid;
     ask(&mut other, "host", "entry/mode", r#"{"mode":"waiting"}"#);
+
     let mut room = restored(&other, other.state.document());
     room.state.calendar = other.state.calendar;
     let guest = room.join("guest");
@@ -159,6 +163,7 @@ fn guest_gets_nothing_that_a_second_host_accepted_during_the_wait() {
     other.send(&host, &user(1, &[]));
     room.pass(Duration::from_secs(1));
     assert_eq!(ask(&mut room, "host", "entry/admit", r#"{"identities":["guest"]}"#), 200);
+
     other.pass(Duration::from_secs(2));
     other.send(&host, &user(2, &[]));
     room.pass(Duration::from_secs(2));
@@ -174,9 +179,11 @@ fn messages_of_the_server_api_are_repeated_to_clients_that_lack_them() {
         let bob = room.join("bob");
         room.open(&bob);
         room.state.members.session_mut(&bob).unwrap().protocol = protocol;
+
         for call in ["first", "second"] {
             room.state.send_data_once(call, &user(0, &[]), Channel::Reliable, room.now);
         }
+
         let host = room.sent()[0].1.participant_sid.clone();
         let mut room = restored(&room, room.state.document());
         room.open_channel(&bob, Channel::Reliable);

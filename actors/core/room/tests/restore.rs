@@ -26,6 +26,7 @@ fn own(room: &Room, sid: &str, tracks: &[TrackFacts]) -> FromEndpoint {
         is_announced: true,
         codecs: facts.codecs.clone(),
     });
+
     let record =
         ParticipantRecord { tracks: tracks.collect(), ..room.state.members[sid].session().unwrap().record.clone() };
     FromEndpoint::Record { number: 1, record: Box::new(record) }
@@ -44,12 +45,14 @@ fn firefox_resumes_a_restored_session_only_with_its_connections() {
     room.state.members.session_mut(&alice).unwrap().record.keeps_dtls_session = true;
     let mut join = back("alice", &alice);
     join.parameters.client.browser = "Firefox".into();
+
     let document = room.state.document();
     assert!(room.resume(&join).is_some());
     let mut room = restored(&room, document);
     assert!(room.resume(&join).is_none(), "it has to join again");
     assert!(room.state.awaits_connections("alice", &alice) && room.state.awaits_any_connections());
     assert!(!room.state.awaits_connections("bob", &alice) && !room.state.awaits_connections("bob", &bob));
+
     let data_peer = starling_media_types::id::PeerId(1);
     let imported = crate::ImportedSession { sid: alice, data_peer, open_channels: Vec::new(), is_rescued: false };
     room.state.sessions_imported(vec![imported], room.now);
@@ -93,27 +96,33 @@ fn restored_room_keeps_ids_and_sends_no_updates() {
         "{messages:?}"
     );
     assert_eq!(message_names(&messages, &bob), ["subscribe"]);
+
     let after = room.state.document();
     assert_eq!(after.room, before.room);
     assert_eq!(
         after.sessions.keys().collect::<Vec<_>>(),
         [&alice, &bob].into_iter().collect::<std::collections::BTreeSet<_>>().into_iter().collect::<Vec<_>>()
     );
+
     assert_eq!(
         (room.state.info().num_participants, room.state.connected_count()),
         (2, 0),
         "disconnected participants count for clients"
     );
+
     let found = room.resume(&back("alice", &alice)).expect("the record is restored");
     assert_eq!(found.sid, alice);
     let Some(Message::Update(update)) = found.updates.first() else { panic!("participants first") };
+
     let own = update.participants.iter().find(|info| info.sid == alice).unwrap();
     assert_eq!(own.tracks[0].sid, "TR_1");
     assert!(room.state.members[&bob].awaits_resume() && !room.state.members[&alice].awaits_resume());
+
     room.resume(&back("alice", &alice)).expect("the session exists");
     assert_eq!(room.state.connected_count(), 1);
     room.join("carol");
     assert_eq!(room.state.connected_count(), 2);
+
     room.handle(&alice, FromEndpoint::Left { reason: DisconnectReason::ClientInitiated });
     assert_eq!(room.state.connected_count(), 1);
 }
@@ -124,9 +133,11 @@ fn resumed_client_gets_missed_messages_exactly_once() {
     for sequence in 1..=3 {
         room.send(&alice, &user(sequence, &[]));
     }
+
     room.pass(Duration::from_secs(5));
     let mut room = restored(&room, room.state.document());
     assert_eq!(room.resume(&back("alice", &alice)).unwrap().response.last_message_seq, 3);
+
     room.open(&alice);
     room.resume(&back("bob", &bob)).unwrap();
     let states = vec![lk::DataChannelReceiveState { publisher_sid: alice.clone(), last_seq: 1 }];
@@ -134,12 +145,15 @@ fn resumed_client_gets_missed_messages_exactly_once() {
     assert!(room.sent().is_empty(), "the channel is not open yet");
     assert!(room.send(&alice, &user(3, &[])).is_empty(), "the client repeats a known message");
     assert!(room.send(&alice, &user(4, &[])).is_empty());
+
     room.state.send_data(&user(0, &[]), Channel::Reliable, room.now);
     room.effects();
     room.open_channel(&bob, Channel::Reliable);
+
     let sequences = |room: &mut Room| room.sent().iter().map(|(_, packet)| packet.sequence).collect::<Vec<_>>();
     assert_eq!(sequences(&mut room), [2, 3, 4, 0]);
     assert_eq!(room.send(&alice, &user(5, &[])).len(), 1, "later messages are sent as usual");
+
     room.open_channel(&bob, Channel::Reliable);
     assert!(sequences(&mut room).is_empty());
 }
@@ -175,9 +189,11 @@ fn young_room_rebuilds_unknown_session_with_its_tracks() {
     let bob = room.join("bob");
     let sid = "PA_abcdefghijkl";
     room.state.rebuild(&back("alice", sid), room.now).expect("the room is young");
+
     let rebuilt = room.started().remove(0);
     assert!(rebuilt.origin == crate::endpoint::message::SessionOrigin::Rebuilt && rebuilt.info.sid == sid);
     assert!(room.messages().is_empty(), "hidden until its tracks are known");
+
     let tracks = vec![facts(sid, 7, Kind::Video), facts(sid, 8, Kind::Audio)];
     let messages = room.handle(sid, FromEndpoint::Rebuilt { tracks });
     assert_eq!(message_names(&messages, &bob), ["update", "subscribe", "subscribe"]);
@@ -185,6 +201,7 @@ fn young_room_rebuilds_unknown_session_with_its_tracks() {
     assert!(room.state.rebuild(&back("alice", "PA_mnopqrstuvwx"), room.now).is_none(), "the identity is taken");
     assert!(room.state.rebuild(&back("carol", sid), room.now).is_none(), "the sid is taken");
     assert!(room.state.rebuild(&back("carol", "PA_short"), room.now).is_none(), "not a valid sid");
+
     room.state.remove(sid, lk::DisconnectReason::ParticipantRemoved, room.now);
     assert!(room.state.rebuild(&back("alice", sid), room.now).is_none(), "the session was removed");
     let now = room.now + REBUILD_AGE;
@@ -208,11 +225,13 @@ fn rebuilt_session_reports_its_tracks_after_it_has_joined() {
         let mut room = Room::with(|config| config.webhook_urls.set(vec!["http://receiver.invalid".into()]));
         let sid = "PA_abcdefghijkl";
         room.state.rebuild(&back("alice", sid), room.now).unwrap();
+
         let mut steps = [FromEndpoint::Rebuilt { tracks: vec![facts(sid, 7, Kind::Video)] }, FromEndpoint::Connected];
         steps.rotate_left(connects_first.into());
         for step in steps {
             room.handle(sid, step);
         }
+
         let events = room.state.room.webhooks.iter().map(|it| it.event.read::<lk::WebhookEvent>().unwrap().event);
         assert_eq!(
             events.skip_while(|it| it == "room_started").collect::<Vec<_>>(),

@@ -9,6 +9,7 @@ fn join_response_is_complete() {
     let joined = room.try_join("bob", |_| {}).unwrap();
     let response = joined.response;
     assert!(response.room.unwrap().sid.starts_with("RM_"));
+
     let own = response.participant.unwrap();
     assert!(own.sid.starts_with("PA_") && own.permission.unwrap().can_publish);
     assert_eq!(response.other_participants[0].sid, alice);
@@ -31,6 +32,7 @@ fn second_session_of_identity_ends_first_before_its_announcement() {
         ToEndpoint::Leave { reason, .. } if *to == old => Some(*reason),
         _ => None,
     });
+
     assert_eq!(reason, Some(DisconnectReason::DuplicateIdentity));
     let received: Vec<(String, i32)> = messages
         .iter()
@@ -52,6 +54,7 @@ fn hidden_participant_is_invisible_but_sees_the_others() {
     assert_eq!(joined.response.other_participants.len(), 1);
     assert!(message_names(&room.messages(), &alice).is_empty());
     assert!(room.try_join("bob", |_| {}).unwrap().response.other_participants.len() == 1);
+
     room.effects();
     let messages = room.handle(&joined.sid, FromEndpoint::Connected);
     assert!(message_names(&messages, &alice).is_empty());
@@ -77,6 +80,7 @@ fn participant_version_rises_with_every_update() {
             _ => None,
         }));
     }
+
     assert_eq!(versions, [2, 3]);
 }
 
@@ -85,12 +89,14 @@ fn empty_room_closes_after_its_timeouts() {
     let mut room = Room::new();
     room.pass(Duration::from_secs(299));
     assert!(room.effects().is_empty());
+
     let alice = room.join("alice");
     room.pass(Duration::from_secs(1_000));
     room.effects();
     room.handle(&alice, FromEndpoint::Left { reason: DisconnectReason::ClientInitiated });
     room.pass(Duration::from_secs(19));
     assert!(room.effects().is_empty());
+
     room.pass(Duration::from_secs(2));
     assert!(matches!(room.effects()[..], [RoomEffect::Closed { .. }]));
     assert!(room.try_join("bob", |_| {}).is_err(), "a closed room takes nobody");
@@ -101,13 +107,16 @@ fn resume_finds_only_its_own_session() {
     let mut room = Room::new();
     let sid = room.join("alice");
     room.join("bob");
+
     let mut join = crate::tests::join("room", "alice");
     join.parameters.participant_sid.clone_from(&sid);
     let found = room.resume(&join).unwrap();
     assert_eq!(found.sid, sid);
+
     let Message::Update(update) = &found.updates[0] else { panic!("participants first") };
     assert_eq!(update.participants.len(), 2, "self included");
     assert!(matches!(&found.updates[1], Message::RoomUpdate(update) if update.room.is_some()));
+
     join.parameters.participant_sid = "PA_other".into();
     assert!(room.resume(&join).is_none());
 }
@@ -132,6 +141,7 @@ fn remote_unmute_needs_the_setting() {
     let mut muted = facts(&alice, 1, Kind::Audio);
     muted.info.muted = true;
     room.handle(&alice, FromEndpoint::TrackChanged(Box::new(muted)));
+
     let mut mute = |identity: &str, track: &str, muted| {
         let request =
             lk::MuteRoomTrackRequest { room: String::new(), identity: identity.into(), track_sid: track.into(), muted };
@@ -149,12 +159,14 @@ fn own_metadata_needs_permission_and_respects_limits() {
     let mut room = Room::new();
     let alice = room.try_join("alice", |join| join.claims.video.can_update_own_metadata = Some(true)).unwrap().sid;
     let bob = room.join("bob");
+
     let response = |messages: &[(String, ToEndpoint)]| {
         messages.iter().find_map(|(_, message)| match message {
             ToEndpoint::Signal(Message::RequestResponse(response)) => Some((response.request_id, response.reason)),
             _ => None,
         })
     };
+
     let request = |name: &str, mood: &str| {
         FromEndpoint::UpdateMetadata(Box::new(lk::UpdateParticipantMetadata {
             name: name.into(),
@@ -167,6 +179,7 @@ fn own_metadata_needs_permission_and_respects_limits() {
     assert_eq!(response(&room.handle(&alice, request(&"n".repeat(257), "y"))), Some((5, 3)), "limit exceeded");
     assert_eq!(response(&room.handle(&alice, request("Alice", "good"))), Some((5, 0)));
     assert_eq!(room.state.members[&alice].info.attributes["mood"], "good");
+
     room.handle(&alice, request("Alice", ""));
     assert!(room.state.members[&alice].info.attributes.is_empty(), "an empty value deletes");
 }
@@ -190,6 +203,7 @@ fn first_token_keeps_the_settings_of_the_server_api() {
         &lk::CreateRoomRequest { max_participants: 20, metadata: "api".into(), ..Default::default() },
         room.now,
     );
+
     let token = lk::RoomConfiguration {
         max_participants: 1,
         metadata: "token".into(),
@@ -198,5 +212,6 @@ fn first_token_keeps_the_settings_of_the_server_api() {
     };
     room.configure(serde_json::to_value(token).unwrap());
     let lk::Room { max_participants, metadata, departure_timeout, .. } = room.state.info();
+
     assert_eq!((max_participants, metadata.as_str(), departure_timeout), (20, "api", 7));
 }

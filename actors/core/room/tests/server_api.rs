@@ -53,6 +53,7 @@ fn repeated_calls_are_in_effect_once_after_their_host_was_merged() {
     let mut loser = Room::new();
     loser.configure(serde_json::json!({}));
     loser.join("ada");
+
     let mut winner = loser.continued_from(loser.state.document());
     let metadata = lk::UpdateRoomMetadataRequest { metadata: "agenda".into(), ..Default::default() };
     let dispatch = lk::CreateAgentDispatchRequest { agent_name: "agent".into(), ..Default::default() };
@@ -63,15 +64,18 @@ fn repeated_calls_are_in_effect_once_after_their_host_was_merged() {
         ("record", record(false)),
         ("reserve", reserve("bob")),
     ];
+
     for (id, call) in calls.clone() {
         loser.call(id, None, call);
     }
+
     let effects_in = |room: &Room| {
         let Document { room: record, reliable_messages, .. } = room.state.document();
         let counts =
             [reliable_messages.len(), record.dispatches.len(), record.recordings.len(), record.reservations.len()];
         (room.state.info().metadata, counts)
     };
+
     for _ in 0..2 {
         winner.merge(loser.state.document());
         for (id, call) in calls.clone() {
@@ -87,6 +91,7 @@ fn repeated_changes_get_their_first_answer_also_at_the_next_host() {
     room.configure(serde_json::json!({}));
     room.join("ada");
     room.join("bob");
+
     let dispatch = lk::CreateAgentDispatchRequest { agent_name: "agent".into(), ..Default::default() };
     let calls = [
         ("message", message()),
@@ -94,6 +99,7 @@ fn repeated_changes_get_their_first_answer_also_at_the_next_host() {
         ("record", record(false)),
         ("remove", RoomCall::Disconnect { identity: "bob".into() }),
     ];
+
     let answers = calls.clone().map(|(id, call)| room.call(id, None, call));
     assert!(answers.iter().all(|answer| matches!(answer, CallProgress::Changed(_))), "{answers:?}");
     let document = room.standby_document();
@@ -116,6 +122,7 @@ fn repetition_is_applied_only_if_the_log_shows_that_it_is_new() {
     assert_eq!(room.call("a", Some(1_000), RoomCall::Close), forgotten, "the call is older than the room");
     let mut of_older_node = document;
     of_older_node.room.logs_calls = false;
+
     let mut next = room.continued_from(of_older_node);
     assert_eq!(next.call("a", Some(1_000), message()), forgotten);
     let set = RoomCall::UpdateMetadata(lk::UpdateRoomMetadataRequest { room: String::new(), metadata: "m".into() });
@@ -127,10 +134,12 @@ fn remote_procedure_call_is_sent_once_and_answered_at_the_next_host() {
     let mut room = Room::new();
     let ada = room.join("ada");
     room.open(&ada);
+
     let request =
         lk::PerformRpcRequest { destination_identity: "ada".into(), response_timeout_ms: 9_000, ..Default::default() };
     let call = RoomCall::PerformRpc { request: Blob::of(&request), timeout_ms: 9_000 };
     assert_eq!(room.call("a", None, call.clone()), CallProgress::AwaitsClient);
+
     let Some(lk::data_packet::Value::RpcRequest(sent)) = room.sent().remove(0).1.value else { panic!("no request") };
 
     let document = room.standby_document();
@@ -138,6 +147,7 @@ fn remote_procedure_call_is_sent_once_and_answered_at_the_next_host() {
     next.open(&ada);
     assert_eq!(next.call("a", Some(2_000), call.clone()), CallProgress::AwaitsClient);
     assert!(next.sent().is_empty());
+
     let response = lk::RpcResponse { request_id: sent.id, value: Some(lk::rpc_response::Value::Payload("ok".into())) };
     let value = Some(lk::data_packet::Value::RpcResponse(response.clone()));
     next.send(&ada, &lk::DataPacket { value, ..Default::default() });
@@ -150,6 +160,7 @@ fn reserved_place_is_kept_for_its_identity_also_at_the_next_host() {
     room.join("ada");
     assert_eq!(room.call("1", None, reserve("ada")), refused(CallRefusal::IdentityTaken));
     assert_eq!(room.call("2", None, reserve("bob")), DONE);
+
     let document = room.standby_document();
     for mut host in [room.continued_from(document), room] {
         assert_eq!(host.call("3", None, reserve("cy")), refused(CallRefusal::Full));
@@ -168,6 +179,7 @@ fn reservation_keeps_an_empty_room_open_until_it_expires() {
         config.room.defaults.empty_timeout_s = 1;
     });
     assert_eq!(room.call("1", None, reserve("bob")), DONE);
+
     room.pass(RESERVATION_KEPT / 2);
     assert!(!room.state.closed);
 
@@ -193,11 +205,13 @@ fn message_that_a_frozen_host_applied_too_is_not_repeated_by_the_merge() {
     let alice = frozen.join("alice");
     let document = frozen.standby_document();
     frozen.call("call", None, message());
+
     let mut next = frozen.continued_from(document);
     next.handle(&alice, FromEndpoint::ReceiveStates(Vec::new()));
     next.open(&alice);
     assert_eq!(next.call("call", None, message()), DONE);
     assert_eq!(next.sent().len(), 1);
+
     next.state.merge(frozen.state.document(), next.now);
     assert!(next.sent().is_empty());
 }
@@ -208,6 +222,7 @@ fn only_an_ingress_can_be_unmuted_by_default() {
         let mut room = Room::new();
         let sid = room.join("talk");
         room.state.members.get_mut(&sid).unwrap().info.set_kind(kind);
+
         let mut track = facts(&sid, 1, Kind::Audio);
         track.info.muted = true;
         let request = lk::MuteRoomTrackRequest {
@@ -215,6 +230,7 @@ fn only_an_ingress_can_be_unmuted_by_default() {
             track_sid: track.info.sid.clone(),
             ..Default::default()
         };
+
         room.handle(&sid, FromEndpoint::TrackChanged(Box::new(track)));
         assert_eq!(room.state.mute_track(request).is_ok(), kind == lk::participant_info::Kind::Ingress);
     }

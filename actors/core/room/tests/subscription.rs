@@ -10,9 +10,11 @@ fn update_with_track_precedes_subscription() {
     let messages = room.publish(&alice, 1, Kind::Video);
     assert_eq!(message_names(&messages, &bob), ["update", "subscribe"]);
     assert_eq!(message_names(&messages, &alice), ["update"]);
+
     let messages = room.handle(&bob, FromEndpoint::Subscribed { track_sid: "TR_1".into() });
     assert_eq!(message_names(&messages, &alice), ["track subscribed"]);
     assert!(room.handle(&bob, FromEndpoint::Subscribed { track_sid: "TR_1".into() }).is_empty(), "only the first");
+
     let messages = room.handle(&alice, FromEndpoint::TrackUnpublished { track_sid: "TR_1".into() });
     assert_eq!(message_names(&messages, &bob), ["unsubscribe", "update"]);
 }
@@ -24,9 +26,11 @@ fn client_without_auto_subscribe_gets_only_requested_tracks() {
     let bob = room.try_join("bob", |join| join.parameters.auto_subscribe = false).unwrap().sid;
     room.effects();
     assert_eq!(message_names(&room.publish(&alice, 1, Kind::Audio), &bob), ["update"]);
+
     let mut request = lk::UpdateSubscription { track_sids: vec!["TR_1".into()], subscribe: true, ..Default::default() };
     let messages = room.handle(&bob, FromEndpoint::UpdateSubscription(request.clone()));
     assert_eq!(message_names(&messages, &bob), ["subscribe"]);
+
     request.subscribe = false;
     assert_eq!(message_names(&room.handle(&bob, FromEndpoint::UpdateSubscription(request)), &bob), ["unsubscribe"]);
 }
@@ -49,13 +53,16 @@ fn request_for_missing_track_fails_after_ten_seconds() {
     let tracks = lk::ParticipantTracks { participant_sid: alice.clone(), track_sids: vec!["TR_9".into()] };
     let request = lk::UpdateSubscription { subscribe: true, participant_tracks: vec![tracks], ..Default::default() };
     assert!(room.handle(&bob, FromEndpoint::UpdateSubscription(request.clone())).is_empty());
+
     room.pass(Duration::from_secs(9));
     assert!(!message_names(&room.messages(), &bob).contains(&"refused"));
     room.pass(Duration::from_secs(2));
     assert!(message_names(&room.messages(), &bob).contains(&"refused"));
+
     room.handle(&bob, FromEndpoint::UpdateSubscription(request));
     let messages = room.publish(&alice, 9, Kind::Audio);
     assert!(message_names(&messages, &bob).contains(&"subscribe"));
+
     room.pass(Duration::from_secs(11));
     assert!(!message_names(&room.messages(), &bob).contains(&"refused"));
 }
@@ -66,14 +73,17 @@ fn publisher_restricts_subscribers_of_its_tracks() {
     let alice = room.join("alice");
     let bob = room.join("bob");
     room.publish(&alice, 1, Kind::Audio);
+
     let none = lk::SubscriptionPermission::default();
     let messages = room.handle(&alice, FromEndpoint::SubscriptionPermission(none));
     assert_eq!(message_names(&messages, &bob), ["permission", "unsubscribe"]);
+
     let for_bob = lk::TrackPermission {
         participant_identity: "bob".into(),
         track_sids: vec!["TR_1".into()],
         ..Default::default()
     };
+
     let some = lk::SubscriptionPermission { track_permissions: vec![for_bob], ..Default::default() };
     let messages = room.handle(&alice, FromEndpoint::SubscriptionPermission(some));
     assert_eq!(message_names(&messages, &bob), ["permission", "subscribe"]);
@@ -96,9 +106,11 @@ fn dynacast_informs_publisher_of_needed_qualities() {
     let alice = room.join("alice");
     let bob = room.join("bob");
     room.publish(&alice, 1, Kind::Video);
+
     let want = |quality| FromEndpoint::RequestQuality { track_sid: "TR_1".into(), codec: "vp8".into(), quality };
     assert_eq!(message_names(&room.handle(&bob, want(Some(2))), &alice), ["quality wanted"]);
     assert!(room.handle(&bob, want(None)).is_empty());
+
     room.pass(Duration::from_secs(6));
     let update = room.messages().into_iter().find_map(|(_, message)| match message {
         ToEndpoint::Signal(Message::SubscribedQualityUpdate(update)) => Some(update),
@@ -129,12 +141,14 @@ fn shed_layer_stops_at_once_when_no_subscriber_needs_it() {
     let bob = room.join("bob");
     let cleo = room.join("cleo");
     room.publish(&ada, 1, Kind::Video);
+
     let want = |quality| FromEndpoint::RequestQuality { track_sid: "TR_1".into(), codec: "vp8".into(), quality };
     let shed = || FromEndpoint::VideoShed { track_sid: "TR_1".into() };
     for (subscriber, quality) in [(&bob, 2), (&cleo, 2), (&bob, 0)] {
         room.handle(subscriber, want(Some(quality)));
     }
     assert!(room.handle(&bob, shed()).is_empty());
+
     room.handle(&cleo, want(Some(0)));
     assert_eq!(message_names(&room.handle(&cleo, shed()), &ada), ["quality wanted"]);
 }

@@ -33,6 +33,7 @@ fn participant_left_has_state_reason_and_counts_after_the_leave() {
     let alice = publisher(&mut room, "alice", 1);
     room.join("bob");
     room.state.handle_endpoint(&alice, FromEndpoint::Left { reason: DisconnectReason::UserRejected }, room.now);
+
     let events = events(&room.effects());
     assert_eq!(names(&events), ["track_unpublished", "participant_left"]);
     let left = events[1].participant.clone().unwrap();
@@ -70,6 +71,7 @@ fn closing_removes_each_participant_and_sends_only_leaves() {
     room.state.forward_participant("alice", "stage".into()).unwrap();
     room.effects();
     room.state.close(DisconnectReason::RoomDeleted, Action::Disconnect, room.now);
+
     let effects = room.effects();
     let events = events(&effects);
     let departure = ["track_unpublished", "participant_left"];
@@ -77,6 +79,7 @@ fn closing_removes_each_participant_and_sends_only_leaves() {
     assert_eq!(events[3].participant.clone().unwrap().disconnect_reason(), DisconnectReason::RoomDeleted);
     assert_eq!(events[4].room.clone().unwrap().num_participants, 0);
     assert_eq!(effects.iter().filter(|effect| matches!(effect, RoomEffect::To { .. })).count(), 2);
+
     let ends_forward = |effect: &RoomEffect| matches!(effect, RoomEffect::Forward { participant, .. } if participant.info.state() == State::Disconnected);
     assert!(effects.iter().any(ends_forward), "the other room must not keep alice");
 }
@@ -91,6 +94,7 @@ fn revoked_permission_unpublishes_before_the_answer_and_once() {
         .update_participant(lk::UpdateParticipantRequest { permission: Some(listener), ..update("alice") }, room.now)
         .unwrap();
     assert!(answer.tracks.is_empty() && !answer.is_publisher);
+
     // The participant's actor had sent a change of the track before it received the permission.
     let late = FromEndpoint::TrackChanged(Box::new(facts(&alice, 1, Kind::Audio)));
     room.state.handle_endpoint(&alice, late, room.now);
@@ -109,11 +113,13 @@ fn forwarded_participant_joins_once_and_leaves_with_its_reason() {
         .update_participant(lk::UpdateParticipantRequest { name: "Alice".into(), ..update("alice") }, from.now)
         .unwrap();
     from.state.remove(&alice, DisconnectReason::UserRejected, from.now);
+
     for effect in from.effects() {
         if let RoomEffect::Forward { participant, .. } = effect {
             to.state.handle_forward(ForwardMessage::Participant(participant), to.now);
         }
     }
+
     let events = events(&to.effects());
     assert_eq!(names(&events), ["participant_joined", "track_published", "track_unpublished", "participant_left"]);
     assert_eq!(events[3].participant.clone().unwrap().disconnect_reason(), DisconnectReason::UserRejected);

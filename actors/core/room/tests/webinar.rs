@@ -75,11 +75,13 @@ fn tag_starts_a_webinar_that_pages_see_before_they_join() {
     for flag in ["true", "false"] {
         room.state.configure_meeting(&[("starling.webinar".into(), flag.into())].into(), TagSource::Token);
     }
+
     for (is_host, expected) in [(false, r#"{"viewer":true}"#), (true, r#"{"viewer":false}"#)] {
         let from = Caller { identity: "bob".into(), is_host, ..Caller::default() };
         let reply = room.state.meeting_request(&from, WEBINAR_PREVIEW, b"{}", room.now).unwrap();
         assert_eq!(reply.body.bytes(), expected.as_bytes());
     }
+
     room.join("bob");
     assert_eq!(marks(&room, "bob"), VIEWER);
 }

@@ -17,6 +17,7 @@ impl Agents {
     pub(crate) fn dispatch_configured(&mut self, agents: Vec<lk::RoomAgentDispatch>, cx: &mut Context<'_>) {
         let is_first = !std::mem::replace(&mut self.is_configured, true) && self.dispatches.is_empty();
         let agents = if is_first && agents.is_empty() { vec![lk::RoomAgentDispatch::default()] } else { agents };
+
         // A repeated configuration adds nothing, but one configuration may name an agent twice.
         let known: BTreeSet<String> = self.dispatches.values().map(|known| known.agent_name.clone()).collect();
         for agent in agents.into_iter().filter(|agent| !known.contains(&agent.agent_name)) {
@@ -25,6 +26,7 @@ impl Agents {
                 tracing::warn!(agent = agent_name, %error, "an agent of the room's configuration is not dispatched");
                 continue;
             }
+
             let room = cx.room.name.clone();
             let request =
                 lk::CreateAgentDispatchRequest { agent_name, room, metadata, restart_policy, deployment, attributes };
@@ -44,6 +46,7 @@ impl Agents {
         if self.dispatches.len() >= DISPATCHES_MAX {
             return None;
         }
+
         let id = cx.ids.sid("AD_");
         let dispatch = lk::AgentDispatch {
             id: id.clone(),
@@ -57,6 +60,7 @@ impl Agents {
         };
         self.dispatches.insert(id.clone(), dispatch);
         self.create_jobs(None, cx);
+
         self.dispatches(&id, &cx.room, cx.members).pop()
     }
 
@@ -135,6 +139,7 @@ impl Agents {
             };
             missing.extend(wanted.into_iter().filter(|job| !jobs_of(dispatch).iter().any(|known| is_same(known, job))));
         }
+
         missing
     }
 

@@ -26,6 +26,7 @@ impl Agents {
             worker_id,
             ..Default::default()
         };
+
         true
     }
 
@@ -147,6 +148,7 @@ impl Agents {
             let error = if state.status() == JobStatus::JsFailed { state.error } else { AGENT_LOST.into() };
             self.end_job(job_id, JobStatus::JsFailed, error, cx);
         }
+
         if self.job_of_agent(&state.participant_identity).is_none()
             && let Some(sid) = agent_sid(cx.members, &state.participant_identity)
         {
@@ -159,6 +161,7 @@ impl Agents {
         if self.dismissed.remove(&info.sid).is_none() && info.kind == lk::participant_info::Kind::Agent as i32 {
             self.agent_left(&info.identity, reason, cx);
         }
+
         let mut needless = Vec::new();
         for dispatch in self.dispatches.values() {
             let abandoned = jobs_of(dispatch).iter().filter(|job| is_abandoned(cx.members, job));
@@ -168,6 +171,7 @@ impl Agents {
                 without_agent.partition(|job| state_of(job).status() == JobStatus::JsPending);
             needless.extend(waiting.into_iter().chain(past.into_iter().rev().skip(PAST_JOBS_MAX)).cloned());
         }
+
         needless.iter().for_each(|job| self.discard_job(job, cx));
     }
 
@@ -216,10 +220,12 @@ impl Agents {
                 self.removals.push((sid, DisconnectReason::ParticipantRemoved));
             }
         }
+
         self.left.retain(|_, until| *until > cx.now);
         for job_id in due(&mut self.failed, cx.now) {
             self.restart_job(&job_id, cx);
         }
+
         for job_id in due(&mut self.lost, cx.now) {
             let sid = self.job(&job_id).and_then(|job| agent_sid(cx.members, &state_of(job).participant_identity));
             let agent = sid.and_then(|sid| cx.members.get(&sid));

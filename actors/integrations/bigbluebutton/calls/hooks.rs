@@ -34,6 +34,7 @@ impl BigBlueButton {
         let url = request.required("callbackURL")?;
         let external_id = request.get("meetingID").unwrap_or_default();
         self.check_addresses(request.address("callbackURL")?.into_iter().collect()).await?;
+
         let events: Vec<String> = request.list("eventID").into_iter().map(str::to_ascii_lowercase).collect();
         if request.is_on("getRaw")? || events.iter().any(|event| !NAMES.contains(&event.as_str())) {
             return refuse(format!("this server sends no raw events, and only {}", NAMES.join(", ")));
@@ -41,6 +42,7 @@ impl BigBlueButton {
         if external_id.chars().count() > 256 {
             return refuse("meetingID may have 256 characters".into());
         }
+
         let prefix = hook_prefix(&request.application, external_id);
         // Older clients read the id as a number.
         let id = format!("{prefix}{}", u64::from_str_radix(&key(&prefix, url)[..13], 16).unwrap_or_default());
@@ -49,10 +51,12 @@ impl BigBlueButton {
             self.store(&[]).await?;
             return Ok(known.xml().message("duplicateWarning", "this hook exists, and keeps its settings"));
         }
+
         let count = |prefix| self.registry.table().hooks(prefix).filter(|hook| hook.is_of(request)).count();
         if count(&prefix) >= RECEIVERS_MAX || count(HOOKS) >= HOOKS_MAX {
             return refuse(format!("a meeting may have {RECEIVERS_MAX} hooks, and an application {HOOKS_MAX}"));
         }
+
         let hook = Hook {
             version: next_version(known.version),
             id,
@@ -63,6 +67,7 @@ impl BigBlueButton {
             created_ms: now_ms(),
         };
         self.store(&[Row::Hook(hook.clone().into())]).await?;
+
         Ok(hook.xml())
     }
 
@@ -71,6 +76,7 @@ impl BigBlueButton {
             Some(external_id) => self.registry.table().hooks_of(&request.application, external_id),
             None => self.registry.table().hooks(HOOKS).filter(|hook| hook.is_of(request)).cloned().collect(),
         };
+
         let describe = |hook: Hook| {
             let texts =
                 [("callbackURL", &hook.url), ("meetingID", &hook.external_id), ("eventID", &hook.events.join(","))];

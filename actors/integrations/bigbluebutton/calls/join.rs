@@ -40,19 +40,23 @@ impl BigBlueButton {
         if request.get("createTime").is_some_and(|time| time != meeting.origin.created_ms.to_string()) {
             return Err(Failure::new("mismatchCreateTimeParam", "this link belongs to an earlier meeting"));
         }
+
         let (mut claims, waits) = claims(&meeting, request, now_ms())?;
         let limits = self.options.limits.get();
         let keys = self.options.keys.get();
         limits.check_name(&claims.name).map_err(|error| Failure::invalid(format!("fullName: {error}")))?;
         limits.check_identity(&claims.sub).map_err(|error| Failure::invalid(format!("userID: {error}")))?;
+
         let (key, secret) = keys.first().ok_or_else(|| Failure::unavailable("the node has no API key"))?;
         claims.iss = key.into();
         let mut with_page = json!(claims);
         with_page["page"] = page(&meeting, request, claims.video.room_admin)?;
+
         let token = sign_claims(&with_page, key, secret).map_err(Failure::unavailable)?;
         if claims.video.room_admin {
             self.audit(request, &meeting, Change::ModeratorJoined(request.get("userID").unwrap_or(&claims.sub)));
         }
+
         let xml = Xml::default()
             .message("successfullyJoined", "open url to join")
             .text("meeting_id", &meeting.id)
@@ -60,6 +64,7 @@ impl BigBlueButton {
             .text("auth_token", &token)
             .text("session_token", &token)
             .text("guestStatus", if waits { "WAIT" } else { "ALLOW" });
+
         // A fragment reaches no server and no log.
         Ok((format!("{}/meet#token={token}", request.base_url), xml))
     }
@@ -90,11 +95,13 @@ fn claims(meeting: &Meeting, request: &Request, now_ms: i64) -> Result<(Claims, 
         (_, Some(false)) | (GuestPolicy::AlwaysAcceptAuth, None) => (false, true),
         _ => (true, false),
     };
+
     let video = VideoGrants {
         room_record: is_moderator && settings.moderators_record,
         invited,
         ..VideoGrants::of_meeting_page(meeting.room(), is_moderator)
     };
+
     let device = &random_key()[..12];
     let avatar = request.get("avatarURL").and_then(web_address).map(|url| (AVATAR_ATTRIBUTE.to_owned(), url.into()));
     let now_s = now_ms / 1_000;
@@ -120,6 +127,7 @@ fn page(meeting: &Meeting, request: &Request, is_moderator: bool) -> Result<Valu
     let mut hidden: Vec<&str> = settings.restrictions.hidden.iter().map(String::as_str).collect();
     hidden.extend(["invite", "live", "pause"]);
     hidden.extend((settings.restrictions.has_locked_layout && !is_moderator).then_some("view"));
+
     for (name, value, part) in [
         ("userdata-bbb_enable_video", false, "camera"),
         ("userdata-bbb_enable_screen_sharing", false, "screen"),
@@ -127,6 +135,7 @@ fn page(meeting: &Meeting, request: &Request, is_moderator: bool) -> Result<Valu
     ] {
         hidden.extend((request.flag(name)? == Some(value) && !(part == "mic" && is_moderator)).then_some(part));
     }
+
     Ok(json!({
         "title": meeting.origin.name,
         "returnUrl": request.address("logoutURL")?.or_else(|| settings.logout_url.clone()),

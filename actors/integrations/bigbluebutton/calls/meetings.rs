@@ -30,6 +30,7 @@ impl BigBlueButton {
             None => self.open(self.prepare(candidate, request, body).await?).await?,
         };
         let xml = summary(&meeting).text("parentMeetingID", "bbb-none");
+
         if meeting.origin == origin {
             tracing::info!(
                 room = meeting.room(),
@@ -39,12 +40,14 @@ impl BigBlueButton {
             );
             return Ok(xml.message("", ""));
         }
+
         let differs = |name, password: &str| request.get(name).is_some_and(|given| !is_same(given, password));
         if differs("attendeePW", &meeting.settings().viewer_password)
             || differs("moderatorPW", &meeting.settings().moderator_password)
         {
             return Err(Failure::new("idNotUnique", "a meeting with this meetingID and other passwords is open"));
         }
+
         Ok(xml.message("duplicateWarning", "this meeting is already open, and keeps its settings"))
     }
 
@@ -56,18 +59,21 @@ impl BigBlueButton {
                 older.id.node_id
             )));
         }
+
         if self.registry.table().has_open(&request.application, OPEN_MAX) {
             return Err(Failure::new(
                 "maxMeetingsReached",
                 format!("an application may have {OPEN_MAX} open meetings"),
             ));
         }
+
         self.options.limits.get().check_room_name(&meeting.room()).map_err(Failure::invalid)?;
         self.add_dial_in(&mut meeting, request)?;
         self.check_addresses(meeting.settings().callback_urls().cloned().collect()).await?;
         if meeting.settings().restrictions.allow_slides() {
             self.add_documents(&mut meeting, request, body).await?;
         }
+
         Ok(meeting)
     }
 
@@ -110,6 +116,7 @@ impl BigBlueButton {
             let about = || Xml::default().text("meetingID", &meeting.id).text("meetingName", &meeting.origin.name);
             sessions.extend(people.iter().map(|person| about().text("userName", &person.name)));
         }
+
         let xml = if sessions.is_empty() {
             Xml::default().message("noSessions", "nobody is in a meeting")
         } else {
@@ -133,11 +140,13 @@ impl BigBlueButton {
         if name.into_iter().chain([text]).any(|it| it.chars().count() > CHAT_CHARS_MAX) {
             return Err(Failure::invalid(format!("message and userName may have {CHAT_CHARS_MAX} characters")));
         }
+
         let message = name.map_or_else(|| text.to_owned(), |name| format!("{name}: {text}"));
         let payload = json!({ "id": random_key(), "message": message }).to_string().into_bytes();
         let user = lk::UserPacket { payload, topic: Some("lk-chat-topic".into()), ..Default::default() };
         let packet =
             Blob::of(&lk::DataPacket { value: Some(lk::data_packet::Value::User(user)), ..Default::default() });
+
         match self.find(request).await? {
             Some(meeting)
                 if self.rooms.call(&meeting.room(), RoomCall::SendData { packet, channel: 0 }).await?.is_done() =>
@@ -153,6 +162,7 @@ impl BigBlueButton {
         if request.get("password").is_some_and(|given| !is_same(given, &named.settings().moderator_password)) {
             return Err(Failure::new("invalidPassword", "password is not that of the moderators"));
         }
+
         let open: Vec<_> =
             self.registry.table().of_key(named.key()).filter(|it| it.stage == Stage::Open).cloned().collect();
         for meeting in open {
@@ -164,6 +174,7 @@ impl BigBlueButton {
                 let _ = self.rooms.call(&room, RoomCall::Close).await;
             }
         }
+
         Ok(Xml::default().message("sentEndMeetingRequest", "the meeting has ended"))
     }
 }
@@ -204,6 +215,7 @@ fn details(meeting: &Meeting, people: &[lk::ParticipantInfo]) -> Xml {
             .text("hasVideo", shows(person, TrackSource::Camera))
             .text("clientType", "HTML5")
     };
+
     let microphones = people.iter().filter(|it| has_microphone(it)).count();
     summary(meeting)
         .text("meetingName", &meeting.origin.name)

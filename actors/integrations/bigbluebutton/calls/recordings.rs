@@ -39,6 +39,7 @@ impl BigBlueButton {
         if self.may_be_cut_off() && !request.list("recordID").iter().all(is_settled) {
             return Err(Failure::unavailable("a recording may be on the nodes that this one does not reach"));
         }
+
         let states = request.list("state");
         let wanted = request.metadata()?;
         let mut found = self.candidates(request).await;
@@ -50,17 +51,20 @@ impl BigBlueButton {
                 && has_state
                 && self.keep_existing(meeting)
         });
+
         found.sort_by(|one, other| (other.origin.created_ms, &other.id).cmp(&(one.origin.created_ms, &one.id)));
         found.dedup_by(|one, other| one.id == other.id);
         let offset = request.number("offset")?;
         let limit = request.number("limit")?.filter(|limit| *limit > 0);
         let page =
             found.iter().skip(offset.unwrap_or(0) as usize).take(limit.map_or(usize::MAX, |limit| limit as usize));
+
         let mut items = Vec::new();
         for meeting in page {
             items.push(recording(meeting, &request.base_url));
             tokio::task::consume_budget().await;
         }
+
         let xml = Xml::default().list("recordings", "recording", items);
         let xml = if offset.or(limit).is_some() { xml.text("totalElements", found.len()) } else { xml };
         Ok(if found.is_empty() { xml.message("noRecordings", "there are no such recordings") } else { xml })
@@ -87,6 +91,7 @@ impl BigBlueButton {
         } else {
             return self.scan(|meeting| meeting.origin.application == request.application).await;
         };
+
         let table = self.registry.table();
         let ids = std::collections::BTreeSet::from_iter(ids);
         ids.iter()
@@ -107,6 +112,7 @@ impl BigBlueButton {
             }
             tokio::task::yield_now().await;
         }
+
         found
     }
 
@@ -156,6 +162,7 @@ impl BigBlueButton {
                 self.audit(request, meeting, if publishes { Change::Published(id) } else { Change::Unpublished(id) });
             }
         }
+
         Ok(Xml::default().text("published", publishes))
     }
 
@@ -168,11 +175,13 @@ impl BigBlueButton {
                 "this server cannot apply protect=true; unpublish the recording instead",
             ));
         }
+
         for mut meeting in self.named(request)? {
             for (name, value) in &changes {
                 let known = meeting.metadata.entry(name.clone()).or_default();
                 *known = (next_version(known.0), Some(value.clone()).filter(|value| !value.is_empty()));
             }
+
             let sizes = meeting
                 .metadata
                 .iter()
@@ -182,8 +191,10 @@ impl BigBlueButton {
                     "the metadata of a recording may have {PARAMETERS_BYTES_MAX} bytes"
                 )));
             }
+
             rows.push(Row::Meeting(meeting.into()));
         }
+
         self.store(&rows).await?;
         Ok(Xml::default().text("updated", true))
     }
@@ -200,6 +211,7 @@ impl BigBlueButton {
                 }
             }
         }
+
         self.store(&Vec::from_iter(meetings.into_iter().map(tombstone))).await?;
         Ok(Xml::default().text("deleted", true))
     }
@@ -213,6 +225,7 @@ impl BigBlueButton {
         let has_file = |meeting: &&Meeting| meeting.parts.iter().any(|part| part.egress_id == egress_id);
         let room = self.rooms.objects().entry(egress_id).map(|entry| entry.about.room).unwrap_or_default();
         id_of_room(&room).map_or(Ok(()), |_| self.require_current())?;
+
         let meeting = id_of_room(&room).and_then(|id| self.registry.table().get(id).filter(has_file).cloned());
         let meeting = meeting.filter(|it| !it.is_unpublished.1 && is_same(link, &it.origin.playback_key));
         Ok(meeting.map(|mut meeting| {
@@ -241,6 +254,7 @@ fn recording(meeting: &Meeting, base_url: &str) -> Xml {
             .text("length", meeting.parts.iter().map(|part| part.duration_ms).sum::<u64>().div_ceil(60_000))
             .text("size", bytes)
     });
+
     let metadata = meeting.metadata_xml().text("isBreakout", false).text("meetingId", &origin.external_id);
     Xml::default()
         .text("recordID", &meeting.id)

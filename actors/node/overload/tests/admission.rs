@@ -53,10 +53,12 @@ fn people_whose_load_comes_late_do_not_overfill_the_node() {
                 TICK,
                 now,
             );
+
             let waited = decided(&mut admission, now).into_iter().map(|(_, verdict)| verdict);
             let verdicts = waited.chain((0..50).filter_map(|join| admission.join(join, now)));
             present.push(participants + verdicts.filter(|it| *it == Verdict::Admitted).count());
         }
+
         assert!((200..=if egress > 0.0 { 300 } else { 250 }).contains(&present[300]), "{} people", present[300]);
     }
 }

@@ -47,6 +47,7 @@ impl Node {
         let load = demand * (0..64).map(cost).sum::<f64>() / 64.0;
         let pressure = Pressure { bytes_sent: (load * 25e6) as u64, ..Pressure::default() };
         let excess = (load - 1.0).max(0.0);
+
         match self.lacks {
             Shortage::Cpu => self.handle(load.min(1.0), Pressure { lag: Duration::from_secs_f64(excess), ..pressure }),
             _ => self.handle(0.1, Pressure { send_drops: (excess * 20e3) as u64, ..pressure }),

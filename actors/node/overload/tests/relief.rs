@@ -16,10 +16,12 @@ pub(crate) fn view(others: &[(&str, &str, u32, u8)]) -> View {
             load: Load { cpu_millicores, shedding, participants: 100, ..Load::default() },
             ..NodeMetadata::new(id.clone())
         });
+
         let address = ([127, 0, 0, 1], 1).into();
         let round_trip = Duration::ZERO;
         Member { id, address, state: MemberState::Serving, link: LinkState::Up, round_trip, metadata }
     };
+
     let me = member(&("me", "", 1_000, 2));
     let members = others.iter().map(member).chain([me.clone()]).map(|it| (it.id.node_id.clone(), it)).collect();
     View { me: me.id, generation: 1, members }

@@ -11,6 +11,7 @@ fn a_lost_host_counts_once_and_a_drained_one_never() {
         change(view.members.values_mut().find(|member| member.id.node_id.as_str() == "host").unwrap());
         view
     };
+
     let serving = with_host(|_| {});
     let gone = view(&[("other", "", 500, 0)]);
     let silent = with_host(|host| host.link = LinkState::Unresponsive);

@@ -22,6 +22,7 @@ async fn calls_wait_for_a_room_whose_host_has_died() {
     let (name, _keeper) = cluster.room_at(1).await;
     settle().await;
     cluster.kill(1);
+
     let rooms = &cluster.nodes[0].rooms;
     let (all, named, keeper) = tokio::join!(
         rooms.list_rooms(Vec::new()),
@@ -52,10 +53,12 @@ async fn change_is_acknowledged_only_when_the_standby_has_it() {
     let (name, _keeper) = cluster.room_at(1).await;
     let standby = cluster.standby_of(&name).await;
     cluster.set_full(1, standby, true);
+
     let mut change = std::pin::pin!(cluster.nodes[1].rooms.call(&name, set_metadata()));
     assert!(timeout(Duration::from_secs(3), &mut change).await.is_err());
     cluster.set_full(1, standby, false);
     assert!(change.await.unwrap().is_done());
+
     cluster.kill(1);
     assert_eq!(cluster.nodes[0].rooms.list_rooms(vec![name.clone()]).await.unwrap()[0].metadata, "new");
 }
@@ -71,6 +74,7 @@ async fn data_reach_clients_only_when_the_standby_has_logged_the_call() {
         starling_core::FromEndpoint::ChannelOpened { channel, peer: starling_media::id::PeerId(0) },
     ))
     .unwrap();
+
     let standby = cluster.standby_of(&name).await;
     let rooms = cluster.nodes[1].rooms.clone();
     let mut commands = cluster.nodes[1].commands.remove(0);
@@ -79,6 +83,7 @@ async fn data_reach_clients_only_when_the_standby_has_logged_the_call() {
         commands.filter(|command| matches!(command, MediaCommand::SendData { .. })).count()
     };
     sent();
+
     let user = lk::UserPacket { nonce: vec![7; 16], ..Default::default() };
     let packet = lk::DataPacket { value: Some(lk::data_packet::Value::User(user)), ..Default::default() };
     let message = RoomCall::SendData { packet: starling_runtime::blob::Blob::of(&packet), channel: 0 };
@@ -86,6 +91,7 @@ async fn data_reach_clients_only_when_the_standby_has_logged_the_call() {
     cluster.set_full(1, standby, true);
     assert!(rooms.call(&name, message.clone()).await.is_err());
     assert_eq!(sent(), 0);
+
     cluster.set_full(1, standby, false);
     assert_eq!(rooms.call(&name, message).await, Ok(RoomAnswer::Done));
     assert_eq!(sent(), 1, "the nonce makes the second call a repetition");
@@ -111,6 +117,7 @@ async fn only_one_of_two_moves_gets_the_last_place() {
     let _bob = cluster.join(1, "lobby", "bob").await;
     let request = lk::CreateRoomRequest { name: "booth".into(), max_participants: 1, ..Default::default() };
     cluster.nodes[2].rooms.create_room(request).await.unwrap();
+
     let transfer =
         |node: usize, identity| cluster.nodes[node].rooms.transfer("lobby", identity, "booth", Transfer::Move);
     let results: [_; 2] = tokio::join!(transfer(0, "ada"), transfer(1, "bob")).into();

@@ -25,6 +25,7 @@ async fn stopping_signal_node_moves_its_clients_until_undrained() {
     let _keeper = cluster.join(0, "room", "keeper").await;
     let host = cluster.room("room").await.host;
     let host = cluster.nodes.iter().position(|node| node.id.node_id == host).unwrap();
+
     // There is only one room, so that this node is a signal node without rooms.
     let entry = (host + 1) % 3;
     let third = (host + 2) % 3;
@@ -32,17 +33,21 @@ async fn stopping_signal_node_moves_its_clients_until_undrained() {
     let mut alice = cluster.join(entry, "room", "alice").await;
     let alice_sid = sid(&alice);
     assert_eq!(stage(&cluster, third, &node, NodeCall::Drain(STAYS)).await, DrainStage::Moving);
+
     tokio::time::sleep(DRAIN_CHECK_INTERVAL).await;
     settle().await;
     assert_eq!(stage(&cluster, third, &node, NodeCall::Progress).await, DrainStage::Drained);
+
     expect_pong(&mut alice).await;
     stage(&cluster, third, &node, NodeCall::Drain(STOPS)).await;
     assert_eq!(expect_leave(&mut alice).await, (DisconnectReason::ServerShutdown, Action::Resume));
+
     // A load balancer may still send clients to this node. They join, and continue elsewhere.
     let mut carol = cluster.join(entry, "room", "carol").await;
     assert_eq!(expect_leave(&mut carol).await, (DisconnectReason::ServerShutdown, Action::Resume));
     let mut again = cluster.nodes[third].rooms.join(resuming_join("room", "alice", &alice_sid)).await.unwrap();
     assert!(matches!(again.first.message(), Some(Message::Reconnect(_))));
+
     expect_pong(&mut again).await;
     assert_eq!(
         stage(&cluster, host, &node, NodeCall::Drain(STAYS)).await,
@@ -50,6 +55,7 @@ async fn stopping_signal_node_moves_its_clients_until_undrained() {
         "asked again, it is done once"
     );
     assert_eq!(stage(&cluster, host, &node, NodeCall::Undrain).await, DrainStage::Serving);
+
     settle().await;
     cluster.join(entry, "room", "bob").await;
 }
@@ -61,13 +67,16 @@ async fn late_drain_names_remaining_rooms_and_keeps_serving_them() {
     for other in [0, 2] {
         cluster.silence(other);
     }
+
     let plan = DrainPlan { deadline: Duration::from_secs(5), ..STAYS };
     cluster.nodes[1].rooms.drain(plan);
     tokio::time::sleep(Duration::from_secs(6)).await;
+
     let NodeAnswer::Progress(progress) = cluster.nodes[1].rooms.call_node("ND_2", NodeCall::Progress).await.unwrap()
     else {
         panic!("no progress");
     };
+
     assert_eq!(progress.stage, DrainStage::Late);
     let left = progress.rooms.iter().find(|left| left.room == name).expect("it is named");
     assert!(left.why.as_deref().is_some_and(|why| why.contains("are suspect")), "{left:?}");
@@ -82,6 +91,7 @@ async fn operator_errors_name_the_unknown_node_or_room() {
     assert_eq!(rooms.call_node("ND_9", NodeCall::Progress).await, unknown.clone());
     assert_eq!(rooms.move_room("r", Some("ND_9")).await.map(|_| NodeAnswer::Preview(Vec::new())), unknown);
     assert_eq!(rooms.move_room("r", None).await, Err(OperatorError::Move(MoveRefusal::NoSuchRoom)));
+
     let (name, _keeper) = cluster.room_at(1).await;
     assert_eq!(rooms.move_room(&name, Some("ND_2")).await.unwrap().host.as_str(), "ND_2", "where it is, it stays");
     let preview = rooms.call_node("ND_2", NodeCall::Preview).await.unwrap();
@@ -109,14 +119,17 @@ async fn clients_of_a_silent_host_resume_after_the_room_has_moved() {
         let name = format!("room {number}");
         let alice = cluster.join(0, &name, "alice").await;
         settle().await;
+
         let placed = ask(cluster.nodes[0].rooms.placement(), |reply| PlacementMessage::Inspect { reply }).await;
         let entry = placed.unwrap().entries.into_iter().find(|entry| entry.room == name);
+
         // The host must not be the room's directory node, which could not answer when the host is silent.
         if entry.is_some_and(|entry| entry.host == cluster.nodes[1].id) {
             found = Some((name, alice));
             break;
         }
     }
+
     let (name, mut alice) = found.expect("a room that node 1 hosts and whose directory node is node 0");
     cluster.silence(1);
     tokio::time::sleep(Duration::from_millis(300)).await;

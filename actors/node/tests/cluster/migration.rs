@@ -52,6 +52,7 @@ async fn cluster(change: impl Fn(&mut RoomsConfig)) -> (Cluster, Arc<Plane>) {
             }
         });
     }
+
     (cluster, plane)
 }
 
@@ -88,32 +89,39 @@ async fn migrated_session_loses_no_requests_at_any_signal_node() {
         let mut alice = cluster.nodes[entry].rooms.join(migratable_join(&name, "alice")).await.unwrap();
         let alice_sid = sid(&alice);
         settle().await;
+
         let rooms = cluster.nodes[0].rooms.clone();
         let room = name.clone();
         let moving = tokio::spawn(async move { rooms.move_room(&room, Some("ND_3")).await });
+
         let mut sent = 0;
         while !moving.is_finished() {
             alice.requests.send(ping(sent)).unwrap();
             sent += 1;
             tokio::task::yield_now().await;
         }
+
         moving.await.unwrap().unwrap();
         let mut received = Vec::new();
         let successor = pongs(&mut alice, &mut received).await.expect("a successor of the session");
         let mut there = cluster.nodes[entry].rooms.follow_session(&successor).await.expect("its session");
         assert!(cluster.nodes[entry].rooms.follow_session(&successor).await.is_none(), "a ticket is good once");
+
         for timestamp in i64::try_from(successor.taken).unwrap()..sent + 3 {
             there.requests.send(ping(timestamp)).unwrap();
         }
+
         drop(alice);
         while received.len() < usize::try_from(sent).unwrap() + 3 {
             assert!(pongs(&mut there, &mut received).await.is_none());
         }
         assert_eq!(received, (0..sent + 3).collect::<Vec<_>>(), "each once and in order");
+
         let moved = cluster.room(&name).await;
         assert_eq!(moved.host.as_str(), "ND_3");
         let alice = participant(&moved, "alice");
         assert_eq!((alice.sid.as_str(), &alice.signal_node), (alice_sid.as_str(), &cluster.nodes[entry].id.node_id));
+
         settle().await;
         let relayed = if entry == 2 { (0, 0) } else { (1, 0) };
         assert_eq!(cluster.nodes[entry].rooms.relayed(), relayed, "entry {entry}");
@@ -128,6 +136,7 @@ async fn session_migrating_during_a_stop_is_redirected_afterwards() {
     let mut alice = rooms.join(migratable_join(&name, "alice")).await.unwrap();
     settle().await;
     rooms.drain(STOPS);
+
     let successor = pongs(&mut alice, &mut Vec::new()).await.expect("a successor of the session");
     tokio::time::sleep(Duration::from_secs(1)).await;
     let mut bob = rooms.join(v1_join(&name, "bob")).await.unwrap();
@@ -136,6 +145,7 @@ async fn session_migrating_during_a_stop_is_redirected_afterwards() {
         (DisconnectReason::ServerShutdown, Action::Resume),
         "others are sent away"
     );
+
     let mut there = rooms.follow_session(&successor).await.expect("its session");
     assert_eq!(expect_leave(&mut there).await, (DisconnectReason::ServerShutdown, Action::Resume));
 }
@@ -147,6 +157,7 @@ async fn clients_that_cannot_migrate_resume() {
         let (cluster, plane) = if case == 0 { cluster(never).await } else { cluster(|_| {}).await };
         plane.keeps.store(case == 1, Ordering::Relaxed);
         plane.refuses.store(case == 2, Ordering::Relaxed);
+
         let (name, _keeper) = cluster.room_at(1).await;
         let join = if case == 3 { v1_join(&name, "alice") } else { migratable_join(&name, "alice") };
         let mut alice = cluster.nodes[0].rooms.join(join).await.unwrap();
@@ -154,6 +165,7 @@ async fn clients_that_cannot_migrate_resume() {
         settle().await;
         cluster.nodes[0].rooms.move_room(&name, Some("ND_3")).await.unwrap();
         assert_eq!(expect_leave(&mut alice).await, (DisconnectReason::Migration, Action::Resume), "case {case}");
+
         let mut again = cluster.nodes[0].rooms.join(resuming_join(&name, "alice", &alice_sid)).await.unwrap();
         assert!(matches!(again.first.message(), Some(Message::Reconnect(_))));
         super::expect_pong(&mut again).await;
@@ -169,10 +181,12 @@ async fn client_can_resume_instead_of_attaching_to_its_session() {
     let alice_sid = sid(&alice);
     settle().await;
     cluster.nodes[0].rooms.move_room(&name, Some("ND_3")).await.unwrap();
+
     let successor = pongs(&mut alice, &mut Vec::new()).await.expect("a successor of the session");
     drop(alice);
     let mut again = cluster.nodes[0].rooms.join(resuming_join(&name, "alice", &alice_sid)).await.unwrap();
     assert!(matches!(again.first.message(), Some(Message::Reconnect(_))));
+
     super::expect_pong(&mut again).await;
     assert!(cluster.nodes[0].rooms.follow_session(&successor).await.is_none(), "the session is the resumed one's");
     super::expect_pong(&mut again).await;

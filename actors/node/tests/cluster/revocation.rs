@@ -34,6 +34,7 @@ async fn participant_removed_while_disconnected_needs_a_new_token() {
     drop(cluster.nodes[0].rooms.join(old.clone()).await.unwrap());
     settle().await;
     assert!(cluster.nodes[2].rooms.remove_participant(&name, "alice").await.unwrap());
+
     cluster.refuses(&[0, 1, 2], &old).await;
     cluster.nodes[0].rooms.join(issued(v1_join(&name, "bob"), 600)).await.unwrap();
     let new = cluster.nodes[0].rooms.join(issued(v1_join(&name, "alice"), 0)).await.unwrap();
@@ -44,14 +45,17 @@ async fn participant_removed_while_disconnected_needs_a_new_token() {
 async fn closed_room_reopens_only_with_a_new_token() {
     let cluster = Cluster::start(|_| {}).await;
     let (name, _keeper) = cluster.room_at(1).await;
+
     // Carol has just joined; Alice left long ago.
     let [alice, carol] = [("alice", 600), ("carol", 1)].map(|(who, age)| issued(v1_join(&name, who), age));
     drop(cluster.nodes[0].rooms.join(carol.clone()).await.unwrap());
     assert!(cluster.nodes[0].rooms.delete_room(&name).await.unwrap());
+
     settle().await;
     for join in [&alice, &carol] {
         cluster.refuses(&[0, 1, 2], join).await;
     }
+
     let rooms = cluster.nodes[0].rooms.cluster_rooms().await.rooms;
     assert!(rooms.iter().all(|room| room.name != name), "no refused client makes it begin");
     cluster.nodes[2].rooms.join(issued(v1_join(&name, "carol"), 0)).await.unwrap();
@@ -66,6 +70,7 @@ async fn disconnected_node_receives_revocations_later() {
     drop(cluster.nodes[0].rooms.join(old.clone()).await.unwrap());
     settle().await;
     cluster.cut(1, 2);
+
     // If the disconnected node is the standby, the answer waits for the link.
     let restore = async {
         tokio::time::sleep(Duration::from_secs(3)).await;
@@ -73,6 +78,7 @@ async fn disconnected_node_receives_revocations_later() {
     };
     let (removed, ()) = tokio::join!(cluster.nodes[0].rooms.remove_participant(&name, "alice"), restore);
     assert!(removed.unwrap());
+
     tokio::time::sleep(Duration::from_secs(2)).await;
     cluster.kill(1);
     cluster.refuses(&[0, 2], &old).await;

@@ -58,12 +58,14 @@ impl RunningRoom {
         {
             return;
         }
+
         let standby = self.core.standby().filter(|standby| view.alive(standby).is_some()).cloned();
         let wanted = standby.and_then(|standby| {
             let witness = witness(view, &self.entry.name, [&self.context.me, &standby])?;
             Some((standby, witness))
         });
         let effect = self.connections.fencing.set_candidates(wanted, self.context.numbers.next(), now);
+
         self.apply_fencing(effect);
     }
 
@@ -203,9 +205,11 @@ impl RunningRoom {
         if !self.participants.contains_key(&sid) {
             return;
         }
+
         let room = self.name();
         let standby = term.standby.clone();
         checkpoint.session.open_channels = self.core.room().open_channels(&sid);
+
         let Ok(checkpoint) = encode(&checkpoint) else { return };
         let keep = Cast::Store { room, term: term.clone(), sid, serial, checkpoint: checkpoint.into() };
         if let Ok(bytes) = checkpoint::send(&self.context, &standby, &keep) {

@@ -49,9 +49,11 @@ pub(crate) fn receive(context: &NodeContext, from: &MemberId, body: &[u8]) {
                     NewCheckpoint { sid: sid.clone(), serial, checkpoint, bytes },
                     clock::now(),
                 );
+
                 if let Err(refusal) = &kept {
                     tracing::debug!(%from, room, %refusal, "session checkpoint not stored");
                 }
+
                 // The acknowledgement raises the limit of the indices that the host may use. It is also sent after `TooMuch`,
                 // because the session's earlier checkpoint, which set that limit, is deleted.
                 if matches!(kept, Ok(()) | Err(CheckpointRefusal::TooMuch)) {
@@ -108,6 +110,7 @@ pub(crate) async fn revoke(context: &NodeContext, room: String, term: &FencingTe
     if ask(context, &term.standby, &Call::DiscardTerm { room, term: number }).await == Some(true) {
         return RevokeOutcome::Revoked;
     }
+
     match ask::<Option<Side>>(context, &term.witness, &Call::Decide { host, term: number, side: Side::Host }).await {
         Some(Some(Side::Host)) => RevokeOutcome::Revoked,
         Some(Some(Side::Standby)) => RevokeOutcome::TakenOver,
@@ -138,12 +141,14 @@ pub(crate) async fn claim(context: &Arc<NodeContext>, room: &str, claim: Claim) 
                 LinkState::Own | LinkState::Down | LinkState::Silent => false,
             })
     };
+
     let claimed = context.checkpoints.change(|store| store.claim(room, has_ended, clock::now()));
     let Some(claimed) = claimed else {
         tracing::info!(room, "no checkpoints of an ended host: clients will resume");
         sweep_after(context, SILENT_HOST_CHECKPOINTS_KEPT);
         return None;
     };
+
     let host = claimed.host;
     let term = claimed.term;
     let decide = Call::Decide { host: host.clone(), term: term.number, side: Side::Standby };
@@ -152,6 +157,7 @@ pub(crate) async fn claim(context: &Arc<NodeContext>, room: &str, claim: Claim) 
         tracing::info!(room, %host, witness = %term.witness, ?verdict, "witness does not let this node continue the connections");
         return None;
     }
+
     let mut handed = TransferBatch::default();
     for (checkpoint, age) in claimed.sessions {
         match decode::<SessionCheckpoint>(&checkpoint.bytes()) {
@@ -163,6 +169,7 @@ pub(crate) async fn claim(context: &Arc<NodeContext>, room: &str, claim: Claim) 
             Err(error) => tracing::warn!(room, %host, %error, "session checkpoint not readable"),
         }
     }
+
     Some((host, handed))
 }
 

@@ -39,10 +39,12 @@ impl ParticipantState {
             (false, true) => (now, CandidateSet::Udp),
             (false, false) => (now + CANDIDATES_DELAY, CandidateSet::UdpNextGeneration),
         };
+
         for relay in self.relayed_peers.values_mut().filter(|relay| !relay.has_switched) {
             relay.until = until;
             relay.next_candidates = self.supports_migration.then_some(next_candidates);
         }
+
         if is_rescued {
             self.reapply_changes();
             if let Some(prompt) = self.ice_restart_prompt() {
@@ -117,6 +119,7 @@ impl ParticipantState {
             None => (&self.publisher, self.answerer.first_mid().unwrap_or("0"), lk::SignalTarget::Publisher),
         };
         let mid = mid.to_owned();
+
         let local = transport.local.clone();
         for (index, candidate) in (0..MAX_LOCAL_CANDIDATES)
             .zip(&local.candidates)
@@ -128,6 +131,7 @@ impl ParticipantState {
                 }
                 CandidateSet::Udp | CandidateSet::Tcp => candidate_line(candidate, index, local.local_preference),
             };
+
             let init = serde_json::json!({ "candidate": line, "sdpMid": mid, "sdpMLineIndex": 0 });
             let trickle = lk::TrickleRequest {
                 candidate_init: init.to_string(),

@@ -113,6 +113,7 @@ impl DatagramRelays {
                 arrived.early.push_back((at, of, remote, datagram));
             }
         }
+
         arrived.peers.insert(key, (ours, worker));
     }
 
@@ -144,6 +145,7 @@ impl DatagramRelays {
                 }
             }
         }
+
         for (worker, commands) in batches.0 {
             // An overloaded worker loses them, as a network would; `send` counts the refusal.
             let _ = context.send(worker, MediaCommand::Batch(commands));
@@ -208,6 +210,7 @@ pub(crate) fn relay_to(context: &Arc<NodeContext>, to: &MemberId, peers: &[(Peer
         // If the worker refuses the command, the client is unreachable until it uses the target's address.
         let _ = context.send(*worker, relay);
     }
+
     drop(queue);
     let context = Arc::clone(context);
     let to = to.clone();
@@ -221,6 +224,7 @@ pub(crate) fn relay_to(context: &Arc<NodeContext>, to: &MemberId, peers: &[(Peer
                 tokio::time::sleep(DATAGRAM_BATCH_DELAY).await;
                 let _ = datagrams_in.recv_many(&mut batch, room).now_or_never();
             }
+
             let datagrams = batch.drain(..).map(|LateDatagram { peer, remote, datagram }| {
                 let payload = Blob::from(datagram);
                 Datagram { peer, remote: Some(remote), payload }
@@ -231,6 +235,7 @@ pub(crate) fn relay_to(context: &Arc<NodeContext>, to: &MemberId, peers: &[(Peer
                 break;
             }
         }
+
         for peer in peers {
             context.datagram_relays.departed_peers.remove(&peer);
             context.datagram_relays.lasting.remove(&peer);
@@ -279,6 +284,7 @@ impl ReturnPaths {
                 for theirs in ended.drain(..) {
                     context.datagram_relays.remove_peer(&from, theirs);
                 }
+
                 let mut rest = batch.drain(..).peekable();
                 while rest.peek().is_some() {
                     let datagrams = rest.by_ref().take(DATAGRAM_BATCH_MAX).collect();
@@ -309,6 +315,7 @@ impl ReturnPaths {
             ended.extend(is_over.then_some(way.theirs));
             !is_over
         });
+
         if batch.is_empty() && ended.is_empty() { Poll::Pending } else { Poll::Ready(()) }
     }
 }

@@ -39,12 +39,14 @@ impl RunningRoom {
         if !self.core.is_serving() || self.core.room().is_retired() {
             return None;
         }
+
         let TransferBatch { tracks, sessions, late } = batch;
         let keys = Arc::new(self.track_keys(&tracks, &sessions));
         let mut importing = Vec::new();
         let mut commands = BTreeMap::<usize, Vec<MediaCommand>>::new();
         let mut results = Vec::new();
         let mut return_paths = ReturnPaths::default();
+
         // A client that has resumed has new peers.
         let awaited = sessions.into_iter().filter(|session| self.core.room().awaits_resume(&session.sid));
         let asked = awaited.filter_map(|session| {
@@ -55,6 +57,7 @@ impl RunningRoom {
             let message = |reply| ParticipantMessage::ImportSession { session: Box::new(session), tracks, reply };
             Some(async move { Some((ask_within(&actor, TRANSFER_TIMEOUT, message).await??, actor, known)) })
         });
+
         let asked: Vec<_> = asked.collect();
         for ((data_peer, imported), actor, (sid, age, open_channels, states)) in
             join_all(asked).await.into_iter().flatten()
@@ -73,24 +76,29 @@ impl RunningRoom {
                 let room = self.key();
                 let state = state.to_vec();
                 let import = MediaCommand::ImportPeer { peer, room, state, context, reply };
+
                 commands.entry(worker).or_default().push(import);
                 results.push((sid.clone(), result));
                 peers.push(ImportingPeer { theirs, ours, worker, is_relayed });
             }
+
             importing.push(ImportingSession {
                 session: ImportedSession { sid, data_peer, open_channels, is_rescued: age.is_some() },
                 peers,
             });
         }
+
         return_paths.start(&self.context, from);
         for (worker, commands) in commands {
             // An overloaded worker refuses the batch. Then its imports count as failed.
             let _ = self.context.send(worker, MediaCommand::Batch(commands));
         }
+
         for peer in importing.iter().flat_map(|session| &session.peers).filter(|peer| peer.is_relayed) {
             let ImportingPeer { theirs, ours, worker, .. } = *peer;
             self.context.datagram_relays.peer_imported(&self.context, from, theirs, ours, worker);
         }
+
         let failed = failed_imports(results).await;
         let mut sessions = Vec::new();
         for ImportingSession { session, peers } in importing {
@@ -102,6 +110,7 @@ impl RunningRoom {
             self.send_to(&session.sid, ParticipantMessage::ImportFinished { is_complete, is_rescued });
             sessions.extend(is_complete.then_some(session));
         }
+
         let imported = sessions.iter().map(|session| session.sid.clone()).collect();
         self.input(RoomInput::SessionsImported { sessions, late });
         Some(imported)
@@ -129,6 +138,7 @@ impl RunningRoom {
         for track in sessions.iter().flat_map(|session| &session.tracks) {
             keys.entry(track.key).or_insert_with(|| self.context.numbers.track());
         }
+
         // A peer may still have a section of a track that has just ended.
         for section in sessions.iter().flat_map(|session| &session.sections.1) {
             keys.entry(section.track).or_insert_with(|| self.context.numbers.track());
@@ -136,6 +146,7 @@ impl RunningRoom {
         for track in tracks.values() {
             keys.entry(*track).or_insert_with(|| self.context.numbers.track());
         }
+
         keys
     }
 
@@ -144,11 +155,13 @@ impl RunningRoom {
         let actor = self.participants.get(&sid)?.clone();
         let (output, responses) = mpsc::channel(SESSION_RESPONSES_MAX);
         let websocket = self.context.numbers.next();
+
         // If the participant answers too late, dropping this closes the WebSocket.
         let requests = SessionInput::new(actor.clone(), websocket);
         let message = |reply| ParticipantMessage::AttachWebSocket { websocket, output, ticket, reply };
         ask_within(&actor, PACK_TIMEOUT, message).await.filter(|is_attached| *is_attached)?;
         self.input(RoomInput::WebSocketAttached { sid, websocket: WebSocket { number: websocket, signal_node } });
+
         // A [`Session`] needs a first message; this one is not sent to the client.
         Some(Session { first: signal::Message::Pong(0).into(), requests, responses })
     }

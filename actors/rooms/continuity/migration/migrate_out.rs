@@ -68,12 +68,14 @@ impl RunningRoom {
         if !self.context.config.handover {
             return self.depart(BTreeSet::new());
         }
+
         let cluster = Arc::clone(&self.context.cluster);
         let myself = self.myself.clone();
         let room = self.name();
         let context = Arc::clone(&self.context);
         let term = self.connections.fencing.unrevoked().cloned();
         let is_lost = self.connections.fencing.is_lost();
+
         tokio::spawn(async move {
             let is_fencing_over = async {
                 match &term {
@@ -82,6 +84,7 @@ impl RunningRoom {
                     None => !is_lost,
                 }
             };
+
             let is_room_running = async {
                 match encode(&Call::AwaitRoom { room: room.clone(), epoch }) {
                     Ok(body) => match cluster.call(&winner, MIGRATION, body, AWAIT_ROOM_TIMEOUT).await {
@@ -94,6 +97,7 @@ impl RunningRoom {
                     Err(_) => false,
                 }
             };
+
             let (is_fencing_over, is_room_running) = tokio::join!(is_fencing_over, is_room_running);
             let _ =
                 myself.cast(RoomMessage::Migration(MigrationStep::TargetAnswered(is_room_running && is_fencing_over)));
@@ -105,6 +109,7 @@ impl RunningRoom {
         if self.core.leaving_for().is_none() {
             return;
         }
+
         match step {
             MigrationStep::TargetAnswered(true) => {
                 self.end_checkpoints();
@@ -123,6 +128,7 @@ impl RunningRoom {
                     }
                     _ => {}
                 }
+
                 self.transfer_if_exported().await;
             }
         }
@@ -134,21 +140,25 @@ impl RunningRoom {
             let packed = ask_within(actor, PACK_TIMEOUT, |reply| ParticipantMessage::PackSession { reply }).await;
             (sid.clone(), packed)
         });
+
         let mut sessions = Vec::new();
         for (sid, packed) in join_all(asked).await {
             let Some(mut session) = packed.flatten() else { continue };
             session.open_channels = self.core.room().open_channels(&sid);
             sessions.push(*session);
         }
+
         if sessions.is_empty() {
             return self.depart(BTreeSet::new());
         }
+
         let mut by_worker: BTreeMap<usize, Vec<PeerId>> = BTreeMap::new();
         for peer in sessions.iter().flat_map(SessionTransfer::peers) {
             if let Some(entry) = self.context.peers.get(&peer.peer) {
                 by_worker.entry(entry.worker).or_default().push(peer.peer);
             }
         }
+
         let open_barriers = by_worker.len();
         let mut exports = Vec::new();
         for (worker, peers) in by_worker {
@@ -162,9 +172,11 @@ impl RunningRoom {
             let _ = self.context.send(worker, MediaCommand::Batch(commands));
             let _ = self.context.send(worker, MediaCommand::Barrier { room: self.key() });
         }
+
         self.input(RoomInput::Exporting);
         self.outgoing =
             Some(OutgoingMigration { sessions, open_barriers, states: None, exporting_since: clock::now() });
+
         let myself = self.myself.clone();
         let late = self.myself.clone();
         tokio::spawn(async move {
@@ -172,6 +184,7 @@ impl RunningRoom {
             let states = join_all(states).await.into_iter().flatten().collect();
             let _ = myself.cast(RoomMessage::Migration(MigrationStep::Exported(states)));
         });
+
         tokio::spawn(async move {
             tokio::time::sleep(EXPORT_TIMEOUT).await;
             let _ = late.cast(RoomMessage::Migration(MigrationStep::TimedOut));
@@ -195,6 +208,7 @@ impl RunningRoom {
         let mut states = states.unwrap_or_default();
         let late = self.core.late_data();
         let Some((winner, epoch)) = self.core.leaving_for() else { return BTreeSet::new() };
+
         let mut exported = Vec::new();
         let mut packed = BTreeSet::new();
         for mut session in sessions {
@@ -208,11 +222,13 @@ impl RunningRoom {
             });
             exported.extend(is_complete.then_some(session));
         }
+
         let worker = |peer: PeerId| self.context.peers.get(&peer).map_or(self.worker, |entry| entry.worker);
         let connected = |session: &SessionTransfer| -> Vec<_> {
             session.peers().filter(|peer| peer.connected).map(|peer| (peer.peer, worker(peer.peer))).collect()
         };
         let (fixed, following): (Vec<_>, Vec<_>) = exported.iter().partition(|session| session.has_fixed_address);
+
         // Relays begin before the transfer, because clients may send to the target before the target answers.
         migration::relay_to(
             &self.context,
@@ -220,6 +236,7 @@ impl RunningRoom {
             &following.into_iter().flat_map(connected).collect::<Vec<_>>(),
             false,
         );
+
         fixed.into_iter().for_each(|session| migration::relay_to(&self.context, &winner, &connected(session), true));
         let mut imported = BTreeSet::new();
         for batch in self.batches(exported, late) {
@@ -229,6 +246,7 @@ impl RunningRoom {
             let Ok(body) = encode(&Call::ImportSessions { room: room.clone(), epoch: epoch.clone(), batch }) else {
                 continue;
             };
+
             match self.context.cluster.call(&winner, MIGRATION, body, TRANSFER_TIMEOUT).await {
                 Ok(answer) => {
                     // After a refusal, or without an answer, the messages stay queued and follow when the room departs.
@@ -241,6 +259,7 @@ impl RunningRoom {
                 Err(error) => tracing::warn!(%room, %winner, %error, "sessions not transferred, their clients resume"),
             }
         }
+
         imported.retain(|sid| packed.contains(sid));
         self.context.datagram_relays.record_departed(&imported);
         for sid in &packed {
@@ -251,11 +270,13 @@ impl RunningRoom {
             });
             self.send_to(sid, ParticipantMessage::MigrationFinished { successor });
         }
+
         tracing::info!(
             room = %self.entry.name, %winner, handed = imported.len(), packed = packed.len(),
             participants = self.participants.len(), within = ?clock::now().saturating_duration_since(exporting_since),
             "room migrated with its connections"
         );
+
         packed
     }
 
@@ -274,6 +295,7 @@ impl RunningRoom {
                 batch.sessions.push(session);
             }
         }
+
         if let Some(batch) = batches.last_mut() {
             batch.late = late;
         }

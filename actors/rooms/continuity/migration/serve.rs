@@ -47,6 +47,7 @@ async fn await_room(context: &Arc<NodeContext>, room: &str) -> bool {
     if !context.config.handover {
         return false;
     }
+
     let attempts = AWAIT_ROOM_TIMEOUT.as_millis() / AWAIT_ROOM_INTERVAL.as_millis().max(1);
     for _ in 0..attempts {
         if context.served.contains_key(room) {
@@ -54,5 +55,6 @@ async fn await_room(context: &Arc<NodeContext>, room: &str) -> bool {
         }
         tokio::time::sleep(AWAIT_ROOM_INTERVAL).await;
     }
+
     false
 }

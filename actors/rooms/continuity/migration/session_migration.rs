@@ -177,6 +177,7 @@ impl RunningParticipant {
             },
             message => return Some(message),
         }
+
         None
     }
 
@@ -198,10 +199,12 @@ impl RunningParticipant {
             return;
         }
         let Some(room) = self.context.rooms.get(&self.state.room_key).map(|entry| entry.name.clone()) else { return };
+
         let host = self.context.me.clone();
         let sid = self.state.sid.clone();
         let ticket = rand::rng().random();
         let successor = Successor { host, room, sid, ticket, taken: self.migration.handled_requests };
+
         // Sent before the WebSocket is removed. Outputs that wait for an acknowledgement go to the next WebSocket.
         self.send_to_client(SessionOutput::HandedOver(Box::new(successor)));
         if self.websocket.take().is_some() {
@@ -227,12 +230,14 @@ impl RunningParticipant {
         let must_move = self.state.keeps_dtls_session;
         let websocket =
             self.websocket.as_ref().map(|(websocket, _)| *websocket).or(must_move.then_some(NO_WEBSOCKET))?;
+
         // The next host repeats queued requests. Without the queue, answers to them could already be on their way.
         self.migration.paused.as_ref()?;
         let is_back = |at: Instant| now.saturating_duration_since(at) >= RESUME_SETTLE;
         if !(must_move || self.migration.resumed_at.is_none_or(is_back)) {
             return None;
         }
+
         let ticket = rand::rng().random();
         let session = self.state.pack(ticket)?;
         self.migration.packed_websocket = Some(websocket);
@@ -251,8 +256,10 @@ impl RunningParticipant {
             self.state.resume_elsewhere(DisconnectReason::Migration, now);
             return;
         };
+
         successor.taken = self.migration.handled_requests;
         successor.ticket = self.migration.ticket;
+
         // The source sends this prompt, because a target of an earlier release would not.
         if let Some(prompt) = self.state.ice_restart_prompt() {
             self.send_to_client(SessionOutput::Signal(prompt.into()));
@@ -273,6 +280,7 @@ impl RunningParticipant {
         if self.websocket.is_some() || self.state.ended {
             return None;
         }
+
         // The lost host could not announce its ticket, so any new one will do.
         let ticket = if session.checkpoint_age.is_some() { rand::rng().random() } else { session.ticket };
         let theirs: Vec<PeerId> = session.peers().map(|peer| peer.peer).collect();
@@ -281,6 +289,7 @@ impl RunningParticipant {
             self.restart_from_record(now);
             return None;
         }
+
         self.migration.ticket = ticket;
         let subscriber = self.state.subscriber.as_ref().map(|subscriber| &subscriber.transport);
         let ours = std::iter::once(&self.state.publisher).chain(subscriber);
@@ -290,6 +299,7 @@ impl RunningParticipant {
             worker: self.worker,
             generation: ours.local.local_preference,
         };
+
         let peers: Vec<ImportedPeer> = theirs.into_iter().zip(ours).map(taken).collect();
         for peer in &peers {
             self.register(peer.ours, myself);
@@ -333,11 +343,13 @@ impl RunningParticipant {
         if !is_meant {
             return false;
         }
+
         self.migration.ticket = 0;
         self.migration.handled_requests = 0;
         self.migration.detached = None;
         self.websocket = Some((websocket, output));
         self.state.websocket_attached(websocket, now);
+
         for output in outputs {
             self.send_to_client(output);
         }

@@ -41,6 +41,7 @@ impl ParticipantState {
         if !(is_settled && is_here && is_plain && publishes && subscribes && self.was_connected) {
             return None;
         }
+
         Some(SessionTransfer {
             sid: self.sid.clone(),
             ticket,
@@ -86,11 +87,13 @@ impl ParticipantState {
         if transfer.checkpoint_age.is_some() && transfer.negotiations != self.negotiations {
             return Err(SdpError::Mismatch { reason: "the client has negotiated since the checkpoint" });
         }
+
         let number = |track: TrackKey| tracks.get(&track).copied();
         let policy = codec_policy(&self.disabled_codecs, &self.config.codecs);
         self.answerer = transfer.answerer.import(policy.clone(), &number)?;
         self.remote_ufrag = transfer.remote_ufrag;
         import_transport(&mut self.publisher, transfer.publisher);
+
         match (&mut self.subscriber, transfer.subscriber) {
             (Some(ours), Some(theirs)) => {
                 import_transport(&mut ours.transport, theirs.peer);
@@ -101,14 +104,17 @@ impl ParticipantState {
             (None, None) => {}
             _ => return Err(SdpError::Mismatch { reason: "transferred session has another number of connections" }),
         }
+
         self.client_return = None;
         self.was_connected = true;
         self.begin_relays(now);
+
         let recorded = std::mem::take(&mut self.tracks);
         self.tracks = transfer.tracks.into_iter().filter_map(|track| imported_track(track, &number)).collect();
         if transfer.checkpoint_age.is_some() {
             self.apply_recorded_tracks(&recorded);
         }
+
         let queued = transfer.queued_tracks.iter().take(PENDING_TRACKS_MAX);
         self.queued_tracks = queued.filter_map(|request| request.read().ok()).collect();
         let (extensions, sections) = transfer.sections;
@@ -119,6 +125,7 @@ impl ParticipantState {
         self.sections = (extensions, sections.collect());
         self.senders = self.sections.1.iter().map(|section| section.track).collect();
         self.import_subscriptions(transfer.subscriptions, now);
+
         let changed: Vec<String> = self
             .tracks
             .iter()
@@ -127,12 +134,14 @@ impl ParticipantState {
             })
             .map(|(sid, _)| sid.clone())
             .collect();
+
         for track_sid in changed {
             self.announce_track(&track_sid, now);
         }
         if transfer.is_negotiation_due {
             self.negotiate_soon(now);
         }
+
         Ok(())
     }
 
@@ -141,6 +150,7 @@ impl ParticipantState {
         for (_, ended) in self.tracks.extract_if(.., |sid, _| !recorded.contains_key(sid)) {
             self.answerer.unpublish(ended.key);
         }
+
         for (sid, recorded) in recorded {
             match self.tracks.get_mut(sid) {
                 // The host was lost between this checkpoint and the record.
@@ -172,6 +182,7 @@ impl ParticipantState {
                 None => new.push(subscription.facts),
             }
         }
+
         // Tracks without a subscription here free their section in the next negotiation.
         let live: BTreeSet<TrackKey> = self.subscriptions.values().map(|subscription| subscription.facts.key).collect();
         let ended: Vec<TrackKey> = self.senders.iter().filter(|track| !live.contains(track)).copied().collect();
@@ -183,9 +194,11 @@ impl ParticipantState {
             }
             self.negotiate_soon(now);
         }
+
         for facts in new {
             self.subscribe(facts, now);
         }
+
         let sids: Vec<String> = self.subscriptions.keys().cloned().collect();
         for track_sid in sids {
             self.update_preference(&track_sid);
@@ -200,6 +213,7 @@ impl ParticipantState {
         for (track, muted) in muted {
             self.media(MediaCommand::SetMuted { peer, track, muted });
         }
+
         // The lost host may not have delivered its answer.
         let pending = self.tracks.values().filter(|track| !track.announced);
         let pending: Vec<_> = pending.map(|track| (track.request.cid.clone(), track.info.clone())).collect();

@@ -65,24 +65,29 @@ pub(crate) async fn search(
                 sleep(within).await;
                 is_found.subscribe().wait_for(|is_found| *is_found).await.is_ok()
             };
+
             let answer = tokio::select! {
                 biased;
                 answer = fetch(context, &peer, room, None, SLOW_FETCH_TIMEOUT) => answer,
                 true = is_dispensable => None,
             };
             is_found.send_modify(|is_found| *is_found |= matches!(answer, Some(Some(_))));
+
             (peer, answer)
         };
+
         for (peer, answer) in join_all(nodes.into_iter().map(fetched)).await {
             match answer {
                 Some(replica) => result.replica = result.replica.into_iter().chain(replica).max_by_key(age),
                 None => drop(result.answered.remove(&peer)),
             }
         }
+
         if result.replica.is_some() {
             break;
         }
     }
+
     result
 }
 
@@ -103,6 +108,7 @@ pub(crate) async fn merge_late_replicas(
                 else {
                     continue;
                 };
+
                 late.moved_to.clone_from(&moved_to.borrow());
                 if late.answered(node, replica.as_ref().map(age))
                     && let Some(replica) = replica
@@ -110,11 +116,13 @@ pub(crate) async fn merge_late_replicas(
                     merge_late(&context, &room, replica, late.moved_to.as_ref()).await;
                 }
             }
+
             if matches!(timeout(LATE_FETCH_RETRY, view.changed()).await, Ok(Err(_))) {
                 return;
             }
         }
     };
+
     // The end of the search is regular.
     let _ = timeout(LATE_REPLICA_SEARCH, search).await;
 }
@@ -164,6 +172,7 @@ async fn fetch(
         answer = context.cluster.call(from, REPLICATION, call, within) => answer,
         true = async { view.wait_for(is_lost).await.is_ok() } => return None,
     };
+
     let answer =
         answer.inspect_err(|error| tracing::info!(%room, keeper = %from, %error, "replica of a room not fetched"));
     decode(&answer.ok()?).ok()

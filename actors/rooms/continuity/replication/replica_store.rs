@@ -115,6 +115,7 @@ impl Actor for ReplicaStoreActor {
                 replica_store.forget_early(now);
             }
         }
+
         replica_store.perform();
         let deadlines = [replica_store.replicas.next_deadline(), replica_store.early.next_deadline()];
         replica_store.alarm.set(deadlines.into_iter().flatten().min(), &myself, || ReplicaStoreMessage::Wake);
@@ -133,6 +134,7 @@ impl RunningReplicaStore {
                 return;
             }
         };
+
         if !message.is_for_replica_store() {
             let room = message.room().to_owned();
             self.pass_on(&room, from, message);
@@ -156,6 +158,7 @@ impl RunningReplicaStore {
             }
             return;
         };
+
         let Some(admission) = Admission::take(&self.receipts, RECEIPTS_WAITING_MAX) else {
             dropped("overload");
             return;
@@ -189,6 +192,7 @@ impl RunningReplicaStore {
                     let _ = reply.send(unreadable("too many rooms are being merged".into()));
                     return;
                 };
+
                 tokio::spawn(async move {
                     let merged = match actor {
                         Some(actor) => {
@@ -197,6 +201,7 @@ impl RunningReplicaStore {
                         }
                         None => None,
                     };
+
                     let body = encode(&merged.unwrap_or(false));
                     let _ = reply.send(body.map_err(|error| Unreadable { why: error.to_string() }));
                     drop(admission);
@@ -220,6 +225,7 @@ impl RunningReplicaStore {
                 self.act(effect);
             }
         }
+
         let (replicas, bytes) = self.replicas.size();
         metrics::gauge!("starling_rooms_copies").set(replicas as f64);
         metrics::gauge!("starling_rooms_copies_bytes").set(bytes as f64);

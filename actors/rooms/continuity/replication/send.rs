@@ -27,6 +27,7 @@ pub(crate) fn send_replication(context: &NodeContext, to: &MemberId, mut message
         Some(Err(CastError::NoLink(_))) => Failure::NoLink,
         Some(Err(CastError::TooLarge { .. })) | None => Failure::TooLarge,
     };
+
     match message {
         // A snapshot may be smaller than the accumulated changes.
         Message::Changes { .. } if failure == Failure::TooLarge => Some(Failure::Congested),
@@ -69,6 +70,7 @@ pub(crate) async fn merge_into(
             Call::Merge { document, .. } => Some(document),
             Call::Fetch { .. } => None,
         });
+
     if let Some(body) = body
         && let Err(error) = context.cluster.call(winner, REPLICATION, body, MERGE_TIMEOUT).await
     {

@@ -219,6 +219,7 @@ impl ParticipantState {
             }
             SessionOrigin::Restored | SessionOrigin::Rebuilt => state.restore(&start),
         }
+
         state
     }
 
@@ -227,6 +228,7 @@ impl ParticipantState {
         let start = &session.record;
         let now = calendar.at;
         let policy = codec_policy(&start.disabled_codecs, &config.codecs);
+
         let transport = |(peer, ice): (PeerId, IceCredentials)| Transport {
             peer,
             local: LocalTransport {
@@ -243,6 +245,7 @@ impl ParticipantState {
             closed_at: None,
             quality: (Quality::Excellent, 5.0),
         };
+
         let publisher = transport(publisher);
         let subscriber = start.is_dual.then(|| Subscriber {
             transport: transport(subscriber),
@@ -250,6 +253,7 @@ impl ParticipantState {
             offer_id: 0,
             offered_at: None,
         });
+
         Self {
             answerer: Answerer::new(policy, subscriber.is_none()).avoid_section_reuse(start.is_safari),
             certificate,
@@ -350,6 +354,7 @@ impl ParticipantState {
         if self.ended {
             return;
         }
+
         match message {
             ToEndpoint::Signal(message) => self.send(message),
             ToEndpoint::Encoded(response) => self.effects.push_back(ParticipantEffect::Forward(response)),
@@ -402,22 +407,27 @@ impl ParticipantState {
             self.send(signal::leave(DisconnectReason::StateMismatch, Action::Reconnect));
             return;
         }
+
         self.websocket = WebSocketState::Open(websocket);
         if self.keeps_dtls_session && self.awaits_sync_state() {
             // The transports have been replaced, and the client would not repeat its handshake.
             return self.end(DisconnectReason::StateMismatch, Some(Action::Reconnect), true);
         }
+
         self.restart_closed_grace(now);
         self.claims.renew(&resume.claims);
         self.effects.extend(resume.updates.into_iter().map(ParticipantEffect::Forward));
+
         if std::mem::take(&mut self.disconnect_on_resume) {
             self.effects.push_back(ParticipantEffect::CloseWebSocket);
             self.websocket = WebSocketState::Lost { at: now };
             return;
         }
+
         if !self.client_returned(now) {
             self.restart_subscriber(now);
         }
+
         self.repeat_candidates(now);
         self.send_token(now);
         if let Some(sync) = resume.parameters.sync_state {
@@ -426,6 +436,7 @@ impl ParticipantState {
         if let Some(offer) = resume.parameters.publisher_offer.filter(|offer| !offer.sdp.is_empty()) {
             self.client_offered(&offer, now);
         }
+
         self.negotiate_soon(now);
     }
 
@@ -475,9 +486,11 @@ impl ParticipantState {
         let mut claims = self.claims.clone();
         claims.prolong(now_s + TOKEN_VALIDITY_MIN_S);
         claims.name.clone_from(&self.info.name);
+
         let TokenValues { metadata, attributes, omits_values } = TokenValues::of(&self.info, &self.claims);
         claims.metadata = metadata;
         claims.omits_values = omits_values;
+
         if !is_waiting(&self.info, &self.permission) {
             claims.attributes = attributes;
             permission::into_grants(&self.permission, &mut claims.video);

@@ -37,12 +37,14 @@ fn layers_that_began_later_are_received_without_their_header_extensions() {
     let sid = client.publish(camera(&[("vp8", "cam")])).sid;
     client.offer(&video(&[("0", "cam", 96, "VP8", &["q", "h", "f"])]));
     client.connect();
+
     let (there, commands) = taken_over(client, |client| drop(client.layer(&sid, Codec::Vp8, 1, 101)));
     assert!(there.state.tracks[&sid].announced);
     let ssrcs = commands.into_iter().find_map(|command| match command {
         MediaCommand::SetReceivers { mut sections, .. } => Some(sections.remove(0).ssrcs),
         _ => None,
     });
+
     assert_eq!(ssrcs.unwrap(), [(0, None), (101, None), (0, None)]);
 }
 

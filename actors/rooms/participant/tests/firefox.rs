@@ -26,12 +26,15 @@ fn firefox_restarts_ice_at_the_target_with_the_same_certificate() {
     let (client, sid, before) = firefox();
     let mut there = moved(&client);
     there.seen();
+
     let seen = there.pass(CANDIDATES_DELAY);
     assert!(!seen.iter().any(|seen| matches!(seen, Seen::Send(Message::Trickle(_)))), "{seen:?}");
     there.state.resume(1, back(), there.now);
+
     let mut seen = there.ask(Request::SyncState(sync_of(&sid, before.clone())));
     seen.extend(there.offer(&offer("bbbb", Some("mic"))));
     assert_eq!(media(&seen)[..2], ["restart", "remote"], "{seen:?}");
+
     let after = description(&seen).unwrap().sdp;
     assert!(after.contains(&client.state.certificate.fingerprint()) && after.contains("192.0.2.9 7882"), "{after}");
     assert_ne!(ufrag_of(&after), ufrag_of(&before.sdp));
@@ -75,6 +78,7 @@ fn firefox_joins_again_instead_of_getting_new_transports() {
         starling_media::transport::Certificate::generate().unwrap().into(),
         client.now,
     );
+
     assert!(!client.seen().contains(&Seen::End), "the session may continue at the node that has the connections");
     client.state.resume(2, back(), client.now);
     assert_eq!(leave(&client.seen()), Some(Action::Reconnect));
@@ -91,6 +95,7 @@ fn a_claimed_checkpoint_is_taken_once_and_with_its_age() {
     let mut awaited = AwaitedConnections::Claimed { host, batch, at: now };
     let (_, taken) = awaited.take("PA_a", now + second).unwrap();
     let taken: Vec<_> = taken.sessions.iter().map(|session| (session.sid.as_str(), session.checkpoint_age)).collect();
+
     assert_eq!(taken, [("PA_a", Some(2 * second))]);
     assert!(awaited.take("PA_a", now + second).is_none());
     awaited.expire(awaited.deadline().unwrap());

@@ -28,6 +28,7 @@ pub(super) fn moved(client: &Client) -> Client {
     let mut there = restore(client, |_| {});
     there.seen();
     there.state.import(session.clone(), &numbers(&session), there.now).unwrap();
+
     let candidate = |tcp, address: &str| Candidate { tcp, address: address.parse().unwrap(), reflexive: false };
     there.state.publisher.local.candidates =
         vec![candidate(false, "192.0.2.9:7882"), candidate(true, "192.0.2.9:7881")];
@@ -44,6 +45,7 @@ fn a_migrated_client_gets_no_message_and_keeps_its_keys() {
     assert!(!seen.iter().any(|seen| matches!(seen, Seen::Send(_) | Seen::Close)), "{seen:?}");
     assert_eq!(media(&seen), Vec::<&str>::new(), "the peers are imported, not opened");
     assert_eq!(there.state.tracks[&sid].key, TrackKey(client.state.tracks[&sid].key.0 + 500));
+
     let after = description(&there.offer(&offer("aaaa", Some("mic")))).unwrap();
     let line = |sdp: &str, start: &str| sdp.lines().find(|line| line.starts_with(start)).map(str::to_owned);
     for start in ["a=fingerprint", "a=ice-ufrag", "a=ice-pwd", "a=mid", "m=audio"] {
@@ -72,16 +74,20 @@ fn a_migrated_subscription_keeps_ssrc_and_section_or_ends() {
     client.offer(&offer("aaaa", None));
     client.state.handle_media(MediaEvent::PeerConnected { peer: PUBLISHER }, client.now);
     client.seen();
+
     let ssrcs = client.state.subscriptions["TR_31"].ssrcs;
     let session = packed(&client);
     assert_eq!(session.sections.1.len(), 1);
+
     let mut there = restore(&client, |_| {});
     let facts = TrackFacts { key: TrackKey(531), ..bobs(31, Kind::Audio) };
     there.state.handle_room(ToEndpoint::Subscribe(Box::new(facts)), there.now);
     there.state.import(session.clone(), &numbers(&session), there.now).unwrap();
+
     let kept = &there.state.subscriptions["TR_31"];
     assert_eq!((kept.ssrcs, kept.has_section, kept.facts.key), (ssrcs, true, TrackKey(531)));
     assert_eq!(there.state.sections.1[0].track, TrackKey(531));
+
     // At this host the room does not subscribe the participant to the track.
     let mut other = restore(&client, |_| {});
     other.state.import(session.clone(), &numbers(&session), other.now).unwrap();
@@ -96,12 +102,14 @@ fn both_v0_connections_migrate_with_their_pending_offer() {
     let first = description(&offered).unwrap();
     client.state.handle_media(MediaEvent::PeerConnected { peer: SUBSCRIBER }, client.now);
     client.seen();
+
     let session = packed(&client);
     assert!(session.subscriber.as_ref().is_some_and(|one| one.is_offer_pending && one.offer_id == first.id));
     let there = moved(&client);
     let subscriber = there.state.subscriber.as_ref().unwrap();
     assert_eq!(subscriber.offer_id, first.id);
     assert!(subscriber.offered_at.is_some() && subscriber.transport.connected);
+
     let told = &client.state.publisher.local.fingerprint;
     assert_eq!(there.state.publisher.local.fingerprint, *told, "a connection that has not begun keeps its certificate");
 }
@@ -112,12 +120,15 @@ fn a_session_that_cannot_migrate_is_not_packed() {
     assert!(client.state.pack(1).is_some());
     client.state.supports_migration = false;
     assert!(client.state.pack(1).is_none(), "the SDK does not support migration");
+
     client.state.supports_migration = true;
     client.state.publisher.connected = false;
     assert!(client.state.pack(1).is_none(), "the client is still connecting");
+
     client.state.publisher.connected = true;
     client.state.websocket_closed(1, client.now);
     assert!(client.state.pack(1).is_none(), "the WebSocket is closed");
+
     let mut returning = restore(&publishing().0, |_| {});
     returning.state.websocket_attached(2, returning.now);
     assert!(returning.state.pack(1).is_none(), "the client is still resuming");
@@ -128,12 +139,14 @@ fn the_relay_ends_after_the_switch_or_the_client_resumes() {
     let (client, ..) = publishing();
     let mut there = moved(&client);
     there.seen();
+
     let followed = MediaEvent::PathChanged { peer: there.state.publisher.peer, remote: "192.0.2.1:9".parse().unwrap() };
     there.state.handle_media(followed, there.now);
     assert!(media(&there.pass(CANDIDATES_DELAY)).is_empty());
     assert!(media(&there.pass(ADDRESS_SWITCH_TIMEOUT / 2)).is_empty(), "datagrams may still arrive through the relay");
     assert_eq!(media(&there.pass(ADDRESS_SWITCH_TIMEOUT)), ["other"], "the relay ends");
     assert!(there.state.relayed_peers.is_empty());
+
     let mut there = moved(&client);
     there.seen();
     let trickled = |told: &[Seen], port: &str| {
@@ -141,10 +154,12 @@ fn the_relay_ends_after_the_switch_or_the_client_resumes() {
             |seen: &Seen| matches!(seen, Seen::Send(Message::Trickle(one)) if one.candidate_init.contains(port));
         told.iter().any(is_of)
     };
+
     let told = there.pass(CANDIDATES_DELAY);
     assert!(trickled(&told, "192.0.2.9 7882") && !trickled(&told, "192.0.2.9 7881"), "{told:?}");
     let told = there.pass(TCP_CANDIDATES_DELAY);
     assert!(!trickled(&told, "192.0.2.9 7882") && trickled(&told, "192.0.2.9 7881"), "{told:?}");
+
     let resumed = there.pass(ADDRESS_SWITCH_TIMEOUT);
     let leaves = |seen: &Seen| matches!(seen, Seen::Send(Message::Leave(leave)) if leave.action() == Action::Resume);
     assert!(resumed.iter().any(leaves) && resumed.contains(&Seen::Close), "{resumed:?}");
@@ -185,6 +200,7 @@ fn candidates_are_sent_again_to_a_client_that_resumes_before_it_has_switched() {
         if has_switched {
             there.state.client_switched(there.state.publisher.peer, there.now);
         }
+
         there.state.resume(2, super::resume::resume_with(|_| {}), there.now);
         let told = told(&there.pass(CANDIDATES_DELAY));
         assert_eq!(told.len(), expected, "{told:?}");
@@ -214,11 +230,13 @@ fn a_switch_before_the_import_is_complete_counts() {
         let session = packed(&client);
         let mut there = restore(&client, |_| {});
         there.state.import(session.clone(), &numbers(&session), there.now).unwrap();
+
         let peer = there.state.publisher.peer;
         there.state.handle_media(MediaEvent::PathChanged { peer, remote: "192.0.2.1:9".parse().unwrap() }, there.now);
         there.state.peers_imported(is_rescued, false, there.now);
         there.state.websocket_attached(1, there.now);
         there.seen();
+
         let seen: Vec<Seen> = [ADDRESS_SWITCH_TIMEOUT / 2, ADDRESS_SWITCH_TIMEOUT]
             .into_iter()
             .flat_map(|time| there.pass(time))
@@ -237,6 +255,7 @@ proptest! {
             let at = place.index(bytes.len() - 1) + 1;
             bytes[at] = value;
         }
+
         let Ok(session) = decode::<SessionTransfer>(&bytes) else { return Ok(()) };
         let mut there = restore(&client, |_| {});
         if there.state.import(session.clone(), &numbers(&session), there.now).is_ok() {

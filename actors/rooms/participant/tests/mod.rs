@@ -105,6 +105,7 @@ impl Client {
             permission: Some(starling_core::permission::from_grants(&join.claims.video)),
             ..Default::default()
         };
+
         let record = ParticipantRecord {
             supports_migration: true,
             is_dual: dual,
@@ -116,6 +117,7 @@ impl Client {
             allow_pause,
             ..ParticipantRecord::default()
         };
+
         let permission = info.permission.clone().unwrap();
         let origin = SessionOrigin::Joined { websocket: 1, rejoins };
         let start = SessionStart { info, permission, record, tracks: [].into(), origin };
@@ -214,6 +216,7 @@ fn offer(ufrag: &str, msid: Option<&str>) -> String {
         "c=IN IP4 0.0.0.0\r\na=ice-ufrag:{ufrag}\r\na=ice-pwd:0123456789abcdef01234567\r\n\
          a=fingerprint:sha-256 {fingerprint}\r\na=setup:actpass\r\n"
     );
+
     format!(
         "v=0\r\no=- 1 2 IN IP4 127.0.0.1\r\ns=-\r\nt=0 0\r\na=group:BUNDLE 0 1\r\n\
          m=audio 9 UDP/TLS/RTP/SAVPF 111\r\n{transport}a=mid:0\r\n{direction}a=rtcp-mux\r\n\

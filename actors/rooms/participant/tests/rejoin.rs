@@ -56,10 +56,12 @@ fn delayed_tracks_follow_changes_and_ends() {
     subscribe(&mut client, 50);
     subscribe(&mut client, 51);
     client.state.handle_room(ToEndpoint::Unsubscribe { track_sid: "TR_50".into() }, client.now);
+
     let mut changed = bobs(51, Kind::Video);
     changed.codecs = vec![(Codec::H264, String::new())];
     changed.info.mime_type = Codec::H264.mime();
     client.state.handle_room(ToEndpoint::TrackChanged(Box::new(changed)), client.now);
+
     let seen = client.pass(REJOIN_SUBSCRIPTION_WAIT);
     assert!(!is_wanted(&seen, "TR_50") && is_wanted(&seen, "TR_51"));
     assert_eq!(client.state.subscriptions["TR_51"].codec, "h264");

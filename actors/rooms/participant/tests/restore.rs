@@ -23,6 +23,7 @@ pub(super) fn restore(from: &Client, change: impl FnOnce(&mut SessionStart)) -> 
         origin: SessionOrigin::Restored,
     };
     change(&mut restored);
+
     let ice = IceCredentials { ufrag: "1zyxwvutsrq".into(), pwd: "q".repeat(24) };
     let calendar = Calendar { at: from.now, unix_ms: 2_000_000 };
     let state =
@@ -76,6 +77,7 @@ pub(super) fn publishing() -> (Client, String, lk::SessionDescription) {
     client.state.handle_media(started, client.now);
     client.state.handle_media(MediaEvent::PeerConnected { peer: PUBLISHER }, client.now);
     client.seen();
+
     (client, sid, answer)
 }
 
@@ -108,6 +110,7 @@ fn the_first_record_equals_the_one_that_the_room_creates() {
     join.parameters.adaptive_stream = true;
     join.parameters.client.sdk = lk::client_info::Sdk::Js as i32;
     join.parameters.client.browser = "Chrome".into();
+
     let mut config = RoomsConfig::new(Arc::new(NoSigner));
     config.ice_lite = true;
     assert_eq!(
@@ -122,23 +125,28 @@ fn a_v1_client_continues_a_restored_session_with_all_ids() {
     let mut there = restore(&client, |_| {});
     there.state.handle_room(ToEndpoint::Subscribe(Box::new(bobs(50, Kind::Video))), there.now);
     assert!(media(&there.seen()).is_empty(), "no peer opens before the client resumes");
+
     there.state.resume(2, back(), there.now);
     let seen = there.seen();
     assert!(matches!(seen[0], Seen::Send(Message::RoomUpdate(_))) && media(&seen).is_empty(), "{seen:?}");
+
     let seen = tell(&mut there, Request::SyncState(sync_of(&sid, answer)));
     assert_eq!(media(&seen), ["open"], "{seen:?}");
     let seen = tell(&mut there, offered(offer("bbbb", Some("mic"))));
     assert_eq!(media(&seen)[..2], ["remote", "receivers"], "{seen:?}");
+
     let answer = description(&seen).unwrap();
     let ours = there.state.certificate.fingerprint();
     let before = client.state.certificate.fingerprint();
     assert!(answer.id == 5 && answer.sdp.contains(&ours) && !answer.sdp.contains(&before), "{}", answer.sdp);
     assert!(!unpublished(&seen), "{seen:?}");
+
     let told = seen.iter().find_map(|seen| match seen {
         Seen::Room(FromEndpoint::TrackChanged(facts)) => Some((facts.info.sid.clone(), facts.key)),
         _ => None,
     });
     assert_eq!(told, Some((sid, TrackKey(70))));
+
     there.state.handle_media(MediaEvent::PeerConnected { peer: PUBLISHER_THERE }, there.now);
     assert!(!there.pass(JOIN_TIMEOUT * 2).contains(&Seen::End));
 }
@@ -176,6 +184,7 @@ fn a_v0_client_gets_an_offer_after_its_sync_state() {
         there.state.handle_room(ToEndpoint::Subscribe(Box::new(bobs(50, Kind::Video))), there.now);
         there.state.resume(2, back(), there.now);
         there.seen();
+
         let seen = there.pass(SYNC_STATE_WAIT - Duration::from_millis(1));
         assert!(media(&seen).is_empty() && description(&seen).is_none(), "{seen:?}");
         let seen = if is_told {
@@ -185,9 +194,11 @@ fn a_v0_client_gets_an_offer_after_its_sync_state() {
             there.pass(Duration::from_millis(1))
         };
         assert_eq!(media(&seen), ["open", "open"], "{seen:?}");
+
         let after = description(&there.pass(Duration::from_millis(10))).expect("our offer from here");
         assert!(after.id > before.id, "{} after {}", after.id, before.id);
         assert!(after.sdp.contains("PA_bob") && after.sdp.contains("TR_50"));
+
         let sections = |sdp: &str| sdp.lines().filter(|line| line.starts_with("m=")).count();
         assert_eq!(sections(&after.sdp), sections(&before.sdp));
     }
@@ -235,6 +246,7 @@ fn carried(sdp: &str) -> Vec<&str> {
 fn an_offer_before_sync_state_waits_and_keeps_all_sections() {
     let (client, current, answer) = receiving();
     assert_eq!(carried(&answer.sdp).len(), 2);
+
     // Cases: ICE username fragment of the early offer, whether SyncState arrives, and whether an offer with an ICE restart follows.
     for (early, is_told, is_followed) in
         [("aaaa", true, true), ("aaaa", true, false), ("bbbb", true, false), ("aaaa", false, false)]
@@ -244,19 +256,23 @@ fn an_offer_before_sync_state_waits_and_keeps_all_sections() {
         for key in [51, 50] {
             there.state.handle_room(ToEndpoint::Subscribe(Box::new(bobs(key, Kind::Audio))), there.now);
         }
+
         there.state.resume(2, back(), there.now);
         there.seen();
         let seen = tell(&mut there, offered(receiving_offer(early)));
         assert!(description(&seen).is_none() && media(&seen).is_empty(), "{seen:?}");
+
         let sync = lk::SyncState { offer: Some(current.clone()), answer: Some(answer.clone()), ..Default::default() };
         let seen = if is_told { tell(&mut there, Request::SyncState(sync)) } else { there.pass(SYNC_STATE_WAIT) };
         let at_once = description(&seen);
         assert_eq!(at_once.is_some(), early == "bbbb" || !is_told, "{early}: {seen:?}");
+
         let late = if is_followed { Some(tell(&mut there, offered(receiving_offer("bbbb")))) } else { None };
         let waited = there.pass(RESTART_OFFER_WAIT);
         let answers = [at_once, late.and_then(|seen| description(&seen)), description(&waited)];
         let answers: Vec<_> = answers.into_iter().flatten().collect();
         assert_eq!(answers.len(), 1, "{early} {is_told} {is_followed}: {answers:?}");
+
         if is_told {
             assert_eq!(carried(&answers[0].sdp), carried(&answer.sdp));
         }
@@ -303,6 +319,7 @@ fn unrecorded_tracks_are_restored_if_the_client_may_publish_them() {
         });
         there.state.resume(2, back(), there.now);
         there.seen();
+
         let sync = sync_of(sid, lk::SessionDescription::default());
         let seen = tell(&mut there, Request::SyncState(sync));
         let rebuilt: BTreeMap<String, bool> = seen
@@ -331,10 +348,12 @@ fn a_client_sent_to_another_host_keeps_its_peers_until_it_closes_them() {
             "{seen:?}"
         );
     };
+
     let ended = [Seen::Close, Seen::Room(FromEndpoint::Left { reason: lk::DisconnectReason::Migration }), Seen::End];
     let (mut client, ..) = publishing();
     leave(&mut client);
     assert!(client.pass(RESUME_ELSEWHERE_GRACE - Duration::from_millis(1)).is_empty());
+
     client.state.handle_media(MediaEvent::PeerEnded { peer: PUBLISHER, end: PeerEnd::Closed }, client.now);
     assert_eq!(client.seen(), ended);
     let (mut client, ..) = publishing();
@@ -348,24 +367,30 @@ fn a_v1_client_back_from_another_host_gets_a_new_transport() {
     client.state.handle_room(ToEndpoint::Subscribe(Box::new(bobs(50, Kind::Audio))), client.now);
     client.state.websocket_closed(1, client.now);
     client.seen();
+
     let mut there = restore(&client, |_| {});
     there.state.resume(2, back(), there.now);
     tell(&mut there, Request::SyncState(sync_of(&sid, answer.clone())));
+
     let mut there = description(&tell(&mut there, offered(offer("bbbb", Some("mic"))))).unwrap();
     there.sdp.push_str(&candidate(5_000));
     assert!(there.sdp.contains("1zyxwvutsrq"));
+
     client.state.resume(2, back(), client.now);
     client.seen();
     let seen = tell(&mut client, Request::SyncState(sync_of(&sid, there.clone())));
     assert_eq!(media(&seen), ["close", "open"], "{seen:?}");
+
     let seen = tell(&mut client, offered(offer("cccc", Some("mic"))));
     assert_eq!(media(&seen)[..2], ["remote", "receivers"], "a new peer, which has no generation to restart: {seen:?}");
     let ours = description(&seen).unwrap().sdp;
     assert!(client.state.publisher.local.local_preference > 5_000);
+
     let ufrag = |sdp: &str| sdp.lines().find(|line| line.starts_with("a=ice-ufrag:")).map(str::to_owned);
     assert!(ufrag(&ours) != ufrag(&answer.sdp) && ufrag(&ours) != ufrag(&there.sdp));
     assert!(!unpublished(&seen) && client.state.tracks.contains_key(&sid));
     assert!(client.state.subscriptions.contains_key("TR_50"));
+
     // The next resume matches the client's last transport.
     client.state.websocket_closed(2, client.now);
     client.state.resume(2, back(), client.now);
@@ -381,10 +406,12 @@ fn a_v0_client_back_from_another_host_gets_new_transports() {
     let mut there = restore(&client, |_| {});
     there.state.handle_room(ToEndpoint::Subscribe(Box::new(bobs(50, Kind::Video))), there.now);
     there.state.resume(2, back(), there.now);
+
     let sync = lk::SyncState { offer: Some(here.clone()), ..Default::default() };
     tell(&mut there, Request::SyncState(sync));
     let mut there = description(&there.pass(Duration::from_millis(10))).expect("an offer from there");
     there.sdp.push_str(&candidate(5_000));
+
     for (told, is_lost) in [(here, false), (there, true)] {
         client.state.websocket_closed(1, client.now);
         client.state.resume(2, back(), client.now);

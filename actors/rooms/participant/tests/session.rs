@@ -18,6 +18,7 @@ fn sync_state_with_an_unknown_track_asks_for_a_full_reconnect() {
     };
     assert_eq!(client.ask(sync(&info.sid)), [Seen::Room(FromEndpoint::ReceiveStates(Vec::new()))]);
     assert!(client.state.settings["TR_50"].disabled);
+
     let seen = client.ask(sync("TR_unknown"));
     assert!(matches!(&seen[0], Seen::Send(Message::Leave(leave)) if leave.action == Action::Reconnect as i32));
 }
@@ -39,10 +40,12 @@ fn a_lost_peer_requires_a_rejoin_and_a_closed_one_has_a_grace_period() {
     let mut client = Client::v1();
     client.state.handle_media(MediaEvent::PeerConnected { peer: PUBLISHER }, client.now);
     assert_eq!(client.seen(), [Seen::Room(FromEndpoint::Connected)]);
+
     client.state.handle_media(MediaEvent::PeerEnded { peer: PUBLISHER, end: PeerEnd::Closed }, client.now);
     assert!(client.pass(Duration::from_secs(4)).is_empty());
     let seen = client.pass(Duration::from_secs(1));
     assert!(matches!(&seen[0], Seen::Send(Message::Leave(leave)) if leave.action == Action::Reconnect as i32));
+
     let mut client = Client::v1();
     client.state.handle_media(MediaEvent::PeerEnded { peer: PUBLISHER, end: PeerEnd::Fault }, client.now);
     assert_eq!(client.seen().last(), Some(&Seen::End));
@@ -57,10 +60,12 @@ fn a_client_back_from_the_other_partition_has_a_new_grace_period() {
     client.state.handle_media(MediaEvent::PeerEnded { peer: PUBLISHER, end: PeerEnd::Closed }, client.now);
     client.seen();
     assert!(client.pass(Duration::from_secs(4)).is_empty());
+
     client.state.handle_room(ToEndpoint::ClientReturning, client.now);
     assert!(client.pass(Duration::from_secs(4)).is_empty());
     client.state.resume(2, back(), client.now);
     client.seen();
+
     let is_over = |seen: &[Seen]| seen.contains(&Seen::End);
     assert!(!is_over(&client.pass(Duration::from_secs(4))));
     assert!(is_over(&client.pass(Duration::from_secs(1))), "the new grace period has passed");
@@ -73,6 +78,7 @@ fn participant_without_websocket_stays_while_its_media_flow() {
     client.state.websocket_closed(1, client.now);
     client.seen();
     assert!(client.pass(Duration::from_secs(600)).is_empty());
+
     let lost = MediaEvent::Quality { peer: PUBLISHER, quality: starling_media::command::Quality::Lost, score: 1.0 };
     client.state.handle_media(lost, client.now);
     client.seen();

@@ -12,6 +12,7 @@ pub(super) fn camera(codecs: &[(&str, &str)]) -> lk::AddTrackRequest {
         cid: (*cid).into(),
         ..Default::default()
     };
+
     lk::AddTrackRequest {
         cid: "cam".into(),
         r#type: lk::TrackType::Video as i32,
@@ -32,6 +33,7 @@ pub(super) fn video(sections: &[(&str, &str, u8, &str, &[&str])]) -> String {
     for (mid, ..) in sections {
         sdp += &format!(" {mid}");
     }
+
     sdp += "\r\n";
     for (mid, cid, payload, codec, rids) in sections {
         sdp += &format!(
@@ -41,6 +43,7 @@ pub(super) fn video(sections: &[(&str, &str, u8, &str, &[&str])]) -> String {
              a=extmap:4 urn:ietf:params:rtp-hdrext:sdes:mid\r\n\
              a=extmap:10 urn:ietf:params:rtp-hdrext:sdes:rtp-stream-id\r\n"
         );
+
         for rid in *rids {
             sdp += &format!("a=rid:{rid} send\r\n");
         }
@@ -48,6 +51,7 @@ pub(super) fn video(sections: &[(&str, &str, u8, &str, &[&str])]) -> String {
             sdp += &format!("a=simulcast:send {}\r\n", rids.join(";"));
         }
     }
+
     sdp
 }
 
@@ -72,6 +76,7 @@ fn each_layer_is_announced_with_its_rid_and_ssrc() {
     let info = client.publish(camera(&[("vp8", "cam")]));
     assert!(legacy::is_simulcast(&info) && info.sid.starts_with("TR_VC"));
     assert_eq!((info.width, info.height), (1280, 720));
+
     client.offer(&video(&[("0", "cam", 96, "VP8", &["q", "h", "f"])]));
     let mut version = None;
     for layer in 0..3 {
@@ -80,11 +85,13 @@ fn each_layer_is_announced_with_its_rid_and_ssrc() {
         assert!(told > version, "each description has a higher version");
         version = told;
     }
+
     let told = client.state.tracks[&info.sid].info.clone();
     assert_eq!((told.mime_type.as_str(), told.mid.as_str()), ("video/VP8", "0"));
     let codec = &told.codecs[0];
     assert_eq!((codec.mime_type.as_str(), codec.mid.as_str(), codec.cid.as_str()), ("video/VP8", "0", "cam"));
     assert_eq!(codec.video_layer_mode, Mode::OneSpatialLayerPerStream as i32);
+
     for layers in [legacy::layers(&told), &codec.layers] {
         let seen: Vec<_> =
             layers.iter().map(|layer| (layer.quality, layer.width, layer.rid.as_str(), layer.ssrc)).collect();
@@ -123,11 +130,13 @@ fn a_new_video_size_is_sent_to_the_room() {
     let info = client.publish(camera(&[("vp8", "cam")]));
     client.offer(&video(&[("0", "cam", 96, "VP8", &["q", "h", "f"])]));
     client.layer(&info.sid, Codec::Vp8, 0, 100);
+
     let resize = lk::UpdateLocalVideoTrack { track_sid: info.sid.clone(), width: 640, height: 480 };
     let seen = client.ask(Request::UpdateVideoTrack(resize));
     assert!(
         matches!(&seen[..], [Seen::Room(FromEndpoint::TrackChanged(facts))] if (facts.info.width, facts.info.height) == (640, 480))
     );
+
     let unknown = lk::UpdateLocalVideoTrack { track_sid: "TR_VCnone".into(), ..Default::default() };
     let seen = client.ask(Request::UpdateVideoTrack(unknown));
     let not_found = lk::request_response::Reason::NotFound as i32;
@@ -140,24 +149,30 @@ fn a_backup_codec_extends_its_track_and_has_its_own_section_and_layers() {
     let info = client.publish(camera(&[("av1", "cam"), ("vp8", "")]));
     let mimes: Vec<_> = info.codecs.iter().map(|codec| codec.mime_type.as_str()).collect();
     assert_eq!(mimes, ["video/AV1", "video/VP8"], "the description lists the backup codec");
+
     client.offer(&video(&[("0", "cam", 45, "AV1", &[])]));
     let facts = client.layer(&info.sid, Codec::Av1, 0, 100);
     assert_eq!(facts.codec_names(), ["av1", "vp8"]);
     assert_eq!(facts.codecs.iter().map(|(codec, _)| *codec).collect::<Vec<_>>(), [Codec::Av1]);
+
     let backup = lk::AddTrackRequest { sid: info.sid.clone(), cid: "cam2".into(), ..camera(&[("vp8", "cam2")]) };
     let extended = client.publish(backup);
     assert_eq!(extended.sid, info.sid);
     assert_eq!(extended.codecs[1].cid, "cam2");
+
     client.offer(&video(&[("0", "cam", 45, "AV1", &[]), ("1", "cam2", 96, "VP8", &["q", "h", "f"])]));
     assert_eq!(client.state.tracks.len(), 1, "one track with two sections");
     let facts = client.layer(&info.sid, Codec::Vp8, 1, 201);
     assert_eq!(facts.codecs.iter().map(|(codec, _)| *codec).collect::<Vec<_>>(), [Codec::Av1, Codec::Vp8]);
+
     let told = facts.info;
     assert_eq!((told.mime_type.as_str(), told.mid.as_str()), ("video/AV1", "0"), "the first codec keeps its place");
     assert_eq!(told.codecs[1].mid, "1");
+
     let backups: Vec<_> = told.codecs[1].layers.iter().map(|layer| (layer.rid.as_str(), layer.ssrc)).collect();
     assert_eq!(backups, [("q", 0), ("h", 201), ("f", 0)]);
     assert_eq!(legacy::layers(&told)[0].ssrc, 100, "layers of the backup codec do not replace those of the first");
+
     // When the backup codec ends, the track stays.
     let seen = client.offer(&video(&[("0", "cam", 45, "AV1", &[])]));
     assert!(!seen.iter().any(|seen| matches!(seen, Seen::Room(FromEndpoint::TrackUnpublished { .. }))));
@@ -180,15 +195,18 @@ fn a_subscriber_without_the_first_codec_gets_the_backup() {
     let codec = |mime: &str| lk::SimulcastCodecInfo { mime_type: mime.into(), ..Default::default() };
     facts.info.codecs = vec![codec("video/AV1"), codec("video/VP8")];
     facts.codecs = vec![(Codec::Av1, String::new())];
+
     let key = facts.key;
     client.state.handle_room(ToEndpoint::Subscribe(Box::new(facts.clone())), client.now);
     client.seen();
     client.state.refuse_incompatible(&[key]);
+
     let seen = client.seen();
     let is_unsupported =
         lk::SubscriptionResponse { track_sid: "TR_50".into(), err: lk::SubscriptionError::SeCodecUnsupported as i32 };
     let want = FromEndpoint::RequestQuality { track_sid: "TR_50".into(), codec: "vp8".into(), quality: Some(0) };
     assert_eq!(seen, [Seen::Room(want), Seen::Send(Message::SubscriptionResponse(is_unsupported))]);
+
     facts.codecs.push((Codec::Vp8, String::new()));
     client.state.handle_room(ToEndpoint::TrackChanged(Box::new(facts)), client.now);
     assert!(!client.state.subscriptions["TR_50"].is_unsupported, "the new codec is negotiated");
@@ -203,16 +221,19 @@ fn refusals_of_tracks_name_the_limit() {
     };
     let long = lk::AddTrackRequest { name: "n".repeat(1_025), ..microphone() };
     assert_eq!(text(client.ask(Request::AddTrack(long))), "track name of 1025 bytes exceeds the limit of 1024");
+
     for cid in 0..20 {
         client.publish(lk::AddTrackRequest { cid: cid.to_string(), ..microphone() });
     }
     assert_eq!(text(client.ask(Request::AddTrack(microphone()))), "20 tracks are pending, which is the limit");
+
     let config = (*client.state.config).clone();
     config.limits.change(|limits| limits.tracks_per_participant = 20);
     client.state.config = Arc::new(config);
     for track in client.state.tracks.values_mut() {
         track.sections.insert("0".into(), Vec::new());
     }
+
     let refusal = text(client.ask(Request::AddTrack(microphone())));
     assert_eq!(refusal, "20 tracks are published, which is the limit of a participant");
 }
@@ -220,6 +241,7 @@ fn refusals_of_tracks_name_the_limit() {
 #[test]
 fn only_simulcast_and_video_of_go_wait_for_their_first_packet() {
     use lk::client_info::Sdk;
+
     for (sdk, rids, muted, is_announced) in [
         (Sdk::Js, &[][..], false, true),
         (Sdk::Js, &["q", "h", "f"], false, false),
@@ -241,12 +263,15 @@ fn a_disabled_codec_is_replaced_in_the_track_and_left_out_of_the_answer() {
     let mut client = Client::v1();
     let firefox = lk::ClientInfo { browser: "firefox".into(), os: "linux".into(), ..Default::default() };
     client.state.disabled_codecs = DisabledCodecs::of(&firefox);
+
     let policy =
         crate::participant::negotiate::codec_policy(&client.state.disabled_codecs, &client.state.config.codecs);
     client.state.answerer = starling_media::sdp::Answerer::new(policy, true);
+
     let info = client.publish(camera(&[("h264", "cam"), ("vp8", "")]));
     let codecs: Vec<_> = info.codecs.iter().map(|codec| (codec.mime_type.as_str(), codec.cid.as_str())).collect();
     assert_eq!(codecs, [("video/VP8", "cam")]);
+
     let both =
         video(&[("0", "cam", 96, "VP8", &[])]).replace("SAVPF 96", "SAVPF 102 96") + "a=rtpmap:102 H264/90000\r\n";
     let seen = client.offer(&both);
@@ -297,6 +322,7 @@ fn trailers_are_stripped_only_for_a_client_that_cannot_read_them() {
             .info
             .capabilities
             .extend(reads_trailers.then_some(lk::client_info::Capability::CapPacketTrailer as i32));
+
         let mut facts = bobs(7, Kind::Video);
         facts.info.packet_trailer_features.extend(has_trailers.then_some(0));
         client.state.subscribe(facts, client.now);

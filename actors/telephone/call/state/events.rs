@@ -24,18 +24,22 @@ impl Call {
                 }
             }
         }
+
         self.summary.room.clone_from(&seat.record.claims.video.room);
         self.summary.identity.clone_from(&seat.record.claims.sub);
         self.summary.sid.clone_from(&seat.record.sid);
+
         let is_connected = seat.is_connected();
         let has_sound = !seat.session.client.remote_tracks().is_empty();
         if self.options.has_menu && self.summary.stage == CallStage::Active {
             seat.announcements().into_iter().for_each(|prompt| self.say(prompt));
         }
+
         if let Some(mut invitation) = self.invitation.take_if(|_| is_connected) {
             invitation.headers.extend(self.headers_from_attributes());
             self.dialog.invite(invitation, now);
         }
+
         match self.summary.stage {
             CallStage::Ringing if !self.summary.is_outgoing && is_connected && has_sound => {
                 self.dialog.answer([self.options.headers.clone(), self.headers_from_attributes()].concat(), now);
@@ -55,6 +59,7 @@ impl Call {
         {
             self.take_custody();
         }
+
         match event {
             _ if self.has_ended() => {}
             DialogEvent::Ringing => {
@@ -99,12 +104,14 @@ impl Call {
                     }
                     End::Failed(status) => (format!("the call has failed: {status}"), Some(status)),
                 };
+
                 let for_room = match status.as_ref().map(|status| status.0) {
                     None => Reason::ClientInitiated,
                     Some(403 | 486 | 600..) => Reason::UserRejected,
                     Some(404 | 408 | 480) => Reason::UserUnavailable,
                     Some(_) => Reason::SipTrunkFailure,
                 };
+
                 self.summary.status = status;
                 self.end(reason, for_room, 503, now);
             }

@@ -24,6 +24,7 @@ impl Call {
         } else {
             Duration::ZERO
         };
+
         let is_held = self.dialog.agreement().is_some_and(|agreement| agreement.is_held);
         let (reason, for_room, code) = if self.farewell.is_some()
             && !(self.mixer.is_playing() && self.summary.was_answered)

@@ -85,6 +85,7 @@ impl WorkerCore {
         if std::mem::take(&mut other.reset) {
             return Some(WorkerMessage::Reset);
         }
+
         while let Some(key) = other.interests.pop_first() {
             let track = track_of(&key);
             let is_resumed = other.resumed.remove(&key);
@@ -97,12 +98,14 @@ impl WorkerCore {
                 return Some(interest);
             }
         }
+
         if let Some(track) = other.new_origins.pop_first() {
             return Some(WorkerMessage::NewOrigin { track });
         }
         if let Some((track, layers)) = other.key_frames.pop_first() {
             return Some(WorkerMessage::KeyFrameRequest { track, layers });
         }
+
         if let Some(key) = other.track_updates.pop_first() {
             return Some(
                 track_of(&key)
@@ -110,6 +113,7 @@ impl WorkerCore {
                     .map_or(WorkerMessage::TrackEnded { track: key }, WorkerMessage::TrackInfo),
             );
         }
+
         if let Some((track, ..)) = other.resend_requests.first().copied() {
             let of = other.resend_requests.iter().take_while(|(of, ..)| *of == track).take(RESENDS_PER_MESSAGE);
             let packets: Vec<(u64, u64)> = of.map(|(_, numbering_id, sequence)| (*numbering_id, *sequence)).collect();
@@ -118,6 +122,7 @@ impl WorkerCore {
                 .retain(|(of, numbering_id, sequence)| *of != track || !packets.contains(&(*numbering_id, *sequence)));
             return Some(WorkerMessage::ResendRequest { track, packets });
         }
+
         let (room, levels) = other.levels.pop_first()?;
         Some(WorkerMessage::SpeakerLevels { room, levels })
     }
@@ -144,11 +149,13 @@ impl WorkerCore {
         let Some(other) = cascade.other_worker(from) else { return };
         other.their_interests.clear();
         other.our_interests.clear();
+
         for (_, track) in tracks.iter_mut() {
             track.subscriber_workers.retain(|other| other.worker != from);
             track.publisher_worker.take_if(|worker| *worker == from);
             other.interests.insert(track.key);
         }
+
         for audio in rooms.values_mut() {
             audio.remove_remote_speakers(from);
         }
@@ -173,11 +180,13 @@ fn interest(
         our_interests.remove(&key);
         return Some(WorkerMessage::Interest { track: key, demand: None, resume: Vec::new() });
     };
+
     // Only the publisher's worker needs the exact layers. Others receive them if they become the publisher's worker.
     let other_owner = track.publisher_worker.is_some_and(|publisher_worker| publisher_worker != to);
     if before.is_some() && other_owner {
         return None;
     }
+
     our_interests.insert(key, wanted);
     let resume: Vec<ResumePoint> = if before.is_none() || is_resumed { track.resume_points() } else { Vec::new() };
     Some(WorkerMessage::Interest { track: key, demand: Some((wanted, track.kind)), resume })

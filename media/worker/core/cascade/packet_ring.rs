@@ -120,6 +120,7 @@ mod tests {
             assert_eq!((source.sequence, source.payload), (sequence, &payload[..]));
             assert_eq!(source.extension_bytes, &[0, 1, 30]);
         }
+
         assert!(reader.pop(&mut bytes).is_none());
     }
 
@@ -128,11 +129,13 @@ mod tests {
         let (mut writer, mut reader) = with_capacity(4, 100);
         let taken = (70_000..70_010).filter(|sequence| push(&mut writer, &audio(*sequence, &[1; 30]))).count();
         assert_eq!(taken, 3, "by bytes");
+
         let mut bytes = Vec::new();
         assert_eq!(reader.pop(&mut bytes).unwrap().sequence, 70_000);
         let taken = (70_010..70_020).filter(|sequence| push(&mut writer, &audio(*sequence, &[]))).count();
         assert_eq!(taken, 2, "by packets");
         assert!(!push(&mut writer, &audio(70_030, &[0; MAX_PACKET_BYTES + 1])), "no history could keep it");
+
         let rest: Vec<u64> = std::iter::from_fn(|| reader.pop(&mut bytes)).map(|received| received.sequence).collect();
         assert_eq!(rest, [70_001, 70_002, 70_010, 70_011]);
     }
@@ -154,6 +157,7 @@ mod tests {
                 }
                 refused
             });
+
             let mut bytes = Vec::new();
             let mut next = 70_000;
             while next < 90_000 {
@@ -166,8 +170,10 @@ mod tests {
                 next += 1;
                 taken += 1;
             }
+
             refused = sender.join().unwrap();
         });
+
         assert!(taken == 20_000 && refused > 0, "{taken} taken, {refused} refused");
     }
 }

@@ -68,6 +68,7 @@ impl Track {
             rate: source.rate,
             report: source.report,
         });
+
         let Self { key, kind, muted, speech, .. } = *self;
         Some(TrackInfo { track: key, kind, muted, speech, sources: sources.collect() })
     }
@@ -122,12 +123,14 @@ impl WorkerCore {
             // A track of another node needs no subscriber at the worker that receives it.
             self.track_index(key, kind);
         }
+
         let Self { cascade, tracks, track_by_key, .. } = self;
         let Some(other) = cascade.other_worker(from) else { return };
         match demand {
             Some(demand) => other.their_interests.insert(key, demand),
             None => other.their_interests.remove(&key),
         };
+
         let Some(track) = track_by_key.get(&key).copied().filter(|track| tracks[*track].is_origin()) else { return };
         let entry = &mut tracks[track];
         let layers = demand.map(|(layers, _)| layers);
@@ -141,10 +144,12 @@ impl WorkerCore {
             }
             (None, None) => {}
         }
+
         if let Some(trunk) = entry.from_trunk {
             resume.iter().for_each(|point| cascade.trunks.add_resume_point(key, *point));
             cascade.trunks.update_request(trunk, key);
         }
+
         for one in resume {
             self.send_missed_packets(from, key, *one);
         }
@@ -197,6 +202,7 @@ impl WorkerCore {
         else {
             return;
         };
+
         let layers = (layers & 0xff) as u8;
         if layers != 0 {
             *other.key_frames.entry(entry.key).or_default() |= layers;

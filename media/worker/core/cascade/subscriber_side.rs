@@ -57,6 +57,7 @@ impl Track {
                 None => resume_points.push(ResumePoint { numbering_id, after }),
             }
         }
+
         resume_points
     }
 
@@ -74,9 +75,11 @@ impl Track {
             self.restart_source(place);
             return Some((place, true));
         }
+
         if self.sources.len() >= usize::from(u8::MAX) {
             return None;
         }
+
         self.sources.push(Source::new(layer, codec, self.kind, numbering_id));
         let place = self.sources.len() - 1;
         self.continue_or_restart_subscribers(place);
@@ -103,6 +106,7 @@ impl WorkerCore {
             }
             return;
         }
+
         for (worker, other) in self.cascade.others() {
             let may_publish = entry.publisher_worker.is_none_or(|publisher_worker| publisher_worker == worker);
             let is_more = other.our_interests.get(&entry.key).is_none_or(|layers| may_publish && needed & !layers != 0);
@@ -117,6 +121,7 @@ impl WorkerCore {
         if self.cascade.other_workers.is_empty() {
             return false;
         }
+
         let mut more = false;
         for worker in 0..self.cascade.other_workers.len() {
             let mut taken = 0;
@@ -129,6 +134,7 @@ impl WorkerCore {
             }
             more |= taken == PACKETS_PER_TURN;
         }
+
         self.forward_due(now, arena);
         more
     }
@@ -171,10 +177,12 @@ impl WorkerCore {
         known.rate.count(now, packet);
         known.newest = known.newest.max(packet.sequence);
         known.history.insert(packet);
+
         if is_new {
             self.choose_codecs(track);
             self.allocate_track(now, track);
         }
+
         if !is_muted {
             self.queue_for_forwarding(now, track, (source as u8, packet.sequence), complete);
         }
@@ -190,6 +198,7 @@ impl WorkerCore {
         if let Some(place) = entry.sources.iter().position(same) {
             return Some((place, false));
         }
+
         let is_ours = entry.is_origin() || !entry.is_forwarded();
         // Packets that a former publisher's worker had in its ring are outdated.
         if is_ours || entry.publisher_worker.is_some_and(|publisher_worker| publisher_worker != from) {
@@ -205,16 +214,19 @@ impl WorkerCore {
         if entry.is_origin() || !entry.is_forwarded() || entry.kind != info.kind {
             return;
         }
+
         let is_found = entry.publisher_worker.replace(from) != Some(from);
         entry.set_muted(info.muted);
         entry.speech = info.speech;
         if is_found {
             entry.stop_unlisted_sources(&info.sources);
         }
+
         let mut is_new = false;
         for source in &info.sources {
             is_new |= entry.apply_source_info(source);
         }
+
         self.cascade.queue_track_info(entry);
         if is_new {
             self.choose_codecs(track);
@@ -222,6 +234,7 @@ impl WorkerCore {
         if is_new || is_found {
             self.allocate_track(now, track);
         }
+
         self.update_interest(info.track);
     }
 
@@ -251,6 +264,7 @@ impl WorkerCore {
         else {
             return;
         };
+
         if other.resend_requests.len() < RESENDS_MAX {
             other.resend_requests.insert((entry.key, numbering_id, sequence));
         }
@@ -288,17 +302,20 @@ impl Track {
         let Some((place, is_new)) = self.remote_source(info.layer, info.codec, info.numbering_id) else {
             return false;
         };
+
         let source = &mut self.sources[place];
         let last_packet = source.rate.last_packet.max(info.rate.last_packet);
         let [was_withheld, is_withheld] = [source.rate.supply, info.rate.supply].map(|it| it == Supply::Withheld);
         source.rate = info.rate;
         source.rate.last_packet = last_packet;
+
         if let Some(report) = info.report.filter(|report| source.report != Some(*report)) {
             source.report = Some(report);
             for subscriber in &mut self.subscribers {
                 subscriber.subscription.handle_source_report(report.at, info.layer, report.ntp, report.rtp);
             }
         }
+
         if is_withheld && !was_withheld {
             // The layer continues after a gap that no retransmission fills.
             let subscriptions = self.subscribers.iter_mut().map(|subscriber| &mut subscriber.subscription);
@@ -308,6 +325,7 @@ impl Track {
                 subscription.stop_until_key_frame();
             }
         }
+
         is_new || is_withheld != was_withheld
     }
 }

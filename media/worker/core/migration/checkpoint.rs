@@ -36,10 +36,12 @@ impl WorkerCore {
         if let PeerTransport::Established(transport) = &mut state.transport {
             self.peers[index].transport.reserve_for_checkpoint(transport);
         }
+
         for checkpoint in &mut state.subscriptions {
             let ssrc = checkpoint.ssrc();
             self.with_subscription(index, ssrc, |subscription| subscription.reserve_for_checkpoint(checkpoint));
         }
+
         let mark = CheckpointMark {
             received: self.peers[index].transport.packets_decrypted(),
             transport_sequence: state.peer_sender.map_or(0, |peer_sender| peer_sender.transport_sequence),
@@ -47,6 +49,7 @@ impl WorkerCore {
         };
         self.peers[index].checkpoint = Some(mark);
         state.remove_outdated_counters();
+
         rmp_serde::to_vec_named(&state).ok()
     }
 
@@ -73,10 +76,12 @@ impl WorkerCore {
             .get(index)
             .and_then(Option::as_ref)
             .map(|peer_sender| peer_sender.export().transport_sequence);
+
         let sent = sent.map_or(0, |sequence| u64::from(sequence.wrapping_sub(mark.transport_sequence)));
         let received = self.peers[index].transport.packets_decrypted().saturating_sub(mark.received);
         let mut is_due = sent.max(received) >= PACKETS_PER_CHECKPOINT || self.peers[index].transport.needs_checkpoint();
         self.with_subscriptions(index, |subscription| is_due |= subscription.needs_checkpoint());
+
         if is_due {
             self.peers[index].checkpoint = Some(CheckpointMark { is_due, ..mark });
             self.events.push_back(MediaEvent::CheckpointDue { peer: self.peers[index].id });

@@ -80,6 +80,7 @@ impl PeerState {
         self.ingress.tracks_mut().try_for_each(number)?;
         self.layers.iter_mut().map(|layer| &mut layer.track).try_for_each(number)?;
         self.senders.1.iter_mut().map(|section| &mut section.track).try_for_each(number)?;
+
         // Preferences may refer to tracks that have ended.
         self.preferences.retain_mut(|(track, _)| number(track).is_ok());
         self.muted.retain_mut(|track| number(track).is_ok());

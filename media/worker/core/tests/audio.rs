@@ -30,15 +30,18 @@ impl Call {
         world.send_receivers(0);
         world.connected(1);
         world.subscribe(1, 10, Kind::Audio);
+
         let payloads = &mut world.clients[1].senders[0].payloads;
         payloads.retain(|payload| self.supports_red || payload.codec != Codec::Red);
         world.send_senders(1);
         world.clients[1].sink.allow_repeated_audio(self.nacks);
         (world.pipes[0].0.loss, world.pipes[1].1.loss) = self.loss;
         world.run(10_000);
+
         let before = world.clients[1].received.len();
         world.run(40_000);
         let received = &world.clients[1].of(TrackKey(10))[before..];
+
         // Delay of a packet against its timestamp.
         let first = &received[0];
         let delay = |packet: &Received| {
@@ -49,6 +52,7 @@ impl Call {
         let in_time = received.iter().filter(|packet| delay(packet) <= shortest + PLAYOUT_DELAY.as_secs_f64()).count();
         let sequences = || received.iter().map(|packet| packet.sequence);
         let expected = sequences().max().unwrap() - sequences().min().unwrap() + 1;
+
         1.0 - in_time as f64 / expected as f64
     }
 }
@@ -95,18 +99,22 @@ fn listener_sends_transport_feedback_only_while_it_loses_packets() {
     world.publish_audio(0, 10);
     world.subscribe(1, 10, Kind::Audio);
     world.clients[1].sink.allow_repeated_audio(true);
+
     // Datagrams that the node receives in 2 s besides the publisher's 100 packets.
     let others = |world: &mut World| {
         let before = world.inspect(0).datagrams_in;
         world.run(2_000);
         world.inspect(0).datagrams_in - before - 100
     };
+
     world.run(6_000);
     let quiet = others(&mut world);
     assert!(quiet < 12, "{quiet}");
+
     world.pipes[1].1.loss = 0.1;
     world.run(1_000);
     world.pipes[1].1.loss = 0.0;
+
     let lossy = others(&mut world);
     assert!(lossy > quiet + 12, "{lossy}");
     world.run(32_000);

@@ -77,6 +77,7 @@ impl Browser {
             self.arrivals.insert(number, i64::try_from((now - self.epoch).as_micros()).unwrap());
             self.next_reported = Some(self.next_reported.map_or(number, |next| next.min(number)));
         }
+
         if header.ssrc == self.rtx_ssrc {
             let original = u16::from_be_bytes([packet[header.length], packet[header.length + 1]]);
             self.repairs += 1;
@@ -90,6 +91,7 @@ impl Browser {
             if let Some(missing) = self.missing.remove(&number) {
                 self.waits.push(now - missing.since);
             }
+
             for gap in self.highest.map_or(number, |highest| highest + 1)..number {
                 self.fresh.push(sequence::low(gap));
                 self.missing.insert(gap, Missing { since: now, asked: now, tries: 1 });
@@ -108,12 +110,14 @@ impl Browser {
                 asked.push(sequence::low(*number));
             }
         }
+
         let mut datagrams = Vec::new();
         if !asked.is_empty() {
             let mut nack = Vec::new();
             rtcp::nack(&mut nack, 1, self.ssrc, &asked);
             datagrams.push(nack);
         }
+
         if self.next_feedback <= now {
             self.next_feedback = now + FEEDBACK_INTERVAL;
             datagrams.extend(self.feedback());
@@ -128,10 +132,12 @@ impl Browser {
         let mut feedback = Vec::new();
         let base = sequence::low(first);
         let written = rtcp::transport_feedback(&mut feedback, 1, self.ssrc, base, self.feedbacks, &arrivals, 1_150);
+
         self.feedbacks = self.feedbacks.wrapping_add(1);
         let next = first + written.statuses as u64;
         self.next_reported = (next <= last).then_some(next);
         self.arrivals = self.arrivals.split_off(&last.saturating_sub(500));
+
         // Gaps are counted from this packet on.
         self.next_reported.get_or_insert(last + 1);
         (!feedback.is_empty() && written.statuses > 0).then_some(feedback)

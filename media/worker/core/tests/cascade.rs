@@ -31,6 +31,7 @@ impl World {
                 world.nodes[other].core.connect(other, one, down, up_end);
             }
         }
+
         world
     }
 
@@ -59,16 +60,19 @@ fn meeting_in(mut world: World, subscribers: &[usize]) -> World {
     for node in subscribers {
         world.join(*node, 1, true);
     }
+
     let channels = world.clients.len() * 3;
     let open =
         |world: &World| world.events.iter().filter(|event| matches!(event, MediaEvent::ChannelOpen { .. })).count();
     assert!(world.run_until(10_000, |world| open(world) == channels));
+
     world.publish_audio(0, 10);
     world.publish_video(0, 11, &VIDEO_LAYERS);
     for client in 1..world.clients.len() {
         world.subscribe(client, 10, Kind::Audio);
         world.subscribe(client, 11, Kind::Video);
     }
+
     world.run(4_000);
     world
 }
@@ -95,10 +99,12 @@ fn subscribers_at_both_workers_receive_the_best_layer() {
         assert_eq!(world.clients[client].of(TrackKey(11)).last().unwrap().layer(), 2);
         assert!(world.clients[client].received_rtcp.sender_reports >= 5, "based on the publisher's clock");
     }
+
     let publisher_worker = world.inspect(0);
     let subscriber_worker = world.inspect(1);
     assert_eq!((publisher_worker.peers, subscriber_worker.peers, subscriber_worker.tracks), (2, 2, 0));
     assert_eq!((publisher_worker.handed_overflowed, subscriber_worker.packets_handed), (0, 0));
+
     // Two subscribers there, but each packet is sent once: half of the packets that they receive, plus the initial
     // layers.
     assert!(
@@ -122,13 +128,16 @@ fn only_requested_layers_are_sent_to_another_worker() {
     let mut world = meeting(71, 2, &[1]);
     world.prefer(1, 11, 0, true);
     world.run(2_000);
+
     let before = world.inspect(0).packets_handed;
     world.run(2_000);
     let handed = world.inspect(0).packets_handed - before;
+
     // 50 audio packets and 20 packets of the lowest layer per second.
     assert!((120..=170).contains(&handed), "{handed}");
     world.prefer(1, 11, 0, false);
     world.run(500);
+
     let before = world.inspect(0).packets_handed;
     world.run(2_000);
     let handed = world.inspect(0).packets_handed - before;
@@ -145,6 +154,7 @@ fn layer_switch_requests_a_key_frame_from_the_publishers_worker() {
         assert_eq!(world.clients[1].of(TrackKey(11)).last().unwrap().layer(), wanted, "step {step}");
         assert!(world.clients[0].streams[usize::from(wanted) + 1].key_requests > before, "step {step}");
     }
+
     assert_sound(&world, 1);
     assert!(world.worker_messages < 400, "{} messages in 20 s", world.worker_messages);
 }
@@ -154,6 +164,7 @@ fn loss_to_a_client_is_repaired_by_the_subscribers_worker() {
     let mut world = meeting(73, 2, &[1]);
     world.pipes[1].1.loss = 0.05;
     world.run(8_000);
+
     let handed = world.inspect(0).packets_handed;
     let asked = world.clients[0].received_rtcp.nacked;
     world.pipes[1].1.loss = 0.0;
@@ -162,6 +173,7 @@ fn loss_to_a_client_is_repaired_by_the_subscribers_worker() {
     assert!(handed > 0 && world.inspect(1).retransmissions > 10);
     assert_eq!(world.inspect(0).retransmissions, 0);
     assert_decodable(&in_order(&world.clients[1].of(TrackKey(11))));
+
     let recovered = world.clients[1].of(TrackKey(11)).iter().filter(|packet| packet.recovered).count();
     assert!(recovered >= 5, "{recovered}");
 }
@@ -174,6 +186,7 @@ fn packets_dropped_by_a_full_ring_are_counted_and_repaired() {
     world.run(200);
     world.asleep.clear();
     world.run(3_000);
+
     let publisher_worker = world.inspect(0);
     assert!(publisher_worker.handed_overflowed > before + 5, "{publisher_worker:?}");
     assert_flows(&mut world, 1);
@@ -186,15 +199,18 @@ fn publisher_that_leaves_ends_its_tracks_at_every_worker() {
     let mut world = meeting(75, 3, &[1, 2]);
     world.close(0);
     world.run(200);
+
     let before: Vec<usize> = (1..3).map(|client| world.clients[client].received.len()).collect();
     world.run(1_000);
     let after: Vec<usize> = (1..3).map(|client| world.clients[client].received.len()).collect();
     assert_eq!(before, after);
+
     for client in 1..3 {
         world.unsubscribe(client, 10);
         world.unsubscribe(client, 11);
         world.close(client);
     }
+
     world.run(1_500);
     for node in 0..3 {
         world.assert_empty(node);
@@ -220,9 +236,11 @@ fn mute_and_unmute_reach_the_other_worker() {
     world.mute(0, 10, true);
     world.mute(0, 11, true);
     world.run(100);
+
     let before = world.clients[1].received.len();
     world.run(1_000);
     assert_eq!(world.clients[1].received.len(), before);
+
     world.mute(0, 10, false);
     world.mute(0, 11, false);
     world.run(500);
@@ -238,6 +256,7 @@ fn data_reaches_the_peers_of_both_workers() {
     world.run(300);
     assert!(testing::messages(&world.clients[1].dtls).contains(&(1, b"here".to_vec())));
     assert!(testing::messages(&world.clients[2].dtls).contains(&(1, b"there".to_vec())));
+
     let now = world.now;
     testing::write_channel(&mut world.clients[2].dtls, now, 1, b"up");
     world.run(300);
@@ -251,11 +270,13 @@ fn home_worker_reports_the_speakers_of_all_workers() {
     for node in 0..2 {
         world.command(node, MediaCommand::SetHomeWorker { room: RoomKey(1), worker: 0 });
     }
+
     world.clients[0].streams[0].level = 10;
     world.clients[1].streams[0].level = 20;
     world.run(2_000);
     world.events.clear();
     world.run(5_000);
+
     let speaker_updates = |world: &World| -> Vec<Vec<u64>> {
         let levels = world.events.iter().filter_map(|event| match event {
             MediaEvent::Speakers { levels, .. } => Some(levels.iter().map(|level| level.track.0).collect()),
@@ -263,13 +284,16 @@ fn home_worker_reports_the_speakers_of_all_workers() {
         });
         levels.collect()
     };
+
     let reports = speaker_updates(&world);
     assert!((9..=11).contains(&reports.len()), "one every 500 ms: {}", reports.len());
     assert!(reports.iter().all(|tracks| *tracks == [10, 20]), "{reports:?}");
+
     world.events.clear();
     world.clients[0].streams[0].level = 127;
     world.close(1);
     world.run(4_000);
+
     assert_eq!(
         speaker_updates(&world).last(),
         Some(&Vec::new()),
@@ -284,11 +308,13 @@ fn speakers_video_comes_first_at_another_worker() {
         world.join(node, 1, false);
     }
     assert!(world.run_until(10_000, |world| world.clients.iter().all(|client| client.srtp.is_some())));
+
     for (client, audio) in [(0, 10), (1, 20)] {
         world.publish_audio(client, audio);
         world.publish_video(client, audio + 1, &VIDEO_LAYERS);
         world.subscribe(2, audio + 1, Kind::Video);
     }
+
     world.pipes[2].1.rate = Some(900_000);
     for (speaker, silent) in [(0, 1), (1, 0)] {
         world.clients[speaker].streams[0].level = 10;
@@ -306,13 +332,16 @@ fn subscriber_keeps_its_subscriptions_at_another_worker() {
         up.latency = Duration::from_millis(1);
         down.latency = Duration::from_millis(1);
     }
+
     world.run(1_000);
     world.move_all(&[1], 1);
     world.run(300);
+
     for client in 1..3 {
         assert_flows(&mut world, client);
         assert_sound(&world, client);
     }
+
     world.move_all(&[1], 0);
     world.run(300);
     assert_flows(&mut world, 1);
@@ -327,6 +356,7 @@ fn publisher_keeps_its_subscribers_at_another_worker() {
         up.latency = Duration::from_millis(1);
         down.latency = Duration::from_millis(1);
     }
+
     world.run(1_000);
     for node in [1, 2, 0] {
         world.move_all(&[0], node);
@@ -335,6 +365,7 @@ fn publisher_keeps_its_subscribers_at_another_worker() {
             assert_flows(&mut world, client);
         }
     }
+
     for client in 1..4 {
         assert_decodable(&in_order(&world.clients[client].of(TrackKey(11))));
     }
@@ -348,9 +379,11 @@ fn worker_restarts_after_a_panic_with_its_subscriptions() {
     world.clients[2].gone = true;
     world.run(500);
     assert_flows(&mut world, 1);
+
     let handed = world.inspect(0).packets_handed;
     world.run(500);
     assert_eq!(world.inspect(0).packets_handed, handed, "the other worker requests no track");
+
     let client = world.join(1, 1, false);
     assert!(world.run_until(5_000, |world| world.clients[client].srtp.is_some()));
     world.subscribe(client, 10, Kind::Audio);
@@ -370,6 +403,7 @@ fn no_nonce_is_reused_with_random_migrations_between_workers() {
             up.jitter = Duration::from_millis(8);
             down.jitter = Duration::from_millis(8);
         }
+
         for _ in 0..25 {
             let client = world.random.random_range(0..4);
             match world.random.random_range(0..6) {
@@ -395,18 +429,22 @@ fn no_nonce_is_reused_with_random_migrations_between_workers() {
                     }
                 }
             }
+
             let pause = world.random.random_range(5..300);
             world.run(pause);
         }
+
         for (up, down) in &mut world.pipes {
             up.loss = 0.0;
             down.loss = 0.0;
         }
+
         world.mute(0, 10, false);
         world.mute(0, 11, false);
         for client in 1..4 {
             world.prefer(client, 11, 2, true);
         }
+
         world.run(4_000);
         for client in 1..4 {
             assert_flows(&mut world, client);

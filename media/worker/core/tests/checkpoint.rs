@@ -48,16 +48,19 @@ fn node_continues_from_checkpoints_after_the_host_dies() {
         "{:?}",
         checkpoints.iter().map(Vec::len).collect::<Vec<_>>()
     );
+
     world.run(5_000);
     world.freeze(0);
     world.run(200);
     world.events.clear();
+
     let at = world.now - world.start;
     continue_from_checkpoints(&mut world, checkpoints, Duration::from_millis(5_200));
     assert!(
         world.run_until(60, |world| world.clients.iter().all(|client| client.node == 1)),
         "both clients are redirected at once"
     );
+
     world.run(3_000);
     for (track, clock_khz, within) in [(10, 48, 100), (11, 90, 200)] {
         let packets = world.clients[1].of(TrackKey(track));
@@ -65,9 +68,11 @@ fn node_continues_from_checkpoints_after_the_host_dies() {
         let last = before.last().unwrap();
         let first = &after[0];
         assert!(first.at - at < Duration::from_millis(within), "track {track} after {:?}", first.at - at);
+
         let silence_ms = (first.at - last.at).as_millis() as u32;
         let step_ms = first.timestamp.wrapping_sub(last.timestamp) / clock_khz;
         assert!(step_ms.abs_diff(silence_ms) < 100, "{step_ms} ms of media in {silence_ms} ms");
+
         if track == 10 {
             assert_whole(&in_order(&after));
         } else {
@@ -75,6 +80,7 @@ fn node_continues_from_checkpoints_after_the_host_dies() {
             assert_decodable(&in_order(&after));
         }
     }
+
     assert!(!world.has(|event| matches!(event, MediaEvent::PeerEnded { .. })));
     world.send_data(1, &[1], Channel::Reliable, b"after the death");
     let now = world.now;
@@ -90,6 +96,7 @@ fn resumed_host_never_reuses_nonces_of_its_checkpoints() {
         let mut world = meeting(820 + seed);
         let mut checkpoints = vec![checkpoint(&mut world, 0), checkpoint(&mut world, 1)];
         world.run(2_000);
+
         if seed % 2 == 0 {
             // A further checkpoint, which may or may not have replaced the first one.
             let newer = vec![checkpoint(&mut world, 0), checkpoint(&mut world, 1)];
@@ -99,12 +106,14 @@ fn resumed_host_never_reuses_nonces_of_its_checkpoints() {
         } else {
             each(&mut world, |peer| MediaCommand::ExtendReservation { peer });
         }
+
         world.run(1_000);
         world.freeze(0);
         world.run(300 * (seed + 1));
         continue_from_checkpoints(&mut world, checkpoints, Duration::from_millis(1_000 + 300 * (seed + 1)));
         world.run(100);
         world.thaw(0);
+
         // Clients that the resumed node still reaches receive its packets too, so each client's observer checks all
         // indices.
         world.run(3_000);

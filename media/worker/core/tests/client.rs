@@ -160,6 +160,7 @@ impl Client {
         if self.gone {
             return;
         }
+
         match classify(&datagram) {
             DatagramClass::Stun => self.handle_stun(now, node, &datagram),
             DatagramClass::Dtls => self.dtls.handle(now, &datagram),
@@ -177,12 +178,14 @@ impl Client {
                 let answer = testing::answer(transaction, self.address, &self.local.pwd);
                 self.out.push((node, answer));
                 self.controlled |= controlling;
+
                 // When libwebrtc is the controlling side, it nominates the pair with the higher priority.
                 let preferred = !controlling && !self.controlled;
                 if (nominated || preferred) && self.node != node {
                     self.node = node;
                     self.moves += 1;
                 }
+
                 if nominated || preferred {
                     self.next_check = now;
                 }
@@ -198,6 +201,7 @@ impl Client {
     fn handle_rtp(&mut self, now: Instant, datagram: &mut [u8]) {
         let Some(srtp) = &mut self.srtp else { return };
         let header = rtp::parse(datagram).unwrap();
+
         // Duplicates from the network are refused.
         let Ok(length) = srtp.decrypt_rtp(datagram, header.length) else { return };
         let packet = &datagram[..length];
@@ -205,6 +209,7 @@ impl Client {
         if let Some(browser) = &mut self.browser {
             browser.take(now, &header, packet);
         }
+
         if let Some(accepted) = self.sink.handle_rtp(now, &header, packet) {
             // Jitter buffers extract lost packets from redundant audio.
             let redundant = std::iter::from_fn(|| self.sink.recover_redundant(&accepted, packet));
@@ -229,6 +234,7 @@ impl Client {
         let sink = &mut self.sink;
         let missing = &mut self.missing;
         let mut resends = Vec::new();
+
         let visited = rtcp::visit(&datagram[..length], |item| match item {
             RtcpItem::Nack { media_ssrc, lost } => {
                 for sequence in lost {
@@ -258,6 +264,7 @@ impl Client {
             _ => {}
         });
         visited.unwrap();
+
         for (ssrc, sequence) in resends {
             let stream = self.streams.iter_mut().find(|stream| stream.ssrc == ssrc);
             let again = stream.and_then(|stream| stream.resend(sequence, &mut self.transport_sequence, srtp));
@@ -269,6 +276,7 @@ impl Client {
         if self.gone {
             return;
         }
+
         if !self.silent && self.next_check <= now {
             self.transaction += 1;
             let mut transaction = [0; 12];
@@ -277,18 +285,22 @@ impl Client {
             self.send(testing::check(transaction, &name, &self.remote.pwd, self.controlled));
             self.next_check = now + Duration::from_millis(if self.srtp.is_some() { 2_000 } else { 50 });
         }
+
         if self.ready && self.next_dtls <= now {
             self.next_dtls = now + Duration::from_millis(10);
             self.dtls.handle_timeout(now);
         }
+
         if self.ready {
             for datagram in std::mem::take(&mut self.dtls.out) {
                 self.send(datagram);
             }
         }
+
         if self.srtp.is_none() && self.dtls.complete {
             self.srtp = Some(ClientSrtp::of(&self.dtls));
         }
+
         let Some(srtp) = &mut self.srtp else { return };
         let mut packets = Vec::new();
         let mut rtcp = Vec::new();
@@ -296,10 +308,12 @@ impl Client {
             stream.tick(now, &mut self.transport_sequence, srtp, &mut packets);
             stream.report(now, ntp, &mut rtcp);
         }
+
         if !rtcp.is_empty() {
             srtp.encrypt_rtcp(&mut rtcp);
             packets.push(rtcp);
         }
+
         while self.sink.poll_timeout().is_some_and(|at| at <= now) {
             let mut rtcp = Vec::new();
             self.sink.handle_timeout(now, &mut rtcp);
@@ -311,6 +325,7 @@ impl Client {
                 packets.push(rtcp);
             }
         }
+
         for mut rtcp in self.browser.as_mut().map(|browser| browser.tick(now)).unwrap_or_default() {
             srtp.encrypt_rtcp(&mut rtcp);
             packets.push(rtcp);

@@ -14,6 +14,7 @@ fn meeting(seed: u64) -> World {
         world.join(0, 1, true);
     }
     assert!(world.run_until(10_000, |world| world.clients.iter().all(|client| client.srtp.is_some())));
+
     world.publish_audio(0, 10);
     world.publish_video(0, 11, &VIDEO_LAYERS);
     world.subscribe(1, 10, Kind::Audio);
@@ -43,15 +44,19 @@ fn samples(world: &World) -> Vec<Vec<u8>> {
     samples.push(testing::check([9; 12], &name, "wrong password", false));
     samples.push(testing::check([8; 12], "other:client", "wrong password", true));
     samples.push(testing::answer([7; 12], stranger(1), "wrong password"));
+
     let mut hello = testing::dtls_client(world.now);
     samples.append(&mut hello.out);
+
     // An application data record, an alert and a ChangeCipherSpec in epoch 1.
     for kind in [23, 21, 20, 22, 25] {
         samples.push([&[kind, 254, 253, 0, 1, 0, 0, 0, 0, 1, 0, 0, 60][..], &[0x5a; 60]].concat());
     }
+
     let mut rtp = vec![0x90, 96, 1, 2, 0, 0, 0, 0, 0, 0, 0x20, 7, 0xbe, 0xde, 0, 2, 0x31, 0, 1, 0x40, 0x31, 0, 0, 0];
     rtp.extend_from_slice(&[0x33; 200]);
     samples.push(rtp);
+
     let mut rtcp = vec![0x81, 201, 0, 7, 0, 0, 0, 1];
     rtcp.extend_from_slice(&[0x11; 60]);
     samples.push(rtcp);
@@ -70,18 +75,21 @@ fn mutated_datagrams_of_every_class_are_ignored() {
             let at = world.random.random_range(0..bytes.len());
             bytes[at] = world.random.random();
         }
+
         match world.random.random_range(0..8) {
             0 => bytes.truncate(world.random.random_range(0..bytes.len())),
             1 => bytes.resize(world.random.random_range(bytes.len()..2_000), 0xff),
             2 => bytes = (0..world.random.random_range(0..100)).map(|_| world.random.random()).collect(),
             _ => {}
         }
+
         let from = if round % 3 == 0 { stranger(round) } else { victims[round as usize % 2] };
         world.inject(0, from, bytes);
         if round % 100 == 0 {
             world.step();
         }
     }
+
     let snapshot = world.inspect(0);
     assert_eq!((snapshot.peers, snapshot.tracks, snapshot.subscriptions), (2, 2, 2));
     assert!(snapshot.paths <= 2, "only authentic paths count");
@@ -100,6 +108,7 @@ fn forged_ssrcs_leave_no_state() {
         packet.extend_from_slice(&[7; 60]);
         world.inject(0, from, packet);
     }
+
     assert_eq!(world.inspect(0).peer_details[0].layers.len(), 4);
     assert_undisturbed(&mut world);
 }
@@ -114,18 +123,22 @@ fn authenticated_publisher_with_10000_ssrcs_stays_bounded() {
         let mut packet = vec![0x90, 96, 0, 1, 0, 0, 0, 0];
         packet.extend_from_slice(&(0x7000_0000 + number).to_be_bytes());
         packet.extend_from_slice(&[0xbe, 0xde, 0, 2, 0x41, b'1', b'1', 0xa0, b'h', 0, 0, 0]);
+
         let header = packet.len();
         packet.extend_from_slice(&crate::downtrack::testing::vp8_payload(true, 1, 1, 0, true, &[1; 60]));
         packet.resize(packet.len() + encryptor.overhead(), 0);
         encryptor.encrypt(&mut packet, header, 1);
         world.inject(0, from, packet);
+
         if number % 50 == 0 {
             world.step();
         }
     }
+
     let snapshot = world.inspect(0);
     assert!(snapshot.peer_details[0].layers.len() <= 4, "{}", snapshot.peer_details[0].layers.len());
     assert!(world.nodes[0].core.tracks.iter().all(|(_, track)| track.sources.len() <= 3));
+
     let started = world.events.iter().filter(|event| matches!(event, crate::command::MediaEvent::LayerStarted { .. }));
     assert!(started.count() < 200, "events of one peer are bounded");
     let audio = world.clients[1].of(TrackKey(10)).len();
@@ -138,6 +151,7 @@ fn forged_source_address_does_not_take_over_a_path() {
     let mut world = meeting(74);
     world.join(0, 1, false);
     assert!(world.run_until(5_000, |world| world.clients[2].srtp.is_some()));
+
     let victim = world.clients[1].address;
     let attacker = &world.clients[2];
     let name = format!("{}:{}", attacker.remote.ufrag, attacker.local.ufrag);
@@ -147,11 +161,13 @@ fn forged_source_address_does_not_take_over_a_path() {
         world.inject(0, victim, testing::probe([round; 12], &name, &password));
         world.run(10);
     }
+
     assert_eq!(
         world.nodes[0].core.by_path.values().filter(|owner| **owner == 1).count(),
         1,
         "the path stays with the victim"
     );
+
     let video = world.clients[1].of(TrackKey(11)).len();
     let reports = world.clients[0].received_rtcp.receiver_reports;
     world.run(2_000);
@@ -184,6 +200,7 @@ fn oversized_and_empty_datagrams_are_counted_drops() {
         }
         world.inject(0, from, Vec::new());
     }
+
     assert_undisturbed(&mut world);
 }
 
@@ -192,15 +209,18 @@ fn authenticated_garbage_does_not_disturb_other_clients() {
     let mut world = meeting(77);
     world.join(0, 1, false);
     assert!(world.run_until(5_000, |world| world.clients[2].srtp.is_some()));
+
     world.publish_video(2, 12, &VIDEO_LAYERS);
     world.subscribe(1, 12, Kind::Video);
     world.subscribe(2, 11, Kind::Video);
     world.run(1_000);
+
     let encryptor = world.clients[2].srtp.as_ref().unwrap().encryptor();
     let from = world.clients[2].address;
     let own = world.clients[2].senders[0].ssrc;
     let targets: Vec<(u32, u64)> = world.clients[2].streams.iter().map(|it| (it.ssrc, it.index + 10)).collect();
     world.clients[2].streams.clear();
+
     for round in 0..20_000_u64 {
         let (ssrc, first) = targets[world.random.random_range(0..targets.len())];
         let (ssrc, pt) = if world.random.random_bool(0.3) { (ssrc + 0x10_0000, 97) } else { (ssrc, 96) };
@@ -209,11 +229,13 @@ fn authenticated_garbage_does_not_disturb_other_clients() {
         packet.extend_from_slice(&(index as u16).to_be_bytes());
         packet.extend_from_slice(&world.random.random::<u32>().to_be_bytes());
         packet.extend_from_slice(&ssrc.to_be_bytes());
+
         let profile = if world.random.random_bool(0.5) { [0xbe, 0xde] } else { [0x10, 0x00] };
         let words = world.random.random_range(0..8_u8);
         packet.extend_from_slice(&profile);
         packet.extend_from_slice(&[0, words]);
         packet.extend((0..usize::from(words) * 4).map(|_| world.random.random::<u8>()));
+
         let header = packet.len();
         let mut payload =
             crate::downtrack::testing::vp8_payload(true, round as u16, round as u8, 0, round % 9 == 0, &[1; 40]);
@@ -221,30 +243,36 @@ fn authenticated_garbage_does_not_disturb_other_clients() {
             let at = world.random.random_range(0..payload.len().min(12));
             payload[at] = world.random.random();
         }
+
         payload.truncate(world.random.random_range(0..=payload.len()));
         packet.append(&mut payload);
         packet.resize(packet.len() + encryptor.overhead(), 0);
         encryptor.encrypt(&mut packet, header, index);
         world.inject(0, from, packet);
+
         if round % 10 == 0 {
             let mut rtcp = Vec::new();
             crate::packet::rtcp::sender_report(&mut rtcp, own, round << 40, 1, 1, 1, Some("x"));
             crate::packet::rtcp::nack(&mut rtcp, 1, own, &[round as u16, 9, 700]);
             crate::packet::rtcp::remb(&mut rtcp, 1, round, &[own]);
             crate::packet::rtcp::fir(&mut rtcp, 1, own, round as u8);
+
             for _ in 0..world.random.random_range(0..6) {
                 let at = world.random.random_range(0..rtcp.len());
                 rtcp[at] = world.random.random();
             }
+
             rtcp[..4].copy_from_slice(&[0x80, 200, 0, 6]);
             world.clients[2].send_rtcp(rtcp);
             world.step();
         }
     }
+
     world.run(500);
     let layers = world.inspect(0).peer_details[2].layers.len();
     assert!(layers <= 3, "{layers}");
     assert!(world.nodes[0].core.tracks.iter().all(|(_, track)| track.sources.len() <= 3));
+
     world.unsubscribe(1, 12);
     world.run(3_000);
     assert_undisturbed(&mut world);

@@ -42,6 +42,7 @@ fn disabled_subscription_stops_and_resumes_at_a_key_frame() {
     let mut world = simulcast(3);
     world.prefer(1, 11, 2, false);
     world.run(100);
+
     let before = world.clients[1].received.len();
     world.run(2_000);
     assert_eq!(world.clients[1].received.len(), before);
@@ -49,6 +50,7 @@ fn disabled_subscription_stops_and_resumes_at_a_key_frame() {
         !world.has(|event| matches!(event, MediaEvent::StreamPaused { .. })),
         "a disabled subscription is not paused by congestion"
     );
+
     world.prefer(1, 11, 1, true);
     world.run(2_500);
     assert_eq!(world.clients[1].received.last().unwrap().layer(), 1);
@@ -73,9 +75,11 @@ fn key_frame_of_a_resumed_layer_needs_no_second_one() {
         let mut world = simulcast(4);
         world.clients[0].streams[2].active = false;
         world.run(2_000 + delay);
+
         let stream = &mut world.clients[0].streams[2];
         stream.active = true;
         stream.key_wanted = true;
+
         let requests = stream.key_requests;
         world.run(1_500);
         assert_eq!(world.clients[1].received.last().unwrap().layer(), 2);
@@ -91,6 +95,7 @@ fn camera_that_resumes_with_its_top_layer_sends_only_the_wanted_one() {
     world.run(1_500);
     world.clients[0].streams.iter_mut().for_each(|stream| stream.active = false);
     world.run(3_000);
+
     let before = world.clients[1].received.len();
     for layer in [2, 1, 0] {
         let stream = &mut world.clients[0].streams[layer];
@@ -99,6 +104,7 @@ fn camera_that_resumes_with_its_top_layer_sends_only_the_wanted_one() {
         stream.next_at = None;
         world.run(3);
     }
+
     world.run(1_000);
     let received = &world.clients[1].received[before..];
     assert!(!received.is_empty() && received.iter().all(|packet| packet.layer() == 0));
@@ -140,6 +146,7 @@ fn two_subscribers_get_different_layers_of_one_track() {
     let mut world = simulcast(5);
     world.join(0, 1, false);
     assert!(world.run_until(5_000, |world| world.clients[2].srtp.is_some()));
+
     world.subscribe(2, 11, Kind::Video);
     world.prefer(2, 11, 0, true);
     world.run(3_000);
@@ -161,10 +168,12 @@ fn layers_of_a_still_picture_do_not_count_as_stopped() {
     world.run(60);
     set(&mut world, 2..3, Duration::from_secs(1));
     world.run(2_000);
+
     let requests = |world: &World| world.clients[0].streams.iter().map(|stream| stream.key_requests).sum::<u32>();
     let before = world.clients[1].received.len();
     let requested = requests(&world);
     world.run(10_000);
+
     let received = &world.clients[1].received[before..];
     assert!(received.len() > 9 && received.iter().all(|packet| packet.layer() == 2));
     assert_eq!(requests(&world), requested, "a switch to another layer needs a key frame");
@@ -177,6 +186,7 @@ fn paused_layer_does_not_mean_that_the_publisher_is_lost() {
     world.clients[0].streams[2].active = false;
     world.run(12_000);
     assert!(!world.has(lost));
+
     for stream in &mut world.clients[0].streams {
         stream.active = false;
     }

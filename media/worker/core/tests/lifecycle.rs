@@ -13,16 +13,19 @@ fn media_continues_during_an_ice_restart() {
     world.publish_audio(0, 10);
     world.subscribe(1, 10, Kind::Audio);
     world.run(1_000);
+
     for generation in 1..=3 {
         world.restart_ice(0, generation);
         world.restart_ice(1, generation);
         world.run(1_000);
     }
+
     // A new ICE generation from a new address.
     world.restart_ice(1, 4);
     world.rebind(1, 30_000);
     world.run(1_000);
     assert!(world.has(|event| matches!(event, MediaEvent::PathChanged { remote, .. } if remote.port() == 30_000)));
+
     world.run(500);
     let audio = world.clients[1].of(TrackKey(10));
     assert!(audio.len() > 260, "{}", audio.len());
@@ -36,11 +39,13 @@ fn first_credentials_stay_valid_after_two_unanswered_ice_restarts() {
     let mut world = World::new(42);
     world.connected(1);
     world.run(2_500);
+
     let peer = world.clients[0].peer;
     for generation in 1..=3 {
         let local = crate::codec::IceCredentials { ufrag: format!("never{generation}"), pwd: "x".repeat(24) };
         world.command(0, crate::command::MediaCommand::RestartIce { peer, local, generation: 0 });
     }
+
     // The client has not received the new credentials yet, and NAT assigns another address to it.
     world.rebind(0, 30_001);
     world.run(2_500);
@@ -57,10 +62,12 @@ fn client_address_change_is_followed_at_the_next_check() {
     world.rebind(0, 31_000);
     world.rebind(1, 31_001);
     world.run(4_000);
+
     let last = world.clients[1].received.last().unwrap().at;
     assert!(world.now - world.start - last < std::time::Duration::from_millis(200));
     let moved = world.events.iter().filter(|event| matches!(event, MediaEvent::PathChanged { .. })).count();
     assert_eq!(moved, 2);
+
     world.run(60_000);
     assert_eq!(world.inspect(0).paths, 2, "the old addresses are forgotten");
 }
@@ -72,6 +79,7 @@ fn path_of_a_closed_tcp_connection_is_replaced_at_once() {
     world.publish_audio(0, 10);
     world.subscribe(1, 10, Kind::Audio);
     world.run(500);
+
     let client = &world.clients[1];
     let now = world.now;
     let connection = ConnectionId(7);
@@ -81,9 +89,11 @@ fn path_of_a_closed_tcp_connection_is_replaced_at_once() {
     let world::Node { core, arena } = &mut world.nodes[0];
     core.handle_datagram(now, path, &mut check, arena);
     assert_eq!(core.by_path.get(&path), Some(&1));
+
     arena.take_captured();
     core.close_connection(now, connection, arena);
     assert_eq!(core.by_path.get(&path), None);
+
     let heard = world.clients[1].received.len();
     world.run(500);
     assert!(world.clients[1].received.len() >= heard + 23, "media is back on the UDP path");
@@ -100,11 +110,13 @@ fn silent_client_ends_after_the_consent_time() {
     world.clients[0].streams.clear();
     world.run(27_000);
     assert!(!world.has(|event| matches!(event, MediaEvent::PeerEnded { .. })));
+
     world.run(5_000);
     let peer = world.clients[0].peer;
     let ended = |event: &&MediaEvent| matches!(event, MediaEvent::PeerEnded { peer: of, end: PeerEnd::ConsentExpired } if *of == peer);
     assert_eq!(world.events.iter().filter(ended).count(), 1);
     assert_eq!(world.inspect(0).peers, 1);
+
     world.close(1);
     world.assert_empty(0);
 }
@@ -143,6 +155,7 @@ fn random_sessions_leave_no_state() {
                 if let Some(track) = tracks.first() {
                     world.unpublish(client, track.0);
                 }
+
                 let wanted: Vec<TrackKey> = world.clients[client].senders.iter().map(|section| section.track).collect();
                 if let Some(track) = wanted.first() {
                     world.unsubscribe(client, track.0);
@@ -154,8 +167,10 @@ fn random_sessions_leave_no_state() {
             }
             _ => {}
         }
+
         world.run(40);
     }
+
     for client in live {
         world.close(client);
     }
@@ -173,11 +188,13 @@ fn core_ends_its_peers_after_a_panic_and_serves_new_ones() {
     world.nodes[0].core.reset_after_panic();
     world.assert_empty(0);
     world.run(20);
+
     for client in [0, 1] {
         let peer = world.clients[client].peer;
         let ended = |event: &MediaEvent| matches!(event, MediaEvent::PeerEnded { peer: of, end: PeerEnd::Fault } if *of == peer);
         assert!(world.has(ended));
     }
+
     let newcomer = world.join(0, 1, false);
     assert!(world.run_until(5_000, |world| world.clients[newcomer].srtp.is_some()));
 }
@@ -200,6 +217,7 @@ fn unused_publisher_connection_does_not_time_out() {
             allow_pause: None,
         },
     );
+
     world.run(180_000);
     assert!(!world.has(|event| matches!(event, MediaEvent::PeerEnded { .. })));
     assert_eq!(world.inspect(0).peers, 1);

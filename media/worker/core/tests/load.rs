@@ -17,6 +17,7 @@ fn unconnected_peer_is_visited_about_once_a_second() {
     let mut world = World::new(91);
     let client = world.join(0, 1, false);
     world.clients[client].gone = true;
+
     let mut visits = 0;
     let mut before = None;
     for _ in 0..10_000 {
@@ -24,6 +25,7 @@ fn unconnected_peer_is_visited_about_once_a_second() {
         let due = world.nodes[0].core.peers[client].due;
         visits += u32::from(before.replace(due) != Some(due));
     }
+
     assert!((9..=20).contains(&visits), "{visits} visits in 10 s");
 }
 
@@ -35,9 +37,11 @@ fn idle_peers_share_their_wake_ups() {
         world.run(7);
     }
     assert!(world.run_until(10_000, |world| world.clients.iter().all(|client| client.srtp.is_some())));
+
     world.run(2_000);
     world.wakes = 0;
     world.run(2_000);
+
     // 30 peers are visited five times per second each, and checked every two seconds.
     assert!((20..=150).contains(&world.wakes), "{} wake-ups in 2 s", world.wakes);
 }
@@ -55,6 +59,7 @@ fn assert_indexed(world: &World) {
             assert_eq!(core.peers[publisher].published.iter().filter(|one| **one == index).count(), 1);
         }
     }
+
     for (index, peer) in &core.peers {
         assert!(peer.published.iter().all(|track| core.tracks[*track].publisher == Some(index)));
         for reference in &peer.subscriptions {
@@ -83,8 +88,10 @@ fn subscribers_stay_sorted_after_random_changes() {
                 world.subscribe(client, track, Kind::Audio);
             }
         }
+
         assert_indexed(&world);
     }
+
     for client in live {
         world.close(client);
     }
@@ -130,11 +137,13 @@ fn nacks_per_datagram_are_limited() {
     let (mut world, ssrc) = watched(93);
     let nacks = |world: &mut World| world.inspect(0).peer_details[1].subscriptions[0].nacks;
     let before = nacks(&mut world);
+
     let mut compound = Vec::new();
     for packet in 0..5_u16 {
         let names: Vec<u16> = (packet * 500..packet * 500 + 500).collect();
         rtcp::nack(&mut compound, 1, ssrc, &names);
     }
+
     world.clients[1].send_rtcp(compound);
     world.run(20);
     let asked = nacks(&mut world) - before;
@@ -176,12 +185,14 @@ fn subscription_loss_is_weighted_by_sent_packets() {
     let audio = world.subscribe(1, 10, Kind::Audio);
     world.run(200);
     world.nodes[0].core.received_stats(1);
+
     let packets = |world: &mut World| -> Vec<u64> {
         world.inspect(0).peer_details[1].subscriptions.iter().map(|one| one.packets).collect()
     };
     let before = packets(&mut world);
     world.run(1_000);
     report(&mut world, &[block(video, 64), block(audio, 0)]);
+
     let after = packets(&mut world);
     let window = world.nodes[0].core.received_stats(1).unwrap();
     let sent = [after[0] - before[0], after[1] - before[1]];
@@ -207,6 +218,7 @@ fn data_messages_are_sent_in_order_over_several_turns() {
         world.join(0, 1, true);
     }
     assert!(world.run_until(10_000, |world| world.clients.iter().all(|client| client.srtp.is_some())));
+
     world.run(1_000);
     let peers: Vec<PeerId> = world.clients.iter().map(|client| client.peer).collect();
     for number in 0..15 {
@@ -215,6 +227,7 @@ fn data_messages_are_sent_in_order_over_several_turns() {
         let command = MediaCommand::SendData { peers: peers.clone(), channel: Channel::Reliable, payload };
         world.command(0, command);
     }
+
     let now = world.now;
     let world::Node { core, arena } = &mut world.nodes[0];
     assert!(arena.take_captured().is_empty(), "nothing is sent before its turn");
@@ -222,6 +235,7 @@ fn data_messages_are_sent_in_order_over_several_turns() {
         [core.process_backlog(now, arena), core.process_backlog(now, arena), core.process_backlog(now, arena)],
         [true, true, false]
     );
+
     world.run(20_000);
     for client in &world.clients {
         let numbers: Vec<u8> = testing::messages(&client.dtls).iter().map(|(_, bytes)| bytes[0]).collect();
@@ -248,6 +262,7 @@ fn queued_handshakes_are_bounded() {
     for _ in 0..20 {
         world.join(0, 1, false);
     }
+
     world.run(12);
     let hello = testing::dtls_client(world.now).out.remove(0);
     let addresses: Vec<_> = world.clients.iter().map(|client| client.address).collect();
@@ -256,9 +271,11 @@ fn queued_handshakes_are_bounded() {
             world.inject(0, *address, hello.clone());
         }
     }
+
     let waiting = world.nodes[0].core.handshakes_waiting();
     assert!((600..=640).contains(&waiting), "{waiting} wait, 32 of each peer");
     assert!(world.inspect(0).datagrams_refused >= 160);
+
     let now = world.now;
     let world::Node { core, arena } = &mut world.nodes[0];
     assert!(core.process_backlog(now, arena));
@@ -271,10 +288,12 @@ fn settings_of_ended_tracks_are_replaced_by_new_ones() {
     world.connected(1);
     world.publish_audio(0, 10);
     world.mute(0, 10, true);
+
     for track in (10..6_000).chain([7, 8]) {
         world.prefer(0, track, 0, true);
         world.mute(0, track, true);
     }
+
     let peer = &world.nodes[0].core.peers[0];
     assert_eq!((peer.preferences.len(), peer.muted.len()), (PREFERENCES_MAX, MUTED_MAX));
     for track in [10, 5_999, 8] {

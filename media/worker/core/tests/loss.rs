@@ -17,13 +17,16 @@ fn five_percent_loss_from_the_publisher_is_repaired() {
     world.run(10_000);
     world.pipes[0].0.loss = 0.0;
     world.run(500);
+
     let snapshot = world.inspect(0);
     let layers = &snapshot.peer_details[0].layers;
     assert_eq!(layers.len(), 3);
+
     for layer in layers {
         assert!(layer.packets > 180 && layer.recovered > 3, "{layer:?}");
         assert_eq!(layer.missing, 0, "{layer:?}");
     }
+
     let packets = in_order(&world.clients[1].received);
     assert!(packets.len() > 500);
     assert_decodable(&packets);
@@ -42,6 +45,7 @@ fn five_percent_loss_to_the_subscriber_is_repaired() {
     world.run(10_000);
     world.pipes[1].1.loss = 0.0;
     world.run(500);
+
     let video = world.clients[1].of(TrackKey(11));
     assert!(video.iter().filter(|packet| packet.recovered).count() >= 5);
     assert_decodable(&in_order(&video));
@@ -57,12 +61,14 @@ fn twenty_percent_loss_causes_no_retransmission_storm() {
         up.loss = 0.2;
         down.loss = 0.2;
     }
+
     world.publish_audio(0, 10);
     world.publish_video(0, 11, &VIDEO_LAYERS);
     world.subscribe(1, 10, Kind::Audio);
     world.subscribe(1, 11, Kind::Video);
     world.run(10_000);
     assert!(world.clients[1].of(TrackKey(10)).len() > 280, "audio stays");
+
     for stream in &world.clients[0].streams {
         assert!(stream.key_requests <= 25, "layer {} was asked {} times in 10 s", stream.layer, stream.key_requests);
     }
@@ -75,6 +81,7 @@ fn answers_to_a_nack_storm_are_bounded() {
     let mut world = World::new(24);
     world.connected(2);
     world.publish_video(0, 11, &[]);
+
     let ssrc = world.subscribe(1, 11, Kind::Video);
     world.run(5_000);
     let before = world.inspect(0);
@@ -87,9 +94,11 @@ fn answers_to_a_nack_storm_are_bounded() {
         }
         world.run(20);
     }
+
     let after = world.inspect(0);
     let answered = after.retransmissions - before.retransmissions;
     assert!(answered > 0 && answered < 1_500, "{answered} answers");
+
     let forwarded = after.packets_forwarded;
     world.run(1_000);
     assert!(world.inspect(0).packets_forwarded > forwarded + 15, "media goes on");

@@ -19,9 +19,11 @@ fn meet(mut world: World) -> World {
     for _ in 0..2 {
         world.join(0, 1, true);
     }
+
     let open =
         |world: &World| world.events.iter().filter(|event| matches!(event, MediaEvent::ChannelOpen { .. })).count();
     assert!(world.run_until(10_000, |world| open(world) == 6));
+
     world.publish_audio(0, 10);
     world.publish_video(0, 11, &VIDEO_LAYERS);
     world.subscribe(1, 10, Kind::Audio);
@@ -37,9 +39,11 @@ fn migration_between_workers_keeps_media_and_data_channels() {
         up.latency = Duration::from_millis(1);
         down.latency = Duration::from_millis(1);
     }
+
     world.run(1_000);
     let before = world.clients[1].received.len();
     world.events.clear();
+
     // Start just after an audio packet: the next one follows in 20 ms, which is longer than the switch.
     let last = world.clients[1].of(TrackKey(10)).len();
     assert!(world.run_until(50, |world| world.clients[1].of(TrackKey(10)).len() > last));
@@ -49,6 +53,7 @@ fn migration_between_workers_keeps_media_and_data_channels() {
         world.run_until(40, |world| world.clients.iter().all(|client| client.node == 1)),
         "both clients are redirected at once"
     );
+
     world.run(3_000);
     world.assert_empty(0);
     assert!(world.clients[1].received.len() > before + 400);
@@ -56,6 +61,7 @@ fn migration_between_workers_keeps_media_and_data_channels() {
     assert_decodable(&in_order(&world.clients[1].of(TrackKey(11))));
     assert_eq!(world.clients[1].received.last().map(|packet| packet.track.0 == 11 || packet.track.0 == 10), Some(true));
     assert!(!world.has(|event| matches!(event, MediaEvent::PeerEnded { .. } | MediaEvent::ChannelOpen { .. })));
+
     world.send_data(1, &[1], Channel::Reliable, b"after the move");
     let now = world.now;
     testing::write_channel(&mut world.clients[1].dtls, now, 1, b"answer");
@@ -74,12 +80,15 @@ fn packets_for_a_migrated_subscriber_wait_for_its_answer() {
     world.pipes[1].1.latency = Duration::from_millis(50);
     world.run(1_000);
     world.events.clear();
+
     let begin = world.now - world.start;
     world.move_all(&[0, 1], 1);
     world.run(2_000);
+
     let audio = world.clients[1].of(TrackKey(10));
     let late = audio.iter().filter(|packet| packet.at > begin).count();
     assert!(late >= 98, "{late}");
+
     // At most the packet that was in flight to the old address.
     let packets = in_order(&audio);
     let holes: u64 = packets.windows(2).map(|pair| pair[1].sequence - pair[0].sequence - 1).sum();
@@ -92,15 +101,18 @@ fn transport_wide_numbers_and_estimate_migrate() {
     let mut world = meeting(52);
     let before = world.inspect(0).peer_details[1].bandwidth_bps;
     assert!(before > 1_000_000);
+
     world.move_all(&[0, 1], 1);
     world.run(300);
     let after = world.inspect(1);
     let after = after.peer_details.iter().find(|peer| peer.peer == world.clients[1].peer).unwrap();
     assert!(after.bandwidth_bps * 10 >= before * 8, "{} fell to {}", before, after.bandwidth_bps);
+
     // A second migration before the first one has found its path must not lose them either.
     world.move_all(&[0, 1], 0);
     world.move_all(&[0, 1], 1);
     world.run(500);
+
     let again = world.inspect(1);
     let again = again.peer_details.iter().find(|peer| peer.peer == world.clients[1].peer).unwrap();
     assert!(again.bandwidth_bps * 10 >= before * 7, "{} fell to {}", before, again.bandwidth_bps);
@@ -111,6 +123,7 @@ fn move_abroad(world: &mut World) {
     let tracks = BTreeMap::from([(TrackKey(10), TrackKey(510)), (TrackKey(11), TrackKey(511))]);
     let states = [world.export(0).unwrap(), world.export(1).unwrap()];
     world.former_node = Some(0);
+
     let (queue, _) = mpsc::channel(1);
     for (client, state) in states.into_iter().enumerate() {
         let peer = world.clients[client].peer;
@@ -120,6 +133,7 @@ fn move_abroad(world: &mut World) {
         let relay = Some(DatagramRelay { connection: ConnectionId::relayed(peer), out });
         let context =
             Some(Box::new(ImportContext { tracks: tracks.clone(), relay, generation: 0, age: Duration::ZERO }));
+
         world.home[client] = Some(1);
         world.command(1, MediaCommand::ImportPeer { peer, room, state, context, reply });
         answer.try_recv().unwrap().unwrap();
@@ -140,6 +154,7 @@ fn run_with(world: &mut World, millis: u64) -> usize {
             handed += 1;
         }
     }
+
     handed
 }
 
@@ -150,30 +165,37 @@ fn migration_to_another_node_loses_nothing_while_the_old_one_relays() {
         up.latency = Duration::from_millis(40);
         down.latency = Duration::from_millis(40);
     }
+
     world.run(1_000);
     world.events.clear();
     let begin = world.clients[1].received.len();
     move_abroad(&mut world);
+
     let handed = run_with(&mut world, 1_000);
     assert!(handed > 10 && world.relayed > 10, "{handed} {}", world.relayed);
     assert!(world.clients.iter().all(|client| client.node == 1), "both clients are redirected");
+
     let before = world.relayed;
     assert_eq!(run_with(&mut world, 1_000), 0);
     assert_eq!(world.relayed, before, "a redirected client needs no relay");
+
     let paths = world.events.iter().filter(|event| matches!(event, MediaEvent::PathChanged { .. })).count();
     assert_eq!(paths, 2, "the new paths are reported, the relays are not");
     for client in 0..2 {
         let connection = ConnectionId::relayed(world.clients[client].peer);
         world.command(1, MediaCommand::EndRelay { connection });
     }
+
     world.run(1_000);
     let received = world.clients[1].received.len() - begin;
     assert!(received > 300, "{received}");
     assert_whole(&in_order(&world.clients[1].of(TrackKey(10))));
     assert_decodable(&in_order(&world.clients[1].of(TrackKey(11))));
     assert!(!world.has(|event| matches!(event, MediaEvent::PeerEnded { .. })));
+
     let names: Vec<u64> = world.inspect(1).peer_details[0].layers.iter().map(|layer| layer.track.0).collect();
     assert!(names.contains(&510) && names.contains(&511), "{names:?}");
+
     // A later subscriber is served as by any publisher.
     world.former_node = None;
     let late = world.join(1, 1, true);
@@ -209,6 +231,7 @@ fn relay_follows_clients_to_new_ports() {
             }
             world.rebind(client, 32_000 + client as u16);
         }
+
         move_abroad(&mut world);
         run_with(&mut world, 6_000);
         let before = world.clients[1].received.len();
@@ -252,6 +275,7 @@ fn muted_track_flows_when_unmuted_after_migration() {
     world.run(300);
     world.move_all(&[1, 0], 1);
     world.run(300);
+
     let before = world.clients[1].of(TrackKey(10)).len();
     world.mute(0, 10, false);
     world.run(1_000);
@@ -282,11 +306,13 @@ fn used_ssrc_never_gets_a_new_numbering() {
         world.send_senders(1);
         world.run(400);
     };
+
     // Removed and added again.
     world.clients[1].senders.clear();
     world.send_senders(1);
     world.run(200);
     try_again(&mut world);
+
     // The same with a migration in between: removed before it, added after it.
     world.move_all(&[0, 1], 1);
     world.run(400);
@@ -296,6 +322,7 @@ fn used_ssrc_never_gets_a_new_numbering() {
     world.move_all(&[0, 1], 0);
     world.run(400);
     try_again(&mut world);
+
     // A new SSRC with a used one for retransmissions, and a used SSRC with a new one.
     let mut media = sections.clone();
     let mut repair = sections.clone();
@@ -305,12 +332,14 @@ fn used_ssrc_never_gets_a_new_numbering() {
     for section in &mut repair {
         section.rtx_ssrc = world.fresh_ssrc();
     }
+
     for table in [media, repair] {
         world.clients[1].senders = table;
         world.pipes[1].1.loss = 0.1;
         world.send_senders(1);
         world.run(2_000);
     }
+
     let (rtp, rtcp, records) = world.clients[1].observer.counts();
     assert!(rtp > 200 && rtcp >= 3 && records > 3, "{rtp} {rtcp} {records}");
 }
@@ -334,6 +363,7 @@ fn no_nonce_is_reused_with_random_sections_and_migrations() {
         let mut world = meeting(600 + seed);
         let mut node = 0;
         let mut used = world.clients[1].senders.clone();
+
         for (up, down) in &mut world.pipes {
             up.loss = 0.05;
             down.loss = 0.08;
@@ -342,6 +372,7 @@ fn no_nonce_is_reused_with_random_sections_and_migrations() {
             up.duplicate = 0.02;
             down.duplicate = 0.02;
         }
+
         for _ in 0..30 {
             match world.random.random_range(0..10) {
                 0 | 1 => {
@@ -393,9 +424,11 @@ fn no_nonce_is_reused_with_random_sections_and_migrations() {
                     world.clients[1].send_rtcp(nack);
                 }
             }
+
             let pause = world.random.random_range(20..300);
             world.run(pause);
         }
+
         let (rtp, _, _) = world.clients[1].observer.counts();
         let (_, rtcp, _) = world.clients[0].observer.counts();
         assert!(rtp > 100 && rtcp > 40, "seed {seed}: {rtp} {rtcp}");
@@ -410,6 +443,7 @@ fn migration_during_an_ice_restart_keeps_both_generations() {
     world.command(0, crate::command::MediaCommand::RestartIce { peer, local, generation: 0 });
     world.move_all(&[0, 1], 1);
     world.run(1_000);
+
     // The client has not received the new credentials yet, and NAT changes its address.
     world.rebind(1, 32_000);
     world.run(6_000);
@@ -425,6 +459,7 @@ fn export_of_a_connecting_peer_ends_it() {
     let peer = world.clients[0].peer;
     world.command(0, crate::command::MediaCommand::ExportPeer { peer, reply });
     assert_eq!(answer.try_recv().unwrap(), None);
+
     // Its room migrates without it, so the client must reconnect.
     world.run(100);
     assert!(world.clients[0].srtp.is_none());
@@ -442,10 +477,12 @@ fn invalid_peer_states_are_refused_and_leave_no_state() {
         world.command(1, crate::command::MediaCommand::ImportPeer { peer, room, state, context: None, reply });
         answer.try_recv().unwrap()
     };
+
     for cut in (0..state.len()).step_by(state.len() / 50 + 1) {
         assert!(try_import(&mut world, state[..cut].to_vec()).is_err());
     }
     assert!(try_import(&mut world, vec![0; 5 << 20]).unwrap_err().contains("limit"));
+
     world.assert_empty(1);
     world.import(1, 1, state.clone());
     assert!(try_import(&mut world, state).unwrap_err().contains("exists already"));

@@ -58,6 +58,7 @@ fn assert_decodable(packets: &[&Received]) {
         } else {
             assert_eq!((step, pictures), (0, 0), "one frame, one time");
         }
+
         if other.layer() != one.layer() {
             assert!(other.is_key() && other.starts_frame(), "layer changed without a key frame");
         }

@@ -51,6 +51,7 @@ impl Observer {
             if header[3..5] != [0, 1] {
                 continue;
             }
+
             let number: [u8; 6] = header[5..11].try_into().unwrap();
             let nonce: [u8; 8] = fragment[..8].try_into().unwrap();
             for before in [self.nonces.insert(nonce, fragment.to_vec()), self.numbers.insert(number, fragment.to_vec())]
@@ -72,6 +73,7 @@ impl Observer {
             assert!(matches!(outcome, Ok(_) | Err(SrtpError::Replayed)), "{outcome:?}");
             return;
         }
+
         let header = rtp::parse(&datagram).unwrap();
         let highest = self.highest.get(&header.ssrc).copied();
         let index = match highest {
@@ -82,18 +84,21 @@ impl Observer {
                 highest.checked_add_signed(distance).expect("no index before 0")
             }
         };
+
         let before = self.rtp.insert((header.ssrc, index), datagram.clone());
         assert!(
             before.is_none_or(|before| before == datagram),
             "SSRC {:#x} index {index} encrypted twice with different bytes",
             header.ssrc
         );
+
         let outcome = srtp.decrypt_rtp(&mut opened, header.length);
         assert!(
             matches!(outcome, Ok(_) | Err(SrtpError::Replayed)),
             "ssrc {:#x} index {index}: {outcome:?}",
             header.ssrc
         );
+
         self.highest.insert(header.ssrc, highest.map_or(index, |highest| highest.max(index)));
     }
 }

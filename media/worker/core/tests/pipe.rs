@@ -43,6 +43,7 @@ impl Pipe {
             self.dropped += 1;
             return Vec::new();
         }
+
         let mut leaves = now;
         if let Some(rate) = self.rate {
             let begins = self.free_at.map_or(now, |at| at.max(now));
@@ -53,6 +54,7 @@ impl Pipe {
             leaves = begins + Duration::from_secs_f64(size as f64 * 8.0 / rate as f64);
             self.free_at = Some(leaves);
         }
+
         self.carried += 1;
         let copies = if random.random::<f64>() < self.duplicate { 2 } else { 1 };
         (0..copies).map(|_| leaves + self.latency + self.jitter.mul_f64(random.random::<f64>())).collect()

@@ -25,6 +25,7 @@ fn record(world: &mut World, tracks: &[(u64, Kind)]) -> Capture {
         allow_pause: None,
     };
     world.command(0, MediaCommand::Batch(vec![open, MediaCommand::Record { peer: RECORDER, capture: writer }]));
+
     let section = |(number, (track, kind)): (usize, &(u64, Kind))| SendSection {
         mid: String::new(),
         track: TrackKey(*track),
@@ -36,6 +37,7 @@ fn record(world: &mut World, tracks: &[(u64, Kind)]) -> Capture {
         playout_delay: None,
         strips_trailers: false,
     };
+
     let sections = tracks.iter().enumerate().map(section).collect();
     world.command(0, MediaCommand::SetSenders { peer: RECORDER, extensions: ExtensionIds::default(), sections });
     capture
@@ -47,6 +49,7 @@ fn of(world: &mut World, capture: &mut Capture, ssrc: u32) -> (Vec<(u16, u32, Ve
     world.nodes[0].arena.flush();
     let (packets, lost) = capture.take();
     assert_eq!(lost, 0);
+
     let mut media = Vec::new();
     let mut reports = 0;
     for (_, packet) in packets {
@@ -56,11 +59,13 @@ fn of(world: &mut World, capture: &mut Capture, ssrc: u32) -> (Vec<(u16, u32, Ve
             rtcp::visit(packet, count).unwrap();
             continue;
         }
+
         let header = crate::packet::rtp::parse(packet).unwrap();
         if header.ssrc == ssrc {
             media.push((header.sequence, header.timestamp, packet[header.length..].to_vec()));
         }
     }
+
     (media, reports)
 }
 
@@ -70,6 +75,7 @@ fn recorder_receives_the_clients_packets_and_sender_reports() {
     world.connected(1);
     world.publish_audio(0, 10);
     world.publish_video(0, 11, &VIDEO_LAYERS);
+
     let mut capture = record(&mut world, &[(10, Kind::Audio), (11, Kind::Video)]);
     world.run(4_000);
     let all = |world: &mut World, capture: &mut Capture| {
@@ -78,6 +84,7 @@ fn recorder_receives_the_clients_packets_and_sender_reports() {
     };
     let packets = all(&mut world, &mut capture);
     assert!(packets.len() > 400, "{}", packets.len());
+
     world.run(2_000);
     let (video, reports) = of(&mut world, &mut capture, 2);
     assert!(video.len() > 40 && reports >= 1, "{} packets, {reports} reports", video.len());
@@ -85,6 +92,7 @@ fn recorder_receives_the_clients_packets_and_sender_reports() {
         assert_eq!(pair[1].0, pair[0].0.wrapping_add(1), "a hole");
     }
     assert_eq!(video.last().unwrap().2[7], 2, "the highest layer");
+
     world.command(0, MediaCommand::ClosePeer { peer: RECORDER });
     world.close(0);
     world.run(10);
@@ -109,13 +117,16 @@ fn recorder_can_request_a_key_frame() {
     let mut world = World::new(51);
     world.connected(1);
     world.publish_video(0, 11, &[]);
+
     let mut capture = record(&mut world, &[(11, Kind::Video)]);
     world.run(2_000);
     of(&mut world, &mut capture, 1);
+
     let before = world.clients[0].received_rtcp.key_requests;
     world.command(0, MediaCommand::RequestKeyFrame { peer: RECORDER, ssrc: 1 });
     world.run(1_000);
     assert!(world.clients[0].received_rtcp.key_requests > before);
+
     let (video, _) = of(&mut world, &mut capture, 1);
     assert!(video.iter().any(|(.., payload)| payload[6] & 1 == 0 && payload[0] & 0x10 != 0), "a key frame");
 }

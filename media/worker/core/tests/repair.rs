@@ -52,20 +52,24 @@ fn watch(seeds: std::ops::Range<u64>, loss: f64, jitter: u64) -> Seen {
         let mut world = World::new(seed);
         world.connected(2);
         world.publish_video(0, 11, &VIDEO_LAYERS);
+
         let ssrc = world.subscribe(1, 11, Kind::Video);
         world.clients[1].browser = Some(Browser::new(ssrc, ssrc + 0x20_0000, world.now));
         world.run(4_000);
+
         let (up, down) = &mut world.pipes[1];
         for pipe in [up, down] {
             pipe.loss = loss;
             pipe.latency = Duration::from_millis(15);
             pipe.jitter = Duration::from_millis(jitter);
         }
+
         // Let the estimate and the layers settle.
         world.run(4_000);
         if let Some(browser) = &mut world.clients[1].browser {
             browser.forget();
         }
+
         let before = world.inspect(0);
         world.run(10_000);
         let after = world.inspect(0);
@@ -75,11 +79,13 @@ fn watch(seeds: std::ops::Range<u64>, loss: f64, jitter: u64) -> Seen {
         seen.repairs += browser.repairs;
         seen.needless += browser.needless;
         seen.forwarded += after.packets_forwarded - before.packets_forwarded;
+
         let again = |snapshot: &crate::command::WorkerSnapshot| -> u64 {
             snapshot.peer_details.iter().flat_map(|peer| &peer.subscriptions).map(|one| one.retransmissions).sum()
         };
         seen.sent_again += again(&after) - again(&before);
     }
+
     seen.waits.sort_unstable();
     println!("loss {loss} jitter {jitter} ms: {}", seen.summary());
     seen

@@ -76,6 +76,7 @@ impl Stream {
             (_, 1) => (3, 900),
             _ => (6, 1_100),
         };
+
         Self {
             track,
             kind,
@@ -122,20 +123,24 @@ impl Stream {
         if due > now {
             return;
         }
+
         self.next_at = Some(due + self.interval);
         self.timestamp = self.timestamp.wrapping_add((self.interval.as_millis() as u32) * (self.clock() / 1_000));
         if !self.active {
             return;
         }
+
         let key = std::mem::take(&mut self.key_wanted);
         self.key_frames += u32::from(key);
         self.picture = (self.picture + 1) & 0x7fff;
+
         // A key frame is three times as large.
         let packets = if self.kind == Kind::Video && key { self.packets * 3 } else { self.packets };
         for number in 0..packets {
             let mut body = vec![self.layer];
             body.extend_from_slice(&self.index.to_be_bytes());
             body.resize(self.size, 0x55);
+
             let payload = match self.kind {
                 Kind::Audio => body,
                 Kind::Video => vp8_payload(number == 0, self.picture, self.picture as u8, 0, key, &body),
@@ -167,6 +172,7 @@ impl Stream {
             self.index = next;
             return Some(packet);
         }
+
         Some(self.encrypt(&sent, Some(sequence), transport, srtp))
     }
 
@@ -178,6 +184,7 @@ impl Stream {
             }
             None => (VP8, self.ssrc, &mut self.index.clone(), &mut self.named),
         };
+
         let mut extensions = Vec::new();
         let mut element = |id: u8, value: &[u8]| {
             extensions.push(id << 4 | (value.len() - 1) as u8);
@@ -185,9 +192,11 @@ impl Stream {
         };
         *transport = transport.wrapping_add(1);
         element(3, &transport.to_be_bytes());
+
         if self.kind == Kind::Audio {
             element(1, &[self.level]);
         }
+
         if *named > 0 {
             *named -= 1;
             element(4, self.mid.as_bytes());
@@ -195,6 +204,7 @@ impl Stream {
                 element(if again.is_some() { 11 } else { 10 }, rid.as_bytes());
             }
         }
+
         extensions.resize(extensions.len().next_multiple_of(4), 0);
         let mut packet = vec![0x90, u8::from(sent.marker) << 7 | pt];
         packet.extend_from_slice(&(*index as u16).to_be_bytes());
@@ -202,10 +212,12 @@ impl Stream {
         packet.extend_from_slice(&ssrc.to_be_bytes());
         packet.extend_from_slice(&[0xbe, 0xde, 0, (extensions.len() / 4) as u8]);
         packet.extend_from_slice(&extensions);
+
         let header = packet.len();
         if let Some(original) = again {
             packet.extend_from_slice(&original.to_be_bytes());
         }
+
         if self.red {
             // One block of the packet before, 20 ms older.
             let before = self.history.get(&(*index as u16).wrapping_sub(1)).map_or(&[][..], |before| &before.payload);
@@ -216,12 +228,15 @@ impl Stream {
                 before.len() as u8,
                 OPUS,
             ]);
+
             packet.extend_from_slice(before);
         }
+
         packet.extend_from_slice(&sent.payload);
         let encryptor = srtp.encryptor();
         packet.resize(packet.len() + encryptor.overhead(), 0);
         encryptor.encrypt(&mut packet, header, *index);
+
         if again.is_some() {
             self.rtx_index += 1;
         }

@@ -19,10 +19,12 @@ fn meeting(seed: u64) -> (World, Arc<RouteTable>) {
         node.core.set_routes(routes);
         node.arena.sockets.imitates_shared_port = true;
     }
+
     world.receiver = Some(2);
     world.join(0, 1, true);
     world.join(1, 1, true);
     assert!(world.run_until(10_000, |world| world.clients.iter().all(|client| client.srtp.is_some())));
+
     world.publish_audio(0, 10);
     world.subscribe(1, 10, Kind::Audio);
     world.run(1_000);
@@ -48,11 +50,13 @@ fn datagrams_at_the_wrong_worker_are_handed_over_and_counted_once() {
     world.run(3_000);
     assert_audio_arrives(&mut world);
     assert_whole(&in_order(&world.clients[1].of(TrackKey(10))));
+
     let [first, second, receiver] = [0, 1, 2].map(|worker| world.inspect(worker));
     assert_eq!((first.datagrams_in, second.datagrams_in, receiver.datagrams_refused), (0, 0, 0));
     assert!(receiver.datagrams_in > 250 && receiver.datagrams_handed_over == receiver.datagrams_in);
     assert_eq!(steered(&table), [(0, Rank::Publisher), (1, Rank::Subscriber)]);
     assert!(world.nodes[0].core.poll_steering_update());
+
     world.run(6_000);
     assert!(!world.nodes[0].core.poll_steering_update(), "further checks change no route");
     (0..2).for_each(|client| world.close(client));
@@ -67,6 +71,7 @@ fn routes_follow_new_addresses_and_credentials() {
     world.rebind(1, 31_001);
     world.run(4_000);
     assert_audio_arrives(&mut world);
+
     world.run(31_000);
     assert_eq!(steered(&table).len(), 2, "the old addresses are forgotten");
     (0..2).for_each(|client| world.close(client));
@@ -80,12 +85,14 @@ fn peer_of_another_worker_cannot_take_over_a_path() {
     let forger = &world.clients[1];
     let name = format!("{}:{}", forger.remote.ufrag, forger.local.ufrag);
     let password = forger.remote.pwd.clone();
+
     for round in 0..100 {
         world.receiver = Some(usize::from(round % 3));
         // Authentic, but sent from the victim's address.
         world.inject(0, victim, testing::probe([round; 12], &name, &password));
         world.run(100);
     }
+
     assert_eq!(steered(&table), [(0, Rank::Publisher), (1, Rank::Subscriber)]);
     assert_audio_arrives(&mut world);
 }
@@ -111,10 +118,12 @@ fn peer_that_has_left_the_node_may_return_to_another_worker() {
     world.command(0, MediaCommand::RelayPeer { peer, to: RelayTarget::Node(tokio::sync::mpsc::channel(1).0) });
     world.run(200);
     assert!(std::iter::from_fn(|| world.nodes[0].core.poll_relayed()).count() >= 9, "its former worker relays");
+
     world.receiver = Some(0);
     world.import(0, 1, state);
     world.run(200);
     assert_audio_arrives(&mut world);
+
     world.run(2_000);
     assert_eq!(steered(&table).iter().map(|(worker, _)| *worker).collect::<Vec<_>>(), [1, 1]);
 }

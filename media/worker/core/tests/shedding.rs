@@ -17,10 +17,12 @@ fn meeting() -> World {
     world.publish_audio(0, SOUND);
     world.clients[0].streams[0].level = 10;
     world.subscribe(2, SOUND, Kind::Audio);
+
     for (publisher, track) in [(0, SPEAKER), (1, SILENT), (1, SCREEN)] {
         world.publish_video(publisher, track, &VIDEO_LAYERS);
         world.subscribe(2, track, Kind::Video);
     }
+
     let peer = world.clients[2].peer;
     let preference = Preference { is_screen: true, ..Preference::default() };
     world.command(0, MediaCommand::SetPreference { peer, track: TrackKey(SCREEN), preference });
@@ -64,11 +66,13 @@ fn cameras_give_way_before_the_speaker_and_screens_last() {
         [None, None, low],
         [None, None, None],
     ];
+
     for (level, expected) in (0..).zip(expected) {
         shed(&mut world, level);
         world.run(400);
         assert_eq!(layers(&mut world), expected, "level {level}");
     }
+
     assert!(world.has(|event| matches!(event, MediaEvent::StreamPaused { paused: true, .. })));
     shed(&mut world, 0);
     world.run(3_000);

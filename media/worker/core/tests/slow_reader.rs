@@ -63,6 +63,7 @@ fn reader_that_pauses_slows_the_sender_and_loses_nothing() {
     room.send(600);
     room.run(6_000);
     assert!((50..80).contains(&room.forwarded), "one window of 512 KiB: {}", room.forwarded);
+
     room.world.clients[SLOW].gone = false;
     room.run(25_000);
     let all: Vec<u16> = (0..600).collect();
@@ -87,6 +88,7 @@ fn reader_below_the_threshold_loses_messages_and_stays() {
     room.send(600);
     room.run(15_000);
     assert_eq!(room.received(FAST), (0..600).collect::<Vec<u16>>());
+
     room.world.clients[SLOW].gone = false;
     room.run(10_000);
     room.send(1);

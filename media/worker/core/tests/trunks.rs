@@ -36,6 +36,7 @@ impl World {
             world.nodes[first].core.connect(0, 1, up, down_end);
             world.nodes[first + 1].core.connect(1, 0, down, up_end);
         }
+
         world.workers_per_node = 2;
         for (from, to) in (0..nodes).flat_map(|from| (0..nodes).map(move |to| (from, to))).filter(|(a, b)| a != b) {
             world.open_trunk(from, to);
@@ -112,11 +113,13 @@ fn meeting_in(mut world: World, workers: &[usize]) -> World {
         world.join(*worker, room as u64, false);
     }
     assert!(world.run_until(10_000, |world| world.clients.iter().all(|client| client.srtp.is_some())));
+
     world.route(1, Some(0));
     for client in 1..workers.len() {
         world.subscribe(client, AUDIO.0, Kind::Audio);
         world.subscribe(client, VIDEO.0, Kind::Video);
     }
+
     world.run(100);
     (2..nodes).for_each(|node| world.route(node, Some(0)));
     world.publish_audio(0, AUDIO.0);
@@ -133,14 +136,17 @@ fn each_needed_layer_crosses_once_and_only_while_it_is_subscribed() {
         world.assert_intact(client);
         assert!(world.clients[client].received_rtcp.sender_reports >= 5);
     }
+
     world.prefer(3, VIDEO.0, 0, true);
     world.run(6_000);
+
     // Each second has 50 audio packets, 120 of the highest layer and 20 of the lowest.
     assert_eq!([1, 2].map(|node| world.packets_in_two_seconds(0, node)), [340, 140]);
     assert_eq!(world.traffic(0, 1).map(|end| (end.tracks, end.layers, end.lost)), [(2, 2, 0); 2]);
     world.prefer(3, VIDEO.0, 1, true);
     world.run(1_200);
     assert_eq!(world.layer(3), 1);
+
     (1..5).for_each(|client| world.close(client));
     world.run(100);
     assert_eq!([1, 2].map(|node| world.packets_in_two_seconds(0, node)), [0, 0]);
@@ -156,17 +162,21 @@ fn loss_on_a_long_path_is_repaired_without_key_frames_or_fewer_layers() {
         pipe.loss = 0.02;
         pipe.duplicate = 0.01;
     });
+
     let mut world = meeting_in(world, &[1, 2, 3]);
     world.clients[0].streams[3].size = 1_300;
     world.run(3_000);
+
     let since = world.now - world.start;
     let key_frames = world.clients[0].streams[3].key_frames;
     world.run(25_000);
     world.shape_trunks(|pipe| pipe.loss = 0.0);
     world.run(1_000);
+
     let [sent, received] = world.traffic(0, 1);
     assert!(received.repaired > 100 && received.unrepaired == 0 && !sent.is_congested, "{received:?}");
     assert_eq!((world.layer(1), world.clients[0].streams[3].key_frames), (2, key_frames));
+
     let recent = |track| -> Vec<_> {
         let until = world.now - world.start - Duration::from_millis(500);
         world.clients[1].of(track).into_iter().filter(|packet| (since..until).contains(&packet.at)).collect()
@@ -175,10 +185,12 @@ fn loss_on_a_long_path_is_repaired_without_key_frames_or_fewer_layers() {
     let video = recent(VIDEO);
     let audio = in_order(&audio);
     let video = in_order(&video);
+
     assert_whole(&audio[20..audio.len() - 20]);
     assert_decodable(&video[50..video.len() - 50]);
     let late = audio.windows(2).filter(|pair| pair[1].at > pair[0].at + Duration::from_millis(60)).count();
     assert!(late * 200 < audio.len(), "{late} of {} audio packets took a round trip more", audio.len());
+
     let late = video.windows(2).filter(|pair| pair[1].at > pair[0].at + Duration::from_millis(100)).count();
     assert_eq!(late, 0, "video packets that took a round trip more");
     assert!(world.largest_trunk_datagram <= DATAGRAM_BYTES_MAX);
@@ -191,9 +203,11 @@ fn congested_trunk_gives_up_layers_keeps_sound_and_recovers() {
     world.run(3_000);
     assert!(world.layer(1) < 2);
     assert!(world.traffic(0, 1).iter().all(|end| end.is_congested && end.withheld_layers > 0));
+
     world.shape_trunks(|pipe| pipe.rate = Some(150_000));
     world.run(10_000);
     assert_whole(&in_order(&world.clients[1].of(AUDIO))[..800]);
+
     world.shape_trunks(|pipe| pipe.rate = None);
     world.run(35_000);
     assert!(world.layer(1) == 2 && !world.traffic(0, 1)[0].is_congested);
@@ -207,14 +221,17 @@ fn subscriptions_continue_without_a_key_frame_when_the_publisher_moves() {
         let key_frames = world.clients[0].streams[3].key_frames;
         let reroute = |world: &mut World| [(0, Some(1)), (2, Some(1))].map(|(node, from)| world.route(node, from));
         world.move_all(&[0], target);
+
         if routes_first {
             reroute(&mut world);
         }
+
         world.run(200);
         world.route(1, None);
         world.run(if routes_first { 0 } else { 100 });
         reroute(&mut world);
         world.run(2_000);
+
         for client in 1..7 {
             assert_eq!(world.layer(client), 2);
             assert_decodable(&in_order(&world.clients[client].of(VIDEO)));
@@ -223,6 +240,7 @@ fn subscriptions_continue_without_a_key_frame_when_the_publisher_moves() {
             // The harness drops what the publisher sends to its former worker before it is redirected.
             assert!(audio.last().unwrap().sequence - audio[0].sequence < audio.len() as u64 + 2, "client {client}");
         }
+
         assert_eq!(world.clients[0].streams[3].key_frames, key_frames);
     }
 }
@@ -232,20 +250,24 @@ fn route_wins_over_a_publisher_here_until_it_ends() {
     let mut world = meeting(5, 3, &[0, 0, 1, 4]);
     let second = world.join(2, 9, false);
     assert!(world.run_until(5_000, |world| world.clients[second].srtp.is_some()));
+
     world.publish_video(second, VIDEO.0, &[]);
     for (node, from) in [(0, Some(1)), (1, None), (2, Some(1))] {
         world.route(node, from);
     }
+
     world.run(2_000);
     assert_eq!([1, 2, 3].map(|client| world.layer(client)), [0; 3], "the only layer of the second publisher");
     for (node, from) in [(0, None), (1, Some(0)), (2, Some(0))] {
         world.route(node, from);
     }
+
     world.run(8_000);
     for client in 1..4 {
         assert_eq!(world.layer(client), 2);
         assert_decodable(&in_order(&world.clients[client].of(VIDEO)));
     }
+
     (0..5).for_each(|client| world.close(client));
     world.run(1_500);
     (0..6).for_each(|worker| world.assert_empty(worker));
@@ -258,11 +280,13 @@ fn mute_and_speech_cross() {
     world.run(2_000);
     world.mute(0, VIDEO.0, true);
     world.run(100);
+
     let track = |world: &World, key| {
         let core = &world.nodes[2].core;
         (core.tracks[core.track_by_key[&key]].muted, core.tracks[core.track_by_key[&key]].speech.is_some())
     };
     assert_eq!([AUDIO, VIDEO].map(|key| track(&world, key)), [(false, true), (true, true)]);
+
     world.mute(0, VIDEO.0, false);
     world.run(2_000);
     assert_eq!(world.layer(1), 2);
@@ -300,6 +324,7 @@ fn forged_and_replayed_datagrams_get_no_answer() {
     world.run(1_000);
     let (worker, genuine) = world.last_trunk_datagram.clone().unwrap();
     world.run(20);
+
     let mut forged = genuine.clone();
     forged[10] ^= 0x10;
     for mut datagram in [genuine, forged, vec![8; 100], vec![9; 29]] {

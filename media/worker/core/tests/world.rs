@@ -93,10 +93,12 @@ impl World {
                 has_turn_server: false,
             };
             change(&mut config);
+
             let mut core = WorkerCore::new(config);
             core.seed_numbering_ids((index as u64 + 1) << 32);
             Node { core, arena: SendArena::capturing() }
         };
+
         Self {
             now,
             start: now,
@@ -147,10 +149,12 @@ impl World {
         let client = Client::new(self.now, self.start, PeerId(id), RoomKey(room), address, node);
         let local = client.remote.clone();
         let remote = self.remote_of(&client);
+
         self.clients.push(client);
         self.pipes.push((Pipe::default(), Pipe::default()));
         self.home.push(Some(node));
         self.addresses.insert(address, index);
+
         let peer = PeerId(id);
         let room = RoomKey(room);
         let allow_pause = self.allow_pause;
@@ -167,6 +171,7 @@ impl World {
                 allow_pause,
             },
         );
+
         self.command(node, MediaCommand::SetRemote { peer: PeerId(id), remote });
         index
     }
@@ -198,6 +203,7 @@ impl World {
         let node = self.clients[client].node;
         let now = self.now;
         self.clients[client].restart_ice(now, name("client"), name("server"));
+
         let remote = self.remote_of(&self.clients[client]);
         self.command(node, MediaCommand::RestartIce { peer, local: name("server"), generation: 0 });
         self.command(node, MediaCommand::SetRemote { peer, remote });
@@ -228,6 +234,7 @@ impl World {
             let stream = Stream::new(TrackKey(track), kind, &mid, rid, layer as u8, ssrc);
             self.clients[client].streams.push(stream);
         }
+
         self.clients[client].receivers.push(ReceiveSection {
             flexfec: None,
             mid,
@@ -237,6 +244,7 @@ impl World {
             rids: rids.iter().map(|rid| (*rid).to_owned()).collect(),
             ssrcs: Vec::new(),
         });
+
         self.send_receivers(client);
     }
 
@@ -277,6 +285,7 @@ impl World {
         };
         self.clients[client].senders.push(section);
         self.send_senders(client);
+
         ssrc
     }
 
@@ -368,6 +377,7 @@ impl World {
         } else {
             Path::Udp { socket: 0, remote }
         };
+
         let Node { core, arena } = &mut self.nodes[node];
         core.handle_datagram(now, path, &mut datagram, arena);
         self.collect(node);
@@ -393,6 +403,7 @@ impl World {
                     continue;
                 }
             };
+
             let to = usize::from(address.port());
             if let Some(pipe) = self.trunk_pipes.get_mut(&(node, to))
                 && address == address_of(to)
@@ -406,11 +417,13 @@ impl World {
                 self.last_trunk_datagram = Some((to, datagram));
                 continue;
             }
+
             let Some(&client) = self.addresses.get(&address) else { continue };
             assert!(
                 self.home[client] == Some(node) || self.former_node == Some(node) || self.receiver.is_some(),
                 "a node sends to a client of another node"
             );
+
             let state = &mut self.clients[client];
             state.observer.see(&state.dtls, &datagram);
             for at in self.pipes[client].1.carry(self.now, datagram.len(), &mut self.random) {
@@ -418,6 +431,7 @@ impl World {
                 self.wire.insert((at, self.order), (End::Client(node, address), datagram.clone()));
             }
         }
+
         while let Some(event) = self.nodes[node].core.poll_event() {
             self.events.push(event);
         }
@@ -440,6 +454,7 @@ impl World {
         self.now += Duration::from_millis(1);
         let now = self.now;
         let ntp = self.ntp();
+
         while let Some(entry) = self.wire.first_entry().filter(|entry| entry.key().0 <= now) {
             match entry.remove() {
                 (End::Client(node, address), datagram) => {
@@ -453,6 +468,7 @@ impl World {
                 },
             }
         }
+
         self.carry_worker_messages();
         for index in (0..self.nodes.len()).filter(|index| !self.frozen.contains_key(index)).collect::<Vec<_>>() {
             let awake = !self.asleep.contains(&index);
@@ -461,6 +477,7 @@ impl World {
                 core.receive_from_workers(now, arena);
                 core.receive_handed_over(now, arena);
             }
+
             core.forward_due(now, arena);
             core.process_backlog(now, arena);
             if core.poll_timeout(false).is_some_and(|at| at <= now) {
@@ -470,6 +487,7 @@ impl World {
             assert!(core.poll_timeout(false).is_none_or(|at| at > now), "a core that is due again at once spins");
             self.collect(index);
         }
+
         for index in 0..self.clients.len() {
             self.clients[index].tick(now, ntp);
             let from = self.clients[index].address;

@@ -64,6 +64,7 @@ impl ActorsBody {
             answer_ms,
             failures,
         });
+
         let actors = found.into_iter().map(|ActorEntry { id, kind, name, room, waiting }| ActorBody {
             id,
             kind,

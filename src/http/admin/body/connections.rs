@@ -56,6 +56,7 @@ impl ConnectionsBody {
                 };
                 ConnectionEventBody { at_ms: *at_ms, kind, detail: detail.clone() }
             }));
+
             body.samples.extend((0..).zip(&log.samples).filter_map(|(step, sample)| {
                 let Sample { loss_permille, kbps: [up_kbps, down_kbps], round_trip_ms } = (*sample)?;
                 let [loss_up_percent, loss_down_percent] = loss_permille.map(|loss| f64::from(loss) / 10.0);
@@ -72,6 +73,7 @@ impl ConnectionsBody {
                 })
             }));
         }
+
         body.samples.sort_by_key(|sample| sample.at_ms);
         body.events.sort_by_key(|event| event.at_ms);
         body

@@ -119,6 +119,7 @@ impl DrainBody {
             participants: left.participants,
             why: left.why.clone(),
         });
+
         Self {
             node_id: progress.node.to_string(),
             stage: name_of(&progress.stage),
@@ -190,6 +191,7 @@ pub(crate) fn read<T: DeserializeOwned + Default>(headers: &HeaderMap, body: &By
     if body.is_empty() {
         return Ok(T::default());
     }
+
     starling_protocol::complexity::check_json(body).map_err(|error| Refusal::Body(error.to_string()))?;
     serde_json::from_slice(body).map_err(|error| Refusal::Body(error.to_string()))
 }

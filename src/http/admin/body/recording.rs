@@ -65,11 +65,13 @@ impl StreamDestination {
             lk::EgressStatus::EgressFailed => "failed",
             _ => "finished",
         };
+
         let output = |kind, names: &[&String]| {
             // A presigned address is a permission to download.
             let name = names.iter().find(|name| !name.is_empty()).and_then(|name| name.split('?').next());
             Self { kind, url: name.unwrap_or(kind).to_owned(), state, error: info.error.clone() }
         };
+
         let segments = info.segment_results.iter().map(|it| output("hls", &[&it.playlist_location, &it.playlist_name]));
         let images = info.image_results.iter().map(|it| output("images", &[&it.filename_prefix]));
         info.stream_results.iter().cloned().map(Self::of).chain(segments).chain(images).collect()
@@ -113,12 +115,14 @@ impl RecordingBody {
                 }
             }
         }
+
         body
     }
 
     pub(crate) fn of(info: lk::EgressInfo) -> Self {
         let ms = |ns: i64| ns / 1_000_000;
         let location = download_path(&info.egress_id);
+
         // A presigned address is a permission to download.
         let unsigned = |file: &lk::FileInfo| file.location.split('?').next().map(str::to_owned);
         let uploads = info.file_results.iter().filter_map(unsigned).filter(|url| !url.is_empty() && *url != location);
@@ -132,6 +136,7 @@ impl RecordingBody {
                 uploads,
             }
         });
+
         Self {
             streams: StreamDestination::all(&info),
             status: info.status().as_str_name().trim_start_matches("EGRESS_").to_ascii_lowercase(),

@@ -96,6 +96,7 @@ impl RoomBody {
                 parts.push(PartBody::of(part, view));
             }
         }
+
         let first = room.first;
         Self {
             name: room.name.to_owned(),

@@ -62,6 +62,7 @@ impl TrunksBody {
                 directions.entry((node, other)).or_default().push(End { report, traffic: &report.outgoing });
             }
         }
+
         let trunks = directions.iter().filter_map(|((from, to), ends)| TrunkBody::of(from, to, ends));
         Self { trunks: trunks.collect(), missing }
     }
@@ -74,11 +75,13 @@ impl TrunkBody {
         let is_down = ends.iter().any(|end| !end.report.is_up);
         let is_congested = ends.iter().any(|end| end.traffic.is_congested);
         let is_used = ends.iter().any(|end| end.traffic.tracks > 0 || end.traffic.packets > 0);
+
         let state = match (is_down, is_congested) {
             (true, _) => "down",
             (false, true) => "congested",
             (false, false) => "up",
         };
+
         (is_used || is_down).then(|| Self {
             from: from.to_string(),
             to: to.to_string(),

@@ -8,9 +8,11 @@ fn root_reports_the_departures_of_a_subroom_lost_with_its_standby() {
     parts.subroom.endpoint(&parts.bob, FromEndpoint::Connected);
     parts.settle();
     parts.break_link();
+
     let is_departure = |it: &RoomEffect| matches!(it, RoomEffect::Webhook(event) if event.event.read::<lk::WebhookEvent>().unwrap().event == "participant_left");
     parts.root.pass(Duration::from_secs(19));
     assert_eq!(parts.root.info().num_participants, 2);
+
     parts.root.pass(Duration::from_secs(2));
     let last = parts.root.updates_to(&parts.ada, "bob").pop().unwrap();
     assert_eq!(last.disconnect_reason(), lk::DisconnectReason::ConnectionTimeout);
@@ -25,6 +27,7 @@ fn root_lost_with_its_standby_continues_from_a_subroom() {
         ..Default::default()
     }));
     parts.settle();
+
     let before = parts.root.info();
     parts.lose_root();
     parts.settle();
@@ -55,6 +58,7 @@ fn versions_do_not_fall_when_the_earlier_host_of_a_subroom_wins() {
     parts.break_link();
     parts.subroom.rename("bob", "Robert");
     parts.settle();
+
     let updates = parts.root.updates_to(&parts.ada, "bob");
     assert!(updates.is_sorted_by_key(|info| info.version), "{updates:?}");
     assert!(updates.last().is_some_and(|info| info.name == "Robert" && info.version >= 1_000), "{updates:?}");
@@ -69,12 +73,14 @@ fn of_a_rebuilt_session_and_its_original_the_connected_one_stays() {
         if !is_at_root {
             parts.root.endpoint(&parts.bob, FromEndpoint::WebSocketClosed { websocket });
         }
+
         parts.settle();
         let actions = [&mut parts.root, &mut parts.subroom].map(|host| {
             let sent = host.sent_to(&parts.bob).into_iter();
             sent.filter_map(|it| if let ToEndpoint::Leave { action, .. } = it { Some(action) } else { None })
                 .next_back()
         });
+
         let resume = Some(lk::leave_request::Action::Resume);
         assert_eq!(actions, if is_at_root { [None, resume] } else { [resume, None] });
     }
@@ -113,6 +119,7 @@ fn tracks_of_a_moved_part_come_from_its_former_host_until_their_session_has_arri
         is_announced: true,
         codecs: Vec::new(),
     });
+
     parts.subroom.endpoint(&parts.bob, FromEndpoint::Record { number: 1, record: Box::new(record) });
     parts.settle();
     let state = parts.subroom.room.room();
@@ -122,6 +129,7 @@ fn tracks_of_a_moved_part_come_from_its_former_host_until_their_session_has_arri
     let calendar = Calendar { at: now, unix_ms: 1_000_000 };
     let arrived =
         RoomState::new(config, RoomKey(2), state.name(), Numbers::default(), calendar, 9).arrive(state.document());
+
     parts.subroom.room = HostedRoom::new(arrived, target.clone(), epoch(2));
     parts.subroom_node = target.clone();
     let new_sources = |parts: &mut Parts| {
@@ -133,6 +141,7 @@ fn tracks_of_a_moved_part_come_from_its_former_host_until_their_session_has_arri
             })
         })
     };
+
     parts.subroom.effects.clear();
     assert_eq!(new_sources(&mut parts), [Some(member("ND_me")), None]);
     let session =
@@ -146,13 +155,16 @@ fn unknown_resume_restarts_a_subroom_that_does_not_attach() {
     let mut parts = Parts::new();
     parts.root = part("room", Some(parts.root.room.room().document()), parts.root.now, 9);
     parts.root.pass(Duration::from_secs(3));
+
     let mut resume = resuming("cy", "PA_cccccccccccc");
     let ticket = parts.root.ticket(resume.clone());
     parts.subroom = part(&ticket.subroom, None, parts.root.now, 10);
     resume.routing.ticket = Some(ticket);
+
     let request = parts.subroom.join_with(resume);
     parts.settle();
     assert!(matches!(parts.subroom.reply(request), Some(RoomReply::Session(Err(JoinError::Unavailable { .. })))));
+
     let request = parts.root.join_with(resuming("cy", "PA_cccccccccccc"));
     parts.settle();
     let Some(RoomReply::Session(Ok(first))) = parts.root.reply(request) else { panic!("the root still waits") };
@@ -167,12 +179,15 @@ fn resume_waits_for_subrooms_if_the_root_has_an_earlier_session() {
     parts.root.endpoint(&earlier, FromEndpoint::Left { reason: lk::DisconnectReason::ClientInitiated });
     parts.subroom.endpoint(&parts.bob, FromEndpoint::Left { reason: lk::DisconnectReason::ClientInitiated });
     parts.settle();
+
     let mut join = join("room", "cy");
     join.routing.ticket = Some(parts.root.ticket(overflowing("cy")));
     parts.subroom.now += Duration::from_secs(1);
+
     let later = parts.subroom.connect(join);
     parts.root = part("room", Some(outdated), parts.subroom.now, 9);
     parts.break_link();
+
     let request = parts.root.join_with(resuming("cy", &later));
     parts.settle();
     assert!(matches!(parts.root.reply(request), Some(RoomReply::Subroom(ticket)) if !ticket.is_tentative));
@@ -199,18 +214,22 @@ fn earlier_session_in_a_subroom_yields_to_a_resume_unless_its_client_is_there() 
             parts.subroom = part(state.name(), Some(state.document()), parts.subroom.now, 10);
             parts.settle();
         }
+
         let later = resuming("bob", "PA_cccccccccccc");
         let mut resume = later.clone();
         resume.routing.ticket = Some(parts.root.ticket(later.clone()));
+
         let request = parts.subroom.join_with(resume);
         parts.settle();
         let Some(RoomReply::Session(mut answer)) = parts.subroom.reply(request) else { panic!("no answer") };
+
         if matches!(answer, Err(JoinError::Unavailable { .. })) {
             let request = parts.root.join_with(later);
             parts.settle();
             let Some(RoomReply::Session(second)) = parts.root.reply(request) else { panic!("no answer") };
             answer = second;
         }
+
         assert_eq!(matches!(answer.unwrap().message(), Some(signal::Message::Reconnect(_))), is_outdated);
         assert_eq!(parts.subroom.room.room().document().sessions.contains_key(&parts.bob), !is_outdated);
     }
@@ -223,11 +242,13 @@ fn late_replica_of_a_subroom_does_not_replace_the_metadata_of_its_root() {
     let request = lk::UpdateRoomMetadataRequest { metadata: "later".into(), ..Default::default() };
     parts.root.answer(RoomCall::UpdateMetadata(request));
     parts.settle();
+
     parts.subroom.input(RoomInput::Merge {
         request: 99,
         source: crate::MergeSource::FormerHost,
         document: Box::new(document),
     });
+
     let room: lk::Room = parts.subroom.room.room().document().room.room.read().unwrap();
     assert_eq!(room.metadata, "later");
 }

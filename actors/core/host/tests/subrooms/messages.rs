@@ -34,15 +34,19 @@ fn frames_of_a_data_track_reach_a_subscriber_in_another_part() {
     parts.subroom.endpoint(&parts.bob, FromEndpoint::PublishDataTrack(request));
     parts.root.endpoint(&parts.ada, FromEndpoint::ChannelOpened { channel: Channel::DataTrack, peer: PeerId(1) });
     parts.settle();
+
     let track_sid = parts.root.updates_to(&parts.ada, "bob").pop().unwrap().data_tracks.remove(0).sid;
     let updates = vec![lk::update_data_subscription::Update { track_sid, subscribe: true, options: None }];
     parts.root.endpoint(&parts.ada, FromEndpoint::UpdateDataSubscription(lk::UpdateDataSubscription { updates }));
+
     let Some(signal::Message::DataTrackSubscriberHandles(handles)) = parts.root.signals_to(&parts.ada).pop() else {
         panic!("no handles")
     };
+
     let payload = vec![0, 0, 0, 7, 0, 0, 0, 0, 0, 0, 0, 0].into();
     parts.subroom.input(RoomInput::Data { sid: parts.bob.clone(), channel: Channel::DataTrack, payload, credit: None });
     parts.settle();
+
     let frames = parts.root.effects.iter().filter_map(|effect| match effect {
         RoomEffect::SendData { payload, .. } => Some(u32::from(u16::from_be_bytes([payload[2], payload[3]]))),
         _ => None,
@@ -85,6 +89,7 @@ fn messages_from_the_outage_of_a_subroom_reach_its_clients_once() {
         let mut parts = Parts::new();
         parts.root.answer(announcement());
         parts.settle();
+
         let name = parts.subroom.room.room().name().to_owned();
         let document = parts.subroom.room.room().document();
         parts.break_link();
@@ -93,6 +98,7 @@ fn messages_from_the_outage_of_a_subroom_reach_its_clients_once() {
         parts.root.pass(Duration::from_secs(3));
         parts.subroom = part(&name, Some(document), parts.root.now, 10);
         parts.settle();
+
         if is_imported {
             let session = ImportedSession {
                 sid: parts.bob.clone(),
@@ -111,6 +117,7 @@ fn messages_from_the_outage_of_a_subroom_reach_its_clients_once() {
                 .subroom
                 .endpoint(&parts.bob, FromEndpoint::ChannelOpened { channel: Channel::Reliable, peer: PeerId(1) });
         }
+
         parts.settle();
         // The empty report says that the first announcement has not arrived either.
         assert_eq!(parts.subroom.deliveries(), if is_imported { 2 } else { 3 }, "{is_imported}");
@@ -123,13 +130,16 @@ fn participant_that_got_a_late_message_gets_the_repeated_ones_after_it() {
     parts.subroom.send(&parts.bob, Channel::Reliable, 1, Vec::new());
     let delayed = parts.subroom.subroom_events(&member("ND_me"));
     parts.subroom.send(&parts.bob, Channel::Reliable, 2, Vec::new());
+
     for host in [&mut parts.root, &mut parts.subroom] {
         host.pass(Duration::from_secs(3));
     }
+
     parts.root.connect(join("room", "cy"));
     delayed.into_iter().for_each(|event| parts.root.input(RoomInput::Subroom(event)));
     parts.break_link();
     parts.settle();
+
     let receivers = parts.root.effects.iter().filter_map(|effect| match effect {
         RoomEffect::SendData { peers, .. } => Some(peers.len()),
         _ => None,
@@ -146,6 +156,7 @@ fn message_that_waited_for_a_paused_node_keeps_its_time() {
     parts.root.now += Duration::from_secs(8);
     delayed.into_iter().for_each(|event| parts.root.input(RoomInput::Subroom(event)));
     parts.pass(Duration::from_secs(2));
+
     let [sent, received] =
         [&parts.subroom, &parts.root].map(|host| host.room.room().document().reliable_messages[0].at_ms);
     assert!((received - sent).abs() < 100, "{sent} {received}");
@@ -158,10 +169,12 @@ fn rebuilt_session_gets_the_repeated_messages_that_it_has_not_reported() {
         for sequence in [1, 2] {
             parts.subroom.send(&parts.bob, Channel::Reliable, sequence, Vec::new());
         }
+
         parts.subroom.pass(Duration::from_secs(3));
         parts.root.now = parts.subroom.now;
         parts.lose_root();
         parts.root.join_with(resuming("ada", &parts.ada));
+
         let state = lk::DataChannelReceiveState { publisher_sid: parts.bob.clone(), last_seq: 1 };
         parts
             .root
@@ -178,12 +191,14 @@ fn restored_subroom_drops_a_repeated_message_that_has_left_its_log() {
         let mut parts = Parts::new();
         parts.root.send(&parts.ada, Channel::Reliable, 1, Vec::new());
         parts.settle();
+
         let mut document = parts.subroom.room.room().document();
         let first = document.reliable_messages.pop_front().unwrap();
         if has_successor {
             document.sessions.remove(&parts.ada);
             document.reliable_messages.push_back(ReliableMessageBody { sequence: 2, ..(*first).clone() }.into());
         }
+
         parts.subroom = part(parts.subroom.room.room().name(), Some(document), parts.subroom.now, 9);
         parts.settle();
         assert!(parts.subroom.room.room().document().reliable_messages.iter().all(|message| message.sequence != 1));

@@ -28,6 +28,7 @@ fn part(name: &str, document: Option<Document>, now: Instant, seed: u64) -> Host
         /// The clock of all parts, so that a restored part does not go back in time.
         static CLOCK: OnceCell<Calendar> = const { OnceCell::new() };
     }
+
     let unix_ms = CLOCK.with(|clock| clock.get_or_init(|| Calendar { at: now, unix_ms: 1_000_000 }).unix_ms(now));
     Host::named(name, document, Calendar { at: now, unix_ms }, seed, |config| {
         config.room.subroom_size = 2;
@@ -160,11 +161,13 @@ impl Parts {
 
     fn pass(&mut self, time: Duration) {
         const STEP: Duration = Duration::from_millis(10);
+
         for _ in 0..time.as_millis() / STEP.as_millis() {
             for host in [&mut self.root, &mut self.subroom] {
                 host.pass(STEP);
                 host.replicate();
             }
+
             let events = self.subroom.subroom_events(&self.subroom_node);
             for event in events.into_iter().chain(self.root.subroom_events(&member("ND_me"))) {
                 let is_for_root =
@@ -213,5 +216,6 @@ fn send_with_credit(host: &mut Host, sid: &str) -> SenderWindow {
         payload,
         credit: Some(window.take(100)),
     });
+
     window
 }

@@ -8,11 +8,13 @@ fn guest_of_a_subroom_is_admitted_although_the_command_is_lost() {
     parts.ask_meeting("entry/mode", r#"{"mode":"waiting"}"#);
     let guest = parts.join_subroom("guest");
     assert_eq!((parts.root.info().num_participants, parts.root.updates_to(&parts.ada, "guest").len()), (2, 0));
+
     let from = Caller { identity: "ada".into(), ..Caller::default() };
     let body = br#"{"identities":["guest"]}"#.to_vec();
     parts.root.answer(RoomCall::Meeting { from, path: "entry/admit".into(), body: body.into() });
     parts.break_link();
     parts.settle();
+
     let may_publish =
         |it: &ToEndpoint| matches!(it, ToEndpoint::PermissionChanged(permission) if permission.can_publish);
     assert!(parts.subroom.sent_to(&guest).iter().any(may_publish));
@@ -41,6 +43,7 @@ fn speaker_of_a_subroom_displaces_a_silent_microphone_in_all_parts() {
     parts.root.open_microphone(&parts.ada, 2);
     parts.pass(Duration::from_secs(6));
     assert_eq!(parts.subroom.was_subscribed(&listener, "TR_1"), Some(false));
+
     parts.subroom.input(RoomInput::Speakers(vec![SpeakerLevel { track: TrackKey(1), level: 0.5 }]));
     parts.pass(Duration::from_secs(1));
     assert_eq!(parts.subroom.was_subscribed(&listener, "TR_1"), Some(true));
@@ -107,6 +110,7 @@ fn subroom_follows_the_roles_and_bans_of_its_root() {
     let mut parts = Parts::new();
     parts.ask_meeting("entry/cohost", r#"{"identity":"bob"}"#);
     assert!(parts.subroom.sent_to(&parts.bob).contains(&ToEndpoint::HostGranted { may_record: false }));
+
     parts.ask_meeting("entry/demote", r#"{"identity":"bob"}"#);
     assert!(parts.subroom.sent_to(&parts.bob).contains(&ToEndpoint::HostRevoked));
 
@@ -115,6 +119,7 @@ fn subroom_follows_the_roles_and_bans_of_its_root() {
     parts.root.answer(RoomCall::Meeting { from, path: "entry/ban".into(), body });
     parts.break_link();
     parts.settle();
+
     let is_removal =
         |it: &ToEndpoint| matches!(it, ToEndpoint::Leave { reason: lk::DisconnectReason::ParticipantRemoved, .. });
     assert!(parts.subroom.sent_to(&parts.bob).iter().any(is_removal), "the root repeats the lost command");

@@ -43,6 +43,7 @@ impl WorkerCore {
             TrunkCommand::SetTable(table) => self.set_trunk_table(now, table, arena),
             TrunkCommand::Report(reply) => return drop(reply.send(self.trunk_snapshots(now))),
         }
+
         let trunks = &mut self.cascade.trunks;
         trunks.ticks = (!trunks.incoming.is_empty() || !trunks.outgoing.is_empty()).then_some((now, now));
     }
@@ -59,10 +60,12 @@ impl WorkerCore {
         for (_, incoming) in trunks.incoming.extract_if(.., |trunk, _| !table.open.contains(trunk)) {
             paths.extend(incoming.link.path);
         }
+
         for (_, outgoing) in trunks.outgoing.extract_if(.., |trunk, _| !table.open.contains(trunk)) {
             paths.extend(outgoing.link.path);
             changed.extend(outgoing.served.keys());
         }
+
         paths.into_iter().for_each(|path| self.drop_path_route(path));
         for key in changed {
             self.apply_route(now, key);
@@ -109,6 +112,7 @@ impl WorkerCore {
             self.expire_trunk_interests(now, arena);
             self.claim_trunk_paths(now, arena);
         }
+
         let is_busy = self.tick_incoming(now, arena) | self.tick_outgoing(now, next <= now, arena);
         let due = now + if is_busy { BUSY_TICK } else { IDLE_TICK };
         let trunks = &mut self.cascade.trunks;

@@ -135,6 +135,7 @@ impl Incoming {
                 self.changed.insert(*key);
             }
         }
+
         self.link.heard_at = Some(now);
         self.link.bytes += length as u64;
         self.datagrams += 1;
@@ -178,6 +179,7 @@ impl Incoming {
         if demand.is_none() && !self.requested.contains_key(&key) {
             return;
         }
+
         let requested = self.requested.entry(key).or_insert_with(|| Requested {
             track: 0,
             interest: Interest { track: key, version: 0, demand: None, resume: Vec::new() },
@@ -189,6 +191,7 @@ impl Incoming {
             state_counter: 0,
             state_at: None,
         });
+
         let demand = demand.map(|(track, needed, kind)| {
             requested.track = track;
             let mut layers = 0;
@@ -199,10 +202,12 @@ impl Incoming {
             }
             (layers, kind)
         });
+
         if demand.is_none() {
             requested.held_until = [None; 8];
             requested.key_frames = 0;
         }
+
         if demand != requested.interest.demand || !resume.is_empty() {
             self.last_version += 1;
             // The sender may not have received the points of the version before.
@@ -212,20 +217,24 @@ impl Incoming {
             requested.copies = 0;
             requested.due = now;
         }
+
         let key_frames = requested.take_key_frames(now);
         // A key frame that the sender requests before it knows the interest would not cross.
         if requested.due <= now || key_frames != 0 {
             requests.push(Request::Interest(requested.interest.clone()));
         }
+
         if requested.due <= now {
             requested.due = now + INTEREST_PAUSES[requested.copies.min(INTEREST_PAUSES.len() - 1)];
             requested.copies += 1;
             self.schedule.insert((requested.due, key));
         }
+
         requests.extend((key_frames != 0).then_some(Request::KeyFrames(key, key_frames)));
         let waiting =
             requested.key_frame_due.iter().enumerate().filter(|(bit, _)| requested.key_frames >> bit & 1 == 1);
         self.schedule.extend(waiting.filter_map(|(_, due)| Some(((*due)?, key))));
+
         if requested.copies >= INTEREST_PAUSES.len() && demand.is_none() {
             self.requested.remove(&key);
         } else if requested.copies >= INTEREST_PAUSES.len() && self.link.is_up(now) {
@@ -246,10 +255,12 @@ impl Incoming {
             self.search = (self.search.0 + 1, now + SEARCH_INTERVAL);
             self.feedback_at = None;
         }
+
         let round_trip = self.link.round_trip.unwrap_or(FIRST_ROUND_TRIP);
         let missing = self.losses.poll_requests(now, round_trip);
         requests.extend(missing.chunks(PACKETS_PER_MESSAGE).map(|numbers| Request::Repeat(numbers.to_vec())));
         self.resends.retain(|_, at| at.is_none_or(|at| now < at + round_trip + FEEDBACK_INTERVAL));
+
         for ((key, numbering_id, sequence), at) in self.resends.iter_mut().filter(|(_, at)| at.is_none()) {
             *at = Some(now);
             match requests.last_mut() {
@@ -259,6 +270,7 @@ impl Incoming {
                 _ => requests.push(Request::Resend(*key, vec![(*numbering_id, *sequence)])),
             }
         }
+
         let interval = if self.link.is_active(now) { FEEDBACK_INTERVAL } else { IDLE_INTERVAL };
         if self.feedback_at.is_none_or(|at| at + interval <= now) {
             self.feedback_at = Some(now);
@@ -274,6 +286,7 @@ impl Incoming {
         let echo = |(heartbeat, at): (Heartbeat, Instant)| {
             heartbeat.at_us.saturating_add(now.saturating_duration_since(at).as_micros() as u64)
         };
+
         Feedback {
             echo_us: self.heartbeat.map(echo),
             delay_us: self.delay_us.take(),

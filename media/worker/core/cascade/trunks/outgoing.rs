@@ -116,6 +116,7 @@ impl Outgoing {
             return false;
         }
         let Some((layers, kind)) = demand else { return self.remove(track) };
+
         let (limit, announced) = match self.served.remove(&track) {
             Some(known) => (known.limit, known.announced),
             None if self.served.len() >= SERVED_MAX => return false,
@@ -123,6 +124,7 @@ impl Outgoing {
         };
         self.changed.extend(announced.is_none().then_some(track));
         self.served.insert(track, Served { kind, layers, limit, resume, version, expires_at, announced });
+
         true
     }
 
@@ -144,12 +146,14 @@ impl Outgoing {
             let sample = self.link.clock(now).saturating_sub(Duration::from_micros(echo_us));
             self.link.round_trip = Some(self.link.round_trip.map_or(sample, |known| (known * 7 + sample) / 8));
         }
+
         if feedback.loss > COPY_LOSS {
             self.copies_until = Some(now + COPY_TIME);
         }
         if feedback.loss > PARITY_LOSS && self.link.round_trip > Some(PARITY_ROUND_TRIP) {
             self.parity_until = Some(now + COPY_TIME);
         }
+
         self.feedback = feedback;
         self.congestion.handle_feedback(now, &feedback, self.link.round_trip.unwrap_or_default())
     }
@@ -171,6 +175,7 @@ impl Outgoing {
         self.sent[number as usize % SENT_MAX] = (source.0, source.1, packet.sequence);
         self.credit = CREDIT_MAX.min(self.credit + 1);
         self.link.packet_at = Some(now);
+
         let is_copied = packet.codec.kind() == Kind::Audio && self.copies_until.is_some_and(|until| now < until);
         if is_copied && self.copies.len() < COPIES_MAX {
             self.copies.push_back((now + COPY_DISTANCE, number));
@@ -193,6 +198,7 @@ impl Outgoing {
         let payload = packet.payload;
         let extensions = packet.extension_bytes;
         let length = payload.len() + extensions.len();
+
         let is_protected = packet.codec.kind() == Kind::Video
             && !is_repeated
             && self.parity_until.is_some_and(|until| now < until)
@@ -200,6 +206,7 @@ impl Outgoing {
         if MEDIA_HEADER_BYTES + length <= if is_protected { PROTECTED_BYTES_MAX } else { CONTENT_BYTES_MAX } {
             return self.send_content(now, &[&header, payload, extensions], is_protected, arena);
         }
+
         let half = length.div_ceil(2);
         let payloads = payload.split_at(half.min(payload.len()));
         let extensions = extensions.split_at(half.saturating_sub(payload.len()));

@@ -30,6 +30,7 @@ impl WorkerCore {
         if media.is_some() {
             incoming.parity.keep(counter, content);
         }
+
         let restored = Parity::parse(content).map(|it| incoming.parity.restore(counter, &it)).unwrap_or_default();
         let former = incoming.link.path;
         if incoming.hear(now, path, length) {
@@ -37,16 +38,19 @@ impl WorkerCore {
             trunks.sweep_at = None;
             former.into_iter().for_each(|former| self.drop_path_route(former));
         }
+
         let mut joined = std::mem::take(&mut self.cascade.trunks.joined);
         if let Some((media, bytes)) = media {
             self.receive_media(now, trunk, counter, &media, bytes, &mut joined);
         }
+
         for (counter, content) in restored {
             if let Some((mut media, bytes)) = ParsedMedia::parse(&content) {
                 media.header.is_repeated = true;
                 self.receive_media(now, trunk, counter, &media, bytes, &mut joined);
             }
         }
+
         self.cascade.trunks.joined = joined;
         for notice in message::decode(content) {
             self.handle_notice(now, trunk, counter, notice);
@@ -72,6 +76,7 @@ impl WorkerCore {
                 self.apply_track_state(now, track, &state);
             }
         }
+
         Some(())
     }
 
@@ -80,6 +85,7 @@ impl WorkerCore {
         let sources: Vec<_> = state.sources.iter().filter_map(|source| entry.source_info(now, source)).collect();
         entry.set_muted(state.muted);
         entry.stop_unlisted_sources(&sources);
+
         let is_changed = sources.iter().fold(false, |is_changed, source| entry.apply_source_info(source) | is_changed);
         self.cascade.queue_track_info(entry);
         if is_changed {
@@ -103,6 +109,7 @@ impl WorkerCore {
         let packet = media.packet(incoming.reassembly.add(header, bytes, joined)?)?;
         let is_late = incoming.losses.is_late(header.number);
         incoming.losses.receive(now, header.number, header.is_repeated).then_some(())?;
+
         // An idle trunk has slow timers.
         trunks.is_urgent |= incoming.losses.has_new_gap || !incoming.link.is_active(now);
         incoming.link.packet_at = Some(now);
@@ -110,6 +117,7 @@ impl WorkerCore {
             self.tracks.get(track).is_some_and(|entry| entry.key == header.track && entry.from_trunk == Some(trunk))
         };
         let mut requested = incoming.requested.get_mut(&header.track).filter(|requested| is_current(requested.track));
+
         // After a change of the route, the former node's last packets still fill the sources that they belong to.
         let track = requested.as_ref().map(|it| it.track).or_else(|| self.track_by_key.get(&header.track).copied())?;
         let entry = self.tracks.get_mut(track).filter(|entry| entry.kind == packet.codec.kind())?;
@@ -129,6 +137,7 @@ impl WorkerCore {
         if entry.sources[source].history.get(packet.sequence).is_some() {
             return None;
         }
+
         incoming.link.packets += 1;
         if let Some(requested) = requested
             && packet.info.key_frame
@@ -137,6 +146,7 @@ impl WorkerCore {
         {
             requested.key_frames &= !(1 << header.layer);
         }
+
         if is_new {
             self.cascade.queue_track_info(entry);
         }
@@ -174,21 +184,26 @@ impl WorkerCore {
                     incoming.request_track(now, key, None, &[], &mut requests);
                     continue;
                 };
+
                 let entry = &self.tracks[track];
                 let trunks = &mut self.cascade.trunks;
                 if incoming.requested.get(&key).is_none_or(|requested| requested.layers().is_none()) {
                     entry.resume_points().into_iter().for_each(|point| trunks.add_resume_point(key, point));
                 }
+
                 let resume: Vec<_> =
                     trunks.take_resume_points(key).iter().map(|it| (it.numbering_id, it.after)).collect();
                 let demand = entry.is_wanted().then(|| (track, entry.layers_wanted(), entry.kind));
                 incoming.request_track(now, key, demand, &resume, &mut requests);
+
                 // The restart of another worker ends its interests without a message about each track.
                 self.remove_track_if_unused(track);
             }
+
             incoming.send(now, requests, arena);
             is_busy |= incoming.is_busy(now);
         }
+
         self.cascade.trunks.incoming = all;
         is_busy
     }
@@ -201,6 +216,7 @@ impl WorkerCore {
             is_congested: incoming.heartbeat.is_some_and(|(heartbeat, _)| heartbeat.is_congested),
             ..TrunkTraffic::default()
         };
+
         for (key, requested) in &incoming.requested {
             if let Some(layers) = requested.layers()
                 && requested.state_at.is_some_and(|at| now < at + CROSSING_AGE_MAX)
@@ -210,6 +226,7 @@ impl WorkerCore {
                 self.tracks[*track].count_layers(now, layers, is_withheld, &mut traffic);
             }
         }
+
         traffic
     }
 }

@@ -17,14 +17,17 @@ impl WorkerCore {
         let kind = hidden.map(|hidden| self.tracks[hidden].kind).or(wanted_kind);
         let known = self.track_by_key.get(&key).copied();
         let Some(track) = known.or_else(|| Some(self.track_index(key, kind?))) else { return };
+
         let is_routed = self.cascade.trunks.is_routed(key);
         if is_routed {
             self.hide_publisher(track);
         }
+
         if let Some(former) = std::mem::replace(&mut self.tracks[track].from_trunk, trunk) {
             self.cascade.trunks.update_request(former, key);
             self.detach_publisher(track);
         }
+
         if let Some(trunk) = trunk {
             self.cascade.trunks.update_request(trunk, key);
             self.become_origin(track);
@@ -33,6 +36,7 @@ impl WorkerCore {
         {
             self.reveal_publisher(now, hidden, track);
         }
+
         self.remove_track_if_unused(track);
     }
 
@@ -63,6 +67,7 @@ impl WorkerCore {
         let Track { key, publisher, muted, speech, mut sources, .. } = self.tracks.remove(hidden);
         self.cascade.trunks.hidden.remove(&key);
         let Some(peer) = publisher else { return };
+
         self.move_publisher(peer, hidden, track);
         let entry = &mut self.tracks[track];
         for former in entry.take_sources() {
@@ -74,15 +79,18 @@ impl WorkerCore {
                 }
             }
         }
+
         entry.publisher = publisher;
         entry.speech = speech;
         entry.sources = sources;
         entry.set_muted(muted);
         (0..entry.sources.len()).for_each(|source| entry.continue_or_restart_subscribers(source));
+
         for ResumePoint { numbering_id, after } in entry.resume_points() {
             let Some((source, missed)) = self.tracks[track].missed_packets(numbering_id, after) else { continue };
             missed.for_each(|sequence| self.queue_for_forwarding(now, track, (source as u8, sequence), true));
         }
+
         self.become_origin(track);
         self.choose_codecs(track);
         self.allocate_track(now, track);

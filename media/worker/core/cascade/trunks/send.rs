@@ -75,6 +75,7 @@ impl WorkerCore {
                     outgoing.send_packet(now, (entry.key, source.numbering_id, source.layer), &packet, arena);
                 }
             }
+
             arena.flush_if_full();
         }
     }
@@ -94,6 +95,7 @@ impl WorkerCore {
         let is_newest = counter + 1 == outgoing.link.opener.expected();
         let former = outgoing.link.path;
         outgoing.link.heard_at = Some(now);
+
         if is_newest && former != Some(path) {
             // The receiver tries several paths at once, and keeps the first one that is answered.
             outgoing.link.use_path(path);
@@ -105,11 +107,13 @@ impl WorkerCore {
             trunks.sweep_at = None;
             former.into_iter().for_each(|former| self.drop_path_route(former));
         }
+
         for request in message::decode(content) {
             if is_newest || !matches!(request, Request::Feedback(_)) {
                 self.handle_request(now, trunk, request, arena);
             }
         }
+
         Some(())
     }
 
@@ -146,6 +150,7 @@ impl WorkerCore {
                 }
             }
         }
+
         Some(())
     }
 
@@ -154,9 +159,11 @@ impl WorkerCore {
         let track = *self.track_by_key.get(&key)?;
         let entry = &self.tracks[track];
         entry.subscriber_trunks.iter().find(|subscriber| subscriber.trunk == trunk)?;
+
         let source = entry.sources.iter().find(|source| source.numbering_id == numbering_id)?;
         let outgoing = self.cascade.trunks.outgoing.get_mut(&trunk)?;
         outgoing.may_repeat(now, key, source.layer, entry.kind).then_some(())?;
+
         match source.history.get(sequence) {
             Some(packet) => outgoing.send_packet(now, (key, numbering_id, source.layer), &packet, arena),
             None => self.request_resend(track, numbering_id, sequence),
@@ -180,12 +187,14 @@ impl WorkerCore {
                 kind = Some(served.kind);
             }
         }
+
         let known = self.track_by_key.get(&key).copied();
         let Some(track) = known.or_else(|| Some(self.track_index(key, kind?))) else { return };
         self.tracks[track].subscriber_trunks = subscribers;
         for (subscriber, (numbering_id, after)) in resume {
             self.resume_on_trunk(now, track, subscriber, ResumePoint { numbering_id, after }, arena);
         }
+
         self.update_interest(key);
         self.remove_track_if_unused(track);
     }
@@ -204,12 +213,14 @@ impl WorkerCore {
             self.cascade.trunks.add_resume_point(entry.key, point);
             self.cascade.others().for_each(|(_, other)| other.repeat_interest(entry.key));
         }
+
         let (source, missed) = entry.missed_packets(point.numbering_id, point.after)?;
         let source = Some(&entry.sources[source]).filter(|source| subscriber.needs(source.layer))?;
         let outgoing = self.cascade.trunks.outgoing.get_mut(&subscriber.trunk)?;
         for packet in missed.filter_map(|sequence| source.history.get(sequence)) {
             outgoing.send_packet(now, (entry.key, source.numbering_id, source.layer), &packet, arena);
         }
+
         Some(())
     }
 
@@ -232,6 +243,7 @@ impl WorkerCore {
                     load_bps += video.carried_bps();
                     videos.extend((entry.kind == Kind::Video).then_some(video));
                 }
+
                 let kept = (delivered_bps.min(load_bps) * REDUCED_PERCENT).max(load_bps * KEPT_PERCENT_MIN) / 100;
                 let steps = shed(&mut videos, load_bps - kept);
                 limits.extend(steps.iter().map(|step| (step.track, step.to)));
@@ -245,6 +257,7 @@ impl WorkerCore {
                 }
             }
         }
+
         for (key, limit) in &limits {
             outgoing.served.entry(*key).and_modify(|served| served.limit = *limit);
         }
@@ -267,6 +280,7 @@ impl WorkerCore {
             if is_regular {
                 outgoing.changed.append(&mut outgoing.repeated);
             }
+
             let mut notices = Vec::new();
             for key in std::mem::take(&mut outgoing.changed) {
                 let entry = self.track_by_key.get(&key).map(|track| &self.tracks[*track]).filter(|it| it.is_served());
@@ -278,13 +292,16 @@ impl WorkerCore {
                     served.announced = announced;
                     outgoing.repeated.insert(key);
                 }
+
                 notices.push(Notice::Track(state));
             }
+
             notices.extend(outgoing.poll_heartbeat(now).map(Notice::Heartbeat));
             outgoing.link.bytes += outgoing.link.send_messages(&notices, arena);
             outgoing.link.measure_rate(now);
             is_busy |= outgoing.link.is_active(now) || !outgoing.repeated.is_empty();
         }
+
         is_busy
     }
 
@@ -296,6 +313,7 @@ impl WorkerCore {
             is_congested: outgoing.is_congested(now),
             ..TrunkTraffic::default()
         };
+
         for (key, served) in &outgoing.served {
             if let Some(entry) =
                 self.track_by_key.get(key).map(|track| &self.tracks[*track]).filter(|it| it.is_served())
@@ -303,6 +321,7 @@ impl WorkerCore {
                 entry.count_layers(now, served.layers, |source: &Source| source.layer >= served.limit, &mut traffic);
             }
         }
+
         traffic
     }
 }

@@ -42,11 +42,13 @@ impl Track {
             },
             report: source.report.and_then(|it| Some((age(it.at).as_micros().try_into().ok()?, it.ntp, it.rtp))),
         };
+
         let millis = |at: Instant| {
             let after = at.saturating_duration_since(opened_at);
             let before = opened_at.saturating_duration_since(at);
             after.as_millis() as i64 - before.as_millis() as i64
         };
+
         TrackState {
             track: self.key,
             at_ms: age(opened_at).as_millis() as u64,
@@ -66,11 +68,13 @@ impl Track {
         rate.last_packet = state.last_packet_age_ms.and_then(|ms| now.checked_sub(Duration::from_millis(ms.into())));
         rate.pause = Duration::from_millis(state.pause_ms.into());
         rate.supply = state.supply;
+
         let known = self.sources.iter().find(|source| source.numbering_id == numbering_id).and_then(|it| it.report);
         let report = state.report.and_then(|(age_us, ntp, rtp)| {
             let at = now.checked_sub(Duration::from_micros(age_us.into()))?;
             known.filter(|known| (known.ntp, known.rtp) == (ntp, rtp)).or(Some(SourceReport { at, ntp, rtp }))
         });
+
         (layer < LAYERS_MAX && codec.kind() == self.kind).then_some(SourceInfo {
             layer,
             codec,
@@ -108,6 +112,7 @@ pub(super) fn speech_of(now: Instant, state: &TrackState, anchor: &mut Option<(u
         let distance = Duration::from_millis(offset.unsigned_abs());
         if offset < 0 { at.checked_sub(distance) } else { at.checked_add(distance) }
     };
+
     let sent = anchor.and_then(|anchor| local(anchor, state.at_ms.cast_signed()));
     if sent.is_none_or(|sent| sent.max(now) - sent.min(now) > DRIFT_MAX) {
         *anchor = Some((state.at_ms, now));
