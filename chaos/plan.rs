@@ -99,7 +99,8 @@ impl Plan {
             if fault.needs_root() && !self.size.has_network {
                 continue;
             }
-            let (from_ms, to_ms) = (begin + after_ms, begin + after_ms + duration_ms);
+            let from_ms = begin + after_ms;
+            let to_ms = begin + after_ms + duration_ms;
             self.at_ms = self.at_ms.max(to_ms + RECOVERY_MS);
             self.steps.push(Step { from_ms, to_ms, fault });
         }
@@ -116,6 +117,7 @@ impl Plan {
     pub fn unplanned_fault(&mut self) -> (u64, Fault) {
         let node = self.random_node();
         let restart = [RestartMode::Intact, RestartMode::WithoutData, RestartMode::DeadSeeds][self.random_index(3)];
+
         // The first 8 numbers are faults that need no root.
         let kinds = if self.size.has_network { 18 } else { 8 };
         match self.random_index(kinds) {

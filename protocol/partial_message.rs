@@ -34,6 +34,7 @@ impl PartialMessage {
         if self.is_too_long {
             return;
         }
+
         self.bytes.extend_from_slice(bytes);
         while let Some((frame, length)) = complete_frame(&self.bytes[self.frame..]) {
             let end = self.frame + length;
@@ -46,6 +47,7 @@ impl PartialMessage {
                 }
             }
         }
+
         self.is_too_long = self.bytes.len() > PARTIAL_BYTES_MAX;
         if self.bytes.is_empty() || self.is_too_long {
             // Frees the buffer, so that a large message does not occupy memory for the rest of the session.
@@ -68,6 +70,7 @@ fn complete_frame(bytes: &[u8]) -> Option<(Frame, usize)> {
         127 => (8, u64::from_be_bytes(*rest.first_chunk()?)),
         short => (0, u64::from(short)),
     };
+
     let mask = if second & 0x80 == 0 { 0 } else { 4 };
     let length = usize::try_from(payload).ok()?.checked_add(2 + extended + mask)?;
     let frame = match (first & 0x0f, first & 0x80) {
@@ -97,6 +100,7 @@ mod tests {
                 bytes.extend((payload as u64).to_be_bytes());
             }
         }
+
         bytes.extend([1, 2, 3, 4]);
         bytes.extend((0..payload).map(|at| at.to_le_bytes()[0]));
         bytes
@@ -116,7 +120,8 @@ mod tests {
 
     #[test]
     fn only_an_incomplete_message_is_kept() {
-        let (small, large) = (frame(BINARY, 3), frame(BINARY, 70_000));
+        let small = frame(BINARY, 3);
+        let large = frame(BINARY, 70_000);
         assert_eq!(partial(&[&small, &large, &frame(BINARY, 126)]), Some(vec![]));
         assert_eq!(partial(&[&small, &large[..69_999]]), Some(large[..69_999].to_vec()));
         assert_eq!(partial(&[&small, &small[..1]]), Some(small[..1].to_vec()));
@@ -124,7 +129,10 @@ mod tests {
 
     #[test]
     fn a_fragmented_message_is_kept_without_its_pings() {
-        let (begin, more, last, ping) = (frame(BEGIN, 5), frame(MORE, 6), frame(LAST, 7), frame(PING, 4));
+        let begin = frame(BEGIN, 5);
+        let more = frame(MORE, 6);
+        let last = frame(LAST, 7);
+        let ping = frame(PING, 4);
         let kept = [begin.clone(), more.clone()].concat();
         assert_eq!(partial(&[&ping, &begin, &ping, &more, &ping]), Some(kept.clone()));
         assert_eq!(partial(&[&begin, &more, &ping[..3]]), Some([kept, ping[..3].to_vec()].concat()));
@@ -144,24 +152,26 @@ mod tests {
     }
 
     proptest! {
-        #[test]
-        fn the_result_does_not_depend_on_the_size_of_reads(
-            frames in prop::collection::vec((prop::sample::select(vec![BINARY, BEGIN, MORE, LAST, PING]), 0_usize..300), 0..20),
-            cuts in prop::collection::vec(1_usize..400, 1..40),
-            missing in 0_usize..200,
-        ) {
-            let mut bytes: Vec<u8> = frames.iter().flat_map(|(head, payload)| frame(*head, *payload)).collect();
-            bytes.truncate(bytes.len().saturating_sub(missing));
-            let (mut parts, mut rest) = (PartialMessage::default(), bytes.as_slice());
-            for cut in cuts.iter().cycle() {
-                let (part, others) = rest.split_at((*cut).min(rest.len()));
-                parts.read(part);
-                rest = others;
-                if rest.is_empty() {
-                    break;
+            #[test]
+            fn the_result_does_not_depend_on_the_size_of_reads(
+                frames in prop::collection::vec((prop::sample::select(vec![BINARY, BEGIN, MORE, LAST, PING]), 0_usize..300), 0..20),
+                cuts in prop::collection::vec(1_usize..400, 1..40),
+                missing in 0_usize..200,
+            ) {
+                let mut bytes: Vec<u8> = frames.iter().flat_map(|(head, payload)| frame(*head, *payload)).collect();
+                bytes.truncate(bytes.len().saturating_sub(missing));
+                let mut parts = PartialMessage::default();
+    let mut rest = bytes.as_slice();
+                for cut in cuts.iter().cycle() {
+                    let (part, others) = rest.split_at((*cut).min(rest.len()));
+                    parts.read(part);
+                    rest = others;
+                    if rest.is_empty() {
+                        break;
+                    }
                 }
+
+                prop_assert_eq!(parts.into_bytes(), partial(&[&bytes]));
             }
-            prop_assert_eq!(parts.into_bytes(), partial(&[&bytes]));
         }
-    }
 }

@@ -66,11 +66,13 @@ impl ClusterAddresses {
             name => Some(resolve(name, port).await?),
         };
         let bind = bind_address(config);
+
         let advertise = match (configured, bind) {
             (Some(configured), _) => configured,
             (None, Some(bind)) => SocketAddr::new(bind, port),
             (None, None) => SocketAddr::new(local_address_towards(&config.cluster.seeds).await, port),
         };
+
         let every =
             if advertise.is_ipv4() { IpAddr::from(Ipv4Addr::UNSPECIFIED) } else { Ipv6Addr::UNSPECIFIED.into() };
         Ok(Self { listen: SocketAddr::new(bind.unwrap_or(every), port), advertise })
@@ -116,6 +118,7 @@ async fn resolve(name: &str, port: u16) -> Result<SocketAddr, AdvertiseError> {
     if let Ok(ip) = name.parse::<IpAddr>() {
         return Ok(SocketAddr::new(ip, port));
     }
+
     match timeout(RESOLVE_TIME, lookup_host(with_port(name, port))).await {
         Ok(Ok(mut addresses)) => addresses.next().ok_or_else(|| failed(None)),
         Ok(Err(error)) => Err(failed(Some(error))),
@@ -200,8 +203,11 @@ mod tests {
     async fn development_mode_binds_the_cluster_port_to_loopback_or_bind() {
         let both = |text: &str| (text.to_owned(), text.to_owned());
         assert_eq!(chosen(|config| config.development = true).await, both("127.0.0.1:7946"));
-        let bound =
-            chosen(|config| (config.development, config.bind_addresses) = (true, vec!["10.1.2.3".into()])).await;
+        let bound = chosen(|config| {
+            config.development = true;
+            config.bind_addresses = vec!["10.1.2.3".into()];
+        })
+        .await;
         assert_eq!(bound, both("10.1.2.3:7946"));
         assert_eq!(chosen(|config| config.cluster.bind = "10.1.2.3".into()).await, both("10.1.2.3:7946"));
     }

@@ -135,6 +135,7 @@ impl MediaConfig {
             Some(named) if !named.iter().any(IpAddr::is_unspecified) => return named.clone(),
             _ => {}
         }
+
         let any = |address: &IpAddr| match address {
             IpAddr::V4(_) => IpAddr::from(Ipv4Addr::UNSPECIFIED),
             IpAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
@@ -145,6 +146,7 @@ impl MediaConfig {
         if self.interfaces != Filter::default() || self.ips != Filter::default() {
             return self.client_addresses(machine);
         }
+
         // IPv6 may be switched off; otherwise loopback has it at least.
         let has_v6 = machine.iter().any(|(_, address)| address.is_ipv6());
         [Ipv4Addr::UNSPECIFIED.into()].into_iter().chain(has_v6.then_some(Ipv6Addr::UNSPECIFIED.into())).collect()
@@ -161,7 +163,8 @@ impl MediaConfig {
         if self.is_local() {
             return NodeAddresses::default();
         }
-        let (machine, advertised) = (self.client_addresses(machine), self.node_ip.clone());
+        let machine = self.client_addresses(machine);
+        let advertised = self.node_ip.clone();
         NodeAddresses { machine, advertised, external: Vec::new() }
     }
 
@@ -216,6 +219,7 @@ pub async fn start(config: &MediaConfig) -> Result<Media, MediaStartError> {
         test_switches: config.test_switches,
         ..worker::MediaConfig::default()
     };
+
     let (plane, updater, events) = worker::start(settings).await?;
     if plane.worker_count() < config.workers {
         tracing::warn!(
@@ -224,6 +228,7 @@ pub async fn start(config: &MediaConfig) -> Result<Media, MediaStartError> {
             "the range of rtc.udp_port has too few ports for a media worker on each core; a single port serves all of them"
         );
     }
+
     tokio::spawn(follow_addresses(config.clone(), stun_servers, addresses, updater));
     Ok(Media { plane, events })
 }
@@ -250,9 +255,11 @@ async fn follow_addresses(
                 current.external = found;
             }
         }
+
         if current != known {
             tracing::info!(addresses = ?current, "new sessions get the node's current addresses");
         }
+
         if !updater.update(&config.bind_addresses(&machine), &current).await {
             return;
         }
@@ -264,7 +271,10 @@ async fn follow_addresses(
 fn host_and_port(server: &str) -> (&str, u16) {
     let named = server.rsplit_once(':').and_then(|(host, port)| Some((host, port.parse().ok()?)));
     let is_address = server.parse::<IpAddr>().is_ok();
-    let (host, port) = named.filter(|_| !is_address).unwrap_or((server, STUN_PORT));
+    let (host, port) = match named {
+        Some(named) if !is_address => named,
+        _ => (server, STUN_PORT),
+    };
     (host.trim_start_matches('[').trim_end_matches(']'), port)
 }
 
@@ -279,6 +289,7 @@ async fn resolve(servers: &[String]) -> Vec<SocketAddr> {
             Err(_) => tracing::warn!(%server, limit = ?RESOLVE_TIME, "cannot resolve STUN server in time"),
         }
     }
+
     addresses
 }
 
@@ -300,7 +311,8 @@ mod tests {
 
     /// Addresses to bind, and addresses of the machine in candidates.
     fn bound(change: impl FnOnce(&mut Config)) -> (Vec<String>, Vec<String>) {
-        let (media, texts) = (media(change), |ips: Vec<IpAddr>| ips.iter().map(ToString::to_string).collect());
+        let media = media(change);
+        let texts = |ips: Vec<IpAddr>| ips.iter().map(ToString::to_string).collect();
         (texts(media.bind_addresses(&machine())), texts(media.node_addresses(&machine()).machine))
     }
 
@@ -346,6 +358,7 @@ mod tests {
             })
         };
         assert_eq!(bind("10.1.2.3").0, ["10.1.2.3"]);
+
         let (addresses, candidates) = bind("0.0.0.0");
         assert_eq!(addresses, ["0.0.0.0", "::"]);
         assert_eq!(candidates, ["127.0.0.1", "::1", "10.1.2.3", "172.17.0.1"]);
@@ -378,6 +391,7 @@ mod tests {
             ("2001:db8::7", ("2001:db8::7", 3478)),
             ("[2001:db8::7]:9", ("2001:db8::7", 9)),
         ];
+
         for (server, expected) in cases {
             assert_eq!(host_and_port(server), expected);
         }
@@ -388,7 +402,8 @@ mod tests {
         let silent = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
         let config = media(|config| {
             config.rtc.udp_port = PortRange { first: 0, last: 0 };
-            (config.rtc.use_external_ip, config.any_tcp_port) = (true, true);
+            config.rtc.use_external_ip = true;
+            config.any_tcp_port = true;
             config.rtc.stun_servers = vec![silent.local_addr().unwrap().to_string()];
         });
         let error = start(&config).await.map(|_| ()).unwrap_err();

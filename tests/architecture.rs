@@ -1,6 +1,7 @@
 //! Rules of ARCHITECTURE.md: which crate and folder may use which, state machines without effects, the same files for every actor.
 
 mod module_circles;
+mod one_thing_per_line;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -29,13 +30,14 @@ fn rust_files(folder: &str) -> Vec<PathBuf> {
     while let Some(folder) = folders.pop() {
         for entry in fs::read_dir(&folder).expect("folder").map(|entry| entry.expect("entry").path()) {
             let name = entry.file_name().expect("name of an entry").to_string_lossy().into_owned();
-            if entry.is_dir() && name != "target" && name != "node_modules" {
+            if entry.is_dir() && name != "target" && name != "node_modules" && name != ".venv" {
                 folders.push(entry);
             } else if name.ends_with(".rs") {
                 files.push(entry);
             }
         }
     }
+
     files.sort();
     files
 }
@@ -208,12 +210,15 @@ const ROOMS: &[&str] = &["starling_rooms", "starling_node", "starling_placement"
 /// A file's code without comments and test modules.
 fn code(file: &Path) -> String {
     let text = fs::read_to_string(file).expect("source file");
-    let (mut code, mut is_test, mut after_cfg) = (String::new(), false, false);
+    let mut code = String::new();
+    let mut is_test = false;
+    let mut after_cfg = false;
     for line in text.lines() {
         if is_test {
             is_test = line != "}";
             continue;
         }
+
         is_test = after_cfg && line.trim_start_matches("pub(crate) ").starts_with("mod ") && line.ends_with('{');
         after_cfg = line == "#[cfg(test)]";
         if !is_test && !line.trim_start().starts_with("//") {
@@ -221,6 +226,7 @@ fn code(file: &Path) -> String {
             code.push('\n');
         }
     }
+
     code
 }
 
@@ -261,7 +267,8 @@ fn only_the_door_and_the_logins_verify_tokens() {
 
 #[test]
 fn the_room_core_cannot_reach_a_runtime() {
-    let (mut seen, mut open) = (BTreeSet::new(), vec!["starling-core".to_owned()]);
+    let mut seen = BTreeSet::new();
+    let mut open = vec!["starling-core".to_owned()];
     while let Some(name) = open.pop() {
         let manifest = CRATES.iter().map(|(folder, _)| format!("{folder}/Cargo.toml")).find(|manifest| {
             fs::read_to_string(root().join(manifest)).unwrap().contains(&format!("[package]\nname = \"{name}\""))
@@ -270,6 +277,7 @@ fn the_room_core_cannot_reach_a_runtime() {
             open.extend(manifest.iter().flat_map(|manifest| dependencies(manifest)));
         }
     }
+
     assert!(seen.contains("yrs"), "dependencies of dependencies are followed: {seen:?}");
     assert!(!seen.iter().any(|name| name.starts_with("tokio") || name.starts_with("ractor")), "{seen:?}");
 }
@@ -290,6 +298,7 @@ fn no_circle_of_modules_exceeds_five_files() {
                 .filter_map(|other| other.parent())
                 .any(|other| other.starts_with(folder) && other != folder && file.starts_with(other))
         };
+
         let files =
             sources(&sources_folder.to_string_lossy()).into_iter().filter(|(file, _)| !is_other(file)).collect();
         let circles = module_circles::large_circles(&sources_folder, files);
@@ -309,6 +318,7 @@ fn third_party_crates_stay_in_their_layer() {
         ("object_store", &["actors/storage"]),
         ("redb", &["actors/storage"]),
     ];
+
     for (folder, _) in CRATES {
         for name in dependencies(&format!("{folder}/Cargo.toml")) {
             for (prefix, allowed) in fences {
@@ -329,6 +339,7 @@ fn state_machines_have_no_effects() {
         let is_named = file.ends_with("state.rs") || file.parent().is_some_and(|folder| folder.ends_with("state"));
         is_named || STATE_MACHINES.iter().any(|name| file.ends_with(name))
     };
+
     pure.extend(["actors", "cluster", "media/live"].into_iter().flat_map(sources).filter(|(file, _)| is_state(file)));
     assert!(pure.len() > 40, "the list of pure folders has lost its files: {}", pure.len());
     for (file, code) in pure {
@@ -385,6 +396,19 @@ fn every_file_says_what_it_is() {
             assert!(text.starts_with("//!"), "{} does not begin with //!", file.display());
         }
     }
+}
+
+#[test]
+fn statements_do_one_thing_each() {
+    let mut files: Vec<PathBuf> = CRATE_FOLDERS.into_iter().chain(["tests"]).flat_map(rust_files).collect();
+    files.push(root().join("build.rs"));
+
+    let mut offences = Vec::new();
+    for file in files {
+        let found = one_thing_per_line::offences(&fs::read_to_string(&file).unwrap());
+        offences.extend(found.iter().map(|offence| format!("{}: {offence}", file.display())));
+    }
+    assert!(offences.is_empty(), "{}", offences.join("\n"));
 }
 
 #[test]

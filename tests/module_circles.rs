@@ -33,7 +33,8 @@ impl Module {
 
     fn read(&mut self, tokens: TokenStream, is_top: bool) {
         let mut tokens = tokens.into_iter().peekable();
-        let (mut path, mut is_public) = (Segments::new(), false);
+        let mut path = Segments::new();
+        let mut is_public = false;
         while let Some(token) = tokens.next() {
             match token {
                 TokenTree::Ident(name) if name == "use" => {
@@ -47,9 +48,13 @@ impl Module {
                     is_public = keyword == "pub" || is_public && keyword != "fn";
                     let defines =
                         ["struct", "enum", "fn", "trait", "const", "static", "type"].contains(&keyword.as_str());
-                    if let Some(TokenTree::Ident(defined)) = tokens.peek().filter(|_| is_top && defines) {
+                    if let Some(TokenTree::Ident(defined)) = tokens.peek()
+                        && is_top
+                        && defines
+                    {
                         self.defines.insert(defined.to_string());
                     }
+
                     path.push(keyword);
                     if tokens.peek().is_some_and(|token| is_punct(token, ':')) {
                         tokens.next();
@@ -57,6 +62,7 @@ impl Module {
                             continue;
                         }
                     }
+
                     self.mentions.insert(std::mem::take(&mut path));
                 }
                 TokenTree::Group(group) => {
@@ -95,6 +101,7 @@ fn expand(tree: Vec<TokenTree>, prefix: &[String], found: &mut Vec<Segments>) {
                 TokenTree::Punct(_) | TokenTree::Literal(_) => {}
             }
         }
+
         if !is_group && !branch.is_empty() {
             found.push(path);
         }
@@ -128,6 +135,7 @@ impl Crate {
                 self.0.contains_key(&child).then(|| from.clone())?
             }
         };
+
         while let Some((name, further)) = rest.split_first() {
             let child = [module.as_slice(), std::slice::from_ref(name)].concat();
             match name.as_str() {
@@ -137,14 +145,18 @@ impl Crate {
             }
             rest = further;
         }
+
         let Some(name) = rest.first().filter(|name| !["self", "*"].contains(&name.as_str())) else {
             return Some(module);
         };
+
         let here = self.0.get(&module)?;
         let import = here.imports.iter().find(|(path, _)| path.last() == Some(name));
-        match import.filter(|_| !here.defines.contains(name) && reexports < REEXPORTS_MAX) {
-            Some((path, _)) => self.resolve(&module, path, reexports + 1),
-            None => Some(module),
+        match import {
+            Some((path, _)) if !here.defines.contains(name) && reexports < REEXPORTS_MAX => {
+                self.resolve(&module, path, reexports + 1)
+            }
+            _ => Some(module),
         }
     }
 
@@ -164,7 +176,8 @@ impl Crate {
         let uses: BTreeMap<&Segments, BTreeSet<Segments>> =
             self.0.iter().map(|(path, module)| (path, self.uses(path, module))).collect();
         let reachable = |from: &Segments| {
-            let (mut seen, mut open) = (BTreeSet::new(), vec![from.clone()]);
+            let mut seen = BTreeSet::new();
+            let mut open = vec![from.clone()];
             while let Some(module) = open.pop() {
                 open.extend(
                     uses.get(&module).into_iter().flatten().filter(|next| seen.insert((*next).clone())).cloned(),
@@ -172,6 +185,7 @@ impl Crate {
             }
             seen
         };
+
         let reachable: BTreeMap<&Segments, BTreeSet<Segments>> =
             uses.keys().map(|from| (*from, reachable(from))).collect();
         let circle = |from: &Segments| -> BTreeSet<Segments> {
@@ -196,6 +210,7 @@ fn circle_is_found_through_reexport() {
         files
             .push(file(&format!("{name}.rs"), &format!("use crate::{next}::Next; pub struct First; pub struct Next;")));
     }
+
     files.push(file("f.rs", "pub struct Next;"));
     assert!(large_circles(Path::new(""), files.clone()).is_empty());
     files.pop();

@@ -40,24 +40,29 @@ impl Agents {
                 Answer::Accepted(response) => response,
                 Answer::Declined => continue,
                 Answer::Ended => {
-                    let (job_id, status) = (job.id.clone(), JobStatus::JsSuccess as i32);
+                    let job_id = job.id.clone();
+                    let status = JobStatus::JsSuccess as i32;
                     let report = JobReport::Status { worker_id, job_id, status, error: String::new() };
                     let _ = room.cast(RoomMessage::Input(RoomInput::Agent(AgentEvent::Report(report))));
                     return true;
                 }
             };
+
             let accepted = |reply| {
-                let (job_id, identity) = (job.id.clone(), response.participant_identity.clone());
+                let job_id = job.id.clone();
+                let identity = response.participant_identity.clone();
                 RoomMessage::AcceptJob {
                     acceptance: JobAcceptance { job_id, worker_id: worker_id.clone(), identity },
                     reply,
                 }
             };
+
             let is_wanted = ask(room, accepted).await;
             // The room does not need the agent any more.
             if is_wanted == Some(false) {
                 return true;
             }
+
             // A room that has not answered may still record the worker, which never gets the job.
             if is_wanted.is_none() || !self.give_job(&node, &worker_id, job, &response).await {
                 let report = JobReport::WorkerLost { worker_id, job_id: job.id.clone() };
@@ -65,6 +70,7 @@ impl Agents {
             }
             return is_wanted.is_some();
         }
+
         false
     }
 
@@ -79,6 +85,7 @@ impl Agents {
                 offers.extend(own.into_iter().map(|offer| (node.clone(), offer)));
             }
         }
+
         offers.sort_by(|(_, one), (_, other)| rank(one, &job.id).total_cmp(&rank(other, &job.id)));
         offers.into_iter().map(|(node, offer)| (node, offer.worker_id)).collect()
     }
@@ -108,7 +115,8 @@ impl Agents {
         job: &lk::Job,
         response: &lk::AvailabilityResponse,
     ) -> bool {
-        let (job, response) = (Blob::of(job), Blob::of(response));
+        let job = Blob::of(job);
+        let response = Blob::of(response);
         self.call(node, AgentCall::Assign { worker_id: worker_id.into(), job, response }).await == AgentAnswer::Done
     }
 
@@ -128,7 +136,8 @@ impl Agents {
 
     /// Gives a worker of this node a job without a dispatch.
     pub(crate) async fn simulate(self, worker_id: String, job: lk::Job) {
-        let (me, job) = (self.context.me.clone(), offered(&job, &worker_id));
+        let me = self.context.me.clone();
+        let job = offered(&job, &worker_id);
         if let Answer::Accepted(response) = self.ask_worker(&me, &worker_id, &job).await {
             self.give_job(&me, &worker_id, &job, &response).await;
         }

@@ -157,7 +157,8 @@ impl AgentsState {
                 let was_available = worker.is_available;
                 let is_available = update.status.map_or(was_available, |it| it == WorkerStatus::WsAvailable as i32);
                 worker.is_available = is_available && !update.draining;
-                (worker.load, worker.new_jobs) = (update.load, 0);
+                worker.load = update.load;
+                worker.new_jobs = 0;
                 if worker.is_available && !was_available {
                     let kind = worker.registration.kind.clone();
                     self.announce_available(kind, now);
@@ -219,7 +220,8 @@ impl AgentsState {
     pub(crate) fn command(&mut self, command: AgentCommand, now: Instant) {
         match command {
             AgentCommand::Start { room, job } => {
-                let (id, pause) = (job.id.clone(), SEARCH_BACKOFF.first);
+                let id = job.id.clone();
+                let pause = SEARCH_BACKOFF.first;
                 let search = Some(Search { job, at: Some(now), pause, is_outdated: false });
                 self.jobs.insert(id, RoomJob { room, search });
                 self.search_due(now);
@@ -253,6 +255,7 @@ impl AgentsState {
                 is_sent = true;
             }
         }
+
         is_sent
     }
 
@@ -268,11 +271,13 @@ impl AgentsState {
         if let Some(termination) = self.searching.remove(job_id).flatten() {
             self.terminate_anywhere(termination);
         }
+
         let Some(job) = self.jobs.get_mut(job_id) else { return };
-        let Some(search) = job.search.as_mut().filter(|_| !is_settled) else {
+        if is_settled {
             job.search = None;
-            return;
-        };
+        }
+
+        let Some(search) = job.search.as_mut() else { return };
         let pause = if std::mem::take(&mut search.is_outdated) { Duration::ZERO } else { search.pause };
         search.at = Some(now + pause);
         search.pause = SEARCH_BACKOFF.next(search.pause);
@@ -285,12 +290,14 @@ impl AgentsState {
             let Some(search) = job.search.as_mut().filter(|search| search.at.is_some_and(|at| at <= now)) else {
                 continue;
             };
+
             search.at = None;
             self.searching.entry(search.job.id.clone()).or_default();
             let kind = AgentKind::of(&search.job);
             let others = self.others.iter().filter(|(_, node)| node.kinds.contains(&kind)).map(|(member, _)| member);
             let own = self.own.kinds.contains(&kind).then_some(&self.me);
             let nodes = own.into_iter().chain(others).cloned().collect();
+
             self.effects.push_back(AgentEffect::Search { room: job.room, job: search.job.clone(), nodes });
         }
     }
@@ -331,6 +338,7 @@ impl AgentsState {
                 }
             }
         }
+
         self.publish_kinds();
     }
 
@@ -342,6 +350,7 @@ impl AgentsState {
             });
             (id.clone(), described)
         });
+
         let waiting = self.jobs.iter().filter(|(_, job)| job.search.is_some()).map(|(id, _)| id);
         serde_json::json!({
             "workers": workers.collect::<serde_json::Map<_, _>>(),

@@ -67,7 +67,8 @@ impl Certificate {
             CertificateDer::pem_slice_iter(chain.as_bytes()).collect::<Result<_, _>>().map_err(|_| PemError::Chain)?;
         let first = chain.first().ok_or(PemError::Chain)?;
         let (_, parsed) = X509Certificate::from_der(first).map_err(|_| PemError::Chain)?;
-        let (validity, domains) = (validity(&parsed), domains(&parsed));
+        let validity = validity(&parsed);
+        let domains = domains(&parsed);
         let key = PrivateKeyDer::from_pem_slice(key.as_bytes()).map_err(|_| PemError::Key)?;
         let provider = aws_lc_rs::default_provider();
         let key = provider.key_provider.load_private_key(key).map_err(|_| PemError::Key)?;
@@ -77,6 +78,7 @@ impl Certificate {
             Err(Error::InconsistentKeys(_)) => return Err(PemError::Mismatch),
             Err(_) => return Err(PemError::Chain),
         }
+
         Ok(Self { key: Arc::new(key), validity, domains })
     }
 
@@ -130,6 +132,7 @@ fn domains(certificate: &X509Certificate<'_>) -> Vec<String> {
         })
         .collect();
     domains.sort();
+
     domains
 }
 
@@ -164,6 +167,7 @@ mod tests {
             (chain.clone(), &other_key, PemError::Mismatch),
             (other_chain + &chain, &key, PemError::Mismatch),
         ];
+
         for (chain, key, expected) in cases {
             assert_eq!(Certificate::from_pem(&chain, key).map(drop), Err(expected));
         }

@@ -60,13 +60,17 @@ impl Issuer {
         settings.domains.iter_mut().for_each(|domain| domain.make_ascii_lowercase());
         settings.domains.sort();
         settings.domains.dedup();
-        let (store, state) = (Arc::new(Store::new(data_dir)), Mutex::new(State::new(me, settings.challenges.clone())));
+
+        let store = Arc::new(Store::new(data_dir));
+        let state = Mutex::new(State::new(me, settings.challenges.clone()));
         let accounts = Accounts::new(settings.clone(), Arc::clone(&store));
-        let (current, wake) = (Mutex::default(), Notify::new());
+        let current = Mutex::default();
+        let wake = Notify::new();
         let issuer = Self(Arc::new(Shared { settings, certificates, store, accounts, state, current, wake }));
         if let Some(stored) = issuer.0.store.certificate(&issuer.0.settings.url) {
             issuer.install(&PemCertificate(stored), Age::Unknown);
         }
+
         issuer
     }
 
@@ -99,10 +103,13 @@ impl Issuer {
             CertificateCall::Status { subject, issued_at } if subject == self.subject() => {
                 let current = self.0.current.lock().clone();
                 let newer = current.filter(|(_, certificate)| certificate.validity.start.as_secs() > issued_at);
-                let (certificate, account) = (newer.map(|(pem, _)| pem), self.0.accounts.record());
+                let certificate = newer.map(|(pem, _)| pem);
+                let account = self.0.accounts.record();
+
                 if self.0.state.lock().join_renewal(issued_at) {
                     self.0.wake.notify_one();
                 }
+
                 CertificateAnswer::Status(NodeStatus {
                     certificate,
                     account,
@@ -132,6 +139,7 @@ impl Issuer {
         let mut nodes = other_nodes(cluster);
         unsupported.retain(|node| nodes.contains(node));
         nodes.retain(|node| !unsupported.contains(node));
+
         let answers = call_all(&nodes, |node| call_node(cluster, node, &call).map(Some)).await;
         let mut statuses = BTreeMap::new();
         let mut has_received = false;
@@ -152,7 +160,8 @@ impl Issuer {
                 }
             }
         }
-        let installed = self.installed().filter(|_| has_received);
+
+        let installed = if has_received { self.installed() } else { None };
         installed.unwrap_or(Input::Compared(statuses))
     }
 
@@ -166,6 +175,7 @@ impl Issuer {
         };
         let ordered = acme::order(settings, accounts, self.identifier(), &mut kind, &publish).await;
         let result = if ordered.is_ok() { "issued" } else { "failed" };
+
         metrics::counter!("starling_tls_orders_total", "result" => result).increment(1);
         let certificate = match ordered {
             Ok(certificate) => certificate,
@@ -178,8 +188,10 @@ impl Issuer {
             tracing::warn!(server = settings.url, "the certificate authority has issued an unusable certificate");
             return Input::Failed;
         }
+
         tracing::info!(domains = ?settings.domains, "certificate issued");
-        let (subject, account) = (self.subject(), accounts.record());
+        let subject = self.subject();
+        let account = accounts.record();
         tell_all(cluster, &CertificateCall::Install { subject, certificate, account }).await;
         self.installed().unwrap_or(Input::Failed)
     }
@@ -203,6 +215,7 @@ impl Issuer {
             }
             _ => "check that this node reaches tls.acme_url",
         };
+
         let cause = acme::with_causes(error);
         let pause = ORDER_BACKOFF.pause(self.0.state.lock().failures() + 1);
         let domains = &self.0.settings.domains;
@@ -223,7 +236,8 @@ impl Issuer {
     fn use_newer(&self, pem: &PemCertificate, age: Age) -> bool {
         let is_used = self.install(pem, age);
         if is_used {
-            let (shared, pem) = (Arc::clone(&self.0), pem.clone());
+            let shared = Arc::clone(&self.0);
+            let pem = pem.clone();
             tokio::task::spawn_blocking(move || shared.store.save_certificate(&shared.settings.url, &pem.0));
         }
         is_used
@@ -244,6 +258,7 @@ impl Issuer {
             *current = Some((pem.clone(), certificate.clone()));
             self.0.certificates.set(certificate);
         }
+
         is_used
     }
 

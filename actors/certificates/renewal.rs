@@ -107,6 +107,7 @@ impl Renewal {
             false => (last_third(self.certificate.validity), end - RESERVE.min(lifetime * 3 / 10)),
         };
         let Some(advised) = self.is_requested.then_some(start).or(self.suggested) else { return regular };
+
         // Without this pause, a server whose windows are all in the past would get orders without end.
         let pause = ORDER_BACKOFF.pause(self.quick_renewals);
         advised.clamp(regular.min(self.installed_at + pause), latest)
@@ -175,18 +176,23 @@ mod tests {
             renewal.advise(advice, START);
             assert_eq!(renewal.poll_at(START), Some(START + pause), "{advice:?}");
         }
+
         assert_eq!(renewal.poll_at(START + 90 * DAY), None);
     }
 
     #[test]
     fn windows_that_are_always_in_the_past_cause_few_orders() {
-        let (mut now, mut previous, mut orders) = (START, None, Vec::new());
+        let mut now = START;
+        let mut previous = None;
+        let mut orders = Vec::new();
         while now < START + DAY && orders.len() < 100 {
             let mut renewal = Renewal::new(issued(now, 90 * DAY), previous.as_ref(), now);
             renewal.advise(window(now - 2 * HOUR, now - HOUR), now);
-            (now, previous) = (renewal.due_at(), Some(renewal));
+            now = renewal.due_at();
+            previous = Some(renewal);
             orders.push(now - START);
         }
+
         assert_eq!(orders[..3], [0, 120, 360].map(Duration::from_secs));
         assert_eq!(orders.len(), 13, "{orders:?}");
     }

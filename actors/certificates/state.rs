@@ -69,7 +69,8 @@ pub(crate) struct State {
 
 impl State {
     pub(crate) fn new(me: NodeId, challenges: Vec<ChallengeKind>) -> Self {
-        let (failures, failed_at) = (0, Duration::ZERO);
+        let failures = 0;
+        let failed_at = Duration::ZERO;
         Self { me, challenges, renewal: None, is_ordering: false, failures, failed_at, silent_since: None }
     }
 
@@ -99,7 +100,8 @@ impl State {
             Input::Installed(certificate) => {
                 if self.renewal.as_ref().is_none_or(|renewal| renewal.certificate() != certificate) {
                     self.renewal = Some(Renewal::new(certificate, self.renewal.as_ref(), now));
-                    (self.failures, self.silent_since) = (0, None);
+                    self.failures = 0;
+                    self.silent_since = None;
                 }
                 self.is_ordering = false;
                 self.next(now)
@@ -109,7 +111,8 @@ impl State {
                 self.next(now)
             }
             Input::Failed => {
-                (self.is_ordering, self.failed_at) = (false, now);
+                self.is_ordering = false;
+                self.failed_at = now;
                 self.failures = self.failures.saturating_add(1);
                 Effect::Sleep(COMPARE_INTERVAL)
             }
@@ -119,7 +122,8 @@ impl State {
 
     fn next(&self, now: Duration) -> Effect {
         let Some(renewal) = &self.renewal else { return Effect::Compare };
-        let (due_at, poll_at) = (renewal.due_at(), renewal.poll_at(now).unwrap_or(Duration::MAX));
+        let due_at = renewal.due_at();
+        let poll_at = renewal.poll_at(now).unwrap_or(Duration::MAX);
         if poll_at <= now {
             Effect::Poll
         } else if due_at <= now {
@@ -137,8 +141,10 @@ impl State {
                 return Effect::Sleep(COMPARE_INTERVAL);
             }
         }
+
         self.silent_since = None;
         let others = || nodes.iter().filter_map(|(node, status)| Some((node, status.as_ref()?)));
+
         // The margin covers clocks that differ.
         let is_early = |renewal: &Renewal| now + SILENCE_MAX < last_third(renewal.certificate().validity);
         let is_early = self.renewal.as_ref().is_some_and(is_early);
@@ -147,6 +153,7 @@ impl State {
         if others().any(|(_, status)| status.is_ordering) || !is_first {
             return Effect::Sleep(COMPARE_INTERVAL);
         }
+
         let own = self.status(now);
         let statuses = || others().map(|(_, status)| status).chain([&own]);
         let failures = statuses().fold(0_u32, |sum, status| sum.saturating_add(status.failures));

@@ -37,6 +37,7 @@ fn certificate_is_renewed_when_a_third_of_its_validity_is_left() {
     assert_eq!(new_state().handle(Input::Woken, START), Effect::Compare);
     let mut state = with_certificate();
     assert_eq!(state.handle(Input::Woken, START + 59 * DAY + DAY / 2), Effect::Poll);
+
     state.handle(Input::Advised(Advice::Unsupported), START + 59 * DAY + DAY / 2);
     let cases = [
         (60 * DAY - SLEEP_MAX * 2, Effect::Sleep(SLEEP_MAX)),
@@ -44,6 +45,7 @@ fn certificate_is_renewed_when_a_third_of_its_validity_is_left() {
         (60 * DAY, Effect::Compare),
         (100 * DAY, Effect::Compare),
     ];
+
     for (age, expected) in cases {
         assert_eq!(state.handle(Input::Woken, START + age), expected, "{age:?}");
     }
@@ -51,7 +53,8 @@ fn certificate_is_renewed_when_a_third_of_its_validity_is_left() {
 
 #[test]
 fn window_in_the_past_starts_the_renewal_at_once() {
-    let (mut state, now) = (with_certificate(), START + DAY);
+    let mut state = with_certificate();
+    let now = START + DAY;
     assert_eq!(state.handle(Input::Woken, now), Effect::Poll);
     let revoked = Advice::Window { start: START, end: START + SLEEP_MAX, retry_after: None };
     assert_eq!(state.handle(Input::Advised(revoked), now), Effect::Compare);
@@ -91,6 +94,7 @@ fn one_node_orders() {
         ("fewer failures", vec![("a", failed(1, DAY))], Effect::Order(ChallengeKind::Http)),
         ("a recent failure elsewhere", vec![("a", failed(1, ORDER_BACKOFF.first - COMPARE_INTERVAL))], wait()),
     ];
+
     for (name, others, expected) in cases {
         let others = others.into_iter().map(|(node, status)| (id(node), Some(status))).collect();
         assert_eq!(new_state().handle(Input::Compared(others), START), expected, "{name}");
@@ -109,7 +113,8 @@ fn silent_node_delays_the_order_for_a_while() {
 #[test]
 fn failed_orders_are_repeated_after_growing_pauses() {
     let mut state = new_state();
-    let (mut now, mut orders) = (START, Vec::new());
+    let mut now = START;
+    let mut orders = Vec::new();
     let mut effect = state.handle(Input::Woken, now);
     while now < START + DAY {
         effect = match effect {
@@ -125,6 +130,7 @@ fn failed_orders_are_repeated_after_growing_pauses() {
             }
         };
     }
+
     let in_first_hour = orders.iter().filter(|at| **at < Duration::from_secs(3_600)).count();
     assert_eq!(in_first_hour, 5, "{orders:?}");
     assert!((8..=14).contains(&orders.len()), "{orders:?}");

@@ -43,6 +43,7 @@ pub(crate) async fn load(
                 let _ = myself.cast(EgressMessage::Event(EgressEvent::ArchivedLoaded { recordings }));
             });
         });
+
         recordings
     })
     .await
@@ -51,10 +52,12 @@ pub(crate) async fn load(
 impl EgressService {
     /// Applies the deletions and final statuses of the catalog.
     pub(crate) fn follow_catalog(&mut self) {
-        let (objects, recordings) = (&self.shared.objects, self.state.recordings());
+        let objects = &self.shared.objects;
+        let recordings = self.state.recordings();
         let open = recordings.iter().filter(|(_, it)| it.is_idle() && !is_final(&it.egress));
         let ended: Vec<_> = open.filter_map(|(id, _)| final_status(objects, id)).collect();
         let deleted: Vec<_> = recordings.keys().filter(|id| objects.catalog().is_deleted(id)).cloned().collect();
+
         for info in ended {
             self.state.status_received(&info.egress_id.clone(), Some(info));
         }
@@ -68,6 +71,7 @@ impl EgressService {
         if self.is_archiving {
             return;
         }
+
         let uploads = self.disk_store.is_some() && self.shared.storage.shared().is_some();
         let is_ready = |it: &&Recording| {
             it.awaits_archive() && (!uploads || it.stage == Stage::Replica || self.uploads.is_complete(&it.egress))
@@ -77,9 +81,13 @@ impl EgressService {
         if ended.is_empty() {
             return;
         }
+
         self.is_archiving = true;
         let transcribes = self.captions.is_some();
-        let (objects, disk, myself) = (Arc::clone(&self.shared.objects), self.disk_store.clone(), myself.clone());
+        let objects = Arc::clone(&self.shared.objects);
+        let disk = self.disk_store.clone();
+        let myself = myself.clone();
+
         tokio::spawn(async move {
             let described = spawn_blocking(move || {
                 Vec::from_iter(ended.into_iter().map(|it| describe(it, disk.as_ref(), transcribes)))
@@ -97,12 +105,15 @@ impl EgressService {
         if excess == 0 {
             return;
         }
-        let (objects, mut expired) = (Arc::clone(&self.shared.objects), Vec::new());
+
+        let objects = Arc::clone(&self.shared.objects);
+        let mut expired = Vec::new();
         let is_free = |id: &&String| self.state.recordings().get(*id).is_none_or(|it| it.is_idle() && it.is_over());
         let dated = |id| Some((objects.catalog().get(id)?.about.kept_since_ms, id));
         let mut oldest: Vec<_> =
             usage.keys().filter(is_free).map(String::as_str).filter_map(dated).filter(|it| it.0 < i64::MAX).collect();
         oldest.sort_unstable();
+
         for (_, id) in oldest {
             expired.extend((excess > 0).then(|| id.to_owned()));
             excess = excess.saturating_sub(usage[id].result);
@@ -112,7 +123,9 @@ impl EgressService {
 }
 
 fn describe(recording: Recording, disk: Option<&DiskStore>, transcribes: bool) -> EndedRecording {
-    let (is_kept, is_new_file, mut info) = (recording.is_undelivered(), recording.has_new_file, recording.egress);
+    let is_kept = recording.is_undelivered();
+    let is_new_file = recording.has_new_file;
+    let mut info = recording.egress;
     hide_secrets(&mut info);
     let participants = disk.and_then(|disk| disk.manifest(&info.egress_id)).into_iter().flat_map(|it| it.participants);
     let people = participants.flat_map(|it| [Person::with_identity(&it.identity), Person::named(&it.name)]).collect();

@@ -34,13 +34,16 @@ impl EgressService {
         let (Some(disk_store), Some(recording)) = (self.disk_store.clone(), self.state.recordings().get(&id)) else {
             return;
         };
-        let (shared, delivery, egress) =
-            (Arc::clone(&self.shared), Arc::clone(&self.delivery), recording.egress.clone());
+
+        let shared = Arc::clone(&self.shared);
+        let delivery = Arc::clone(&self.delivery);
+        let egress = recording.egress.clone();
         tokio::spawn(async move {
             if let Some(by) = shared_store::claim_composition(&shared, &id).await {
                 let _ = myself.cast(EgressMessage::Event(EgressEvent::CompositionClaimed { id, by }));
                 return;
             }
+
             if let Some(folder) = disk_store.folder(&id)
                 && let Err(error) = fetch_missing_segments(&shared, &id, &folder).await
             {
@@ -48,7 +51,9 @@ impl EgressService {
                 let _ = myself.cast(EgressMessage::Event(EgressEvent::Composed { id, result }));
                 return;
             }
-            let (service, recording_id) = (myself.clone(), id.clone());
+
+            let service = myself.clone();
+            let recording_id = id.clone();
             let progress = move |Progress { share, is_reused, .. }: Progress<'_>| {
                 if is_reused {
                     metrics::counter!("starling_recordings_parts_reused_total").increment(1);
@@ -56,6 +61,7 @@ impl EgressService {
                 let id = recording_id.clone();
                 let _ = service.cast(EgressMessage::Event(EgressEvent::CompositionProgress { id, share, is_reused }));
             };
+
             let composed =
                 tokio::task::spawn_blocking(move || compose_recording(&disk_store, &delivery, &egress, progress)).await;
             let result = composed.unwrap_or_else(|error| Err(error.to_string()));
@@ -68,7 +74,9 @@ impl EgressService {
         let folder = self.disk_store.as_ref().and_then(|disk_store| disk_store.folder(&id));
         let Some((folder, recording)) = folder.zip(self.state.recordings().get(&id)) else { return };
         let paths = recording.delivery.as_ref().map(|delivery| delivery.paths.clone()).unwrap_or_default();
-        let (config, egress) = (Arc::clone(&self.delivery), recording.egress.clone());
+        let config = Arc::clone(&self.delivery);
+        let egress = recording.egress.clone();
+
         tokio::spawn(async move {
             let attempt = tokio::spawn(async move { deliver(&config, &folder, egress, &paths).await });
             // A library's panic must not leave the recording waiting.
@@ -86,12 +94,15 @@ impl EgressService {
         if self.state.recordings().is_empty() {
             return;
         }
+
         let has_others = !replica_nodes(&self.shared.cluster.view().borrow(), "", &self.shared.me).is_empty();
         let unreplicated = if has_others { self.state.unreplicated() } else { Vec::new() };
-        let disk_store = self.disk_store.clone().filter(|_| !unreplicated.is_empty() && !self.is_replicating);
+        let disk_store = if !unreplicated.is_empty() && !self.is_replicating { self.disk_store.clone() } else { None };
         let Some(disk_store) = disk_store else { return };
+
         self.is_replicating = true;
-        let (shared, myself) = (Arc::clone(&self.shared), myself.clone());
+        let shared = Arc::clone(&self.shared);
+        let myself = myself.clone();
         tokio::spawn(async move {
             let mut complete = Vec::new();
             for egress in unreplicated {
@@ -113,7 +124,9 @@ impl EgressService {
         if incomplete.is_empty() || uploads.is_uploading.swap(true, Ordering::AcqRel) {
             return;
         }
-        let (shared, uploads) = (Arc::clone(&self.shared), Arc::clone(uploads));
+
+        let shared = Arc::clone(&self.shared);
+        let uploads = Arc::clone(uploads);
         tokio::spawn(async move {
             shared_store::upload_all(&shared, &uploads, &disk_store, incomplete).await;
             uploads.is_uploading.store(false, Ordering::Release);
@@ -135,10 +148,14 @@ impl EgressService {
         if self.shared.storage.shared().is_none() || uploads.is_scanning.swap(true, Ordering::AcqRel) {
             return;
         }
+
         let recordings = self.state.recordings().iter();
         let ended = recordings.filter(|(_, it)| it.egress.status() >= EgressStatus::EgressComplete);
         let ended: BTreeSet<String> = ended.map(|(id, _)| id.clone()).collect();
-        let (shared, uploads, first_scan) = (Arc::clone(&self.shared), Arc::clone(uploads), self.first_scan.clone());
+        let shared = Arc::clone(&self.shared);
+        let uploads = Arc::clone(uploads);
+        let first_scan = self.first_scan.clone();
+
         tokio::spawn(async move {
             shared.objects.loaded().await;
             let mut found = shared_store::find_recordings(&shared, &ended).await;
@@ -147,8 +164,10 @@ impl EgressService {
                 tokio::time::sleep(FIRST_SCAN_RETRY).await;
                 found = shared_store::find_recordings(&shared, &ended).await;
             }
+
             uploads.is_scanning.store(false, Ordering::Release);
             let Some(found) = found else { return };
+
             // The leader is the living node with the lowest id, so that one node continues the recordings of lost nodes.
             let is_leader = shared.cluster.view().borrow().living().map(|member| &member.id).min() == Some(&shared.me);
             let _ = myself.cast(EgressMessage::Event(EgressEvent::SharedStoreScanned { found, is_leader }));
@@ -167,7 +186,8 @@ impl EgressService {
     ) {
         let Some(recording) = self.state.recordings().get(&id) else { return };
         let egress = Blob::of(&recording.egress);
-        let (shared, myself) = (Arc::clone(&self.shared), myself.clone());
+        let shared = Arc::clone(&self.shared);
+        let myself = myself.clone();
         tokio::spawn(async move {
             let is_done = call_node(&shared, &to, call(egress)).await == EgressAnswer::Done;
             if let Some(event) = event(id, to, is_done) {
@@ -196,10 +216,13 @@ impl EgressService {
             // The transcript needs the segments.
             return drop(myself.cast(EgressMessage::Event(EgressEvent::CaptureDeleted { id, is_done: false })));
         }
+
         let Some(disk_store) = self.disk_store.clone() else { return };
-        let (shared, uploads) = (Arc::clone(&self.shared), Arc::clone(&self.uploads));
+        let shared = Arc::clone(&self.shared);
+        let uploads = Arc::clone(&self.uploads);
         tokio::spawn(async move {
-            let (disk, folder_id) = (disk_store.clone(), id.clone());
+            let disk = disk_store.clone();
+            let folder_id = id.clone();
             let delete = if is_capture_only { DiskStore::delete_capture } else { DiskStore::delete };
             match tokio::task::spawn_blocking(move || delete(&disk, &folder_id)).await {
                 Ok(Ok(())) if is_capture_only => tracing::info!(recording = id, "capture of a recording deleted"),
@@ -207,6 +230,7 @@ impl EgressService {
                 Ok(Err(error)) => tracing::warn!(recording = id, %error, "recording not deleted"),
                 Err(error) => tracing::error!(recording = id, %error, "recording not deleted"),
             }
+
             let is_done = shared_store::delete(&shared, &uploads, &disk_store, &id, is_capture_only).await;
             if is_capture_only {
                 let _ = myself.cast(EgressMessage::Event(EgressEvent::CaptureDeleted { id, is_done }));

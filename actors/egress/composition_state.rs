@@ -38,12 +38,15 @@ impl EgressState {
                     recording.egress.details = format!("attempt {} failed: {error}", recording.attempts);
                 }
                 Err(error) => {
-                    (recording.attempts, recording.stage) = (ATTEMPTS_MAX, Stage::Done);
+                    recording.attempts = ATTEMPTS_MAX;
+                    recording.stage = Stage::Done;
                     recording.fail(error, now_ns);
                 }
             }
+
             self.publish_change(id, now_ns);
         }
+
         self.start_compositions();
         self.start_deliveries(now_ns);
     }
@@ -66,6 +69,7 @@ impl EgressState {
             _ if self.composing.len() >= self.slots => return false,
             _ => {}
         }
+
         let recording = Recording { requested_by: Some(requested_by), ..Recording::new(Stage::Captured, egress) };
         self.recordings.insert(id.clone(), recording);
         self.effects.push_back(EgressEffect::Save { id });
@@ -93,7 +97,9 @@ impl EgressState {
     /// Result of [`EgressEffect::OfferComposition`].
     pub(crate) fn offer_answered(&mut self, id: &str, to: &MemberId, is_accepted: bool) {
         let given = self.recordings.get_mut(id).filter(|recording| recording.composing_node.as_ref() == Some(to));
-        if let Some(recording) = given.filter(|_| !is_accepted) {
+        if let Some(recording) = given
+            && !is_accepted
+        {
             recording.composing_node = None;
         }
     }
@@ -105,11 +111,14 @@ impl EgressState {
         if recording.stage != Stage::Captured {
             return true;
         }
-        (recording.composing_node, recording.delivery) = (None, None);
+
+        recording.composing_node = None;
+        recording.delivery = None;
         recording.stage = Stage::Done;
         recording.attempts = if egress.status() == EgressStatus::EgressComplete { 0 } else { ATTEMPTS_MAX };
         recording.egress = egress;
         self.publish_change(&id, now_ns);
+
         true
     }
 

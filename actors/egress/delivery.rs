@@ -33,26 +33,34 @@ pub(crate) async fn deliver(
         Err(error) => return failed(DeliveryFailure::Refused(error.to_string())),
     };
     let destinations: Vec<Option<Destination>> = plan.files.iter().map(|file| config.destination(file)).collect();
+
     let mut files = Vec::new();
     for (index, (file, path)) in egress.file_results.iter().zip(paths).enumerate() {
-        let Some(path) = path.as_ref().filter(|_| file.location.is_empty()).map(|path| folder.join(path)) else {
+        if !file.location.is_empty() {
             continue;
-        };
+        }
+        let Some(path) = path.as_ref().map(|path| folder.join(path)) else { continue };
+
         // After a change of the configuration, a new composition finds that the file needs no upload.
-        let (Some(Some(destination)), true) = (destinations.get(index), path.exists()) else {
-            return failed(DeliveryFailure::FileMissing);
+        let destination = match destinations.get(index) {
+            Some(Some(destination)) if path.exists() => destination,
+            _ => return failed(DeliveryFailure::FileMissing),
         };
         files.push((Object { index, destination, name: file.filename.clone() }, path));
     }
+
     let uploads = files.iter().map(|(file, path)| (file, Content::File(path), content_type(&file.name)));
     let mut delivered = upload_all(uploads).await;
     if delivered.failure.is_some() {
         return delivered;
     }
+
     for (index, location) in &delivered.locations {
         egress.file_results[*index].location.clone_from(location);
     }
-    let (manifests, text) = (manifests(&plan, &egress, &destinations), manifest(&egress).to_string());
+
+    let manifests = manifests(&plan, &egress, &destinations);
+    let text = manifest(&egress).to_string();
     let uploads = manifests.iter().map(|object| (object, Content::Bytes(text.clone().into()), "application/json"));
     let Delivered { locations, failure, .. } = upload_all(uploads).await;
     delivered.manifest_location = locations.into_iter().next().map(|(_, location)| location).unwrap_or_default();
@@ -62,7 +70,9 @@ pub(crate) async fn deliver(
 async fn upload_all<'a>(uploads: impl Iterator<Item = (&'a Object<'a>, Content<'a>, &'static str)>) -> Delivered {
     let uploads: Vec<_> =
         uploads.map(|(object, content, content_type)| upload(object, content, content_type)).collect();
-    let (mut locations, mut reasons, mut is_refused) = (Vec::new(), BTreeSet::new(), true);
+    let mut locations = Vec::new();
+    let mut reasons = BTreeSet::new();
+    let mut is_refused = true;
     for (object, result) in join_all(uploads).await {
         match result {
             Ok(location) => locations.push((object.index, location)),
@@ -72,6 +82,7 @@ async fn upload_all<'a>(uploads: impl Iterator<Item = (&'a Object<'a>, Content<'
             }
         }
     }
+
     let kind = if is_refused { DeliveryFailure::Refused } else { DeliveryFailure::Unavailable };
     let failure = (!reasons.is_empty()).then(|| kind(Vec::from_iter(reasons).join("; ")));
     Delivered { locations, failure, ..Delivered::default() }
@@ -94,13 +105,17 @@ fn manifests<'a>(plan: &Plan, egress: &lk::EgressInfo, destinations: &'a [Option
     for (index, ((output, file), destination)) in
         plan.files.iter().zip(&egress.file_results).zip(destinations).enumerate()
     {
-        let Some(destination) = destination.as_ref().filter(|_| output.has_manifest) else { continue };
+        let Some(destination) = destination.as_ref() else { continue };
+        if !output.has_manifest {
+            continue;
+        }
         let folder = file.filename.rsplit_once('/').map_or("", |(folder, _)| folder);
         let name = format!("{folder}/{}.json", egress.egress_id);
         if objects.iter().all(|other| other.name != name || other.destination.bucket != destination.bucket) {
             objects.push(Object { index, destination, name });
         }
     }
+
     objects
 }
 
@@ -114,13 +129,15 @@ pub(crate) fn manifest(egress: &lk::EgressInfo) -> Value {
         "started_at": egress.started_at,
         "ended_at": egress.ended_at,
     });
-    let playlists = egress.segment_results.iter().filter(|_| !egress.file_results.is_empty());
-    let playlists = playlists.map(|result| json!({ "location": result.playlist_location }));
+
+    let segments = if egress.file_results.is_empty() { &[] } else { egress.segment_results.as_slice() };
+    let playlists = segments.iter().map(|result| json!({ "location": result.playlist_location }));
     for (field, entries) in [("files", files.collect::<Vec<_>>()), ("playlists", playlists.collect())] {
         if !entries.is_empty() {
             manifest[field] = entries.into();
         }
     }
+
     let of_request = match &egress.request {
         Some(Request::Participant(request)) => vec![("publisher_identity", &request.identity)],
         Some(Request::Track(request)) => vec![("track_id", &request.track_id)],
@@ -129,6 +146,7 @@ pub(crate) fn manifest(egress: &lk::EgressInfo) -> Value {
         }
         _ => Vec::new(),
     };
+
     for (field, value) in of_request.into_iter().filter(|(_, value)| !value.is_empty()) {
         manifest[field] = value.as_str().into();
     }

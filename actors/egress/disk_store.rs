@@ -165,6 +165,7 @@ impl DiskStore {
             Err(_) => return Err(refused("the name is neither a segment's nor the result's")),
         };
         create_folder(path.parent().unwrap_or(&folder))?;
+
         let mut file = OpenOptions::new().append(true).create(true).open(&path)?;
         if file.metadata()?.len() != from {
             return Err(refused("the bytes do not begin at the end of the file"));
@@ -233,7 +234,10 @@ pub(crate) fn read_part(path: &Path, from: u64) -> io::Result<(Vec<u8>, u64)> {
 
 /// Writes a fetched segment into the folder of segments; returns its length.
 pub(crate) async fn write_segment(segments: &Path, name: &str, bytes: Vec<u8>) -> io::Result<u64> {
-    let (segments, name, length) = (segments.to_owned(), name.to_owned(), bytes.len() as u64);
+    let segments = segments.to_owned();
+    let name = name.to_owned();
+    let length = bytes.len() as u64;
+
     let written = tokio::task::spawn_blocking(move || {
         create_folder(&segments)?;
         let fetched = segments.join(format!("{name}.fetched"));
@@ -244,6 +248,7 @@ pub(crate) async fn write_segment(segments: &Path, name: &str, bytes: Vec<u8>) -
         std::fs::rename(fetched, segments.join(name))
     });
     written.await.map_err(io::Error::other)??;
+
     Ok(length)
 }
 
@@ -266,6 +271,7 @@ fn folder_bytes(folder: &Path, counted: &mut BTreeSet<u64>) -> u64 {
             sum += metadata.len();
         }
     }
+
     sum
 }
 

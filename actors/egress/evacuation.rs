@@ -35,6 +35,7 @@ impl Egress {
         let Some(stored) = ask(&self.service, |reply| EgressMessage::Query(EgressQuery::Stored { reply })).await else {
             return Unsecured { recordings: 1, ..left };
         };
+
         let shared = &self.shared;
         for StoredHere { egress, is_growing, holder } in stored {
             let view = Arc::clone(&shared.cluster.view().borrow());
@@ -43,24 +44,30 @@ impl Egress {
             if !is_growing && done.0.get(&egress.egress_id).is_some_and(is_done) {
                 continue;
             }
+
             let mut nodes = replica_nodes(&view, &egress.room_name, &shared.me);
             nodes.sort_by_key(|node| holder.as_ref().is_none_or(|holder| holder.node_id != node.node_id));
+
             // A bucket gets everything but the open segment of a remote log by the service's uploads.
             let is_uploading = shared.storage.shared().is_some() && egress.status() >= lk::EgressStatus::EgressEnding;
             left.lacks_target |= nodes.is_empty() && !is_growing && shared.storage.shared().is_none();
             left.recordings += 1;
-            for node in nodes.into_iter().filter(|_| !is_growing && !is_uploading) {
-                // The status goes again after the files: the node refuses it if it has begun to leave meanwhile.
-                let status = EgressCall::StoreReplica { egress: Blob::of(&egress) };
-                if replicate_to(shared, disk_store, &egress, &node, usize::MAX).await == Some(true)
-                    && call_node(shared, &node, status).await == EgressAnswer::Done
-                {
-                    done.0.insert(egress.egress_id.clone(), (egress.updated_at, node));
-                    left.recordings -= 1;
-                    break;
+
+            if !is_growing && !is_uploading {
+                for node in nodes.into_iter() {
+                    // The status goes again after the files: the node refuses it if it has begun to leave meanwhile.
+                    let status = EgressCall::StoreReplica { egress: Blob::of(&egress) };
+                    if replicate_to(shared, disk_store, &egress, &node, usize::MAX).await == Some(true)
+                        && call_node(shared, &node, status).await == EgressAnswer::Done
+                    {
+                        done.0.insert(egress.egress_id.clone(), (egress.updated_at, node));
+                        left.recordings -= 1;
+                        break;
+                    }
                 }
             }
         }
+
         left
     }
 }

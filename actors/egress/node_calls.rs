@@ -38,16 +38,22 @@ pub(crate) async fn list_recordings(
     shared: &NodeContext,
     member: &MemberId,
 ) -> Result<Vec<lk::EgressInfo>, Unavailable> {
-    let (mut found, mut call) = (Vec::<lk::EgressInfo>::new(), EgressCall::List);
+    let mut found = Vec::<lk::EgressInfo>::new();
+    let mut call = EgressCall::List;
     loop {
         let (page, has_more) = match call_living_node(shared, member, call).await? {
             EgressAnswer::Page(page) => (page, true),
             EgressAnswer::List(rest) => (rest, false),
             _ => return Ok(found),
         };
+
         let known = found.len();
         found.extend(page.iter().filter_map(|info| info.read::<lk::EgressInfo>().ok()));
-        let Some(last) = found.last().filter(|_| has_more && found.len() > known) else { return Ok(found) };
+        if !has_more || found.len() <= known {
+            return Ok(found);
+        }
+        let Some(last) = found.last() else { return Ok(found) };
+
         call = EgressCall::ListAfter { id: last.egress_id.clone() };
     }
 }

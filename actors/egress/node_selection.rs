@@ -30,7 +30,8 @@ pub(crate) fn is_available(member: &Member, roles: &[Role]) -> bool {
 /// The nodes that can store replicas of a room's recordings, the best first: the room's standby if it has a recording role.
 pub(crate) fn replica_nodes(view: &View, room: &str, me: &MemberId) -> Vec<MemberId> {
     let is_candidate = |member: &Member| member.id != *me && is_available(member, &[Role::Record, Role::Transcode]);
-    let (mut candidates, standby) = (ranked(view, room, is_candidate), standby(view, room, me));
+    let mut candidates = ranked(view, room, is_candidate);
+    let standby = standby(view, room, me);
     candidates.sort_by_key(|candidate| Some(candidate) != standby.as_ref());
     candidates
 }
@@ -65,7 +66,7 @@ impl EgressService {
         let limits = self.capture;
         let has_slot = limits.recordings == 0 || self.state.captures_except(id) < limits.recordings;
         let has_space = self.disk_store.as_ref().is_some_and(|disk_store| disk_store.free_bytes() >= limits.free_bytes);
-        self.capture_folder(id).filter(|_| has_slot && has_space)
+        if has_slot && has_space { self.capture_folder(id) } else { None }
     }
 
     /// Stores the log of another node's recorder. Returns false if this node has no folder, space or slot for it.
@@ -96,6 +97,7 @@ impl EgressService {
                 let is_candidate = |member: &Member| member.id != shared.me && is_available(member, &[Role::Record]);
                 ranked(&view.borrow(), &egress.room_name, is_candidate)
             };
+
             let mut log_node = None;
             for member in candidates {
                 let store = EgressCall::StoreLog { egress: Blob::of(&egress) };
@@ -104,6 +106,7 @@ impl EgressService {
                     break;
                 }
             }
+
             let _ = myself.cast(EgressMessage::Event(EgressEvent::LogNodeSelected { id, epoch, log_node }));
         });
     }

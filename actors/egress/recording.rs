@@ -68,6 +68,7 @@ impl Composed {
             (&self.encrypted_tracks, "", " left out because of end-to-end encryption"),
         ];
         let reasons = reasons.into_iter().filter(|(sids, ..)| !sids.is_empty());
+
         reasons
             .map(|(sids, before, after)| format!("{before}{}{after}", list(sids)))
             .chain(self.gaps.clone())
@@ -264,7 +265,8 @@ impl Recording {
 
     /// Takes the composed files. The recording is complete unless some have to be uploaded.
     pub(crate) fn composed(&mut self, composed: Composed, now_ns: i64) {
-        let (left_out, Composed { files, duration_ns, .. }) = (composed.left_out(), composed);
+        let left_out = composed.left_out();
+        let Composed { files, duration_ns, .. } = composed;
         let describe = |file: &ComposedFile| lk::FileInfo {
             filename: file.name.clone(),
             started_at: self.capture_started_at().max(self.egress.started_at),
@@ -274,6 +276,7 @@ impl Recording {
             location: if file.upload.is_some() { String::new() } else { download_path(&self.egress.egress_id) },
         };
         self.egress.file_results = files.iter().map(describe).collect();
+
         self.has_new_file = true;
         if files.iter().all(|file| file.upload.is_none()) {
             return self.complete(left_out);
@@ -284,7 +287,8 @@ impl Recording {
 
     /// All files are where the request wants them, so its credentials are no longer needed.
     pub(crate) fn complete(&mut self, left_out: String) {
-        (self.stage, self.delivery) = (Stage::Done, None);
+        self.stage = Stage::Done;
+        self.delivery = None;
         self.egress.set_status(EgressStatus::EgressComplete);
         self.egress.details = left_out;
         hide_secrets(&mut self.egress);

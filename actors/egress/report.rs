@@ -15,9 +15,11 @@ pub fn reported(mut info: lk::EgressInfo) -> lk::EgressInfo {
     let status = info.status();
     for file in &mut info.file_results {
         if file.ended_at == 0 && file.started_at > 0 && info.ended_at > 0 {
-            (file.ended_at, file.duration) = (info.ended_at, info.ended_at - file.started_at);
+            file.ended_at = info.ended_at;
+            file.duration = info.ended_at - file.started_at;
         }
     }
+
     info.result = info.file_results.first().cloned().map(lk::egress_info::Result::File).or(info.result);
     if info.file_results.is_empty() && !info.stream_results.is_empty() {
         info.result = Some(lk::egress_info::Result::Stream(lk::StreamInfoList { info: info.stream_results.clone() }));
@@ -25,6 +27,7 @@ pub fn reported(mut info: lk::EgressInfo) -> lk::EgressInfo {
     if info.file_results.is_empty() && info.stream_results.is_empty() {
         info.result = info.segment_results.first().cloned().map(lk::egress_info::Result::Segments).or(info.result);
     }
+
     match status {
         // Applications take an end time as the sign that the file is ready.
         EgressStatus::EgressEnding => info.ended_at = 0,
@@ -32,6 +35,7 @@ pub fn reported(mut info: lk::EgressInfo) -> lk::EgressInfo {
         EgressStatus::EgressFailed => info.error_code = FAILED_CODE,
         _ => {}
     }
+
     info
 }
 
@@ -58,20 +62,24 @@ mod tests {
             assert_eq!(info.result, Some(lk::egress_info::Result::File(file.clone())));
             [info.started_at, info.ended_at, file.started_at, file.ended_at].map(|ns| ns / S)
         };
+
         let mut state = requested();
         assert_eq!(times(&state), [1, 0, 0, 0]);
         state.recorder_started("a", Ok(()), 2 * S);
         assert_eq!(times(&state), [1, 0, 2, 0]);
+
         state.stop("a", 5 * S);
         state.recorder_finished("a", 5 * S);
         assert_eq!(times(&state), [1, 0, 2, 5]);
+
         state.composed("a", Ok(composed()), 6 * S);
         assert_eq!(times(&state), [1, 5, 2, 5]);
     }
 
     #[test]
     fn aborted_and_failed_recordings_have_an_error_code() {
-        let (mut aborted, mut failed) = (requested(), requested());
+        let mut aborted = requested();
+        let mut failed = requested();
         aborted.stop("a", 2 * S);
         aborted.recorder_finished("a", 2 * S);
         failed.recorder_started("a", Err("no space".into()), 2 * S);

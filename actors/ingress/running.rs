@@ -57,8 +57,10 @@ impl Ingress {
             count(input, "refused");
             return Err(IngressError::NotReady(obstacle.into()));
         }
+
         count(input, "accepted");
-        let (status, resource_id) = (Status::EndpointBuffering as i32, Ids::random().sid("RS_"));
+        let status = Status::EndpointBuffering as i32;
+        let resource_id = Ids::random().sid("RS_");
         let state = lk::IngressState { status, resource_id, started_at: now_ns(), ..Default::default() };
         self.set_state(&info.ingress_id, state.clone()).await;
         Ok(Running { service: Arc::clone(self), info, state, changes: self.registry.changes(), participant: None })
@@ -66,7 +68,8 @@ impl Ingress {
 
     async fn set_state(&self, id: &str, state: lk::IngressState) {
         let Some(entry) = self.registry.table().get(id).cloned() else { return };
-        let (state, node) = (lk::IngressState { updated_at: now_ns(), ..state }, Some(self.rooms.context().me.clone()));
+        let state = lk::IngressState { updated_at: now_ns(), ..state };
+        let node = Some(self.rooms.context().me.clone());
         self.registry.publish(Entry { state_version: next_version(entry.state_version), state, node, ..entry }).await;
     }
 
@@ -86,12 +89,15 @@ impl Ingress {
         {
             return;
         }
+
         for mut info in lost {
             let state = info.state.get_or_insert_default();
             let was_publishing = state.status() == Status::EndpointPublishing;
-            (state.status, state.ended_at) = (Status::EndpointError as i32, now_ns());
+            state.status = Status::EndpointError as i32;
+            state.ended_at = now_ns();
             state.error = NODE_STOPPED.into();
             self.set_state(&info.ingress_id, state.clone()).await;
+
             // The media of WHIP go to the host, and would continue without anybody who could end them.
             if let Err(error) = self.rooms.remove_participant(&info.room_name, &info.participant_identity).await {
                 tracing::warn!(ingress = info.ingress_id, %error, "participant of a lost ingress not removed");
@@ -110,7 +116,8 @@ fn count(input: lk::IngressInput, result: &'static str) {
 
 impl Running {
     pub(crate) fn claims(&self) -> Claims {
-        let (info, now_s) = (&self.info, clock::calendar().unix_ms / 1_000);
+        let info = &self.info;
+        let now_s = clock::calendar().unix_ms / 1_000;
         let mut claims = Claims {
             sub: info.participant_identity.clone(),
             name: info.participant_name.clone(),
@@ -127,10 +134,14 @@ impl Running {
             },
             ..Claims::default()
         };
+
         if let Some(lk::ParticipantInfo { name, metadata, attributes, permission, .. }) = self.participant.clone() {
-            (claims.name, claims.metadata, claims.attributes) = (name, metadata, attributes.into_iter().collect());
+            claims.name = name;
+            claims.metadata = metadata;
+            claims.attributes = attributes.into_iter().collect();
             permission.inspect(|permission| into_grants(permission, &mut claims.video));
         }
+
         claims
     }
 
@@ -150,6 +161,7 @@ impl Running {
             if entry.state.resource_id != self.state.resource_id {
                 return End::Stopped("another sender has connected with the same key".into());
             }
+
             // The service has the other end.
             let _ = self.changes.changed().await;
         }
@@ -178,15 +190,22 @@ impl Running {
         let Some(participant) = participant.filter(|it| !it.tracks.is_empty() && it.tracks != self.state.tracks) else {
             return Ok(());
         };
+
         let is_first = self.state.status() == Status::EndpointBuffering;
         self.state.set_status(Status::EndpointPublishing);
         self.state.tracks.clone_from(&participant.tracks);
-        for track in participant.tracks.iter().filter(|_| self.info.input_type() == lk::IngressInput::WhipInput) {
-            match track.r#type() {
-                lk::TrackType::Audio => self.state.audio.get_or_insert_default().mime_type.clone_from(&track.mime_type),
-                _ => self.state.video.get_or_insert_default().mime_type.clone_from(&track.mime_type),
+
+        if self.info.input_type() == lk::IngressInput::WhipInput {
+            for track in participant.tracks.iter() {
+                match track.r#type() {
+                    lk::TrackType::Audio => {
+                        self.state.audio.get_or_insert_default().mime_type.clone_from(&track.mime_type)
+                    }
+                    _ => self.state.video.get_or_insert_default().mime_type.clone_from(&track.mime_type),
+                }
             }
         }
+
         self.report().await;
         if is_first {
             tracing::info!(ingress = self.info.ingress_id, room = self.info.room_name, "ingress started");
@@ -197,10 +216,14 @@ impl Running {
 
     pub(crate) async fn end(mut self, end: &End) {
         let was_publishing = self.state.status() == Status::EndpointPublishing;
-        (self.state.status, self.state.ended_at) = (Status::EndpointInactive as i32, now_ns());
+        self.state.status = Status::EndpointInactive as i32;
+        self.state.ended_at = now_ns();
+
         if let End::Failed(error) = end {
-            (self.state.status, self.state.error) = (Status::EndpointError as i32, error.clone());
+            self.state.status = Status::EndpointError as i32;
+            self.state.error = error.clone();
         }
+
         tracing::info!(ingress = self.info.ingress_id, ?end, "ingress ended");
         self.report().await;
         if was_publishing {

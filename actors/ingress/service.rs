@@ -68,6 +68,7 @@ impl Ingress {
         tasks.spawn(Arc::clone(&this).answer_calls(calls));
         tasks.spawn(Arc::clone(&this).keep_table());
         tasks.spawn(Arc::clone(&this).watch_senders());
+
         this
     }
 
@@ -105,7 +106,8 @@ impl Ingress {
     }
 
     async fn watch_senders(self: Arc<Self>) {
-        let (mut view, started) = (self.rooms.view(), starling_runtime::clock::now());
+        let mut view = self.rooms.view();
+        let started = starling_runtime::clock::now();
         loop {
             self.end_lost_senders(starling_runtime::clock::now() < started + JOIN_TIME).await;
             // Views of a large cluster change all the time.
@@ -162,12 +164,14 @@ impl Ingress {
         if !info.room_name.is_empty() && self.list(&info.room_name, "").await?.len() >= OF_ONE_ROOM_MAX {
             return Err(IngressError::TooMany { what: "ingresses of one room", limit: OF_ONE_ROOM_MAX });
         }
+
         let entry = Entry { id: info.ingress_id.clone(), ..Entry::default() };
         if let Err(error) = self.change(entry.clone(), Some(info)).await {
             // The caller never learns of its key.
             self.registry.publish(Entry { version: next_version(entry.version), ..entry }).await;
             return Err(error.into());
         }
+
         self.find(&entry.id).await
     }
 
@@ -180,7 +184,8 @@ impl Ingress {
         request: lk::UpdateIngressRequest,
         limits: &Limits,
     ) -> Result<lk::IngressInfo, IngressError> {
-        let (id, entry) = (request.ingress_id.clone(), self.entry(&request.ingress_id).await?);
+        let id = request.ingress_id.clone();
+        let entry = self.entry(&request.ingress_id).await?;
         let info = request::update(entry.info.clone().ok_or(IngressError::Unknown)?, request, limits)?;
         self.change(entry, Some(info)).await?;
         self.find(&id).await
@@ -237,6 +242,7 @@ impl Ingress {
         if node.config.webhook_urls.get().is_empty() {
             return;
         }
+
         let id = Ids::random().sid("EV_");
         let event = lk::WebhookEvent {
             event: event.into(),

@@ -51,7 +51,7 @@ impl Ingress {
     ) -> Result<Answer, IngressError> {
         let media = sent_media(offer)?;
         let mut running = self.admit(key, lk::IngressInput::WhipInput).await?;
-        match self.publish(running.claims(), &running.info, (offer, &media), remote).await {
+        match self.publish(running.claims(), &running.info, offer, &media, remote).await {
             Ok((signalling, sdp)) => {
                 running.state.room_id = signalling.room_sid();
                 let (answer, resource) = self.open_resource(&signalling, sdp);
@@ -76,7 +76,7 @@ impl Ingress {
         remote: SocketAddr,
     ) -> Result<Answer, IngressError> {
         let (mut signalling, sdp) =
-            self.publish(claims, &lk::IngressInfo::default(), (offer, &sent_media(offer)?), remote).await?;
+            self.publish(claims, &lk::IngressInfo::default(), offer, &sent_media(offer)?, remote).await?;
         let (answer, mut resource) = self.open_resource(&signalling, sdp);
         tokio::spawn(async move {
             tokio::select! {
@@ -85,6 +85,7 @@ impl Ingress {
             }
             drop(resource);
         });
+
         Ok(answer)
     }
 
@@ -92,7 +93,8 @@ impl Ingress {
         self: &Arc<Self>,
         claims: Claims,
         info: &lk::IngressInfo,
-        (offer, media): (&str, &[OfferedMedia]),
+        offer: &str,
+        media: &[OfferedMedia],
         remote: SocketAddr,
     ) -> Result<(Signalling, String), IngressError> {
         let mut signalling = Signalling::join_for_peer(self, claims, remote).await?;
@@ -107,7 +109,8 @@ impl Ingress {
     }
 
     pub(crate) fn open_resource(self: &Arc<Self>, signalling: &Signalling, sdp: String) -> (Answer, Resource) {
-        let (mut ids, (stop, stopped)) = (Ids::random(), oneshot::channel());
+        let mut ids = Ids::random();
+        let (stop, stopped) = oneshot::channel();
         let name = ids.sid("WH_") + &ids.sid("");
         self.resources.lock().insert(name.clone(), stop);
         let answer = Answer { sdp, resource: name.clone(), ice_servers: signalling.joined.ice_servers.clone() };
@@ -133,10 +136,12 @@ fn track(info: &lk::IngressInfo, index: usize, media: &OfferedMedia) -> lk::AddT
             ..track_request(info, lk::TrackType::Audio, &cid)
         };
     }
+
     let count = media.layers.min(3) as i32;
     if count < 2 {
         return track_request(info, lk::TrackType::Video, &cid);
     }
+
     let layer = |index: i32| {
         let halvings = count - 1 - index;
         lk::VideoLayer { quality: index, width: 1_280 >> halvings, height: 720 >> halvings, ..Default::default() }
@@ -156,6 +161,7 @@ async fn follow_ingress(mut signalling: Signalling, mut resource: Resource, mut 
             end = running.superseded() => break end,
             message = signalling.next() => message,
         };
+
         let seen = match message {
             Ok(message) => running.seen(signalling.own(&message)).await,
             Err(ended) => Err(ended.into()),
@@ -164,6 +170,7 @@ async fn follow_ingress(mut signalling: Signalling, mut resource: Resource, mut 
             break end;
         }
     };
+
     drop((signalling, resource));
     running.end(&end).await;
 }

@@ -32,7 +32,8 @@ impl Meeting {
     /// [`MeetingError`]
     pub fn perform_captions(
         &mut self,
-        (caller, sid): (&Caller, Option<&str>),
+        caller: &Caller,
+        sid: Option<&str>,
         method: &str,
         body: &[u8],
         now_ms: i64,
@@ -40,9 +41,11 @@ impl Meeting {
         if self.is_waiting(&caller.identity) {
             return Err(MeetingError::Waits);
         }
+
         match method {
             "read" => {
-                let (ReadBody { reads }, sid) = (read(body)?, sid.ok_or(MeetingError::NotInMeeting)?);
+                let ReadBody { reads } = read(body)?;
+                let sid = sid.ok_or(MeetingError::NotInMeeting)?;
                 if reads {
                     self.require_enabled("captions/read")?;
                     self.records.put_apart(&format!("{READERS}{sid}"), &(), now_ms);
@@ -61,6 +64,7 @@ impl Meeting {
             }
             _ => return Err(MeetingError::UnknownMethod(format!("captions/{method}"))),
         }
+
         Ok(())
     }
 

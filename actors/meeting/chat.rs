@@ -150,6 +150,7 @@ impl Chat {
             Some(Value::User(user)) if JSON_TOPICS.contains(&user.topic()) => from_json(user, to),
             _ => self.read_stream(sender, packet).map(Change::from),
         };
+
         change.is_some_and(|change| {
             let before = latest(records);
             change.apply(records, sender, &packet.participant_identity, now_ms);
@@ -159,7 +160,8 @@ impl Chat {
 
     /// Reads a packet of a text stream; returns the stream if it has ended.
     pub(crate) fn read_stream(&mut self, sender: &Caller, packet: &lk::DataPacket) -> Option<FinishedStream> {
-        let (from, to) = (&sender.identity, &packet.destination_identities);
+        let from = &sender.identity;
+        let to = &packet.destination_identities;
         match &packet.value {
             Some(Value::StreamHeader(header)) if header.topic == TOPIC => self.streams.begin(from, header.clone(), to),
             Some(Value::StreamChunk(chunk)) => {
@@ -191,6 +193,7 @@ impl Change {
         if message.id.is_empty() || (message.text.is_empty() && !is_deleted) {
             return;
         }
+
         message.identity = author.into();
         let key = key_of(records, &message);
         let before = key.as_ref().and_then(|key| records.get::<StoredMessage>(key));
@@ -201,6 +204,7 @@ impl Change {
             if is_deleted {
                 return records.remove(&key);
             }
+
             let edited = edit(&before.message, message);
             if edited != before.message {
                 store(records, &key, &StoredMessage { message: edited, ..before }, now_ms);
@@ -230,7 +234,7 @@ impl From<FinishedStream> for Change {
 
 fn from_json(user: &lk::UserPacket, to: &[String]) -> Option<Change> {
     #[expect(deprecated, reason = "older clients send the destinations here")]
-    let (identities, sids) = (&user.destination_identities, &user.destination_sids);
+    let lk::UserPacket { destination_identities: identities, destination_sids: sids, .. } = user;
     let json: JsonMessage = serde_json::from_slice(&user.payload).ok()?;
     // Session ids do not name a recipient for longer than the session.
     let is_readable = !json.ignore_legacy && sids.is_empty();
@@ -267,12 +271,14 @@ fn store(records: &mut Records, key: &str, message: &StoredMessage, now_ms: i64)
     if message.bytes() > TEXT_BYTES_MAX {
         return;
     }
+
     // Polls, notes and drawings share the limit of the records.
     while records.put(key, message, now_ms).is_err() {
         if !drop_oldest(records) {
             return;
         }
     }
+
     while is_too_large(records) {
         drop_oldest(records);
     }

@@ -201,6 +201,7 @@ impl Meeting {
         if self.is_waiting(&caller.identity) && path != "locks/state" {
             return Err(MeetingError::Waits);
         }
+
         self.require_enabled(path)?;
         self.require_stage(caller, path)?;
         let (feature, method) = path.split_once('/').unwrap_or((path, ""));
@@ -236,8 +237,7 @@ impl Meeting {
             "questions" => self.questions.handle(&mut self.records, caller, method, body, now_ms),
             "documents" => {
                 let locks = self.locks_of(caller);
-                let (reply, change) =
-                    self.documents.perform(&mut self.records, (caller, locks), method, body, now_ms)?;
+                let (reply, change) = self.documents.perform(&mut self.records, caller, locks, method, body, now_ms)?;
                 change.iter().for_each(|change| self.send(Vec::new(), documents::EVENT, change));
                 Ok(reply)
             }
@@ -290,6 +290,7 @@ impl Meeting {
         if self.documents.handle_timeout(now_ms) {
             self.send(Vec::new(), documents::EVENT, &());
         }
+
         self.update_breakouts(now_ms);
         self.update_handover(now_ms);
     }

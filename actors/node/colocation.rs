@@ -33,7 +33,9 @@ pub(crate) async fn run(rooms: Rooms) {
         if !moving.lock().insert(wanted.room.clone()) {
             continue;
         }
-        let (rooms, moving) = (rooms.clone(), Arc::clone(&moving));
+
+        let rooms = rooms.clone();
+        let moving = Arc::clone(&moving);
         tokio::spawn(async move {
             bring(&rooms, &wanted).await;
             moving.lock().remove(&wanted.room);
@@ -61,6 +63,7 @@ async fn bring(rooms: &Rooms, wanted: &WantedRoom) {
             }
         }
     }
+
     tracing::warn!(room = wanted.room, "the room could not move here, so that participants are not forwarded to it");
 }
 

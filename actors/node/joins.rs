@@ -40,7 +40,8 @@ impl Rooms {
 
     /// Asks the node that a join would reach, without creating the room.
     async fn validate_at_host(&self, join: &Join) -> Result<(), JoinError> {
-        let (hints, mut search) = (self.hints(join), HostSearch::default());
+        let hints = self.hints(join);
+        let mut search = HostSearch::default();
         loop {
             let located = match search.next(self, &join.claims.video.room, &hints, false).await {
                 // A resume is answered over its WebSocket.
@@ -48,11 +49,13 @@ impl Rooms {
                 Err(JoinError::RoomNotFound) if self.may_create(join) => return self.check_capacity(join),
                 located => located?,
             };
+
             let valid = if located.host == self.actors.context.me {
                 self.validate_here(join).await.map_err(OpenError::Join)
             } else {
                 relay::validate_remote(&self.relay, &located.host, join).await
             };
+
             match valid {
                 Ok(()) => return Ok(()),
                 // The room has just moved or closed, or is still starting.
@@ -65,10 +68,14 @@ impl Rooms {
 
     /// Checks whether a node would accept a new room.
     fn check_capacity(&self, join: &Join) -> Result<(), JoinError> {
-        let (view, full) = (Arc::clone(&self.view().borrow()), self.actors.context.full());
+        let view = Arc::clone(&self.view().borrow());
+        let full = self.actors.context.full();
         match obstacle(&view, &join.claims.video.room, &self.hints(join), clock::now()) {
             Some(why) => Err(full.unwrap_or(JoinError::NoCapacity { why })),
-            None => full.filter(|_| !self.others_take_rooms()).or_else(|| self.new_room_refusal()).map_or(Ok(()), Err),
+            None => match full {
+                Some(full) if !self.others_take_rooms() => Err(full),
+                _ => self.new_room_refusal().map_or(Ok(()), Err),
+            },
         }
     }
 
@@ -80,12 +87,14 @@ impl Rooms {
         self.check(&join)?;
         let late = Err(JoinError::Unavailable { reason: "the join took too long".into() });
         let session = async {
+            let hints = self.hints(&join);
             // A resume may create a room as well: the room may have been lost with its host and its standby.
-            let (hints, is_return) = (self.hints(&join), join.parameters.reconnect || join.rejoins);
+            let is_return = join.parameters.reconnect || join.rejoins;
             let open = || self.open_at_host(&join, &hints, self.may_create(&join));
             let opened = self.place_if_needed(join.destination(), is_return, open).await?;
             self.follow_ticket(&join, opened).await
         };
+
         let began = clock::now();
         let session = tokio::time::timeout(JOIN_TIMEOUT, session).await.unwrap_or(late);
         if matches!(session, Err(JoinError::NodeFull { .. } | JoinError::NoCapacity { .. }))
@@ -93,6 +102,7 @@ impl Rooms {
         {
             self.pace_refusal(&join, began).await;
         }
+
         session
     }
 
@@ -106,11 +116,13 @@ impl Rooms {
                 }
                 located => located?,
             };
+
             let result = if located.host == self.actors.context.me {
                 self.open_session(join, Some(located.epoch.clone()), self.actors.context.me.node_id.clone()).await
             } else {
                 relay::join_remote(&self.relay, &located, join, self.context().config.mobile_handover).await
             };
+
             match result {
                 Ok(opened) => return Ok(opened),
                 Err(OpenError::Join(error)) => return Err(error),
@@ -129,6 +141,7 @@ impl Rooms {
         if self.actors.context.closing.load(Ordering::Acquire) {
             return Err(OpenError::Join(closing()));
         }
+
         // Signal nodes of older versions do not check revocations.
         self.check_revocations(join).map_err(OpenError::Join)?;
         let charge = self.admit(join).await;
@@ -140,12 +153,14 @@ impl Rooms {
                 (RetryReason::NotHere, Some(full)) => OpenError::Join(full.clone()),
                 (why, _) => OpenError::Retry(why),
             })?;
+
         let mut join = Box::new(join.clone());
         join.routing.surroundings = surroundings;
         let answer = ask(&room, |reply| RoomMessage::Join { join, signal_node, reply }).await;
         if let (Some(Ok(Opened::Session(_))), Ok(charge)) = (&answer, charge) {
             charge.keep();
         }
+
         answer.ok_or(OpenError::Retry(RetryReason::NotHere))?.map_err(OpenError::Join)
     }
 
@@ -162,7 +177,11 @@ impl Rooms {
         let surroundings =
             Surroundings { is_cut_off, ..Surroundings::of(&context.cluster.view().borrow(), signal_node, full) };
         let may_grow = surroundings.has_other_nodes && context.config.room.subroom_size > 0;
-        surroundings.full.clone().filter(|_| !may_grow).map_or(Ok(surroundings), Err)
+
+        match &surroundings.full {
+            Some(full) if !may_grow => Err(full.clone()),
+            _ => Ok(surroundings),
+        }
     }
 
     /// Checks a join into a room of this node.
@@ -172,11 +191,15 @@ impl Rooms {
         if join.parameters.reconnect {
             return self.exclusion_here(join).await.map_or(Ok(()), Err);
         }
+
         let full = self.surroundings(join, &self.me(), self.admission_refusal(join))?.full;
-        if let Some(full) = full.clone().filter(|_| self.new_room_refusal().is_some()) {
+        if let Some(full) = full.clone()
+            && self.new_room_refusal().is_some()
+        {
             // No other node would take a subroom.
             return Err(full);
         }
+
         let not_here = || full.clone().unwrap_or(JoinError::Unavailable { reason: "the room is moving".into() });
         let room = self.hosted_room(&join.claims.video.room, None).await.map_err(|_| not_here())?;
         let join = Box::new(join.clone());
@@ -207,7 +230,8 @@ impl Rooms {
 
     /// Checks that do not need the room.
     fn check(&self, join: &Join) -> Result<(), JoinError> {
-        let (claims, limits) = (&join.claims, self.actors.context.config.limits.get());
+        let claims = &join.claims;
+        let limits = self.actors.context.config.limits.get();
         if !claims.video.room_join {
             return Err(JoinError::PermissionDenied);
         }
@@ -217,11 +241,13 @@ impl Rooms {
         if claims.video.room.is_empty() {
             return Err(JoinError::RoomNameEmpty);
         }
+
         let over = |bytes: usize, limit: usize| limit > 0 && bytes > limit;
         let bytes = claims.video.room.len();
         if over(bytes, limits.room_name_bytes) {
             return Err(JoinError::RoomNameTooLong { bytes, limit: limits.room_name_bytes });
         }
+
         let (metadata, attributes) = initial_metadata(join);
         let fields = [
             ("identity", claims.sub.len(), limits.identity_bytes),
@@ -232,6 +258,7 @@ impl Rooms {
         if let Some((what, bytes, limit)) = fields.into_iter().find(|(_, bytes, limit)| over(*bytes, *limit)) {
             return Err(JoinError::ParticipantFieldTooLong { what: what.into(), bytes, limit });
         }
+
         check_room_name(&claims.video.room)?;
         self.preset(&claims.room_preset)?;
         self.check_revocations(join)

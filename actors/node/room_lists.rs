@@ -49,10 +49,12 @@ impl Rooms {
     pub async fn complete_rooms(&self) -> Result<RoomsSnapshot, Unavailable> {
         in_time(async {
             loop {
-                let (survey, snapshot) = (self.survey(None).await, self.cluster_rooms().await);
+                let survey = self.survey(None).await;
+                let snapshot = self.cluster_rooms().await;
                 if !snapshot.missing.is_empty() {
                     return Ok(snapshot);
                 }
+
                 if let Some(mut unlisted) = survey.map(|survey| survey.names()) {
                     for room in &snapshot.rooms {
                         unlisted.remove(&room.name);
@@ -61,6 +63,7 @@ impl Rooms {
                         return Ok(snapshot);
                     }
                 }
+
                 sleep(SURVEY_PAUSE).await;
             }
         })
@@ -101,6 +104,7 @@ impl Rooms {
             // A member without metadata stays, and counts as silent.
             Arc::make_mut(&mut view).members.retain(|_, member| !member.predates_subrooms());
         }
+
         let asked = ids(view.living().filter(|member| !is_subroom || member.runs_subrooms()));
         let ask = async |node: &MemberId| match view.alive(node)?.link {
             LinkState::Own => self.actors.held_rooms(name.map(str::to_owned)).await,

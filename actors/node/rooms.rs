@@ -98,17 +98,21 @@ impl Rooms {
         if media.worker_count() == 0 {
             return Err(StartError::NoWorkers);
         }
+
         let ClusterConnection { cluster, inbox } = cluster;
         let NodeConfig { rooms: config, egress, storage, objects, issuer } = config;
         let storage = Arc::new(Storage::open(storage)?);
         let objects = Objects::new(objects, Arc::clone(&storage), Arc::clone(&cluster));
-        let (started, node) = (Arc::new(SetOnce::new()), cluster.view().borrow().me.node_id.clone());
+        let started = Arc::new(SetOnce::new());
+        let node = cluster.view().borrow().me.node_id.clone();
         let storage_task =
             tokio::spawn(maintain_storage(Arc::clone(&objects), node, Arc::clone(&started))).abort_handle();
+
         start_tables(&storage);
         let actors = RoomActors::start(config, media, events, Arc::clone(&cluster), objects).await?;
         let egress = Egress::start(Arc::clone(&actors.context), egress).await?;
         let agents = Agents::start(Arc::clone(&actors.context)).await?;
+
         let rooms = Self {
             actors,
             egress,
@@ -127,6 +131,7 @@ impl Rooms {
         tokio::spawn(stalls::watch(Arc::downgrade(&rooms.stalls)));
         tokio::spawn(colocation::run(rooms.clone()));
         tokio::spawn(breakouts::run(rooms.clone()));
+
         // The cell is empty: it is set only here.
         let _ = started.set(rooms.clone());
         Ok(rooms)
@@ -159,6 +164,7 @@ impl Rooms {
         self.relay.redirect_clients();
         ask(&self.actors.supervisor, |reply| SupervisorMessage::Shutdown { reply }).await;
         let storage = &self.actors.context.storage;
+
         let sessions_and_recorders = async {
             for _ in 0..SHUTDOWN_CHECKS_MAX {
                 if !self.actors.context.has_sessions() && self.objects().is_idle() {
@@ -170,6 +176,7 @@ impl Rooms {
             self.logs.finish(self.context()).await;
         };
         tokio::join!(sessions_and_recorders, storage.abort_uploads());
+
         self.storage_task.abort();
         if !self.objects().is_idle() {
             tracing::error!("reports of rooms lost: the storage has not accepted them before the node stops");
@@ -189,6 +196,7 @@ impl Rooms {
         for (_, room) in rooms {
             snapshot.rooms.extend(ask(&room, |reply| RoomMessage::Inspect { reply }).await);
         }
+
         let placed = ask(&self.actors.placement, |reply| PlacementMessage::Inspect { reply }).await.unwrap_or_default();
         let epochs: BTreeMap<_, _> = placed.rooms.into_iter().map(|room| (room.room, room.epoch.counter)).collect();
         for room in &mut snapshot.rooms {
@@ -276,7 +284,9 @@ impl Rooms {
 
     /// Finds the host of a room after `failed_host` did not answer.
     pub async fn locate_without(&self, room: &str, failed_host: &MemberId) -> Option<Located> {
-        let (room, hints, failed_host) = (room.to_owned(), RoomHints::default(), Some(failed_host.clone()));
+        let room = room.to_owned();
+        let hints = RoomHints::default();
+        let failed_host = Some(failed_host.clone());
         let locate = |reply| PlacementMessage::Locate { room, create: false, hints, failed_host, reply };
         ask_within(&self.actors.placement, PLACEMENT_TIMEOUT, locate).await?.ok()
     }
@@ -311,6 +321,7 @@ impl Rooms {
         if self.actors.context.closing.load(Ordering::Acquire) {
             return Err(closing());
         }
+
         let room = room.to_owned();
         let locate = |reply| PlacementMessage::Locate { room, create, hints, failed_host, reply };
         match ask_within(&self.actors.placement, PLACEMENT_TIMEOUT, locate).await {
@@ -343,7 +354,7 @@ impl Rooms {
 
     /// The room settings with this name; without a name, none.
     pub(crate) fn preset(&self, name: &str) -> Result<Option<&RoomSettings>, JoinError> {
-        let settings = self.actors.context.config.room.presets.get(name).filter(|_| !name.is_empty());
+        let settings = if name.is_empty() { None } else { self.actors.context.config.room.presets.get(name) };
         if settings.is_none() && !name.is_empty() {
             Err(JoinError::UnknownPreset { name: name.into() })
         } else {
@@ -364,6 +375,7 @@ async fn maintain_storage(objects: Arc<Objects>, node: NodeId, rooms: Arc<SetOnc
         };
         tokio::join!(recovery, rooms.logs.run(rooms.context()));
     };
+
     let running_rooms: RunningRooms = Box::new(move || {
         let rooms = rooms.clone();
         Box::pin(async move {

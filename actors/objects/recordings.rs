@@ -68,13 +68,16 @@ impl Objects {
     /// If the storage fails. The call can be repeated.
     pub async fn add_recordings(&self, recordings: Vec<EndedRecording>) -> Result<(), Unavailable> {
         self.complete().await?;
-        let (mut changed, mut result) = (Vec::new(), Ok(()));
+        let mut changed = Vec::new();
+        let mut result = Ok(());
         for recording in recordings {
             let id = recording.info.egress_id.clone();
-            let (_lock, before) = (self.lock(&id).await, self.entry(&id));
+            let _lock = self.lock(&id).await;
+            let before = self.entry(&id);
             result = result.and(self.add_recording(recording).await);
             changed.extend((self.entry(&id) != before).then_some(id));
         }
+
         self.needs_copies.notify_one();
         self.announce(&changed).await;
         result.and(self.store_catalog().await)
@@ -84,18 +87,24 @@ impl Objects {
         &self,
         EndedRecording { info, people, is_new_file, is_kept, is_transcribed }: EndedRecording,
     ) -> Result<(), Unavailable> {
-        let (id, mut entry) = (&info.egress_id, Entry { people, ..Entry::of_recording(&info) });
-        let (known, failed) = (self.entry(id).unwrap_or_default(), |error| failure("read", id, &error));
+        let id = &info.egress_id;
+        let mut entry = Entry { people, ..Entry::of_recording(&info) };
+        let known = self.entry(id).unwrap_or_default();
+        let failed = |error| failure("read", id, &error);
+
         if is_kept {
             entry.about.kept_since_ms = i64::MAX;
         }
+
         let size = info.file_results.first().map(|file| file.size.unsigned_abs()).filter(|size| *size > 0);
         entry.content = known.content.max(size.map(|bytes| Content {
             version: length_version(&info),
             bytes,
             ..Content::default()
         }));
-        if let Some(disk) = self.disk(Kind::Recording).filter(|_| is_new_file)
+
+        if let Some(disk) = self.disk(Kind::Recording)
+            && is_new_file
             && let Some((bytes, checksum)) = checksum(disk, &entry.key).await.map_err(failed)?
             && Some(bytes) == size
             && known.content.is_none_or(|it| it.checksum != Some(checksum))
@@ -105,14 +114,19 @@ impl Objects {
             entry.content = Some(Content { version, bytes, checksum: Some(checksum), erasures: 0 });
             self.verified.lock().remove(id);
         }
+
         if is_transcribed && size.is_some() && (is_new_file || known.content.is_none()) {
             entry.transcript = Some(TranscriptJob::after(None));
         }
-        if let Some(bucket) = self.storage.shared().filter(|_| entry.content.is_some() && !known.is_held_by(BUCKET))
+
+        if let Some(bucket) = self.storage.shared()
+            && entry.content.is_some()
+            && !known.is_held_by(BUCKET)
             && bucket.length(&entry.key).await.map_err(failed)? == Some(entry.bytes())
         {
             entry = Entry { claims: known.claims, ..entry }.claimed(BUCKET, CopyState::Accepted, now_ms());
         }
+
         self.apply(entry);
         self.check(self.entry(id).unwrap_or_default(), Depth::Length).await
     }
@@ -142,7 +156,8 @@ impl Objects {
 
     /// Puts a status beside a recording's file, unless there is one. It has the fields for a disk and for a bucket.
     pub(crate) async fn write_status(&self, store: &Store, entry: &Entry) -> Result<(), ObjectError> {
-        let (key, info) = (status_key(&entry.id), entry.egress().unwrap_or_default());
+        let key = status_key(&entry.id);
+        let info = entry.egress().unwrap_or_default();
         if store.length(&key).await?.is_some() {
             return Ok(());
         }

@@ -61,6 +61,7 @@ impl Objects {
                 self.keep_counted(&running_rooms)
             );
         };
+
         Box::pin(async move {
             tokio::join!(self.registry.run(), repair);
         })
@@ -76,11 +77,15 @@ impl Objects {
 
     /// Counts the objects, and finds those with too few copies.
     pub async fn copy_status(&self) -> CopyStatus {
-        let (nodes, mut objects, mut bytes) = (self.nodes(), 0, 0);
+        let nodes = self.nodes();
+        let mut objects = 0;
+        let mut bytes = 0;
         let count = |entry: &Entry| {
-            (objects, bytes) = (objects + usize::from(entry.content.is_some()), bytes + entry.bytes());
+            objects += usize::from(entry.content.is_some());
+            bytes += entry.bytes();
             Some((nodes.shortage(entry)?, entry.id.clone()))
         };
+
         let mut short = self.select(count).await;
         short.sort();
         CopyStatus { objects, bytes, short }
@@ -109,7 +114,8 @@ impl Objects {
         let skipped = now_ms().unsigned_abs() as usize % self.catalog().after("").count().max(1);
         let mut after = self.catalog().after("").nth(skipped).map(|entry| entry.id.clone()).unwrap_or_default();
         loop {
-            let (mut ids, mut bytes) = (Vec::new(), 0);
+            let mut ids = Vec::new();
+            let mut bytes = 0;
             {
                 let catalog = self.catalog();
                 let wrapped = catalog.after(&after).chain(catalog.after("").take_while(|entry| entry.id <= after));
@@ -121,6 +127,7 @@ impl Objects {
                     }
                 }
             }
+
             sleep(ROUND * u32::try_from(bytes / SCRUBBED_BYTES).unwrap_or(1).max(1)).await;
             let _ = self.check_all(&ids, Depth::Checksum(SCRUB_AGE)).await;
             after = ids.pop().unwrap_or_default();
@@ -149,7 +156,9 @@ impl Objects {
     async fn keep_counted(&self, running_rooms: &RunningRooms) {
         let mut view = self.cluster.view();
         loop {
-            let (nodes, mut short, mut deleted) = (self.nodes(), [0_u32; 2], String::new());
+            let nodes = self.nodes();
+            let mut short = [0_u32; 2];
+            let mut deleted = String::new();
             let survey = |entry: &Entry| {
                 // Transcripts follow their recording in the order of ids, and go with it whatever has deleted it.
                 match (entry.kind(), entry.is_deleted()) {
@@ -159,20 +168,24 @@ impl Objects {
                     }
                     _ => {}
                 }
+
                 if let Some(shortage) = nodes.shortage(entry) {
                     short[shortage as usize] += 1;
                 }
+
                 nodes
                     .work(entry, self.is_expired(entry))
                     .filter(|work| *work != Work::Copy)
                     .map(|work| (work, entry.clone()))
             };
+
             let expired = self.select(survey).await;
             metrics::gauge!("starling_storage_objects_at_risk", "copies" => "0").set(short[0]);
             metrics::gauge!("starling_storage_objects_at_risk", "copies" => "1").set(short[1]);
             if short[1] > 0 {
                 self.needs_copies.notify_one();
             }
+
             self.apply_retention(expired, running_rooms).await;
             // The round ends this wait too.
             let _ = timeout(self.round(), view.wait_for(|view| view.generation != nodes.view.generation)).await;
@@ -189,8 +202,10 @@ impl Objects {
                 it.kind() != Kind::File || running.as_ref().is_some_and(|all| !all.contains(&it.room_tag()))
             });
         }
+
         let own: Vec<String> = expired.extract_if(.., |it| it.0 == Work::Expire).map(|it| it.1.id).collect();
         self.expire(&own).await;
+
         // An object that cannot be deleted must not hold up the others. The failure is logged.
         let first = now_ms().unsigned_abs() as usize % expired.len().max(1);
         expired.rotate_left(first);

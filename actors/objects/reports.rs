@@ -50,6 +50,7 @@ impl Objects {
         if Kind::of(sid) != Some(Kind::Report) {
             return Ok(None);
         }
+
         self.complete().await?;
         // Without an entry, an older version may have written it.
         let entry = self.entry(sid).unwrap_or_else(|| Entry::of_report(sid));
@@ -65,12 +66,14 @@ impl Objects {
     /// If a part of them cannot be reached.
     pub async fn connections(&self, sid: &str, identity: &str) -> Result<Vec<ConnectionLog>, Unavailable> {
         self.complete().await?;
-        let (person, mut logs) = (Person::with_identity(identity), Vec::new());
+        let person = Person::with_identity(identity);
+        let mut logs = Vec::new();
         let parts: Vec<Entry> = self.catalog().parts_of(sid).filter(|part| part.has(person)).cloned().collect();
         for part in parts {
             let report = self.without_erased(&part.id, self.read_report(&part).await?.0);
             logs.extend(report.connections.into_iter().filter(|log| log.identity == identity));
         }
+
         logs.sort_by_key(|log| log.started_ms);
         Ok(logs)
     }
@@ -95,7 +98,8 @@ impl Objects {
             return Ok((entry, None));
         }
         let report = self.without_erased(&entry.id, self.read_report(&entry).await?.0);
-        let (bytes, version) = (encode(&report), entry.about.version);
+        let bytes = encode(&report);
+        let version = entry.about.version;
         Ok((described(entry, &report, &bytes, version), Some(bytes)))
     }
 
@@ -110,6 +114,7 @@ impl Objects {
         objects.pending_reports.fetch_add(1, Ordering::AcqRel);
         let lasted_ms = now_ms().saturating_sub(report.started_ms).max(0);
         metrics::histogram!("livekit_room_duration_seconds").record(lasted_ms as f64 / 1_000.0);
+
         tokio::spawn(async move {
             for attempt in 1..=ATTEMPTS_MAX {
                 if objects.write_anywhere(&report).await {
@@ -121,6 +126,7 @@ impl Objects {
                 }
                 tokio::time::sleep(RETRY_PAUSE * attempt).await;
             }
+
             objects.pending_reports.fetch_sub(1, Ordering::AcqRel);
         });
     }
@@ -167,6 +173,7 @@ impl Objects {
         if !entry.is_valid() || entry.is_deleted() || self.catalog().is_deleted(room_sid(id)) {
             return Ok(());
         }
+
         self.home(entry.kind())?;
         let current = match entry.content {
             // The holders of a version that cannot be reached merge a new report later.
@@ -176,12 +183,14 @@ impl Objects {
             Some(_) => Some(self.read_report(&entry).await?),
             None => None,
         };
+
         let versions = [current.as_ref().map(|it| it.0.clone()), self.own_report(&entry).await, new];
         let merged = self
             .without_erased(id, versions.into_iter().flatten().reduce(Report::join).ok_or_else(|| no_copy(&entry))?);
         if let Some(bucket) = self.storage.shared() {
             return self.merge_into_bucket(bucket, entry, merged).await;
         }
+
         let bytes = current.filter(|it| it.0 == merged).map_or_else(|| encode(&merged), |it| it.1);
         Ok(self.write(updated(entry, &merged, &bytes), &mut stream::iter([Ok(bytes)])).await.map(drop)?)
     }
@@ -196,6 +205,7 @@ impl Objects {
         if !bucket.merge(&entry.key, merge).await.map_err(|error| failure("write", &entry.key, &error))? {
             return Err(Unavailable::new("the report in the bucket keeps changing"));
         }
+
         self.apply(updated(entry, &report, &encode(&report)).claimed(BUCKET, CopyState::Accepted, now_ms()));
         Ok(())
     }
@@ -204,7 +214,10 @@ impl Objects {
     pub(crate) async fn own_report(&self, entry: &Entry) -> Option<Report> {
         let bytes = self.read_whole(entry, Source::Disk).await.ok()??;
         let verdict = judge(entry, self.name(), Some((bytes.len() as u64, crc32fast::hash(&bytes))));
-        decode(&bytes).filter(|_| verdict != Verdict::Damaged || matches_checksum(&bytes).is_some())
+        if verdict == Verdict::Damaged && matches_checksum(&bytes).is_none() {
+            return None;
+        }
+        decode(&bytes)
     }
 
     /// The version that the catalog names, with its bytes.
@@ -220,6 +233,7 @@ impl Objects {
                 source == Source::Bucket || self.nodes().older().any(|it| source == Source::Node(it.clone()));
             let found = self.read_whole(entry, source).await;
             is_absent &= matches!(found, Ok(None));
+
             let Ok(Some(bytes)) = found else { continue };
             // The report may have changed during the read.
             let wanted = [entry.content, self.entry(&entry.id).and_then(|it| it.content).or(entry.content)];
@@ -230,18 +244,23 @@ impl Objects {
                 return Ok(Some((report, bytes)));
             }
         }
+
         if is_absent { Ok(None) } else { Err(no_copy(entry)) }
     }
 
     pub(crate) async fn read_whole(&self, entry: &Entry, source: Source) -> Result<Option<Bytes>, Unavailable> {
-        let (mut parts, mut whole) = (self.stream(entry, source), BytesMut::new());
-        while let Some(part) = parts.next().await.filter(|_| whole.len() < REPORT_BYTES_MAX) {
+        let mut parts = self.stream(entry, source);
+        let mut whole = BytesMut::new();
+        while let Some(part) = parts.next().await
+            && whole.len() < REPORT_BYTES_MAX
+        {
             match part {
                 Ok(part) => whole.extend_from_slice(&part),
                 Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
                 Err(error) => return Err(Unavailable::new(error.to_string())),
             }
         }
+
         Ok(Some(whole.freeze()))
     }
 
@@ -256,6 +275,7 @@ impl Objects {
                 content.erase(|author| erased.contains(&Person::with_identity(author)));
             }
         }
+
         report
     }
 }
@@ -277,6 +297,7 @@ pub(crate) fn described(mut entry: Entry, report: &Report, bytes: &[u8], version
     entry.people.extend(report.participants.iter().flat_map(Person::all_of));
     entry.people.extend(report.connections.iter().map(|it| Person::with_identity(&it.identity)));
     entry.people.extend(report.content.iter().flat_map(|it| it.authors()).map(Person::with_identity));
+
     entry.about = Description {
         version,
         time_ms: report.ended_ms,
@@ -285,6 +306,7 @@ pub(crate) fn described(mut entry: Entry, report: &Report, bytes: &[u8], version
         participants: report.count_persons(),
         ..entry.about
     };
+
     entry
 }
 

@@ -17,7 +17,8 @@ impl Objects {
         entry: Entry,
         body: &mut (dyn Stream<Item = io::Result<Bytes>> + Send + Unpin),
     ) -> Result<bool, PutError> {
-        let (id, mut entry) = (entry.id.clone(), entry.without_copies());
+        let id = entry.id.clone();
+        let mut entry = entry.without_copies();
         match self.entry(&id) {
             Some(known) if known.is_deleted() => return Ok(false),
             Some(known) if entry.is_deleted() => return Ok(self.delete(vec![known]).await.map(|()| false)?),
@@ -28,11 +29,13 @@ impl Objects {
             Some(known) if self.merge_known(known.clone(), entry.clone()).await? => return Ok(true),
             _ => {}
         }
+
         let lock = self.lock(&id).await;
         // The backup replaces a later version that is lost.
         if let Some((content, lost)) = entry.content.as_mut().zip(self.entry(&id).and_then(|it| it.content)) {
             content.version = content.version.max(lost.version + 1);
         }
+
         self.write(entry, body).await?;
         drop(lock);
         self.spread(&id).await?;
@@ -50,6 +53,7 @@ impl Objects {
             }
             return Ok(is_readable);
         }
+
         if let Some(content) = saved.content.as_mut().filter(|it| it.checksum.is_some() && Some(**it) != known.content)
         {
             content.version += 1;

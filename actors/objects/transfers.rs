@@ -37,10 +37,12 @@ impl Objects {
     pub(crate) async fn copy_all(&self, ids: Vec<String>, accepts_holders: bool) -> Vec<(Entry, MemberId)> {
         let failures = &Mutex::new(BTreeMap::<(MemberId, Kind), u32>::new());
         let copy = |id: String| async move {
-            let (entry, nodes) = (self.entry(&id).filter(|entry| entry.is_held_by(self.name()))?, self.nodes());
+            let entry = self.entry(&id).filter(|entry| entry.is_held_by(self.name()))?;
+            let nodes = self.nodes();
             if !accepts_holders && nodes.work(&entry, false) != Some(Work::Copy) {
                 return None;
             }
+
             for node in nodes.targets(&entry) {
                 let key = (node.clone(), entry.kind());
                 if !accepts_holders && entry.is_held_by(node.node_id.as_str())
@@ -52,8 +54,10 @@ impl Objects {
                     failures.lock().remove(&key);
                     return Some((entry, node));
                 }
+
                 *failures.lock().entry(key).or_default() += 1;
             }
+
             tokio::task::consume_budget().await;
             None
         };
@@ -69,11 +73,13 @@ impl Objects {
                 holders.push(node);
             }
         }
+
         if holders.len() == COPIES && !holders.contains(&self.me) {
             let _lock = self.lock(id).await;
             self.remove_own(&entry).await?;
             self.apply(entry.claimed(self.name(), CopyState::Missing, now_ms()));
         }
+
         Ok(())
     }
 
@@ -82,7 +88,9 @@ impl Objects {
         if self.nodes().older().any(|older| older == node) {
             return self.copy_to_older(entry, node).await;
         }
-        let (call, mut is_first) = (NodeCall::Storage { call: StorageCall::Keep { entry: to_json(entry) } }, true);
+
+        let call = NodeCall::Storage { call: StorageCall::Keep { entry: to_json(entry) } };
+        let mut is_first = true;
         loop {
             let started = clock::now();
             match call_node(&*self.cluster, node, &call, CALL_TIMEOUT_MAX).await {
@@ -94,6 +102,7 @@ impl Objects {
                 None if is_first && clock::now() > started + BUSY_AFTER => {}
                 _ => return false,
             }
+
             is_first = false;
         }
     }
@@ -108,6 +117,7 @@ impl Objects {
             let call = NodeCall::Storage { call: StorageCall::Copy { key: entry.key.clone() } };
             call_node(&*self.cluster, node, &call, CALL_TIMEOUT_MAX).await == Some(StorageAnswer::Done)
         };
+
         if is_accepted {
             self.registry.publish(entry.clone().claimed(node.node_id.as_str(), CopyState::Accepted, now_ms())).await;
         }
@@ -118,11 +128,13 @@ impl Objects {
     pub(crate) async fn keep(&self, from: &MemberId, entry: Entry) -> Result<StorageAnswer, Unavailable> {
         let id = entry.id.clone();
         let Ok(lock) = timeout(BUSY_AFTER, self.lock(&id)).await else { return Ok(StorageAnswer::Busy) };
+
         // An entry without content stands for an older node's file, which is not in the catalog yet.
         let current = || self.entry(&id).unwrap_or_else(|| entry.clone());
         if entry.content.is_some() {
             self.apply(entry.clone());
         }
+
         self.check(current(), Depth::Checksum(Duration::ZERO)).await?;
         let entry = current();
         if !entry.is_deleted() && !entry.is_held_by(self.name()) {
@@ -133,6 +145,7 @@ impl Objects {
             }
             metrics::counter!("starling_storage_copied_bytes_total").increment(current().bytes());
         }
+
         drop(lock);
         let ids = [&id];
         tokio::join!(self.store_catalog(), self.announce(&ids)).0?;

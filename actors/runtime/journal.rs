@@ -135,6 +135,7 @@ impl Journal {
         let mut kept = self.kept.lock();
         kept.last += 1;
         kept.refused_rooms = kept.refused_rooms.wrapping_add(u32::from(kind == EventKind::Refused));
+
         let facts = EventFacts { why: facts.why.map(bounded), action: facts.action.map(bounded), ..facts };
         let entry = JournalEntry { node: self.node.clone(), number: kept.last, at_ms, kind, facts };
         if kept.entries.len() >= JOURNAL_ENTRIES_MAX {
@@ -192,7 +193,8 @@ mod tests {
     #[test]
     fn full_journal_drops_oldest_entries_and_continues_numbers() {
         let journal = journal(JOURNAL_ENTRIES_MAX + 5);
-        let (mut seen, mut after) = (Vec::new(), 1);
+        let mut seen = Vec::new();
+        let mut after = 1;
         loop {
             let page = journal.after(after, None);
             assert!(page.len() <= JOURNAL_PAGE_ENTRIES);
@@ -200,6 +202,7 @@ mod tests {
             after = last.number;
             seen.extend(page.into_iter().map(|entry| entry.number));
         }
+
         assert_eq!(seen.first(), Some(&6));
         assert_eq!(seen.len(), JOURNAL_ENTRIES_MAX);
         assert_eq!(seen.last(), Some(&(JOURNAL_ENTRIES_MAX as u64 + 5)));

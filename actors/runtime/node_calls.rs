@@ -47,13 +47,15 @@ pub async fn call_all<'a, A, F: Future<Output = Option<A>>>(
     call: impl FnMut(&'a MemberId) -> F,
 ) -> Answers<A> {
     let calls: Vec<F> = nodes.iter().map(call).collect();
-    let (results, mut answers) = (join_all(calls).await, Answers { answered: Vec::new(), silent: Vec::new() });
+    let results = join_all(calls).await;
+    let mut answers = Answers { answered: Vec::new(), silent: Vec::new() };
     for (node, result) in nodes.iter().cloned().zip(results) {
         match result {
             Some(answer) => answers.answered.push((node, answer)),
             None => answers.silent.push(node),
         }
     }
+
     answers
 }
 
@@ -92,6 +94,7 @@ pub async fn call_living_node<A: DeserializeOwned>(
             tokio::time::sleep(RETRY_PAUSE).await;
         }
     };
+
     let mut view = cluster.view();
     let died = async { view.wait_for(|view| view.alive(node).is_none()).await.is_ok() };
     tokio::select! {

@@ -43,8 +43,10 @@ impl Advisor {
         let sum = |of: fn(&RecordingLoad) -> u32| {
             loads(&view).fold(0_u32, |sum, (_, load)| sum.saturating_add(of(&load.recordings)))
         };
-        let (unstarted, waiting) = (sum(|it| it.unstarted), sum(|it| it.waiting));
+        let unstarted = sum(|it| it.unstarted);
+        let waiting = sum(|it| it.waiting);
         let streams = sum(|it| it.waiting_stream_millicores);
+
         self.pools.retain(|name, _| policy.pools.contains_key(name));
         for (name, rules) in &policy.pools {
             let observation = Observation {
@@ -59,6 +61,7 @@ impl Advisor {
             };
             self.pools.entry(name.clone()).or_default().update(&observation, now);
         }
+
         self.last = Some((policy, view, unix_ms));
     }
 
@@ -67,6 +70,7 @@ impl Advisor {
         let refusing = loads(view).filter(|(_, load)| load.refused_rooms > 0);
         let counts: BTreeMap<MemberId, u32> =
             refusing.map(|(member, load)| (member.id.clone(), load.refused_rooms)).collect();
+
         // The count of a member that was not in the last view may be days old.
         let was_known = |id: &MemberId| {
             self.last.as_ref().and_then(|(_, last, _)| last.alive(id)).is_some_and(|member| member.metadata.is_some())
@@ -79,7 +83,9 @@ impl Advisor {
     /// The numbers of each pool, by its name.
     pub fn sizes(&self) -> impl Iterator<Item = (&str, PoolSize)> {
         self.pools.iter().map(|(name, pool)| {
-            let (wanted, running, needed) = (pool.wanted, pool.running, pool.needed);
+            let wanted = pool.wanted;
+            let running = pool.running;
+            let needed = pool.needed;
             (name.as_str(), PoolSize { wanted, running, needed, is_held: self.hold.is_some() })
         })
     }
@@ -98,6 +104,7 @@ impl Advisor {
             let pool = Pool::of(view, rules);
             rules.keep.iter().filter(move |id| pool.nodes.iter().all(|node| node.member.id.node_id != **id))
         });
+
         Some(Advice {
             missing_kept_nodes: missing_kept_nodes.cloned().collect(),
             node_id: view.me.node_id.clone(),

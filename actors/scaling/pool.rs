@@ -110,12 +110,13 @@ impl<'a> Pool<'a> {
         let people = fitting.map(|(used, person)| (1.0 - used) / person).reduce(f64::min);
         let capturing: f64 = self.loads().map(|load| f64::from(load.recordings.capturing)).sum();
         let has = |role: Role| self.policy.roles.contains(&role);
+
         Headroom {
             cpu_used_percent: whole(cpu * 100.0),
             egress_used_percent: whole(egress * 100.0),
             percent: 100_u32.saturating_sub(whole(load * 100.0)),
             participants,
-            people: people.filter(|_| has(Role::Room)).map(whole),
+            people: if has(Role::Room) { people.map(whole) } else { None },
             people_measured: people_measured && has(Role::Room),
             recording_slots: (has(Role::Record) && size.capture_slots > 0.0)
                 .then(|| whole(size.capture_slots * running - capturing)),

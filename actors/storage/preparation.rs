@@ -22,7 +22,10 @@ impl Storage {
                 });
             });
         }
-        while let Some(store) = self.shared().filter(|_| self.has_atomic_create.get().is_none()) {
+
+        while let Some(store) = self.shared()
+            && self.has_atomic_create.get().is_none()
+        {
             self.probe_atomic_create(store, node).await;
             tokio::time::sleep(PROBE_RETRY).await;
         }
@@ -39,9 +42,11 @@ impl Storage {
                 false
             }
         };
+
         if is_atomic {
             tracing::info!("storage decides which node composes a recording: its conditional put is atomic");
         }
+
         // Only this task sets it.
         let _ = self.has_atomic_create.set(is_atomic);
     }
@@ -50,7 +55,8 @@ impl Storage {
 /// Deletes what a crashed process has left of its uploads. object_store calls such files `NAME#NUMBER`, and does not list them.
 fn delete_partial_files(folder: &Path, before: SystemTime) {
     for entry in std::fs::read_dir(folder).into_iter().flatten().flatten() {
-        let (path, name) = (entry.path(), entry.file_name());
+        let path = entry.path();
+        let name = entry.file_name();
         let is_partial =
             name.to_string_lossy().split_once('#').is_some_and(|(_, number)| number.parse::<u64>().is_ok());
         if entry.file_type().is_ok_and(|kind| kind.is_dir()) {

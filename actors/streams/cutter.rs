@@ -61,7 +61,8 @@ impl Cutter {
         start_ms: u64,
         mut take: impl FnMut(Segment) -> Result<(), String>,
     ) -> Result<(), String> {
-        let (mut splitter, format) = (TsSplitter::new(frames_min), format!("-output_ts_offset {start_ms}ms -f mpegts"));
+        let mut splitter = TsSplitter::new(frames_min);
+        let format = format!("-output_ts_offset {start_ms}ms -f mpegts");
         self.copy(&format, |bytes| splitter.push(bytes).into_iter().try_for_each(&mut take)).await?;
         splitter.finish().map_or(Ok(()), take)
     }
@@ -84,13 +85,16 @@ impl Cutter {
                 "{width}:{height}:force_original_aspect_ratio=decrease,format=yuvj444p,pad={width}:{height}:-1:-1"
             ),
         };
-        let (mut due_ms, mut pictures) = (FIRST_IMAGE_MS, Vec::new());
+
+        let mut due_ms = FIRST_IMAGE_MS;
+        let mut pictures = Vec::new();
         while let Some(tag) = next(&mut self.receiver).await? {
             if tag.is_key_frame() {
                 pictures.clear();
             } else if !tag.is_picture() || !(1..DECODED_MAX).contains(&pictures.len()) {
                 continue;
             }
+
             // Times are rounded, and a key frame is the cheapest image.
             let late_ms = tag.at_ms().saturating_add(2).checked_sub(due_ms);
             pictures.push(tag);
@@ -99,6 +103,7 @@ impl Cutter {
                 take(self.image_of_last(&pictures, &scale).await?)?;
             }
         }
+
         if due_ms == FIRST_IMAGE_MS && !pictures.is_empty() {
             take(self.image_of_last(&pictures, &scale).await?)?;
         }
@@ -106,7 +111,8 @@ impl Cutter {
     }
 
     async fn image_of_last(&self, pictures: &[Tag], scale: &str) -> Result<Vec<u8>, String> {
-        let (mut writer, last) = (self.tags.writer(), pictures.len() - 1);
+        let mut writer = self.tags.writer();
+        let last = pictures.len() - 1;
         let file = pictures.iter().map(|tag| writer.write(tag)).collect::<Vec<_>>().concat();
         let arguments = format!(
             "-an -frames:v 1 -vf trim=start_frame={last},scale={scale} -threads 1 -c:v mjpeg -q:v 3 -f image2pipe"
@@ -126,6 +132,7 @@ impl Cutter {
             }
             Ok::<(), String>(())
         };
+
         let reading = async {
             let mut buffer = vec![0; 64 * 1_024];
             while let Ok(length @ 1..) = output.read(&mut buffer).await {

@@ -41,6 +41,7 @@ impl Fmp4Splitter {
                 _ => {}
             }
         }
+
         fragments
     }
 
@@ -70,7 +71,9 @@ fn child(mut bytes: &[u8], wanted: [u8; 4]) -> Option<&[u8]> {
 
 fn video_frames(moof: &[u8]) -> Option<u32> {
     let track = child(moof, *b"traf")?;
-    number(child(track, *b"trun")?, 4).filter(|_| child(track, *b"tfhd").and_then(|it| number(it, 4)) == Some(1))
+    let frames = number(child(track, *b"trun")?, 4)?;
+    let track_id = number(child(track, *b"tfhd")?, 4)?;
+    (track_id == 1).then_some(frames)
 }
 
 /// Whether the first slice among these NAL units is of an IDR picture.
@@ -100,7 +103,8 @@ mod tests {
     #[test]
     fn parts_are_found_bytewise_and_sound_alone_joins_the_next() {
         let init = [boxed("ftyp", b"isom"), boxed("moov", b"")].concat();
-        let (first, second) = (fragment(1, 0x65), [fragment(2, 0x65), fragment(1, 0x41)].concat());
+        let first = fragment(1, 0x65);
+        let second = [fragment(2, 0x65), fragment(1, 0x41)].concat();
         let mut splitter = Fmp4Splitter::default();
         let found: Vec<_> = [&init[..], &first, &second].concat().chunks(1).flat_map(|it| splitter.push(it)).collect();
         let part = |bytes, is_independent| Fragment::Part { bytes, frames: 15, is_independent };

@@ -33,9 +33,13 @@ pub async fn resolve(url: &StreamUrl, allowed: &AllowedAddresses) -> Result<Vec<
     let mut found: Vec<SocketAddr> = found.ok().and_then(Result::ok).into_iter().flatten().collect();
     let refused = found.iter().find_map(|address| allowed.check(address.ip()).err());
     found.retain(|address| allowed.check(address.ip()).is_ok());
+
     // SRT tries only the first, and every machine has IPv4.
     found.sort_by_key(SocketAddr::is_ipv6);
-    refused.filter(|_| found.is_empty()).map_or(Ok(found), Err)
+    match refused {
+        Some(refused) if found.is_empty() => Err(refused),
+        _ => Ok(found),
+    }
 }
 
 pub(crate) struct Sender {
@@ -52,7 +56,9 @@ pub(crate) struct Sender {
 impl Sender {
     /// Sends until the stream ends, or the destination is removed or given up.
     pub(crate) async fn run(mut self) {
-        while let Some(tags) = self.tags.subscribe().filter(|_| !self.status.is_closed()) {
+        while let Some(tags) = self.tags.subscribe()
+            && !self.status.is_closed()
+        {
             let Err(error) = self.connect_and_send(tags).await else { return };
             tracing::warn!(egress = self.id, url = ?self.url, %error, "stream not delivered");
             metrics::counter!("starling_stream_output_failures_total").increment(1);
@@ -68,6 +74,7 @@ impl Sender {
         let first = addresses.first().ok_or_else(|| format!("the name {} is not known", self.url.host))?;
         let mut command = Command::from(ffmpeg::command().map_err(|error| ffmpeg::start_error(&error))?);
         command.args(COPY.split_whitespace());
+
         match &self.url.target {
             Target::Srt(options) => {
                 command.args(options.iter().flat_map(|(option, value)| [*option, value]));
@@ -80,12 +87,14 @@ impl Sender {
                 let local = relay.address().map_err(|error| error.to_string())?;
                 command.args(["-rtmp_tcurl", server_url, "-rtmp_app", application, "-rtmp_playpath", key]);
                 command.args(["-flvflags", "no_duration_filesize", "-f", "flv", &format!("rtmp://{local}")]);
+
                 let relay = tokio::spawn(relay.run());
                 let result = self.send(command, tags).await;
                 if result.is_ok() {
                     // The relay may still have the end of the stream.
                     tokio::time::sleep(Duration::from_secs(1)).await;
                 }
+
                 relay.abort();
                 result
             }
@@ -99,10 +108,14 @@ impl Sender {
         else {
             return Err("ffmpeg has no pipes".to_owned());
         };
-        let (mut progress, mut log) = (BufReader::new(progress).lines(), BufReader::new(log).lines());
+
+        let mut progress = BufReader::new(progress).lines();
+        let mut log = BufReader::new(log).lines();
         let status = self.status.clone();
+
         let mut writing = std::pin::pin!(write_tags(pipe, tags, &status));
-        let (mut first_message, mut is_written) = (None, false);
+        let mut first_message = None;
+        let mut is_written = false;
         loop {
             tokio::select! {
                 result = &mut writing, if !is_written => match result? {
@@ -144,6 +157,7 @@ async fn write_tags(
             return Ok(Written::UntilExit);
         }
     }
+
     Ok(Written::Whole)
 }
 

@@ -77,7 +77,8 @@ impl Stream {
     ) -> Result<Self, String> {
         let channel = Ok(broadcast::Sender::new(LAG_TAGS_MAX));
         let tags = Tags(Arc::new(Mutex::new(TagsState { headers: Vec::new(), channel })));
-        let (millicores, output) = (crate::millicores(&composition), tags.clone());
+        let millicores = crate::millicores(&composition);
+        let output = tags.clone();
         let engine = Engine::start(composition, encoder, folder, move |event| output.handle(event))?;
         Ok(Self { id: id.to_owned(), engine, tags, outputs: Vec::new(), millicores, fed_at: clock::now() })
     }
@@ -87,6 +88,7 @@ impl Stream {
         if let Err(error) = &self.tags.0.lock().channel {
             return StreamAnswer::Refused(error.clone());
         }
+
         self.fed_at = clock::now();
         let mut earlier = std::mem::take(&mut self.outputs);
         for (url, was_live) in urls {
@@ -96,6 +98,7 @@ impl Stream {
             };
             self.outputs.push(output);
         }
+
         if !self.engine.feed(feed) {
             // The records may have had events, so the recorder has to describe the room again.
             return StreamAnswer::Running;
@@ -108,13 +111,16 @@ impl Stream {
         let (status, receiver) = watch::channel(OutputStatus::default());
         match String::from_utf8_lossy(&url.bytes()).parse() {
             Ok(url) => {
-                let (allowed, tags, attempts) = (allowed.clone(), self.tags.clone(), Attempts::new(was_live));
+                let allowed = allowed.clone();
+                let tags = self.tags.clone();
+                let attempts = Attempts::new(was_live);
                 tokio::spawn(Sender { id: self.id.clone(), url, allowed, tags, attempts, status }.run());
             }
             Err(error) => {
                 status.send_replace(OutputStatus { state: OutputState::Failed, error: format!("{error}"), retries: 0 });
             }
         }
+
         receiver
     }
 

@@ -26,7 +26,8 @@ impl Telephone {
     /// # Errors
     /// [`TelephoneError`] for a wrong request, and for a call that fails before the request is answered.
     pub async fn dial(&self, mut request: lk::CreateSipParticipantRequest) -> Result<lk::SipParticipantInfo> {
-        let (settings, waits) = (&self.shared.routing.settings, request.wait_until_answered);
+        let settings = &self.shared.routing.settings;
+        let waits = request.wait_until_answered;
         let plan = match (request.trunk.take(), settings.providers.iter().find(|it| it.name == request.sip_trunk_id)) {
             (Some(config), _) => plan(inline_trunk(config), request)?,
             (None, Some(provider)) => plan_by_provider(provider, request)?,
@@ -36,7 +37,9 @@ impl Telephone {
             }
         };
         settings.check_server(&plan.next_hop, "the trunk")?;
-        let (limits, claims) = (settings.limits.get(), &plan.claims);
+
+        let limits = settings.limits.get();
+        let claims = &plan.claims;
         let names = limits
             .check_room_name(&claims.video.room)
             .and(limits.check_identity(&claims.sub))
@@ -45,6 +48,7 @@ impl Telephone {
             .and(limits.check_metadata(&claims.metadata))
             .and(limits.check_attributes(&claims.attributes))
             .map_err(invalid)?;
+
         self.place(plan, waits).await
     }
 
@@ -66,17 +70,18 @@ impl Telephone {
             provider,
             lk::CreateSipParticipantRequest { sip_call_to: number, room_name: room.into(), ..Default::default() },
         )?;
+
         plan.claims = plan.party.claims_of_guest(room.into());
-        (plan.claims.video.invited, plan.options.has_menu, plan.page_calls_max) =
-            (true, true, Some(provider.dial_calls_max));
+        plan.claims.video.invited = true;
+        plan.options.has_menu = true;
+        plan.page_calls_max = Some(provider.dial_calls_max);
         self.place(plan, true).await
     }
 
     async fn place(&self, plan: DialPlan, waits: bool) -> Result<lk::SipParticipantInfo> {
-        let (id, mut started) = (
-            plan.party.call_id.clone(),
-            Err(TelephoneError::NotReady("no node takes calls: set telephone.port".into())),
-        );
+        let id = plan.party.call_id.clone();
+        let mut started = Err(TelephoneError::NotReady("no node takes calls: set telephone.port".into()));
+
         // One node makes all calls of the page through one provider, so that their limit is exact.
         let (key, nodes_max) =
             if plan.page_calls_max.is_some() { (&plan.party.trunk_id, 1) } else { (&id, usize::MAX) };
@@ -87,6 +92,7 @@ impl Telephone {
                 break;
             }
         }
+
         started?;
         let is_done = |call: &CallSummary| if waits { call.was_answered } else { !call.sid.is_empty() };
         let call = self.await_call(&id, JOIN_TIME + plan.options.ringing_timeout.unwrap_or_default(), is_done).await?;
@@ -118,6 +124,7 @@ impl Telephone {
                 }
             }
         };
+
         tokio::time::timeout(limit, waiting)
             .await
             .map_err(|_| TelephoneError::Unavailable("the call's node has not reported the result".into()))?
@@ -136,6 +143,7 @@ impl Telephone {
         self.shared.routing.settings.check_server(&Uri::parse(&uri).unwrap_or_default(), "transfer_to")?;
         check_headers(&request.headers, &Default::default()).and(check_durations(&[request.ringing_timeout]))?;
         self.shared.calls.complete().await?;
+
         let is_meant =
             |call: &CallSummary| call.room == request.room_name && call.identity == request.participant_identity;
         let found = self
@@ -145,13 +153,16 @@ impl Telephone {
             .running()
             .find(|it| is_meant(&it.summary))
             .map(|it| (it.node.clone(), it.summary.clone()));
+
         let (node, call) = found.ok_or_else(|| {
             TelephoneError::Unknown(format!("a call of {:?} in this room", request.participant_identity))
         })?;
         if !call.was_answered {
             return Err(TelephoneError::NotReady("the call has not been answered yet".into()));
         }
-        let (id, timeout) = (Ids::random().sid("STR_"), duration(request.ringing_timeout).unwrap_or(TRANSFER_TIME));
+
+        let id = Ids::random().sid("STR_");
+        let timeout = duration(request.ringing_timeout).unwrap_or(TRANSFER_TIME);
         let transfer = Transfer {
             id: id.clone(),
             uri,
@@ -160,6 +171,7 @@ impl Telephone {
             timeout,
         };
         self.ask(&node, Request::Transfer { call: call.id.clone(), transfer: transfer.into() }).await?;
+
         let is_done = |call: &CallSummary| call.transfer.as_ref().is_some_and(|(latest, _)| *latest == id);
         match self.await_call(&call.id, timeout + Duration::from_secs(5), is_done).await?.transfer {
             Some((_, status)) if status.0 >= 300 => Err(TelephoneError::Sip(status)),

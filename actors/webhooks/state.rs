@@ -38,7 +38,7 @@ impl Members {
 
     /// The node for copies while no other one has the table.
     fn backup(&self) -> Option<&MemberId> {
-        self.released.first().filter(|_| self.living.len() == self.released.len() + 1)
+        if self.living.len() == self.released.len() + 1 { self.released.first() } else { None }
     }
 }
 
@@ -116,10 +116,12 @@ impl Outbox {
     /// The sender has queued an event for these URLs.
     pub(crate) fn add(
         &mut self,
-        (room, room_name): (RoomKey, String),
+        room: RoomKey,
+        room_name: String,
         event: PendingWebhook,
         urls: BTreeSet<String>,
-        (now, now_ms): (Instant, i64),
+        now: Instant,
+        now_ms: i64,
     ) {
         let id = event.id.clone();
         if urls.is_empty() {
@@ -162,6 +164,7 @@ impl Outbox {
         self.adopt(table, members, now, &mut effects);
         self.yield_events(table, members, &mut effects);
         self.write_waiting(table, members, now, &mut effects);
+
         for (id, state) in take(&mut self.ended) {
             let Some(known) = table.entry(&id).filter(|known| known.state != State::Done) else { continue };
             if state == State::Done || known.sender == self.me || !members.living.contains(&known.sender) {
@@ -174,6 +177,7 @@ impl Outbox {
                 });
             }
         }
+
         effects.casts = effects.entries.iter().flat_map(|entry| backup_messages(table, entry)).collect();
         effects
     }
@@ -183,12 +187,15 @@ impl Outbox {
         let senders: BTreeSet<&MemberId> = lost.iter().map(|(entry, _)| &entry.sender).collect();
         let since = |sender: &MemberId| (sender.clone(), self.lost_since.get(sender).copied().unwrap_or(now));
         self.lost_since = senders.into_iter().map(since).collect();
+
         if self.phase != Phase::Stopping {
             effects.adopted = self.copies.take_lost(&members.living);
         }
+
         if self.phase != Phase::Running || members.adopter() != Some(&self.me) {
             return;
         }
+
         lost.retain(|(entry, _)| !self.own.contains_key(&entry.id) && !self.ended.contains_key(&entry.id));
         lost.sort_by_key(|(entry, _)| entry.queued_us);
         for (entry, waiting) in lost {
@@ -214,10 +221,10 @@ impl Outbox {
 
     fn write_waiting(&mut self, table: &EventTable, members: &Members, now: Instant, effects: &mut Effects) {
         let mut bytes: usize = table.waiting().map(|(_, waiting)| waiting.size()).sum();
-        let backup = members.backup().filter(|_| self.own.len() <= COPIES_MAX);
+        let backup = if self.own.len() <= COPIES_MAX { members.backup() } else { None };
         let is_stopping = self.phase == Phase::Stopping;
         for (id, OwnEvent { waiting, queued_at, queued_us, was_refused, .. }) in &mut self.own {
-            waiting.copied_to = backup.filter(|_| !waiting.is_in_room).cloned();
+            waiting.copied_to = if waiting.is_in_room { None } else { backup.cloned() };
             let known = table.entry(id);
             let is_due = match known.map(|known| (&known.state, &known.sender)) {
                 Some((State::Waiting(stored), sender)) if *sender == self.me => **stored != *waiting,
@@ -233,6 +240,7 @@ impl Outbox {
                     true
                 }
             };
+
             if is_due {
                 effects.entries.push(Entry {
                     id: id.clone(),

@@ -40,7 +40,7 @@ impl Cluster {
     fn add(&mut self, node: usize, events: impl IntoIterator<Item = PendingWebhook>) {
         for event in events {
             let urls = ["x", "y"].into_iter().map(String::from).filter(|url| !event.delivered.contains(url)).collect();
-            self.nodes[node].add((ROOM, "room".into()), event, urls, (self.now, 0));
+            self.nodes[node].add(ROOM, "room".into(), event, urls, self.now, 0);
         }
     }
 
@@ -81,11 +81,13 @@ fn one_node_adopts_the_events_of_a_lost_one_in_their_order() {
     cluster.nodes[0].delivered("z", "x");
     cluster.close(0);
     cluster.set_living(&[1, 2]);
+
     let expected = [PendingWebhook { delivered: ["x".to_owned()].into(), ..event("z") }, event("a")];
     assert_eq!((cluster.step(2).adopted, cluster.step(1).adopted), (vec![], expected.to_vec()));
     cluster.add(1, expected);
     cluster.deliver(1, "z");
     assert_eq!(cluster.close(1).adopted, []);
+
     cluster.set_living(&[2]);
     assert_eq!(cluster.step(2).adopted, [event("a")]);
 }
@@ -122,6 +124,7 @@ fn a_node_that_was_thought_dead_yields_and_its_disk_brings_nothing_back() {
     let mut cluster = Cluster::new();
     let disk = cluster.close(0).entries;
     cluster.set_living(&[1, 2]);
+
     let adopted = cluster.step(1).adopted;
     cluster.add(1, adopted);
     cluster.deliver(1, "z");
@@ -134,7 +137,8 @@ fn a_node_that_was_thought_dead_yields_and_its_disk_brings_nothing_back() {
 
 #[test]
 fn an_event_beyond_the_limit_is_reported_once_and_written_when_there_is_space() {
-    let (mut cluster, large) = (Cluster::new(), PendingWebhook { event: vec![0; 690_000].into(), ..event("") });
+    let mut cluster = Cluster::new();
+    let large = PendingWebhook { event: vec![0; 690_000].into(), ..event("") };
     cluster.add(0, (0..98).map(|number| PendingWebhook { id: format!("{number:02}"), ..large.clone() }));
     cluster.nodes[0].room_closed(ROOM);
     let effects = cluster.nodes[0].reconcile(&cluster.table, &cluster.members, cluster.now);
@@ -146,9 +150,11 @@ fn an_event_beyond_the_limit_is_reported_once_and_written_when_there_is_space() 
 
 #[test]
 fn a_released_node_gets_copies_while_no_other_has_the_table() {
-    let (mut cluster, mut copies) = (Cluster::new(), Copies::default());
+    let mut cluster = Cluster::new();
+    let mut copies = Copies::default();
     cluster.members.released = vec![member(1)];
     assert_eq!(cluster.close(0).casts, []);
+
     cluster.set_living(&[0, 1]);
     let kept = cluster.step(0).casts;
     cluster.deliver(0, "z");
@@ -156,6 +162,7 @@ fn a_released_node_gets_copies_while_no_other_has_the_table() {
         assert!(to == member(1) && copies.receive(&member(0), message));
     }
     assert_eq!([&[member(0)][..], &[], &[]].map(|living| copies.take_lost(living)), [vec![], vec![event("a")], vec![]]);
+
     cluster.set_living(&[1, 2]);
     assert_eq!((cluster.step(2).adopted, cluster.table.waiting().count()), (vec![], 0));
 }
@@ -170,7 +177,8 @@ fn a_released_node_at_its_limit_can_update_its_copies_and_displaces_no_other() {
 
 #[test]
 fn a_process_that_was_frozen_pauses_once() {
-    let (mut outbox, start) = (Outbox::new(member(0)), starling_runtime::clock::now());
+    let mut outbox = Outbox::new(member(0));
+    let start = starling_runtime::clock::now();
     let at = |seconds| start + std::time::Duration::from_secs(seconds);
     let until = Some(at(20) + STALL_WAIT);
     assert_eq!([0, 1, 20, 22, 24, 25].map(|it| outbox.pause(at(it))), [None, None, until, until, until, None]);

@@ -77,12 +77,16 @@ pub(crate) fn run(arguments: &CaptureArguments) -> Result<(), Box<dyn Error>> {
             people.add(identity, token, Publishes { camera: true, microphone: true }, None);
         }
     }
+
     people.run_until_connected()?;
     people.run_until("all rooms are being recorded", |_| recording_count(&recordings) == arguments.rooms)?;
     people.run_for(WARM_UP)?;
 
-    let (before, length) = (usage(node.pid()), Duration::from_secs(arguments.seconds));
-    let (packets, after, seconds) = (people.run_for(length)?.packets_sent, usage(node.pid()), length.as_secs_f64());
+    let before = usage(node.pid());
+    let length = Duration::from_secs(arguments.seconds);
+    let packets = people.run_for(length)?.packets_sent;
+    let after = usage(node.pid());
+    let seconds = length.as_secs_f64();
     let load_average = process_usage::load_average();
 
     people.leave();
@@ -107,6 +111,7 @@ pub(crate) fn run(arguments: &CaptureArguments) -> Result<(), Box<dyn Error>> {
     );
     println!("{line}");
     append(arguments.output.as_deref(), &format!("{line}\n"))?;
+
     Ok(())
 }
 
@@ -153,5 +158,6 @@ fn read_back(recordings: &Path) -> Result<Totals, Box<dyn Error>> {
         totals.seconds += manifest.duration_us as f64 / 1e6;
         fs::remove_dir_all(folder)?;
     }
+
     Ok(totals)
 }

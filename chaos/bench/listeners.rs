@@ -86,12 +86,14 @@ struct Measurement {
 
 /// Measures each server, and prints the table. A server that fails keeps its rows so far, and fails the run at the end.
 pub(crate) fn run(arguments: &ListenersArguments) -> Result<(), Box<dyn Error>> {
-    let (sizes, joins) = (arguments.sizes.as_slice(), usize::from(arguments.joins));
+    let sizes = arguments.sizes.as_slice();
+    let joins = usize::from(arguments.joins);
     let largest = sizes.iter().try_fold(0, |before, size| (*size >= before + joins).then_some(*size));
     let largest =
         largest.ok_or(format!("each of --sizes must exceed the one before it by at least {joins} (--joins)"))?;
     allow_open_files(2 * largest + 1_000)?;
     str0m::crypto::from_feature_flags().install_process_default();
+
     let mut table = String::from(
         "\n| server | listeners | CPU for one more join | ratio to the first row | joins per second | memory | memory per listener | \
          idle, share of a core |\n|---|---|---|---|---|---|---|---|\n",
@@ -100,17 +102,19 @@ pub(crate) fn run(arguments: &ListenersArguments) -> Result<(), Box<dyn Error>> 
     let servers =
         [("Starling", &arguments.starling), ("baseline", &arguments.baseline), ("LiveKit", &arguments.livekit)];
     let only_largest = [largest];
+
     let layouts = match arguments.room_size {
         None => vec![(ONE_ROOM, sizes), (SMALL_ROOM, &only_largest)],
         Some(0) => vec![(ONE_ROOM, sizes)],
         Some(room_size) => vec![(room_size, sizes)],
     };
+
     for (server, binary) in servers {
         let Some(binary) = binary else { continue };
         let mut first_ms = None;
         for &(room_size, sizes) in &layouts {
             let layout = if room_size == ONE_ROOM { String::new() } else { format!(" in rooms of {room_size}") };
-            let result = measure(arguments, (binary, server == "LiveKit"), room_size, sizes, |measurement| {
+            let result = measure(arguments, binary, server == "LiveKit", room_size, sizes, |measurement| {
                 let row = row(server, &layout, measurement, *first_ms.get_or_insert(measurement.join_ms));
                 eprint!("{row}");
                 table.push_str(&row);
@@ -118,7 +122,10 @@ pub(crate) fn run(arguments: &ListenersArguments) -> Result<(), Box<dyn Error>> 
             failures.extend(result.err().map(|error| format!("{server}{layout} failed: {error}. ")));
         }
     }
-    let (failures, machine, load) = (failures.concat(), process_usage::machine(), process_usage::load_average());
+
+    let failures = failures.concat();
+    let machine = process_usage::machine();
+    let load = process_usage::load_average();
     write!(
         table,
         "\n{failures}The last {joins} joins before each size, without idle CPU, whose variation gives the ±. {machine}; load average {load}."
@@ -140,7 +147,8 @@ fn row(server: &str, layout: &str, measurement: Measurement, first_ms: f64) -> S
 /// Starts a server, and reports a measurement at each size.
 fn measure(
     arguments: &ListenersArguments,
-    (binary, is_livekit): (&Path, bool),
+    binary: &Path,
+    is_livekit: bool,
     room_size: usize,
     sizes: &[usize],
     mut report: impl FnMut(Measurement),
@@ -153,6 +161,7 @@ fn measure(
         let list_all = format!("--set=room.listed_max={}", sizes.last().unwrap_or(&0));
         Server::starling(binary, &["--set=logging.level=warn", CAPACITY, &list_all])
     }?;
+
     let measured = runtime.block_on(async {
         let mut listeners = Listeners::start(&server.url, server.pid(), room_size).await?;
         for size in sizes {
@@ -178,10 +187,12 @@ struct Listeners {
 
 impl Listeners {
     async fn start(url: &str, pid: u32, room_size: usize) -> Result<Self, Failure> {
-        let (empty_kb, (sender, updates)) = (usage(pid).rss_kb, unbounded_channel());
+        let empty_kb = usage(pid).rss_kb;
+        let (sender, updates) = unbounded_channel();
         let signalling =
             timeout(JOIN_TIMEOUT, Dialer::default().join_with_two_peers(url, &token(0, room_size))).await??;
-        let (tasks, roster) = (vec![connect(signalling, Some(sender)).await?], BTreeSet::from([identity(0)]));
+        let tasks = vec![connect(signalling, Some(sender)).await?];
+        let roster = BTreeSet::from([identity(0)]);
         Ok(Self { url: url.into(), pid, room_size, empty_kb, tasks, updates, roster })
     }
 
@@ -189,15 +200,24 @@ impl Listeners {
         self.grow(size - joins, Duration::ZERO).await?;
         sleep(SETTLE).await;
         let idle_before = self.idle_cores().await;
-        let (start, before, first) = (Instant::now(), usage(self.pid), self.tasks.len());
+        let start = Instant::now();
+        let before = usage(self.pid);
+        let first = self.tasks.len();
+
         self.grow(size, pause).await?;
-        let (joins, took) = ((size - first) as f64, start.elapsed());
+        let joins = (size - first) as f64;
+        let took = start.elapsed();
         sleep_until(start + PERIOD.mul_f64((took + SETTLE).div_duration_f64(PERIOD).ceil())).await;
-        let (window, joined) = (start.elapsed(), usage(self.pid));
-        let (idle_after, idle) = (self.idle_cores().await, usage(self.pid));
+
+        let window = start.elapsed();
+        let joined = usage(self.pid);
+        let idle_after = self.idle_cores().await;
+        let idle = usage(self.pid);
         self.check().await?;
+
         let idle_before = idle_before + idle_after * joins / size as f64;
         let idle_cores = idle_before.midpoint(idle_after);
+
         // On average, half of the new listeners were missing while the others joined.
         let idle_ns = idle_cores * (window.as_nanos() as f64 - took.as_nanos() as f64 * joins / 2.0 / size as f64);
         Ok(Measurement {
@@ -213,21 +233,25 @@ impl Listeners {
 
     /// CPU time per second over one [`PERIOD`].
     async fn idle_cores(&self) -> f64 {
-        let (start, before) = (Instant::now(), usage(self.pid));
+        let start = Instant::now();
+        let before = usage(self.pid);
         sleep(PERIOD).await;
         (usage(self.pid).cpu_ns as f64 - before.cpu_ns as f64) / start.elapsed().as_nanos() as f64
     }
 
     /// Adds listeners until there are `size`, and waits until they are connected.
     async fn grow(&mut self, size: usize, pause: Duration) -> Result<(), Failure> {
-        let (mut joins, mut due) = (JoinSet::new(), Instant::now());
+        let mut joins = JoinSet::new();
+        let mut due = Instant::now();
         for number in self.tasks.len()..size {
             if joins.len() >= JOINS_AT_ONCE {
                 self.tasks.extend(joins.join_next().await.transpose()?.transpose()?);
             }
+
             sleep_until(due).await;
             due += pause;
-            let (url, token) = (self.url.clone(), token(number, self.room_size));
+            let url = self.url.clone();
+            let token = token(number, self.room_size);
             joins.spawn(async move {
                 let dialer = Dialer { tls: None, rosters: Rosters::None };
                 let join = async { connect(dialer.join_with_two_peers(&url, &token).await?, None).await };
@@ -235,6 +259,7 @@ impl Listeners {
                 joined.map_err(|error| format!("{} cannot join: {error}", identity(number)))
             });
         }
+
         while let Some(joined) = joins.join_next().await {
             self.tasks.push(joined??);
         }
@@ -248,6 +273,7 @@ impl Listeners {
             let reason = ended.await?.err().unwrap_or_else(|| "the server ended its session".into());
             return Err(format!("one of {size} listeners was dropped: {reason}").into());
         }
+
         for info in std::iter::from_fn(|| self.updates.try_recv().ok()).flat_map(|update| update.participants) {
             match info.state() {
                 State::Active => drop(self.roster.insert(info.identity)),
@@ -255,7 +281,9 @@ impl Listeners {
                 State::Joining | State::Joined => {}
             }
         }
-        let (known, expected) = (self.roster.len(), size.min(self.room_size));
+
+        let known = self.roster.len();
+        let expected = size.min(self.room_size);
         if known == expected {
             Ok(())
         } else {

@@ -36,6 +36,7 @@ pub(crate) fn measure(scenario: &Scenario, length: Duration) -> io::Result<f64> 
     let sockets: Vec<UdpSocket> =
         (0..scenario.rooms * scenario.members).map(|_| UdpSocket::bind("127.0.0.1:0")).collect::<io::Result<_>>()?;
     sockets.iter().for_each(enlarge_buffers);
+
     let addresses: Vec<SocketAddr> = sockets.iter().map(UdpSocket::local_addr).collect::<io::Result<_>>()?;
     let sources = sources(scenario, &addresses);
     let is_over = Arc::new(AtomicBool::new(false));
@@ -44,6 +45,7 @@ pub(crate) fn measure(scenario: &Scenario, length: Duration) -> io::Result<f64> 
         move || receive(&sockets, &is_over)
     });
     let result = std::thread::spawn(move || send(sources, length)).join();
+
     is_over.store(true, Ordering::Relaxed);
     let ended = receivers.join();
     match (result, ended) {
@@ -67,6 +69,7 @@ fn sources(scenario: &Scenario, addresses: &[SocketAddr]) -> Vec<Source> {
                 bytes: AUDIO_BYTES + RTP_OVERHEAD_BYTES,
                 receivers: receivers(),
             };
+
             let video = Source {
                 next,
                 interval: FRAME_INTERVAL,
@@ -74,11 +77,13 @@ fn sources(scenario: &Scenario, addresses: &[SocketAddr]) -> Vec<Source> {
                 bytes: PACKET_BYTES + RTP_OVERHEAD_BYTES,
                 receivers: receivers(),
             };
+
             // Video first: a shorter datagram can end a GSO message, but not begin one.
             sources.extend(scenario.publishes.camera.then_some(video));
             sources.extend(scenario.publishes.microphone.then_some(audio));
         }
     }
+
     sources
 }
 
@@ -86,7 +91,10 @@ fn send(mut sources: Vec<Source>, length: Duration) -> io::Result<f64> {
     let socket = UdpSocket::bind("127.0.0.1:0")?;
     enlarge_buffers(&socket);
     let mut batch = GsoBatch::new();
-    let (start, before, mut sent) = (Instant::now(), thread_cpu_ns()?, 0);
+    let start = Instant::now();
+    let before = thread_cpu_ns()?;
+
+    let mut sent = 0;
     while start.elapsed() < length {
         let now = Instant::now();
         sent += queue_due(&mut sources, now, &mut batch);
@@ -94,6 +102,7 @@ fn send(mut sources: Vec<Source>, length: Duration) -> io::Result<f64> {
         let next = sources.iter().map(|source| source.next).min().unwrap_or(now + length);
         std::thread::sleep(next.max(now + TURN_INTERVAL).saturating_duration_since(Instant::now()));
     }
+
     Ok((thread_cpu_ns()? - before) as f64 / 1_000.0 / sent.max(1) as f64)
 }
 
@@ -109,12 +118,15 @@ fn queue_due(sources: &mut [Source], now: Instant, batch: &mut GsoBatch<&'static
             }
         }
     }
+
     count
 }
 
 fn receive(sockets: &[UdpSocket], is_over: &AtomicBool) {
-    let (mut waiter, mut batch) = (Waiter::default(), ReceiveBatch::new());
+    let mut waiter = Waiter::default();
+    let mut batch = ReceiveBatch::new();
     sockets.iter().for_each(|socket| waiter.add(socket));
+
     while !is_over.load(Ordering::Relaxed) {
         waiter.wait(RECEIVE_WAIT);
         for (index, socket) in
@@ -140,7 +152,8 @@ mod tests {
     fn datagrams_for_one_receiver_share_a_message() {
         let webinar = &SCENARIOS[0];
         let addresses: Vec<SocketAddr> = (1..=60).map(|port| ([127, 0, 0, 1], port).into()).collect();
-        let (mut sources, mut batch) = (sources(webinar, &addresses), GsoBatch::new());
+        let mut sources = sources(webinar, &addresses);
+        let mut batch = GsoBatch::new();
         let datagrams = queue_due(&mut sources, Instant::now() + FRAME_INTERVAL, &mut batch);
         assert_eq!((datagrams, batch.runs().len()), (59 * (FRAME_PACKETS + 1), 59));
     }

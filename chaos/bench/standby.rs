@@ -67,11 +67,13 @@ struct Round {
 /// Runs all rounds and prints the results.
 pub(crate) fn run(arguments: &StandbyArguments) -> Result<(), Box<dyn Error>> {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
-    let (mut with, mut without) = (Vec::new(), Vec::new());
+    let mut with = Vec::new();
+    let mut without = Vec::new();
     for _ in 0..arguments.rounds.max(1) {
         with.push(runtime.block_on(round(arguments, true))?);
         without.push(runtime.block_on(round(arguments, false))?);
     }
+
     let participants = arguments.participants as f64;
     let each =
         |rounds: &[Round], pick: fn(&Round) -> f64| median(rounds.iter().map(pick).collect()).unwrap_or_default();
@@ -92,6 +94,7 @@ pub(crate) fn run(arguments: &StandbyArguments) -> Result<(), Box<dyn Error>> {
     );
     println!("{line}");
     append(arguments.output.as_deref(), &format!("{line}\n"))?;
+
     Ok(())
 }
 
@@ -113,8 +116,10 @@ async fn measure(arguments: &StandbyArguments, takeover: bool, folder: &Path) ->
         settings: vec![format!("cluster.takeover={takeover}")],
     })?;
     testbed.start_all(TIMEOUT).await?;
+
     for number in 0..arguments.participants {
-        let (identity, room) = (identity(number), format!("standby-{}", number / ROOM_PARTICIPANTS));
+        let identity = identity(number);
+        let room = format!("standby-{}", number / ROOM_PARTICIPANTS);
         testbed.bots.join(BotOptions {
             identity,
             room,
@@ -123,13 +128,18 @@ async fn measure(arguments: &StandbyArguments, takeover: bool, folder: &Path) ->
         });
         sleep(JOIN_PAUSE).await;
     }
+
     await_media(&testbed, arguments.participants).await?;
     sleep(WARM_UP).await;
-    let (before, start) = (read_counters(&testbed).await?, Instant::now());
+    let before = read_counters(&testbed).await?;
+    let start = Instant::now();
     sleep(Duration::from_secs(arguments.seconds)).await;
-    let (after, seconds) = (read_counters(&testbed).await?, start.elapsed().as_secs_f64());
+
+    let after = read_counters(&testbed).await?;
+    let seconds = start.elapsed().as_secs_f64();
     (0..arguments.participants).for_each(|number| testbed.bots.leave(&identity(number)));
     testbed.stop(TIMEOUT).await;
+
     Ok(Round {
         cpu_ms: (after.cpu_ms - before.cpu_ms) / seconds,
         sent_bytes: (after.sent_bytes - before.sent_bytes) / seconds,
@@ -146,10 +156,12 @@ fn identity(number: usize) -> String {
 async fn await_media(testbed: &Testbed, participants: usize) -> Result<(), Box<dyn Error>> {
     let start = Instant::now();
     loop {
-        let (now_ms, mut receiving) = (testbed.clock.now_ms(), 0);
+        let now_ms = testbed.clock.now_ms();
+        let mut receiving = 0;
         testbed
             .bots
             .for_each_log(|log| receiving += usize::from(log.recent_publishers(now_ms, RECENT_MS).next().is_some()));
+
         if receiving == participants {
             return Ok(());
         }
@@ -158,6 +170,7 @@ async fn await_media(testbed: &Testbed, participants: usize) -> Result<(), Box<d
                 format!("only {receiving} of {participants} participants receive media within {TIMEOUT:?}").into()
             );
         }
+
         sleep(POLL_INTERVAL).await;
     }
 }
@@ -176,5 +189,6 @@ async fn read_counters(testbed: &Testbed) -> Result<Round, Box<dyn Error>> {
         all.checkpoints += sum("starling_spares_sent_total ");
         all.protected_sessions += sum("starling_spares_kept ");
     }
+
     Ok(all)
 }

@@ -50,14 +50,19 @@ fn measure(folder: &Path, loops: u64) -> Result<String, Box<dyn Error>> {
     ffmpeg(folder, &format!("{CAMERA} camera.ivf"))?;
     ffmpeg(folder, &format!("{MICROPHONE} sound.ogg"))?;
     ffmpeg(folder, "-i sound.ogg -map 0 -c copy -f data sound.opus")?;
+
     let seconds = (loops * CLIP_S) as f64;
     let input = |file: &str| format!("-re -stream_loop {} -threads 1 -i {file} ", loops.saturating_sub(1));
     let before = children_cpu();
     ffmpeg(folder, &((input("camera.ivf") + &input("sound.ogg")).repeat(CAMERAS.into()) + GRAPH))?;
+
     let floor = (children_cpu() - before).as_secs_f64() / seconds;
-    let (before, own_before) = (children_cpu(), own_cpu()?);
+    let before = children_cpu();
+    let own_before = own_cpu()?;
     let (tags, memory) = stream(folder, loops)?;
-    let (children, own) = ((children_cpu() - before).as_secs_f64() / seconds, (own_cpu()? - own_before) / seconds);
+    let children = (children_cpu() - before).as_secs_f64() / seconds;
+    let own = (own_cpu()? - own_before) / seconds;
+
     Ok(format!(
         "\nA live stream of {CAMERAS} cameras of 360p with sound in 720p30, {seconds} s: {:.2} cores ({own:.2} of them outside of ffmpeg), \
          {:.2} x one ffmpeg graph ({floor:.2} cores). {:.0} tags/s; memory after each loop {memory:?} MB. {}; load average {}.\n",
@@ -88,37 +93,47 @@ fn own_cpu() -> Result<f64, Box<dyn Error>> {
 
 /// Feeds the clips to an engine. Returns the number of its tags, and the megabytes of this process after each loop.
 fn stream(folder: &Path, loops: u64) -> Result<(usize, Vec<u64>), Box<dyn Error>> {
-    let (camera, sound) = (std::fs::read(folder.join("camera.ivf"))?, std::fs::read(folder.join("sound.opus"))?);
-    let (pictures, sounds) = (ivf_frames(&camera), Vec::from_iter(sound.chunks_exact(OPUS_BYTES)));
+    let camera = std::fs::read(folder.join("camera.ivf"))?;
+    let sound = std::fs::read(folder.join("sound.opus"))?;
+    let pictures = ivf_frames(&camera);
+    let sounds = Vec::from_iter(sound.chunks_exact(OPUS_BYTES));
     let (events, received) = std::sync::mpsc::channel();
     let on_event =
         move |event| drop(events.send(if let EngineEvent::Ended(result) = event { Some(result) } else { None }));
     let composition = Composition::new(Layout::Grid, Canvas::DEFAULT);
     let engine = Engine::start(composition, VideoEncoder::X264, folder.join("cards"), on_event)?;
-    let (start, mut records, mut memory) = (Instant::now(), room(), Vec::new());
-    let (mut picture, mut sequence) = (0, 0);
+    let start = Instant::now();
+
+    let mut records = room();
+    let mut memory = Vec::new();
+    let mut picture = 0;
+    let mut sequence = 0;
     for step in 0..(loops * CLIP_S * 50) as usize {
         std::thread::sleep((start + Duration::from_millis(20) * step as u32).saturating_duration_since(Instant::now()));
-        records.extend(packets(CAMERAS, (step, step * 960, false), &[sounds[step % sounds.len()]]));
+        records.extend(packets(CAMERAS, step, step * 960, false, &[sounds[step % sounds.len()]]));
         if picture * 5 <= step * 3 {
             let parts = pictures[picture % pictures.len()].chunks(1_200);
             for (index, part) in parts.clone().enumerate() {
-                let header = (sequence, picture * 3_000, index + 1 == parts.len());
-                records.extend(packets(0, header, &[&[u8::from(index == 0) << 4], part]));
+                let is_last = index + 1 == parts.len();
+                records.extend(packets(0, sequence, picture * 3_000, is_last, &[&[u8::from(index == 0) << 4], part]));
                 sequence += 1;
             }
             picture += 1;
         }
+
         if !engine.feed(Feed { epoch: 1, records: std::mem::take(&mut records) }) {
             return Err("the composer is too slow".into());
         }
+
         memory.extend(
             (step % 500 == 499).then(|| own_field("statm", 1)).transpose()?.map(|pages| pages * 4_096 / 1_000_000),
         );
     }
+
     drop(engine);
     let mut events: Vec<Option<Result<(), String>>> = received.into_iter().collect();
     events.pop().flatten().transpose()?;
+
     // The decoders count once they have ended.
     std::thread::sleep(Duration::from_millis(500));
     Ok((events.len(), memory))
@@ -134,7 +149,9 @@ fn room() -> Vec<Record> {
             codec,
             source: Source::Unknown,
         };
-        let (participant, identity) = (name.clone(), name.clone());
+
+        let participant = name.clone();
+        let identity = name.clone();
         let joined = Event::Joined { participant, identity, name: name.clone(), is_agent: false, kind: 0 };
         [joined, publish(number, Codec::Vp8), publish(CAMERAS + number, Codec::Opus)]
     };
@@ -142,8 +159,9 @@ fn room() -> Vec<Record> {
 }
 
 /// The same packet of each person.
-fn packets(first_track: u16, (sequence, timestamp, marker): (usize, usize, bool), payload: &[&[u8]]) -> Vec<Record> {
-    let (sequence, timestamp) = ((sequence as u16).to_be_bytes(), (timestamp as u32).to_be_bytes());
+fn packets(first_track: u16, sequence: usize, timestamp: usize, marker: bool, payload: &[&[u8]]) -> Vec<Record> {
+    let sequence = (sequence as u16).to_be_bytes();
+    let timestamp = (timestamp as u32).to_be_bytes();
     let packet = [&[0x80, u8::from(marker) << 7][..], &sequence, &timestamp, &[0; 4], &payload.concat()].concat();
     (first_track..first_track + CAMERAS).map(|track| Record::Rtp { track, packet: packet.clone() }).collect()
 }

@@ -27,16 +27,19 @@ impl Roster {
     }
 
     fn update(&mut self, participant: &ParticipantInfo, log: &mut BotLog, now_ms: u64) {
-        let (identity, sid) = (participant.identity.clone(), participant.sid.clone());
+        let identity = participant.identity.clone();
+        let sid = participant.sid.clone();
         if participant.state == State::Disconnected as i32 {
             if self.sids.remove(&sid) {
                 log.note(now_ms, BotEvent::ParticipantLeft { identity, sid });
             }
             return;
         }
+
         if self.sids.insert(sid.clone()) {
             log.note(now_ms, BotEvent::ParticipantJoined { identity: identity.clone(), sid });
         }
+
         for track in &participant.tracks {
             let kind = if track.r#type == TrackType::Video as i32 { MediaKind::Video } else { MediaKind::Audio };
             if self.sources.insert(track.sid.clone(), source(&identity, kind)).is_none() {

@@ -93,26 +93,37 @@ impl Disk {
     /// Cuts the power, and returns the disk with some sectors of the unsynced writes and some of the deleted files.
     pub(crate) fn crash(&self, random: &mut impl Rng) -> Self {
         let disk = self.snapshot();
-        let (mut before, mut after) = (self.state(), disk.state());
-        (before.writes_left, after.is_full) = (Some(0), before.is_full);
+        let mut before = self.state();
+        let mut after = disk.state();
+        before.writes_left = Some(0);
+        after.is_full = before.is_full;
+
         for (File { written, .. }, file) in before.files.iter().zip(&mut after.files) {
             if random.random() {
                 file.synced.length = written.length;
             }
+
             for (number, page) in
                 written.pages.iter().filter(|(number, page)| file.written.pages.get(number) != Some(page))
             {
                 let torn = Arc::make_mut(file.synced.pages.entry(*number).or_insert_with(|| Arc::new([0; PAGE])));
-                for (old, new) in torn.chunks_mut(SECTOR).zip(page.chunks(SECTOR)).filter(|_| random.random()) {
-                    old.copy_from_slice(new);
+                for (old, new) in torn.chunks_mut(SECTOR).zip(page.chunks(SECTOR)) {
+                    if random.random() {
+                        old.copy_from_slice(new);
+                    }
                 }
             }
+
             file.synced.pages.split_off(&(file.synced.length as usize).div_ceil(PAGE));
             file.written = file.synced.clone();
         }
-        for (path, bytes) in before.deleted.iter().filter(|_| random.random()) {
-            after.objects.put_opts(path, bytes.clone().into(), PutMode::Create.into()).now_or_never();
+
+        for (path, bytes) in &before.deleted {
+            if random.random() {
+                after.objects.put_opts(path, bytes.clone().into(), PutMode::Create.into()).now_or_never();
+            }
         }
+
         drop(after);
         disk
     }

@@ -32,10 +32,10 @@ impl InjectableFault for Migration {
     }
 
     async fn inject(&self, _: usize, testbed: &mut Testbed) -> Result<(), TestbedError> {
-        let (Some(http), to) = (testbed.responsive_node(None), testbed.nodes[self.to].name.clone()) else {
-            return Ok(());
-        };
+        let Some(http) = testbed.responsive_node(None) else { return Ok(()) };
+        let to = testbed.nodes[self.to].name.clone();
         let rooms = self.rooms.clone();
+
         // Other faults must not wait for the migrations.
         tokio::spawn(async move {
             for room in rooms {
@@ -43,6 +43,7 @@ impl InjectableFault for Migration {
                 let _ = post_admin(&http, &format!("rooms/{room}/move"), &json!({ "to": to }), TIMEOUT).await;
             }
         });
+
         Ok(())
     }
 

@@ -18,7 +18,8 @@ pub(super) fn judge(history: &History) -> Vec<String> {
     for receiver in &history.bot_logs {
         for (sender, messages) in &receiver.received_chat {
             if let Some(pair) = messages.windows(2).find(|pair| pair[1].number <= pair[0].number) {
-                let (one, two) = (pair[0].number, pair[1].number);
+                let one = pair[0].number;
+                let two = pair[1].number;
                 let at_ms = pair[1].at_ms;
                 broken.push(format!(
                     "{} received message {two} of {sender} after {one} at {at_ms} ms",
@@ -26,12 +27,15 @@ pub(super) fn judge(history: &History) -> Vec<String> {
                 ));
             }
         }
+
         let others =
             history.bot_logs.iter().filter(|other| other.room == receiver.room && other.identity != receiver.identity);
         for sender in others {
             let lost = lost(history, sender, receiver);
             if let Some((number, at_ms)) = lost.first() {
-                let (who, whom, count) = (&receiver.identity, &sender.identity, lost.len());
+                let who = &receiver.identity;
+                let whom = &sender.identity;
+                let count = lost.len();
                 let more: Vec<u32> = lost.iter().take(LISTED_MAX).map(|(number, _)| *number).collect();
                 broken.push(format!(
                     "{who} did not receive {count} messages of {whom}: {more:?}; {number} was sent at {at_ms} ms"
@@ -39,6 +43,7 @@ pub(super) fn judge(history: &History) -> Vec<String> {
             }
         }
     }
+
     broken
 }
 
@@ -47,6 +52,7 @@ fn lost(history: &History, sender: &BotLog, receiver: &BotLog) -> Vec<(u32, u64)
     let nothing = Vec::new();
     let received: &Vec<Message> = receiver.received_chat.get(&sender.identity).unwrap_or(&nothing);
     let received: std::collections::BTreeSet<u32> = received.iter().map(|message| message.number).collect();
+
     let Some(present_ms) = history
         .faults_start_ms
         .max(connected_ms(receiver))
@@ -55,6 +61,7 @@ fn lost(history: &History, sender: &BotLog, receiver: &BotLog) -> Vec<(u32, u64)
     else {
         return Vec::new();
     };
+
     let numbered =
         sender.sent_chat.iter().enumerate().map(|(number, at_ms)| (u32::try_from(number).unwrap_or(u32::MAX), *at_ms));
     numbered

@@ -17,6 +17,7 @@ pub(super) fn judge(history: &History) -> Vec<String> {
         }
         Some(_) => {}
     }
+
     let is_removal =
         |event: &&NodeEvent| event.kind == "member" && matches!(event.action.as_str(), "dead" | "restarted");
     for event in history.node_events.iter().filter(is_removal) {
@@ -29,11 +30,13 @@ pub(super) fn judge(history: &History) -> Vec<String> {
                 || fault.kind == "leave"
                 || matches!(fault.class, FaultClass::Network | FaultClass::NodeFailure)
         });
+
         // All nodes shut down at the end.
         if !is_explained && at_ms < history.ended_ms {
             broken.push(format!("{} was reported as {} at {at_ms} ms, but was running", event.to, event.action));
         }
     }
+
     broken
 }
 
@@ -46,7 +49,9 @@ mod tests {
     fn a_running_node_reported_as_dead_is_detected() {
         assert_detected_by("membership", |history| {
             history.faults = vec![fault("loss", FaultClass::Load, "", 10_000, 20_000)];
-            let (kind, to, action) = ("member".into(), "n2".into(), "dead".into());
+            let kind = "member".into();
+            let to = "n2".into();
+            let action = "dead".into();
             history.node_events.push(NodeEvent { at_ms: 15_000, kind, to, action, ..NodeEvent::default() });
         });
     }
@@ -55,7 +60,9 @@ mod tests {
     fn a_node_replaced_by_its_duplicate_is_detected() {
         assert_detected_by("membership", |history| {
             history.faults = vec![fault("twin", FaultClass::Planned, "n2", 10_000, 20_000)];
-            let (kind, to, action) = ("member".into(), "n2".into(), "restarted".into());
+            let kind = "member".into();
+            let to = "n2".into();
+            let action = "restarted".into();
             history.node_events.push(NodeEvent { at_ms: 15_000, kind, to, action, ..NodeEvent::default() });
         });
     }

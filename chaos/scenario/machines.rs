@@ -10,9 +10,11 @@ pub(super) fn draw(plan: &mut Plan) {
         |node| Partition::Public(node).into(),
         |node| Throttle { node }.into(),
     ];
+
     while plan.has_time_left() {
         for fault in faults {
-            let (duration_ms, node) = (plan.random_ms(2_000, 10_000), plan.random_node());
+            let duration_ms = plan.random_ms(2_000, 10_000);
+            let node = plan.random_node();
             plan.add(duration_ms, fault(node));
         }
     }

@@ -47,6 +47,7 @@ impl World {
         let now = self.now;
         let pace = if self.plan.balanced { SLOW } else { 1 };
         self.schedule(now + CHECK_MS * pace, Event::ClientTick { client });
+
         match self.clients[client].stage {
             Stage::Away { until } if now >= until => self.locate_room(client),
             Stage::Locating { until, request } if now >= until => {
@@ -81,6 +82,7 @@ impl World {
             self.maybe_send_request(client, host);
             return;
         }
+
         let since = *self.clients[client].bad_since.get_or_insert(now);
         if now >= since + SILENCE_MS {
             self.leave(client, host);
@@ -102,9 +104,11 @@ impl World {
             self.clients[client].stage = Stage::Away { until: self.now + REST_MS };
             return;
         }
+
         let signal_node = open[self.random.random_range(0..open.len())];
         let one = &mut self.clients[client];
-        (one.signal_node, one.routing) = (signal_node, Routing::default());
+        one.signal_node = signal_node;
+        one.routing = Routing::default();
         self.locate_part(client);
     }
 
@@ -135,12 +139,15 @@ impl World {
         let one = &mut self.clients[client];
         one.part = one.routing.ticket.as_ref().map_or(&one.room, |ticket| &ticket.subroom).clone();
         one.stage = Stage::Locating { request, until: self.now + TRY_MS };
+
         let is_new = |ticket: &Ticket| one.session.sid.is_none() && ticket.last_host.is_none();
         let create = one.routing.ticket.as_ref().is_none_or(is_new) || lost_host.is_some();
-        let (room, signal_node) = (one.part.clone(), one.signal_node);
+        let room = one.part.clone();
+        let signal_node = one.signal_node;
         let failed_host = lost_host.or_else(|| one.failed_hosts.get(&room).cloned());
         let max_participants = if self.plan.crowded { PARTICIPANTS } else { 0 };
         let hints = RoomHints { max_participants, ..RoomHints::default() };
+
         self.input(signal_node, Input::Locate { request, room, create, hints, failed_host });
     }
 
@@ -157,10 +164,13 @@ impl World {
         if !current || self.clients[client].signal_node != signal_node {
             return;
         }
+
         let one = &mut self.clients[client];
         one.failed_hosts.remove(&one.part);
         let last_host = one.routing.ticket.as_ref().and_then(|ticket| ticket.last_host.clone());
-        let (part, is_join) = (one.part.clone(), one.session.sid.is_none());
+        let part = one.part.clone();
+        let is_join = one.session.sid.is_none();
+
         match result {
             Ok(Located { host, epoch }) => self.attach_client(client, &host, epoch),
             Err(LocateError::NoCapacity { .. }) if is_join => self.return_to_root(client),
@@ -182,6 +192,7 @@ impl World {
         let until = self.now + TRY_MS + if self.has_subrooms() { ATTACH_WAIT_MS } else { 0 };
         let signal_node = self.clients[client].signal_node;
         self.clients[client].stage = Stage::Attaching { request, host, member: member.clone(), until };
+
         let boot = member.boot_id.number();
         self.relay(
             signal_node,
@@ -198,6 +209,7 @@ impl World {
         if !current {
             return;
         }
+
         match result {
             Ok(epoch) => {
                 let one = &mut self.clients[client];
@@ -235,21 +247,26 @@ impl World {
 
     /// Connects the client to its room; returns whether the room still has its session.
     pub(crate) fn connect_client(&mut self, client: usize, host: usize, sid: String) -> bool {
-        let (now, member, room) = (self.now, self.nodes[host].member(), self.clients[client].part.clone());
+        let now = self.now;
+        let member = self.nodes[host].member();
+        let room = self.clients[client].part.clone();
         let instant = self.instant();
         let Some(actor) = self.nodes[host].rooms.get_mut(&room).filter(|actor| actor.core.has_session(&sid)) else {
             self.clients[client].stage = Stage::Away { until: now + REST_MS };
             return false;
         };
+
         actor.core.client_connected(&sid, instant);
         actor.participants.insert(client, sid);
         let one = &mut self.clients[client];
         one.stage = Stage::Connected { host, member };
         one.bad_since = None;
+
         if one.joined {
             let outage = now - one.good_at;
             self.report.outages_ms.push(outage);
         }
+
         one.joined = true;
         one.good_at = now;
         true
@@ -273,6 +290,7 @@ impl World {
                 return self.pause_client(client, 0);
             }
         }
+
         let one = &mut self.clients[client];
         if one.seen.get(&one.part).is_some_and(|seen| epoch <= *seen) {
             self.pause_client(client, REST_MS);

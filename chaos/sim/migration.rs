@@ -32,15 +32,18 @@ impl World {
         let client = self.random.random_range(0..self.clients.len());
         let to = self.random.random_bool(0.5).then(|| self.random.random_range(0..self.nodes.len()));
         let to = to.map(|to| self.nodes[to].member());
+
         if self.random.random_bool(0.5) {
             let at = self.now + self.random.random_range(0..600);
             self.schedule(at, Event::ExtraFault);
         }
+
         if self.nodes[node].runs(self.now) {
             self.requested_moves += 1;
             let moves_part = self.has_subrooms() && self.random.random_ratio(2, 3);
             let one = &self.clients[client];
-            let (request, room) = (self.requested_moves, if moves_part { &one.part } else { &one.room }.clone());
+            let request = self.requested_moves;
+            let room = if moves_part { &one.part } else { &one.room }.clone();
             self.nodes[node].moves.insert(request);
             self.input(node, Input::Move { request, room, to });
         }
@@ -67,6 +70,7 @@ impl World {
                 at += late;
             }
         }
+
         let boot = self.nodes[node].boot;
         self.schedule(at, Event::Local { node, boot, payload: Payload::Input(answer) });
     }
@@ -138,7 +142,9 @@ impl World {
         let bound = u64::try_from(FROZEN_MAX.as_millis()).unwrap_or(u64::MAX);
         let late = |since: &u64| self.now > (since + bound + 1).max(one.paused_until + 1);
         let found = one.frozen.iter().find(|(_, since)| late(since));
-        if let Some((room, since)) = found.filter(|_| one.runs(self.now)) {
+        if let Some((room, since)) = found
+            && one.runs(self.now)
+        {
             let why = format!("{room} is frozen at {} since {since} ms", one.member());
             self.report_violation(BrokenInvariant::Move(why));
         }
@@ -160,6 +166,7 @@ impl World {
                 "{member} serves {room} under {epoch}, its replica is for {copy:?}"
             )));
         }
+
         if !from_replica && replica_at.is_none() && !self.nodes[node].rooms.contains_key(&room) {
             self.judge_host_capacity(node, &room);
         }
@@ -199,32 +206,41 @@ impl World {
     pub(crate) fn judge_drain(&mut self) -> Result<(), crate::Violation> {
         self.calm = true;
         let Some(node) = (0..self.nodes.len()).max_by_key(|node| self.hosted(*node)) else { return Ok(()) };
-        let (before, outages) = (self.report.moved, self.report.outages_ms.len());
-        (self.nodes[node].draining, self.nodes[node].reported_drained) = (true, false);
+        let before = self.report.moved;
+        let outages = self.report.outages_ms.len();
+        self.nodes[node].draining = true;
+        self.nodes[node].reported_drained = false;
+
         let began = self.now;
         while !self.nodes[node].reported_drained || self.inconsistency().is_some() {
             if self.now >= began + DRAINED_MS {
-                let (rooms, why) = (self.hosted(node), self.inconsistency());
+                let rooms = self.hosted(node);
+                let why = self.inconsistency();
                 self.report_violation(BrokenInvariant::NotDrained(format!("{rooms} rooms are left; {why:?}")));
             }
             self.run_until(self.now + 20)?;
         }
+
         self.report.drained_ms = self.now - began;
         self.report.drained_rooms = self.report.moved - before;
         self.report.drain_outage_ms = self.report.outages_ms.iter().skip(outages).copied().max().unwrap_or(0);
+
         if self.report.drain_outage_ms > DRAIN_OUTAGE_MS {
             let why = format!("a client was disconnected for {} ms", self.report.drain_outage_ms);
             self.report_violation(BrokenInvariant::NotDrained(why));
         }
+
         self.run_until(self.now + FORGOTTEN_MS)?;
         if self.hosted(node) > 0 {
             self.report_violation(BrokenInvariant::NotDrained("a room returned".to_owned()));
         }
+
         if let Some(left) = self.nodes.iter().find(|node| !(node.prepared.is_empty() && node.frozen.is_empty())) {
             let why =
                 format!("{} still has replicas {:?}, frozen rooms {:?}", left.member(), left.prepared, left.frozen);
             self.report_violation(BrokenInvariant::Move(why));
         }
+
         match self.inconsistency() {
             Some(why) => {
                 self.report_violation(BrokenInvariant::NotConverged(why));

@@ -24,22 +24,27 @@ impl World {
         if let Some(Starting { found: Some(replica), .. }) = self.nodes[node].starting.remove(room) {
             self.forward_replica(node, room, winner, &epoch, replica);
         }
+
         let Some(actor) = self.nodes[node].rooms.remove(room) else { return };
         self.note_rival(room, winner);
         if let Some(late) = self.nodes[node].late_searches.get_mut(room) {
             late.replicas.moved_to.get_or_insert_with(|| winner.clone());
         }
-        let (number, room) = (self.next_call(), room.to_owned());
+
+        let number = self.next_call();
+        let room = room.to_owned();
         let is_migration = actor.core.hosted().is_frozen();
         if let Some(counts) = self.report.subrooms.of(actor.core.hosted().room()) {
             *if is_migration { &mut counts.moves } else { &mut counts.conflicts } += 1;
         }
+
         if is_migration {
             let now = self.instant();
             self.with_connections(node, &room, |connections| connections.migrate(winner.clone(), now));
         } else {
             self.exempt_contested(&room);
         }
+
         self.nodes[node].retired.insert(number, Retired { room, actor, is_transferred: false });
         self.with_retired(node, number, |core, now| {
             core.input(RoomInput::ServedElsewhere { winner: winner.clone(), epoch }, now)
@@ -55,8 +60,10 @@ impl World {
         epoch: &Epoch,
         replica: Replica,
     ) {
-        let (now, number) = (self.instant(), self.next_call());
-        let (epoch, document) = (epoch.clone(), (*replica.document).clone());
+        let now = self.instant();
+        let number = self.next_call();
+        let epoch = epoch.clone();
+        let document = (*replica.document).clone();
         let departed = DepartedRoom { room: room.into(), winner: winner.clone(), epoch, document, is_migrated: false };
         self.nodes[node].replica_store.keep_departed(departed, now);
         self.perform_replica_store(node);
@@ -74,12 +81,15 @@ impl World {
         let links = self.links(node);
         retired.actor.core.set_links(links);
         act(&mut retired.actor.core, self.instant());
+
         let outputs = retired.actor.core.take_outputs();
         let deadline = retired.actor.core.next_deadline().map(|at| self.time_of(at));
-        let (room, boot) = (retired.room.clone(), self.nodes[node].boot);
+        let room = retired.room.clone();
+        let boot = self.nodes[node].boot;
         let mut goes_on = true;
         let now = self.instant();
         let participants: Vec<usize> = retired.actor.participants.keys().copied().collect();
+
         for output in outputs {
             match output {
                 Output::Cast { to, message } => self.cast(node, &to, message),
@@ -92,7 +102,9 @@ impl World {
                 Output::Redirect { winner, epoch } => {
                     retired.is_transferred = true;
                     for client in &participants {
-                        let (room, winner, epoch) = (room.clone(), winner.clone(), epoch.clone());
+                        let room = room.clone();
+                        let winner = winner.clone();
+                        let epoch = epoch.clone();
                         let at = self.now + self.random.random_range(5..40);
                         self.schedule(at, Event::ClientRedirected { client: *client, room, host: node, winner, epoch });
                     }
@@ -105,6 +117,7 @@ impl World {
                 _ => {}
             }
         }
+
         if goes_on {
             self.nodes[node].retired.insert(number, retired);
             if let Some(at) = deadline {
@@ -128,11 +141,13 @@ impl World {
         self.report.merged += 1;
         // The loser served the room until now, a little longer than the conflict lasted.
         self.exempt_contested(room);
-        let (from, boot) = (self.nodes[node].member(), self.nodes[node].boot);
+        let from = self.nodes[node].member();
+        let boot = self.nodes[node].boot;
         let peer = self.nodes.iter().position(|peer| peer.node_id == winner.node_id);
         let payload = Payload::Merge { from, call: number, room: room.to_owned(), replica };
         let sent = peer.is_some_and(|peer| self.relay(node, peer, winner.boot_id.number(), payload));
         let at = self.now + if sent { MERGE_MS } else { 0 };
+
         self.schedule(at, Event::Local { node, boot, payload: Payload::Merged { call: number } });
     }
 

@@ -1,6 +1,6 @@
 //! The start of a simulated room: from the latest replica that is found, or empty.
 
-use crate::actors::{Replica, Room};
+use crate::actors::{Replica, Room, RoomOrigin};
 use crate::event::Event;
 use crate::node::{Node, RoomActor, Starting};
 use crate::payload::Payload;
@@ -31,6 +31,7 @@ impl World {
             starting.epochs.push(epoch);
             return;
         }
+
         let me = self.nodes[node].member();
         let found = self.nodes[node].replica_store.take(&room, replica_at == Some(&me));
         let starting = Starting {
@@ -43,6 +44,7 @@ impl World {
             is_rescued: replica_at.is_some(),
         };
         self.nodes[node].starting.insert(room.clone(), starting);
+
         if let Some(replica_at) = replica_at {
             self.request_replicas(node, &room, &epoch, replica_at);
         }
@@ -56,7 +58,10 @@ impl World {
             let payload = Payload::Fetch { from: from.clone(), room: room.to_owned(), epoch: epoch.clone() };
             let is_asked = self.relay(node, peer, self.nodes[peer].boot, payload);
             let keeps = self.nodes[peer].is(replica_at);
-            let Some(starting) = self.nodes[node].starting.get_mut(room).filter(|_| is_asked) else { continue };
+            let Some(starting) = self.nodes[node].starting.get_mut(room) else { continue };
+            if !is_asked {
+                continue;
+            }
             starting.awaited.insert(peer);
             starting.replica_at = starting.replica_at.or(keeps.then_some(peer));
         }
@@ -67,10 +72,12 @@ impl World {
         // Only the search after a room's start names its epoch. The one before it takes a replica of any epoch.
         let is_starting = peer.is_some_and(|peer| self.nodes[peer].starting.contains_key(&room));
         let store = &self.nodes[node].replica_store;
-        let replica = store.copy_before(&room, &epoch, from).or_else(|| store.copy(&room).filter(|_| is_starting));
+        let replica =
+            store.copy_before(&room, &epoch, from).or_else(|| if is_starting { store.copy(&room) } else { None });
 
         let Some(peer) = peer else { return };
         let answer = Payload::Fetched { from: node, room: room.clone(), epoch, replica };
+
         // Without a link in both directions, a real call fails at once.
         if !self.relay(node, peer, from.boot_id.number(), answer)
             && let Some(starting) = self.nodes[peer].starting.get_mut(&room)
@@ -88,6 +95,7 @@ impl World {
         if starting.epochs.first() != Some(epoch) || !starting.awaited.remove(&from) {
             return;
         }
+
         starting.answered.insert(peer);
         let both = starting.found.take().into_iter().chain(theirs);
         starting.found = both.max_by(|one, other| one.age().cmp(&other.age()));
@@ -100,7 +108,8 @@ impl World {
     fn wait_for_replicas(&mut self, node: usize, room: &str, epoch: &Epoch, is_last: bool) {
         let awaits = self.nodes[node].starting.get(room).is_some_and(|starting| !starting.awaited.is_empty());
         let wait = if is_last { FETCH_MS - SEARCH_MS } else { SEARCH_MS };
-        let (at, boot) = (self.now + if awaits { wait } else { 0 }, self.nodes[node].boot);
+        let at = self.now + if awaits { wait } else { 0 };
+        let boot = self.nodes[node].boot;
         let payload = Payload::FetchEnds { room: room.to_owned(), epoch: epoch.clone(), is_last };
         self.schedule(at, Event::Local { node, boot, payload });
     }
@@ -113,9 +122,11 @@ impl World {
         let linked: Vec<bool> = self.nodes.iter().map(is_linked).collect();
         let starting = self.nodes[node].starting.get_mut(room);
         let Some(starting) = starting.filter(|it| it.epochs.first() == Some(epoch)) else { return };
+
         let replica_at = starting.replica_at;
         let is_needed = starting.found.is_none() && self.now < starting.gives_up_at;
         starting.awaited.retain(|peer| (!is_last && Some(*peer) == replica_at) || (is_needed && linked[*peer]));
+
         if starting.awaited.is_empty() {
             self.start_room_actor(node, room);
         } else {
@@ -129,15 +140,19 @@ impl World {
         let Some(starting) = self.nodes[node].starting.remove(room) else { return };
         let Starting { epochs, found, answered, is_rescued, .. } = starting;
         let Some(greatest) = epochs.iter().max().cloned() else { return };
+
         let refuses = found.is_none() && !self.calm && self.random.random_ratio(1, 100);
         if refuses {
             *self.nodes[node].ends.entry(room.to_owned()).or_default() += 1;
         } else {
             self.create_room(node, room, greatest, found.clone(), is_rescued);
-            if let Some(first) = epochs.first().filter(|_| is_rescued) {
+            if let Some(first) = epochs.first()
+                && is_rescued
+            {
                 self.search_late_replicas(node, room, first.clone(), found.as_ref(), answered);
             }
         }
+
         let boot = self.nodes[node].boot;
         for epoch in epochs {
             let room = room.to_owned();
@@ -155,9 +170,12 @@ impl World {
     }
 
     fn create_room(&mut self, node: usize, room: &str, epoch: Epoch, found: Option<Replica>, is_rescued: bool) {
-        let (now, me, seed) = (self.instant(), self.nodes[node].member(), self.random.random());
+        let now = self.instant();
+        let me = self.nodes[node].member();
+        let seed = self.random.random();
         self.report.restored += u64::from(found.is_some());
         self.judge_start(room, &epoch, found.as_ref());
+
         let is_restored = found.is_some();
         let found = found.map(|mut replica| {
             if self.plan.bug == Some(crate::bug::Bug::RenamesSessions) {
@@ -165,21 +183,25 @@ impl World {
             }
             replica
         });
-        let mut core = Room::start(&self.kind, &me, room, epoch, (found, is_rescued), seed, now);
+
+        let mut core = Room::start(&self.kind, &me, room, epoch, RoomOrigin { replica: found, is_rescued }, seed, now);
         core.withholds_answers = self.plan.bug == Some(crate::bug::Bug::NeverAnswers);
         core.keeps_sources = self.plan.bug == Some(crate::bug::Bug::KeepsSources);
+
         if !is_restored {
             self.report.subrooms.started += u64::from(is_subroom(room));
             self.blank_restarts.entry(room.to_owned()).and_modify(|at| *at = Some(self.now)).or_default();
         } else if let Some(counts) = self.report.subrooms.of(core.hosted().room()) {
             counts.failovers += u64::from(is_rescued);
         }
+
         self.with_connections(node, room, |connections| {
             connections.cancel_migration();
             if is_rescued {
                 connections.take_over(now);
             }
         });
+
         let actor = RoomActor {
             is_restored,
             participants: std::collections::BTreeMap::new(),
@@ -189,6 +211,7 @@ impl World {
         };
         self.nodes[node].rooms.insert(room.to_owned(), Box::new(actor));
         let view = self.view(node);
+
         self.with_room(node, room, |core, now| core.input(RoomInput::View(view), now));
     }
 }

@@ -117,6 +117,7 @@ fn no_history_of_faults_breaks_a_promise() {
         of.moved > 3 * SEEDS && of.aborted > SEEDS && of.drained_rooms > SEEDS,
         "too few moves for a meaningful result"
     );
+
     assert!(
         of.migration_fault_hits.iter().all(|hits| *hits > SEEDS / 5),
         "not every phase was hit: {:?}",
@@ -158,7 +159,8 @@ fn seeds_with_subrooms_that_once_broke_a_promise_keep_it() {
 fn cluster_follows_its_advice_through_faults_without_oscillating() {
     let outcome = Campaign { plan: Plan::scaled, twice_one_in: 0, ..Campaign::of(0, 2) }.run();
     assert_kept(&outcome);
-    let (started, removed) = (outcome.totals.machines_started, outcome.totals.machines_removed);
+    let started = outcome.totals.machines_started;
+    let removed = outcome.totals.machines_removed;
     assert!(started >= 2 * 3 && removed == started, "{started} started, {removed} removed");
 }
 
@@ -174,6 +176,7 @@ fn seeds_that_once_broke_a_promise_keep_it() {
 fn each_deliberate_bug_is_caught_by_the_invariant_that_is_for_it() {
     // The rarest violation occurs in one of ten histories.
     const SEEDS: u64 = 60;
+
     for bug in Bug::ALL {
         let caught = (0..SEEDS).find_map(|seed| {
             let plan = if bug.needs_subrooms() { Plan::with_subrooms(seed) } else { Plan::of_seed(seed) };
@@ -198,7 +201,8 @@ fn a_failing_seed_shrinks_to_a_shorter_story_of_the_same_failure() {
 #[test]
 fn one_seed_is_one_history() {
     for seed in [1, 2, 3] {
-        let (first, second) = (run(seed, &Plan::of_seed(seed)), run(seed, &Plan::of_seed(seed)));
+        let first = run(seed, &Plan::of_seed(seed));
+        let second = run(seed, &Plan::of_seed(seed));
         assert_eq!(first, second);
         assert!(first.is_ok());
     }

@@ -96,17 +96,21 @@ impl Namespaces {
         ip(&format!("link add {BRIDGE} type bridge"))?;
         ip(&format!("addr add {outside}/24 dev {BRIDGE}"))?;
         ip(&format!("link set {BRIDGE} up"))?;
+
         for node in 0..count {
-            let (name, link) = (namespace(node), cable(node));
+            let name = namespace(node);
+            let link = cable(node);
             ip(&format!("netns add {name}"))?;
             ip(&format!("link add {link} type veth peer name eth0 netns {name}"))?;
             ip(&format!("link set {link} master {BRIDGE} up"))?;
             ip(&format!("-n {name} addr add {}/24 dev eth0", address(node)))?;
             ip(&format!("-n {name} link set lo up"))?;
             ip(&format!("-n {name} link set eth0 up"))?;
+
             // Clients also send from other addresses of this machine, and responses need a route to them.
             ip(&format!("-n {name} route add default via {outside}"))?;
         }
+
         Ok(namespaces)
     }
 
@@ -121,13 +125,15 @@ impl Namespaces {
     /// # Errors
     /// The error of `nft`.
     pub fn set_drop_rules(&self, node: usize, drop_rules: &[DropRule]) -> io::Result<()> {
-        let (mut rules, mut outgoing) = (String::new(), String::new());
+        let mut rules = String::new();
+        let mut outgoing = String::new();
         for rule in drop_rules {
             let _ = writeln!(rules, "{}", rule.rule());
             if matches!(rule, DropRule::Public | DropRule::Everything) {
                 let _ = writeln!(outgoing, "{}", rule.rule());
             }
         }
+
         let table = format!(
             "add table inet chaos\ndelete table inet chaos\ntable inet chaos {{\nchain input {{\ntype filter hook input \
              priority 0;\n{rules}}}\nchain output {{\ntype filter hook output priority 0;\n{outgoing}}}\n}}\n"
@@ -177,9 +183,11 @@ fn run_with_input(arguments: &[&str], text: Option<&str>) -> io::Result<()> {
         .stdout(Stdio::null())
         .stderr(Stdio::piped())
         .spawn()?;
+
     if let (Some(mut input), Some(text)) = (child.stdin.take(), text) {
         input.write_all(text.as_bytes())?;
     }
+
     let done = child.wait_with_output()?;
     if done.status.success() {
         return Ok(());

@@ -95,7 +95,8 @@ impl LinkEndpoint {
 
     pub(crate) fn cast(&self, topic: Topic, urgency: Urgency, body: Bytes) -> Result<(), CastError> {
         let mut inner = self.lock();
-        let (now, mut effects) = (clock::now(), Vec::new());
+        let now = clock::now();
+        let mut effects = Vec::new();
         let result = inner.state.cast(topic, urgency, body, now, &mut effects);
         self.perform(&mut inner, effects);
         result
@@ -106,13 +107,16 @@ impl LinkEndpoint {
         if inner.ended {
             return Err(CastError::NoLink(self.member.clone()));
         }
-        let (now, mut effects) = (clock::now(), Vec::new());
+
+        let now = clock::now();
+        let mut effects = Vec::new();
         let call = inner.state.call(topic, body, timeout, now, &mut effects);
         let answer = call.map(|call| {
             let (caller, answer) = oneshot::channel();
             inner.callers.insert(call, caller);
             answer
         });
+
         self.perform(&mut inner, effects);
         answer
     }
@@ -125,10 +129,12 @@ impl LinkEndpoint {
             if inner.ended {
                 return;
             }
-            let (now, mut effects) = (clock::now(), Vec::new());
+            let now = clock::now();
+            let mut effects = Vec::new();
             inner.state.receive(envelope, now, &mut effects);
             self.perform(&mut inner, effects)
         };
+
         for (topic, body, call) in received {
             let reply = call.map(|call| self.answer_later(call));
             self.handler.handle_message(IncomingMessage { from: self.member.clone(), topic, body, reply });
@@ -147,6 +153,7 @@ impl LinkEndpoint {
             self.perform(&mut inner, effects);
             inner.transport = None;
         }
+
         self.timer.notify_one();
         self.handler.link_lost(&self.member);
     }
@@ -161,11 +168,13 @@ impl LinkEndpoint {
             let result = tokio::time::timeout(call.timeout, answer).await.ok().and_then(Result::ok);
             let mut inner = endpoint.lock();
             if !inner.ended {
-                let (now, mut effects) = (clock::now(), Vec::new());
+                let now = clock::now();
+                let mut effects = Vec::new();
                 inner.state.answer(call.call, result, now, &mut effects);
                 endpoint.perform(&mut inner, effects);
             }
         });
+
         reply
     }
 
@@ -191,6 +200,7 @@ impl LinkEndpoint {
                 Effect::Dropped(dropped) => count(dropped),
             }
         }
+
         let next = inner.state.next_deadline();
         if inner.timer_due.is_some_and(|until| next < until) {
             self.timer.notify_one();
@@ -221,15 +231,18 @@ async fn run_timer(endpoint: Arc<LinkEndpoint>) {
             inner.timer_due = Some(next);
             next
         };
+
         tokio::select! {
             biased;
             () = endpoint.timer.notified() => continue,
             () = tokio::time::sleep_until(next.into()) => {}
         }
+
         let mut inner = endpoint.lock();
         if inner.ended {
             return;
         }
+
         let mut effects = Vec::new();
         inner.state.tick(clock::now(), &mut effects);
         endpoint.perform(&mut inner, effects);
@@ -317,8 +330,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn messages_sent_before_attaching_are_delivered() {
-        let ((left, left_handler, _statuses), (right, right_handler, _right_statuses)) =
-            (endpoint("ND_right"), endpoint("ND_left"));
+        let (left, left_handler, _statuses) = endpoint("ND_right");
+        let (right, right_handler, _right_statuses) = endpoint("ND_left");
         left.cast(TOPIC, Urgency::Needed, Bytes::from_static(b"early")).unwrap();
         let answer = left.call(TOPIC, Bytes::from_static(b"echo"), Duration::from_secs(1)).unwrap();
         connect(&left, &right);
@@ -330,16 +343,20 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn unanswered_calls_end_by_timeout_or_with_the_link() {
-        let ((left, handler, mut statuses), (right, _handler, _statuses)) = (endpoint("ND_right"), endpoint("ND_left"));
+        let (left, handler, mut statuses) = endpoint("ND_right");
+        let (right, _handler, _statuses) = endpoint("ND_left");
         connect(&left, &right);
         connect(&right, &left);
+
         let timeout = Duration::from_millis(70);
         let answer = left.call(TOPIC, Bytes::new(), timeout).unwrap();
         let to = member("ND_right", 1);
         assert_eq!(answer.await.unwrap(), Err(CallError::Timeout { to: to.clone(), timeout }));
+
         let answer = left.call(TOPIC, Bytes::new(), limits::CALL_TIMEOUT_MAX).unwrap();
         right.end();
         assert!(matches!(statuses.recv().await, Some(StatusChange { link: 9, status: LinkStatus::Silent })));
+
         left.end();
         assert_eq!(answer.await.unwrap(), Err(CallError::LinkLost(to.clone())));
         handler.lost.notified().await;

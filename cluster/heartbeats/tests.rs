@@ -26,6 +26,7 @@ impl Cluster {
                 NodeId::deserialize(format!("n{number:03}").into_deserializer());
             MemberId { node_id: id.unwrap(), boot_id: BootId::after(None, 1) }
         };
+
         let mut cluster = Self {
             ids: (0..size).map(id).collect(),
             nodes: (0..size).map(|_| Heartbeats::default()).collect(),
@@ -46,10 +47,14 @@ impl Cluster {
             let load = Load { participants: u32::from(number == 0), ..Load::default() };
             let mut metadata = NodeMetadata { load, ..NodeMetadata::new(id.clone()) };
             change(number, &mut metadata);
-            let (address, round_trip) = (([10, 0, 0, 1], 1).into(), Duration::from_millis(2 * self.delay_ms));
-            let (state, link, metadata) = (MemberState::Serving, LinkState::Up, Some(metadata));
+            let address = ([10, 0, 0, 1], 1).into();
+            let round_trip = Duration::from_millis(2 * self.delay_ms);
+            let state = MemberState::Serving;
+            let link = LinkState::Up;
+            let metadata = Some(metadata);
             (id.node_id.clone(), Member { id: id.clone(), address, state, link, round_trip, metadata })
         };
+
         let members: BTreeMap<_, _> = self.ids.iter().enumerate().map(member).collect();
         for (node, me) in self.nodes.iter_mut().zip(&self.ids) {
             node.set_view(&Arc::new(View { me: me.clone(), generation: 1, members: members.clone() }), self.start);
@@ -66,6 +71,7 @@ impl Cluster {
                 while let Some((_, from, message)) = self.inboxes[me].pop_front_if(|(at, ..)| *at <= self.now_ms) {
                     node.receive(&self.ids[from], message, now);
                 }
+
                 node.tick(now);
                 while let Some(effect) = node.poll_effect() {
                     marks += usize::from(matches!(effect, Effect::Unresponsive(_)));
@@ -78,6 +84,7 @@ impl Cluster {
                 }
             }
         }
+
         marks
     }
 

@@ -71,6 +71,7 @@ pub(crate) async fn accept(
         write(&mut stream, &answer).await?;
         Ok(AuthenticatedStream { stream, link, round_trip })
     };
+
     let mut connection = with_timeout(prove).await?;
     let answered = clock::now();
     let greeting = receive(&mut connection, limits::GREETING_BYTES_MAX).await?;
@@ -91,12 +92,15 @@ pub(crate) async fn dial(
         let name = ServerName::try_from(NAME).expect("the constant is a valid server name");
         let began = clock::now();
         let connected = tls.connector.connect(name, stream).await.map_err(HandshakeError::Unreachable)?;
-        let (first_exchange, proved) = (since(began), clock::now());
+        let first_exchange = since(began);
+        let proved = clock::now();
         let (mut stream, secret, link) = export_secrets(TlsStream::Client(connected))?;
+
         // A node that closes the connection here has rejected the proof.
         let proof_rejected = |_| HandshakeError::WrongKey;
         stream.write_all(&proof::dialler_proofs(keys, &secret)).await.map_err(proof_rejected)?;
         stream.flush().await.map_err(proof_rejected)?;
+
         let mut answer = [0; proof::PROOF_BYTES];
         stream.read_exact(&mut answer).await.map_err(proof_rejected)?;
         if !proof::is_valid_acceptor_proof(keys, &secret, &answer) {
@@ -104,6 +108,7 @@ pub(crate) async fn dial(
         }
         Ok(AuthenticatedStream { stream, link, round_trip: first_exchange.min(since(proved)) })
     };
+
     let mut connection = with_timeout(prove).await?;
     send(&mut connection, greeting).await?;
     match receive(&mut connection, limits::WELCOME_BYTES_MAX).await? {
@@ -190,7 +195,9 @@ fn export_secrets(
         };
         done.map_err(|error| HandshakeError::Unreadable(error.to_string()))
     };
-    let (mut secret, mut number) = ([0; proof::EXPORTED_BYTES], [0; 8]);
+
+    let mut secret = [0; proof::EXPORTED_BYTES];
+    let mut number = [0; 8];
     export(proof::EXPORT_LABEL, &mut secret)?;
     export(proof::NUMBER_LABEL, &mut number)?;
     Ok((stream, secret, u64::from_be_bytes(number)))

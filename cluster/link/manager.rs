@@ -96,6 +96,7 @@ impl LinkManager {
                     None => pending().await,
                 }
             };
+
             tokio::select! {
                 biased;
                 changed = inputs.desired.changed() => {
@@ -110,8 +111,10 @@ impl LinkManager {
                 Some(connection) = inputs.connections.recv() => self.handle_connection(connection),
                 () = alarm => self.table.tick(clock::now()),
             }
+
             self.perform_effects().await;
         }
+
         // Dropping the closers ends the readers; the sessions then fail everything that waits for an answer.
         for link in std::mem::take(&mut self.open).into_keys() {
             self.sessions.ended(link);
@@ -225,6 +228,7 @@ impl LinkManager {
                 Effect::Event(event) => self.report(event).await,
             }
         }
+
         metrics::links_up(self.table.links_up());
     }
 
@@ -235,7 +239,8 @@ impl LinkManager {
     }
 
     fn dial(&self, member: MemberId, address: SocketAddr) {
-        let (local, outcomes) = (Arc::clone(&self.local), self.outcomes.clone());
+        let local = Arc::clone(&self.local);
+        let outcomes = self.outcomes.clone();
         tokio::spawn(async move {
             let greeting = local.greeting(Purpose::Link);
             let dialled = handshake::dial(address, &local.tls, &local.keys, &greeting).await;
@@ -255,9 +260,11 @@ impl LinkManager {
 
     fn open(&mut self, link: u64) {
         let Some(Waiting { member, mut connection, accepted, protocol }) = self.waiting.remove(&link) else { return };
-        let (answer, sessions) = (self.link_answer(protocol), self.sessions.clone());
+        let answer = self.link_answer(protocol);
+        let sessions = self.sessions.clone();
         let (closer, closed) = closable::pair();
         self.open.insert(link, closer);
+
         tokio::spawn(async move {
             if accepted && handshake::send(&mut connection, &answer).await.is_err() {
                 return sessions.report_not_opened(link);

@@ -98,6 +98,7 @@ impl Net {
             sent: 0,
         };
         net.nodes = (0..nodes).map(|node| Node { alive: false, ..net.boot(node, 0, nodes) }).collect();
+
         net
     }
 
@@ -150,13 +151,16 @@ impl Net {
                     self.send(node, to, Packet::Foca(payload));
                 }
                 Output::Changed(change) => {
-                    if let (true, MembershipChange::Up { address: to, .. }) = (self.has_pushes, &change) {
+                    if self.has_pushes
+                        && let MembershipChange::Up { address: to, .. } = &change
+                    {
                         self.send(node, *to, Packet::Push { from: address(node) });
                     }
                     self.log.push((self.now, node, change));
                 }
             }
         }
+
         self.schedule(node);
         result
     }
@@ -184,21 +188,26 @@ impl Net {
 
     /// Runs until the condition holds and returns the elapsed time, or `None` after `time`.
     pub fn run_until(&mut self, time: Duration, done: impl Fn(&Self) -> bool) -> Option<Duration> {
-        let (begin, end) = (self.now, self.now + time);
+        let begin = self.now;
+        let end = self.now + time;
+
         // The caller may have changed any node.
         self.wakes.clear();
         for node in 0..self.nodes.len() {
             self.nodes[node].wake_at = None;
             self.schedule(node);
         }
+
         loop {
             if done(self) {
                 return Some(self.now - begin);
             }
+
             let next_flight = self.in_flight.first_key_value().map(|((at, _), _)| *at);
             let next_wake = self.wakes.first().copied();
             let next = [next_flight, next_wake.map(|(at, _)| at)].into_iter().flatten().min();
             let Some(next) = next.filter(|next| *next <= end) else { break };
+
             self.now = self.now.max(next);
             if let Some((_, node)) = next_wake.filter(|(at, _)| *at == next) {
                 self.wake(node);
@@ -206,6 +215,7 @@ impl Net {
                 self.deliver(node, packet);
             }
         }
+
         self.now = end;
         None
     }
@@ -248,7 +258,11 @@ impl Net {
     fn send(&mut self, from: usize, to: SocketAddr, packet: Packet) {
         let IpAddr::V4(ip) = to.ip() else { return };
         let number = ip.to_bits().wrapping_sub(FIRST_IP) as usize;
-        let Some(receiver) = self.nodes.get(number).filter(|_| address(number) == to) else { return };
+        let Some(receiver) = self.nodes.get(number) else { return };
+        if address(number) != to {
+            return;
+        }
+
         let lost = self.rng.random::<f64>() < self.loss;
         let delay = Duration::from_micros(self.rng.random_range(100..2_000));
         if !lost && self.nodes[from].side == receiver.side {

@@ -17,15 +17,18 @@ const HANG_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Starts the task; returns its views. The thread ends with the task, or with the node's runtime.
 pub(super) async fn start(parts: Parts) -> Result<watch::Receiver<Arc<View>>, JoinError> {
-    let (listen, node) = (parts.address, Handle::current());
+    let listen = parts.address;
+    let node = Handle::current();
     let failed = move |error| JoinError::Port { listen, error };
     let (started, views) = oneshot::channel();
+
     let prepare = move |mut parts: Parts| {
         let runtime = Builder::new_current_thread().enable_all().build().map_err(failed)?;
         let _entered = runtime.enter();
         parts.udp = parts.udp.into_std().and_then(UdpSocket::from_std).map_err(failed)?;
         Ok((Runner::new(parts)?, runtime))
     };
+
     let run = move || match prepare(parts) {
         Ok((runner, runtime)) => {
             let _ = started.send(Ok(runner.views()));
@@ -34,6 +37,7 @@ pub(super) async fn start(parts: Parts) -> Result<watch::Receiver<Arc<View>>, Jo
         Err(error) => drop(started.send(Err(error))),
     };
     std::thread::Builder::new().name("cluster".into()).spawn(run).map_err(failed)?;
+
     views.await.map_err(|error| failed(std::io::Error::other(error)))?
 }
 

@@ -62,14 +62,17 @@ impl ChitchatMetadata {
     pub async fn start(config: GossipConfig) -> Result<(Self, ChitchatPort), MetadataError> {
         let pairs = encode(&config.metadata)?;
         let me = config.metadata.member.clone();
-        let (members, slot) = (watch::Sender::new(Members::new()), StateSlot::default());
+        let members = watch::Sender::new(Members::new());
+        let slot = StateSlot::default();
         let (transport, port, outbound) = channel(me.clone(), members.subscribe(), Arc::clone(&slot));
         let initial = pairs.iter().map(|(key, value)| ((*key).to_owned(), value.clone())).collect();
         let handle = spawn_chitchat(chitchat_config(&config, &me), initial, &transport)
             .await
             .map_err(MetadataError::Chitchat)?;
+
         slot.get_or_init(|| handle.chitchat());
-        let (handle, changes) = (Arc::new(handle), Arc::new(Changes::default()));
+        let handle = Arc::new(handle);
+        let changes = Arc::new(Changes::default());
         let subscription = handle.with_chitchat(|chitchat| {
             let changes = Arc::clone(&changes);
             chitchat.subscribe_event("", move |event| {
@@ -77,6 +80,7 @@ impl ChitchatMetadata {
             })
         });
         subscription.await.forever();
+
         let own = watch::Sender::new(config.metadata.clone());
         let (others_sender, others) = watch::channel(Arc::default());
         let state = ChitchatState {
@@ -89,12 +93,14 @@ impl ChitchatMetadata {
             others: others_sender,
         };
         tokio::spawn(run(state, own.subscribe(), members.subscribe(), changes));
+
         let ended = handle.termination_watcher();
         tokio::spawn(async move {
             if let Err(error) = ended.await {
                 tracing::debug!(%error, "chitchat has ended");
             }
         });
+
         Ok((Self { handle, own, members, others }, port))
     }
 }
@@ -174,6 +180,7 @@ async fn run(
             () = changes.load.notified() => state.pacing.load_received(rand::random_range(0.5..1.0), clock::now()),
             () = tokio::time::sleep_until(state.pacing.next_deadline().into()) => {}
         }
+
         while let Some(task) = state.pacing.due(clock::now()) {
             match task {
                 Task::Push => state.push(state.addresses().collect()).await,
@@ -239,15 +246,20 @@ impl ChitchatState {
 
     /// Decodes the metadata that has changed since the last call, and publishes the table if it differs.
     async fn read(&mut self) {
-        let (mut table, mut unreadable) = (Arc::clone(&self.others.borrow()), 0);
-        let (state, versions) = (self.chitchat.chitchat(), &mut self.versions);
+        let mut table = Arc::clone(&self.others.borrow());
+        let mut unreadable = 0;
+        let state = self.chitchat.chitchat();
+        let versions = &mut self.versions;
         let chitchat = state.lock().await;
-        let (nodes, me) = (chitchat.node_states(), &self.own.member);
+        let nodes = chitchat.node_states();
+        let me = &self.own.member;
+
         for (id, _) in versions.extract_if(.., |id, _| !nodes.contains_key(id)) {
             if let Some(member) = member_id(&id) {
                 Arc::make_mut(&mut table).remove(&(member, id.gossip_advertise_addr));
             }
         }
+
         for (id, node) in nodes {
             let known = versions.get(id);
             if known == Some(&node.max_version()) || (known.is_none() && versions.len() >= METADATA_NODES_MAX) {
@@ -259,6 +271,7 @@ impl ChitchatState {
                 Arc::make_mut(&mut table).insert((member, id.gossip_advertise_addr), metadata);
             }
         }
+
         drop(chitchat);
         if unreadable > 0 {
             metrics::metadata_unreadable(unreadable);

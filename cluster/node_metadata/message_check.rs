@@ -67,6 +67,7 @@ pub fn check(message: &[u8], me: &MemberId) -> Result<(), MessageError> {
     if reader.u16()? != MAGIC || reader.u8()? != VERSION {
         return Err(MessageError::Malformed);
     }
+
     match reader.u8()? {
         SYN => {
             digest(&mut reader)?;
@@ -93,7 +94,9 @@ pub(super) fn retain_in_digest(message: Vec<u8>, keep: impl Fn(&str, u64) -> boo
     if !matches!(header[3], SYN | SYN_ACK) {
         return Ok(message);
     }
-    let (mut count, mut kept) = (0_u16, Vec::with_capacity(message.len()));
+
+    let mut count = 0_u16;
+    let mut kept = Vec::with_capacity(message.len());
     for _ in 0..reader.u16()? {
         let rest = reader.0;
         let (node_id, generation) = reader.node()?;
@@ -103,6 +106,7 @@ pub(super) fn retain_in_digest(message: Vec<u8>, keep: impl Fn(&str, u64) -> boo
             count += 1;
         }
     }
+
     Ok([&header[..], &count.to_le_bytes(), &kept, reader.0].concat())
 }
 
@@ -135,16 +139,20 @@ fn delta(reader: &mut Reader<'_>, me: &MemberId) -> Result<(), MessageError> {
             }
             _ => return Err(MessageError::Malformed),
         }
+
         if plain.len() > METADATA_DELTA_BYTES_MAX {
             return Err(MessageError::TooLarge);
         }
     }
+
     operations(&mut Reader(&plain), me)
 }
 
 /// Checks the operations of a delta. The versions of a node's keys must increase, as chitchat asserts.
 fn operations(reader: &mut Reader<'_>, me: &MemberId) -> Result<(), MessageError> {
-    let (mut nodes, mut operations) = (0, 0);
+    let mut nodes = 0;
+    let mut operations = 0;
+
     // Highest version so far of the node whose operations are being read.
     let mut version: Option<u64> = None;
     while !reader.0.is_empty() {
@@ -176,11 +184,13 @@ fn operations(reader: &mut Reader<'_>, me: &MemberId) -> Result<(), MessageError
             }
             _ => return Err(MessageError::Malformed),
         }
+
         operations += 1;
         if nodes > METADATA_NODES_MAX || operations > METADATA_OPERATIONS_MAX {
             return Err(MessageError::TooLarge);
         }
     }
+
     Ok(())
 }
 
@@ -230,6 +240,7 @@ impl<'a> Reader<'a> {
         };
         self.take(address_bytes)?;
         self.u16()?;
+
         Ok((node_id, generation))
     }
 }

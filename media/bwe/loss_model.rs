@@ -77,11 +77,13 @@ impl LossModel {
         if passed < INTERVAL || self.current.packets < INTERVAL_PACKETS {
             return None;
         }
+
         self.current.sent_bps = (self.bytes as f64 * 8.0 / passed.as_secs_f64()) as f32;
         let newest = std::mem::take(&mut self.current);
         self.intervals[self.count % INTERVALS] = newest;
         self.count += 1;
-        (self.since, self.bytes) = (now, 0);
+        self.since = now;
+        self.bytes = 0;
         if newest.loss() < LOSS_MIN { None } else { self.bandwidth(&newest) }
     }
 
@@ -92,6 +94,7 @@ impl LossModel {
                 .map(|random| intervals.iter().map(|interval| interval.likelihood(random, bandwidth)).sum::<f64>());
             sums.into_iter().fold(f64::NEG_INFINITY, f64::max)
         };
+
         let unlimited = best(f64::INFINITY);
         let arrived = f64::from(newest.sent_bps) * (1.0 - newest.loss());
         let limits = BANDWIDTHS.map(|factor| (best(arrived * factor), arrived * factor));
@@ -109,7 +112,8 @@ mod tests {
     fn run(rates_bps: &[u64], random: f64, bandwidth: f64) -> Option<f64> {
         let mut now = crate::downtrack::testing::start();
         let mut model = LossModel::new(now);
-        let (mut due, mut result) = (0.0, None);
+        let mut due = 0.0;
+        let mut result = None;
         for rate in rates_bps {
             let loss = random + (1.0 - random) * (1.0 - bandwidth / *rate as f64).max(0.0);
             for _ in 0..20 {
@@ -122,6 +126,7 @@ mod tests {
                 result = model.finish_feedback(now).or(result);
             }
         }
+
         result
     }
 

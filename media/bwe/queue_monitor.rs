@@ -68,7 +68,7 @@ impl QueueMonitor {
     /// Returns the bandwidth of the path in bits per second if packets have waited for each other: all of the last
     /// feedback for some time, or its last ones in a queue that fills fast.
     pub(super) fn busy_bps(&self) -> Option<f64> {
-        self.busy.bps().filter(|_| self.millis() > QUEUE_BUSY_MS || self.busy.is_filling())
+        if self.millis() > QUEUE_BUSY_MS || self.busy.is_filling() { self.busy.bps() } else { None }
     }
 
     /// Whether the queue is so long that it would be congestion if it grew.
@@ -90,12 +90,14 @@ impl QueueMonitor {
             self.long_since = None;
             return false;
         }
+
         let passed = now.saturating_duration_since(*self.long_since.get_or_insert(now));
         if passed > QUEUE_TIME_MAX {
             self.delay.rebase();
             self.long_since = None;
             return false;
         }
+
         // After a stall of a wireless path, the first feedback alone reports a long queue.
         !passed.is_zero() && (passed >= QUEUE_TIME_MIN || self.millis() >= QUEUE_FULL_MS)
     }

@@ -55,6 +55,7 @@ impl Chat {
             value: Some(value),
             ..Default::default()
         };
+
         let message = packet.encode_to_vec();
         if self.unacked.len() >= UNACKED_MAX {
             self.unacked.pop_front();
@@ -95,12 +96,14 @@ impl Chat {
 
     /// Decodes a message; `None` for duplicates, which SDKs hide too, and for other packets than those of users and keypads.
     pub(super) fn receive(&mut self, message: &[u8]) -> Option<Received> {
-        let (packet, mut skipped) = (proto::DataPacket::decode(message).ok()?, 0);
+        let packet = proto::DataPacket::decode(message).ok()?;
+        let mut skipped = 0;
         if packet.sequence > 0 {
             let last = self.last_received.entry(packet.participant_sid).or_insert(packet.sequence - 1);
             skipped = packet.sequence.checked_sub(*last)?.checked_sub(1)?;
             *last = packet.sequence;
         }
+
         match packet.value? {
             Value::User(user) => Some(Received::Chat(ChatMessage {
                 sender: packet.participant_identity,
@@ -124,6 +127,7 @@ mod tests {
             (0..3).map(|number| chat.create("ada", vec![number]).expect("the chat is not paused")).collect();
         chat.pause();
         assert_eq!(chat.create("ada", vec![3]), None);
+
         chat.acknowledge(2);
         let again = chat.take_unacked();
         assert_eq!((again.len(), &again[0]), (2, &sent[2]));
@@ -133,7 +137,8 @@ mod tests {
 
     #[test]
     fn a_repeated_message_is_dropped() {
-        let (mut ada, mut bob) = (Chat::default(), Chat::default());
+        let mut ada = Chat::default();
+        let mut bob = Chat::default();
         let first = ada.create("ada", vec![7]).expect("the chat is not paused");
         assert_eq!(
             bob.receive(&first),
@@ -146,7 +151,8 @@ mod tests {
 
     #[test]
     fn only_messages_after_the_first_received_one_count_as_skipped() {
-        let (mut ada, mut bob) = (Chat::default(), Chat::default());
+        let mut ada = Chat::default();
+        let mut bob = Chat::default();
         let sent: Vec<_> = (0..6).filter_map(|number| ada.create("ada", vec![number])).collect();
         for (number, skipped) in [(2, 0), (5, 2)] {
             assert!(matches!(bob.receive(&sent[number]), Some(Received::Chat(it)) if it.skipped == skipped));

@@ -100,6 +100,7 @@ impl Client {
             track.request.cid.clone_from(&known.cid);
             self.published.extend(known.track.is_some().then_some(known));
         }
+
         let empty = ClientOptions { tracks: Vec::new(), subscribes: false, ..self.options.clone() };
         let sdp = Sections::new(&empty).offer(self.transport.local(), 0);
         let description =
@@ -128,18 +129,21 @@ impl Client {
             version: env!("CARGO_PKG_VERSION").into(),
             ..Default::default()
         };
+
         let settings = proto::ConnectionSettings {
             auto_subscribe: self.options.subscribes,
             adaptive_stream: self.options.feedback == Feedback::Browser,
             subscriber_allow_pause: Some(false),
             ..Default::default()
         };
+
         let request =
             proto::JoinRequest { client_info: Some(client), connection_settings: Some(settings), ..Default::default() };
         if self.sid.is_empty() {
             let add_track_requests = self.sections.published.iter().map(|track| track.request.clone()).collect();
             return proto::JoinRequest { add_track_requests, publisher_offer: Some(self.make_offer()), ..request };
         }
+
         let reconnect_reason = proto::ReconnectReason::RrSignalDisconnected as i32;
         proto::JoinRequest { reconnect: true, reconnect_reason, participant_sid: self.sid.clone(), ..request }
     }
@@ -159,7 +163,8 @@ impl Client {
         let id = self.offer.id + 1;
         let sdp = self.sections.offer(self.transport.local(), id);
         self.offer = proto::SessionDescription { r#type: "offer".into(), sdp, id, ..Default::default() };
-        (self.awaits_answer, self.needs_offer) = (true, false);
+        self.awaits_answer = true;
+        self.needs_offer = false;
         self.offer.clone()
     }
 
@@ -226,11 +231,13 @@ impl Client {
         self.chat.acknowledge(response.last_message_seq);
         let (offer, answer) = self.last_negotiation.clone().unzip();
         let has_channels = offer.as_ref().is_none_or(|offer| offer.id > 0);
-        let channels = CHANNELS.iter().filter(|_| has_channels).map(|&(stream, label)| proto::DataChannelInfo {
+        let channels = if has_channels { CHANNELS.as_slice() } else { &[] };
+        let channels = channels.iter().map(|&(stream, label)| proto::DataChannelInfo {
             label: label.into(),
             id: stream.into(),
             target: proto::SignalTarget::Publisher as i32,
         });
+
         self.requests.push_back(Request::SyncState(proto::SyncState {
             offer,
             answer,
@@ -240,12 +247,14 @@ impl Client {
             datachannel_receive_states: self.chat.receive_states(),
             ..Default::default()
         }));
+
         let tracks = self.sections.published.iter().map(|track| &track.request);
         let unanswered = tracks.filter(|track| self.published.iter().all(|known| known.cid != track.cid));
         self.requests.extend(unanswered.cloned().map(Request::AddTrack));
         self.transport.restart();
         self.early_candidates.clear();
         let offer = self.make_offer();
+
         self.requests.push_back(Request::Offer(offer));
     }
 
@@ -253,19 +262,24 @@ impl Client {
         if description.id != self.offer.id {
             return;
         }
+
         self.awaits_answer = false;
         let Some(mut answer) = read_answer(&description.sdp, |mid| description.mid_to_track_id.get(mid).cloned())
         else {
             self.leave_action = Some(LeaveAction::Reconnect("the SDP answer cannot be parsed".into()));
             return;
         };
+
         answer.remote.candidates.append(&mut self.early_candidates);
-        (self.received, self.accepts_red) = (answer.tracks, answer.accepts_red);
+        self.received = answer.tracks;
+        self.accepts_red = answer.accepts_red;
         self.events.push_back(Event::Negotiated);
         self.accepted = answer.accepted;
+
         if self.transport.handle_answer(&answer.remote, now) {
             self.resend_unacked(now);
         }
+
         self.last_negotiation = Some((self.offer.clone(), description.clone()));
         if self.needs_offer {
             self.offer_when_stable();
@@ -343,6 +357,7 @@ impl Client {
         self.transport.handle_timeout(now);
         self.handle_transport_events(now);
         let Some(last_response) = self.last_response else { return };
+
         let (interval, timeout) = self.ping;
         if now.saturating_duration_since(last_response) > timeout {
             self.leave_action.get_or_insert_with(|| LeaveAction::Resume("no response to pings".into()));
@@ -350,6 +365,7 @@ impl Client {
             self.last_ping = Some(now);
             self.requests.push_back(Request::PingReq(proto::Ping::default()));
         }
+
         if self.transport.silence(now).is_some_and(|silence| silence > MEDIA_SILENCE) && !self.awaits_answer {
             self.leave_action.get_or_insert_with(|| LeaveAction::Resume("no media from the server for 15 s".into()));
         }
@@ -358,7 +374,9 @@ impl Client {
     /// Drops the requests that the closed WebSocket has not sent.
     pub(super) fn signal_lost(&mut self) {
         self.requests.clear();
-        (self.last_response, self.last_ping, self.leave_action) = (None, None, None);
+        self.last_response = None;
+        self.last_ping = None;
+        self.leave_action = None;
         self.chat.pause();
     }
 

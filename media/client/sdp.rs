@@ -111,6 +111,7 @@ impl Sections {
         for (mid, _) in &self.all {
             let _ = write!(text, " {mid}");
         }
+
         let transport = format!(
             "c=IN IP4 0.0.0.0\r\na=ice-ufrag:{ufrag}\r\na=ice-pwd:{pwd}\r\na=fingerprint:sha-256 {fingerprint}\r\na=setup:active\r\n"
         );
@@ -119,45 +120,55 @@ impl Sections {
             "\r\na=ice-options:trickle\r\na=msid-semantic: WMS *\r\nm=application 9 UDP/DTLS/SCTP webrtc-datachannel\r\n\
              {transport}a=mid:0\r\na=sctp-port:5000\r\na=max-message-size:262144\r\n"
         );
+
         for &(mid, codec) in &self.all {
-            let (kind, track) = (codec.kind(), self.published.get(mid - 1));
-            let (name, payload_type) = (kind.name(), codec as u8);
+            let kind = codec.kind();
+            let track = self.published.get(mid - 1);
+            let name = kind.name();
+            let payload_type = codec as u8;
             let repair = match kind {
                 MediaKind::Audio => track.is_none_or(|track| !track.request.disable_red).then_some(RED),
                 MediaKind::Video => Some(RTX),
             };
-            let repair = repair.filter(|_| self.feedback == Feedback::Browser);
+            let repair = if self.feedback == Feedback::Browser { repair } else { None };
             let listed = repair.map(|repair| format!(" {repair}")).unwrap_or_default();
             let g711 = if kind == MediaKind::Audio && track.is_none() { " 0 8" } else { "" };
+
             let encoding = match codec {
                 Codec::Opus => "opus/48000/2",
                 Codec::Vp8 => "VP8/90000",
                 Codec::H264 => "H264/90000",
             };
+
             let _ = write!(
                 text,
                 "m={name} 9 UDP/TLS/RTP/SAVPF {payload_type}{listed}{g711}\r\n{transport}a=mid:{mid}\r\na=rtcp-mux\r\n\
                  a=rtpmap:{payload_type} {encoding}\r\n"
             );
+
             if !g711.is_empty() {
                 text.push_str("a=rtpmap:0 PCMU/8000\r\na=rtpmap:8 PCMA/8000\r\n");
             }
+
             if codec == Codec::H264 {
                 let _ = write!(
                     text,
                     "a=fmtp:{payload_type} level-asymmetry-allowed=1;packetization-mode=1;profile-level-id=42e01f\r\n"
                 );
             }
+
             match self.feedback {
                 Feedback::None => {}
                 Feedback::Nack => write_feedback(&mut text, codec, &["nack"]),
                 Feedback::Browser => write_like_browser(&mut text, codec, repair, track.is_some()),
             }
+
             match track {
                 Some(track) => write_sources(&mut text, track, repair == Some(RTX)),
                 None => text.push_str("a=recvonly\r\n"),
             }
         }
+
         text
     }
 }
@@ -176,22 +187,26 @@ fn write_feedback(text: &mut String, codec: Codec, feedback: &[&str]) {
 
 /// Writes the feedback, the repair format and the header extensions that Chromium offers and servers use.
 fn write_like_browser(text: &mut String, codec: Codec, repair: Option<u8>, is_sent: bool) {
-    let (kind, media) = (codec.kind(), codec as u8);
+    let kind = codec.kind();
+    let media = codec as u8;
     let feedback: &[&str] = match kind {
         MediaKind::Audio if is_sent => &["transport-cc"],
         MediaKind::Audio => &["transport-cc", "nack"],
         MediaKind::Video => &["transport-cc", "goog-remb", "nack", "nack pli", "ccm fir"],
     };
     write_feedback(text, codec, feedback);
+
     let _ = match repair {
         Some(RED) => write!(text, "a=rtpmap:{RED} red/48000/2\r\na=fmtp:{RED} {media}/{media}\r\n"),
         Some(_) => write!(text, "a=rtpmap:{RTX} rtx/90000\r\na=fmtp:{RTX} apt={media}\r\n"),
         None => Ok(()),
     };
+
     let _ = write!(
         text,
         "a=extmap:{TRANSPORT_SEQUENCE} http://www.ietf.org/id/draft-holmer-rmcat-transport-wide-cc-extensions-01\r\n"
     );
+
     let _ = match kind {
         MediaKind::Audio => write!(text, "a=fmtp:{media} minptime=10;useinbandfec=1\r\n"),
         MediaKind::Video => write!(
@@ -233,7 +248,11 @@ pub(super) struct Answer {
 pub(super) fn read_answer(text: &str, sid_of: impl Fn(&str) -> Option<String>) -> Option<Answer> {
     let mut answer = Answer::default();
     for section in text.split("\nm=") {
-        let (mut mid, mut ssrc, mut rtx_ssrc, mut direction, mut has_red) = ("", None, None, "", false);
+        let mut mid = "";
+        let mut ssrc = None;
+        let mut rtx_ssrc = None;
+        let mut direction = "";
+        let mut has_red = false;
         for line in section.lines().filter_map(|line| line.strip_prefix("a=")) {
             let (key, value) = line.trim_end().split_once(':').unwrap_or((line.trim_end(), ""));
             let number = |position| value.split(' ').nth(position)?.parse::<u32>().ok();
@@ -244,26 +263,37 @@ pub(super) fn read_answer(text: &str, sid_of: impl Fn(&str) -> Option<String>) -
                 "candidate" => answer.remote.candidates.extend(read_candidate(value)),
                 "mid" => mid = value,
                 "ssrc" => ssrc = ssrc.or(Some(number(0)?)),
-                "ssrc-group" if value.starts_with("FID ") => (ssrc, rtx_ssrc) = (number(1), number(2)),
+                "ssrc-group" if value.starts_with("FID ") => {
+                    ssrc = number(1);
+                    rtx_ssrc = number(2);
+                }
                 "rtpmap" => has_red |= number(0) == Some(RED.into()),
                 "recvonly" | "inactive" => direction = key,
                 _ => {}
             }
         }
+
         answer.accepted += usize::from(direction == "recvonly");
         answer.accepts_red |= has_red && direction == "recvonly";
-        if let Some((ssrc, sid)) = ssrc.filter(|_| direction.is_empty()).zip(sid_of(mid)) {
+        if direction.is_empty()
+            && let Some(ssrc) = ssrc
+            && let Some(sid) = sid_of(mid)
+        {
             let kind = if section.starts_with("video") { MediaKind::Video } else { MediaKind::Audio };
             answer.tracks.push(RemoteTrack { kind, sid, ssrc, rtx_ssrc });
         }
     }
+
     (!answer.remote.fingerprint.is_empty() && !answer.remote.pwd.is_empty()).then_some(answer)
 }
 
 /// Priority and address of a UDP candidate, with or without the `candidate:` prefix.
 pub(super) fn read_candidate(line: &str) -> Option<(u32, std::net::SocketAddr)> {
     let mut words = line.split_ascii_whitespace().skip(2);
-    let (transport, priority, ip, port) = (words.next()?, words.next()?, words.next()?, words.next()?);
+    let transport = words.next()?;
+    let priority = words.next()?;
+    let ip = words.next()?;
+    let port = words.next()?;
     let address = std::net::SocketAddr::new(ip.parse().ok()?, port.parse().ok()?);
     transport.eq_ignore_ascii_case("udp").then_some((priority.parse().ok()?, address))
 }
@@ -278,11 +308,14 @@ mod tests {
             codec,
             request: AddTrackRequest { layers: vec![Default::default(); layers], ..Default::default() },
         };
-        let (identity, tracks) = ("ada".into(), vec![track(Codec::Opus, 0), track(Codec::Vp8, 3)]);
+        let identity = "ada".into();
+        let tracks = vec![track(Codec::Opus, 0), track(Codec::Vp8, 3)];
         let options =
             ClientOptions { identity, tracks, subscribes: true, feedback: Feedback::Browser, is_migratable: true };
-        let (mut sections, ice) = (Sections::new(&options), IceCredentials { ufrag: "clnt".into(), pwd: "pwd".into() });
+        let mut sections = Sections::new(&options);
+        let ice = IceCredentials { ufrag: "clnt".into(), pwd: "pwd".into() };
         let first = sections.offer((&ice, "AB:CD".into()), 1);
+
         sections.add(2, 1);
         sections.publish(track(Codec::H264, 1));
         let second = sections.offer((&ice, "AB:CD".into()), 2);
@@ -294,6 +327,7 @@ mod tests {
         assert!(
             second.contains("a=group:BUNDLE 0 1 2 12 13 14 15 3\r\n") && second.contains("a=simulcast:send q;h;f\r\n")
         );
+
         sections.add(u32::MAX, u32::MAX);
         assert_eq!(sections.all.len() + 1, SECTIONS_MAX);
     }
@@ -305,9 +339,11 @@ mod tests {
                     typ host tcptype passive\r\nm=audio 9 x\r\na=mid:3\r\na=rtpmap:63 red/48000/2\r\na=ssrc:99 cname:a\r\n\
                     m=video 9 x\r\na=mid:4\r\na=ssrc:8 cname:a\r\na=ssrc:7 cname:a\r\na=ssrc-group:FID 7 8\r\n\
                     m=video 9 x\r\na=mid:5\r\na=ssrc:6 cname:a\r\na=inactive\r\n";
+
         let Answer { remote, tracks, accepts_red, .. } = read_answer(text, |mid| Some(format!("TR_{mid}"))).unwrap();
         assert_eq!((remote.ufrag.as_str(), remote.fingerprint.as_str(), accepts_red), ("0srv", "AB", false));
         assert_eq!(remote.candidates, [(77, ([127, 0, 0, 1], 7882).into())]);
+
         let audio = RemoteTrack { kind: MediaKind::Audio, sid: "TR_3".into(), ssrc: 99, rtx_ssrc: None };
         let video = RemoteTrack { kind: MediaKind::Video, sid: "TR_4".into(), ssrc: 7, rtx_ssrc: Some(8) };
         assert_eq!(tracks, [audio, video]);

@@ -60,6 +60,7 @@ impl Session {
             Response::Reconnect(_) => Some(Event::Resumed { took }),
             _ => None,
         };
+
         if let Some(event) = event {
             self.attempts = 0;
             self.client.events.push_back(event);
@@ -74,12 +75,14 @@ impl Session {
             self.client.leave_action.get_or_insert_with(|| LeaveAction::Resume(error.to_string()));
             return;
         }
+
         self.attempts = self.attempts.saturating_add(1);
         if self.client.sid().is_empty() {
             self.client.events.push_back(Event::Refused(error));
         } else if self.attempts >= ATTEMPTS_MAX {
             return self.reconnect(format!("{ATTEMPTS_MAX} failed attempts to resume: {error}"), Duration::ZERO, now);
         }
+
         let delay = DIAL_BACKOFF.pause(self.attempts);
         self.dial_after = Some(delay.mul_f64(0.5 + rand::random::<f64>()));
     }
@@ -89,7 +92,9 @@ impl Session {
         self.client = Client::new(self.client.options().clone(), Arc::clone(&self.identity));
         self.client.events = events;
         self.client.events.push_back(Event::Reconnecting(why));
-        (self.disconnected_at, self.attempts, self.dial_after) = (now, 0, Some(delay));
+        self.disconnected_at = now;
+        self.attempts = 0;
+        self.dial_after = Some(delay);
     }
 
     /// The next event.
@@ -100,7 +105,9 @@ impl Session {
             Some(LeaveAction::Resume(why)) => {
                 self.client.signal_lost();
                 self.client.events.push_back(Event::SignalLost(why));
-                (self.disconnected_at, self.attempts, self.dial_after) = (now, 0, Some(delay));
+                self.disconnected_at = now;
+                self.attempts = 0;
+                self.dial_after = Some(delay);
             }
             Some(LeaveAction::Reconnect(why)) => self.reconnect(why, delay, now),
             Some(LeaveAction::Disconnect(reason)) => {
@@ -109,6 +116,7 @@ impl Session {
             }
             None => {}
         }
+
         self.client.events.pop_front()
     }
 
@@ -125,7 +133,8 @@ mod tests {
 
     #[expect(clippy::disallowed_methods, reason = "a base for virtual time")]
     fn joined() -> (Session, Instant) {
-        let (identity, now) = ("ada".into(), Instant::now());
+        let identity = "ada".into();
+        let now = Instant::now();
         let options = ClientOptions {
             identity,
             tracks: Vec::new(),
@@ -133,6 +142,7 @@ mod tests {
             feedback: crate::Feedback::Browser,
             is_migratable: true,
         };
+
         let mut session = Session::new(options, Arc::new(Certificate::generate().unwrap()), now);
         assert!(session.poll_dial().unwrap().request.publisher_offer.is_some());
         let participant = Some(proto::ParticipantInfo { sid: "PA_1".into(), ..Default::default() });
@@ -146,11 +156,13 @@ mod tests {
         let (mut session, now) = joined();
         session.handle_signal_error(SignalError::Closed, now);
         assert!(matches!(session.poll_event(now), Some(Event::SignalLost(_))));
+
         for _ in 0..ATTEMPTS_MAX {
             assert!(session.poll_event(now).is_none());
             assert_eq!(session.poll_dial().unwrap().request.participant_sid, "PA_1");
             session.handle_signal_error(SignalError::Closed, now);
         }
+
         assert!(matches!(session.poll_event(now), Some(Event::Reconnecting(_))));
         assert!(!session.poll_dial().unwrap().request.reconnect);
     }

@@ -130,9 +130,11 @@ impl Person {
             self.next_timers = turn.now + TIMER_INTERVAL;
             self.session.client.handle_timeout(turn.now);
         }
+
         self.handle_events(turn.now_us, turn);
         let client = &mut self.session.client;
         self.receiver.request_tiles(&self.behaviour, |settings| client.send_request(Request::TrackSetting(settings)));
+
         if self.sender.is_some() && self.next_chat.is_some_and(|at| at <= turn.now) {
             self.next_chat = self.behaviour.chat_interval.map(|interval| turn.now + interval);
             let mut payload = vec![b' '; CHAT_BYTES - Stamp::BYTES];
@@ -140,6 +142,7 @@ impl Person {
             client.send_chat(payload, turn.now);
             turn.counts.chat_sent += 1;
         }
+
         client.transmit(&mut turn.outbox);
         let Some(sender) = &mut self.sender else { return };
         let accepts_red = client.accepts_red();
@@ -153,7 +156,9 @@ impl Person {
     /// Handles the events of an input that arrived at `at_us`.
     fn handle_events(&mut self, at_us: i64, turn: &mut Turn) {
         while let Some(event) = self.session.poll_event(turn.now) {
-            let (counts, history, client) = (&mut turn.counts, &mut self.history, &self.session.client);
+            let counts = &mut turn.counts;
+            let history = &mut self.history;
+            let client = &self.session.client;
             match event {
                 Event::Joined { sid, .. } => {
                     if !history.sid.is_empty() && history.sid != sid {
@@ -173,7 +178,8 @@ impl Person {
                 Event::Reconnecting(why) => {
                     counts.dropped += once(&mut history.dropped);
                     counts.add_reason(format!("dropped: {why}"), 1);
-                    (self.sender, self.receiver) = (None, Receiver::new(self.behaviour.line_bps, turn.now_us));
+                    self.sender = None;
+                    self.receiver = Receiver::new(self.behaviour.line_bps, turn.now_us);
                 }
                 Event::Resumed { .. } => {
                     counts.resumed += 1;

@@ -94,10 +94,12 @@ impl Subscription {
             let elapsed = now.saturating_duration_since(last.1).as_secs_f64();
             (ntp, last.0.wrapping_add((elapsed * f64::from(clock_rate)) as u64 as u32))
         };
+
         out.extend_from_slice(&[0x80, 200, 0, 6]);
         out.extend_from_slice(&self.ssrc.to_be_bytes());
         out.extend_from_slice(&ntp.to_be_bytes());
         out.extend_from_slice(&timestamp.to_be_bytes());
+
         // Both counters have 32 bits in the packet and wrap.
         out.extend_from_slice(&(self.counters.packets as u32).to_be_bytes());
         out.extend_from_slice(&(self.counters.octets as u32).to_be_bytes());
@@ -110,10 +112,14 @@ impl Subscription {
     pub fn handle_report_block(&mut self, now: Instant, block: &ReportBlock) -> ReceptionReport {
         self.reports.answered = true;
         let answered = self.reports.sent.iter().flatten().find(|(middle, _)| *middle == block.last_sr);
-        let rtt = answered.filter(|_| block.last_sr != 0).and_then(|(_, at)| {
-            let held = Duration::from_secs_f64(f64::from(block.delay) / 65_536.0);
-            now.saturating_duration_since(*at).checked_sub(held)
-        });
+        let rtt = match answered {
+            Some((_, at)) if block.last_sr != 0 => {
+                let held = Duration::from_secs_f64(f64::from(block.delay) / 65_536.0);
+                now.saturating_duration_since(*at).checked_sub(held)
+            }
+            _ => None,
+        };
+
         ReceptionReport {
             rtt,
             loss: f32::from(block.fraction_lost) / 256.0,

@@ -119,7 +119,8 @@ impl Subscription {
     /// Whether half of the reserved indices are used.
     #[must_use]
     pub fn needs_checkpoint(&self) -> bool {
-        let (next, rtx) = (self.numbering.next_output(), self.numbering.next_rtx);
+        let next = self.numbering.next_output();
+        let rtx = self.numbering.next_rtx;
         self.reserved.media.is_low(next, RESERVED / 2) || self.reserved.rtx.is_low(rtx, RESERVED / 2)
     }
 
@@ -145,6 +146,7 @@ impl Subscription {
         if !state.numbering.is_valid() {
             return Err(ImportError::Unsound);
         }
+
         let mut subscription = Self::new(section, now);
         subscription.target = state.target;
         subscription.paused = state.paused;
@@ -152,6 +154,7 @@ impl Subscription {
         subscription.counters = state.counters;
         subscription.reserved = state.reserved;
         subscription.last_at = now.checked_sub(age).unwrap_or(now);
+
         Ok(subscription)
     }
 }

@@ -119,6 +119,7 @@ impl Subscription {
             sent_audio: None,
         };
         subscription.set_mid(&section.mid);
+
         subscription
     }
 
@@ -129,12 +130,16 @@ impl Subscription {
             self.rtx_ssrc = section.rtx_ssrc;
             self.numbering.next_rtx = u64::from(first_indices(section).1);
         }
+
         if section.ssrc != self.ssrc {
-            let (target, paused) = (self.target, self.paused);
+            let target = self.target;
+            let paused = self.paused;
             *self = Self::new(section, now);
-            (self.target, self.paused) = (target, paused);
+            self.target = target;
+            self.paused = paused;
             return;
         }
+
         if section.track != self.track {
             self.track = section.track;
             self.redundancy = None;
@@ -143,6 +148,7 @@ impl Subscription {
             }
             self.numbering.end_segment();
         }
+
         self.payloads = PayloadTable::new(section);
         self.playout_delay = section.playout_delay.map(PlayoutDelay::encode);
         self.set_mid(&section.mid);
@@ -186,13 +192,13 @@ impl Subscription {
     /// The target layer, if nothing is sent until its next key frame.
     #[must_use]
     pub fn awaited_layer(&self) -> Option<u8> {
-        self.target.filter(|_| !self.paused && self.numbering.current().is_none()).map(|target| target.layer)
+        if !self.paused && self.numbering.current().is_none() { self.target.map(|target| target.layer) } else { None }
     }
 
     /// Whether packets of a source layer may be sent: it is the current layer or the next one.
     #[must_use]
     pub fn accepts(&self, layer: u8) -> bool {
-        let target = self.target.filter(|_| !self.paused);
+        let target = if self.paused { None } else { self.target };
         target.is_some_and(|target| target.layer == layer || self.numbering.current() == Some(layer))
     }
 
@@ -247,7 +253,11 @@ impl Subscription {
 
     /// Returns the layer from which a key frame is needed, at most every 500 ms.
     pub fn wants_key_frame(&mut self, now: Instant) -> Option<u8> {
-        let target = self.target.filter(|_| self.kind == Kind::Video && !self.paused)?;
+        let target = self.target?;
+        if self.kind != Kind::Video || self.paused {
+            return None;
+        }
+
         let started = self.numbering.current() == Some(target.layer);
         if started && !self.numbering.needs_higher_spatial_layer(target) {
             self.key_frame_due = None;
@@ -256,6 +266,7 @@ impl Subscription {
         if self.key_frame_due.is_some_and(|due| now < due) {
             return None;
         }
+
         self.key_frame_due = Some(now + KEY_FRAME_INTERVAL);
         Some(target.layer)
     }
@@ -284,12 +295,16 @@ impl Subscription {
         sink: &mut K,
     ) -> Forwarded {
         let nothing = Forwarded { sent: false };
-        let Some(target) = self.target.filter(|_| !self.paused) else { return nothing };
+        let Some(target) = self.target else { return nothing };
+        if self.paused {
+            return nothing;
+        }
         if !self.reserved.allows_media(self.numbering.next_output()) {
             return nothing;
         }
         let Some(codec) = self.payloads.outgoing(packet.codec) else { return nothing };
         let Some(body) = body(packet, codec, self.payloads.strips_trailers) else { return nothing };
+
         if self.numbering.current() != Some(layer) || self.changes_codec(packet, codec) {
             if layer != target.layer || !self.can_start(packet) {
                 return nothing;
@@ -298,25 +313,30 @@ impl Subscription {
             self.numbering.start_segment(layer, packet, timestamp, target);
             self.codec = Some(codec);
         }
+
         let (numbers, padding) = match self.numbering.number_packet(packet, target, !body.is_empty()) {
             PacketOutput::Send(numbers) => (numbers, false),
             PacketOutput::Pad(numbers) => (numbers, true),
             PacketOutput::Drop => return nothing,
         };
+
         // A late packet can have the newest timestamp too, if the packets after it were filtered out.
         let ahead = numbers.timestamp.wrapping_sub(self.numbering.last_timestamp).cast_signed() > 0;
         if ahead || self.counters.packets == 0 {
             self.numbering.last_timestamp = numbers.timestamp;
             self.last_at = now;
         }
+
         let repairable = !padding && self.payloads.rtx(codec).is_some();
         // Both stay `None` for subscribers without losses.
-        let (mut redundancy, mut sent_audio) = (None, None);
+        let mut redundancy = None;
+        let mut sent_audio = None;
         let is_audio = self.kind == Kind::Audio && !padding;
         if is_audio {
             redundancy = self.take_redundancy(now, packet, &peer_sender.bwe);
             sent_audio = self.sent_audio.take().filter(|sent| sent.is_wanted(now));
         }
+
         let red = redundancy.as_mut().zip(self.payloads.red()).and_then(|(redundancy, (red, opus))| {
             Some((red, redundancy.build(numbers.timestamp, opus, opus_frame(packet)?)?))
         });
@@ -331,14 +351,18 @@ impl Subscription {
             picture_ids: (!padding).then_some(PictureIds { codec, picture_id: numbers.picture_id, tl0: numbers.tl0 }),
             copy: sent_audio.as_mut().map(|sent| sent.buffer(numbers.index)),
         };
+
         let octets = outgoing.body.len();
         let transport_number = write_packet(now, outgoing, peer_sender, sink);
         if let Some(sent) = &mut sent_audio {
             sent.set_transport_number(numbers.index, transport_number);
         }
+
         if is_audio {
-            (self.redundancy, self.sent_audio) = (redundancy, sent_audio);
+            self.redundancy = redundancy;
+            self.sent_audio = sent_audio;
         }
+
         self.counters.packets += 1;
         self.counters.octets += octets as u64;
         Forwarded { sent: true }
@@ -366,7 +390,10 @@ impl Subscription {
     /// Returns the layer being sent, its timestamp offset, and the newest timestamp with its time; `None` before the
     /// first packet.
     pub(super) fn clock_state(&self) -> Option<(u8, u32, (u32, Instant))> {
-        let segment = self.numbering.segment().filter(|_| self.counters.packets > 0)?;
+        let segment = self.numbering.segment()?;
+        if self.counters.packets == 0 {
+            return None;
+        }
         Some((segment.layer, segment.timestamp_offset, (self.numbering.last_timestamp, self.last_at)))
     }
 
@@ -405,7 +432,7 @@ impl Subscription {
             ssrc: self.ssrc,
             mid: self.due_mid(),
             transport_cc: None,
-            playout_delay: self.playout_delay.filter(|_| !padding),
+            playout_delay: if padding { None } else { self.playout_delay },
             abs_send_time: 0,
             frame_number: numbers.frame_number,
             forwarded: (!padding && !packet.extension_bytes.is_empty()).then_some(packet),
@@ -429,25 +456,30 @@ impl Subscription {
         if self.counters.packets == 0 {
             return packet.timestamp;
         }
+
         let rate = packet.codec.clock_rate();
         let newest = self.numbering.last_timestamp;
         let passed = now.saturating_duration_since(self.last_at).as_secs_f64() * f64::from(rate);
         let slack = TIMESTAMP_SLACK.as_secs_f64() * f64::from(rate);
+
         // Without a segment only padding was sent.
         let by_source = self.numbering.segment().and_then(|last| {
             if last.layer == layer {
                 let mapped = packet.timestamp.wrapping_add(last.timestamp_offset);
                 return Some(f64::from(mapped.wrapping_sub(newest).cast_signed()));
             }
-            let (old, new) = (self.reports.source(last.layer)?, self.reports.source(layer)?);
+            let old = self.reports.source(last.layer)?;
+            let new = self.reports.source(layer)?;
             let source_newest = newest.wrapping_sub(last.timestamp_offset);
             Some((new.ntp_of(packet.timestamp, rate) - old.ntp_of(source_newest, rate)) * f64::from(rate))
         });
+
         let step = by_source.filter(|step| (step - passed).abs() <= slack).unwrap_or(passed);
         let frame = match self.kind {
             Kind::Video => rate / SWITCH_FRAME_RATE,
             Kind::Audio => 1,
         };
+
         // Below 2³¹, so that the receiver sees the timestamp increase.
         newest.wrapping_add((step.clamp(f64::from(frame), f64::from(i32::MAX))) as u32)
     }

@@ -32,7 +32,8 @@ impl KeyFrameRequests {
 
     /// Stops requesting: a key frame has started, or the stream has ended.
     pub(super) const fn arrived(&mut self) {
-        (self.until_us, self.is_silent) = (None, false);
+        self.until_us = None;
+        self.is_silent = false;
     }
 
     /// Returns the time of the next request.
@@ -52,7 +53,8 @@ impl KeyFrameRequests {
         if self.due_us(layer).is_none_or(|due| due > at_us) {
             return false;
         }
-        (self.last_us, self.is_silent) = (Some(at_us), true);
+        self.last_us = Some(at_us);
+        self.is_silent = true;
         true
     }
 }
@@ -70,6 +72,7 @@ mod tests {
         assert!(frames.take_due(0, 0));
         assert!(!frames.take_due(499_999, 0));
         assert!(!frames.take_due(500_000, 0), "the layer may have stopped");
+
         frames.media_arrived();
         assert!(frames.take_due(500_000, 0));
         frames.arrived();
@@ -89,6 +92,7 @@ mod tests {
         let sent = sent.count();
         assert_eq!(sent, 10);
         assert_eq!(frames.due_us(2), None);
+
         frames.request(100_000_000);
         assert!(frames.take_due(100_000_000, 2));
         assert!(!frames.take_due(102_999_999, 2));

@@ -75,6 +75,7 @@ impl Missing {
             self.entries.push_back(Entry { sequence, due_us, tries: 0, requested_us: 0 });
             self.earliest_us = Some(self.earliest_us.map_or(due_us, |earliest| earliest.min(due_us)));
         }
+
         lost
     }
 
@@ -93,7 +94,8 @@ impl Missing {
         &mut self,
         at_us: i64,
         rtt_us: Option<i64>,
-        (kind, highest): (Kind, u64),
+        kind: Kind,
+        highest: u64,
         limit: usize,
         out: &mut Vec<u16>,
     ) -> NackRound {
@@ -101,16 +103,19 @@ impl Missing {
         if self.earliest_us.is_none_or(|earliest| earliest > at_us) {
             return result;
         }
+
         let repeat_us = (rtt_us.unwrap_or(RTT_DEFAULT_US) * 3 / 2).clamp(REPEAT_US.start, REPEAT_US.end);
         let (age_max, doublings_max) = match kind {
             Kind::Audio => (AUDIO_AGE_MAX, 0),
             Kind::Video => (VIDEO_AGE_MAX, VIDEO_DOUBLINGS_MAX),
         };
         let before = self.entries.len();
+
         self.entries
             .retain(|entry| entry.due_us > at_us || (entry.tries < NACKS_MAX && entry.sequence + age_max >= highest));
         result.lost = before - self.entries.len();
         self.earliest_us = None;
+
         for entry in &mut self.entries {
             if entry.due_us <= at_us && result.requested < limit {
                 entry.requested_us = at_us;
@@ -121,6 +126,7 @@ impl Missing {
             }
             self.earliest_us = Some(self.earliest_us.map_or(entry.due_us, |earliest| earliest.min(entry.due_us)));
         }
+
         result
     }
 }
@@ -131,7 +137,7 @@ mod tests {
 
     fn due(missing: &mut Missing, at_us: i64, highest: u64) -> (Vec<u16>, usize) {
         let mut out = Vec::new();
-        let result = missing.take_due(at_us, Some(40_000), (Kind::Video, highest), 1000, &mut out);
+        let result = missing.take_due(at_us, Some(40_000), Kind::Video, highest, 1000, &mut out);
         assert_eq!(result.requested, out.len());
         (out, result.lost)
     }
@@ -149,10 +155,11 @@ mod tests {
 
     /// Returns the times of the NACKs for one packet on a path with a round trip of 1 ms, and the packets still missing.
     fn nack_times_ms(kind: Kind, until_ms: i64) -> (Vec<i64>, usize) {
-        let (mut missing, mut times_ms) = (Missing::default(), Vec::new());
+        let mut missing = Missing::default();
+        let mut times_ms = Vec::new();
         missing.add(0, 100..101);
         for at_ms in 0..until_ms {
-            let round = missing.take_due(at_ms * 1_000, Some(1_000), (kind, 101), 10, &mut Vec::new());
+            let round = missing.take_due(at_ms * 1_000, Some(1_000), kind, 101, 10, &mut Vec::new());
             times_ms.extend((round.requested > 0).then_some(at_ms));
         }
         (times_ms, missing.len())
@@ -193,6 +200,7 @@ mod tests {
             requested += out.len();
             lost += gone;
         }
+
         assert_eq!((requested, lost, missing.len()), (10, 1, 0));
         missing.add(0, 200..201);
         assert_eq!(due(&mut missing, 8_000, 1101), (vec![], 1));

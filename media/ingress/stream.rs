@@ -16,6 +16,15 @@ use std::ops::Range;
 /// Weight of a new round-trip time sample: 1/4, as a shift.
 const RTT_SHIFT: u32 = 2;
 
+/// A packet's place in its stream.
+#[derive(Clone, Copy)]
+struct Place {
+    /// Extended sequence number.
+    sequence: u64,
+    /// Whether no packet with a higher number has arrived.
+    newest: bool,
+}
+
 /// The header extensions of one packet that ingress reads or forwards.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Extensions<'a> {
@@ -46,6 +55,7 @@ impl<'a> Extensions<'a> {
                 *slot = Some(value);
             }
         }
+
         found
     }
 
@@ -135,7 +145,8 @@ impl Stream {
         at_us: i64,
         ssrc: u32,
         section: usize,
-        (track, layer): (TrackKey, u8),
+        track: TrackKey,
+        layer: u8,
         mid: String,
         kind: Kind,
     ) -> Self {
@@ -163,11 +174,14 @@ impl Stream {
 
     /// Keeps the binding and the publisher's clock, and drops the rest of the reception state.
     pub(super) fn reset_reception(&mut self) {
-        (self.announced, self.last_timestamp, self.window) = (false, None, ReceiveWindow::new());
+        self.announced = false;
+        self.last_timestamp = None;
+        self.window = ReceiveWindow::new();
         let sender_report = self.reception.sender_report;
         self.reception = Reception::default();
         self.reception.sender_report = sender_report;
-        (self.missing, self.key_frames) = (Missing::default(), KeyFrameRequests::default());
+        self.missing = Missing::default();
+        self.key_frames = KeyFrameRequests::default();
     }
 
     /// Counts the sequence number of a packet that cannot be used, so that it is not requested again.
@@ -202,22 +216,29 @@ impl Stream {
                 return None;
             }
         };
+
         self.key_frames.media_arrived();
         if restarted {
             self.missing.clear();
             self.reception.restart(expected);
         }
-        let sample = self.missing.arrived(at_us, sequence).filter(|_| media.recovered);
-        if let Some(sample) = sample {
+
+        let sample = self.missing.arrived(at_us, sequence);
+        if let Some(sample) = sample
+            && media.recovered
+        {
             smooth(rtt_us, sample);
         }
+
         if !gap.is_empty() && media.nack {
             let lost = self.missing.add(at_us, gap);
             self.is_broken |= lost > 0 && self.kind == Kind::Video;
         }
+
         self.codec = Some(media.codec);
         self.reception.count(packet.len(), media.recovered);
         let bytes = packet.get(media.payload.clone()).unwrap_or_default();
+
         let mut accepted = Accepted {
             stream: 0,
             track: self.track,
@@ -235,24 +256,29 @@ impl Stream {
             ssrc: self.ssrc,
             recovered: media.recovered,
         };
+
         if bytes.is_empty() {
             counters.padding += 1;
             return self.announced.then_some(accepted);
         }
+
         if newest && !media.recovered {
             self.reception.update_jitter(at_us, header.timestamp, media.codec.clock_rate());
         }
-        accepted.info = match self.info(header, bytes, (sequence, newest), media.codec, extensions, counters) {
+
+        accepted.info = match self.info(header, bytes, Place { sequence, newest }, media.codec, extensions, counters) {
             Ok(info) => info,
             Err(_) => {
                 counters.malformed += 1;
                 return None;
             }
         };
+
         if accepted.info.key_frame && accepted.info.frame_start {
             self.key_frames.arrived();
             self.is_broken = false;
         }
+
         accepted.first = !self.announced;
         self.announced = true;
         accepted.audio = extensions.audio_level();
@@ -264,15 +290,17 @@ impl Stream {
         &mut self,
         header: &RtpHeader,
         bytes: &[u8],
-        (sequence, newest): (u64, bool),
+        place: Place,
         codec: Codec,
         extensions: &Extensions<'_>,
         counters: &mut IngressCounters,
     ) -> Result<PayloadInfo, PayloadError> {
+        let Place { sequence, newest } = place;
         let mut info = payload::info(codec, bytes)?;
         if codec.kind() == Kind::Audio {
             return Ok(info);
         }
+
         info.frame_end |= header.marker;
         if matches!(codec, Codec::H264 | Codec::H265) && newest {
             // Parameter sets and the slices after them share a timestamp: only the first packet starts the frame.
@@ -280,13 +308,18 @@ impl Stream {
             let follows = self.last_timestamp.is_some() && self.window.is_seen(sequence.wrapping_sub(1));
             info.frame_start = !same && (info.frame_start || follows);
         }
+
         if newest {
             self.last_timestamp = Some(header.timestamp);
         }
+
         let descriptor = extensions.get(ForwardedExtension::DependencyDescriptor);
         info.frame_number = descriptor.and_then(frame_number);
+
         // VP8 and VP9 have the layers in their payload descriptors.
-        if let Some(descriptor) = descriptor.filter(|_| !matches!(codec, Codec::Vp8 | Codec::Vp9)) {
+        if let Some(descriptor) = descriptor
+            && !matches!(codec, Codec::Vp8 | Codec::Vp9)
+        {
             match self.dependencies.read(descriptor) {
                 Ok(dependency) => {
                     info.key_frame |= dependency.key_frame && dependency.spatial == 0;
@@ -300,6 +333,7 @@ impl Stream {
                 Err(_) => counters.descriptors_refused += 1,
             }
         }
+
         Ok(info)
     }
 }

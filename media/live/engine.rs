@@ -70,18 +70,24 @@ impl Engine {
         let start = || {
             let (mut encoder, log) = ffmpeg::encoder(&composition, video_encoder)?;
             let (frames, waiting) = sync_channel(FRAMES_MAX);
-            let (pipe, header) =
-                (encoder.stdin.take(), raw_header(composition.canvas, composition.encoding.frame_rate()));
+            let pipe = encoder.stdin.take();
+            let header = raw_header(composition.canvas, composition.encoding.frame_rate());
             spawn(move || pipe.map(|pipe| write_frames(pipe, &header, &waiting)))?;
             spawn(move || read_tags(encoder, &log, on_event))?;
-            let ((inputs, received), (cards, undrawn)) = (sync_channel(INPUTS_MAX), sync_channel(QUEUE_MAX));
-            let (canvas, drawn) = (composition.canvas, inputs.clone());
+
+            let (inputs, received) = sync_channel(INPUTS_MAX);
+            let (cards, undrawn) = sync_channel(QUEUE_MAX);
+            let canvas = composition.canvas;
+            let drawn = inputs.clone();
             spawn(move || draw_cards(&folder, canvas, undrawn, &drawn))?;
+
             let engine = Self { inputs: inputs.clone(), shared: Arc::default() };
-            let (shared, composer) = (Arc::clone(&engine.shared), Composer::new(composition));
+            let shared = Arc::clone(&engine.shared);
+            let composer = Composer::new(composition);
             spawn(move || {
                 Shell { inputs, frames, cards, decoders: BTreeMap::new() }.run(composer, &received, &shared)
             })?;
+
             Ok(engine)
         };
         start().map_err(|error: io::Error| start_error(&error))
@@ -117,7 +123,8 @@ struct Shell {
 
 impl Shell {
     fn run(mut self, mut composer: Composer, inputs: &Receiver<Input>, shared: &Shared) {
-        let (started, mut ends_us) = (Instant::now(), i64::MAX);
+        let started = Instant::now();
+        let mut ends_us = i64::MAX;
         let now_us = || started.elapsed().as_micros() as i64;
         while composer.deadline_us() < ends_us {
             let wait = u64::try_from(composer.deadline_us() - now_us()).ok().map(Duration::from_micros);
@@ -128,6 +135,7 @@ impl Shell {
                     ends_us = ends_us.min(now_us() + DELAY_US);
                 }
             }
+
             composer.handle(input, now_us());
             while let Some(effect) = composer.poll_effect() {
                 match effect {
@@ -160,6 +168,7 @@ impl Shell {
             }
             inputs.send(Input::DecoderEnded(decoder))
         })?;
+
         self.decoders.insert(decoder, frames);
         Ok(())
     }
@@ -175,14 +184,17 @@ fn decode(
 ) -> io::Result<()> {
     let (mut child, log) = ffmpeg::decoder(size)?;
     let (Some(mut pipe), Some(output)) = (child.stdin.take(), child.stdout.take()) else { return Ok(()) };
-    let ((is_read, read), inputs) = (sync_channel::<()>(0), inputs.clone());
+    let (is_read, read) = sync_channel::<()>(0);
+    let inputs = inputs.clone();
     let started = spawn(move || -> io::Result<()> {
-        let (_is_read, mut reader) = (is_read, NutReader::new(BufReader::new(output))?);
+        let _is_read = is_read;
+        let mut reader = NutReader::new(BufReader::new(output))?;
         loop {
             let (at_us, bytes) = reader.frame()?;
             inputs.send(Input::Decoded { decoder, at_us, bytes }).map_err(|_| io::ErrorKind::BrokenPipe)?;
         }
     });
+
     // A decoder that has crashed closes its pipe.
     let written = [header].into_iter().chain(frames).try_for_each(|bytes| pipe.write_all(&bytes));
     drop(pipe);
@@ -208,6 +220,7 @@ fn read_tags(mut encoder: Child, log: &Log, mut on_event: impl FnMut(EngineEvent
     {
         std::iter::from_fn(|| Tag::read(&mut output).ok()).for_each(|tag| on_event(EngineEvent::Tag(tag)));
     }
+
     on_event(EngineEvent::Ended(match encoder.wait() {
         Ok(status) if status.success() => Ok(()),
         Ok(status) => Err(log.explain(&format!("the encoder ended with {status}"))),
@@ -231,6 +244,7 @@ fn draw_cards(folder: &std::path::Path, canvas: Canvas, cards: Receiver<Card>, i
             Err(error) => tracing::warn!(%error, "name not drawn"),
         }
     }
+
     // The folder does not exist if no name was drawn.
     let _ = std::fs::remove_dir_all(folder);
 }

@@ -89,10 +89,12 @@ impl Period {
         self.silent_tracks = sample.silent_tracks;
         self.tracks.add(sample.tracks as f64);
         self.busy.add(sample.busy_permille as f64 / 10.0);
+
         if !nodes.is_empty() {
             self.cores.add(nodes.iter().map(|node| node.cores).sum());
             self.capacity = nodes.iter().map(|node| node.capacity).sum();
         }
+
         for node in nodes {
             if self.nodes.len() < NODES_MAX || self.nodes.contains_key(&node.name) {
                 self.nodes.entry(node.name.clone()).or_default().add(node.cores);
@@ -199,12 +201,14 @@ pub(crate) struct Figures {
 impl Figures {
     /// Joins and losses of sessions are those of `whole`, which includes the time before the measurement.
     pub(crate) fn new(plan: &Plan, people: usize, period: &Period, whole: &Counts) -> Self {
-        let (counts, seconds) = (&period.counts, period.length.as_secs_f64());
+        let counts = &period.counts;
+        let seconds = period.length.as_secs_f64();
         let rate = |count: u64| ratio(count as f64, seconds).unwrap_or(0.0);
         let node = |(name, cores): (&String, &Series)| {
             Some(NodeFigures { name: name.clone(), cores: cores.mean()?, peak_cores: cores.peak })
         };
         let packets = counts.packets_received + counts.packets_lost;
+
         Self {
             people,
             rooms: plan.rooms_of(people),
@@ -265,11 +269,13 @@ impl Figures {
 
     /// Figures of media and chat that are beyond their limits.
     pub(crate) fn quality_faults(&self, plan: &Plan) -> Vec<String> {
-        let (max_loss, max_delay) = (plan.max_loss, plan.max_delay.as_secs_f64() * 1e3);
+        let max_loss = plan.max_loss;
+        let max_delay = plan.max_delay.as_secs_f64() * 1e3;
         let tracks = self.tracks_percent.filter(|share| *share < TRACKS_MIN);
         let frames = self.frames_percent.filter(|share| *share < FRAMES_MIN);
         let loss = self.loss_percent.filter(|loss| *loss > max_loss);
         let delay = self.delay_ms.map(|delay| delay.p95).filter(|delay| *delay > max_delay);
+
         let faults = [
             tracks.map(|share| format!("{share:.1} % of the tracks arrive, less than {TRACKS_MIN} %")),
             frames.map(|share| {

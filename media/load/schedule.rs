@@ -108,6 +108,7 @@ impl Schedule {
             self.steps.push(self.current_step());
             return Effect::Finish;
         }
+
         let length = if self.plan.until_limit { self.plan.step_time } else { self.plan.duration };
         match &mut self.phase {
             Phase::Joining { until } => {
@@ -116,7 +117,8 @@ impl Schedule {
                 }
             }
             Phase::Settling { since } => {
-                let (waited, period) = (now.saturating_sub(*since) + SLACK, Period::of(tick));
+                let waited = now.saturating_sub(*since) + SLACK;
+                let period = Period::of(tick);
                 let figures = Figures::new(&self.plan, self.people, &period, &period.counts);
                 let has_settled = figures.quality_faults(&self.plan).is_empty();
                 let is_decided = has_settled || !figures.session_faults().is_empty();
@@ -128,7 +130,8 @@ impl Schedule {
             Phase::Measuring { period, may_repeat } => {
                 period.add(tick);
                 if period.length + SLACK >= length {
-                    let (may_repeat, step) = (*may_repeat, self.current_step());
+                    let may_repeat = *may_repeat;
+                    let step = self.current_step();
                     let is_clean = step.faults.is_empty() && step.figures.generator_overload.is_none();
                     if !may_repeat || is_clean || !step.figures.session_faults().is_empty() {
                         self.steps.push(step);
@@ -138,6 +141,7 @@ impl Schedule {
                 }
             }
         }
+
         if self.plan.until_limit && now + SLACK >= self.plan.duration {
             return self.finish(Limit::Time);
         }
@@ -180,10 +184,12 @@ impl Schedule {
             }
             (None, _) => return self.finish(Limit::People),
         };
+
         // A smaller step that ends in time is worth more than a larger one that does not.
         let Some(spare) = self.plan.duration.checked_sub(now + 2 * SETTLE_MIN + self.plan.step_time) else {
             return self.finish(Limit::Time);
         };
+
         let people = wanted.min(self.people + (spare.as_secs_f64() * self.plan.join_rate) as usize);
         if people < 2
             || (people < self.plan.people && people as f64 <= good as f64 * (1.0 + RESOLUTION))
@@ -191,8 +197,11 @@ impl Schedule {
         {
             return self.finish(Limit::Time);
         }
+
         let until = now + self.plan.join_time(people.saturating_sub(self.people)) + JOIN_PATIENCE;
-        (self.people, self.phase, self.whole) = (people, Phase::Joining { until }, Period::default());
+        self.people = people;
+        self.phase = Phase::Joining { until };
+        self.whole = Period::default();
         Effect::Resize(people)
     }
 
@@ -206,7 +215,8 @@ impl Schedule {
 
 /// Factor to the number of people that would load the servers or the generator to the target.
 fn growth(figures: &Figures) -> f64 {
-    let (server, generator) = (figures.server_load(), figures.generator_busy_percent / 100.0);
+    let server = figures.server_load();
+    let generator = figures.generator_busy_percent / 100.0;
     let most = if server.is_some() { GROWTH_MAX } else { GROWTH_BLIND };
     (TARGET_LOAD / generator.max(server.unwrap_or(0.0))).clamp(GROWTH_MIN, most)
 }
@@ -223,7 +233,8 @@ pub(crate) mod tests {
     pub(crate) fn play(plan: &Plan, change: impl Fn(usize, u64, &mut Sample)) -> (Schedule, u64) {
         let mut schedule = Schedule::new(plan.clone());
         for second in 1.. {
-            let (people, counts) = (schedule.people(), Counts { packets_received: 100, ..Counts::default() });
+            let people = schedule.people();
+            let counts = Counts { packets_received: 100, ..Counts::default() };
             let mut sample = Sample {
                 counts,
                 connected: people as u64,
@@ -232,6 +243,7 @@ pub(crate) mod tests {
                 busy_permille: 100,
             };
             change(people, second, &mut sample);
+
             let nodes = vec![NodeCpu { name: "<one>".into(), cores: people as f64 / 1_000.0, capacity: Some(1.0) }];
             if schedule.handle(&Tick { length: Duration::from_secs(1), sample, nodes }, Duration::from_secs(second))
                 == Effect::Finish
@@ -239,6 +251,7 @@ pub(crate) mod tests {
                 return (schedule, second);
             }
         }
+
         unreachable!()
     }
 
@@ -265,12 +278,16 @@ pub(crate) mod tests {
     fn an_overloaded_generator_is_named_whether_or_not_quality_falls() {
         let signs: [fn(&mut Sample); 3] = [
             |sample| sample.busy_permille = 990,
-            |sample| (sample.counts.socket_drops, sample.counts.packets_lost) = (9, 9),
+            |sample| {
+                sample.counts.socket_drops = 9;
+                sample.counts.packets_lost = 9;
+            },
             |sample| {
                 sample.counts.lateness.record_us(300_000);
                 sample.tracks /= 2;
             },
         ];
+
         for sign in signs {
             let (schedule, _) = play(&search(), |people, _, sample| {
                 if people > 500 {
@@ -314,8 +331,10 @@ pub(crate) mod tests {
 
     #[test]
     fn a_test_ends_when_everybody_was_refused() {
-        let (schedule, seconds) =
-            play(&plan(Preset::Call, 10), |_, _, sample| (sample.connected, sample.counts.refused) = (0, 5));
+        let (schedule, seconds) = play(&plan(Preset::Call, 10), |_, _, sample| {
+            sample.connected = 0;
+            sample.counts.refused = 5;
+        });
         let faults = &schedule.steps[0].faults;
         assert!(seconds == 2 && faults.contains(&"10 of 10 people refused".to_owned()), "{seconds}: {faults:?}");
     }

@@ -21,10 +21,12 @@ fn read(payload: &[u8]) -> Result<Descriptor, PayloadError> {
             descriptor.picture_id_at = Some(cursor.position());
             info.picture_id = Some(picture_id::read(&mut cursor)?);
         }
+
         if flags & 0x40 != 0 {
             descriptor.tl0_at = Some(cursor.position());
             info.tl0_picture_index = Some(cursor.byte()?);
         }
+
         if flags & 0x30 != 0 {
             let byte = cursor.byte()?;
             if flags & 0x20 != 0 {
@@ -36,6 +38,7 @@ fn read(payload: &[u8]) -> Result<Descriptor, PayloadError> {
             }
         }
     }
+
     info.frame_start = first & 0x10 != 0 && first & 0x07 == 0;
     // The lowest bit of the VP8 payload header is 0 in key frames (RFC 7741 §4.3).
     let header = cursor.byte()?;
@@ -55,11 +58,13 @@ pub fn rewrite(payload: &mut [u8], picture_id: Option<u16>, tl0: Option<u8>) -> 
     if let (Some(id), Some(at), Some((_, width))) = (picture_id, descriptor.picture_id_at, descriptor.info.picture_id) {
         picture_id::write(payload, at, id, width);
     }
+
     if let (Some(tl0), Some(at)) = (tl0, descriptor.tl0_at)
         && let Some(field) = payload.get_mut(at)
     {
         *field = tl0;
     }
+
     Ok(())
 }
 
@@ -102,15 +107,16 @@ mod tests {
     }
 
     proptest! {
-        #[test]
-        fn rewritten_descriptor_round_trips(bytes in proptest::collection::vec(any::<u8>(), 0..12), id in 0u16..0x8000, tl0: u8) {
-            let mut copy = bytes.clone();
-            if rewrite(&mut copy, Some(id), Some(tl0)).is_ok() {
-                let (before, after) = (info(&bytes).unwrap(), info(&copy).unwrap());
-                prop_assert_eq!(after.tl0_picture_index, before.tl0_picture_index.map(|_| tl0));
-                prop_assert_eq!(after.picture_id, before.picture_id.map(|(_, width)| (if width == 7 { id & 0x7f } else { id }, width)));
-                prop_assert_eq!(after.key_frame, before.key_frame);
+            #[test]
+            fn rewritten_descriptor_round_trips(bytes in proptest::collection::vec(any::<u8>(), 0..12), id in 0u16..0x8000, tl0: u8) {
+                let mut copy = bytes.clone();
+                if rewrite(&mut copy, Some(id), Some(tl0)).is_ok() {
+                    let before = info(&bytes).unwrap();
+    let after = info(&copy).unwrap();
+                    prop_assert_eq!(after.tl0_picture_index, before.tl0_picture_index.map(|_| tl0));
+                    prop_assert_eq!(after.picture_id, before.picture_id.map(|(_, width)| (if width == 7 { id & 0x7f } else { id }, width)));
+                    prop_assert_eq!(after.key_frame, before.key_frame);
+                }
             }
         }
-    }
 }

@@ -15,6 +15,7 @@ pub fn fuzz_log(bytes: &[u8]) {
     let Ok(reader) = SegmentReader::new(bytes) else { return };
     let mut scan = LogScan::default();
     scan.segment(reader.header(), bytes.len() as u64);
+
     let mut until = 0;
     for item in reader {
         match item {
@@ -29,6 +30,7 @@ pub fn fuzz_log(bytes: &[u8]) {
             }
         }
     }
+
     assert!(scan.finish().is_some(), "a readable segment gives a scan result");
 }
 
@@ -36,7 +38,9 @@ pub fn fuzz_log(bytes: &[u8]) {
 pub fn fuzz_depacketize(bytes: &[u8]) {
     let Some((&first, rest)) = bytes.split_first() else { return };
     let codec = Codec::ALL[usize::from(first) % Codec::ALL.len()];
-    let (mut depacketizer, mut frames, mut timestamp) = (Depacketizer::new(codec), Vec::new(), 0);
+    let mut depacketizer = Depacketizer::new(codec);
+    let mut frames = Vec::new();
+    let mut timestamp = 0;
     for (flags, payload) in chunks(rest) {
         timestamp += i64::from(flags >> 4) * 960;
         if flags & 1 != 0 {
@@ -44,6 +48,7 @@ pub fn fuzz_depacketize(bytes: &[u8]) {
         }
         let _ = depacketizer.packet(timestamp, flags & 2 != 0, payload, &mut frames);
     }
+
     for frame in frames {
         assert!(frame.data.len() <= FRAME_BYTES_MAX + 1024, "a frame exceeds its limit");
         let _ = video_parameters(codec, &frame.data);
@@ -55,10 +60,13 @@ pub fn fuzz_remux(bytes: &[u8]) {
     let mut scan = LogScan::default();
     scan.segment(&SegmentHeader { name: SegmentName { epoch: 1, number: 0 }, started_unix_us: 0, salt: 0 }, 0);
     for (track, codec) in (0..).zip(Codec::ALL) {
-        let (sid, participant, source) = (String::new(), String::new(), Source::Unknown);
+        let sid = String::new();
+        let participant = String::new();
+        let source = Source::Unknown;
         let content = Content::Event(Event::Published { track, sid, participant, codec, source });
         scan.record(&Record { elapsed: Duration::ZERO, track: 0, content });
     }
+
     let mut elapsed = Duration::ZERO;
     let records: Vec<_> = chunks(bytes)
         .map(|(flags, payload)| {
@@ -76,9 +84,11 @@ pub fn fuzz_remux(bytes: &[u8]) {
         })
         .collect();
     records.iter().for_each(|record| scan.record(record));
+
     let Some(scan) = scan.finish() else { return };
     for ((_, number), (track, clock)) in scan.tracks {
-        let (mut writer, mut written) = (TrackWriter::new(track.codec, clock), 0);
+        let mut writer = TrackWriter::new(track.codec, clock);
+        let mut written = 0;
         for record in records.iter().filter(|record| record.track == number) {
             if let Content::Rtp(bytes) = record.content
                 && let Ok(packet) = RtpPacket::parse(bytes)
@@ -87,6 +97,7 @@ pub fn fuzz_remux(bytes: &[u8]) {
                 written += writer.take().len();
             }
         }
+
         written += writer.finish().map_or(0, |end| end.rest.len());
         // Generated silence is 50 packets per second of a few bytes each; 4096 bytes cover the file's headers.
         let bound = 4096 + 64 * bytes.len() as u64 + 2000 * (elapsed.as_secs() + 1);
@@ -104,6 +115,7 @@ pub fn fuzz_manifest(bytes: &[u8]) {
             .sum();
         assert!(frames >= 0, "a scene ends before it starts");
     }
+
     let _ = speaker_subtitles(&manifest);
     assert_eq!(Manifest::parse(&manifest.to_json()).ok(), Some(manifest), "a written manifest reads back unchanged");
 }

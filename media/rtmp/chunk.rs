@@ -55,14 +55,18 @@ impl ChunkReader {
             let mut rest = *input;
             let Some((id, header)) = self.read_header(&mut rest) else { return Ok(None) };
             within("message size", header.length, bytes_max)?;
+
             let waiting: usize = self.streams.values().map(|(_, body)| body.len()).sum();
             within("unfinished messages' size", waiting, bytes_max)?;
             within("number of chunk streams", self.streams.len(), CHUNK_STREAMS_MAX)?;
+
             let (known, body) = self.streams.entry(id).or_default();
             let missing = header.length.checked_sub(body.len()).ok_or(RtmpError::Malformed("a message has shrunk"))?;
             let Some(payload) = take(&mut rest, missing.min(self.chunk_bytes)) else { return Ok(None) };
+
             body.extend_from_slice(payload);
-            (*known, *input) = (header, rest);
+            *known = header;
+            *input = rest;
             if body.len() == header.length {
                 return Ok(Some(Message { kind: header.kind, at_ms: header.at_ms, body: std::mem::take(body) }));
             }
@@ -77,26 +81,33 @@ impl ChunkReader {
             1 => (first >> 6, 64 + take_number(bytes, 1)? + 256 * take_number(bytes, 1)?),
             id => (first >> 6, id),
         };
+
         let known = self.streams.get(&id);
         let (mut header, is_first) = known.map_or((Header::default(), true), |(it, body)| (*it, body.is_empty()));
         if format <= 2 {
             header.delta_ms = take_number(bytes, 3)?;
             header.is_extended = header.delta_ms == EXTENDED;
         }
+
         if format <= 1 {
-            (header.length, header.kind) = (take_number(bytes, 3)? as usize, take_number(bytes, 1)? as u8);
+            header.length = take_number(bytes, 3)? as usize;
+            header.kind = take_number(bytes, 1)? as u8;
         }
+
         if format == 0 {
             take(bytes, 4)?;
         }
+
         if header.is_extended {
             // Older versions of librtmp do not repeat the timestamp in the further chunks of a message.
             let mut rest = *bytes;
             let extended = take_number(&mut rest, 4)?;
             if format < 3 || is_first || extended == header.delta_ms {
-                (header.delta_ms, *bytes) = (extended, rest);
+                header.delta_ms = extended;
+                *bytes = rest;
             }
         }
+
         if is_first {
             header.at_ms = if format == 0 { header.delta_ms } else { header.at_ms.wrapping_add(header.delta_ms) };
         }
@@ -105,7 +116,7 @@ impl ChunkReader {
 }
 
 /// Appends a message at time 0 in chunks of the default size.
-pub(crate) fn write(out: &mut Vec<u8>, (chunk_stream, kind, stream): (u8, u8, u32), body: &[u8]) {
+pub(crate) fn write(out: &mut Vec<u8>, chunk_stream: u8, kind: u8, stream: u32, body: &[u8]) {
     out.extend([chunk_stream, 0, 0, 0]);
     out.extend(&(body.len() as u32).to_be_bytes()[1..]);
     out.push(kind);

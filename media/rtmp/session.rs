@@ -57,7 +57,8 @@ impl Media {
     /// The FLV tag, at another time.
     #[must_use]
     pub fn flv_tag(&self, at_ms: u32) -> Vec<u8> {
-        let (length, [extended, high, middle, low]) = (self.body.len() as u32, at_ms.to_be_bytes());
+        let length = self.body.len() as u32;
+        let [extended, high, middle, low] = at_ms.to_be_bytes();
         let time = [high, middle, low, extended, 0, 0, 0];
         [&[self.kind as u8][..], &length.to_be_bytes()[1..], &time, &self.body, &(length + 11).to_be_bytes()].concat()
     }
@@ -177,22 +178,26 @@ impl Session {
             self.output.extend([3].iter().chain(&[0; HANDSHAKE_BYTES]).chain(&hello[1..]));
             self.stage = Stage::Echo;
         }
+
         if self.stage == Stage::Echo {
             let Some(_) = take(input, HANDSHAKE_BYTES) else { return Ok(None) };
             self.stage = Stage::Commands;
         }
+
         let bytes_max = if self.stage == Stage::Publishing { MEDIA_BYTES_MAX } else { COMMAND_BYTES_MAX };
         while let Some(message) = self.chunks.read(input, bytes_max)? {
             if let Some(event) = self.handle(message)? {
                 return Ok(Some(event));
             }
         }
+
         Ok(None)
     }
 
     fn handle(&mut self, Message { kind, at_ms, body }: Message) -> Result<Option<Event>, RtmpError> {
         let number = || take_number(&mut &body[..], 4).ok_or(RtmpError::Malformed("a control message is cut off"));
         let is_publishing = self.stage == Stage::Publishing;
+
         // A running stream needs none of these messages, and encoders send cue points and statistics in formats of their own.
         let values = |bytes: &[u8]| {
             let values = within("command size", bytes.len(), COMMAND_BYTES_MAX).and_then(|_| amf::read_all(bytes));
@@ -216,6 +221,7 @@ impl Session {
             AGGREGATE => return Err(RtmpError::Unsupported("an aggregate message")),
             _ => {}
         }
+
         Ok(None)
     }
 
@@ -253,11 +259,12 @@ impl Session {
             }
             _ => {}
         }
+
         Ok(None)
     }
 
     fn control(&mut self, kind: u8, body: &[u8]) {
-        chunk::write(&mut self.output, (2, kind, 0), body);
+        chunk::write(&mut self.output, 2, kind, 0, body);
     }
 
     fn status(&mut self, level: &str, code: &str, description: &str) {
@@ -270,7 +277,7 @@ impl Session {
     fn send(&mut self, stream: u32, values: &[Value]) {
         let mut body = Vec::new();
         values.iter().for_each(|value| value.write(&mut body));
-        chunk::write(&mut self.output, (3, COMMAND, stream), &body);
+        chunk::write(&mut self.output, 3, COMMAND, stream, &body);
     }
 }
 

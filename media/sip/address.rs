@@ -129,8 +129,11 @@ impl Uri {
     /// `None` for other schemes and wrong syntax.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
-        let (scheme, rest) =
-            text.split_once(':').filter(|_| !text.contains(|it: char| it <= ' ' || "<>\"".contains(it)))?;
+        let (scheme, rest) = text.split_once(':')?;
+        if text.contains(|it: char| it <= ' ' || "<>\"".contains(it)) {
+            return None;
+        }
+
         let (user, uri) = match scheme.to_ascii_lowercase().as_str() {
             "tel" => (rest, Self::default()),
             "sip" | "sips" => {
@@ -140,18 +143,20 @@ impl Uri {
             _ => return None,
         };
         let user = percent_decode_str(user.split([';', ':']).next()?).decode_utf8_lossy().replace(char::is_control, "");
+
         Some(Self { user, ..uri })
     }
 
     /// From `host` or `host:port`.
     #[must_use]
     pub fn of_server(text: &str) -> Option<Self> {
-        let (host, port) = match text.rsplit_once(':').filter(|_| !text.ends_with(']')) {
-            Some((host, port)) => (host, Some(port.parse().ok()?)),
-            None => (text, None),
+        let (host, port) = match text.rsplit_once(':') {
+            Some((host, port)) if !text.ends_with(']') => (host, Some(port.parse().ok()?)),
+            _ => (text, None),
         };
         let is_name = (1..=253).contains(&host.len())
             && host.bytes().all(|it| it.is_ascii_alphanumeric() || b"-._".contains(&it));
+
         (is_name || format!("{host}:1").parse::<SocketAddr>().is_ok()).then(|| Self {
             user: String::new(),
             host: host.into(),
@@ -225,7 +230,9 @@ pub(crate) fn unquoted(text: &str) -> String {
 
 /// Splits at separators outside quotes and angle brackets.
 pub(crate) fn split_unquoted(text: &str, separator: char) -> impl Iterator<Item = &str> {
-    let (mut is_quoted, mut is_escaped, mut is_in_uri) = (false, false, false);
+    let mut is_quoted = false;
+    let mut is_escaped = false;
+    let mut is_in_uri = false;
     let is_separator = move |it: char| {
         match it {
             _ if is_escaped => is_escaped = false,

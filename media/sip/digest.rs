@@ -33,8 +33,10 @@ impl Credentials {
             Some("SHA-256") => |text| format!("{:x}", Sha256::digest(text)),
             _ => return None,
         };
+
         let secret = hash(format!("{}:{}:{}", self.username, field(header, "realm")?, self.password));
-        let (nonce, request) = (field(header, "nonce")?, hash(format!("{method}:{}", field(header, "uri")?)));
+        let nonce = field(header, "nonce")?;
+        let request = hash(format!("{method}:{}", field(header, "uri")?));
         Some(hash(match field(header, "qop") {
             Some(qop) => {
                 format!("{secret}:{nonce}:{}:{}:{qop}:{request}", field(header, "nc")?, field(header, "cnonce")?)
@@ -51,11 +53,13 @@ impl Credentials {
             407 => ("Proxy-Authenticate", "Proxy-Authorization"),
             _ => return None,
         };
+
         refusal.all(asking).find_map(|challenge| {
             let mut value = format!("Digest username={}, uri={}", quoted(&self.username), quoted(&request.uri));
             for name in ["realm", "nonce", "opaque"] {
                 value.extend(field(challenge, name).map(|text| format!(", {name}={}", quoted(&text))));
             }
+
             value.extend(field(challenge, "algorithm").map(|name| format!(", algorithm={name}")));
             value.extend(
                 field(challenge, "qop")

@@ -117,8 +117,10 @@ impl Negotiation {
         let reject =
             |it: &Section<'_>| format!("m={} 0 {} {}\r\n", it.kind, it.protocol, it.formats.first().unwrap_or(&"0"));
         self.rejected = (sections[..at].iter().map(reject).collect(), sections[at + 1..].iter().map(reject).collect());
-        (self.agreement, self.is_savp) = (Some(agreement), sections[at].protocol == "RTP/SAVP");
+        self.agreement = Some(agreement);
+        self.is_savp = sections[at].protocol == "RTP/SAVP";
         self.crypto_tag = sections[at].crypto.map_or(1, |(tag, _)| tag);
+
         Some(self.describe(match sections[at].direction {
             "sendonly" => "recvonly",
             "recvonly" => "sendonly",
@@ -139,13 +141,18 @@ impl Negotiation {
     }
 
     fn agree(&self, section: &Section<'_>) -> Option<Agreement> {
-        let crypto = section.crypto.filter(|_| self.policy.encryption != Encryption::Disable);
+        let crypto = if self.policy.encryption != Encryption::Disable { section.crypto } else { None };
         let is_usable = match section.protocol {
             "RTP/AVP" => crypto.is_some() || self.policy.encryption != Encryption::Require,
             "RTP/SAVP" => crypto.is_some(),
             _ => false,
         };
-        let ip = section.ip.filter(|_| is_usable && section.kind == "audio" && section.port != 0)?;
+
+        let ip = section.ip?;
+        if !is_usable || section.kind != "audio" || section.port == 0 {
+            return None;
+        }
+
         let codec = section.codecs().find(|(_, codec)| self.policy.codecs.contains(codec))?;
         let codecs = section.codecs().map(|(number, codec)| (number, Some(codec)));
         Some(Agreement {
@@ -159,22 +166,29 @@ impl Negotiation {
     }
 
     fn describe(&mut self, direction: &str) -> String {
-        let (formats, family) = (self.formats(), if self.local.is_ipv4() { "IP4" } else { "IP6" });
-        let (ip, port, protocol) = (self.local.ip(), self.local.port(), if self.is_savp { "SAVP" } else { "AVP" });
+        let formats = self.formats();
+        let family = if self.local.is_ipv4() { "IP4" } else { "IP6" };
+        let ip = self.local.ip();
+        let port = self.local.port();
+        let protocol = if self.is_savp { "SAVP" } else { "AVP" };
         let mut text =
             format!("s=-\r\nc=IN {family} {ip}\r\nt=0 0\r\n{}m=audio {port} RTP/{protocol}", self.rejected.0);
         text.extend(formats.iter().map(|(number, ..)| format!(" {number}")));
+
         text.extend(formats.iter().map(|(number, codec, rate)| match codec {
             Some(Codec::Opus) => format!("\r\na=rtpmap:{number} opus/48000/2"),
             Some(codec) => format!("\r\na=rtpmap:{number} {}/{rate}", codec.name()),
             None => format!("\r\na=rtpmap:{number} telephone-event/{rate}\r\na=fmtp:{number} 0-15"),
         }));
+
         if self.agreement.as_ref().map_or(self.policy.encryption != Encryption::Disable, |it| it.keys.is_some()) {
             let _ = write!(text, "\r\na=crypto:{} {SUITE} inline:{}", self.crypto_tag, STANDARD.encode(self.key));
         }
+
         let _ = write!(text, "\r\na=ptime:20\r\na={direction}\r\n{}", self.rejected.1);
         self.version += u32::from(text != self.last);
         self.last = text;
+
         // The origin must stay the same at another node (RFC 3264 §8).
         format!("v=0\r\no=- {} {} IN IP4 0.0.0.0\r\n{}", self.session_id, self.version, self.last)
     }

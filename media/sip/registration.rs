@@ -40,7 +40,8 @@ impl Registration {
     /// Starts to add or renew the binding, or to remove it.
     pub fn start(&mut self, registrar: Peer, is_wanted: bool, now: Instant) {
         self.sequence += 1;
-        let (to, domain) = (format!("<{}>", self.account), self.account.with_user("").to_string());
+        let to = format!("<{}>", self.account);
+        let domain = self.account.with_user("").to_string();
         let message = request(
             "REGISTER",
             &domain,
@@ -62,16 +63,18 @@ impl Registration {
             let seconds = granted.and_then(|text| text.parse().ok()).unwrap_or(self.expires_s);
             return Some(Ok(Duration::from_secs(seconds.clamp(10, self.expires_s).into())));
         }
+
         let least = response.header("Min-Expires").and_then(|text| text.parse().ok());
         if let Some(least) = least.filter(|least| response.code() == 423 && *least > self.expires_s) {
             self.expires_s = least;
             self.start(pending.peer, true, now);
             return None;
         }
+
         self.sequence += 1;
         self.pending =
             pending.repeated(self.local, self.sequence, now).and_then(|it| it.authorized(response, &self.credentials));
-        response.status.clone().filter(|_| self.pending.is_none()).map(Err)
+        if self.pending.is_none() { response.status.clone().map(Err) } else { None }
     }
 
     /// The request, if it is due.

@@ -61,6 +61,7 @@ impl Captioner {
                 microphone.packet(&bytes, now_ms);
             }
         }
+
         self.microphones.retain(|(track, _), microphone| {
             let ended = microphone.take_utterances(now_ms).into_iter();
             self.waiting.extend(ended.map(|it| Waiting {
@@ -70,19 +71,26 @@ impl Captioner {
             }));
             now_ms - microphone.last_packet_ms < IDLE_MS
         });
+
         self.waiting.extract_if(.., |it| now_ms - it.ended_ms > AGE_MS_MAX).count()
     }
 
     /// The track and the samples of the next request. [`Self::answered`] has to follow.
     pub fn poll_request(&mut self) -> Option<(String, Vec<i16>)> {
         let next = self.waiting.iter().find(|it| !self.requested.contains(&it.track));
-        let (track, mut length) = (next.filter(|_| self.requested.len() < REQUESTS_MAX)?.track.clone(), 0);
+        if self.requested.len() >= REQUESTS_MAX {
+            return None;
+        }
+
+        let track = next?.track.clone();
+        let mut length = 0;
         let joined = self.waiting.extract_if(.., |it| {
             length += if it.track == track { it.samples.len() } else { 0 };
             it.track == track && length <= PIECE_MS_MAX * SAMPLES_PER_MS
         });
         let samples = joined.flat_map(|it| it.samples).collect();
         self.requested.insert(track.clone());
+
         Some((track, samples))
     }
 

@@ -14,12 +14,15 @@ const SENTENCE_LETTERS_MIN: i64 = 16;
 
 /// The cues of a text that was spoken in these utterances.
 pub(crate) fn cues(text: &str, utterances: &[Interval]) -> Vec<(Interval, String)> {
-    let (words, mut cues) = (words(text), Vec::new());
-    let (mut rest, mut rest_ms) = (&words[..], utterances.iter().map(|it| it.length_ms()).sum::<i64>());
+    let words = words(text);
+    let mut cues = Vec::new();
+    let mut rest = &words[..];
+    let mut rest_ms = utterances.iter().map(|it| it.length_ms()).sum::<i64>();
     for utterance in utterances {
         let own;
         (own, rest) = rest.split_at(words_within(rest, utterance.length_ms(), rest_ms));
         rest_ms -= utterance.length_ms();
+
         let at = |passed: i64| utterance.start_ms + utterance.length_ms() * passed / letters(own).max(1);
         let mut passed = 0;
         for line in lines(own) {
@@ -28,6 +31,7 @@ pub(crate) fn cues(text: &str, utterances: &[Interval]) -> Vec<(Interval, String
             passed += letters(line);
         }
     }
+
     cues
 }
 
@@ -58,11 +62,14 @@ fn words_within(words: &[&str], first_ms: i64, total_ms: i64) -> usize {
     if first_ms >= total_ms {
         return words.len();
     }
-    let (total, mut passed) = (letters(words).max(1), 0);
+
+    let total = letters(words).max(1);
+    let mut passed = 0;
     let costs = words.iter().zip(1..).map(|(word, count)| {
         passed += letters(&[word]);
         ((total_ms * passed / total - first_ms).abs() - pull_ms(word), count)
     });
+
     // An utterance may be a noise without words.
     costs.chain([(first_ms - CLAUSE_PULL_MS, 0)]).min().map_or(0, |(_, count)| count)
 }

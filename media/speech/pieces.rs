@@ -52,12 +52,15 @@ pub fn pieces(mut spoken: Vec<Spoken>) -> Vec<Piece> {
                 && (0..=PAUSE_MS_MAX).contains(&(time.start_ms - last.time.end_ms))
                 && last.samples.len() + samples.len() <= PIECE_MS_MAX * SAMPLES_PER_MS
         };
+
         if let Some(last) = pieces.last_mut().filter(continues) {
-            (last.time.end_ms, last.samples.end) = (time.end_ms, samples.end);
+            last.time.end_ms = time.end_ms;
+            last.samples.end = samples.end;
             last.utterances.push(time);
         } else {
             pieces.push(Piece { speaker, time, samples, utterances: vec![time] });
         }
     }
+
     pieces
 }

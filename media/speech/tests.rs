@@ -27,7 +27,8 @@ fn random() -> impl FnMut() -> usize {
 }
 
 fn packet(track: &str, number: usize, payload: &[u8]) -> Packet {
-    let (sequence, timestamp) = ((number as u16).to_be_bytes(), (number as u32 * 960).to_be_bytes());
+    let sequence = (number as u16).to_be_bytes();
+    let timestamp = (number as u32 * 960).to_be_bytes();
     let bytes = [&[0x80, 111][..], &sequence, &timestamp, &[0; 4], payload].concat();
     Packet { track: track.into(), ssrc: 1, codec: Codec::Opus, bytes }
 }
@@ -56,7 +57,8 @@ fn spoken(all: &[(&str, usize, usize)]) -> Vec<Spoken> {
 
 #[test]
 fn speech_is_found_at_its_time_and_noise_is_not() {
-    let (mut random, mut cutter) = (random(), Cutter::new(PIECE_MS_MAX));
+    let mut random = random();
+    let mut cutter = Cutter::new(PIECE_MS_MAX);
     let noise = Vec::from_iter((0..160_000).map(|_| (random() % 2_000) as i16 - 1_000));
     let sound = [noise, vec![0; 160_000], sentence(), vec![0; 32_000]].concat();
     let found = Vec::from_iter(sound.chunks(333).flat_map(|chunk| cutter.push(chunk)).map(|it| it.time));
@@ -66,10 +68,12 @@ fn speech_is_found_at_its_time_and_noise_is_not() {
 
 #[test]
 fn a_track_file_with_gaps_has_its_utterances_at_their_times() {
-    let (mut muxer, mut starts) = (starling_recording::matroska::Muxer::new(Codec::Opus, None), Vec::new());
+    let mut muxer = starling_recording::matroska::Muxer::new(Codec::Opus, None);
+    let mut starts = Vec::new();
     for start_ms in [0, 600_000] {
         payloads().iter().zip(0..).for_each(|(payload, number)| muxer.frame(start_ms + 20 * number, true, payload));
     }
+
     let mut add = |it: Utterance| {
         starts.push(it.time.start_ms);
         Ok(())
@@ -80,7 +84,8 @@ fn a_track_file_with_gaps_has_its_utterances_at_their_times() {
 
 #[test]
 fn endless_speech_is_cut_without_losing_samples() {
-    let (sound, mut cutter) = (sentence()[4_096..40_960].repeat(10), Cutter::new(8_000));
+    let sound = sentence()[4_096..40_960].repeat(10);
+    let mut cutter = Cutter::new(8_000);
     let found = Vec::from_iter(cutter.push(&sound).into_iter().chain(cutter.flush()).map(|it| it.samples));
     assert!(found.iter().all(|samples| samples.len() <= 8 * 16_000));
     assert!(found.concat() == sound);
@@ -88,19 +93,24 @@ fn endless_speech_is_cut_without_losing_samples() {
 
 #[test]
 fn damaged_packets_leave_the_decoder_usable() {
-    let (mut random, mut decoder) = (random(), Decoder::default());
+    let mut random = random();
+    let mut decoder = Decoder::default();
     for mut payload in payloads().into_iter().cycle().take(10_000) {
-        let (at, length) = (random() % payload.len(), random() % (2 * payload.len()));
-        (payload[0], payload[at]) = (random() as u8, random() as u8);
+        let at = random() % payload.len();
+        let length = random() % (2 * payload.len());
+        payload[0] = random() as u8;
+        payload[at] = random() as u8;
         payload.truncate(length);
         assert!(decoder.decode(Codec::Opus, &payload).len() <= 1_920);
     }
+
     assert_eq!(decoder.decode(Codec::Opus, &payloads()[0]).len(), 320);
 }
 
 #[test]
 fn discontinuous_transmission_after_speech_is_silent() {
-    let (mut decoder, payloads) = (Decoder::default(), payloads());
+    let mut decoder = Decoder::default();
+    let payloads = payloads();
     payloads[..50].iter().for_each(|payload| drop(decoder.decode(Codec::Opus, payload)));
     assert!(decoder.decode(Codec::Opus, &payloads[50][..1]).is_empty());
 }
@@ -125,9 +135,11 @@ fn a_slow_endpoint_gets_joined_speech_and_loses_the_old() {
     say(&mut captioner, &["a", "b", "c", "d"], 0);
     let first = Vec::from_iter(std::iter::from_fn(|| captioner.poll_request()));
     assert_eq!(Vec::from_iter(first.iter().map(|it| &it.0)), ["a", "b", "c"]);
+
     say(&mut captioner, &["a"], 8_000);
     say(&mut captioner, &["a"], 12_000);
     assert_eq!(captioner.feed(Vec::new(), 20_000), 1, "the sentence of d");
+
     captioner.answered("b");
     assert!(captioner.poll_request().is_none(), "a has a request under way");
     captioner.answered("a");
@@ -156,6 +168,7 @@ fn sentences_keep_their_utterances_at_any_pace() {
         let expected = [(seconds(0, 2), one.to_owned()), (seconds(4, 6), two.trim().to_owned())];
         assert_eq!(cues(&format!("{one}{two}"), &[seconds(0, 2), seconds(4, 6)]), expected);
     }
+
     for text in ["word ".repeat(70), "ก".repeat(280)] {
         let lengths =
             Vec::from_iter(cues(&text, &[seconds(0, 20)]).iter().map(|it| it.1.replace(' ', "").chars().count()));
@@ -165,14 +178,17 @@ fn sentences_keep_their_utterances_at_any_pace() {
 
 #[test]
 fn a_repetition_requests_only_gaps_and_never_loses_text() {
-    let (mut transcript, all) = (Transcript::default(), spoken(&[("<a>", 0, 2), ("b", 3, 5)]));
+    let mut transcript = Transcript::default();
+    let all = spoken(&[("<a>", 0, 2), ("b", 3, 5)]);
     let first = transcript.plan(all.clone(), Vec::new()).remove(0);
     transcript.answered(first, Ok("x --> <b>&".into()));
     transcript.abandon(Failure::Timeout);
+
     let lost = Missing { speaker: Speaker::default(), time: seconds(0, 9), reason: Failure::NoSound };
     assert_eq!(transcript.plan(Vec::new(), vec![lost]), []);
     let gap = "[00:00:03] b: [missing until 00:00:05: the captured sound was unavailable]\n";
     assert_eq!(transcript.file(Format::Text, false), format!("[00:00:00] <a>: x --> <b>&\n{gap}"));
+
     let cue = "00:00:00.000 --> 00:00:02.000\n<v &lt;a&gt;>x --&gt; &lt;b&gt;&amp;\n";
     assert_eq!(transcript.file(Format::Vtt, false), format!("WEBVTT\n\n{cue}\nNOTE {gap}"));
     let [second] = transcript.plan(all, Vec::new()).try_into().unwrap();

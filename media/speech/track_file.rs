@@ -24,13 +24,18 @@ pub fn read_utterances(
     mut add: &mut dyn FnMut(Utterance) -> io::Result<()>,
 ) -> io::Result<()> {
     let codec = if codec == Codec::Red { Codec::Opus } else { codec };
-    let (mut decoder, mut cutter) = (Decoder::default(), Cutter::new(PIECE_MS_MAX));
-    let (mut cluster_ms, mut pushed, mut body) = (0_i64, 0, Vec::new());
+    let mut decoder = Decoder::default();
+    let mut cutter = Cutter::new(PIECE_MS_MAX);
+    let mut cluster_ms = 0_i64;
+    let mut pushed = 0;
+    let mut body = Vec::new();
     while !file.fill_buf()?.is_empty() {
-        let (id, size) = (variable_integer(file)?, variable_integer(file)?);
+        let id = variable_integer(file)?;
+        let size = variable_integer(file)?;
         if matches!(id, SEGMENT | CLUSTER) {
             continue;
         }
+
         body.clear();
         Read::take(&mut *file, size).read_to_end(&mut body)?;
         match (id, &body[..]) {
@@ -42,6 +47,7 @@ pub fn read_utterances(
                     &[0; SAMPLES_PER_MS][..],
                     if gap_ms > DRIFT_MS_MAX { gap_ms as usize } else { 0 },
                 );
+
                 let decoded = if gap_ms < -DRIFT_MS_MAX { Vec::new() } else { decoder.decode(codec, frame) };
                 for samples in silence.chain([&decoded[..]]) {
                     pushed += samples.len();
@@ -51,6 +57,7 @@ pub fn read_utterances(
             _ => {}
         }
     }
+
     cutter.flush().map_or(Ok(()), add)
 }
 

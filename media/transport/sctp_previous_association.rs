@@ -108,6 +108,7 @@ impl PreviousAssociation {
             } else {
                 self.receive_chunk(kind, flags, chunk, &mut delivered);
             }
+
             if self.out_of_order.len() >= OUT_OF_ORDER_MAX {
                 self.deliver(OUT_OF_ORDER_MAX, &mut delivered);
             }
@@ -119,22 +120,26 @@ impl PreviousAssociation {
     pub(super) fn export(&self) -> Self {
         let mut exported = self.clone();
         let mut next = std::mem::take(&mut exported.next_sequence);
-        let (mut parts, mut before) = (Vec::new(), 0);
+        let mut parts = Vec::new();
+        let mut before = 0;
         for (ahead, chunk) in &self.out_of_order {
             if chunk.flags & BEGINS != 0 || *ahead != before + 1 {
                 parts.clear();
             }
+
             before = *ahead;
             parts.push(*ahead);
             let begins = self.out_of_order.get(&parts[0]).is_some_and(|first| first.flags & BEGINS != 0);
             if !begins || chunk.flags & ENDS == 0 {
                 continue;
             }
+
             let next = next.entry(chunk.message.stream).or_default();
             let is_ordered = chunk.flags & UNORDERED == 0;
             if is_ordered && chunk.sequence != *next {
                 continue;
             }
+
             *next = next.wrapping_add(u16::from(is_ordered));
             for ahead in parts.drain(..) {
                 if let Some(delivered) = exported.out_of_order.get_mut(&ahead) {
@@ -143,6 +148,7 @@ impl PreviousAssociation {
                 }
             }
         }
+
         exported
     }
 
@@ -199,6 +205,7 @@ impl PreviousAssociation {
             messages.extend((chunk.flags & WHOLE == WHOLE).then_some(chunk.message));
             return;
         }
+
         let ahead = tsn.wrapping_sub(self.highest_tsn);
         // The next expected chunk is always accepted, since it releases those that wait.
         let has_room = ahead == 1 || self.out_of_order.len() < OUT_OF_ORDER_MAX;
@@ -220,12 +227,14 @@ impl PreviousAssociation {
         if ahead == 0 || ahead > limits::MAX_FORWARD_TSN {
             return;
         }
+
         self.deliver(self.out_of_order.range(..=ahead).count(), messages);
         let rest = tsn.wrapping_sub(self.highest_tsn);
         if rest > 0 {
             self.partial = None;
             self.advance(rest);
         }
+
         self.deliver(self.contiguous(), messages);
     }
 
@@ -243,15 +252,18 @@ impl PreviousAssociation {
 
     /// Delivers the first `count` stored chunks.
     fn deliver(&mut self, count: usize, messages: &mut Vec<Message>) {
-        let (mut passed, mut before) = (0, 0);
+        let mut passed = 0;
+        let mut before = 0;
         for _ in 0..count {
             let Some((ahead, chunk)) = self.out_of_order.pop_first() else { break };
             if ahead != before + 1 {
                 self.partial = None;
             }
-            (passed, before) = (ahead, ahead);
+            passed = ahead;
+            before = ahead;
             messages.extend(self.reassemble(chunk));
         }
+
         self.advance(passed);
     }
 
@@ -271,18 +283,21 @@ impl PreviousAssociation {
         if flags & ENDS != 0 {
             self.record_delivered(flags, (u32::from(message.stream) << 16) | u32::from(sequence));
         }
+
         if is_delivered {
             self.partial = None;
             return None;
         }
-        let whole = match self.partial.take().filter(|_| flags & BEGINS == 0) {
+
+        let whole = match self.partial.take() {
+            _ if flags & BEGINS != 0 => message,
             Some(mut begun) if begun.payload.len() + message.payload.len() <= limits::MAX_MESSAGE => {
                 begun.payload.extend(message.payload);
                 begun
             }
-            None if flags & BEGINS != 0 => message,
             _ => return None,
         };
+
         if flags & ENDS == 0 {
             self.partial = Some(whole);
             return None;
@@ -302,7 +317,8 @@ impl PreviousAssociation {
 impl Chunk {
     fn read(chunk: &[u8], flags: u8) -> Option<(u32, Self)> {
         let payload = chunk.get(DATA_HEADER..).filter(|payload| !payload.is_empty())?.to_vec();
-        let (place, protocol) = (word(chunk, 8)?, word(chunk, 12)?);
+        let place = word(chunk, 8)?;
+        let protocol = word(chunk, 12)?;
         let message = Message { stream: (place >> 16) as u16, protocol, payload };
         Some((word(chunk, 4)?, Self { flags, sequence: place as u16, is_delivered: false, message }))
     }
@@ -348,6 +364,7 @@ mod tests {
             bytes.extend_from_slice(payload);
             bytes.resize(bytes.len().next_multiple_of(4), 0);
         }
+
         bytes
     }
 
@@ -428,29 +445,31 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig::with_cases(300))]
+            #![proptest_config(ProptestConfig::with_cases(300))]
 
-        #[test]
-        fn random_packets_never_panic(bytes in prop::collection::vec(any::<u8>(), 0..120)) {
-            let mut before = PreviousAssociation::new(0, 0);
-            prop_assert!(before.receive(&bytes).len() <= limits::MAX_CHUNKS);
-        }
+            #[test]
+            fn random_packets_never_panic(bytes in prop::collection::vec(any::<u8>(), 0..120)) {
+                let mut before = PreviousAssociation::new(0, 0);
+                prop_assert!(before.receive(&bytes).len() <= limits::MAX_CHUNKS);
+            }
 
-        #[test]
-        fn each_message_is_delivered_once_in_any_order_of_arrival(order in Just((1..30_u32).collect::<Vec<_>>()).prop_shuffle(), settled in 0..30_usize) {
-            let (mut before, mut delivered) = (PreviousAssociation::new(7, 0), Vec::new());
-            for (place, tsn) in order.iter().enumerate() {
-                if place == settled {
-                    delivered.extend(payloads(before.finish()));
+            #[test]
+            fn each_message_is_delivered_once_in_any_order_of_arrival(order in Just((1..30_u32).collect::<Vec<_>>()).prop_shuffle(), settled in 0..30_usize) {
+                let mut before = PreviousAssociation::new(7, 0);
+    let mut delivered = Vec::new();
+                for (place, tsn) in order.iter().enumerate() {
+                    if place == settled {
+                        delivered.extend(payloads(before.finish()));
+                    }
+                    delivered.extend(payloads(before.receive(&packet(7, &[(*tsn, WHOLE, &tsn.to_be_bytes())]))));
                 }
-                delivered.extend(payloads(before.receive(&packet(7, &[(*tsn, WHOLE, &tsn.to_be_bytes())]))));
+
+                delivered.extend(payloads(before.finish()));
+                if settled >= order.len() {
+                    prop_assert!(delivered.is_sorted());
+                }
+                delivered.sort();
+                prop_assert_eq!(delivered, (1..30_u32).map(|tsn| tsn.to_be_bytes().to_vec()).collect::<Vec<_>>());
             }
-            delivered.extend(payloads(before.finish()));
-            if settled >= order.len() {
-                prop_assert!(delivered.is_sorted());
-            }
-            delivered.sort();
-            prop_assert_eq!(delivered, (1..30_u32).map(|tsn| tsn.to_be_bytes().to_vec()).collect::<Vec<_>>());
         }
-    }
 }

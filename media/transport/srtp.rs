@@ -218,16 +218,19 @@ impl Srtp {
         if header_length < RTP_HEADER || plain < header_length {
             return Err(SrtpError::TooShort(length));
         }
+
         let ssrc = ssrc_at(packet, 8).ok_or(SrtpError::TooShort(length))?;
         let sequence = u16::from_be_bytes([packet[2], packet[3]]);
         if !self.rtp_sources.has_room(ssrc, self.max_sources) {
             return Err(SrtpError::TooManySources);
         }
+
         let window = self.rtp_sources.window(ssrc);
         let index = estimate_index(window.and_then(ReplayWindow::highest), sequence).ok_or(SrtpError::Replayed)?;
         if window.is_some_and(|window| !window.is_fresh(index)) {
             return Err(SrtpError::Replayed);
         }
+
         let (header, payload) = packet.split_at_mut(header_length);
         self.inbound_rtp.decrypt_rtp(header, payload, ssrc, index)?;
         self.rtp_sources.accept(ssrc, index, self.max_sources);
@@ -255,10 +258,12 @@ impl Srtp {
         if !self.rtcp_sources.has_room(ssrc, self.max_sources) {
             return Err(SrtpError::TooManySources);
         }
+
         let index = u64::from(word & !ENCRYPTED);
         if self.rtcp_sources.window(ssrc).is_some_and(|window| !window.is_fresh(index)) {
             return Err(SrtpError::Replayed);
         }
+
         self.inbound_rtcp.decrypt_rtcp(packet, plain, ssrc, word)?;
         self.rtcp_sources.accept(ssrc, index, self.max_sources);
         Ok(plain)
@@ -266,11 +271,15 @@ impl Srtp {
 
     /// Encrypts a compound RTCP packet with the next index.
     pub(super) fn encrypt_rtcp(&mut self, packet: &mut Vec<u8>) -> Result<(), SrtpError> {
-        let ssrc =
-            ssrc_at(packet, 4).filter(|_| packet.len() >= RTCP_HEADER).ok_or(SrtpError::TooShort(packet.len()))?;
+        if packet.len() < RTCP_HEADER {
+            return Err(SrtpError::TooShort(packet.len()));
+        }
+
+        let ssrc = ssrc_at(packet, 4).ok_or(SrtpError::TooShort(packet.len()))?;
         if self.next_rtcp_index >= ENCRYPTED || !self.reserved.allows(self.next_rtcp_index.into()) {
             return Err(SrtpError::IndexUsedUp);
         }
+
         let word = ENCRYPTED | self.next_rtcp_index;
         self.next_rtcp_index += 1;
         self.outbound_rtcp.encrypt_rtcp(packet, ssrc, word);
@@ -286,7 +295,8 @@ fn ssrc_at(packet: &[u8], offset: usize) -> Option<u32> {
 /// Estimates the packet index from the highest one received (RFC 3711 appendix A). `None` if it would be negative.
 fn estimate_index(highest: Option<u64>, sequence: u16) -> Option<u64> {
     let Some(highest) = highest else { return Some(u64::from(sequence)) };
-    let (rollover, last) = (highest >> 16, i32::from(highest as u16));
+    let rollover = highest >> 16;
+    let last = i32::from(highest as u16);
     let distance = i32::from(sequence) - last;
     let rollover = match distance {
         i32::MIN..-0x8000 => rollover + 1,
@@ -294,6 +304,7 @@ fn estimate_index(highest: Option<u64>, sequence: u16) -> Option<u64> {
         _ => rollover.checked_sub(1)?,
     };
     let index = rollover << 16 | u64::from(sequence);
+
     (index < INDEX_LIMIT).then_some(index)
 }
 

@@ -77,6 +77,7 @@ fn srtp_packets_round_trip_with_rtc_srtp() {
             let length = ours.decrypt_rtp(&mut theirs, HEADER).unwrap();
             assert_eq!(theirs[..length], packet);
         }
+
         for _ in 0..3 {
             let packet = rtcp(77);
             let mut bytes = packet.clone();
@@ -92,7 +93,8 @@ fn srtp_packets_round_trip_with_rtc_srtp() {
 #[test]
 fn late_packets_are_decrypted_across_the_sequence_wrap() {
     for (profile, _) in PROFILES {
-        let (mut ours, theirs) = (server(profile), client(profile));
+        let mut ours = server(profile);
+        let theirs = client(profile);
         // 65,537 and 131,073 come after a wrap of the sequence number; the packets that follow them are late.
         for index in [65_530u64, 65_535, 65_537, 65_534, 65_536, 95_000, 125_000, 131_000, 131_073, 131_071] {
             let packet = rtp(index as u16, 5, b"x");
@@ -104,7 +106,8 @@ fn late_packets_are_decrypted_across_the_sequence_wrap() {
 
 #[test]
 fn packet_before_index_zero_is_refused_without_underflow() {
-    let (mut ours, theirs) = (server(SrtpProfile::AeadAes128Gcm), client(SrtpProfile::AeadAes128Gcm));
+    let mut ours = server(SrtpProfile::AeadAes128Gcm);
+    let theirs = client(SrtpProfile::AeadAes128Gcm);
     ours.decrypt_rtp(&mut encrypted(&theirs, &rtp(3, 5, b"x"), 3), HEADER).unwrap();
     let mut early = encrypted(&theirs, &rtp(65_535, 5, b"x"), 65_535);
     assert_eq!(ours.decrypt_rtp(&mut early, HEADER), Err(SrtpError::Replayed));
@@ -113,7 +116,8 @@ fn packet_before_index_zero_is_refused_without_underflow() {
 #[test]
 fn replayed_packets_are_refused() {
     for (profile, _) in PROFILES {
-        let (mut ours, mut theirs) = (server(profile), client(profile));
+        let mut ours = server(profile);
+        let mut theirs = client(profile);
         let bytes = encrypted(&theirs, &rtp(9, 5, b"x"), 9);
         assert!(ours.decrypt_rtp(&mut bytes.clone(), HEADER).is_ok());
         assert_eq!(ours.decrypt_rtp(&mut bytes.clone(), HEADER), Err(SrtpError::Replayed));
@@ -127,17 +131,20 @@ fn replayed_packets_are_refused() {
 #[test]
 fn a_wrong_header_length_or_tag_fails_authentication() {
     for (profile, _) in PROFILES {
-        let (mut ours, theirs) = (server(profile), client(profile));
+        let mut ours = server(profile);
+        let theirs = client(profile);
         let bytes = encrypted(&theirs, &rtp(9, 5, b"payload"), 9);
         let gcm = profile == SrtpProfile::AeadAes128Gcm;
         if gcm {
             assert_eq!(ours.decrypt_rtp(&mut bytes.clone(), 12), Err(SrtpError::Unauthenticated));
         }
+
         for at in [1, 13, 22, bytes.len() - 1] {
             let mut bad = bytes.clone();
             bad[at] ^= 1;
             assert_eq!(ours.decrypt_rtp(&mut bad, HEADER), Err(SrtpError::Unauthenticated), "byte {at}");
         }
+
         assert!(matches!(ours.decrypt_rtp(&mut bytes.clone(), 11), Err(SrtpError::TooShort(_))));
         assert!(matches!(ours.decrypt_rtp(&mut bytes.clone(), bytes.len()), Err(SrtpError::TooShort(_))));
     }
@@ -146,7 +153,8 @@ fn a_wrong_header_length_or_tag_fails_authentication() {
 #[test]
 fn srtcp_without_encryption_is_refused() {
     for (profile, _) in PROFILES {
-        let (mut ours, mut theirs) = (server(profile), client(profile));
+        let mut ours = server(profile);
+        let mut theirs = client(profile);
         let mut control = rtcp(5);
         theirs.encrypt_rtcp(&mut control).unwrap();
         let at = theirs.outbound_rtcp.rtcp_trailer_offset(control.len());
@@ -157,22 +165,27 @@ fn srtcp_without_encryption_is_refused() {
 
 #[test]
 fn forged_sources_are_not_stored_and_others_are_limited() {
-    let (mut ours, theirs) = (server(SrtpProfile::AeadAes128Gcm), client(SrtpProfile::AeadAes128Gcm));
+    let mut ours = server(SrtpProfile::AeadAes128Gcm);
+    let theirs = client(SrtpProfile::AeadAes128Gcm);
     for ssrc in 0..1_000 {
         let mut forged = rtp(1, ssrc, &[0; 40]);
         assert_eq!(ours.decrypt_rtp(&mut forged, HEADER), Err(SrtpError::Unauthenticated));
     }
     assert!(ours.rtp_sources.entries.is_empty());
+
     let limit = limits::MAX_SOURCES as u32;
     for ssrc in 0..limit {
         ours.decrypt_rtp(&mut encrypted(&theirs, &rtp(1, ssrc, b"x"), 1), HEADER).unwrap();
     }
+
     let mut more = encrypted(&theirs, &rtp(1, limit, b"x"), 1);
     assert_eq!(ours.decrypt_rtp(&mut more, HEADER), Err(SrtpError::TooManySources));
+
     // Only source 0 continues, so that one of the others is replaced.
     for index in 2..2 + limits::SOURCE_IDLE_PACKETS {
         ours.rtp_sources.accept(0, index, limits::MAX_SOURCES);
     }
+
     let mut more = encrypted(&theirs, &rtp(1, limit, b"x"), 1);
     assert!(ours.decrypt_rtp(&mut more, HEADER).is_ok());
     assert!(ours.rtp_sources.window(0).is_some() && ours.rtp_sources.window(1).is_none());

@@ -31,7 +31,7 @@ impl Video {
 
     /// Returns the layers that cross once the viewers of withheld layers have switched down.
     fn carried(&self) -> impl Iterator<Item = u8> {
-        let substitute = self.flowing().last().filter(|_| (self.layers & !SCREEN_BIT) >> self.limit != 0);
+        let substitute = if (self.layers & !SCREEN_BIT) >> self.limit == 0 { None } else { self.flowing().last() };
         self.flowing().filter(move |layer| self.layers >> layer & 1 == 1 || Some(*layer) == substitute)
     }
 
@@ -49,7 +49,8 @@ impl Video {
 
 /// Returns the steps that save at least `excess_bps`, or all video.
 pub(crate) fn shed(videos: &mut [Video], excess_bps: u64) -> Vec<Step> {
-    let (mut steps, mut saved) = (Vec::new(), 0);
+    let mut steps = Vec::new();
+    let mut saved = 0;
     while saved < excess_bps {
         let candidates = videos.iter_mut().filter_map(|video| Some((video.next_step()?, video)));
         let Some(((_, to), video)) = candidates.max_by_key(|((rank, _), _)| *rank) else { break };
@@ -59,6 +60,7 @@ pub(crate) fn shed(videos: &mut [Video], excess_bps: u64) -> Vec<Step> {
         saved += saved_bps;
         steps.push(Step { track: video.track, from, to, saved_bps });
     }
+
     steps
 }
 
@@ -74,11 +76,13 @@ mod tests {
             limit: LAYERS_MAX,
             bps: [low, medium, high, 0, 0, 0, 0],
         };
+
         let videos = [
             video(1, 0b100, [100, 400, 1_500]),
             video(2, SCREEN_BIT | 0b10, [200, 2_000, 0]),
             video(3, 1, [900, 0, 0]),
         ];
+
         let order =
             |excess| shed(&mut { videos }, excess).iter().map(|step| (step.track.0, step.to)).collect::<Vec<_>>();
         assert_eq!(order(u64::MAX), [(1, 2), (1, 1), (2, 1), (3, 0), (1, 0), (2, 0)]);

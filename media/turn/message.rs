@@ -30,6 +30,7 @@ pub(crate) async fn read_message(reader: &mut (impl AsyncRead + Unpin)) -> Optio
     if padded > MESSAGE_BYTES_MAX {
         return None;
     }
+
     let mut message = vec![0; padded];
     message[..CHANNEL_HEADER].copy_from_slice(&head);
     reader.read_exact(&mut message[CHANNEL_HEADER..]).await.ok()?;
@@ -102,7 +103,8 @@ pub(crate) fn response(request: &Message, class: MessageClass) -> Message {
 }
 
 pub(crate) fn add_error(message: &mut Message, code: u16, reason: &str) {
-    let (class, number) = ((code / 100) as u8, (code % 100) as u8);
+    let class = (code / 100) as u8;
+    let number = (code % 100) as u8;
     message.add(ATTR_ERROR_CODE, &[&[0, 0, class, number], reason.as_bytes()].concat());
 }
 

@@ -38,7 +38,11 @@ impl ConnectionTable {
     #[inline]
     pub(crate) fn is_behind(&mut self, destination: &Destination, now: Instant) -> bool {
         let Destination::Tcp(id) = destination else { return false };
-        let Some(connection) = self.connections.get_mut(id).filter(|_| !id.is_relayed()) else { return false };
+        let Some(connection) = self.connections.get_mut(id) else { return false };
+        if id.is_relayed() {
+            return false;
+        }
+
         let waiting = connection.writer.max_capacity() - connection.writer.capacity();
         if waiting < BEHIND_DATAGRAMS {
             connection.waiting_since = None;
@@ -64,12 +68,14 @@ mod tests {
         let (writer, mut queue) = mpsc::channel(64);
         let mut table = ConnectionTable::default();
         table.open(ConnectionId(1), writer);
+
         let destination = Destination::Tcp(ConnectionId(1));
         for _ in 0..BEHIND_DATAGRAMS {
             assert!(table.write(ConnectionId(1), &[0x80; 20]));
         }
         assert!(!table.is_behind(&destination, start), "a burst");
         assert!(table.is_behind(&destination, start + BEHIND_TIME * 2));
+
         queue.try_recv().unwrap();
         assert!(!table.is_behind(&destination, start + BEHIND_TIME * 3));
     }

@@ -32,8 +32,8 @@ impl<'a> SocketQuery<'a> {
     /// Prepares requests to every server of the socket's address family. Loopback sockets send none, because they have
     /// no external address.
     fn new(socket: &'a BatchSocket, servers: &[SocketAddr]) -> Self {
-        let of_family = servers.iter().filter(|server| server.is_ipv4() == socket.is_ipv4());
-        let asked = of_family.filter(|_| !socket.local().ip().is_loopback()).take(SERVERS_MAX);
+        let reachable = if socket.local().ip().is_loopback() { &[] } else { servers };
+        let asked = reachable.iter().filter(|server| server.is_ipv4() == socket.is_ipv4()).take(SERVERS_MAX);
         let request = |server: &SocketAddr| {
             let (bytes, transaction) = binding_request();
             BindingRequest { server: *server, bytes, transaction }
@@ -86,6 +86,7 @@ async fn query(workers: &[Vec<BatchSocket>], servers: &[SocketAddr], within: Dur
         tokio::time::sleep(STEP).await;
         queries.iter_mut().filter(|query| query.is_open()).for_each(|query| query.receive(&mut buffers));
     }
+
     let mut answers = queries.into_iter().map(|query| query.answer);
     workers.iter().map(|sockets| answers.by_ref().take(sockets.len()).collect()).collect()
 }
@@ -120,6 +121,7 @@ mod tests {
             answer.extend([0x00, 0x20, 0x00, 0x08, 0x00, 0x01, 0xa1, 0x47, 0xe1, 0x12, 0xa6, 0x43]);
             socket.send_to(&answer, from).unwrap();
         });
+
         address
     }
 

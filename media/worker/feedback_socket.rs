@@ -20,6 +20,7 @@ pub(super) fn bind_beside(media: &Socket, feedback: &Socket) -> io::Result<()> {
     media.set_reuse_port(true)?;
     feedback.set_reuse_port(true)?;
     feedback.bind(&media.local_addr()?)?;
+
     // The program reads the UDP payload, and returns the position of a socket in the order of binding.
     let mut program = [
         instruction(libc::BPF_LD | libc::BPF_H | libc::BPF_ABS, (0, 0), 0),
@@ -39,7 +40,8 @@ mod tests {
 
     /// Waits for `count` datagrams, and returns them.
     fn receive(socket: &BatchSocket, inbox: Inbox, count: usize) -> Vec<Vec<u8>> {
-        let (mut buffers, mut received) = (ReceiveBuffers::new(), Vec::new());
+        let mut buffers = ReceiveBuffers::new();
+        let mut received = Vec::new();
         while received.len() < count {
             wait_readable(&mut [readable(socket.descriptor_of(inbox))], Duration::from_secs(5));
             let batch = socket.receive(inbox, &mut buffers);
@@ -48,6 +50,7 @@ mod tests {
                 received.push(buffers.datagram(index).unwrap().1.to_vec());
             }
         }
+
         received
     }
 
@@ -55,13 +58,17 @@ mod tests {
     fn only_transport_wide_feedback_arrives_at_the_feedback_socket() {
         let socket = BatchSocket::bind("127.0.0.1:0".parse().unwrap()).unwrap().with_feedback_socket();
         let feedback: [&[u8]; 2] = [&[0x8f, 205, 0], &[0xaf, 205, 1]];
-        let (nack, remb, rtp, stun) = (&[0x81, 205], &[0x8f, 206], &[0x90, 96], &[0, 1]);
+        let nack = &[0x81, 205];
+        let remb = &[0x8f, 206];
+        let rtp = &[0x90, 96];
+        let stun = &[0, 1];
         let others: [&[u8]; 6] = [nack, remb, rtp, stun, &[0x8f], &[]];
         for datagram in others.iter().chain(&feedback) {
             // Without the program, the kernel would choose a socket by the sender's port.
             let client = UdpSocket::bind("127.0.0.1:0").unwrap();
             client.send_to(datagram, socket.local()).unwrap();
         }
+
         assert_eq!(receive(&socket, Inbox::Feedback, 2), feedback);
         assert_eq!(receive(&socket, Inbox::Media, 6), others);
     }

@@ -75,7 +75,8 @@ impl RouteTable {
     pub(crate) fn new(workers: usize, shared_ports: Vec<u16>, now: Instant) -> Self {
         let count = if workers > 1 { workers * SLOTS_PER_WORKER + WINDOW } else { 0 };
         let slots = std::iter::repeat_with(AtomicU64::default).take(count).collect();
-        let (hasher, seed) = (RandomState::new(), rand::random());
+        let hasher = RandomState::new();
+        let seed = rand::random();
         Self { slots, workers, shared_ports, hasher, seed, started: now, was_full: AtomicBool::new(false) }
     }
 
@@ -143,6 +144,7 @@ impl RouteTable {
                 return if is_changed && is_steered { Claim::NeedsSteering } else { Claim::Accepted };
             }
         }
+
         // The peer's next ICE check repeats the claim of a path.
         if !self.slots.is_empty() && !self.was_full.swap(true, SeqCst) {
             tracing::warn!(
@@ -150,6 +152,7 @@ impl RouteTable {
                 "the table of media routes is full; some clients cannot use UDP"
             );
         }
+
         Claim::Accepted
     }
 
@@ -179,6 +182,7 @@ impl RouteTable {
                 routes[family as usize].push(SteeredRoute { key, worker: worker_of(entry), rank });
             }
         }
+
         routes
     }
 
@@ -243,6 +247,7 @@ mod tests {
     fn path_stays_with_its_worker_while_it_is_protected() {
         let (table, start) = table(3);
         let key = path(&table, "10.0.0.1:7882", "192.0.2.1:5000");
+
         // The last times are those at which the ticks wrap.
         for now in [0, 100, 8_185, 8_190].map(|seconds| start + SECOND * seconds) {
             assert_eq!(table.claim(now, key, route(1, Some(now + SECOND * 6))), Claim::NeedsSteering);
@@ -253,6 +258,7 @@ mod tests {
             assert_eq!(table.find(key), Some(2));
             table.remove(key, 2);
         }
+
         assert!(table.is_empty());
     }
 
@@ -275,6 +281,7 @@ mod tests {
             assert_eq!(table.claim(now, table.ufrag_key(ufrag.as_bytes()), route(1, None)), Claim::Accepted);
         }
         assert_eq!(found(["2abc", "Zabc", "2xyz"]), [Some(1), Some(1), Some(2)]);
+
         table.remove_worker(1);
         assert!(table.is_empty());
         assert_eq!(RouteTable::new(1, Vec::new(), now).worker_of_ufrag(b"Zabc"), Some(0));
@@ -287,6 +294,7 @@ mod tests {
         for (worker, (local, remote)) in (59..).zip(paths) {
             table.claim(now, path(&table, local, remote), route(worker, None));
         }
+
         let steered = |worker, remote: &str| {
             vec![SteeredRoute {
                 key: steering_key(table.seed(), remote.parse().unwrap()),
@@ -304,7 +312,8 @@ mod tests {
         let key = |port: usize| table.path_key(([10, 0, 0, 1], 7882).into(), ([192, 0, 2, 1], port as u16).into());
         std::thread::scope(|scope| {
             for worker in 0..4 {
-                let (table, key) = (&table, &key);
+                let table = &table;
+                let key = &key;
                 scope.spawn(move || {
                     for port in (worker..20_000).step_by(4) {
                         table.claim(now, key(port), route(worker, None));
@@ -312,6 +321,7 @@ mod tests {
                 });
             }
         });
+
         assert!((0..20_000).all(|port| table.find(key(port)) == Some(port % 4)));
     }
 }

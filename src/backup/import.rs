@@ -48,6 +48,7 @@ pub(crate) async fn import(
             return Err(invalid(&format!("the backup has {name:?}, which needs a later version")).into());
         }
     };
+
     objects.store_catalog().await?;
     result.missing.extend(ending.missing);
     result.missing.sort();
@@ -57,21 +58,25 @@ pub(crate) async fn import(
 
 async fn add_object(objects: &Objects, reader: &mut Reader<'_>, result: &mut Restored) -> Result<(), PutError> {
     let entry: Entry = reader.json().await?;
-    let (id, kind) = (entry.id.clone(), entry.kind());
+    let id = entry.id.clone();
+    let kind = entry.kind();
     if !entry.is_valid() || !matches!(reader.advance().await?, Item::File(name) if name == format!("objects/{id}")) {
         return Err(damaged().into());
     }
+
     let counted = usize::from(!kind.is_part() && !entry.is_deleted());
     // Its deletion would be final, also after the operator has corrected the setting.
     if !entry.is_deleted() && objects.is_expired(&entry) {
         result.expired += counted;
         return Ok(());
     }
+
     match objects.restore(entry, &mut reader.content()).await {
         Ok(true) => result.counts.add(kind),
         Ok(false) => result.deleted += counted,
         Err(PutError::Body(error)) if error.kind() == io::ErrorKind::InvalidData => result.missing.push(id),
         Err(error) => return Err(error),
     }
+
     Ok(())
 }

@@ -54,12 +54,14 @@ impl ListFlags {
             ("since_ms", &since),
             ("before_ms", &before),
         ];
+
         let filter: String = fields
             .iter()
             .filter_map(|(name, value)| Some(format!("&{name}={}", encode_segment(value.as_ref()?))))
             .collect();
         let items = all_pages(&self.flags, now_s, name, &filter, self.limit.map_or(usize::MAX, usize::from))?;
         print_answer(&self.flags, &json!({ name: items }), table(heads, items.iter().map(row).collect()).trim_end());
+
         Ok(())
     }
 }
@@ -72,8 +74,11 @@ pub(crate) fn all_pages(
     filter: &str,
     limit: usize,
 ) -> Result<Vec<Value>, AnyError> {
-    let (mut items, mut next) = (Vec::new(), Some(String::new()));
-    while let Some(after) = next.filter(|_| items.len() < limit) {
+    let mut items = Vec::new();
+    let mut next = Some(String::new());
+    while let Some(after) = next
+        && items.len() < limit
+    {
         let page =
             get(flags, now_s, &format!("/admin/api/v1/{name}?limit={}&after={after}{filter}", limit.min(1_000)))?;
         if page.get("next").is_none() && !filter.is_empty() {
@@ -82,6 +87,7 @@ pub(crate) fn all_pages(
         items.extend_from_slice(list(&page[name]));
         next = page["next"].as_str().map(encode_segment);
     }
+
     items.truncate(limit);
     Ok(items)
 }
@@ -90,8 +96,9 @@ pub(crate) fn all_pages(
 pub(crate) fn parse_time(text: &str) -> Result<i64, String> {
     let time = OffsetDateTime::parse(text, &Rfc3339)
         .or_else(|_| OffsetDateTime::parse(&format!("{text}T00:00:00Z"), &Rfc3339));
+
     // A number alone could be meant as a year or as a Unix time.
-    let age = from_flag(text).ok().filter(|_| text.ends_with(char::is_alphabetic));
+    let age = if text.ends_with(char::is_alphabetic) { from_flag(text).ok() } else { None };
     let found = time
         .ok()
         .map(|time| time.unix_timestamp() * 1_000)

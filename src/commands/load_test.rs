@@ -137,21 +137,25 @@ impl TestFlags {
 
 /// Runs the test. The result is an error unless the test has passed.
 pub(crate) fn run(arguments: &LoadTest) -> Result<(), Box<dyn Error + Send + Sync>> {
-    let (LoadTest { test, threads, .. }, (key, secret)) = (arguments, arguments.key.pair()?.ok_or(NoKey)?);
+    let LoadTest { test, threads, .. } = arguments;
+    let (key, secret) = arguments.key.pair()?.ok_or(NoKey)?;
     let access = Access::new(&arguments.url, key, secret)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let stop = runtime.block_on(async { stop_signal() })?;
+
     if let Some(leader) = &arguments.follow {
         progress(&format!("following {leader}, which reports for all generators"));
         runtime.block_on(starling_load_test::follow(access, leader, *threads, stop))?;
         progress("the leader has ended the test");
         return Ok(());
     }
+
     let plan = test.plan();
     plan.check()?;
     if test.json.is_some() && test.json == test.html {
         return Err("--json and --html name the same file".into());
     }
+
     // A wrong path must not cost a whole test.
     [&test.json, &test.html].into_iter().flatten().try_for_each(|path| check_writable(path))?;
     let processes = test.server_pid.iter().copied().map(CpuSource::Process);
@@ -163,6 +167,7 @@ pub(crate) fn run(arguments: &LoadTest) -> Result<(), Box<dyn Error + Send + Syn
     let json = serde_json::to_string(&report)?;
     let json = test.json.iter().try_for_each(|path| write(path, &json));
     let html = test.html.iter().try_for_each(|path| write(path, &starling_load_test::page(&report)));
+
     print!("\n{report}");
     json.and(html)?;
     match report.failures() {
@@ -181,8 +186,10 @@ fn stop_signal() -> std::io::Result<impl Future<Output = ()>> {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let ignored = status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
     let third = if ignored.is_some_and(|mask| mask & 1 == 0) { SignalKind::hangup() } else { SignalKind::terminate() };
-    let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+    let mut interrupt = signal(SignalKind::interrupt())?;
+    let mut terminate = signal(SignalKind::terminate())?;
     let mut hangup = signal(third)?;
+
     Ok(async move {
         tokio::select! {
             _ = interrupt.recv() => {}

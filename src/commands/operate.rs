@@ -85,7 +85,8 @@ pub(crate) fn participant(command: &ParticipantCommand, now_s: fn() -> i64) -> R
     match command {
         ParticipantCommand::List { room, flags } => query::participants(room.as_deref(), flags, now_s),
         ParticipantCommand::Remove { room, identity, flags } => {
-            let (room, participant) = (encode_segment(room), encode_segment(identity));
+            let room = encode_segment(room);
+            let participant = encode_segment(identity);
             let path = format!("/admin/api/v1/rooms/{room}/participants/{participant}/remove");
             post(flags, now_s, &path, |_| format!("{identity} was removed"))
         }
@@ -136,6 +137,7 @@ async fn drain(client: &AdminClient, node: &str, body: &Value, is_quiet: bool) -
         tokio::time::sleep(PROGRESS_INTERVAL).await;
         progress = client.get(&path(node, "drain")).await?;
     }
+
     Ok(progress)
 }
 
@@ -159,18 +161,22 @@ fn left(progress: &Value) -> Option<String> {
     if progress["stage"] == "drained" || progress["stage"] == "away" {
         return None;
     }
+
     let rooms = list(&progress["rooms"]).iter();
     let rooms = rooms.map(|left| format!("\n  {}: {}", text(&left["room"]), text(&left["why"])));
-    let (count, stage) = (text(&progress["rooms_left"]), text(&progress["stage"]));
+    let count = text(&progress["rooms_left"]);
+    let stage = text(&progress["stage"]);
     let rooms = (progress["rooms_left"] != 0)
         .then(|| format!("{count} rooms did not move (drain is {stage}):{}", rooms.collect::<String>()));
     let data = progress["data_why"].as_str().map(|_| text(&progress["data_why"]));
     let streams = progress["streams_left"].as_u64().filter(|count| *count > 0);
+
     let streams = streams.map(|count| {
         format!(
             "telephone calls, or RTMP, WHIP or WHEP streams still use the node ({count}); stopping it disconnects them"
         )
     });
+
     let reasons: Vec<String> = rooms.into_iter().chain(data).chain(streams).collect();
     Some(if reasons.is_empty() {
         format!("the drain is {stage}: the node has not copied all of its data")

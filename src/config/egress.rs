@@ -104,10 +104,14 @@ impl Egress {
     /// The settings of uploads. They are complete only if the configuration is valid.
     #[must_use]
     pub fn delivery(&self, is_development: bool) -> DeliveryConfig {
-        let of_development = DEVELOPMENT_BLOCKS.into_iter().filter(|_| is_development).map(str::to_owned);
+        let mut allowed = self.allowed_networks.clone();
+        if is_development {
+            allowed.extend(DEVELOPMENT_BLOCKS.map(str::to_owned));
+        }
+
         DeliveryConfig {
             bucket: self.storage.providers().pop().and_then(|provider| Bucket::new(provider).ok()),
-            allowed: AllowedAddresses::new(self.allowed_networks.iter().cloned().chain(of_development)),
+            allowed: AllowedAddresses::new(allowed),
             prefix: self.storage.prefix.clone(),
             signs_locations: self.storage.generate_presigned_url,
         }
@@ -115,7 +119,9 @@ impl Egress {
 
     pub(super) fn add_errors(&self, errors: &mut Vec<ConfigError>) {
         errors.extend(cidr_errors("egress.allowed_networks", &self.allowed_networks));
-        let (providers, prefix) = (self.storage.providers(), &self.storage.prefix);
+        let providers = self.storage.providers();
+        let prefix = &self.storage.prefix;
+
         let mut refuse = |problem: String| errors.push(ConfigError::EgressStorage(problem));
         if providers.len() > 1 {
             refuse("only one of s3, gcp and azure can have settings".into());
@@ -123,6 +129,7 @@ impl Egress {
         if prefix.contains(char::is_control) || prefix.split('/').any(|part| matches!(part, "." | "..")) {
             refuse(format!("prefix is {prefix:?}, but must be a path without \".\", \"..\" and control characters"));
         }
+
         providers
             .into_iter()
             .filter_map(|provider| Bucket::new(provider).err())

@@ -63,7 +63,8 @@ impl Tls {
     /// Files with the certificate, unless the nodes order it.
     #[must_use]
     pub fn files(&self) -> Option<CertificateFiles> {
-        let (certificate, key) = (self.cert_file.clone().into(), self.key_file.clone().into());
+        let certificate = self.cert_file.clone().into();
+        let key = self.key_file.clone().into();
         (!self.cert_file.is_empty()).then_some(CertificateFiles { certificate, key })
     }
 
@@ -75,7 +76,8 @@ impl Tls {
 
     /// The invalid setting of external account binding, with its value and its rule.
     fn wrong_external_account(&self) -> Option<(&'static str, String, &'static str)> {
-        let (has_key, has_file) = (!self.eab_hmac_key.is_empty(), !self.eab_hmac_key_file.is_empty());
+        let has_key = !self.eab_hmac_key.is_empty();
+        let has_file = !self.eab_hmac_key_file.is_empty();
         match (!self.eab_key_id.trim().is_empty(), has_key, has_file) {
             (_, true, true) => {
                 Some(("tls.eab_hmac_key_file", format!("{:?}", self.eab_hmac_key_file), "empty if eab_hmac_key is set"))
@@ -96,6 +98,7 @@ impl Tls {
         if !self.domain.is_empty() && !self.cert_file.is_empty() {
             errors.push(ConfigError::TwoCertificates);
         }
+
         let quoted = |text: &String| format!("{text:?}");
         let has_files = (!self.cert_file.is_empty(), !self.key_file.is_empty());
         let wrong = [
@@ -111,6 +114,7 @@ impl Tls {
                 .then(|| ("tls.acme_url", quoted(&self.acme_url), "the https:// URL of an ACME server's directory")),
             self.wrong_external_account(),
         ];
+
         let domains = self.domain.iter().filter(|domain| !is_domain(domain));
         let rule = "a DNS name such as meet.example.org, without https://, port or wildcard";
         let domains = domains.map(|domain| ("tls.domain", quoted(domain), rule));
@@ -127,6 +131,7 @@ fn is_domain(text: &str) -> bool {
             && !label.starts_with('-')
             && !label.ends_with('-')
     };
+
     let has_letter = |label: &str| label.contains(|letter: char| letter.is_ascii_alphabetic());
     text.len() <= 253
         && text.split('.').all(is_label)
@@ -145,26 +150,33 @@ mod tests {
     #[test]
     fn certificate_comes_from_files_or_by_acme() {
         let errors = |change: &dyn Fn(&mut Tls)| {
-            let (mut tls, mut errors) = (Tls::default(), Vec::new());
+            let mut tls = Tls::default();
+            let mut errors = Vec::new();
             change(&mut tls);
             tls.add_errors(&mut errors);
             errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n")
         };
         assert_eq!(errors(&|_| ()), "");
         assert_eq!(errors(&|tls| tls.domain = vec!["Meet.Example.org".into(), "a-1.example.org".into()]), "");
+
         let expected = "tls.key_file is \"\", but must be the file with the private key of tls.cert_file";
         assert_eq!(errors(&|tls| tls.cert_file = "cert.pem".into()), expected);
         let expected = "tls.domain and tls.cert_file are both set; give one of them";
+
         let both = |tls: &mut Tls| {
-            (tls.domain, tls.cert_file, tls.key_file) = (vec!["a.example".into()], "c".into(), "k".into());
+            tls.domain = vec!["a.example".into()];
+            tls.cert_file = "c".into();
+            tls.key_file = "k".into();
         };
         assert_eq!(errors(&both), expected);
+
         for name in
             ["https://a.example.org", "a.example.org:443", "*.example.org", "192.0.2.7", "localhost", "a..b", ""]
         {
             let found = errors(&|tls| tls.domain = vec![name.into()]);
             assert!(found.starts_with(&format!("tls.domain is {name:?}, but must be a DNS name")), "{found}");
         }
+
         assert!(errors(&|tls| tls.email = "admin".into()).starts_with("tls.email is"));
         assert!(errors(&|tls| tls.acme_url = "http://a.example".into()).starts_with("tls.acme_url is"));
     }
@@ -183,7 +195,9 @@ mod tests {
                 "tls.eab_hmac_key is malformed, but must be base64url, as the certificate authority shows it",
             ),
         ] {
-            let (eab_key_id, eab_hmac_key, eab_hmac_key_file) = (id.to_owned(), Secret::new(key), file.to_owned());
+            let eab_key_id = id.to_owned();
+            let eab_hmac_key = Secret::new(key);
+            let eab_hmac_key_file = file.to_owned();
             let mut errors = Vec::new();
             Tls { eab_key_id, eab_hmac_key, eab_hmac_key_file, ..Tls::default() }.add_errors(&mut errors);
             assert_eq!(errors.iter().map(ToString::to_string).collect::<String>(), expected);

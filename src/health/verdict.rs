@@ -38,10 +38,12 @@ impl Verdict {
                 self.outage = Some(Outage { fault, began: now, last_seen: now });
             }
             (None, Some(outage)) if now >= outage.last_seen + self.probation => {
-                (self.outage, self.returned_at) = (None, Some(now));
+                self.outage = None;
+                self.returned_at = Some(now);
             }
             (None, _) => {}
         }
+
         Health {
             fault: self.outage.map(|outage| outage.fault),
             is_out_of_service: self.outage.is_some_and(|outage| now >= outage.began + NOTICE) && is_dispensable(view),
@@ -67,5 +69,6 @@ fn is_dispensable(view: &View) -> bool {
     };
     let rank = |member: &Member| (!member.health().is_out_of_service, member.id.clone());
     let ahead = others().filter(|other| other.health().fault.is_some() && rank(other) < rank(me)).count();
+
     others().any(|other| other.health().fault.is_none()) && (ahead + 1) * 2 <= others().count() + 1
 }

@@ -76,9 +76,12 @@ pub(crate) struct HttpPorts {
 impl HttpPorts {
     /// Opens all configured ports, with the inherited sockets if there are any.
     pub(crate) async fn open(config: &Config, inherited: &mut Vec<std::net::TcpListener>) -> Result<Self, ListenError> {
-        let (tls, metrics) = (&config.tls, config.metrics_port());
-        let (addresses, mut ports) = (config.http_listen_addresses(), Self::default());
-        ports.http = bind(&addresses, "port", config.port, inherited).await?;
+        let tls = &config.tls;
+        let metrics = config.metrics_port();
+        let addresses = config.http_listen_addresses();
+        let http = bind(&addresses, "port", config.port, inherited).await?;
+
+        let mut ports = Self { http, ..Self::default() };
         if tls.is_on() {
             ports.https = bind(&addresses, "tls.port", tls.port, inherited).await?;
         }
@@ -88,10 +91,12 @@ impl HttpPorts {
         if let Some(port) = metrics {
             ports.metrics = bind(&addresses, "prometheus.port", port, inherited).await?;
         }
+
         if let Some(port) = config.turn_tls_port() {
             ports.turn = bind(&config.turn_listen_addresses(), "turn.tls_port", port, inherited).await?;
             ports.turn_is_behind_tls_proxy = config.turn.external_tls;
         }
+
         if let Some((port, addresses)) = config.rtmp_port() {
             ports.rtmp = bind(&addresses, "ingress.rtmp_port", port, inherited).await?;
         }
@@ -143,6 +148,7 @@ async fn bind(
             Err(error) => tracing::debug!(%address, %error, "address skipped"),
         }
     }
+
     if listeners.is_empty() { Err(ListenError::NoAddress) } else { Ok(listeners) }
 }
 
@@ -186,20 +192,26 @@ impl HttpServers {
             client_servers: Vec::new(),
             metrics_servers: Vec::new(),
         };
+
         let routes = router(Arc::clone(state));
-        let (phase, tasks, proxies) = (&servers.clients, &mut servers.client_servers, &state.trusted_proxies);
+        let phase = &servers.clients;
+        let tasks = &mut servers.client_servers;
+        let proxies = &state.trusted_proxies;
         servers.http_addresses = start(ports.http, &Service::http(routes.clone()).behind(proxies), phase, tasks);
+
         let tls = Arc::new(certificates.server_config());
         if let Some(turn) = turn {
             let tls = (!ports.turn_is_behind_tls_proxy).then(|| Arc::clone(&tls).into());
             start(ports.turn, &Service::turn(turn, tls).behind(proxies), phase, tasks);
         }
+
         let https = Service::https(routes, tls.into(), media).behind(proxies);
         servers.https_addresses = start(ports.https, &https, phase, tasks);
         if let Some(https) = servers.https_addresses.first() {
             let redirect = redirect::router(https.port(), certificates.clone());
             start(ports.redirect, &Service::http(redirect).behind(proxies), phase, tasks);
         }
+
         let metrics = Service::http(metrics_router(Arc::clone(state)));
         servers.metrics_addresses = start(ports.metrics, &metrics, &servers.metrics, &mut servers.metrics_servers);
         servers

@@ -23,7 +23,8 @@ impl HttpsCertificate {
     /// # Errors
     /// [`FileError`] if the configured files cannot be used.
     pub(crate) fn load(config: &Config, node_id: &NodeId) -> Result<Self, FileError> {
-        let (certificates, mut files) = (Certificates::default(), config.tls.files());
+        let certificates = Certificates::default();
+        let mut files = config.tls.files();
         if let Some(files) = &files {
             certificates.set(files.load()?);
         } else if let Some(of_turn) = config.turn_certificate_files()
@@ -33,6 +34,7 @@ impl HttpsCertificate {
             certificates.set(certificate);
             files = Some(of_turn);
         }
+
         let tls = &config.tls;
         // The certificate authority does not reach a port that the system chooses.
         let challenges = [(tls.port, ChallengeKind::TlsAlpn), (tls.redirect_port, ChallengeKind::Http)];
@@ -43,6 +45,7 @@ impl HttpsCertificate {
             url: tls.acme_url.clone(),
             external_account: tls.external_account(),
         };
+
         let issuer = (!tls.domain.is_empty())
             .then(|| Issuer::new(settings(), node_id.clone(), data_dir(config), certificates.clone()));
         Ok(Self { certificates, files, issuer })

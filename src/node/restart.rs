@@ -39,9 +39,11 @@ pub(crate) async fn leave_sockets(
         let places = store.capacity().saturating_sub(ports.len() + 1);
         detach_websockets(state, rooms, places).await;
     }
+
     let websockets_left = state.handoff.close();
     let websockets = websockets_left.len();
     state.has_handoff.store(websockets > 0, Ordering::Release);
+
     let left = tokio::task::spawn_blocking(move || {
         store.save(&ports, |record| websockets_left.write(record).map_err(std::io::Error::other))
     });
@@ -74,9 +76,11 @@ async fn detach_websockets(state: &HttpState, rooms: &Rooms, places: usize) {
             sleep(POLL_INTERVAL).await;
         }
     };
+
     if timeout(DETACH_TIMEOUT, detached).await.is_err() {
         tracing::warn!(left = rooms.relayed().0, "the hosts did not detach all WebSockets in time");
     }
+
     let collected = async {
         while state.connected.websockets() > 0 {
             sleep(POLL_INTERVAL).await;
@@ -87,7 +91,8 @@ async fn detach_websockets(state: &HttpState, rooms: &Rooms, places: usize) {
 
 /// WebSockets that the previous process left.
 pub(crate) fn inherited_websockets(inherited: Inherited) -> DetachedWebSockets {
-    let (Some(record), streams) = (inherited.record, inherited.streams) else { return DetachedWebSockets::default() };
+    let streams = inherited.streams;
+    let Some(record) = inherited.record else { return DetachedWebSockets::default() };
     let websockets_left = DetachedWebSockets::read(record, streams);
     let websockets_left = websockets_left.inspect_err(
         |error| tracing::warn!(%error, "cannot continue the WebSockets of the previous process, their clients resume"),

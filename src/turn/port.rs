@@ -27,7 +27,8 @@ impl TurnPort {
     /// Opens the port on its addresses.
     pub(crate) async fn open(config: &Config) -> Result<Self, ListenError> {
         let Some(port) = config.turn_udp_port() else { return Ok(Self(Vec::new())) };
-        let (addresses, mut sockets) = (config.turn_listen_addresses(), Vec::new());
+        let addresses = config.turn_listen_addresses();
+        let mut sockets = Vec::new();
         for address in addresses.ips.iter().map(|ip| SocketAddr::new(*ip, port)) {
             match UdpSocket::bind(address).await {
                 Ok(socket) => {
@@ -46,6 +47,7 @@ impl TurnPort {
                 Err(error) => tracing::debug!(%address, %error, "address skipped"),
             }
         }
+
         if sockets.is_empty() { Err(ListenError::NoAddress) } else { Ok(Self(sockets)) }
     }
 
@@ -92,6 +94,7 @@ fn advertised(bound: &[SocketAddr], media: &[IpAddr], machine: &[IpAddr]) -> Vec
         IpAddr::V4(v4) => v4.is_private(),
         IpAddr::V6(v6) => v6.is_unique_local(),
     };
+
     let best = |is_v4: bool| {
         let of_family = media.iter().filter(|ip| ip.is_ipv4() == is_v4);
         let reachable = of_family.filter_map(|ip| Some((ip, bound.iter().find(|socket| leads_to(ip, socket.ip()))?)));
@@ -116,6 +119,7 @@ mod tests {
             ("10.0.0.1:3478", &["203.0.113.7"], "[203.0.113.7:3478]"),
             ("127.0.0.1:3478", &["10.0.0.1", "127.0.0.1"], "[127.0.0.1:3478]"),
         ];
+
         for (bound, media, expected) in cases {
             assert_eq!(format!("{:?}", advertised(&[bound.parse().unwrap()], &ips(media), &machine)), expected);
         }

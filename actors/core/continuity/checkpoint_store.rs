@@ -80,6 +80,19 @@ pub struct Claimed<T = Blob> {
     pub sessions: Vec<(T, Duration)>,
 }
 
+/// A session's checkpoint as it arrives from the host.
+#[derive(Debug)]
+pub struct NewCheckpoint<T = Blob> {
+    /// Sid of the participant.
+    pub sid: String,
+    /// Order among the session's checkpoints.
+    pub serial: u64,
+    /// State of the session.
+    pub checkpoint: T,
+    /// Approximate size, which counts against the store's limit.
+    pub bytes: usize,
+}
+
 /// All checkpoints that this node stores, by room.
 #[derive(Debug)]
 pub struct CheckpointStore<T = Blob> {
@@ -98,18 +111,20 @@ impl<T> Default for CheckpointStore<T> {
 }
 
 impl<T> CheckpointStore<T> {
-    /// Stores a session's checkpoint of about `bytes` in place of its previous one. One with a lower `serial` than that is ignored:
+    /// Stores a session's checkpoint in place of its previous one. One with a lower `serial` than that is ignored:
     /// it was overtaken on a new link, and the host may have used its indices.
     ///
     /// # Errors
     /// [`CheckpointRefusal`]. The other sessions' checkpoints stay. After [`CheckpointRefusal::TooMuch`] this session has none.
     pub fn keep(
         &mut self,
-        (host, term): (&MemberId, FencingTerm),
-        (room, sid, serial): (&str, String, u64),
-        (checkpoint, bytes): (T, usize),
+        host: &MemberId,
+        term: FencingTerm,
+        room: &str,
+        new: NewCheckpoint<T>,
         now: Instant,
     ) -> Result<(), CheckpointRefusal> {
+        let NewCheckpoint { sid, serial, checkpoint, bytes } = new;
         let name = (host.clone(), term.number);
         if self.discarded.contains_key(&name) || self.claimed.contains_key(&name) {
             return Err(CheckpointRefusal::Over(term.number));
@@ -123,8 +138,10 @@ impl<T> CheckpointStore<T> {
             // With a later term or another host, earlier checkpoints can never be claimed.
             _ => self.forget_room(room),
         }
+
         let held = self.rooms.entry(room.to_owned()).or_insert_with(|| {
-            let (host, sessions) = (host.clone(), BTreeMap::new());
+            let host = host.clone();
+            let sessions = BTreeMap::new();
             Held {
                 host,
                 term,
@@ -136,15 +153,18 @@ impl<T> CheckpointStore<T> {
             }
         });
         held.prune(now);
+
         if held.latest_serial(&sid).is_some_and(|latest| serial < latest) {
             return Ok(());
         }
+
         let is_too_much = self.bytes + bytes > CHECKPOINTS_BYTES_MAX;
         self.bytes -= held.sessions.remove(&sid).map_or(0, |before| before.bytes);
         if is_too_much {
             held.deleted.insert(sid, (serial, now));
             return Err(CheckpointRefusal::TooMuch);
         }
+
         held.sessions.insert(sid, Kept { checkpoint, serial, bytes, at: now });
         self.bytes += bytes;
         Ok(())
@@ -167,6 +187,7 @@ impl<T> CheckpointStore<T> {
         if self.claimed.contains_key(&name) {
             return false;
         }
+
         self.discarded.retain(|_, at| now.saturating_duration_since(*at) < DISCARDED_TERMS_KEPT);
         self.discarded.insert(name, now);
         if self.rooms.get(room).is_some_and(|held| held.host == *host && held.term.number <= term) {
@@ -185,10 +206,12 @@ impl<T> CheckpointStore<T> {
             held.passed_over_at = Some(now);
             return None;
         }
+
         let held = self.rooms.remove(room)?;
         self.bytes -= held.sessions.values().map(|kept| kept.bytes).sum::<usize>();
         self.claimed.retain(|_, at| now.saturating_duration_since(*at) < VERDICT_KEPT);
         self.claimed.insert((held.host.clone(), held.term.number), now);
+
         let sessions = held.sessions.into_values();
         let sessions = sessions.map(|kept| (kept.checkpoint, now.saturating_duration_since(kept.at))).collect();
         Some(Claimed { host: held.host, term: held.term, sessions })
@@ -245,15 +268,18 @@ mod tests {
         checkpoint: u32,
         now: Instant,
     ) -> Result<(), CheckpointRefusal> {
-        store.keep((&member("ND_h"), term(number)), ("room", sid.into(), checkpoint.into()), (checkpoint, 10), now)
+        let new = NewCheckpoint { sid: sid.into(), serial: checkpoint.into(), checkpoint, bytes: 10 };
+        store.keep(&member("ND_h"), term(number), "room", new, now)
     }
 
     #[test]
     fn the_latest_checkpoint_of_each_session_is_claimed_once() {
-        let (mut store, now) = (CheckpointStore::default(), crate::tests::now());
+        let mut store = CheckpointStore::default();
+        let now = crate::tests::now();
         for (sid, checkpoint) in [("a", 1), ("b", 2), ("a", 3), ("c", 4)] {
             keep(&mut store, 1, sid, checkpoint, now).unwrap();
         }
+
         store.forget(&member("ND_h"), "room", 1, "c");
         assert_eq!((store.sessions(), store.bytes), (2, 20));
         let claimed = store.claim("room", |_| true, now + Duration::from_secs(3)).unwrap();
@@ -266,12 +292,14 @@ mod tests {
 
     #[test]
     fn an_overtaken_checkpoint_is_ignored_even_after_its_session() {
-        let (mut store, now) = (CheckpointStore::default(), crate::tests::now());
+        let mut store = CheckpointStore::default();
+        let now = crate::tests::now();
         keep(&mut store, 1, "a", 2, now).unwrap();
         keep(&mut store, 1, "b", 2, now).unwrap();
         store.forget(&member("ND_h"), "room", 1, "b");
         keep(&mut store, 1, "a", 1, now).unwrap();
         keep(&mut store, 1, "b", 1, now).unwrap();
+
         let later = now + DISCARDED_TERMS_KEPT;
         keep(&mut store, 1, "a", 1, later).unwrap();
         assert!(store.rooms["room"].deleted.is_empty());
@@ -287,14 +315,17 @@ mod tests {
             assert!(store.claim("room", |_| false, now).is_none());
             store
         };
+
         let mut store = passed_over();
         keep(&mut store, 1, "a", 2, now).unwrap();
         store.sweep(now + ORPHANED_CHECKPOINTS_KEPT);
+
         let claimed = store.claim("room", |_| true, now).unwrap();
         assert_eq!(claimed.sessions, [(2, Duration::ZERO)], "the host has used the indices of the first checkpoint");
         let mut store = passed_over();
         assert!(store.discard_term(&member("ND_h"), "room", 1, now));
         assert!(store.claim("room", |_| true, now).is_none(), "the host uses all indices");
+
         let mut store = passed_over();
         store.sweep(now + SILENT_HOST_CHECKPOINTS_KEPT);
         assert_eq!((store.sessions(), store.bytes), (0, 0));
@@ -302,7 +333,8 @@ mod tests {
 
     #[test]
     fn checkpoints_of_discarded_or_earlier_terms_are_refused() {
-        let (mut store, now) = (CheckpointStore::default(), crate::tests::now());
+        let mut store = CheckpointStore::default();
+        let now = crate::tests::now();
         keep(&mut store, 1, "a", 1, now).unwrap();
         assert!(store.discard_term(&member("ND_h"), "room", 1, now));
         assert_eq!(keep(&mut store, 1, "a", 1, now), Err(CheckpointRefusal::Over(1)));
@@ -313,11 +345,20 @@ mod tests {
 
     #[test]
     fn a_checkpoint_beyond_the_limit_removes_the_previous_one() {
-        let (mut store, now) = (CheckpointStore::default(), crate::tests::now());
+        let mut store = CheckpointStore::default();
+        let now = crate::tests::now();
         keep(&mut store, 1, "a", 1, now).unwrap();
         keep(&mut store, 1, "b", 2, now).unwrap();
-        let large = store.keep((&member("ND_h"), term(1)), ("room", "b".into(), 4), (4, CHECKPOINTS_BYTES_MAX), now);
+
+        let large = store.keep(
+            &member("ND_h"),
+            term(1),
+            "room",
+            NewCheckpoint { sid: "b".into(), serial: 4, checkpoint: 4, bytes: CHECKPOINTS_BYTES_MAX },
+            now,
+        );
         assert_eq!(large, Err(CheckpointRefusal::TooMuch));
+
         keep(&mut store, 1, "b", 3, now).unwrap();
         assert_eq!(store.claim("room", |_| true, now).unwrap().sessions, [(1, Duration::ZERO)]);
     }

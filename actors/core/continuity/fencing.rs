@@ -124,7 +124,10 @@ impl Fencing {
 
     /// Begins a term if none exists and the cluster has a standby and a witness.
     pub fn begin(&mut self, number: u64) -> Option<FencingEffect> {
-        let (standby, witness) = self.wanted.clone().filter(|_| matches!(self.stage, Stage::None))?;
+        let (standby, witness) = self.wanted.clone()?;
+        if !matches!(self.stage, Stage::None) {
+            return None;
+        }
         let term = FencingTerm { number, standby, witness };
         self.stage = Stage::Standing(term.clone());
         Some(FencingEffect::Begin(term))
@@ -171,11 +174,13 @@ mod tests {
 
     #[test]
     fn a_fencing_term_is_revoked_before_the_next_begins() {
-        let (mut fencing, now) = (Fencing::default(), crate::tests::now());
+        let mut fencing = Fencing::default();
+        let now = crate::tests::now();
         assert_eq!(fencing.set_candidates(None, 1, now), None);
         assert!(
             matches!(fencing.set_candidates(two("ND_b", "ND_c"), 1, now), Some(FencingEffect::Begin(term)) if term.number == 1)
         );
+
         assert_eq!(
             fencing.set_candidates(two("ND_b", "ND_c"), 2, now),
             None,
@@ -197,7 +202,8 @@ mod tests {
 
     #[test]
     fn no_term_begins_after_the_standby_has_taken_over() {
-        let (mut fencing, now) = (Fencing::default(), crate::tests::now());
+        let mut fencing = Fencing::default();
+        let now = crate::tests::now();
         fencing.set_candidates(two("ND_b", "ND_c"), 1, now);
         fencing.set_candidates(None, 2, now);
         assert_eq!(fencing.revoke_finished(1, RevokeOutcome::TakenOver), Some(FencingEffect::TakenOver));

@@ -96,8 +96,10 @@ mod tests {
 
     #[test]
     fn outputs_wait_in_order_for_the_acknowledgement_of_their_record() {
-        let (mut gate, now) = (OutputCommit::default(), crate::tests::now());
+        let mut gate = OutputCommit::default();
+        let now = crate::tests::now();
         assert_eq!(gate.push('a'), ['a'], "no record is unacknowledged");
+
         gate.wait_for(1, now);
         assert!(gate.push('b').is_empty());
         gate.wait_for(2, now);
@@ -111,7 +113,8 @@ mod tests {
 
     #[test]
     fn an_acknowledgement_covers_earlier_records_and_no_later_ones() {
-        let (mut gate, now) = (OutputCommit::default(), crate::tests::now());
+        let mut gate = OutputCommit::default();
+        let now = crate::tests::now();
         gate.wait_for(1, now);
         gate.push('a');
         gate.wait_for(2, now);
@@ -122,9 +125,11 @@ mod tests {
 
     #[test]
     fn outputs_are_sent_after_the_limit_and_counted() {
-        let (mut gate, now) = (OutputCommit::default(), crate::tests::now());
+        let mut gate = OutputCommit::default();
+        let now = crate::tests::now();
         gate.wait_for(1, now);
         gate.push('a');
+
         let later = now + Duration::from_millis(100);
         gate.wait_for(2, later);
         gate.push('b');
@@ -137,7 +142,8 @@ mod tests {
 
     #[test]
     fn outputs_beyond_the_limit_release_all_held_ones() {
-        let (mut gate, now) = (OutputCommit::default(), crate::tests::now());
+        let mut gate = OutputCommit::default();
+        let now = crate::tests::now();
         gate.wait_for(1, now);
         let released: Vec<usize> = (0..=HELD_OUTPUTS_MAX).flat_map(|output| gate.push(output)).collect();
         assert_eq!(released, (0..=HELD_OUTPUTS_MAX).collect::<Vec<_>>());

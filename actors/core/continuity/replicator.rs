@@ -182,19 +182,23 @@ impl Replicator {
             replaced.is_standby = false;
             replaced.leaves = true;
         }
+
         // A node with a replica keeps it until the standby has one, even if there is no standby at the moment. Nodes without a
         // replica delay nothing.
         for follower in self.followers.values_mut() {
             follower.leaves &= follower.has > 0;
         }
+
         if let Some(standby) = standby {
             if !self.followers.contains_key(&standby) {
                 self.begin_copy(standby.clone(), now);
             }
             if let Some(follower) = self.followers.get_mut(&standby) {
-                (follower.is_standby, follower.leaves) = (true, false);
+                follower.is_standby = true;
+                follower.leaves = false;
             }
         }
+
         self.confirm();
         self.drop_useless();
     }
@@ -219,6 +223,7 @@ impl Replicator {
             self.outs.push_back(ReplicatorEffect::Drop { to: from.clone() });
             return;
         }
+
         if is_target && let Some(follower) = self.followers.get_mut(from) {
             follower.target_until = Some(now + REPLICA_TARGET_MAX);
         }
@@ -245,13 +250,15 @@ impl Replicator {
 
     /// Makes the next version, and sends its changes to all nodes that receive each change.
     fn advance(&mut self, changes: &[Change], now: Instant) {
-        let (after, weight) =
-            (self.version, changes.iter().map(crate::continuity::estimated_size::estimated_change_bytes).sum());
+        let after = self.version;
+        let weight = changes.iter().map(crate::continuity::estimated_size::estimated_change_bytes).sum();
         self.version += 1;
         self.pending.push_back((self.version, now));
+
         for (member, follower) in &mut self.followers {
-            if follower.takes(self.version, (changes, weight), now) {
-                let (to, changes) = (member.clone(), changes.to_vec());
+            if follower.takes(self.version, changes, weight, now) {
+                let to = member.clone();
+                let changes = changes.to_vec();
                 self.outs.push_back(ReplicatorEffect::Changes { to, after, version: self.version, changes });
             }
         }
@@ -260,7 +267,11 @@ impl Replicator {
     /// A node has applied all versions up to `version`.
     pub(crate) fn acknowledged(&mut self, from: &MemberId, epoch: &Epoch, version: u64, now: Instant) {
         let of_this = self.begun <= *epoch && *epoch <= self.epoch;
-        let Some(follower) = self.followers.get_mut(from).filter(|_| of_this) else { return };
+        let Some(follower) = self.followers.get_mut(from) else { return };
+        if !of_this {
+            return;
+        }
+
         follower.received(version, now);
         if let Some((after, version, changes)) = follower.take_backlog() {
             self.outs.push_back(ReplicatorEffect::Changes { to: from.clone(), after, version, changes });
@@ -338,7 +349,7 @@ impl Replicator {
     fn mention(&mut self, is_due: impl Fn(&Follower) -> bool, now: Instant) {
         let version = self.version;
         for (member, follower) in &mut self.followers {
-            if is_due(follower) && follower.takes(version, (&[], 0), now) {
+            if is_due(follower) && follower.takes(version, &[], 0, now) {
                 let to = member.clone();
                 self.outs.push_back(ReplicatorEffect::Changes { to, after: version, version, changes: Vec::new() });
             }
@@ -391,7 +402,8 @@ impl Replicator {
     fn release(&mut self, now: Instant) {
         let had = self.acknowledged_version();
         let nobody = !self.followers.values().any(|it| (it.is_standby || it.leaves) && it.holds());
-        let (mut version, mut unreplicated) = (self.released, 0);
+        let mut version = self.released;
+        let mut unreplicated = 0;
         while let Some((pending, since)) = self.pending.front() {
             let is_there = *pending <= had;
             let is_late = now >= *since + REPLICA_LAG_MAX || self.pending.len() > REPLICA_PENDING_MAX;
@@ -402,6 +414,7 @@ impl Replicator {
             unreplicated += usize::from(!is_there && self.standby.is_some());
             self.pending.pop_front();
         }
+
         if version > self.released {
             self.released = version;
             self.outs.push_back(ReplicatorEffect::Released { version, unreplicated });

@@ -25,9 +25,11 @@ impl Witness {
         if let Some((decided, _)) = self.verdicts.get(&key) {
             return Some(*decided);
         }
+
         if self.verdicts.len() >= VERDICTS_MAX {
             self.verdicts.retain(|_, (_, at)| now.saturating_duration_since(*at) < VERDICT_KEPT);
         }
+
         // A decision that is not stored could later be made differently.
         if self.verdicts.len() >= VERDICTS_MAX {
             return None;
@@ -52,7 +54,8 @@ mod tests {
 
     #[test]
     fn the_witness_decides_once_for_the_node_that_asks_first() {
-        let (mut witness, now) = (Witness::default(), crate::tests::now());
+        let mut witness = Witness::default();
+        let now = crate::tests::now();
         let host = || crate::tests::node_metadata("ND_a").member;
         for (term, first, second) in [(1, Side::Standby, Side::Host), (2, Side::Host, Side::Standby)] {
             for side in [first, second, first] {
@@ -63,7 +66,8 @@ mod tests {
 
     #[test]
     fn a_full_witness_makes_no_new_decision() {
-        let (mut witness, now) = (Witness::default(), crate::tests::now());
+        let mut witness = Witness::default();
+        let now = crate::tests::now();
         let host = || crate::tests::node_metadata("ND_a").member;
         for term in 0..VERDICTS_MAX as u64 {
             assert!(witness.decide(host(), term, Side::Host, now).is_some());

@@ -164,6 +164,7 @@ impl HostedRoom {
             }
             RoomInput::WebSocketAttached { sid, websocket } => self.room.websocket_attached(&sid, &websocket),
         }
+
         VecDeque::new()
     }
 
@@ -191,6 +192,7 @@ impl HostedRoom {
         if !self.room.is_retired() && std::mem::replace(&mut self.reported_load, load) != load {
             self.emit(RoomEffect::Load { participants: u32::try_from(connected).unwrap_or(u32::MAX), is_pinned });
         }
+
         self.report_subrooms(now);
         self.answer_finished_rpcs();
         if self.room.is_closed() {
@@ -225,7 +227,7 @@ impl HostedRoom {
     #[must_use]
     pub fn snapshot(&self, worker: usize) -> RoomSnapshot {
         let exceeds_standby = self.replicator.exceeds_standby();
-        let standby = self.standby().filter(|_| !exceeds_standby).map(|standby| standby.node_id.clone());
+        let standby = if exceeds_standby { None } else { self.standby().map(|standby| standby.node_id.clone()) };
         RoomSnapshot { exceeds_standby, ..self.room.snapshot(&self.me.node_id, standby, worker) }
     }
 

@@ -37,15 +37,18 @@ pub(crate) fn planned(egress: &lk::EgressInfo, roster: &[RosterParticipant]) -> 
     if found.is_none() && !sids.is_empty() {
         return vec![String::new(); plan.files.len()];
     }
+
     let codec = found.and_then(|(_, track)| track.codecs.first()).map(|(codec, _)| *codec);
     let name = |file: &FileOutput| {
-        let ending = match (codec.filter(|_| plan.composition.is_none()), &*media_ending(&file.filepath)) {
+        let copied_codec = if plan.composition.is_none() { codec } else { None };
+        let ending = match (copied_codec, &*media_ending(&file.filepath)) {
             (None, _) => file.file_type.ending(),
             (Some(Codec::H264 | Codec::H265), "mkv") | (Some(Codec::Pcmu | Codec::Pcma), _) => "mkv",
             (Some(Codec::H264 | Codec::H265), _) => "mp4",
             (Some(Codec::Opus | Codec::Red), ending) if is_ogg_copy(file, ending) => "ogg",
             (Some(_), _) => "webm",
         };
+
         let track = found.map(|(publisher, track)| NamedTrack {
             publisher: publisher.identity.clone(),
             is_video: track.kind == Kind::Video,
@@ -68,6 +71,7 @@ pub fn composed(index: usize, template: &str, egress: &lk::EgressInfo, manifest:
     if let Some(file) = egress.file_results.get(index).filter(|file| !file.filename.is_empty()) {
         return path_with_ending(&file.filename, ending);
     }
+
     let track = track_sids(egress).into_iter().find_map(|sid| manifest.tracks.iter().find(|track| track.sid == sid));
     let track = track.map(|track| {
         let publisher = manifest.participants.iter().find(|participant| participant.sid == track.participant);
@@ -145,6 +149,7 @@ fn placeholders(egress: &lk::EgressInfo, track: Option<NamedTrack>) -> Vec<Place
         ("{time}", Time::of(egress.started_at).readable()),
         ("{utc}", Time::of(egress.started_at).digits()),
     ];
+
     let identity = match (&egress.request, unified_selection(egress)) {
         (Some(Request::Participant(request)), _) => Some(request.identity.clone()),
         (_, Some(Selection::Media { video: Some(VideoSource::Participant { identity, .. }), .. })) => Some(identity),
@@ -163,6 +168,7 @@ fn placeholders(egress: &lk::EgressInfo, track: Option<NamedTrack>) -> Vec<Place
         _ => return placeholders,
     };
     placeholders.push(("{publisher_identity}", identity.unwrap_or_default()));
+
     placeholders
 }
 
@@ -178,7 +184,8 @@ const fn source_name(source: Source) -> &'static str {
 
 /// Replaces placeholders. Braces in their values, such as those of a room's name, stay as they are.
 fn fill(template: &str, placeholders: &[Placeholder]) -> String {
-    let (mut filled, mut rest) = (String::new(), template);
+    let mut filled = String::new();
+    let mut rest = template;
     while let Some(brace) = rest.find('{') {
         let (before, from) = rest.split_at(brace);
         let known = placeholders.iter().find(|(placeholder, _)| from.starts_with(placeholder));
@@ -187,6 +194,7 @@ fn fill(template: &str, placeholders: &[Placeholder]) -> String {
         filled += value;
         rest = &from[length..];
     }
+
     filled + rest
 }
 
@@ -211,6 +219,7 @@ fn with_ending(name: &str, ending: &str) -> String {
     if is_right {
         return name.to_owned();
     }
+
     let stem = if given.is_empty() { name } else { &name[..name.len() - given.len() - 1] };
     format!("{}.{ending}", cut(stem, PART_BYTES_MAX - ending.len() - 1))
 }
@@ -240,16 +249,20 @@ impl Time {
     /// `unix_ns`: nanoseconds since 1970.
     fn of(unix_ns: i64) -> Self {
         let unix_s = unix_ns.div_euclid(1_000_000_000);
-        let (days, second) = (unix_s.div_euclid(86_400), unix_s.rem_euclid(86_400));
+        let days = unix_s.div_euclid(86_400);
+        let second = unix_s.rem_euclid(86_400);
+
         // Howard Hinnant's civil_from_days: years of 400-year eras that begin in March.
         let shifted = days + 719_468;
-        let (era, day_of_era) = (shifted.div_euclid(146_097), shifted.rem_euclid(146_097));
+        let era = shifted.div_euclid(146_097);
+        let day_of_era = shifted.rem_euclid(146_097);
         let year_of_era = (day_of_era - day_of_era / 1_460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
         let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
         let month_from_march = (5 * day_of_year + 2) / 153;
         let day = day_of_year - (153 * month_from_march + 2) / 5 + 1;
         let month = if month_from_march < 10 { month_from_march + 3 } else { month_from_march - 9 };
         let year = year_of_era + era * 400 + i64::from(month <= 2);
+
         Self {
             date: (year, month, day),
             clock: (second / 3_600, second / 60 % 60, second % 60),
@@ -259,13 +272,15 @@ impl Time {
 
     /// Such as `2026-12-17T181500`.
     fn readable(&self) -> String {
-        let ((year, month, day), (hour, minute, second)) = (self.date, self.clock);
+        let (year, month, day) = self.date;
+        let (hour, minute, second) = self.clock;
         format!("{year:04}-{month:02}-{day:02}T{hour:02}{minute:02}{second:02}")
     }
 
     /// Such as `20261217181500250`, with milliseconds.
     fn digits(&self) -> String {
-        let ((year, month, day), (hour, minute, second)) = (self.date, self.clock);
+        let (year, month, day) = self.date;
+        let (hour, minute, second) = self.clock;
         format!("{year:04}{month:02}{day:02}{hour:02}{minute:02}{second:02}{:03}", self.ms)
     }
 }
@@ -283,6 +298,7 @@ mod tests {
             json!({ "sid": sid, "epoch": 1, "number": 0, "participant": participant, "codec": codec, "source": source,
                 "from_us": 0, "to_us": 9, "lost_packets": 0 })
         };
+
         let manifest = json!({
             "version": 1, "started_unix_us": 0, "duration_us": 9, "segments": [], "gaps": [], "speakers": [],
             "participants": [participant("ada"), participant("bob")],
@@ -293,7 +309,8 @@ mod tests {
 
     fn name(request: Request, template: &str, ending: &str) -> String {
         let started_at = 1_797_527_701_250_000_000;
-        let (room_name, room_id) = ("s.v".to_owned(), "RM_1".to_owned());
+        let room_name = "s.v".to_owned();
+        let room_id = "RM_1".to_owned();
         let egress = lk::EgressInfo { started_at, room_name, room_id, request: Some(request), ..Default::default() };
         composed(0, template, &egress, &manifest(), ending)
     }
@@ -307,7 +324,8 @@ mod tests {
     }
 
     fn tracks(audio: &str, video: &str) -> Request {
-        let (audio_track_id, video_track_id) = (audio.to_owned(), video.to_owned());
+        let audio_track_id = audio.to_owned();
+        let video_track_id = video.to_owned();
         Request::TrackComposite(lk::TrackCompositeEgressRequest {
             audio_track_id,
             video_track_id,
@@ -360,6 +378,7 @@ mod tests {
         ] {
             assert_eq!(name(room(), template, "mp4"), expected, "{template:?}");
         }
+
         let long = name(room(), &format!("{0}/{0}.mp4", "ü".repeat(200)), "mp4");
         let lengths: Vec<usize> = long.split('/').map(str::len).collect();
         assert!(lengths == [254, 254] && long.ends_with("ü.mp4"), "{lengths:?}");

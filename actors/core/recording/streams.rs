@@ -57,7 +57,8 @@ pub(super) fn outputs_mut(request: Option<&mut Request>) -> Vec<&mut lk::StreamO
 
 /// The destinations of a request, each once; `None` if it has no stream output.
 pub(super) fn destinations(request: &Request) -> Result<Option<Vec<StreamUrl>>, StreamError> {
-    let (mut request, mut urls) = (request.clone(), Vec::new());
+    let mut request = request.clone();
+    let mut urls = Vec::new();
     let outputs = outputs_mut(Some(&mut request));
     for (output, text) in outputs.iter().flat_map(|output| output.urls.iter().map(move |text| (output, text))) {
         let url: StreamUrl = text.parse()?;
@@ -67,13 +68,16 @@ pub(super) fn destinations(request: &Request) -> Result<Option<Vec<StreamUrl>>, 
             | (Ok(lk::StreamProtocol::Srt), Target::Srt(_)) => {}
             _ => return Err(StreamError::Conflict("the protocol of a stream output is not that of its URL")),
         }
+
         if !urls.contains(&url) {
             urls.push(url);
         }
+
         if urls.len() > STREAMS_MAX {
             return Err(StreamError::TooMany);
         }
     }
+
     Ok((!outputs.is_empty()).then_some(urls))
 }
 
@@ -104,7 +108,8 @@ pub fn end_stream(info: &mut lk::EgressInfo, url: &StreamUrl, error: Option<Stri
 /// Sets the status and the times of a result that ends.
 pub fn finish_result(result: &mut lk::StreamInfo, error: Option<String>, now_ns: i64) {
     result.set_status(if error.is_some() { Status::Failed } else { Status::Finished });
-    (result.error, result.ended_at) = (error.unwrap_or_default(), now_ns);
+    result.error = error.unwrap_or_default();
+    result.ended_at = now_ns;
     result.duration = if result.started_at > 0 { now_ns - result.started_at } else { 0 };
 }
 
@@ -130,25 +135,33 @@ pub fn update_streams(
             _ => return Err(StreamError::Conflict("several destinations are shown as this URL: give it with its key")),
         }
     }
+
     for text in add {
-        let (url, present) = (text.parse()?, urls(&changed)?);
+        let url = text.parse()?;
+        let present = urls(&changed)?;
         if present.contains(&url) {
             return Err(StreamError::Conflict("the egress streams to this URL already"));
         }
         if present.len() >= STREAMS_MAX {
             return Err(StreamError::TooMany);
         }
+
         // The protocol has only described the first URLs.
         for output in outputs_mut(changed.request.as_mut()) {
-            (output.protocol, output.urls) =
-                (0, present.iter().chain([&url]).map(|it| it.reveal().to_owned()).collect());
+            output.protocol = 0;
+            output.urls = present.iter().chain([&url]).map(|it| it.reveal().to_owned()).collect();
         }
+
         let ended = changed.stream_results.iter().position(|result| result.status() != Status::Active);
-        if let Some(oldest) = ended.filter(|_| changed.stream_results.len() >= RESULTS_MAX) {
+        if let Some(oldest) = ended
+            && changed.stream_results.len() >= RESULTS_MAX
+        {
             changed.stream_results.remove(oldest);
         }
+
         changed.stream_results.push(new_result(&url));
     }
+
     urls(&changed)?;
     *info = changed;
     Ok(())
@@ -170,9 +183,11 @@ mod tests {
         update_streams(&mut info, std::slice::from_ref(&c), &[hide_key(&a)], 5).unwrap();
         assert_eq!(stream_result(&mut info, &c.parse().unwrap()).unwrap().url, c);
         assert_eq!(info.stream_results.iter().map(|it| it.ended_at).collect::<Vec<_>>(), [5, 0, 0]);
+
         update_streams(&mut info, &[format!("{b}2")], &[], 5).unwrap();
         let before = info.clone();
         assert!(update_streams(&mut info, &[], &[hide_key(&b)], 6).unwrap_err().to_string().starts_with("several"));
+
         let many: Vec<String> = (0..7).map(|number| format!("{a}{number}")).collect();
         for (add, remove) in [(vec![c], vec![b]), (vec![], vec![a]), (vec!["x".into()], vec![]), (many, vec![])] {
             assert!(update_streams(&mut info, &add, &remove, 6).is_err() && info == before, "{add:?} {remove:?}");

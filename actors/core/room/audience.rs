@@ -21,7 +21,8 @@ impl RoomState {
     /// Adapts a member's listing to its role and visibility. The caller announces the change.
     pub(super) fn revise_listing(&mut self, sid: &str) {
         let Some(member) = self.members.get(sid) else { return };
-        let (before, is_visible) = (member.listing, member.visible());
+        let before = member.listing;
+        let is_visible = member.visible();
         let listing = match before {
             _ if member.has_role() => Listing::Role,
             _ if !is_visible => Listing::Unlisted,
@@ -29,6 +30,7 @@ impl RoomState {
             Listing::Role => Listing::Unlisted,
             kept => kept,
         };
+
         if listing != before {
             self.set_listing(sid, listing, None);
         }
@@ -52,6 +54,7 @@ impl RoomState {
         let Some(before) = self.members.get(sid).filter(|member| member.visible()).map(|member| member.listing) else {
             return;
         };
+
         match (before, reason) {
             (Listing::Viewer | Listing::Role, _) => {}
             (Listing::Unlisted, _) if self.free_active_place(reason, now) => {
@@ -86,11 +89,15 @@ impl RoomState {
     fn free_active_place(&mut self, reason: Listing, now: Instant) -> bool {
         let limit = self.active_listed_max();
         let (count, first) = self.members.with_listing(reason);
-        let Some(sid) = first.filter(|_| count >= limit).cloned() else { return true };
+        if count < limit {
+            return true;
+        }
+        let Some(sid) = first.cloned() else { return true };
         let active_at = self.members.get(&sid).and_then(|member| member.active_at);
         if active_at.is_some_and(|at| now < at + ACTIVE_LISTED_KEPT) {
             return false;
         }
+
         self.set_listing(&sid, Listing::Unlisted, None);
         self.announce_unlisted(&sid, false, now);
         true
@@ -98,7 +105,8 @@ impl RoomState {
 
     pub(super) fn set_listing(&mut self, sid: &str, listing: Listing, active_at: Option<Instant>) {
         if let Some(member) = self.members.get_mut(sid) {
-            (member.listing, member.active_at) = (listing, active_at);
+            member.listing = listing;
+            member.active_at = active_at;
         }
     }
 

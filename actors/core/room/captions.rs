@@ -11,7 +11,7 @@ impl RoomState {
     /// Performs `captions/METHOD`, and answers with the state.
     pub(super) fn captions_request(&mut self, caller: &Caller, method: &str, body: &[u8], now: Instant) -> Reply {
         let sid = self.members.sid_of(&caller.identity).map(String::as_str);
-        let result = self.meeting.perform_captions((caller, sid), method, body, self.calendar.unix_ms(now));
+        let result = self.meeting.perform_captions(caller, sid, method, body, self.calendar.unix_ms(now));
         self.apply_meeting_effects(now);
         result.map_or_else(Reply::refusal, |()| Reply::json(&self.caption_state()))
     }
@@ -28,19 +28,24 @@ impl RoomState {
         if self.closed || !self.part.decides() {
             return;
         }
+
         if self.captions.expire(now) {
             self.renew_recorded_roster();
         }
+
         let state = self.caption_state();
         let before = self.captions.state.replace(state.clone());
+
         // A new host may have other settings than the last one.
         if before.map_or_else(|| self.meeting.caption_readers().next().is_none(), |before| before == state) {
             return;
         }
+
         if !state.active {
             self.captions.is_failing = false;
             self.effects.push_back(RoomEffect::Captions(None));
         }
+
         self.admit_recorders(now);
         self.renew_recorded_roster();
         self.meeting.announce("captions", &state);

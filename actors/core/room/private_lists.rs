@@ -46,6 +46,7 @@ impl RoomState {
                 has_new_receivers |= is_new;
             }
         }
+
         if has_new_receivers {
             self.reconcile_publisher(person);
             if self.members.get(person).is_some_and(|it| !it.info.data_tracks.is_empty()) {
@@ -62,12 +63,18 @@ impl RoomState {
 
     /// The update about a person for one client, and whether it adds the person to the list or removes it.
     fn private_update(&mut self, sid: &str, person: &str) -> Option<(Blob, bool)> {
-        let locks = locks(&self.members.get(sid).filter(|_| sid != person)?.info);
-        let (list, member) = (self.private_lists.get_mut(sid)?, self.members.get(person));
+        if sid == person {
+            return None;
+        }
+
+        let locks = locks(&self.members.get(sid)?.info);
+        let list = self.private_lists.get_mut(sid)?;
+        let member = self.members.get(person);
         if let Some(shown) = member.filter(|it| it.is_listed() && shows_person(locks, it)) {
             let is_new = list.insert(person.into(), shown.info.identity.clone()).is_none();
             return Some((shown.encoded_info().clone(), is_new));
         }
+
         let gone = lk::ParticipantInfo {
             sid: person.into(),
             identity: list.remove(person)?,

@@ -163,8 +163,11 @@ impl Member {
             track_keys: _,
             remote: _,
         } = record;
+
         let mut inbox = Inbox::restored(admitted, held.unwrap_or_default());
-        (inbox.admitted_ms, inbox.behind_since_ms) = (admitted_ms, behind_since_ms);
+        inbox.admitted_ms = admitted_ms;
+        inbox.behind_since_ms = behind_since_ms;
+
         let session = Session { record: own, protocol, signal_node, awaits_resume: true, inbox, ..Session::default() };
         Some(Self {
             permission: permission.read().ok()?,
@@ -191,7 +194,8 @@ impl Member {
             let record = || SessionRecord { remote: remote(), data, reliable_sequence, ..SessionRecord::default() };
             return self.is_shared().then(record);
         }
-        let tracks = self.tracks.iter().filter(|_| with_track_keys);
+
+        let track_keys = self.tracks.iter().map(|(sid, track)| (sid.clone(), track.facts.key));
         let session = self.session()?;
         Some(SessionRecord {
             info: self.encoded_info().clone(),
@@ -206,7 +210,7 @@ impl Member {
             signal_node: session.signal_node.clone(),
             data: self.data.clone(),
             listing: self.listing,
-            track_keys: tracks.map(|(sid, track)| (sid.clone(), track.facts.key)).collect(),
+            track_keys: if with_track_keys { track_keys.collect() } else { BTreeMap::new() },
             admitted: session.inbox.admitted.clone(),
             admitted_ms: session.inbox.admitted_ms,
             behind_since_ms: session.inbox.behind_since_ms,
@@ -225,6 +229,7 @@ impl Member {
             codecs: facts.codecs.clone(),
             is_idle: false,
         });
+
         let token = self.endpoint.token();
         RemoteRecord {
             home: self.remote().map(|remote| remote.home.clone()).unwrap_or_default(),

@@ -70,6 +70,7 @@ impl MessageLog {
             numbered.push((message.at_ms, position));
             *message = ReliableMessageBody { position: Some(position), ..(**message).clone() }.into();
         }
+
         let end = end_of(&document.reliable_messages);
         for session in document.sessions.values_mut().filter(|session| session.remote.is_none()) {
             session.held.get_or_insert_with(|| end.clone());
@@ -80,18 +81,24 @@ impl MessageLog {
                 session.admitted.pass(*last);
             }
         }
+
         end
     }
 
     /// Restores the log of a room document. Times ahead of this node's clock are moved back to now.
     pub(crate) fn restore(&mut self, mut messages: VecDeque<ReliableMessage>, calls: CallLog, now_ms: i64) {
         let ahead = messages.back().map_or(0, |newest| newest.at_ms.saturating_sub(now_ms)).max(0);
-        for message in messages.iter_mut().filter(|_| ahead > 0) {
-            message.antedate(ahead);
+        if ahead > 0 {
+            for message in messages.iter_mut() {
+                message.antedate(ahead);
+            }
         }
+
         let bytes = messages.iter().map(|message| message.payload.len()).sum();
         let dropped_ms = messages.back().map_or(0, |newest| newest.at_ms - millis(RELIABLE_TAIL_AGE) - 1);
-        let (last, adopted, restored) = (self.last, self.adopted, end_of(&messages));
+        let last = self.last;
+        let adopted = self.adopted;
+        let restored = end_of(&messages);
         *self =
             Self { messages, bytes, last, adopted, restored, dropped_ms, calls, is_rewritten: true, ..Self::default() };
     }
@@ -157,7 +164,8 @@ impl MessageLog {
     /// Adds a call that changed the room.
     pub(crate) fn log_call(&mut self, call: LoggedCall) {
         self.calls.push(call.clone());
-        let (bytes, call) = (call.answer.len(), Some(Box::new(call)));
+        let bytes = call.answer.len();
+        let call = Some(Box::new(call));
         self.record(bytes, Change::SequenceUsed { sid: String::new(), sequence: 0, nonce: Blob::default(), call });
     }
 
@@ -223,6 +231,7 @@ fn order(messages: &mut [ReliableMessage]) {
             by_sender.entry(sender.into_owned()).or_default().push(message);
         }
     }
+
     for places in by_sender.into_values() {
         let mut sorted: Vec<ReliableMessage> = places.iter().map(|message| (**message).clone()).collect();
         sorted.sort_by_cached_key(|message| message.number().map(|(_, sequence)| sequence));
@@ -253,11 +262,13 @@ mod tests {
         };
         let mut log = MessageLog::default();
         log.keep(message("PA_a", 1, 500));
+
         log.merge(
             vec![message("PA_a", 2, 300), message("PA_b", 7, 400), message("PA_a", 3, 600)],
             CallLog::default(),
             700,
         );
+
         let kept: Vec<_> = log.messages().iter().map(|message| (message.sequence, message.at_ms)).collect();
         assert_eq!(kept, [(1, 500), (7, 400), (2, 300), (3, 600)]);
     }

@@ -59,6 +59,7 @@ impl Speakers {
         if due.is_empty() {
             return Vec::new();
         }
+
         let mut speaking = self.current.clone();
         for sid in due {
             self.simulated.remove(&sid);
@@ -86,6 +87,7 @@ impl Speakers {
             let message = Message::SpeakersChanged(lk::SpeakersChanged { speakers });
             outgoing.push((sid, ToEndpoint::Signal(message)));
         }
+
         outgoing
     }
 
@@ -98,8 +100,8 @@ impl Speakers {
                 **speaker == member.info.sid || tracks.any(|track| member.subscribed.contains_key(track))
             };
             let audible = speaking.iter().filter(|(speaker, _)| is_audible(speaker));
-            let (audible, sent): (BTreeMap<_, _>, _) =
-                (audible.map(|(sid, level)| (sid.clone(), *level)).collect(), &member.sent.speakers);
+            let audible: BTreeMap<_, _> = audible.map(|(sid, level)| (sid.clone(), *level)).collect();
+            let sent = &member.sent.speakers;
             let changed = audible.iter().filter(|(speaker, level)| sent.get(*speaker) != Some(level));
             let changed = changed.map(|(sid, level)| lk::SpeakerInfo { sid: sid.clone(), level: *level, active: true });
             let silent = sent.keys().filter(|speaker| !audible.contains_key(*speaker));
@@ -113,11 +115,14 @@ impl Speakers {
                 ));
             }
         }
-        let (mut shared, mut outgoing) = (SharedEncoding::default(), Vec::new());
+
+        let mut shared = SharedEncoding::default();
+        let mut outgoing = Vec::new();
         for (sid, audible, message) in updates {
             members.update_sent(&sid, |sent| sent.speakers = audible);
             outgoing.push((sid, ToEndpoint::Encoded(shared.encode(message))));
         }
+
         self.set(speaking);
         outgoing
     }

@@ -56,7 +56,8 @@ impl RunningCuts {
         delivery: &DeliveryConfig,
         cutter: impl Fn() -> Option<Cutter>,
     ) -> Self {
-        let (frame_rate, so_far) = (encoding.frame_rate(), egress.segment_results.first().cloned().unwrap_or_default());
+        let frame_rate = encoding.frame_rate();
+        let so_far = egress.segment_results.first().cloned().unwrap_or_default();
         let key_frames = (encoding.key_frame_ms.unwrap_or(2_000) * frame_rate / 1_000).max(1);
         let segment_ms = |seconds: u32| (seconds * frame_rate).next_multiple_of(key_frames) * 1_000 / frame_rate;
         let [count, bytes, duration_ms] =
@@ -66,11 +67,16 @@ impl RunningCuts {
             let status = watch::Sender::new(CutStatus { state: OutputState::Live, ..sums });
             Some(Uploader { destination: delivery.destination_of(bucket)?, status })
         };
-        let served = cuts.segments.as_ref().filter(|_| cuts.is_served()).and_then(|output| {
+
+        let served = cuts.segments.as_ref().and_then(|output| {
+            if !cuts.is_served() {
+                return None;
+            }
             let run =
                 next_run(&egress, segment_ms(output.duration_s.unwrap_or(SERVED_SEGMENT_S)), clock::calendar().unix_ms);
             Some((cutter()?, watch::Sender::new(Window::new(run)), watch::Sender::new(sums.clone())))
         });
+
         let segments = cuts.segments.as_ref().and_then(|output| {
             let segment_ms = segment_ms(output.duration_s.unwrap_or(UPLOADED_SEGMENT_S));
             let playlist = BucketPlaylist {
@@ -82,12 +88,15 @@ impl RunningCuts {
             };
             Some((cutter()?, uploader(output.bucket.as_ref(), sums)?, playlist, output.has_manifest))
         });
+
         let images = cuts.images.iter().zip(&egress.image_results).filter_map(|(output, result)| {
             let sums = CutStatus { count: result.image_count.unsigned_abs(), ..CutStatus::default() };
             Some((cutter()?, uploader(output.bucket.as_ref(), sums)?, output.clone()))
         });
         let images: Vec<_> = images.collect();
-        let (finished_at, manifest_location) = (watch::Sender::new(None), watch::Sender::default());
+        let finished_at = watch::Sender::new(None);
+        let manifest_location = watch::Sender::default();
+
         Self {
             window: served.as_ref().map(|(_, window, _)| window.subscribe()),
             served: served.as_ref().map(|(.., status)| status.subscribe()),
@@ -142,7 +151,9 @@ impl Drop for RunningCuts {
 impl Work {
     async fn run(self) {
         let Self { egress, frame_rate, served, segments, images, manifest_location, finished_at } = self;
-        let (egress, id) = (&egress, &egress.egress_id);
+        let egress = &egress;
+        let id = &egress.egress_id;
+
         // A stream also ends when its encoder fails, and then another one continues it.
         let finished = || {
             let mut finished_at = finished_at.clone();
@@ -153,6 +164,7 @@ impl Work {
             finished().await;
             window.send_modify(|window| window.is_ended = true);
         });
+
         let segments = segments.map(|(cutter, uploader, mut playlist, has_manifest)| async move {
             checked(id, &uploader.status, uploader.segments(cutter, frame_rate, &mut playlist).await)?;
             finished().await;
@@ -162,20 +174,24 @@ impl Work {
             let entry = json!({ "location": uploader.status.borrow().location, "segments": segments });
             Some(("playlists", vec![entry], has_manifest.then_some((uploader, playlist.names.folder))))
         });
+
         let images = images.into_iter().map(|(cutter, uploader, output)| async move {
             let entries = checked(id, &uploader.status, uploader.images(cutter, &output, egress).await)?;
             let folder = split(&output.prefix(egress)).0.to_owned();
             Some(("images", entries, output.has_manifest.then_some((uploader, folder))))
         });
+
         let (_, segments, images) =
             tokio::join!(OptionFuture::from(served), OptionFuture::from(segments), join_all(images));
         finished().await;
+
         let mut manifest = manifest(&lk::EgressInfo { ended_at: now_ns(), file_results: Vec::new(), ..egress.clone() });
         let mut places = Vec::new();
         for (field, entries, place) in segments.into_iter().chain(images).flatten() {
             manifest[field] = manifest[field].as_array().into_iter().flatten().cloned().chain(entries).collect();
             places.extend(place);
         }
+
         for (uploader, folder) in places.into_iter().rev() {
             let location =
                 uploader.put(&format!("{folder}{id}.json"), manifest.to_string().into(), "application/json").await;
@@ -190,7 +206,10 @@ impl Work {
 fn checked<T>(id: &str, status: &watch::Sender<CutStatus>, result: Result<T, String>) -> Option<T> {
     let fail = |error: String| {
         tracing::warn!(egress = id, %error, "segment or image output has failed");
-        status.send_modify(|status| (status.state, status.error) = (OutputState::Failed, error));
+        status.send_modify(|status| {
+            status.state = OutputState::Failed;
+            status.error = error;
+        });
     };
     result.map_err(fail).ok()
 }

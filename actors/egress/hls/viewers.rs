@@ -61,18 +61,23 @@ impl Egress {
         if followed.len() >= FOLLOWED_MAX {
             return None;
         }
-        let ((sender, window), egress, id) = (watch::channel(Window::default()), self.clone(), id.to_owned());
+
+        let (sender, window) = watch::channel(Window::default());
+        let egress = self.clone();
+        let id = id.to_owned();
         followed.insert(id.clone(), (window.clone(), clock::now()));
         tokio::spawn(async move {
             egress.follow(&id, &sender).await;
             egress.followed.0.lock().remove(&id);
         });
+
         Some(window)
     }
 
     /// Copies parts while the stream has viewers here. Returns at once if no node has ever had it.
     async fn follow(&self, id: &str, window: &watch::Sender<Window>) {
-        let (mut source, mut was_found) = (None, false);
+        let mut source = None;
+        let mut was_found = false;
         while self.followed.is_watched(id) {
             if window.borrow().is_ended {
                 return tokio::time::sleep(UNWATCHED_MAX).await;
@@ -82,7 +87,8 @@ impl Egress {
                     tokio::time::sleep(SEARCH_INTERVAL).await;
                 }
             } else if let Some(node) = self.find_source(id).await {
-                (source, was_found) = (Some(node), true);
+                source = Some(node);
+                was_found = true;
             } else if !was_found {
                 return;
             } else if self.is_over(id).await {
@@ -99,6 +105,7 @@ impl Egress {
             let window = window.borrow();
             (window.run.id, window.next_number())
         };
+
         let mut updates: Vec<HlsUpdate> = Vec::new();
         // A link that is slower than the stream never catches up.
         while updates.last().is_none_or(|update| update.has_more) && updates.len() < 64 {
@@ -107,6 +114,7 @@ impl Egress {
             (run, from) = update.parts.last().map_or((run, from), |last| (update.run.id, last.number + 1));
             updates.push(update);
         }
+
         window.send_modify(|window| updates.into_iter().for_each(|update| window.apply(update)));
         Some(())
     }
@@ -116,12 +124,14 @@ impl Egress {
             let answer = call_node(&self.shared, &self.composer, &node, id, StreamCall::FindParts).await;
             (answer == Some(StreamAnswer::Running)).then_some(node)
         };
+
         let mut answers: FuturesUnordered<_> = transcoders(&self.shared, id).into_iter().map(ask).collect();
         while let Some(answer) = answers.next().await {
             if answer.is_some() {
                 return answer;
             }
         }
+
         None
     }
 

@@ -100,12 +100,15 @@ impl Link {
         let running = answers.answered.iter().filter(|(_, answer)| *answer == StreamAnswer::Running);
         let running: Vec<&MemberId> = running.map(|(node, _)| node).collect();
         let answering = answers.answered.iter().map(|(node, _)| node);
-        let (mut found, mut refusal) = (running.iter().copied().find(|node| self.can_compose(node)), None);
+        let mut found = running.iter().copied().find(|node| self.can_compose(node));
+        let mut refusal = None;
         let egress = Blob::of(&*self.egress.borrow());
+
         for node in answering.filter(|node| self.can_compose(node)) {
             if found.is_some() {
                 break;
             }
+
             match self.call(node, StreamCall::Start(egress.clone())).await {
                 Some(StreamAnswer::Running) => {
                     self.report(StreamUpdate::Started);
@@ -115,6 +118,7 @@ impl Link {
                 _ => {}
             }
         }
+
         let found = found.or(running.first().copied());
         let found =
             found.ok_or_else(|| refusal.unwrap_or_else(|| "none has the role transcode and answers".to_owned()))?;
@@ -136,16 +140,22 @@ impl Link {
 
     /// Feeds a node until it has lost the stream, or should.
     async fn feed(&mut self, node: &MemberId, records: &Mutex<FeedBuffer>, recorder: &ActorRef<RecorderMessage>) {
-        let (mut ticks, began) = (tokio::time::interval(FEED_INTERVAL), clock::now());
+        let mut ticks = tokio::time::interval(FEED_INTERVAL);
+        let began = clock::now();
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-        let (mut urls, mut reported, mut demanded) = (Vec::new(), Vec::new(), Demand::default());
+
+        let mut urls = Vec::new();
+        let mut reported = Vec::new();
+        let mut demanded = Demand::default();
         let mut reported_cuts = None;
         self.egress.mark_changed();
+
         while clock::now() < began + 10 * SEARCH_INTERVAL || !self.is_replaceable(node) {
             ticks.tick().await;
             if self.egress.has_changed().unwrap_or(false) {
                 urls = destinations(self.egress.borrow_and_update().clone());
             }
+
             let sent = urls.iter().map(|(url, was_live)| (url.reveal().as_bytes().to_vec().into(), *was_live));
             let call = StreamCall::Feed { feed: records.lock().take(), urls: sent.collect() };
             let (demand, outputs, cuts) = match self.call(node, call).await {
@@ -153,14 +163,17 @@ impl Link {
                 Some(StreamAnswer::Refused(why)) => return self.report(StreamUpdate::Waiting(why)),
                 _ => return,
             };
+
             if demand != demanded {
                 demanded = demand;
                 let _ = recorder.cast(RecorderMessage::Demand(demanded.clone()));
             }
+
             if let Some(cuts) = cuts.filter(|cuts| reported_cuts.as_ref() != Some(cuts)) {
                 reported_cuts = Some(cuts.clone());
                 self.report(StreamUpdate::Cuts(cuts));
             }
+
             let outputs: Vec<_> = urls.iter().map(|(url, _)| url.clone()).zip(outputs).collect();
             if outputs != reported {
                 self.report(StreamUpdate::Outputs {
@@ -197,11 +210,14 @@ pub(crate) async fn stop_everywhere(shared: Arc<NodeContext>, composer: Arc<Comp
 
 /// Ends a stream with segments or images, and waits for their last uploads. Returns their status, if a node has them.
 pub(crate) async fn finish_everywhere(shared: &NodeContext, composer: &Composer, id: &str) -> Option<Box<CutsStatus>> {
-    let (mut nodes, mut status, deadline) = (transcoders(shared, id), None, clock::now() + FINISH_MAX);
+    let mut nodes = transcoders(shared, id);
+    let mut status = None;
+    let deadline = clock::now() + FINISH_MAX;
     while !nodes.is_empty() && clock::now() < deadline {
         let answers = call_all(&nodes, |node| call_node(shared, composer, node, id, StreamCall::Finish)).await;
         nodes = answers.silent;
         nodes.retain(|node| shared.cluster.view().borrow().alive(node).is_some());
+
         for (node, answer) in answers.answered {
             match answer {
                 StreamAnswer::Finishing(cuts) if cuts.is_finished => return Some(cuts),
@@ -210,8 +226,10 @@ pub(crate) async fn finish_everywhere(shared: &NodeContext, composer: &Composer,
             }
             nodes.push(node);
         }
+
         tokio::time::sleep(FINISH_INTERVAL).await;
     }
+
     status
 }
 
@@ -226,8 +244,9 @@ pub(crate) async fn call_node(
     if *node == shared.me {
         return Some(composer.answer(shared, id, call).await);
     }
-    let (call, mut view) =
-        (NodeCall::Archive { call: EgressCall::Stream { id: id.to_owned(), call } }, shared.cluster.view());
+
+    let call = NodeCall::Archive { call: EgressCall::Stream { id: id.to_owned(), call } };
+    let mut view = shared.cluster.view();
     tokio::select! {
         answer = node_calls::call_node(&*shared.cluster, node, &call, CALL_TIMEOUT) => match answer {
             Some(EgressAnswer::Stream(answer)) => Some(answer),

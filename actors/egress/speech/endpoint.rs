@@ -73,24 +73,28 @@ impl Endpoint {
 
     /// The text of some speech. While the endpoint is unavailable, the request is repeated within `limit` and the configured timeout.
     pub(crate) async fn transcribe(&self, samples: &[i16], language: &str, limit: Duration) -> Result<String, Failure> {
-        let (deadline, mut failures) = (clock::now() + limit.min(self.config.timeout), 0);
+        let deadline = clock::now() + limit.min(self.config.timeout);
+        let mut failures = 0;
         let language = if language.is_empty() { &self.config.language } else { language };
         loop {
             let result = tokio::time::timeout_at(deadline.into(), self.post(samples, language)).await;
             let result = result.unwrap_or_else(|_| Err(Setback::new(Failure::Timeout, "no answer in time")));
             self.report(result.as_ref().err());
+
             let Err(Setback { failure, retry_after, .. }) = result else { return result.map_err(|it| it.failure) };
             failures += 1;
             let pause = RETRIES.pause(failures).max(retry_after);
             if failure != Failure::Unavailable || pause >= deadline.saturating_duration_since(clock::now()) {
                 return Err(failure);
             }
+
             tokio::time::sleep(pause).await;
         }
     }
 
     async fn post(&self, samples: &[i16], language: &str) -> Result<String, Setback> {
-        let (_slot, boundary) = (self.slots.acquire().await, format!("{:032x}", rand::random::<u128>()));
+        let _slot = self.slots.acquire().await;
+        let boundary = format!("{:032x}", rand::random::<u128>());
         let TranscriptionConfig { url, api_key, model, .. } = &self.config;
         let post = self.client.post(url.clone()).body(request::body(&boundary, model, language, samples));
         let post = post.header(CONTENT_TYPE, format!("multipart/form-data; boundary={boundary}"));
@@ -103,6 +107,7 @@ impl Endpoint {
         } else if !status.is_success() {
             return Err(Setback::new(Failure::Refused, &status));
         }
+
         metrics::counter!("starling_transcription_sound_milliseconds_total")
             .increment((samples.len() / SAMPLES_PER_MS) as u64);
         let mut answer = Vec::new();
@@ -112,6 +117,7 @@ impl Endpoint {
                 return Err(Setback::new(Failure::Invalid, "the answer is too long"));
             }
         }
+
         request::text(&answer, samples.len()).map_err(|it| Setback::new(it, "no JSON with a text that fits the sound"))
     }
 
@@ -124,6 +130,7 @@ impl Endpoint {
             Some(_) => "unavailable",
         };
         metrics::counter!("starling_transcription_requests_total", "result" => result).increment(1);
+
         match (self.is_failing.swap(setback.is_some(), Ordering::Relaxed), setback) {
             (false, Some(Setback { cause, .. })) => tracing::warn!(cause, "requests to transcription.url fail"),
             (true, None) => tracing::info!("requests to transcription.url succeed again"),

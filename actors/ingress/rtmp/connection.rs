@@ -25,7 +25,8 @@ const READ_BYTES: usize = 16 << 10;
 impl Ingress {
     /// Accepts senders until the future is dropped, which disconnects them.
     pub async fn serve_rtmp(self: Arc<Self>, listener: TcpListener) {
-        let (strangers, mut connections) = (Arc::new(Semaphore::new(STRANGERS_MAX)), JoinSet::new());
+        let strangers = Arc::new(Semaphore::new(STRANGERS_MAX));
+        let mut connections = JoinSet::new();
         while let Ok(place) = Arc::clone(&strangers).acquire_owned().await {
             match listener.accept().await {
                 Ok((socket, remote)) => drop(connections.spawn(Arc::clone(&self).serve_sender(socket, remote, place))),
@@ -46,6 +47,7 @@ impl Ingress {
             Ok(Err(error)) => Err(error),
             Ok(Ok(_)) | Err(_) => return,
         };
+
         let mut running = match admitted {
             Ok(running) => running,
             Err(reason) => {
@@ -53,6 +55,7 @@ impl Ingress {
                 return connection.refuse(&reason).await;
             }
         };
+
         drop(place);
         connection.session.accept();
         let (inputs, received) = mpsc::channel(INPUTS_MAX);
@@ -67,6 +70,7 @@ impl Ingress {
             }
         };
         running.end(&end).await;
+
         if let End::Stopped(reason) | End::Failed(reason) = end {
             connection.refuse(&reason).await;
         }
@@ -85,6 +89,7 @@ impl Connection {
             if let Some(event) = self.session.poll_event().map_err(|error| error.to_string())? {
                 return Ok(event);
             }
+
             let exchange = async {
                 self.socket.write_all(&self.session.take_output()).await?;
                 self.socket.read(&mut self.buffer).await

@@ -47,6 +47,7 @@ impl Source {
         if media.is_config() {
             return Ok(earliest);
         }
+
         if media.kind == MediaKind::Audio {
             self.shape.has_audio = true;
         } else if let Some(delay_ms) = display_delay_ms(&media.body)? {
@@ -54,25 +55,34 @@ impl Source {
             self.shape.needs_transcoding |= delay_ms != 0;
             limit_display_delay(&mut media.body);
         }
+
         self.bytes[index] += media.body.len() as u64;
         let due;
         (media.at_ms, due) = self.timeline.place(media.kind, media.at_ms, now);
+
         if media.is_key_frame() {
             self.first_pictures = vec![media.clone()];
         } else if index == 1 && (1..FIRST_PICTURES_MAX).contains(&self.first_pictures.len()) {
             self.first_pictures.push(media.clone());
         }
+
         Ok(due.max(earliest))
     }
 
     fn changes_format(&mut self, media: &Media, index: usize) -> bool {
-        let sound_format = media.body.first().filter(|_| index == 0).map(|first| first >> 4).or(self.sound_format);
+        let sound_format = if index == 0 {
+            media.body.first().map(|first| first >> 4).or(self.sound_format)
+        } else {
+            self.sound_format
+        };
+
         let is_other_codec = std::mem::replace(&mut self.sound_format, sound_format) != sound_format;
         let is_other_config =
             media.is_config() && self.configs[index].as_ref().is_none_or(|known| known.body != media.body);
         if !is_other_codec && !is_other_config {
             return false;
         }
+
         self.configs[index] = media.is_config().then(|| media.clone());
         self.shape.formats[index] += 1;
         if index == 1 {
@@ -80,6 +90,7 @@ impl Source {
             self.shape.needs_transcoding |= !matches!(media.body.get(6), Some(66 | 77 | 100));
             self.first_pictures.clear();
         }
+
         true
     }
 
@@ -101,7 +112,8 @@ impl Source {
         // The first seconds say little about the average.
         let length_ms = Some(self.timeline.length_ms()).filter(|ms| *ms >= 3_000).unwrap_or(0);
         let [audio_bps, video_bps] = self.bytes.map(|bytes| (bytes * 8_000).checked_div(length_ms).unwrap_or(0) as u32);
-        let ((width, height), framerate) = (self.size(), self.metadata.frame_rate);
+        let (width, height) = self.size();
+        let framerate = self.metadata.frame_rate;
         state.video = self.shape.has_video.then(|| lk::InputVideoState {
             mime_type: "video/H264".into(),
             average_bitrate: video_bps,
@@ -109,6 +121,7 @@ impl Source {
             height,
             framerate,
         });
+
         // The AudioSpecificConfig of ISO 14496-3.
         let (sample_rate, channels) = match self.configs[0].as_ref().map(|config| &config.body[..]) {
             Some([_, _, first, second, ..]) => {
@@ -121,6 +134,7 @@ impl Source {
             }
             _ => (0, 0),
         };
+
         let mime_type = if self.sound_format == Some(AAC) { "audio/aac" } else { "audio/mpeg" }.into();
         state.audio = self.shape.has_audio.then_some(lk::InputAudioState {
             mime_type,

@@ -89,6 +89,7 @@ impl BigBlueButton {
                 rows.push(Row::Hook(Hook { version, id: hook.id.clone(), ..Hook::default() }.into()));
             }
         }
+
         Ok(rows)
     }
 }

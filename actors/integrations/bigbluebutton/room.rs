@@ -50,17 +50,21 @@ impl BigBlueButton {
         if join.parameters.reconnect && join.claims.room_config.is_some() && !self.registry.is_complete() {
             return Ok(());
         }
+
         let meeting =
             self.open_meeting(room).await.map_err(|it| JoinError::Unavailable { reason: it.reason.into() })?;
         let meeting = meeting.ok_or(JoinError::RoomNotFound)?;
         if *room != meeting.room() {
             return Ok(());
         }
+
         if !self.options.auto_create && !join.parameters.reconnect {
             self.rooms.create_room(lk::CreateRoomRequest { name: room.clone(), ..Default::default() }).await?;
         }
+
         let settings = meeting.settings();
         let limit = settings.max_participants;
+
         // Each room counts only its own people. One that does not answer keeps nobody out.
         if limit > 0 && !join.parameters.reconnect && matches!(self.breakout_rooms(&meeting).await, Ok(Some(1..))) {
             let people = self.attendees(&meeting).await.unwrap_or_default();
@@ -68,6 +72,7 @@ impl BigBlueButton {
                 return Err(JoinError::RoomFull { limit });
             }
         }
+
         join.claims.room_config = Some(json!({
             "tags": settings.restrictions.tags,
             "maxParticipants": limit,
@@ -75,6 +80,7 @@ impl BigBlueButton {
             "departureTimeout": (settings.empty_minutes + 1) * 60,
             "egress": { "room": settings.records_at_once.then(|| json!({ "layout": LAYOUT })) },
         }));
+
         if meeting.started_ms.is_none() {
             self.save(Meeting { started_ms: Some(now_ms()), ..meeting }).await;
         }
@@ -87,8 +93,10 @@ impl BigBlueButton {
     /// [`Unavailable`] until this node has read the meetings.
     pub async fn welcome(&self, grants: &VideoGrants) -> Result<Option<Vec<String>>, Unavailable> {
         let Some(meeting) = self.open_meeting(&grants.room).await? else { return Ok(None) };
-        let for_moderators = meeting.settings().moderator_welcome.iter().filter(|_| grants.room_admin);
-        let messages = meeting.settings().welcome.iter().chain(for_moderators).cloned().collect();
+        let mut messages = meeting.settings().welcome.clone();
+        if grants.room_admin {
+            messages.extend_from_slice(&meeting.settings().moderator_welcome);
+        }
         if meeting.used_ms < now_ms() - USE_INTERVAL_MS {
             self.registry.publish(Row::Meeting(Meeting { used_ms: now_ms(), ..meeting }.into())).await;
         }
@@ -133,7 +141,8 @@ impl BigBlueButton {
         path: &str,
         body: &Value,
     ) -> Result<Option<T>, Unavailable> {
-        let (from, body) = (Caller { is_host: true, ..Caller::default() }, body.to_string().into_bytes().into());
+        let from = Caller { is_host: true, ..Caller::default() };
+        let body = body.to_string().into_bytes().into();
         let answer = self.rooms.call(&meeting.room(), RoomCall::Meeting { from, path: path.into(), body }).await?;
         let RoomAnswer::Meeting(reply) = answer else { return Ok(None) };
         let refused = |_| Unavailable::new(format!("{path}: {}", String::from_utf8_lossy(reply.body.as_ref())));
@@ -162,6 +171,7 @@ impl BigBlueButton {
             matches!(it.kind(), lk::participant_info::Kind::Standard | lk::participant_info::Kind::Sip)
                 && !it.permission.as_ref().is_some_and(|it| it.hidden)
         };
+
         Ok(lists.flat_map(|list| list.participants).filter(has_entered).collect())
     }
 }

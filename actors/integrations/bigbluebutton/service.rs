@@ -116,6 +116,7 @@ impl BigBlueButton {
             };
             tokio::join!(serve, this.registry.run());
         });
+
         tasks.spawn(Arc::clone(&service).supervise_all());
         tasks.spawn(Arc::clone(&service).forget_deleted_recordings());
         service
@@ -224,12 +225,14 @@ impl BigBlueButton {
             Call::Fetch { meeting, document } => {
                 let is_able =
                     |it: &Meeting| it.documents.contains_key(&document) && self.rooms.objects().has_room_for_file();
-                let (this, meeting) = (Arc::clone(self), self.get(&meeting).filter(is_able)?);
+                let this = Arc::clone(self);
+                let meeting = self.get(&meeting).filter(is_able)?;
                 downloads.spawn(async move { this.fetch_here(meeting, document).await });
                 Some(None)
             }
         });
         let body = result.and_then(|result| serde_json::to_vec(&result).ok());
+
         answer(call.reply, body.map(Into::into).ok_or_else(|| Unreadable { why: "this node cannot do that".into() }));
     }
 

@@ -68,7 +68,8 @@ impl Drain {
     pub(crate) fn restart(&mut self, plan: DrainPlan, now: Instant) {
         // A drain that an operator has started or repeated is the operator's.
         let is_scale_in = plan.is_scale_in && self.plan.is_scale_in;
-        (self.began, self.plan) = (now, DrainPlan { notice: plan.notice.or(self.plan.notice), is_scale_in, ..plan });
+        self.began = now;
+        self.plan = DrainPlan { notice: plan.notice.or(self.plan.notice), is_scale_in, ..plan };
         if self.stage == DrainStage::Late {
             self.stage = DrainStage::Moving;
         }
@@ -95,6 +96,7 @@ impl Drain {
         let grace = if rooms == 0 && self.data.is_none() { DATA_COUNT_GRACE } else { Duration::ZERO };
         let is_late = age >= self.plan.deadline.min(DRAIN_DEADLINE_MAX) + grace;
         let is_hopeless = rooms == 0 && self.data.is_some_and(|data| data.lacks_target);
+
         // A node that has to stop does so in order, and leaves its data on its disk.
         let stops_anyway = self.plan.notice.is_some() && (is_hopeless || is_late);
         let keeps_streams = self.streams > 0 && self.plan.notice.is_none();
@@ -108,6 +110,7 @@ impl Drain {
             _ if is_late || is_hopeless => DrainStage::Late,
             _ => DrainStage::Moving,
         };
+
         if next == DrainStage::Disconnecting {
             self.disconnecting_since.get_or_insert(now);
         }
@@ -146,7 +149,8 @@ mod tests {
     fn data_delays_a_drain_and_only_a_stopping_node_goes_on_without_it() {
         let start = starling_runtime::clock::now();
         let left = |lacks_target| Some(DataLeft { objects: 1, recordings: 0, lacks_target });
-        let (stopping, operators) = (plan(60, 2), DrainPlan { notice: None, ..plan(60, 0) });
+        let stopping = plan(60, 2);
+        let operators = DrainPlan { notice: None, ..plan(60, 0) };
         for (plan, data, seconds, expected) in [
             (stopping, None, 60, DrainStage::Moving),
             (stopping, left(false), 59, DrainStage::Moving),
@@ -183,6 +187,7 @@ mod tests {
         let mut drain = without_data(operators, start);
         assert!(drain.update(0, at(1)) && drain.stage == DrainStage::Drained);
         assert!(!drain.update(0, at(1_000)));
+
         drain.restart(plan(60, 2), at(1_000));
         assert!(!drain.update(0, at(1_001)) && drain.update(0, at(1_002)) && drain.stage == DrainStage::Disconnecting);
         let mut stopping = without_data(plan(60, 2), start);
@@ -197,6 +202,7 @@ mod tests {
         let through = |websockets, datagram_relays| TransitClients { websockets, datagram_relays };
         let mut drain = without_data(plan(60, 2), start);
         assert!(!drain.must_wait_for_clients(through(1, 1), at(1)), "no client was asked to leave");
+
         drain.update(0, at(2));
         drain.update(0, at(2));
         assert!(drain.must_wait_for_clients(through(1, 0), at(3)) && drain.must_wait_for_clients(through(0, 1), at(3)));
@@ -207,6 +213,7 @@ mod tests {
             "its client follows in half a minute"
         );
         assert!(!drain.must_wait_for_clients(through(0, 1), at(2) + DATAGRAM_RELAYS_END_MAX));
+
         let mut hurried = without_data(plan(10, 2), start);
         hurried.update(0, at(2));
         hurried.update(0, at(2));

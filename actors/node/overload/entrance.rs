@@ -37,11 +37,13 @@ impl Drop for Charge<'_> {
 impl Rooms {
     /// Waits until this node has the capacity for a join.
     pub(crate) async fn admit(&self, join: &Join) -> Result<Charge<'_>, JoinError> {
-        let (is_return, (reply, answer)) = (self.is_return(join), oneshot::channel());
+        let is_return = self.is_return(join);
+        let (reply, answer) = oneshot::channel();
         if join.parameters.reconnect {
             // If its session is gone, the client joins again, perhaps through another signal node.
             self.expect_join(&join.claims.video.room, &join.claims.sub);
         }
+
         let verdict = {
             let Some(mut admission) = self.overload.admission() else { return Ok(Charge(None)) };
             if is_return {
@@ -50,6 +52,7 @@ impl Rooms {
             }
             admission.join(reply, clock::now())
         };
+
         let verdict = match verdict {
             Some(verdict) => verdict,
             None => {
@@ -61,6 +64,7 @@ impl Rooms {
             metrics::counter!("starling_admission_refused_total").increment(1);
             return Err(busy());
         }
+
         Ok(Charge(Some(&self.overload)))
     }
 
@@ -127,6 +131,7 @@ impl Rooms {
             load.participants as usize >= PARTICIPANTS_MIN
                 && (load.shedding > 0 || share(load.cpu_millicores.into(), capacity.cpu_millicores) >= ROOMS_CPU_SHARE)
         };
+
         let view = self.view();
         let view = view.borrow();
         let mut hosts = view.living().filter(|it| it.takes_rooms()).filter_map(|it| it.metadata.as_ref()).peekable();
@@ -140,16 +145,20 @@ impl Rooms {
         if join.parameters.reconnect || join.rejoins {
             return true;
         }
+
         // The search reads all participants, so it is left out while it cannot change the result.
         if self.overload.admission().is_none_or(|admission| admission.admits_at_once()) {
             return false;
         }
-        let (person, now) = ((join.claims.video.room.clone(), join.claims.sub.clone()), clock::now());
+
+        let person = (join.claims.video.room.clone(), join.claims.sub.clone());
+        let now = clock::now();
         if self.overload.expected().was_added(&person, PENDING_TIMEOUT, now)
             || self.overload.departed().was_added(&person, SEAT_KEPT, now)
         {
             return true;
         }
+
         let same = context.participants.iter().filter(|entry| entry.identity == join.claims.sub);
         let rooms: Vec<_> = same.map(|entry| entry.room).collect();
         rooms.iter().any(|key| context.rooms.get(key).is_some_and(|room| room.name == join.destination()))

@@ -33,12 +33,14 @@ impl Refusals {
             self.previous = if now < ends + PERIOD { ended } else { HashSet::new() };
             self.period_ends = Some(now + PERIOD);
         }
+
         while self.delayed.pop_front_if(|until| *until <= now).is_some() {}
         let is_repeated = !self.current.insert(client) || self.previous.contains(&client);
         let is_crowd = self.current.len().max(self.previous.len()) >= CROWD_MIN;
         if !is_repeated || !is_crowd || self.delayed.len() >= DELAYED_MAX {
             return Duration::ZERO;
         }
+
         self.delayed.push_back(now + DELAY);
         (began + DELAY).saturating_duration_since(now)
     }
@@ -50,7 +52,8 @@ mod tests {
 
     #[test]
     fn only_repeated_refusals_of_a_crowd_wait() {
-        let (mut refusals, now) = (Refusals::default(), starling_runtime::clock::now());
+        let mut refusals = Refusals::default();
+        let now = starling_runtime::clock::now();
         let mut delayed = |clients: std::ops::Range<u64>, at| {
             clients.filter(|client| refusals.delay(*client, at, at) == DELAY).count()
         };

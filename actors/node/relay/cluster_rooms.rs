@@ -33,6 +33,7 @@ pub(crate) fn page(rooms: Vec<RoomSnapshot>, after: Option<&str>) -> RoomsPage {
         participants += room.participants.len();
         page.rooms.push(room);
     }
+
     page
 }
 
@@ -41,7 +42,7 @@ pub(crate) fn page_of_names(mut held: Vec<HeldRoom>, after: Option<&str>) -> Roo
     held.retain(|room| after.is_none_or(|after| room.name.as_str() > after));
     let is_last = held.len() <= PAGE_NAMES_MAX;
     held.truncate(PAGE_NAMES_MAX);
-    let next = held.last().filter(|_| !is_last).map(|last| last.name.clone());
+    let next = if is_last { None } else { held.last().map(|last| last.name.clone()) };
     RoomsPage { rooms: Vec::new(), held, next }
 }
 
@@ -78,10 +79,12 @@ async fn all_pages(cluster: &dyn ClusterHandle, member: &MemberId, held: Option<
         all.rooms.extend(page.rooms);
         all.held.extend(page.held);
         all.next = page.next;
+
         if all.next.is_none() {
             return Some(all);
         }
     }
+
     None
 }
 
@@ -107,7 +110,9 @@ mod tests {
     #[test]
     fn pages_contain_every_room_once() {
         let rooms: Vec<_> = (0..450).map(|number| room(format!("{number:04}"))).collect();
-        let (mut collected, mut after, mut pages) = (Vec::new(), None, 0);
+        let mut collected = Vec::new();
+        let mut after = None;
+        let mut pages = 0;
         loop {
             let page = page(rooms.clone(), after.as_deref());
             assert!(page.rooms.len() <= PAGE_ROOMS_MAX);
@@ -118,6 +123,7 @@ mod tests {
                 break;
             }
         }
+
         assert_eq!((collected, pages), (rooms, 3));
     }
 }

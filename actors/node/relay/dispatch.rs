@@ -27,8 +27,10 @@ pub(crate) const SILENT_HOST_ROOMS_MAX: usize = 1_024;
 /// Runs until the cluster closes the inbox. Never waits for an actor, since that would delay all other messages.
 pub(crate) async fn run(rooms: Rooms, mut inbox: InboxReceiver) {
     let dispatcher = Dispatcher::new(rooms.actors.clone());
-    let (mut silent_hosts, mut view) = (SilentHosts::default(), rooms.view());
+    let mut silent_hosts = SilentHosts::default();
+    let mut view = rooms.view();
     silent_hosts.update(&view.borrow_and_update(), clock::now());
+
     let prompt = || rooms.context().replace_all_connections();
     let mut isolation = std::pin::pin!(isolation::release_clients(rooms.view(), prompt).fuse());
     loop {
@@ -70,7 +72,8 @@ fn report_silent_hosts(rooms: &Rooms, silent: Vec<MemberId>) {
         let names = rooms.relay.rooms_at_host(&host);
         tracing::info!(%host, rooms = names.len(), "a host is silent, other hosts are sought for its rooms");
         for room in names.into_iter().take(SILENT_HOST_ROOMS_MAX) {
-            let (rooms, host) = (rooms.clone(), host.clone());
+            let rooms = rooms.clone();
+            let host = host.clone();
             tokio::spawn(async move {
                 if rooms.locate_without(&room, &host).await.is_some_and(|located| located.host != host) {
                     host_failover::fail_over(
@@ -104,6 +107,7 @@ fn dispatch_call(rooms: &Rooms, dispatcher: &Dispatcher, from: MemberId, body: &
         Err(error) => return unreadable(&from, &error, Some(reply)),
     };
     let Some((reply, admission)) = dispatcher.admit_call(reply) else { return };
+
     let rooms = rooms.clone();
     tokio::spawn(async move {
         serve(&rooms, from, call, reply).await;

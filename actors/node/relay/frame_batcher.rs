@@ -96,12 +96,14 @@ mod tests {
 
     #[test]
     fn frame_numbers_continue_across_batches() {
-        let (mut batcher, now) = (FrameBatcher::default(), starling_runtime::clock::now());
+        let mut batcher = FrameBatcher::default();
+        let now = starling_runtime::clock::now();
         batcher.push(vec![1].into());
         batcher.push(vec![2].into());
         assert_eq!(batcher.batch().0, 0);
         assert_eq!(batcher.record_result(Ok(()), now), SendOutcome::Sent);
         assert!(batcher.is_empty());
+
         batcher.push(vec![3].into());
         assert_eq!(batcher.batch(), (2, vec![vec![3].into()]));
         assert_eq!(batcher.sent(), 2);
@@ -109,20 +111,24 @@ mod tests {
 
     #[test]
     fn full_window_is_retried_until_the_timeout() {
-        let (mut batcher, start) = (FrameBatcher::default(), starling_runtime::clock::now());
+        let mut batcher = FrameBatcher::default();
+        let start = starling_runtime::clock::now();
         batcher.push(vec![1].into());
+
         let mut now = start;
         while let SendOutcome::RetryAt(at) = batcher.record_result(congested(), now) {
             assert_eq!(batcher.batch().0, 0);
             now = at;
         }
         let waited = now - start;
+
         assert!(waited >= RELAY_RETRY_TIMEOUT && waited < RELAY_RETRY_TIMEOUT + Duration::from_secs(1), "{waited:?}");
     }
 
     #[test]
     fn retry_timeout_restarts_after_a_success() {
-        let (mut batcher, now) = (FrameBatcher::default(), starling_runtime::clock::now());
+        let mut batcher = FrameBatcher::default();
+        let now = starling_runtime::clock::now();
         batcher.push(vec![1].into());
         assert!(matches!(batcher.record_result(congested(), now), SendOutcome::RetryAt(_)));
         assert_eq!(batcher.record_result(Ok(()), now), SendOutcome::Sent);

@@ -22,8 +22,10 @@ pub(super) fn fail_over(rooms: &Rooms, lost: &MemberId, clients: Vec<Client>, re
     for client in clients {
         by_room.entry(client.room.clone()).or_default().push(client);
     }
+
     for clients in by_room.into_values() {
-        let (rooms, lost) = (rooms.clone(), lost.clone());
+        let rooms = rooms.clone();
+        let lost = lost.clone();
         tokio::spawn(async move {
             let deadline = clock::now() + SUCCESSOR_TIMEOUT;
             // One client asks for all until the room runs again. Many would slow down the node that restores it.
@@ -31,8 +33,11 @@ pub(super) fn fail_over(rooms: &Rooms, lost: &MemberId, clients: Vec<Client>, re
             if let Some(first) = clients.first() {
                 await_session(&rooms, &lost, first, &mut host, deadline).await;
             }
+
             for client in clients {
-                let (rooms, lost, mut host) = (rooms.clone(), lost.clone(), host.clone());
+                let rooms = rooms.clone();
+                let lost = lost.clone();
+                let mut host = host.clone();
                 tokio::spawn(async move {
                     let answer = await_session(&rooms, &lost, &client, &mut host, deadline).await;
                     continue_client(&client, answer, reason);
@@ -70,7 +75,9 @@ async fn await_session(
         if host.is_none() {
             *host = rooms.locate_without(&client.room, lost).await.map(|located| located.host);
         }
-        let (room, sid) = (client.room.clone(), client.sid.clone());
+
+        let room = client.room.clone();
+        let sid = client.sid.clone();
         let answer = match host {
             None => SuccessorAnswer::Wait,
             // Only the link is lost; the host still has the room.
@@ -83,8 +90,10 @@ async fn await_session(
         if !matches!(answer, SuccessorAnswer::Wait) {
             return answer;
         }
+
         *host = None;
         tokio::time::sleep(SUCCESSOR_RETRY_INTERVAL).await;
     }
+
     SuccessorAnswer::Wait
 }

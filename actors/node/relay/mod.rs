@@ -215,7 +215,8 @@ impl Relay {
     /// Closes all sessions that crossed the lost link. Returns the clients whose sessions may continue at another host;
     /// the others resume.
     fn link_lost(&self, member: &MemberId) -> Vec<Client> {
-        let (mut gone, mut sent) = (Vec::new(), Vec::new());
+        let mut gone = Vec::new();
+        let mut sent = Vec::new();
         let mut tables = self.tables();
         for session in tables.signal_sessions.remove_member(member) {
             sent.extend(tables.clients.remove(&session));
@@ -223,8 +224,10 @@ impl Relay {
         for key in tables.host_sessions.remove_member(member) {
             gone.extend(tables.served.remove(&key));
         }
+
         tables.retries.remove_member(member);
         drop(tables);
+
         // Dropping the inputs informs the participants, which must not happen under the lock.
         drop(gone);
         let has_others = self.cluster.view().borrow().living().nth(1).is_some();
@@ -247,7 +250,8 @@ impl Relay {
     /// Closes the sessions of a room that has moved away from a silent host, which is not informed because the link is blocked.
     /// Returns the clients whose sessions may continue at the new host; the others resume.
     fn room_moved(&self, room: &str, host: &MemberId) -> Vec<Client> {
-        let (mut tables, mut gone) = (self.tables(), Vec::new());
+        let mut tables = self.tables();
+        let mut gone = Vec::new();
         let at_host: Vec<u64> = tables.signal_sessions.of_member(host).copied().collect();
         for session in at_host {
             if tables.clients.get(&session).is_some_and(|client| client.room == room) {
@@ -255,6 +259,7 @@ impl Relay {
                 gone.extend(tables.clients.remove(&session));
             }
         }
+
         drop(tables);
         let (follow, resume): (Vec<_>, Vec<_>) = gone.into_iter().partition(|client| client.supports_migration);
         resume.iter().for_each(|client| client.resume(ResumeReason::HostSilent));
@@ -273,6 +278,7 @@ impl Relay {
                 hosts.extend(signal_sessions.peer(session).map(|host| (host.clone(), *session)));
             }
         }
+
         drop(tables);
         for (host, session) in hosts {
             self.send_or_retry(host, Cast::Detach { session });

@@ -24,20 +24,24 @@ const WITHOUT_MEETINGS: &str = "unknown variant `Meeting`";
 pub(crate) async fn send_attempt(
     relay: &Relay,
     host: &MemberId,
-    (room, call): (&str, RoomCall),
+    room: &str,
+    call: RoomCall,
     attempt: Attempt,
 ) -> Result<CallEvent, String> {
-    let (room, limit) = (room.to_owned(), REQUEST_WAIT_MAX + call.duration());
+    let room = room.to_owned();
+    let limit = REQUEST_WAIT_MAX + call.duration();
     let call = match attempt.repeats_after_ms {
         Some(_) if !call.is_idempotent() => Call::RepeatRoom { room, call, attempt },
         _ => Call::Room { room, call, attempt: Some(attempt) },
     };
     let body = encode(&call).map_err(|error| error.to_string())?;
+
     let reply = tokio::select! {
         biased;
         reply = relay.cluster.call(host, wire::RELAY, body, limit) => reply,
         () = silence(relay, host) => return Ok(CallEvent::Unreachable { was_sent: true }),
     };
+
     match reply {
         Ok(body) => decode(&body)
             .map(CallEvent::Replied)

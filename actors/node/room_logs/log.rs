@@ -73,6 +73,7 @@ impl RoomLog {
             };
             self.has_news = self.sessions.insert(seen.sid.into(), log).is_none();
         }
+
         let samples_max = (ROOM_SAMPLES_MAX / self.sessions.len()).min(360);
         let Some(log) = self.sessions.get_mut(seen.sid) else { return };
         for note in seen.notes {
@@ -81,6 +82,7 @@ impl RoomLog {
             }
             log.client = note.client;
         }
+
         let Some(transport) = seen.transport.map(|name| ConnectionEvent::Transport(name.into())) else { return };
         // A worker's sample covers a step that has ended up to one step ago.
         let at_ms = now_ms - STEP_MS;
@@ -88,6 +90,7 @@ impl RoomLog {
         {
             log.add_event(at_ms.max(log.events[0].0), transport);
         }
+
         log.add_sample(at_ms, combined(&seen.links), samples_max);
     }
 
@@ -103,7 +106,8 @@ impl RoomLog {
     pub(super) fn connections(&self) -> Option<(String, Report)> {
         let ended_ms =
             self.sessions.values().filter(|log| !log.samples.is_empty()).map(ConnectionLog::ended_ms).max()?;
-        let (connections, participants) = (self.sessions.values().cloned().collect(), Vec::new());
+        let connections = self.sessions.values().cloned().collect();
+        let participants = Vec::new();
         Some((
             format!("{}-{}", self.report.sid, self.id),
             Report { ended_ms, connections, participants, content: None, ..self.report.clone() },

@@ -18,10 +18,12 @@ impl Directory {
             context.refuse(from, MessageRefusal::UnknownProcess);
             return;
         }
+
         self.failed.remove(from);
         for registration in rooms {
             context.floors.raise(&registration.room, &registration.epoch.counter);
             self.selector.record_participants(&registration.room, registration.participants);
+
             // The acknowledgement decides a takeover. A conflict would go to the former host, whose connections are being claimed.
             // But a later epoch of that host shows that another directory node has decided for it since.
             let is_taken_over = self.assignments.get(&registration.room).is_some_and(|it| {
@@ -34,6 +36,7 @@ impl Directory {
                 self.answer_waiters(context, &room);
             }
         }
+
         self.end_probe(context, from);
     }
 
@@ -44,9 +47,11 @@ impl Directory {
         match self.entries.get_mut(&room) {
             Some(entry) if entry.host == *from => {
                 entry.registered_at = context.now;
-                (entry.participants, entry.standby) = (participants, standby);
+                entry.participants = participants;
+                entry.standby = standby;
                 if epoch > entry.epoch {
-                    (entry.epoch, entry.since) = (epoch, context.now);
+                    entry.epoch = epoch;
+                    entry.since = context.now;
                 } else if epoch < entry.epoch && entry.epoch.decider == *context.me {
                     send_decision(context, from, &room, entry);
                 }
@@ -63,6 +68,7 @@ impl Directory {
                     send_decision(context, from, &room, entry);
                     return;
                 }
+
                 if context.now >= entry.registered_at + ENTRY_OVERDUE {
                     // The entry's host may have given the room away while this node was stalled or cut off. A decision for it would
                     // leave no host. If it still has the room, its next registration starts the conflict.
@@ -70,6 +76,7 @@ impl Directory {
                     self.insert_entry(context, from, Registration { room, epoch, participants, standby });
                     return;
                 }
+
                 self.resolve_conflict(context, from, Registration { room, epoch, participants, standby });
             }
             _ => self.insert_entry(context, from, Registration { room, epoch, participants, standby }),
@@ -89,11 +96,13 @@ impl Directory {
             send_decision(context, from, &room, entry);
             return;
         }
+
         // A draining host with the earlier epoch has probably given the room away, under another directory node. It would not take the
         // room back, and no host would remain.
         let has_left = |host, own: &Epoch, other: &Epoch| context.cluster.is_member_draining(host) && own < other;
         let is_fit = |host| !has_subrooms || !context.cluster.predates_subrooms(host);
         let claims = (!has_left(from, &epoch, &entry.epoch), is_fit(from), participants, &epoch, Reverse(from));
+
         let holds = (
             !has_left(&entry.host, &entry.epoch, &epoch),
             is_fit(&entry.host),
@@ -101,17 +110,25 @@ impl Directory {
             &entry.epoch,
             Reverse(&entry.host),
         );
+
         let wins = claims > holds;
         let loser = if wins { entry.host.clone() } else { from.clone() };
         if wins {
-            (entry.host, entry.participants, entry.standby) = (from.clone(), participants, standby);
+            entry.host = from.clone();
+            entry.participants = participants;
+            entry.standby = standby;
         }
+
         entry.epoch = next_epoch(context, &room);
-        (entry.previous_host, entry.since) = (None, context.now);
-        (entry.registered_at, entry.decided_at) = (context.now, Some(context.now));
+        entry.previous_host = None;
+        entry.since = context.now;
+        entry.registered_at = context.now;
+        entry.decided_at = Some(context.now);
         send_decision(context, &loser, &room, entry);
         send_decision(context, &entry.host, &room, entry);
-        let (winner, epoch) = (entry.host.clone(), entry.epoch.clone());
+
+        let winner = entry.host.clone();
+        let epoch = entry.epoch.clone();
         self.abort_contested_migration(context, &room);
         context.event(PlacementEvent::Conflict { room, winner, loser, epoch });
     }
@@ -124,6 +141,7 @@ impl Directory {
 
 /// Sends the decision that the entry represents.
 pub(super) fn send_decision(context: &mut Context<'_>, to: &MemberId, room: &str, entry: &Entry) {
-    let (winner, epoch): (MemberId, Epoch) = (entry.host.clone(), entry.epoch.clone());
+    let winner: MemberId = entry.host.clone();
+    let epoch: Epoch = entry.epoch.clone();
     context.send(to, Message::Decision { room: room.to_owned(), winner, epoch });
 }

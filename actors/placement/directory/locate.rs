@@ -41,9 +41,11 @@ impl Directory {
             self.waiting_for_settle.insert((locate.asker.clone(), locate.request), locate);
             return;
         }
+
         let known = self.entries.get(&locate.room);
         if let Some(entry) = known.filter(|entry| self.is_active(context, &entry.host)) {
-            let (host, epoch) = (entry.host.clone(), entry.epoch.clone());
+            let host = entry.host.clone();
+            let epoch = entry.epoch.clone();
             if locate.failed_host.as_ref() == Some(&host) && host != *context.me {
                 self.probe(context, host, epoch, locate);
             } else {
@@ -51,6 +53,7 @@ impl Directory {
             }
             return;
         }
+
         // A node with an entry was already the directory node before the change of the members. No other host can
         // register the room, so the request need not wait for the settle window.
         let is_known = known.is_some();
@@ -65,7 +68,8 @@ impl Directory {
         } else if !locate.create && !existed {
             answer(context, locate, Err(DirectoryRefusal::Final(LocateError::NotFound)));
         } else {
-            let (room, hints) = (locate.room.clone(), locate.hints.clone());
+            let room = locate.room.clone();
+            let hints = locate.hints.clone();
             let waiters = Waiters::from([((locate.asker.clone(), locate.request), locate)]);
             self.assign(context, &room, hints, waiters);
         }

@@ -25,6 +25,7 @@ impl Directory {
             let refusal = MoveRefusal::TargetNotAble { target, why };
             return answer(context, &asked.room, (asked.asker, asked.request), Err(refusal));
         }
+
         let result = match cluster.directory_node(&asked.room) {
             Some(directory_node) if directory_node == context.me => self.request_move_here(context, &asked),
             Some(directory_node) if asked.hops < HOPS_MAX => {
@@ -34,6 +35,7 @@ impl Directory {
             }
             _ => Err(aborted("the nodes' views name different directory nodes")),
         };
+
         // A migration that has started is answered when it ends.
         if let Some(result) = result.transpose() {
             answer(context, &asked.room, (asked.asker, asked.request), result);
@@ -56,6 +58,7 @@ impl Directory {
         if to.as_ref() == Some(&entry.host) {
             return Ok(Some(Located { host: entry.host.clone(), epoch: entry.epoch.clone() }));
         }
+
         self.start_migration(context, room, to.as_ref(), MoveCause::Ordered, Some((asker.clone(), *request)))?;
         Ok(None)
     }
@@ -73,12 +76,15 @@ impl Directory {
             return Err(aborted("too many rooms are being moved"));
         }
         let Some(entry) = self.entries.get(room) else { return Err(MoveRefusal::NoSuchRoom) };
+
         let from = entry.host.clone();
         if let Some(wanted) = wanted {
             self.check_target(context, wanted)?;
         }
+
         let has_subrooms = self.has_subrooms(room);
-        let (failed, without_migration) = (&self.failed, &self.without_migration);
+        let failed = &self.failed;
+        let without_migration = &self.without_migration;
         let excluded = |member: &MemberId| {
             let is_meant = *member != from && wanted.is_none_or(|wanted| wanted == member);
             !is_meant
@@ -86,11 +92,13 @@ impl Directory {
                 || (has_subrooms && !context.cluster.may_move_root(&from, member))
                 || failed.get(member).is_some_and(|until| context.now < *until)
         };
+
         // The target needs capacity for the current participants. Nodes in the region of the current host are
         // preferred.
         let region =
             context.cluster.members().find(|member| member.id == from).and_then(|member| member.metadata.as_ref());
         let region = region.map(|metadata| metadata.region.clone()).unwrap_or_default();
+
         // Without participants a room is charged for its peak, which a subroom does not reach again.
         let hints = RoomHints { max_participants: entry.participants.max(is_subroom(room).into()), region };
         let to = match self.selector.choose(room, &hints, excluded, context.cluster, context.now) {
@@ -98,6 +106,7 @@ impl Directory {
             Err(why) => return Err(MoveRefusal::NoCapacity { why }),
         };
         let participants = self.selector.participants(room, &hints);
+
         let migration = Migration {
             from,
             to,
@@ -113,6 +122,7 @@ impl Directory {
         };
         send_prepare(context, room, &migration);
         self.migrations.insert(room.to_owned(), migration);
+
         Ok(())
     }
 
@@ -141,17 +151,21 @@ impl Directory {
                 && migration.stage == Stage::Preparing
                 && context.now < migration.ends_at
         };
+
         if let Some(migration) = self.migrations.get_mut(&room).filter(is_due) {
             // This node asks the source, which asks the target. That takes no longer than by way of this node.
             let network = 2 * context.cluster.round_trip(&migration.from) + context.cluster.round_trip(&migration.to);
-            (migration.stage, migration.ends_at, migration.frozen_at) =
-                (Stage::Freezing, context.now + COMMIT_TIMEOUT + network, context.now);
+            migration.stage = Stage::Freezing;
+            migration.ends_at = context.now + COMMIT_TIMEOUT + network;
+            migration.frozen_at = context.now;
             context.send(&migration.from, Message::Freeze { room, epoch, to: migration.to.clone() });
             return;
         }
+
         context.refuse(from, MessageRefusal::Unsolicited);
         let goes_on = self.migrations.get(&room).is_some_and(|migration| migration.epoch == epoch);
         let is_committed = self.entries.get(&room).is_some_and(|entry| entry.host == *from && entry.epoch >= epoch);
+
         // The target has the replica of a cancelled migration, and did not receive the cancellation.
         if !goes_on && !is_committed && epoch.decider == *context.me {
             context.send(from, Message::Abort { room, epoch });
@@ -172,6 +186,7 @@ impl Directory {
             context.refuse(from, MessageRefusal::Unsolicited);
             return;
         };
+
         self.selector.refund(from, room, migration.participants, context.now);
         let mut reason = why.to_string();
         match why {
@@ -191,6 +206,7 @@ impl Directory {
             }
             _ => {}
         }
+
         let target = from.clone();
         self.abort_migrations(context, &MoveRefusal::TargetNotAble { target, why: reason }, |of, _| of == room);
     }
@@ -204,16 +220,20 @@ impl Directory {
             context.refuse(from, MessageRefusal::Unsolicited);
             return;
         };
+
         // After the deadline the source has thawed the room, and its new changes do not reach the target.
         if context.now >= migration.ends_at {
             self.abort_migrations(context, &MoveRefusal::TimedOut, |of, _| of == room);
             return;
         }
+
         if !context.cluster.takes_rooms(&migration.to) {
-            let (target, why) = (migration.to.clone(), "it no longer accepts rooms".to_owned());
+            let target = migration.to.clone();
+            let why = "it no longer accepts rooms".to_owned();
             self.abort_migrations(context, &MoveRefusal::TargetNotAble { target, why }, |of, _| of == room);
             return;
         }
+
         let standby = context.cluster.standby(room, &migration.to, self.has_subrooms(room));
         let is_unchanged = |entry: &&mut Entry| entry.host == *from && entry.epoch < *epoch;
         let Some(entry) = self.entries.get_mut(room).filter(is_unchanged) else {
@@ -221,18 +241,26 @@ impl Directory {
             return;
         };
         let Some(migration) = self.migrations.remove(room) else { return };
+
         let Migration { from, to, epoch, asker, cause, began, frozen_at, .. } = migration;
-        (entry.host, entry.epoch, entry.registered_at) = (to.clone(), epoch.clone(), context.now);
-        (entry.standby, entry.since) = (standby, context.now);
-        (entry.decided_at, entry.previous_host) = (Some(context.now), Some(from.clone()));
-        (entry.failed_moves, entry.next_move_at) = (0, None);
+        entry.host = to.clone();
+        entry.epoch = epoch.clone();
+        entry.registered_at = context.now;
+        entry.standby = standby;
+        entry.since = context.now;
+        entry.decided_at = Some(context.now);
+        entry.previous_host = Some(from.clone());
+        entry.failed_moves = 0;
+        entry.next_move_at = None;
+
         // Inform the target first, so that clients sent there find the room.
         send_decision(context, &to, room, entry);
         send_decision(context, &from, room, entry);
         let located = Located { host: to.clone(), epoch: epoch.clone() };
-        let (copied, frozen) =
-            (frozen_at.saturating_duration_since(began), context.now.saturating_duration_since(frozen_at));
+        let copied = frozen_at.saturating_duration_since(began);
+        let frozen = context.now.saturating_duration_since(frozen_at);
         context.event(PlacementEvent::Moved { room: room.to_owned(), from, host: to, epoch, cause, copied, frozen });
+
         if let Some(asker) = asker {
             answer(context, room, asker, Ok(located));
         }
@@ -268,10 +296,12 @@ impl Directory {
             for side in [&from, &to] {
                 context.send(side, Message::Abort { room: room.clone(), epoch: epoch.clone() });
             }
+
             if let Some(entry) = self.entries.get_mut(&room) {
                 entry.back_off(context.now);
                 entry.since = context.now;
             }
+
             context.event(PlacementEvent::MoveAborted { room: room.clone(), from, to, why: why.clone() });
             if let Some(asker) = asker {
                 answer(context, &room, asker, Err(why.clone()));
@@ -281,7 +311,8 @@ impl Directory {
 
     /// Members joined, left or drain, or names belong to other directory nodes.
     pub(super) fn migrations_cluster_changed(&mut self, context: &mut Context<'_>) {
-        let (cluster, me) = (context.cluster, context.me);
+        let cluster = context.cluster;
+        let me = context.me;
         self.without_migration.retain(|member| cluster.is_alive(member));
         let is_lost = |migration: &Migration| !cluster.is_alive(&migration.from) || !cluster.is_alive(&migration.to);
         self.abort_migrations(context, &aborted("the source or the target is lost"), |_, migration| is_lost(migration));
@@ -319,6 +350,7 @@ impl Directory {
                 *remaining = remaining.saturating_sub(1);
             }
         }
+
         let mut due = Vec::new();
         // Subrooms come last. If no other node runs them, their retries would take every turn of the other rooms.
         let of_kind = |subrooms: bool| self.entries.iter().filter(move |(room, _)| is_subroom(room) == subrooms);
@@ -333,6 +365,7 @@ impl Directory {
                 due.push(room.clone());
             }
         }
+
         for room in due {
             let Err(why) = self.start_migration(context, &room, None, MoveCause::Drain, None) else { continue };
             if let Some(entry) = self.entries.get_mut(&room) {
@@ -347,7 +380,8 @@ impl Directory {
 }
 
 fn send_prepare(context: &mut Context<'_>, room: &str, migration: &Migration) {
-    let (epoch, from) = (migration.epoch.clone(), migration.from.clone());
+    let epoch = migration.epoch.clone();
+    let from = migration.from.clone();
     context.send(&migration.to, Message::Prepare { room: room.to_owned(), epoch, from });
 }
 

@@ -35,6 +35,7 @@ fn place(seed: u64, rooms: u32, over: Duration, late: Duration) -> [u32; 3] {
     let mut owners: Vec<HostSelector> = (0..3).map(|directory| HostSelector::new(seed * 3 + directory)).collect();
     let nodes = three();
     let start = start();
+
     let mut placed: Vec<(Instant, usize)> = Vec::new();
     for number in 0..rooms {
         let now = start + over * number / rooms;
@@ -44,6 +45,7 @@ fn place(seed: u64, rooms: u32, over: Duration, late: Duration) -> [u32; 3] {
         let host = directory.choose(&format!("r{number}"), &RoomHints::default(), |_| false, &cluster, now).unwrap();
         placed.push((now, nodes.iter().position(|(id, _)| *id == host).unwrap()));
     }
+
     [0, 1, 2].map(|node| placed.iter().filter(|(_, place)| *place == node).count() as u32)
 }
 
@@ -59,6 +61,7 @@ fn three_hundred_rooms_spread_by_capacity_within_15_percent() {
             }
         }
     }
+
     println!("300 rooms over 1:1:2, {SEEDS} seeds x 3 rates: worst deviation {:.1} %", worst * 100.0);
 }
 
@@ -67,8 +70,11 @@ fn three_hundred_rooms_spread_by_capacity_within_15_percent() {
 fn place_on_busy(seed: u64, idle: u32, wavers: u32, per_join: u32) -> [u32; 3] {
     let mut owners: Vec<HostSelector> = (0..3).map(|directory| HostSelector::new(seed * 3 + directory)).collect();
     let mut random = SmallRng::seed_from_u64(seed);
-    let (nodes, start, rooms) = (three(), start(), 300_u32);
+    let nodes = three();
+    let start = start();
+    let rooms = 300_u32;
     let me = member("ND_a", 1);
+
     let mut placed: Vec<(Instant, usize)> = Vec::new();
     let mut seen = [Load::default(); 3];
     for number in 0..rooms {
@@ -81,13 +87,16 @@ fn place_on_busy(seed: u64, idle: u32, wavers: u32, per_join: u32) -> [u32; 3] {
                 Load { cpu_millicores, rooms: there.count() as u32, ..Load::default() }
             });
         }
+
         let members = nodes.iter().zip(seen).map(|((id, capacity), load)| serving(&me, id, capacity / 2, load));
         let mut cluster = Membership::default();
         cluster.update(view_of(&me, members.collect()));
+
         let directory = &mut owners[(number % 3) as usize];
         let host = directory.choose(&format!("r{number}"), &RoomHints::default(), |_| false, &cluster, now).unwrap();
         placed.push((now, nodes.iter().position(|(id, _)| *id == host).unwrap()));
     }
+
     [0, 1, 2].map(|node| placed.iter().filter(|(_, place)| *place == node).count() as u32)
 }
 
@@ -121,11 +130,14 @@ fn a_hundred_rooms_in_one_second_do_not_herd() {
 fn rooms_above_the_declared_capacity_are_refused_with_the_reason() {
     let cluster = gossip([0, 0, 0]);
     let hints = RoomHints { max_participants: 100, region: String::new() };
-    let (mut selector, now) = (HostSelector::new(1), start());
+    let mut selector = HostSelector::new(1);
+    let now = start();
+
     // Each room costs 540 Mbit/s: three fit on each small node, seven on the large one.
     for number in 0..13 {
         assert!(selector.choose(&format!("r{number}"), &hints, |_| false, &cluster, now).is_ok(), "{number}");
     }
+
     let why = selector.choose("one more", &hints, |_| false, &cluster, now).unwrap_err();
     assert!(why.contains("none of 3 nodes has 540 Mbit/s"), "{why}");
     let later = now + Duration::from_secs(20);
@@ -144,10 +156,13 @@ fn only_a_serving_ready_node_of_the_region_is_preferred() {
         let mut near = serving(&me, &member("ND_b", 1), 1_000, Load::default());
         near.state = state;
         let metadata = near.metadata.as_mut().unwrap();
-        (metadata.region, metadata.ready) = ("eu".to_owned(), ready);
+        metadata.region = "eu".to_owned();
+        metadata.ready = ready;
+
         let far = serving(&me, &member("ND_c", 1), 8_000, Load::default());
         let mut cluster = Membership::default();
         cluster.update(view_of(&me, vec![near, far]));
+
         let hints = RoomHints { max_participants: 0, region: "eu".to_owned() };
         for seed in 0..50 {
             let host = HostSelector::new(seed).choose("r", &hints, |_| false, &cluster, start()).unwrap();

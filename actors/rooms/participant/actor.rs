@@ -84,7 +84,8 @@ impl Actor for ParticipantActor {
         arguments: ParticipantArguments,
     ) -> Result<RunningParticipant, ActorProcessingErr> {
         let ParticipantArguments { context, room, room_key, worker, start, certificate, websocket } = arguments;
-        let (sid, identity) = (start.info.sid.clone(), start.info.identity.clone());
+        let sid = start.info.sid.clone();
+        let identity = start.info.identity.clone();
         let is_joining = matches!(start.origin, SessionOrigin::Joined { .. });
         let room_name = context.rooms.get(&room_key).map(|room| room.name.clone()).unwrap_or_default();
         let span = span::participant(&room_name, &identity);
@@ -93,8 +94,10 @@ impl Actor for ParticipantActor {
             true => tracing::info!("participant joined"),
             false => tracing::debug!("participant restored from its record"),
         });
+
         let entry = ParticipantEntry { actor: myself.clone(), room: room_key, sid, identity, peers: BTreeSet::new() };
         context.participants.insert(myself.get_id(), entry);
+
         // Without a room nothing is replicated, and the supervisor ends this session.
         let replicates = context.rooms.get(&room_key).map(|entry| Arc::clone(&entry.replicates)).unwrap_or_default();
         // The record that the room has already. The record of a restored session differs from it, because its candidates have a
@@ -103,6 +106,7 @@ impl Actor for ParticipantActor {
         let migration =
             if is_joining { SessionMigration::default() } else { SessionMigration::awaiting_client(&start) };
         let state = initial_state(&context, room_key, worker, start, certificate);
+
         let mut participant = RunningParticipant {
             recorded,
             number: 0,
@@ -121,6 +125,7 @@ impl Actor for ParticipantActor {
         };
         participant.perform(&myself);
         participant.set_alarm(&myself);
+
         Ok(participant)
     }
 
@@ -141,10 +146,12 @@ impl Actor for ParticipantActor {
             if !is_update {
                 participant.publish_changes(now);
             }
+
             participant.perform(&myself);
             participant.pack_checkpoint(now);
             participant.set_alarm(&myself);
         });
+
         Ok(())
     }
 
@@ -156,11 +163,13 @@ impl Actor for ParticipantActor {
         // The peers close first, because their DTLS alerts may need the relays.
         participant.context.forget_participant(myself.get_id());
         // After a migration the next host uses the same relay, so its worker ends it.
-        let ended = participant.state.relayed_connections().filter(|_| !participant.migration.is_packed());
-        for connection in ended {
-            // An overloaded worker ends the relay when the process ends.
-            let _ = participant.context.send(participant.worker, MediaCommand::EndRelay { connection });
+        if !participant.migration.is_packed() {
+            for connection in participant.state.relayed_connections() {
+                // An overloaded worker ends the relay when the process ends.
+                let _ = participant.context.send(participant.worker, MediaCommand::EndRelay { connection });
+            }
         }
+
         participant.span.in_scope(|| tracing::info!("participant left"));
         Ok(())
     }
@@ -232,10 +241,12 @@ impl RunningParticipant {
         self.migration.client_resumed(now);
         let held = self.output_commit.flush();
         self.release(held);
+
         if let Some((_, old)) = self.websocket.replace((websocket, output)) {
             // If the queue is full, dropping the sender closes the WebSocket as well.
             let _ = old.try_send(SessionOutput::Close);
         }
+
         // The node's addresses may have changed, which is a reason to resume.
         self.state.set_candidates(&self.context.media.candidates(self.worker));
         self.state.resume(websocket, resume, now);
@@ -266,12 +277,14 @@ impl RunningParticipant {
         if self.state.ended {
             return;
         }
+
         let mut record = self.state.record();
         // The number of handled requests alone is no change: after a host failure such requests may be handled twice.
         record.handled_requests = self.recorded.handled_requests;
         if record == self.recorded {
             return;
         }
+
         record.handled_requests = self.migration.handled_requests();
         self.recorded = record;
         self.publish_record();
@@ -295,7 +308,8 @@ impl RunningParticipant {
     }
 
     fn set_alarm(&mut self, myself: &ActorRef<ParticipantMessage>) {
-        let (state, packing) = (self.state.poll_timeout(), self.checkpoints.poll_timeout());
+        let state = self.state.poll_timeout();
+        let packing = self.checkpoints.poll_timeout();
         let next = [state, packing, self.output_commit.poll_timeout(), self.migration.poll_timeout()]
             .into_iter()
             .flatten()
@@ -313,6 +327,7 @@ impl RunningParticipant {
             // Reservations moved with the peers, but not the notice that they run out, so a new checkpoint is due.
             self.checkpoints.mark_stale(clock::now());
         }
+
         for command in self.held_commands.take().unwrap_or_default() {
             self.command(command);
         }
@@ -385,6 +400,7 @@ impl RunningParticipant {
             }
             return;
         }
+
         if self.context.send(self.worker, command).is_err() {
             self.state.end(DisconnectReason::MediaFailure, Some(Action::Reconnect), true);
         }
@@ -411,6 +427,7 @@ impl RunningParticipant {
             self.migration.queue_output(output);
             return;
         };
+
         // The end of a WebSocket arrives as a message, after the client's last requests.
         if let Err(mpsc::error::TrySendError::Full(_)) = sender.try_send(output) {
             metrics::counter!("starling_actors_sinks_overflowed_total").increment(1);

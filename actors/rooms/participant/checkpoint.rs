@@ -40,7 +40,9 @@ pub(crate) struct CheckpointSchedule {
 impl CheckpointSchedule {
     /// Sets the fencing term. `None`: no checkpoints are needed.
     fn set_term(&mut self, term: Option<u64>, now: Instant) {
-        (self.term, self.ack_by, self.rests_until) = (term, None, None);
+        self.term = term;
+        self.ack_by = None;
+        self.rests_until = None;
         self.mark_stale(now);
     }
 
@@ -65,7 +67,8 @@ impl CheckpointSchedule {
 
     fn begin(&mut self, serial: u64, now: Instant) -> u64 {
         self.serial = serial;
-        (self.due_at, self.ack_by) = (None, Some(now + CHECKPOINT_ACK_TIMEOUT));
+        self.due_at = None;
+        self.ack_by = Some(now + CHECKPOINT_ACK_TIMEOUT);
         self.serial
     }
 
@@ -89,7 +92,8 @@ impl RunningParticipant {
     /// Begins or ends the session's checkpoints. Without any, the peers may use all indices.
     pub(crate) fn set_checkpoint_term(&mut self, term: Option<u64>, now: Instant) {
         // Other clients get new connections after a host failure, with or without a checkpoint.
-        self.checkpoints.set_term(term.filter(|_| self.state.has_movable_connections()), now);
+        let term = if self.state.has_movable_connections() { term } else { None };
+        self.checkpoints.set_term(term, now);
         if term.is_none() {
             self.send_to_peers(|peer| MediaCommand::ClearReservation { peer });
         }
@@ -108,15 +112,21 @@ impl RunningParticipant {
         if self.migration.is_packed() || self.checkpoints.poll_timeout().is_none_or(|at| at > now) {
             return;
         }
-        let Some(mut session) = self.state.pack(0).filter(|_| self.held_commands.is_none()) else {
-            self.checkpoints.packed(0, now);
-            return;
+
+        let mut session = match self.state.pack(0) {
+            Some(session) if self.held_commands.is_none() => session,
+            _ => {
+                self.checkpoints.packed(0, now);
+                return;
+            }
         };
+
         let Some(term) = self.checkpoints.term else { return };
         let serial = self.checkpoints.begin(self.context.numbers.next(), now);
         let received = self.state.subscriptions.iter().map(|(sid, subscription)| (sid.clone(), subscription.facts.key));
         let own = self.state.tracks.iter().map(|(sid, track)| (sid.clone(), track.key));
         let tracks: BTreeMap<_, _> = received.chain(own).collect();
+
         let mut states = Vec::new();
         for peer in session.peers() {
             let (reply, state) = oneshot::channel();
@@ -124,6 +134,7 @@ impl RunningParticipant {
             let _ = self.context.send(self.worker, MediaCommand::CheckpointPeer { peer: peer.peer, reply });
             states.push(state);
         }
+
         self.checkpoints.packed(CHECKPOINT_TRACK_BYTES * (1 + tracks.len()), now);
         let room = self.room.clone();
         tokio::spawn(async move {
@@ -150,22 +161,27 @@ mod tests {
 
     #[test]
     fn a_checkpoint_follows_each_negotiation_and_the_last_acknowledgement() {
-        let (mut schedule, now) = (CheckpointSchedule::default(), starling_runtime::clock::now());
+        let mut schedule = CheckpointSchedule::default();
+        let now = starling_runtime::clock::now();
         schedule.note_negotiations(1, now);
         assert_eq!(schedule.poll_timeout(), None, "there is no fencing term");
+
         schedule.set_term(Some(1), now);
         assert_eq!(schedule.poll_timeout(), Some(now + CHECKPOINT_DELAY));
         let first = schedule.begin(1, now);
         schedule.packed(CHECKPOINT_BYTES_PER_SECOND, now);
+
         assert_eq!(
             schedule.poll_timeout(),
             Some(now + CHECKPOINT_ACK_TIMEOUT),
             "the next checkpoint waits for the acknowledgement"
         );
+
         schedule.note_negotiations(2, now);
         assert_eq!(schedule.poll_timeout(), Some(now + CHECKPOINT_ACK_TIMEOUT));
         assert!(!schedule.stored(first + 1) && schedule.stored(first) && !schedule.stored(first));
         assert_eq!(schedule.poll_timeout(), Some(now + CHECKPOINT_INTERVAL_MIN + Duration::from_secs(1)));
+
         let second = schedule.begin(2, now);
         assert!(schedule.stored(second) && schedule.poll_timeout().is_none(), "the standby has the latest");
         schedule.set_term(None, now);

@@ -19,7 +19,10 @@ impl RunningRoom {
         let sid = start.info.sid.clone();
         let websocket = if let SessionOrigin::Joined { websocket, .. } = start.origin { Some(websocket) } else { None };
         let output = websocket.and_then(|websocket| self.take_output(websocket));
-        let (context, room, worker) = (Arc::clone(&self.context), self.myself.clone(), self.next_worker());
+        let context = Arc::clone(&self.context);
+        let room = self.myself.clone();
+        let worker = self.next_worker();
+
         let arguments = ParticipantArguments {
             context,
             room,
@@ -29,6 +32,7 @@ impl RunningRoom {
             certificate,
             websocket: websocket.zip(output),
         };
+
         let Ok((actor, _)) = Actor::spawn_linked(None, ParticipantActor, arguments, self.supervisor.clone()).await
         else {
             if let Some(Caller::Client { reply, .. }) = websocket.and_then(|websocket| self.callers.remove(&websocket))
@@ -38,6 +42,7 @@ impl RunningRoom {
             let message = Box::new(FromEndpoint::Left { reason: DisconnectReason::JoinFailure });
             return self.input(RoomInput::From { sid, message });
         };
+
         if let Some(term) = self.connections.fencing.active() {
             // An actor that ended at once has no connections.
             let _ = actor.cast(ParticipantMessage::SetCheckpointTerm { term: Some(term.number) });
@@ -48,7 +53,8 @@ impl RunningRoom {
 
     /// Passes a new WebSocket to a session. If its actor has ended, the client has to join again.
     pub(super) fn resume_session(&mut self, sid: &str, websocket: u64, resume: Box<Resume>) {
-        let (actor, output) = (self.participants.get(sid).cloned(), self.take_output(websocket));
+        let actor = self.participants.get(sid).cloned();
+        let output = self.take_output(websocket);
         let resumed = output.map(|output| ParticipantMessage::Resumed { websocket, output, resume });
         if let Some((actor, resumed)) = actor.zip(resumed)
             && actor.cast(resumed).is_ok()
@@ -72,7 +78,9 @@ impl RunningRoom {
 
     /// The media worker for the next participant's peers. A worker other than the home worker receives the room's home.
     fn next_worker(&self) -> usize {
-        let (home, room, peers) = (self.worker, self.key(), &self.context.peers);
+        let home = self.worker;
+        let room = self.key();
+        let peers = &self.context.peers;
         let of_node = peers.by_worker(self.context.media.worker_count());
         let worker =
             worker_assignment::choose_worker(home, self.context.config.spread_peers, peers.count(room, home), &of_node);
@@ -80,6 +88,7 @@ impl RunningRoom {
             // A worker that is too busy for this command refuses the peers as well.
             let _ = self.context.send(worker, MediaCommand::SetHomeWorker { room, worker: home });
         }
+
         worker
     }
 }

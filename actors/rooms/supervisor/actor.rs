@@ -92,6 +92,7 @@ impl Actor for SupervisorActor {
                 let _ = reply.send(());
             }
         }
+
         Ok(())
     }
 
@@ -137,12 +138,16 @@ impl Supervisor {
             self.report_start(&name, epoch, true);
             return;
         }
+
         let waiting = self.state.starting.entry(name.clone()).or_default();
         waiting.push(epoch.clone());
         if waiting.len() > 1 {
             return;
         }
-        let (context, replica_store, myself) = (Arc::clone(&self.context), self.replica_store.clone(), myself.clone());
+
+        let context = Arc::clone(&self.context);
+        let replica_store = self.replica_store.clone();
+        let myself = myself.clone();
         tokio::spawn(async move {
             let found = find_document(&context, &replica_store, &name, &epoch, source).await;
             // The supervisor ends with the process.
@@ -165,10 +170,12 @@ impl Supervisor {
             }
             return;
         }
+
         let name = sought.0.as_str();
         let Some(epochs) = self.state.starting.remove(name) else { return };
         let Some(greatest) = epochs.iter().max().cloned() else { return };
-        let runs = self.start(name, greatest, (document, is_rescued), myself).await;
+
+        let runs = self.start(name, greatest, document, is_rescued, myself).await;
         if let Some((late, slot)) = late.zip(self.state.rooms.get(name)) {
             tokio::spawn(merge_late_replicas(
                 Arc::clone(&self.context),
@@ -177,6 +184,7 @@ impl Supervisor {
                 slot.moved_to.subscribe(),
             ));
         }
+
         for epoch in epochs {
             self.report_start(name, epoch, runs);
         }
@@ -187,12 +195,16 @@ impl Supervisor {
     fn forward_document(&mut self, name: String, (winner, epoch): (MemberId, Epoch), document: Box<Document>) {
         let running = self.running(&name);
         if running.is_none() {
-            let (room, winner, document) = (name.clone(), winner.clone(), (*document).clone());
+            let room = name.clone();
+            let winner = winner.clone();
+            let document = (*document).clone();
             let departed = DepartedRoom { room, winner, epoch: epoch.clone(), document, is_migrated: false };
             // The replica store lives as long as the rooms.
             let _ = self.replica_store.cast(ReplicaStoreMessage::KeepDeparted(Box::new(departed)));
         }
-        let (context, source) = (Arc::clone(&self.context), MergeSource::LosingHost);
+
+        let context = Arc::clone(&self.context);
+        let source = MergeSource::LosingHost;
         tokio::spawn(async move {
             match running {
                 // The room has moved back to this node.
@@ -218,16 +230,19 @@ impl Supervisor {
         &mut self,
         name: &str,
         epoch: Epoch,
-        (document, is_rescued): (Option<Box<Document>>, bool),
+        document: Option<Box<Document>>,
+        is_rescued: bool,
         myself: &ActorRef<SupervisorMessage>,
     ) -> bool {
         if self.running(name).is_some() {
             return true;
         }
+
         // A room with a document starts even on a full node: its participants depend on it.
         if self.state.is_closing || (document.is_none() && self.context.full().is_some()) {
             return false;
         }
+
         let key = self.context.numbers.room();
         let worker = self.state.next_worker(self.context.media.worker_count());
         let arguments = RoomArguments {
@@ -242,13 +257,16 @@ impl Supervisor {
             document,
             is_rescued,
         };
+
         let spawned = Actor::spawn_linked(None, RoomActor, arguments, myself.get_cell()).await;
         let Ok((actor, _)) = spawned.inspect_err(|error| tracing::error!(%error, room = name, "room cannot start"))
         else {
             return false;
         };
+
         self.context.served.insert(name.into(), actor.clone());
         self.state.rooms.insert(name.into(), RoomSlot { key, actor, moved_to: watch::Sender::default() });
+
         // Delivers messages that arrived before the room. The replica store lives as long as the rooms.
         let _ = self.replica_store.cast(ReplicaStoreMessage::RoomStarted { room: name.into() });
         true
@@ -274,6 +292,7 @@ impl Supervisor {
         if let Some(first) = self.state.starting.remove(name).and_then(|epochs| epochs.into_iter().next()) {
             self.state.moved_while_starting.insert((name.into(), first), (winner.clone(), epoch.clone()));
         }
+
         if let Some(slot) = self.state.rooms.remove(name) {
             self.context.served.remove(name);
             slot.moved_to.send_replace(Some(winner.clone()));
@@ -289,6 +308,7 @@ impl Supervisor {
         if let Some(failure) = failure {
             self.record_failure(id, failure);
         }
+
         if let Some((name, slot)) = self.state.remove(id) {
             self.context.rooms.remove(&slot.key);
             self.context.trunks.remove_room(slot.key);
@@ -323,7 +343,9 @@ impl Supervisor {
         count.fetch_add(1, Ordering::Relaxed);
         metrics::counter!("starling_actors_failures_total", "kind" => kind).increment(1);
         tracing::error!(kind, room, %failure, "actor failed");
-        let (to, why) = (Some(context.me.node_id.clone()), Some(failure.to_owned()));
+
+        let to = Some(context.me.node_id.clone());
+        let why = Some(failure.to_owned());
         let facts = EventFacts { room, to, action: Some(kind.to_owned()), why, ..EventFacts::default() };
         context.journal.record(EventKind::Failed, facts);
     }
@@ -352,6 +374,7 @@ async fn forward_views(mut view: watch::Receiver<Arc<View>>, supervisor: ActorRe
                 return;
             }
         }
+
         if view.changed().await.is_err() {
             return;
         }

@@ -46,7 +46,8 @@ impl Autoscaler {
 
     /// Handles one input.
     pub fn handle(&mut self, input: Input, now: Instant) -> Vec<Effect> {
-        let (options, output) = (&self.options, &mut self.output);
+        let options = &self.options;
+        let output = &mut self.output;
         match input {
             Input::Advice(answers) => self.advise(answers, now),
             Input::Drain { node, result } => self.removals.drain_answered(&node, result, options, output, now),
@@ -59,6 +60,7 @@ impl Autoscaler {
                 self.growth.entry(pool).or_default().repeat_at_once();
             }
         }
+
         self.output.take()
     }
 
@@ -80,10 +82,12 @@ impl Autoscaler {
                 Err(error) => self.output.problem_once(&topic, format!("no advice: {error}")),
             }
         }
+
         let Some(round) = Round::of(received, self.sources.values().cloned().collect()) else { return };
         round.report(&mut self.output);
         self.removals.advise(&round, &self.options, &mut self.output, now);
         self.growth.retain(|name, _| round.pool(name).is_some());
+
         for pool in &round.pools {
             let growth = self.growth.entry(pool.name.clone()).or_default();
             growth.advise(pool, &self.removals.returning(), &self.options, &mut self.output, now);

@@ -14,14 +14,17 @@ fn advice_rises_at_once_and_falls_after_the_quiet_time() {
     let mut cluster = Cluster::new(3, |_| ());
     let advice = cluster.run(1);
     assert_eq!((advice.wanted, advice.needed, &*advice.reason), (3, 1, "the minimum"));
+
     cluster.send(240);
     let advice = cluster.run(2);
     assert_eq!((advice.wanted, &*advice.reason), (5, "egress of 240.0 Mbit/s: 4 nodes at 60 %, plus 1 spare"));
+
     cluster.send(0);
     let advice = cluster.run(31);
     assert_eq!((advice.wanted, advice.needed), (5, 1));
     assert!(advice.reason.starts_with("quiet time for another 0m30s (egress of 240.0"), "{}", advice.reason);
     assert_eq!((cluster.run(29).wanted, cluster.run(1).wanted), (5, 3));
+
     let history: Vec<_> = cluster.run(1).history.iter().map(|it| ((it.at_ms - START_MS) / 1_000, it.wanted)).collect();
     assert_eq!(history, [(1, 3), (64, 5), (125, 3)]);
 }
@@ -85,11 +88,13 @@ fn quiet_time_of_a_new_node_starts_when_it_is_ready() {
 #[test]
 fn nothing_shrinks_while_a_node_is_suspect_dead_or_unknown() {
     type Fault = fn(&mut Member);
+
     let faults: [(Fault, &str); 3] = [
         (|member| member.state = MemberState::Suspect, "n6 is suspect"),
         (|member| member.state = MemberState::Dead, "n6 is dead"),
         (|member| member.metadata = None, "the load of n6 is unknown"),
     ];
+
     for (fault, why) in faults {
         let mut cluster = Cluster::new(6, |_| ());
         fault(cluster.member("n6"));
@@ -146,7 +151,8 @@ fn drain_stops_a_further_fall_and_its_load_still_counts() {
 fn cheapest_node_goes_first() {
     let mut cluster = Cluster::new(7, |pool| pool.keep.extend([id("n6")]));
     cluster.load("n1").recordings.capturing = 1;
-    (cluster.load("n2").participants, cluster.load("n2").noticing_participants) = (2, 1);
+    cluster.load("n2").participants = 2;
+    cluster.load("n2").noticing_participants = 1;
     cluster.load("n7").participants = 50;
     cluster.load("n5").participants = 3;
     assert_eq!(order(&cluster.run(1)), ["n4", "n3", "n5", "n7", "n2", "n1"]);
@@ -162,7 +168,8 @@ fn large_node_stays_if_the_small_ones_would_have_to_grow() {
 
 #[test]
 fn recorders_grow_apart_from_rooms() {
-    let (mut cluster, roles) = (Cluster::new(3, |_| ()), [Role::Record, Role::Transcode]);
+    let mut cluster = Cluster::new(3, |_| ());
+    let roles = [Role::Record, Role::Transcode];
     cluster
         .policy
         .pools
@@ -172,9 +179,11 @@ fn recorders_grow_apart_from_rooms() {
     cluster.load("r1").recordings.capture_slots = 4;
     cluster.load("r1").recordings.capturing = 3;
     cluster.run(1);
+
     let advice = cluster.pool("rec");
     assert_eq!((advice.wanted, &*advice.reason), (2, "3 recordings and 2 free slots: 2 nodes"));
     assert_eq!((advice.headroom.recording_slots, advice.headroom.people), (Some(1), None));
+
     cluster.load("n1").recordings.unstarted = 4;
     assert_eq!((cluster.run(1).wanted, cluster.pool("rec").wanted), (3, 3));
     cluster.load("n1").recordings.waiting = 6;
@@ -193,6 +202,7 @@ fn refused_rooms_add_one_node_unless_one_is_empty() {
         (advice.wanted, &*advice.reason),
         (3, "the minimum; rooms were refused even by an empty node, so check its capacity")
     );
+
     ["n1", "n2", "n3"].into_iter().for_each(|name| cluster.load(name).rooms = 1);
     assert_eq!(cluster.run(1).wanted, 3, "the count has not risen");
     cluster.load("n2").refused_rooms = 2;
@@ -203,8 +213,10 @@ fn refused_rooms_add_one_node_unless_one_is_empty() {
 fn schedule_starts_early_by_the_boot_time() {
     let period =
         Period { days: "mon".parse().unwrap(), from: "00:05".parse().unwrap(), to: "00:10".parse().unwrap(), min: 6 };
-    let mut cluster =
-        Cluster::new(3, |pool| (pool.schedule, pool.boot_time) = (vec![period], Duration::from_secs(120)));
+    let mut cluster = Cluster::new(3, |pool| {
+        pool.schedule = vec![period];
+        pool.boot_time = Duration::from_secs(120);
+    });
     assert_eq!((cluster.run(118).wanted, &*cluster.run(1).reason), (3, "the schedule's minimum until 00:10"));
     assert_eq!((cluster.run(419).wanted, cluster.run(1).wanted), (6, 3));
 }
@@ -216,7 +228,8 @@ fn rising_load_is_extended_by_the_boot_time_but_a_returning_nodes_load_is_not() 
     assert_eq!(cluster.run(2).reason, "expected egress of 240.0 Mbit/s: 4 nodes at 60 %, plus 1 spare");
     assert_eq!(cluster.run(31).needed, 3);
     cluster.join("n4", &ALL);
-    (cluster.load("n4").participants, cluster.load("n4").egress_mbps) = (10, 60);
+    cluster.load("n4").participants = 10;
+    cluster.load("n4").egress_mbps = 60;
     assert_eq!((cluster.run(2).needed, cluster.run(2).needed), (4, 4));
 }
 
@@ -236,7 +249,8 @@ proptest! {
 
     #[test]
     fn advice_is_the_peak_of_the_formula_within_its_bounds(loads in prop::collection::vec((0..3_000_u32, 3..50_u32), 1..20)) {
-        let (mut cluster, mut needs) = (Cluster::new(3, |_| ()), vec![1; 60]);
+        let mut cluster = Cluster::new(3, |_| ());
+let mut needs = vec![1; 60];
         for (mbps, seconds) in loads {
             cluster.send(mbps);
             let before = needs[needs.len() - 1];

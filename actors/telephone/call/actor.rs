@@ -105,8 +105,10 @@ impl CallActor {
                     }
                 }
             }
+
             self.advance(clock::now());
         }
+
         if let Some((gateway, dialog, link)) = self.finish() {
             tokio::join!(link.close(), linger(&gateway, dialog, inbox));
         }
@@ -117,10 +119,11 @@ impl CallActor {
         let CallSummary { id, trunk, room, reason, is_outgoing, was_answered, .. } = self.call.summary;
         (self.call.custody != Custody::Gone).then(|| {
             tracing::info!(call = id, trunk, room, reason, "telephone call ended");
-            let (direction, result) =
-                (if is_outgoing { "out" } else { "in" }, if was_answered { "answered" } else { "unanswered" });
+            let direction = if is_outgoing { "out" } else { "in" };
+            let result = if was_answered { "answered" } else { "unanswered" };
             metrics::counter!("starling_telephone_calls_total", "direction" => direction, "result" => result)
                 .increment(1);
+
             // Without a channel to leave by, the participant would stay for its grace period.
             if let Some(seat) = self.call.seat.as_mut().filter(|seat| !seat.session.client.sid().is_empty()) {
                 self.link.connect(&self.gateway, seat, self.call.dialog.state().peer.source, clock::now());
@@ -140,19 +143,25 @@ impl CallActor {
                 yield_now().await;
                 let phone = self.call.play(self.frame_at, &mut self.packet);
                 yield_now().await;
-                if let Some(to) = phone.filter(|_| !is_fenced) {
+                if let Some(to) = phone
+                    && !is_fenced
+                {
                     // A packet that cannot be sent now is of no use later.
                     let _ = self.sockets.phone.send_to(&self.packet, to);
                 }
             }
+
             self.frame_at += FRAME_TIME;
         }
+
         self.send_to_room();
         has_key
     }
 
     fn receive(&mut self, now: Instant) -> bool {
-        let (mut datagram, mut has_key, call) = ([0; 1_500], false, &mut self.call);
+        let mut datagram = [0; 1_500];
+        let mut has_key = false;
+        let call = &mut self.call;
         for _ in 0..DATAGRAMS_MAX {
             let Ok((length, from)) = self.sockets.phone.recv_from(&mut datagram) else { break };
             if let Some(key) = call.line.as_mut().and_then(|line| line.handle(from, &mut datagram[..length])) {
@@ -160,12 +169,14 @@ impl CallActor {
                 has_key = true;
             }
         }
+
         for _ in 0..DATAGRAMS_MAX {
             let (Some(seat), Ok((length, from))) = (&mut call.seat, self.sockets.room.recv_from(&mut datagram)) else {
                 break;
             };
             seat.handle_datagram(from, &mut datagram[..length], &mut call.mixer, now);
         }
+
         has_key
     }
 
@@ -185,23 +196,28 @@ impl CallActor {
         while let Some(effect) = self.call.effects.pop_front() {
             self.perform(effect);
         }
+
         if self.call.custody == Custody::Gone {
             return;
         }
+
         self.store(now);
         self.gateway.transmit(&mut self.call.dialog, now);
-        let (may_join, remote) = (self.call.may_join(), self.call.dialog.state().peer.source);
+        let may_join = self.call.may_join();
+        let remote = self.call.dialog.state().peer.source;
         if let Some(seat) = &mut self.call.seat {
             self.link.send_requests(seat);
             if may_join {
                 self.link.connect(&self.gateway, seat, remote, now);
             }
         }
+
         self.send_to_room();
     }
 
     fn perform(&mut self, effect: Effect) {
-        let (gateway, control) = (Arc::clone(&self.gateway), &self.gateway.shared.control);
+        let gateway = Arc::clone(&self.gateway);
+        let control = &self.gateway.shared.control;
         match effect {
             Effect::CheckPin(pin) => {
                 let party = self.call.party.clone();
@@ -209,7 +225,8 @@ impl CallActor {
             }
             Effect::Renew => {
                 let listed = gateway.shared.calls.table().entry(&self.call.summary.id).map(|entry| entry.version);
-                (self.version, self.renew_at) = (self.version.max(listed.unwrap_or_default()), gateway.started);
+                self.version = self.version.max(listed.unwrap_or_default());
+                self.renew_at = gateway.started;
             }
             Effect::Offer(successor) => {
                 let request = Request::Adopt(self.entry().into());
@@ -248,6 +265,7 @@ impl CallActor {
         if is_same && now < self.renew_at || matches!(self.call.custody, Custody::Trial { .. }) {
             return;
         }
+
         if !self.call.has_ended() && summary.reason != self.call.summary.reason {
             tracing::warn!(
                 call = summary.id,
@@ -255,7 +273,9 @@ impl CallActor {
                 "the drain waits for a telephone call"
             );
         }
-        (self.version, self.renew_at) = (next_version(self.version), now + RENEWAL);
+
+        self.version = next_version(self.version);
+        self.renew_at = now + RENEWAL;
         let entry = self.entry();
         self.stored = (entry.summary.clone(), entry.record.clone());
         self.gateway.shared.publish(entry);

@@ -44,6 +44,7 @@ impl RoomLink {
             },
         };
         self.channel.take_if(|_| matches!(message, None | Some(Response::Leave(_))));
+
         message.map_or(LinkEvent::Closed, |message| LinkEvent::Message(message.into()))
     }
 
@@ -60,6 +61,7 @@ impl RoomLink {
             LinkEvent::Refused(error) if error.status() != 503 => return Err(error),
             LinkEvent::Closed | LinkEvent::Refused(_) => seat.session.handle_signal_error(SignalError::Closed, now),
         }
+
         Ok(())
     }
 
@@ -77,14 +79,16 @@ impl RoomLink {
             return;
         }
         let Some(dial) = seat.session.poll_dial() else { return };
+
         let at = self.opened_at.map_or(now, |last| last + JOIN_PAUSE).max(now + dial.delay);
         *self = Self { opened_at: Some(at), ..Self::default() };
-        let (meetings, join) =
-            (Arc::clone(&gateway.meetings), LocalSession::join_of(seat.record.claims.clone(), remote, *dial.request));
+        let meetings = Arc::clone(&gateway.meetings);
+        let join = LocalSession::join_of(seat.record.claims.clone(), remote, *dial.request);
         let open = async move {
             tokio::time::sleep_until(at.into()).await;
             meetings.join(join).await
         };
+
         self.opening.spawn_on(open, &gateway.shared.control);
     }
 

@@ -44,7 +44,8 @@ impl SrvAnswers {
         let last = self.0.entry(name.into()).or_default();
         let was_stale = std::mem::replace(&mut last.is_stale, result.is_err());
         let error = result.map(|targets| last.targets = targets).err();
-        (last.targets.clone(), error.filter(|_| !was_stale))
+        let error = if was_stale { None } else { error };
+        (last.targets.clone(), error)
     }
 }
 
@@ -54,6 +55,7 @@ impl Gateway {
         let name = server.bare_host();
         let is_domain = server.port.is_none() && name.contains('.') && name.parse::<IpAddr>().is_err();
         let mut targets = if is_domain { self.srv_targets(name, transport).await } else { Vec::new() };
+
         // The name's own addresses come last: calls may arrive from them, and some routers drop queries for SRV.
         targets.push((name.into(), server.port.unwrap_or(transport.default_port())));
         let lookups = targets.iter().map(|target| async move { timeout(LOOKUP_TIMEOUT, lookup_host(target)).await? });
@@ -65,6 +67,7 @@ impl Gateway {
                 Err(error) => reason = format!("{host} cannot be resolved: {error}"),
             }
         }
+
         let mut seen = BTreeSet::new();
         addresses.retain(|address| seen.insert(*address));
         let peer = |address| Peer { name: name.into(), ..Peer::new(transport, address) };
@@ -77,6 +80,7 @@ impl Gateway {
             Transport::Tcp => format!("_sip._tcp.{domain}"),
             Transport::Tls => format!("_sips._tcp.{domain}"),
         };
+
         let result = ask_name_servers(&name).await;
         let (targets, error) = self.srv_answers.lock().update(&name, result);
         if let Some(error) = error {
@@ -105,9 +109,11 @@ async fn query(server: SocketAddr, name: &str) -> io::Result<Vec<Target>> {
     query.questions.push(Question::new(name, TYPE::SRV.into(), CLASS::IN.into(), false));
     query.set_flags(PacketFlag::RECURSION_DESIRED);
     *query.opt_mut() = Some(OPT { opt_codes: Vec::new(), udp_packet_size: ANSWER_BYTES_MAX, version: 0 });
+
     let socket = UdpSocket::bind(if server.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" }).await?;
     socket.connect(server).await?;
     socket.send(&query.build_bytes_vec().map_err(io::Error::other)?).await?;
+
     let mut bytes = Vec::with_capacity(ANSWER_BYTES_MAX.into());
     socket.recv_buf(&mut bytes).await?;
     let answer = Packet::parse(&bytes).map_err(io::Error::other)?;
@@ -139,7 +145,8 @@ mod tests {
 
     #[test]
     fn targets_follow_their_priority_and_then_their_weight() {
-        let (mut answer, mut random) = (Packet::new_reply(1), StdRng::seed_from_u64(1));
+        let mut answer = Packet::new_reply(1);
+        let mut random = StdRng::seed_from_u64(1);
         for (host, priority, weight) in [("spare", 20, 900), ("small", 10, 25), ("large", 10, 75)] {
             let srv = SRV { priority, weight, port: 5_060, target: Name::new_unchecked(host) };
             answer.answers.push(ResourceRecord::new(Name::new_unchecked("test"), CLASS::IN, 60, RData::SRV(srv)));
@@ -151,7 +158,8 @@ mod tests {
 
     #[test]
     fn last_answer_outlasts_an_outage_which_is_reported_once() {
-        let (mut answers, one) = (SrvAnswers::default(), vec![("up.test".to_owned(), 5_060)]);
+        let mut answers = SrvAnswers::default();
+        let one = vec![("up.test".to_owned(), 5_060)];
         let outcomes = [Some(one), None, None, Some(Vec::new()), None].map(|found| {
             let (targets, error) = answers.update("test", found.ok_or(io::ErrorKind::TimedOut.into()));
             (targets.len(), error.is_some())

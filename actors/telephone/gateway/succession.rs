@@ -50,9 +50,13 @@ const fn is_reached(member: &Member) -> bool {
 
 impl Gateway {
     pub(super) async fn watch_cluster(self: Arc<Self>) {
-        let (mut views, mut changes) = (self.shared.rooms.view(), self.shared.calls.changes());
-        let (mut served_at, mut hosted_at) = (self.started, self.started);
-        let (mut tried, mut reach) = (BTreeSet::new(), Reach::new());
+        let mut views = self.shared.rooms.view();
+        let mut changes = self.shared.calls.changes();
+        let mut served_at = self.started;
+        let mut hosted_at = self.started;
+        let mut tried = BTreeSet::new();
+
+        let mut reach = Reach::new();
         loop {
             let view = Arc::clone(&views.borrow_and_update());
             self.note_majority(&view);
@@ -64,12 +68,14 @@ impl Gateway {
             if !is_draining || self.shared.rooms.counts().0 > 0 {
                 hosted_at = now.min(served_at + ROOMS_WAIT);
             }
+
             self.release_calls(&view, now > hosted_at + SETTLING_TIME);
             let may_run =
                 view.members.values().filter(|it| it.link != LinkState::Closed && it.state != MemberState::Left);
             reach.update(may_run.map(|member| (member.id.clone(), is_reached(member))), now);
             self.claim_orphans(&view, &reach, &mut tried);
             sleep(PAUSE_MIN).await;
+
             tokio::select! {
                 _ = views.changed() => {}
                 _ = changes.changed() => {}
@@ -92,8 +98,8 @@ impl Gateway {
     }
 
     fn release_calls(&self, view: &View, offers: bool) {
-        let (table, share) =
-            (self.shared.calls.table(), OFFERS_AT_ONCE as f64 / self.call_count().max(OFFERS_AT_ONCE) as f64);
+        let table = self.shared.calls.table();
+        let share = OFFERS_AT_ONCE as f64 / self.call_count().max(OFFERS_AT_ONCE) as f64;
         self.send_to_calls(|id, epoch| {
             let entry = table.entry(id)?;
             if (entry.epoch, &entry.node) > (epoch, &view.me) {
@@ -105,6 +111,7 @@ impl Gateway {
             if !offers && entry.record.is_some() && !entry.summary.reason.is_empty() {
                 return Some(Input::Stay);
             }
+
             // At random, so that another attempt finds another node, and calls that cannot move do not block the others.
             let successors =
                 (offers && rand::random_bool(share)).then(|| gateways(view, &starling_sip::random_token()))?;
@@ -124,17 +131,20 @@ impl Gateway {
             Some(member) => !member.is_alive(),
             None => clock::now() > self.started + JOIN_TIME,
         };
+
         let is_suspected =
             |node| view.alive(node).is_some_and(|it| matches!(it.link, LinkState::Closed | LinkState::Unresponsive));
         if !self.shared.calls.is_complete() {
             return;
         }
+
         let table = self.shared.calls.table();
         let lost = table
             .running()
             .filter(|it| (is_gone(&it.node) || is_suspected(&it.node)) && !reach.is_cut_off_from(&it.node));
         let orphans: Vec<CallEntry> =
             lost.filter(|it| gateways(view, &it.summary.id).first() == Some(&view.me)).cloned().collect();
+
         drop(table);
         let before = std::mem::take(tried);
         for entry in orphans {
@@ -164,16 +174,22 @@ impl Gateway {
 
     async fn continue_call(self: &Arc<Self>, entry: CallEntry, cause: Cause) -> Result<(), String> {
         let Record { party, options, dialog, seat, received } = *entry.record.ok_or("the call was not established")?;
-        let (sockets, local, now) = (self.open_media()?, self.local(dialog.peer.transport), clock::now());
+        let sockets = self.open_media()?;
+        let local = self.local(dialog.peer.transport);
+        let now = clock::now();
         let (label, time) = if cause == Cause::Drain { ("drain", TRIAL_TIME) } else { ("failure", FAILURE_TRIAL_TIME) };
         tracing::info!(call = entry.summary.id, from = %entry.node, cause = label, "taking a telephone call over");
         metrics::counter!("starling_telephone_takeovers_total", "cause" => label).increment(1);
+
         let dialog = Dialog::take_over(dialog, local, sockets.public, now);
         let mut call = Call::new(dialog, party, options, Arc::clone(&self.equipment), clock::calendar());
         call.restore(entry.summary, seat, received, now);
         call.custody = Custody::Trial { until: now + time, is_last: cause == Cause::Death };
-        let ((reply, result), mut actor) = (oneshot::channel(), CallActor::new(self, call, sockets));
-        (actor.epoch, actor.adoption) = (entry.epoch + 1, Some(reply));
+
+        let (reply, result) = oneshot::channel();
+        let mut actor = CallActor::new(self, call, sockets);
+        actor.epoch = entry.epoch + 1;
+        actor.adoption = Some(reply);
         actor.spawn();
         result.await.map_err(|_| "the other node has stopped")?
     }

@@ -19,6 +19,7 @@ impl WrongPins {
             wrong.retain(|(at, _)| now < *at + WINDOW);
             !wrong.is_empty()
         });
+
         let wrong = self.0.entry(trunk.to_owned()).or_default();
         if wrong.len() >= PER_TRUNK_MAX {
             return Err(format!("the trunk has had {PER_TRUNK_MAX} wrong PINs within a minute"));
@@ -26,6 +27,7 @@ impl WrongPins {
         if wrong.iter().filter(|(_, other)| other == number).count() >= PER_NUMBER_MAX {
             return Err(format!("this number has entered {PER_NUMBER_MAX} wrong PINs within a minute"));
         }
+
         wrong.extend(is_wrong.then(|| (now, number.to_owned())));
         if wrong.len() == PER_TRUNK_MAX {
             tracing::warn!(trunk, "{PER_TRUNK_MAX} wrong PINs: all are refused for up to a minute");
@@ -41,8 +43,9 @@ mod tests {
 
     #[test]
     fn one_number_locks_only_itself_out() {
-        let (mut pins, now) = (WrongPins::default(), clock::now());
-        assert_eq!((0..100).filter(|_| pins.attempt("a", "1", true, now).is_ok()).count(), 15);
+        let mut pins = WrongPins::default();
+        let now = clock::now();
+        assert_eq!((0..100).map(|_| pins.attempt("a", "1", true, now)).filter(Result::is_ok).count(), 15);
         assert!(pins.attempt("a", "1", false, now).unwrap_err().contains("this number"));
         assert_eq!(pins.attempt("a", "2", false, now), Ok(()));
         assert_eq!(pins.attempt("a", "1", false, now + WINDOW), Ok(()));
@@ -50,7 +53,8 @@ mod tests {
 
     #[test]
     fn changing_numbers_lock_only_their_trunk() {
-        let (mut pins, now) = (WrongPins::default(), clock::now());
+        let mut pins = WrongPins::default();
+        let now = clock::now();
         assert_eq!((0..100).filter(|number| pins.attempt("a", &number.to_string(), true, now).is_ok()).count(), 30);
         assert!(pins.attempt("a", "100", false, now).unwrap_err().contains("the trunk"));
         assert_eq!(pins.attempt("b", "100", false, now), Ok(()));

@@ -35,7 +35,8 @@ pub(crate) fn check_headers(
 
 /// The policy and the media timeout. Each layer is a configuration with the deprecated field for encryption, and overrides those before it.
 pub(crate) fn media(layers: &[(&Option<lk::SipMediaConfig>, i32)]) -> Result<(MediaPolicy, Option<Duration>)> {
-    let (mut policy, mut timeout) = (MediaPolicy { codecs: Codec::ALL.into(), encryption: Encryption::Disable }, None);
+    let mut policy = MediaPolicy { codecs: Codec::ALL.into(), encryption: Encryption::Disable };
+    let mut timeout = None;
     for &(config, deprecated) in layers {
         let config = config.clone().unwrap_or_default();
         policy.encryption =
@@ -45,12 +46,14 @@ pub(crate) fn media(layers: &[(&Option<lk::SipMediaConfig>, i32)]) -> Result<(Me
                 Some(Ok(lk::SipMediaEncryption::SipMediaEncryptAllow)) => Encryption::Allow,
                 Some(_) => Encryption::Require,
             };
+
         let is_same = |codec: &Codec, listed: &lk::SipCodec| {
             // G.722 samples at twice the rate of its RTP clock, and both are in use.
             let has_rate =
                 [0, codec.clock_rate()].contains(&listed.rate) || (*codec, listed.rate) == (Codec::G722, 16_000);
             has_rate && listed.name.eq_ignore_ascii_case(codec.name())
         };
+
         let are_known = config.codecs.iter().all(|listed| Codec::ALL.iter().any(|codec| is_same(codec, listed)));
         require(are_known, "media.codecs may have G722, PCMU and PCMA at the rate 8000, and opus at 48000")?;
         if config.only_listed_codecs {
@@ -60,8 +63,10 @@ pub(crate) fn media(layers: &[(&Option<lk::SipMediaConfig>, i32)]) -> Result<(Me
                 .filter(|codec| config.codecs.iter().any(|listed| is_same(codec, listed)))
                 .collect();
         }
+
         check_durations(&[config.media_timeout])?;
         timeout = duration(config.media_timeout).or(timeout);
     }
+
     Ok((policy, timeout))
 }

@@ -77,7 +77,8 @@ impl WebhookSender {
         webhooks: Arc<Webhooks>,
         report_to_room: ReportToRoom,
     ) -> Arc<Self> {
-        let (config, messages) = (LiveSetting::new(config), webhooks.queue.take_receiver());
+        let config = LiveSetting::new(config);
+        let messages = webhooks.queue.take_receiver();
         let sender = Arc::new(Self {
             client: DeliveryClient::new(config.clone(), keys.clone(), guarded),
             config,
@@ -89,6 +90,7 @@ impl WebhookSender {
             table_task: tokio::spawn(async move { webhooks.run().await }),
             started_s: delivery::now_s(),
         });
+
         if let Some(mut messages) = messages {
             let sender = Arc::clone(&sender);
             tokio::spawn(async move {
@@ -97,6 +99,7 @@ impl WebhookSender {
                 }
             });
         }
+
         sender
     }
 
@@ -182,16 +185,21 @@ impl WebhookSender {
                 return all_urls.for_each(|url| (self.report_to_room)(room, &pending.id, url));
             }
         };
+
         let callback = Callback::of(&event);
-        let wanted =
-            configured.iter().filter(|_| callback.is_none() && config.filter_params.allows(&event.event)).cloned();
-        let mut receivers: BTreeSet<Receiver> = wanted.chain(receiver::requested(&event, &default_key)).collect();
+        let mut receivers = BTreeSet::new();
+        if callback.is_none() && config.filter_params.allows(&event.event) {
+            receivers.extend(configured.iter().cloned());
+        }
+
+        receivers.extend(receiver::requested(&event, &default_key));
         receivers.extend(callback.as_ref().map(|it| Receiver { url: it.url.clone(), api_key: String::new() }));
         let urls = receivers.iter().map(|receiver| receiver.url.clone()).collect();
         let trusted_urls = config.urls.iter().chain(&self.preset_urls).cloned().collect();
         let room_name = webhook_room_name(&event).to_owned();
         let PendingWebhook { room_created_ms, follows_other_parts, at_ms, .. } = *pending;
         let lk::WebhookEvent { id, event: name, created_at, .. } = event;
+
         let entry = Entry::new(
             room,
             Arc::new(Event {
@@ -207,16 +215,21 @@ impl WebhookSender {
                 trusted_urls,
             }),
         );
+
         if entry.awaits_other_nodes {
             // Even if it is not sent, it keeps the room's events behind those of an earlier room.
             receivers.extend(configured.iter().cloned());
         }
+
         let unwanted = all_urls.filter(|url| receivers.iter().all(|receiver| receiver.url != **url));
         unwanted.for_each(|url| (self.report_to_room)(room, &pending.id, url));
         receivers.retain(|receiver| !pending.delivered.contains(&receiver.url));
+
         let urls = receivers.iter().map(|receiver| receiver.url.clone()).collect();
-        let now = (clock::now(), clock::calendar().unix_ms);
-        self.webhooks.outbox().add((room, room_name.clone()), pending.clone(), urls, now);
+        let now = clock::now();
+        let now_ms = clock::calendar().unix_ms;
+        self.webhooks.outbox().add(room, room_name.clone(), pending.clone(), urls, now, now_ms);
+
         for receiver in receivers {
             self.add(&QueueKey { room_name: room_name.clone(), receiver, is_aside: false }, entry.clone());
         }
@@ -230,7 +243,8 @@ impl WebhookSender {
         };
         let dropped = self.queues.lock().entry(key.clone()).or_insert_with(start).push(entry);
         for entry in dropped {
-            let (url, room) = (loggable(&key.receiver.url), &key.room_name);
+            let url = loggable(&key.receiver.url);
+            let room = &key.room_name;
             tracing::warn!(url, room, id = entry.event.id, "a webhook is dropped: too many wait for the receiver");
             metrics::counter!("starling_webhooks_dropped_total").increment(1);
             self.report_done(&entry, &key.receiver.url);

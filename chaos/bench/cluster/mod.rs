@@ -52,13 +52,15 @@ pub(crate) fn run(arguments: &ClusterArguments) -> Result<(), Box<dyn Error>> {
         columns.push((format!("{nodes} nodes"), column));
         std::fs::remove_dir_all(&folder)?;
     }
+
     print_table(&columns);
     Ok(())
 }
 
 /// Runs the simulation and prints the results.
 pub(crate) fn simulate(arguments: &SimulationArguments) -> Result<(), Box<dyn Error>> {
-    let (nodes, replaced) = (usize::from(arguments.nodes), usize::from(arguments.replaced));
+    let nodes = usize::from(arguments.nodes);
+    let replaced = usize::from(arguments.replaced);
     if arguments.metadata {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         print_table(&[(
@@ -67,6 +69,7 @@ pub(crate) fn simulate(arguments: &SimulationArguments) -> Result<(), Box<dyn Er
         )]);
         return Ok(());
     }
+
     let mut cluster = membership::Cluster::start(nodes)?;
     let mut columns = Vec::new();
     for (title, replaced) in
@@ -77,6 +80,7 @@ pub(crate) fn simulate(arguments: &SimulationArguments) -> Result<(), Box<dyn Er
         column.extend(placement::measure(&cluster.join()?)?);
         columns.push((title, column));
     }
+
     print_table(&columns);
     Ok(())
 }

@@ -2,7 +2,9 @@
 //! `checkpoint` without actors, for a model of the use of SRTP indices.
 
 use starling_cluster_types::member::MemberId;
-use starling_core::{CheckpointStore, Fencing, FencingEffect, FencingTerm, RevokeOutcome, Side, Witness};
+use starling_core::{
+    CheckpointStore, Fencing, FencingEffect, FencingTerm, NewCheckpoint, RevokeOutcome, Side, Witness,
+};
 use starling_media_types::reservation::Reservation;
 use std::ops::Range;
 use std::time::Instant;
@@ -91,7 +93,8 @@ impl Connections {
     /// A node without connections.
     #[must_use]
     pub(crate) fn new(me: MemberId, bug: Option<FencingBug>) -> Self {
-        let (store, witness) = (CheckpointStore::default(), Witness::default());
+        let store = CheckpointStore::default();
+        let witness = Witness::default();
         Self { me, bug, numbers: 0, store, witness, hosting: None, takeover: None, messages: Vec::new() }
     }
 
@@ -140,7 +143,8 @@ impl Connections {
 
     /// The room has ended at this node.
     pub(crate) fn close(&mut self) {
-        (self.hosting, self.takeover) = (None, None);
+        self.hosting = None;
+        self.takeover = None;
     }
 
     /// Sets the standby and the witness that this node's view suggests.
@@ -170,9 +174,11 @@ impl Connections {
         if ahead > 0 {
             hosting.reserved.reserve_until(first_index);
         }
+
         hosting.serial += 1;
         hosting.awaits_ack = true;
-        let (serial, standby) = (hosting.serial, term.standby.clone());
+        let serial = hosting.serial;
+        let standby = term.standby.clone();
         self.send(standby, Content::Store { term, serial, first_index });
     }
 
@@ -187,7 +193,10 @@ impl Connections {
             self.host(first_index);
             return;
         }
-        let (host, term, side) = (claimed.host, claimed.term.number, Side::Standby);
+
+        let host = claimed.host;
+        let term = claimed.term.number;
+        let side = Side::Standby;
         self.takeover = Some((host.clone(), term, first_index));
         self.send(claimed.term.witness, Content::Decide { host, term, side });
     }
@@ -229,7 +238,17 @@ impl Connections {
             Content::Store { term, serial, first_index } => {
                 let number = term.number;
                 let order = if self.bug == Some(FencingBug::IgnoresSerial) { 0 } else { serial };
-                if self.store.keep((from, term), ("room", "one".into(), order), (first_index, 1), now).is_ok() {
+                if self
+                    .store
+                    .keep(
+                        from,
+                        term,
+                        "room",
+                        NewCheckpoint { sid: "one".into(), serial: order, checkpoint: first_index, bytes: 1 },
+                        now,
+                    )
+                    .is_ok()
+                {
                     self.send(from.clone(), Content::Stored { term: number, serial });
                 }
             }
@@ -296,7 +315,9 @@ impl Connections {
                 if self.bug == Some(FencingBug::ReusesReserve) {
                     hosting.reserved.clear();
                 }
-                let (number, host, side) = (term.number, self.me.clone(), Side::Host);
+                let number = term.number;
+                let host = self.me.clone();
+                let side = Side::Host;
                 self.send(term.standby, Content::Discard { term: number });
                 self.send(term.witness, Content::Decide { host, term: number, side });
             }

@@ -145,6 +145,7 @@ impl Room {
                 self.core.handle(RoomInput::Merge { request, document: replica.document, source }, now);
             }
         }
+
         self.perform(now);
     }
 
@@ -162,7 +163,8 @@ impl Room {
     pub(crate) fn client_connected(&mut self, sid: &str, now: Instant) {
         let websocket = self.websocket(self.numbers.next());
         if let Some(session) = self.sessions.get_mut(sid) {
-            (session.lost_at, session.websocket) = (None, websocket.number);
+            session.lost_at = None;
+            session.websocket = websocket.number;
             self.input(RoomInput::WebSocketAttached { sid: sid.into(), websocket }, now);
         }
     }
@@ -174,8 +176,8 @@ impl Room {
     }
 
     fn join(&mut self, identity: &str, resumes: Option<&str>, routing: Routing, caller: Caller, now: Instant) {
-        let (join, number) =
-            (Box::new(join(public_name(self.core.room().name()), identity, resumes, routing)), self.register(caller));
+        let join = Box::new(join(public_name(self.core.room().name()), identity, resumes, routing));
+        let number = self.register(caller);
         self.core.handle(RoomInput::Join { join, websocket: self.websocket(number) }, now);
     }
 
@@ -209,12 +211,14 @@ impl Room {
         if is_new {
             session.peer = self.numbers.peer();
         }
+
         let peer = session.peer;
         self.send_to_room(sid, FromEndpoint::Connected, now);
         if let Some(has) = has {
             let state = |(publisher_sid, last_seq)| lk::DataChannelReceiveState { publisher_sid, last_seq };
             self.send_to_room(sid, FromEndpoint::ReceiveStates(has.into_iter().map(state).collect()), now);
         }
+
         self.send_to_room(sid, FromEndpoint::ChannelOpened { channel: Channel::Reliable, peer }, now);
     }
 
@@ -222,6 +226,7 @@ impl Room {
         let facts = self.facts(sid, track.clone());
         self.send_to_room(sid, FromEndpoint::TrackChanged(Box::new(facts.clone())), now);
         self.record_tracks(sid, &[facts], now);
+
         let answers = match self.sessions.get_mut(sid) {
             Some(session) => session.output_commit.push((number, Answer::Published { track })),
             None => vec![(number, Answer::NotThere)],
@@ -239,7 +244,9 @@ impl Room {
         session.record.tracks.extend(tracks.iter().map(track_record));
         session.published.extend(tracks.iter().map(|track| (track.info.sid.clone(), track.key)));
         session.record_number += 1;
-        let (number, record) = (session.record_number, Box::new(session.record.clone()));
+
+        let number = session.record_number;
+        let record = Box::new(session.record.clone());
         if self.core.replicates() {
             session.output_commit.wait_for(number, now);
         }

@@ -23,6 +23,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+/// The replica from which a room starts, if any.
+pub(crate) struct RoomOrigin {
+    pub(crate) replica: Option<Replica>,
+    /// Whether the previous host failed, instead of handing the room over.
+    pub(crate) is_rescued: bool,
+}
+
 /// The settings of simulated rooms.
 #[derive(Clone, Debug)]
 pub(crate) struct RoomKind {
@@ -49,8 +56,10 @@ impl RoomKind {
     pub(crate) fn new(start: Instant, grace_s: u32, empty_s: u32, plan: &Plan) -> Self {
         let mut config = RoomsConfig::new(Arc::new(NoSigner));
         config.reconnect_grace_s = grace_s;
-        (config.room.subroom_size, config.room.listed_max) = (plan.subroom_size, plan.listed_max);
-        (config.room.defaults.empty_timeout_s, config.room.defaults.departure_timeout_s) = (empty_s, empty_s);
+        config.room.subroom_size = plan.subroom_size;
+        config.room.listed_max = plan.listed_max;
+        config.room.defaults.empty_timeout_s = empty_s;
+        config.room.defaults.departure_timeout_s = empty_s;
         Self { config: Arc::new(config), start }
     }
 
@@ -114,16 +123,19 @@ impl Room {
         me: &MemberId,
         name: &str,
         epoch: Epoch,
-        (replica, is_rescued): (Option<Replica>, bool),
+        origin: RoomOrigin,
         seed: u64,
         now: Instant,
     ) -> Self {
+        let RoomOrigin { replica, is_rescued } = origin;
         let numbers = Numbers::with_track_base(seed);
         let calendar = Calendar { at: now, unix_ms: START_UNIX_MS + millis(now.saturating_duration_since(kind.start)) };
+
         let mut state = RoomState::new(Arc::clone(&kind.config), RoomKey(1), name, numbers.clone(), calendar, seed);
         if let Some(replica) = replica {
             state = if is_rescued { state.restore(*replica.document) } else { state.arrive(*replica.document) };
         }
+
         let mut room = Self {
             kind: kind.clone(),
             me: me.clone(),
@@ -140,6 +152,7 @@ impl Room {
             keeps_sources: false,
         };
         room.perform(now);
+
         room
     }
 
@@ -175,7 +188,7 @@ impl Room {
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
         let graces = self.sessions.values().filter_map(|session| self.grace_end(session));
         let commits = self.sessions.values().filter_map(|session| session.output_commit.poll_timeout());
-        graces.chain(commits).chain(self.core.poll_timeout()).min().filter(|_| !self.is_ended)
+        if self.is_ended { None } else { graces.chain(commits).chain(self.core.poll_timeout()).min() }
     }
 
     /// Handles timeouts.
@@ -191,7 +204,7 @@ impl Room {
     }
 
     fn grace_end(&self, session: &SimulatedSession) -> Option<Instant> {
-        session.lost_at.filter(|_| self.core.is_serving()).map(|at| at + self.kind.grace())
+        if self.core.is_serving() { session.lost_at.map(|at| at + self.kind.grace()) } else { None }
     }
 
     pub(super) fn send_to_room(&mut self, sid: &str, message: FromEndpoint, now: Instant) {
@@ -276,16 +289,22 @@ impl Room {
             SessionOrigin::Joined { websocket, .. } => (websocket, None),
             SessionOrigin::Restored | SessionOrigin::Rebuilt => (0, Some(now)),
         };
-        for caller in self.callers.values_mut().filter(|_| start.origin == SessionOrigin::Rebuilt) {
-            if let Caller::Resume { sid, is_rebuilt, .. } = caller {
-                *is_rebuilt |= *sid == start.info.sid;
+
+        if start.origin == SessionOrigin::Rebuilt {
+            for caller in self.callers.values_mut() {
+                if let Caller::Resume { sid, is_rebuilt, .. } = caller {
+                    *is_rebuilt |= *sid == start.info.sid;
+                }
             }
         }
-        let (output_commit, peer) = (OutputCommit::default(), self.numbers.peer());
+
+        let output_commit = OutputCommit::default();
+        let peer = self.numbers.peer();
         if lost_at.is_none() {
             // Before the end of the session that this one replaces.
             self.outputs.insert(0, Output::Started { sid: start.info.sid.clone(), identity: start.info.identity });
         }
+
         let session = SimulatedSession {
             output_commit,
             record_number: 0,
@@ -304,7 +323,8 @@ impl Room {
         let Some(session) = self.sessions.get_mut(sid) else { return };
         match message {
             ToEndpoint::ReplaceRecord(start) if session.lost_at.is_some() => {
-                (session.record, session.published) = (start.record, start.tracks)
+                session.record = start.record;
+                session.published = start.tracks;
             }
             ToEndpoint::Leave { reason, action } => session.leave = Some((reason, action)),
             message if self.kind.config.room.subroom_size > 0 => session.roster.receive(message),
@@ -314,7 +334,8 @@ impl Room {
 
     fn resume_session(&mut self, sid: &str, websocket: u64, resume: Resume, now: Instant) {
         if let Some(session) = self.sessions.get_mut(sid) {
-            (session.lost_at, session.websocket) = (None, websocket);
+            session.lost_at = None;
+            session.websocket = websocket;
             session.roster.received = resume.updates;
         }
         if let Some(Caller::Resume { tracks, is_rebuilt, .. }) = self.callers.get(&websocket) {
@@ -390,6 +411,7 @@ impl Room {
         } else {
             Some(Failure::NoLink)
         };
+
         match (failure, &message) {
             (None, _) => self.outputs.push(Output::Cast { to, message: ReplicationMessage(message) }),
             (Some(failure), Message::Snapshot { .. } | Message::Changes { .. }) => {

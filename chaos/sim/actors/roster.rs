@@ -30,7 +30,8 @@ impl Roster {
 
     /// The room and its participants by identity. Like LiveKit's SDKs, this ignores an update with a lower version.
     pub(crate) fn decoded(&self) -> (lk::Room, BTreeMap<String, lk::ParticipantInfo>) {
-        let (mut room, mut participants) = (None, BTreeMap::<String, lk::ParticipantInfo>::new());
+        let mut room = None;
+        let mut participants = BTreeMap::<String, lk::ParticipantInfo>::new();
         for message in self.received.iter().filter_map(EncodedResponse::message) {
             let (new_room, infos) = match message {
                 signal::Message::Join(join) => (join.room, join.other_participants),
@@ -39,6 +40,7 @@ impl Roster {
                 _ => continue,
             };
             room = new_room.or(room);
+
             for info in infos {
                 let is_later = |known: &lk::ParticipantInfo| known.sid == info.sid && known.version > info.version;
                 if info.state() == State::Disconnected {
@@ -48,6 +50,7 @@ impl Roster {
                 }
             }
         }
+
         (room.unwrap_or_default(), participants)
     }
 }

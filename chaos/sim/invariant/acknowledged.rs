@@ -21,10 +21,12 @@ impl World {
         self.trace(format_args!("a client receives {change:?}"));
         self.report.acknowledged += 1;
         self.report.replicated += u64::from(change.is_acknowledged);
+
         // The session may have ended while the response was in transit.
         if change.fact.sid().is_some_and(|sid| self.has_ended_in(&change.room, sid)) {
             return;
         }
+
         // A later change replaces the earlier ones that it implies.
         let implied = self.acknowledged.extract_if(.., |earlier| is_implied_by(earlier, &change));
         let lost_at = implied.filter_map(|earlier| earlier.lost_at).max();
@@ -68,14 +70,18 @@ impl World {
 
     /// A node crashes: its acknowledged changes have to exist at another node.
     pub(crate) fn judge_death(&mut self, node: usize) {
-        let (now, member, is_split) = (self.now, self.nodes[node].member(), self.was_split_since(self.now));
+        let now = self.now;
+        let member = self.nodes[node].member();
+        let is_split = self.was_split_since(self.now);
         let rooms: BTreeSet<String> = self.acknowledged.iter().map(|change| change.room.clone()).collect();
+
         let mut lost = None;
         for room in rooms {
             let here = self.documents_at(node, &room);
             if here.is_empty() {
                 continue;
             }
+
             let others = self.documents_elsewhere(node, &room);
             // The other nodes are dead, or drain and store no replicas.
             let is_alone =
@@ -88,18 +94,22 @@ impl World {
                 {
                     return true;
                 }
+
                 let lives_on = others.iter().any(|other| other.has(&change.fact));
                 let is_second = change.lost_at.replace(now).is_some();
                 judged += u64::from(!is_second);
                 if !(lives_on || is_second || is_split || is_alone || change.is_exempt) {
                     lost.get_or_insert_with(|| format!("{change:?} was only at {member}, which crashes"));
                 }
+
                 // Two faults: the remaining replica may be on the other side of the partition.
                 change.is_exempt |= is_split;
                 lives_on
             });
+
             self.report.judged_at_deaths += judged;
         }
+
         if let Some(why) = lost {
             self.report_violation(BrokenInvariant::AcknowledgedLost(why));
         }
@@ -156,14 +166,17 @@ impl World {
             )));
             return;
         };
+
         let of_it = self.acknowledged.iter().filter(|change| change.room == room && frozen.has(&change.fact));
-        let (mut missing, mut judged) = (None, 0);
+        let mut missing = None;
+        let mut judged = 0;
         for change in of_it {
             judged += 1;
             if !found.has(&change.fact) {
                 missing = Some(format!("{room} moved without {change:?}"));
             }
         }
+
         self.report.judged_at_moves += judged;
         if let Some(why) = missing {
             self.report_violation(BrokenInvariant::AcknowledgedLost(why));
@@ -172,7 +185,8 @@ impl World {
 
     /// At the end every acknowledged change has to be in its room.
     pub(crate) fn judge_acknowledged(&mut self) {
-        let (mut missing, mut documents) = (None, BTreeMap::new());
+        let mut missing = None;
+        let mut documents = BTreeMap::new();
         for change in self.acknowledged.iter().filter(|change| change.is_acknowledged && !change.is_exempt) {
             let host = || self.nodes.iter().find_map(|node| node.rooms.get(&change.room));
             let document = documents.entry(&change.room).or_insert_with(|| host().map(|actor| actor.core.document()));
@@ -182,6 +196,7 @@ impl World {
                 missing.get_or_insert_with(|| format!("{change:?}"));
             }
         }
+
         if let Some(why) = missing {
             self.report_violation(BrokenInvariant::AcknowledgedLost(format!("at the end: {why}")));
         }
@@ -196,6 +211,7 @@ fn is_implied_by(change: &Acknowledged, later: &Acknowledged) -> bool {
     {
         return false;
     }
+
     match (&change.fact, &later.fact) {
         (Fact::ParticipantMetadata { number: one, .. }, Fact::ParticipantMetadata { number: other, .. })
         | (Fact::RoomMetadata { number: one }, Fact::RoomMetadata { number: other }) => one <= other,

@@ -18,7 +18,8 @@ impl World {
     pub(crate) fn judge_answer(&mut self, application: usize, answer: RoomAnswer) {
         self.report.calls_answered += 1;
         let Some(call) = &self.applications[application].call else { return };
-        let (caller, room) = (call.node, self.applications[application].room.clone());
+        let caller = call.node;
+        let room = self.applications[application].room.clone();
         if answer == RoomAnswer::Nothing {
             self.narrate(format_args!("node {caller} answers that {room} does not exist"));
             if self.could_find(caller, &room) {
@@ -31,7 +32,9 @@ impl World {
         } else if let Some(sid) = room_sid(answer) {
             let known = &mut self.applications[application];
             let is_same = known.sid.replace(sid.clone()) == Some(sid);
-            if let Some(at) = known.missing_at.take().filter(|_| is_same) {
+            if let Some(at) = known.missing_at.take()
+                && is_same
+            {
                 self.report_violation(BrokenInvariant::FalseAnswer(format!("{room} was reported missing at {at} ms")));
             }
         }
@@ -56,6 +59,7 @@ impl World {
             *peer == caller || (self.reaches(caller, *peer) && is_linked)
         };
         let near: Vec<usize> = (0..self.nodes.len()).filter(is_near).collect();
+
         // A leftover replica of a former host says nothing about a host that is out of reach.
         let is_hosted_far_away =
             (0..self.nodes.len()).any(|node| !near.contains(&node) && self.nodes[node].rooms.contains_key(room));
@@ -77,12 +81,16 @@ impl World {
         if !matches!(call.call, RoomCall::SendData { .. }) {
             return;
         }
-        let (room, number) = (&known.room, call.number);
+
+        let room = &known.room;
+        let number = call.number;
+
         // Two hosts of one room may both apply a call.
         let had_two_hosts = self.conflicts_at.get(room).is_some_and(|at| *at >= call.started_at);
         let times = actor.core.document().count_message(number);
         let is_calm = self.nodes.iter().all(|node| node.up && node.ready_at + RESTART_MS < self.now);
         let others = (0..self.nodes.len()).filter(|other| *other != host);
+
         // The last snapshot of a conflict's loser can arrive just after the standby has acknowledged the winner's change.
         let held = |other: usize| {
             self.documents_at(other, room).into_iter().chain(self.nodes[other].replica_store.superseded(
@@ -91,6 +99,7 @@ impl World {
                 self.instant(),
             ))
         };
+
         let is_replicated = || others.flat_map(held).any(|it| it.has_call(&number.to_string()));
         // A standby that becomes a second host gives up its replica, while its acknowledgement may be on its way.
         let is_contested = had_two_hosts || self.nodes.iter().filter(|node| node.rooms.contains_key(room)).count() > 1;

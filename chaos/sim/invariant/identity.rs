@@ -16,28 +16,35 @@ impl World {
     pub(crate) fn judge_refused(&mut self, client: usize, host: usize) {
         let one = &self.clients[client];
         let Some(sid) = one.session.sid.clone() else { return };
-        let (room, root) = (one.session.part.clone(), one.room.clone());
+        let room = one.session.part.clone();
+        let root = one.room.clone();
         self.report.lost_sessions += 1;
+
         let knows = |node: &usize| {
             let documents = self.documents_at(*node, &room);
             self.nodes[*node].runs(self.now) && documents.iter().any(|document| document.sids().any(|it| it == sid))
         };
         let within_reach = |node: &usize| *node == host || self.reaches(host, *node);
+
         // The room had two hosts that have not merged yet, or the client was away for longer than the grace period.
         if self.had_two_hosts(&room) || self.ended.contains(&sid) {
             return;
         }
+
         // Only the root knows the subroom of a session.
         if room != root && (self.had_two_hosts(&root) || self.was_root_lost(&root, self.now)) {
             return;
         }
+
         // A subroom rebuilds no sessions, and a partition may have hidden the replica at its start.
         if room != root && self.was_split_since(self.now) && self.nodes[host].late_searches.contains_key(&room) {
             return;
         }
+
         let holder = (0..self.nodes.len()).filter(within_reach).find(knows);
         if let Some(holder) = holder {
-            let (at, holder) = (self.nodes[host].member(), self.nodes[holder].member());
+            let at = self.nodes[host].member();
+            let holder = self.nodes[holder].member();
             self.report_violation(BrokenInvariant::SidChanged(format!(
                 "{room} at {at} has no session {sid}, {holder} has it"
             )));
@@ -104,6 +111,7 @@ impl World {
             let one = &self.clients[client];
             let is_current = self.is_connected_to(client, node) && one.part == room && one.latest_sid == sid;
             self.nodes[node].rooms.get_mut(room).map(|actor| actor.participants.remove(&client));
+
             if matches!(leave, Some((DisconnectReason::ParticipantRemoved, _))) {
                 self.judge_removal(client, node, sid);
             } else if is_current && matches!(leave, Some((_, Action::Resume))) {
@@ -114,6 +122,7 @@ impl World {
                 )));
             }
         }
+
         self.ended.insert(sid.to_owned());
         self.drop_session_facts(room, sid);
     }

@@ -13,7 +13,8 @@ const DELIVERY_MS: u64 = 1_000;
 impl World {
     /// A client sends its next message: everybody else in the room is owed it.
     pub(crate) fn owe_message(&mut self, client: usize, sid: &str) {
-        let (room, sequence) = (self.clients[client].room.clone(), self.clients[client].session.sent);
+        let room = self.clients[client].room.clone();
+        let sequence = self.clients[client].session.sent;
         self.trace(format_args!("client {client} sends {sequence} of {sid}"));
         let sessions = self.clients.iter_mut().filter(|other| other.room == room).map(|other| &mut other.session);
         for session in sessions.filter(|session| session.sid.as_ref().is_some_and(|own| own != sid)) {
@@ -49,6 +50,7 @@ impl World {
                 && one.session.channels.as_ref() == Some(&member)
         };
         let Some(client) = self.clients.iter().position(is_receiver) else { return };
+
         let reached = self.client_reaches(client, node);
         self.trace(format_args!("client {client} ({to}) of {room} is sent {sequence} of {sender}, reached {reached}"));
         let before = self.clients[client].session.known_to_host.insert(sender.to_owned(), sequence);
@@ -58,6 +60,7 @@ impl World {
             let why = format!("client {client} was sent {sequence} of {sender} after {before}");
             self.report_violation(BrokenInvariant::MessageRepeated(why));
         }
+
         self.clients[client].session.in_transit.push((sender.to_owned(), sequence));
         if reached {
             for (sender, sequence) in std::mem::take(&mut self.clients[client].session.in_transit) {

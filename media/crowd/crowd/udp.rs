@@ -48,10 +48,12 @@ impl Inbox {
         for (slot, header) in self.slots.iter_mut().zip(&mut self.headers).take(self.used) {
             slot.vector = libc::iovec { iov_base: slot.bytes.as_mut_ptr().cast(), iov_len: DATAGRAM_BYTES };
             let header = &mut header.msg_hdr;
-            (header.msg_iov, header.msg_iovlen) = (&raw mut slot.vector, 1);
-            (header.msg_name, header.msg_namelen) = ((&raw mut slot.name).cast(), size_of_val(&slot.name) as _);
-            (header.msg_control, header.msg_controllen) =
-                (slot.control.as_mut_ptr().cast(), size_of_val(&slot.control) as _);
+            header.msg_iov = &raw mut slot.vector;
+            header.msg_iovlen = 1;
+            header.msg_name = (&raw mut slot.name).cast();
+            header.msg_namelen = size_of_val(&slot.name) as _;
+            header.msg_control = slot.control.as_mut_ptr().cast();
+            header.msg_controllen = size_of_val(&slot.control) as _;
         }
     }
 }
@@ -79,9 +81,11 @@ impl Socket {
     pub(super) fn open() -> io::Result<Self> {
         let open = |domain| socket2::Socket::new(domain, Type::DGRAM.nonblocking(), None);
         let dual = open(Domain::IPV6).and_then(|socket| socket.set_only_v6(false).map(|()| socket));
-        let (is_dual, socket) = (dual.is_ok(), dual.or_else(|_| open(Domain::IPV4))?);
+        let is_dual = dual.is_ok();
+        let socket = dual.or_else(|_| open(Domain::IPV4))?;
         socket.set_recv_buffer_size(BUFFER_BYTES)?;
         socket.set_send_buffer_size(BUFFER_BYTES)?;
+
         for option in [libc::SO_TIMESTAMP, libc::SO_RXQ_OVFL] {
             let enabled: libc::c_int = 1;
             // SAFETY: the value is an integer of four bytes, as both options demand.
@@ -91,6 +95,7 @@ impl Socket {
                 return Err(io::Error::last_os_error());
             }
         }
+
         Ok(Self { socket, is_dual, has_segmentation: true, kernel_drops: 0, drops: 0 })
     }
 
@@ -118,6 +123,7 @@ impl Socket {
             )
         };
         inbox.used = usize::try_from(count).unwrap_or(0);
+
         for (slot, header) in inbox.slots.iter_mut().zip(&inbox.headers).take(inbox.used) {
             let mut at_us = None;
             // SAFETY: the kernel has written whole control messages, each with the data of its type.
@@ -134,15 +140,18 @@ impl Socket {
                     next = libc::CMSG_NXTHDR(&raw const header.msg_hdr, next);
                 }
             }
+
             // An IPv4 address is where IPv6 has its flow label.
             let ip = if self.is_dual {
                 Ipv6Addr::from(slot.name.sin6_addr.s6_addr).to_canonical()
             } else {
                 Ipv4Addr::from(slot.name.sin6_flowinfo.to_ne_bytes()).into()
             };
+
             let length = (header.msg_len as usize).min(DATAGRAM_BYTES);
             handle(SocketAddr::new(ip, u16::from_be(slot.name.sin6_port)), &mut slot.bytes[..length], at_us);
         }
+
         inbox.used == RECEIVE_BATCH
     }
 
@@ -168,26 +177,32 @@ impl Socket {
 
     fn next_messages(&self, mut rest: &[(SocketAddr, Range<usize>)]) -> Vec<Message> {
         let mut messages = Vec::with_capacity(rest.len().min(SEND_BATCH));
-        while let Some((to, first)) = rest.first().filter(|_| messages.len() < SEND_BATCH) {
+        while let Some((to, first)) = rest.first()
+            && messages.len() < SEND_BATCH
+        {
             let continues = |pair: &&[(SocketAddr, Range<usize>)]| {
                 self.has_segmentation
                     && pair[1].0 == *to
                     && pair[0].1.len() == first.len()
                     && pair[1].1.len() <= first.len()
             };
+
             let datagrams = 1 + rest.windows(2).take(SEGMENTS_MAX - 1).take_while(continues).count();
             let to = match to {
                 SocketAddr::V4(to) if self.is_dual => SocketAddr::from((to.ip().to_ipv6_mapped(), to.port())),
                 _ => *to,
             };
+
             messages.push(Message {
                 to: to.into(),
                 bytes: first.start..rest[datagrams - 1].1.end,
                 segment: first.len(),
                 datagrams,
             });
+
             rest = &rest[datagrams..];
         }
+
         messages
     }
 
@@ -196,25 +211,32 @@ impl Socket {
         let mut vectors = [const { MaybeUninit::<libc::iovec>::uninit() }; SEND_BATCH];
         let mut headers = [const { MaybeUninit::<libc::mmsghdr>::uninit() }; SEND_BATCH];
         let mut controls = [[0_u64; 3]; SEND_BATCH];
+
         // SAFETY: all pointers refer to the arguments or to these arrays, and the kernel reads only the headers that are written. A
         // control buffer has the size and alignment of one message with two bytes.
         let sent = unsafe {
             for (((message, vector), header), control) in
                 messages.iter().zip(&mut vectors).zip(&mut headers).zip(&mut controls)
             {
-                let (bytes, header) = (&bytes[message.bytes.clone()], &mut header.write(zeroed()).msg_hdr);
+                let bytes = &bytes[message.bytes.clone()];
+                let header = &mut header.write(zeroed()).msg_hdr;
                 header.msg_iov =
                     vector.write(libc::iovec { iov_base: bytes.as_ptr().cast_mut().cast(), iov_len: bytes.len() });
                 header.msg_iovlen = 1;
-                (header.msg_name, header.msg_namelen) = (message.to.as_ptr().cast_mut().cast(), message.to.len());
+                header.msg_name = message.to.as_ptr().cast_mut().cast();
+                header.msg_namelen = message.to.len();
+
                 if message.datagrams > 1 {
                     let control: *mut libc::cmsghdr = control.as_mut_ptr().cast();
-                    (header.msg_control, header.msg_controllen) = (control.cast(), libc::CMSG_SPACE(2) as _);
-                    ((*control).cmsg_level, (*control).cmsg_type) = (libc::SOL_UDP, libc::UDP_SEGMENT);
+                    header.msg_control = control.cast();
+                    header.msg_controllen = libc::CMSG_SPACE(2) as _;
+                    (*control).cmsg_level = libc::SOL_UDP;
+                    (*control).cmsg_type = libc::UDP_SEGMENT;
                     (*control).cmsg_len = libc::CMSG_LEN(2) as _;
                     libc::CMSG_DATA(control).cast::<u16>().write_unaligned(message.segment as u16);
                 }
             }
+
             libc::sendmmsg(self.socket.as_raw_fd(), headers.as_mut_ptr().cast(), messages.len().min(SEND_BATCH) as _, 0)
         };
         usize::try_from(sent).map_err(|_| io::Error::last_os_error())
@@ -229,17 +251,23 @@ mod tests {
     fn datagrams_of_any_lengths_make_the_round_trip_in_order() {
         let server = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
         server.set_read_timeout(Some(std::time::Duration::from_secs(30))).unwrap();
-        let (address, mut socket, mut outbox) =
-            (server.local_addr().unwrap(), Socket::open().unwrap(), Outbox::default());
+        let address = server.local_addr().unwrap();
+        let mut socket = Socket::open().unwrap();
+        let mut outbox = Outbox::default();
         let lengths = [100; 45].into_iter().chain([60, 60, 90]).chain(1..20);
         let sent: Vec<Vec<u8>> = lengths.zip(0..).map(|(length, number)| vec![number; length]).collect();
         sent.iter().for_each(|datagram| outbox.push(address, datagram));
         socket.send(&outbox);
-        let (mut buffer, mut inbox, mut received) = ([0; 200], Inbox::new(), Vec::new());
+
+        let mut buffer = [0; 200];
+        let mut inbox = Inbox::new();
+        let mut received = Vec::new();
+
         for _ in &sent {
             let (length, from) = server.recv_from(&mut buffer).unwrap();
             server.send_to(&buffer[..length], from).unwrap();
         }
+
         while socket.receive(&mut inbox, |from, datagram, at_us| {
             assert!(from == address && at_us.is_some());
             received.push(datagram.to_vec());

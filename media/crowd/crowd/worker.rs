@@ -115,7 +115,8 @@ impl Worker {
     }
 
     pub(super) async fn run(mut self, mut commands: UnboundedReceiver<Command>) {
-        let (mut due, mut number) = (Instant::now(), 0);
+        let mut due = Instant::now();
+        let mut number = 0;
         let done = loop {
             sleep_until(due.into()).await;
             // A sleep that is over does not yield, and the WebSockets would starve.
@@ -124,13 +125,17 @@ impl Worker {
             let turns = 1 + (late.as_micros() / TURN.as_micros()) as usize;
             (0..turns.min(1_000)).for_each(|turn| self.turn.counts.lateness.record(late - TURN * turn as u32));
             self.run_turns(number, turns);
-            (due, number) = (due + TURN * turns as u32, number + turns);
+            due += TURN * turns as u32;
+            number += turns;
+
             if let Err(done) = self.handle_commands(&mut commands) {
                 break done;
             }
         };
+
         let Self { members, events: (sender, mut events), .. } = self;
         drop((members, sender));
+
         // Each task has a sender until it ends.
         let _ = timeout(LEAVE_TIMEOUT, async { while events.recv().await.is_some() {} }).await;
         drop(done);
@@ -165,6 +170,7 @@ impl Worker {
         let (since, cpu_before) = std::mem::replace(&mut self.sampled, (self.turn.now, thread_cpu_time()));
         let cpu_us = self.sampled.1.saturating_sub(cpu_before).as_micros() as u64;
         let people = || self.members.iter().map(|member| &member.person);
+
         Ok(Sample {
             connected: people().filter(|person| person.is_connected()).count() as u64,
             tracks: people().map(|person| person.flowing_tracks(self.turn.now_us) as u64).sum(),
@@ -188,12 +194,14 @@ impl Worker {
         while let Ok(signalled) = self.events.1.try_recv() {
             self.handle_signal(signalled);
         }
+
         let mut hurrying = std::mem::take(&mut self.hurrying);
         hurrying.retain(|position| {
             self.visit(*position);
             let member = &mut self.members[*position];
             member.hurries_until.take_if(|until| *until <= self.turn.now || member.person.is_connected()).is_none()
         });
+
         self.hurrying = hurrying;
         for (schedule, period) in PERIODS.into_iter().enumerate() {
             for turn in first..first + count.min(period) {
@@ -215,6 +223,7 @@ impl Worker {
         };
         let is_quiet = client.camera.is_empty() && !client.microphone.is_some_and(|microphone| microphone.speaks);
         self.schedules[usize::from(is_quiet)].push(self.members.len());
+
         let person = Person::new(client, behaviour, Arc::clone(&self.identity), &self.turn);
         self.members.push(Member {
             number,
@@ -224,6 +233,7 @@ impl Worker {
             signal: None,
             hurries_until: None,
         });
+
         self.rests.push(0);
         self.visit(self.members.len() - 1);
     }
@@ -232,10 +242,12 @@ impl Worker {
         self.read_clock();
         let is_current = |member: &&mut Member| member.signal.as_ref().is_some_and(|(latest, _)| *latest == websocket);
         let Some(member) = self.members.get_mut(position).filter(is_current) else { return };
+
         match message {
             Ok(message) => member.person.handle_signal(&message, &mut self.turn),
             Err(error) => member.person.session.handle_signal_error(error, self.turn.now),
         }
+
         if !member.person.is_connected() && member.hurries_until.replace(self.turn.now + HANDSHAKE_TIME).is_none() {
             self.hurrying.push(position);
         }
@@ -245,8 +257,10 @@ impl Worker {
     /// Gives a member its datagrams and the time, and sends what it has to send.
     fn visit(&mut self, position: usize) {
         self.read_clock();
-        let (member, turn) = (&mut self.members[position], &mut self.turn);
+        let member = &mut self.members[position];
+        let turn = &mut self.turn;
         let received = turn.counts.bytes_received;
+
         for _ in 0..BATCHES_MAX {
             let is_full = member.socket.receive(&mut self.inbox, |from, datagram, at_us| {
                 turn.counts.bytes_received += datagram.len() as u64;
@@ -256,6 +270,7 @@ impl Worker {
                 break;
             }
         }
+
         member.person.poll(turn);
         let is_idle = turn.counts.bytes_received == received && member.person.is_listener();
         self.rests[position] = if is_idle { RESTS } else { 0 };
@@ -263,17 +278,20 @@ impl Worker {
         turn.counts.bytes_sent += turn.outbox.bytes.len() as u64;
         turn.counts.socket_drops += member.socket.take_drops();
         turn.outbox.clear();
+
         let session = &mut member.person.session;
         while let Some(((_, requests), request)) = member.signal.as_ref().zip(session.client.poll_request()) {
             // The task reports its own end.
             let _ = requests.send(Box::new(request));
         }
+
         if let Some(dial) = session.poll_dial() {
             let (sender, requests) = unbounded_channel();
             self.websockets += 1;
             member.signal = Some((self.websockets, sender));
-            let (entrances, token, events) =
-                (Arc::clone(&self.entrances), Arc::clone(&member.token), self.events.0.clone());
+            let entrances = Arc::clone(&self.entrances);
+            let token = Arc::clone(&member.token);
+            let events = self.events.0.clone();
             tokio::spawn(SignalTask { to: (position, self.websockets), entrances, token, requests, events }.run(dial));
         }
     }

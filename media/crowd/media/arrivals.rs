@@ -48,8 +48,10 @@ impl Arrivals {
         let mut offset = number.wrapping_sub(*self.first.get_or_insert(number)).cast_signed();
         if offset.unsigned_abs() >= WINDOW {
             self.times_us.clear();
-            (self.first, offset) = (Some(number), 0);
+            self.first = Some(number);
+            offset = 0;
         }
+
         let Ok(offset) = usize::try_from(offset) else { return };
         if self.times_us.len() <= offset {
             self.times_us.resize(offset + 1, None);
@@ -57,18 +59,20 @@ impl Arrivals {
         self.times_us[offset] = Some(at_us);
     }
 
-    /// Appends feedback about the packets that have left the line. `ssrcs` are those of the sender and of any received stream.
-    pub(super) fn write(&mut self, ssrcs: (u32, u32), now_us: i64, out: &mut Vec<u8>) {
+    /// Appends feedback about the packets that have left the line. `media_ssrc` is that of any received stream.
+    pub(super) fn write(&mut self, sender_ssrc: u32, media_ssrc: u32, now_us: i64, out: &mut Vec<u8>) {
         let last = self.times_us.iter().rposition(|arrival| arrival.is_some_and(|at_us| at_us <= now_us));
         let (Some(last), Some(first)) = (last, self.first) else { return };
         let written = rtcp::transport_feedback(
             out,
-            ssrcs,
+            sender_ssrc,
+            media_ssrc,
             first,
             self.feedback_count,
             &self.times_us[..=last],
             FEEDBACK_BYTES_MAX,
         );
+
         self.times_us.drain(..written.statuses);
         self.first = Some(first.wrapping_add(written.statuses as u16));
         self.feedback_count = self.feedback_count.wrapping_add(1);
@@ -80,14 +84,17 @@ mod tests {
     use super::*;
 
     fn reported(arrivals: &mut Arrivals, now_us: i64) -> Vec<(u16, Option<i64>)> {
-        let (mut packet, mut statuses) = (Vec::new(), Vec::new());
-        arrivals.write((1, 2), now_us, &mut packet);
+        let mut packet = Vec::new();
+        let mut statuses = Vec::new();
+        arrivals.write(1, 2, now_us, &mut packet);
+
         let read = rtcp::visit(&packet, |item| {
             if let rtcp::RtcpItem::TransportFeedback(feedback) = item {
                 statuses.extend(feedback.statuses());
             }
         });
         read.expect("valid RTCP");
+
         statuses
     }
 

@@ -23,12 +23,15 @@ struct Pair {
 
 impl Pair {
     fn new(speaks: bool) -> Self {
-        let (microphone, now_us) = (Some(Microphone { bitrate: 48_000, has_red: true, speaks }), 1_800_000_000_000_000);
+        let microphone = Some(Microphone { bitrate: 48_000, has_red: true, speaks });
+        let now_us = 1_800_000_000_000_000;
         let options = Equipment { identity: "ada".into(), microphone, camera: SIMULCAST };
         let tracks: Vec<_> =
             options.client().tracks.into_iter().zip(1..).map(|(track, mid)| LocalTrack::new(track, mid)).collect();
-        let ((audio, _), (video, rtx)) = (tracks[0].ssrcs[0], tracks[1].ssrcs[2]);
+        let (audio, _) = tracks[0].ssrcs[0];
+        let (video, rtx) = tracks[1].ssrcs[2];
         let mut receiver = Receiver::new(None, now_us);
+
         receiver.set_tracks(
             &[
                 RemoteTrack { kind: MediaKind::Audio, sid: "TR_A".into(), ssrc: audio, rtx_ssrc: None },
@@ -36,6 +39,7 @@ impl Pair {
             ],
             now_us,
         );
+
         Self {
             sender: Sender::new(&options, &tracks, 0, now_us),
             receiver,
@@ -49,13 +53,16 @@ impl Pair {
     /// Runs for some seconds. `path` may change each RTP packet, and returns false to lose it.
     fn run(&mut self, seconds: i64, mut path: impl FnMut(&rtp::RtpHeader, &mut [u8]) -> bool) {
         for _ in 0..seconds * 1_000_000 / TURN_US {
-            let (mut packets, mut feedback) = (Vec::new(), Vec::new());
+            let mut packets = Vec::new();
+            let mut feedback = Vec::new();
             self.receiver.poll(self.now_us, &mut self.counts, &mut Vec::new(), |packet| feedback.push(packet.to_vec()));
+
             for compound in feedback {
                 let handle =
                     |item| self.sender.handle_rtcp(item, &mut self.counts, |packet| packets.push(packet.to_vec()));
                 rtcp::visit(&compound, handle).unwrap();
             }
+
             self.sender.poll(true, self.now_us, &mut self.counts, |packet| packets.push(packet.to_vec()));
             for mut packet in packets.into_iter().filter(|packet| packet[1] != 200) {
                 if path(&rtp::parse(&packet).unwrap(), &mut packet) {
@@ -63,6 +70,7 @@ impl Pair {
                     self.receiver.handle_rtp(&header, &packet, self.now_us + DELAY_US, &mut self.counts);
                 }
             }
+
             self.now_us += TURN_US;
         }
     }
@@ -70,11 +78,13 @@ impl Pair {
 
 #[test]
 fn layers_have_the_rates_of_the_sdk_and_the_delay_is_measured() {
-    let (mut pair, mut bytes) = (Pair::new(true), std::collections::BTreeMap::<u32, usize>::new());
+    let mut pair = Pair::new(true);
+    let mut bytes = std::collections::BTreeMap::<u32, usize>::new();
     pair.run(10, |header, packet| {
         *bytes.entry(header.ssrc).or_default() += packet.len() - header.length;
         packet.len() + 16 <= 1_200
     });
+
     let mut kbps: Vec<usize> = bytes.values().map(|bytes| bytes * 8 / 10_000).collect();
     kbps.sort_unstable();
     for (found, wanted) in kbps.iter().zip([96, 160, 450, 1_700]) {
@@ -86,13 +96,15 @@ fn layers_have_the_rates_of_the_sdk_and_the_delay_is_measured() {
 
 #[test]
 fn a_silent_microphone_flows_until_its_packets_stop() {
-    let (mut pair, mut packets) = (Pair::new(false), 0);
+    let mut pair = Pair::new(false);
+    let mut packets = 0;
     let audio = pair.audio;
     pair.run(4, |header, _| {
         packets += u32::from(header.ssrc == audio);
         true
     });
     assert_eq!((packets, pair.receiver.flowing_tracks(pair.now_us)), (10, 2));
+
     pair.run(3, |header, _| header.ssrc != audio);
     assert_eq!(pair.receiver.flowing_tracks(pair.now_us), 1);
 }
@@ -127,7 +139,8 @@ fn renumbered_audio_loses_only_what_was_not_delivered() {
 
 #[test]
 fn the_tile_of_a_seat_is_requested_after_its_first_packet() {
-    let (mut pair, mut heights) = (Pair::new(true), Vec::new());
+    let mut pair = Pair::new(true);
+    let mut heights = Vec::new();
     let tiles = [720, 180].map(|height| Tile { width: height, height }).into();
     let behaviour = Behaviour { seat: 3, tiles, layers: SIMULCAST, ..Behaviour::default() };
     for _ in 0..3 {
@@ -137,6 +150,7 @@ fn the_tile_of_a_seat_is_requested_after_its_first_packet() {
         });
         pair.run(1, |_, _| true);
     }
+
     assert_eq!(heights, [180, 720]);
 }
 
@@ -169,6 +183,7 @@ fn sound_that_is_lost_before_a_track_returns_with_another_ssrc_is_counted() {
     let audio = pair.audio;
     pair.run(1, |_, _| true);
     pair.run(3, |_, _| false);
+
     let track = RemoteTrack { kind: MediaKind::Audio, sid: "TR_A".into(), ssrc: 7, rtx_ssrc: None };
     pair.receiver.set_tracks(&[track], pair.now_us);
     pair.run(1, |header, packet| {

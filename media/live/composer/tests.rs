@@ -46,7 +46,8 @@ impl Studio {
             match effect {
                 Effect::StartDecoder { decoder, size, .. } => _ = self.decoders.insert(decoder, (size, 0)),
                 Effect::Decode { decoder, bytes } => {
-                    let ((size, count), value) = (self.decoders.get_mut(&decoder).unwrap(), bytes[bytes.len() - 1]);
+                    let (size, count) = self.decoders.get_mut(&decoder).unwrap();
+                    let value = bytes[bytes.len() - 1];
                     let at_us = *count * if size.is_some() { 1_000 * MS } else { 20 * MS };
                     let picture = |size: Size| vec![value; (size.width * size.height * 3 / 2) as usize];
                     let bytes = size.map_or_else(|| [value, 0].repeat(1_920), picture);
@@ -72,9 +73,12 @@ impl Studio {
     }
 
     fn publish(&mut self, who: &str, track: u16, codec: Codec) {
-        let (participant, identity, name) = (who.to_owned(), who.to_owned(), String::new());
+        let participant = who.to_owned();
+        let identity = who.to_owned();
+        let name = String::new();
         self.send(Record::Event(Event::Joined { participant, identity, name, is_agent: false, kind: 0 }));
-        let (sid, participant) = (format!("{who}-{codec:?}"), who.to_owned());
+        let sid = format!("{who}-{codec:?}");
+        let participant = who.to_owned();
         self.send(Record::Event(Event::Published { track, sid, participant, codec, source: Source::Camera }));
     }
 
@@ -93,6 +97,7 @@ impl Studio {
                 let header = [&[0x80, 0x80][..], &sequence.to_be_bytes(), &timestamp.to_be_bytes(), &[0; 4]].concat();
                 self.send(Record::Rtp { track, packet: [header, payload].concat() });
             }
+
             self.handle(Input::Tick);
             self.now_us += 20 * MS;
         }
@@ -147,9 +152,11 @@ fn people_come_and_go_and_decoders_follow_their_tiles() {
     studio.run(2_000, &[(0, 50)]);
     studio.publish("bob", 1, Codec::Vp8);
     studio.run(2_000, &[(0, 50), (1, 70)]);
+
     let half = Size { width: 64, height: 72 };
     assert_eq!(Vec::from_iter(studio.decoders.values().map(|(size, _)| *size)), [Some(half); 2]);
     assert_eq!(studio.composer.demand().key_frames.len(), 0);
+
     studio.send(Record::Event(Event::Left { participant: "ada".into() }));
     studio.run(1_000, &[(1, 70)]);
     assert_eq!(studio.changes()[1..], [(5, (50, 50, 0)), (25, (50, 70, 0)), (45, (70, 70, 0))]);
@@ -162,7 +169,8 @@ fn picture_stays_while_the_room_moves_and_who_has_left_meanwhile_disappears() {
     studio.publish("ada", 0, Codec::Vp8);
     studio.publish("bob", 1, Codec::Vp8);
     studio.run(1_000, &[(0, 50), (1, 70)]);
-    (studio.epoch, studio.first_timestamp) = (2, 1_000_000);
+    studio.epoch = 2;
+    studio.first_timestamp = 1_000_000;
     studio.publish("ada", 7, Codec::Vp8);
     studio.run(4_000, &[(7, 55)]);
     studio.epoch = 1;
@@ -181,7 +189,8 @@ fn late_sound_stays_with_its_picture_until_the_new_host_sends_reports() {
         studio.run(500, &[(0, 50), (100, 50)]);
         studio.clap([0, 100], 51);
         studio.run(860, &[]);
-        (studio.epoch, studio.first_timestamp) = (2, first_timestamp);
+        studio.epoch = 2;
+        studio.first_timestamp = first_timestamp;
         studio.publish("ada", 7, Codec::Vp8);
         studio.publish("ada", 107, Codec::Opus);
         studio.clap([7, 107], 52);
@@ -222,6 +231,7 @@ fn only_the_speaker_and_the_latest_eight_voices_are_decoded() {
         studio.publish(&format!("p{number:02}"), number, Codec::Vp8);
         studio.publish(&format!("p{number:02}"), 100 + number, Codec::Opus);
     }
+
     studio.send(Record::Event(Event::Speakers { participants: vec!["p11".into()] }));
     let tracks: Vec<_> =
         (0..12).flat_map(|number| [(number, number as u8), (100 + number, 1 + u8::from(number == 11))]).collect();

@@ -35,16 +35,20 @@ impl<'a> TransportFeedback<'a> {
     pub(super) fn read(body: &'a [u8]) -> Result<Self, RtcpError> {
         let truncated = |needed| RtcpError::Truncated { packet_type: TRANSPORT_FEEDBACK, length: body.len(), needed };
         let rest = body.get(16..).ok_or(truncated(16))?;
-        let (base, count) = ((word(body, 8) >> 16) as u16, word(body, 8) as u16);
+        let base = (word(body, 8) >> 16) as u16;
+        let count = word(body, 8) as u16;
         if count > READ_MAX {
             return Err(RtcpError::TooManyStatuses(count));
         }
-        let (mut named, mut length) = (0, 0);
+
+        let mut named = 0;
+        let mut length = 0;
         while named < usize::from(count) {
             let Some(&[high, low]) = rest.get(length..length + 2) else { return Err(truncated(16 + length + 2)) };
             named += Chunk::read(u16::from_be_bytes([high, low])).length();
             length += 2;
         }
+
         let (chunks, deltas) = rest.split_at(length);
         let reference = word(body, 12).cast_signed() >> 8;
         Ok(Self { base, count, feedback_count: word(body, 12) as u8, reference, chunks, deltas })
@@ -129,6 +133,7 @@ impl Iterator for Statuses<'_> {
             self.chunks = rest;
             self.chunk = Chunk::read(u16::from_be_bytes([high, low]));
         };
+
         let delta = match symbol {
             1 => {
                 let (&delta, rest) = self.deltas.split_first()?;
@@ -142,6 +147,7 @@ impl Iterator for Statuses<'_> {
             }
             _ => None,
         };
+
         let sequence = self.sequence;
         self.sequence = sequence.wrapping_add(1);
         Some((
@@ -168,7 +174,8 @@ pub struct Written {
 /// into 16 bits. If none of the packets has arrived, nothing is written.
 pub fn transport_feedback(
     out: &mut Vec<u8>,
-    (sender, media_ssrc): (u32, u32),
+    sender: u32,
+    media_ssrc: u32,
     base: u16,
     feedback_count: u8,
     arrivals: &[Option<i64>],
@@ -178,7 +185,9 @@ pub fn transport_feedback(
     let reference = first.div_euclid(REFERENCE_US);
     let mut symbols = [0u8; WRITE_MAX];
     let mut deltas = [0i16; WRITE_MAX];
-    let (mut statuses, mut bytes, mut time) = (0, 24, reference * REFERENCE_US);
+    let mut statuses = 0;
+    let mut bytes = 24;
+    let mut time = reference * REFERENCE_US;
     for ((arrival, symbol), slot) in arrivals.iter().zip(&mut symbols).zip(&mut deltas) {
         let mut size = 0;
         if let Some(arrival) = arrival {
@@ -187,6 +196,7 @@ pub fn transport_feedback(
             *slot = delta;
             size = if (0..=255).contains(&delta) { 1 } else { 2 };
         }
+
         // The longest encoding is a vector of two-bit symbols: 2 bytes for 7 packets.
         bytes += size + usize::from(statuses % 7 == 0) * 2;
         if bytes > bytes_max {
@@ -195,14 +205,17 @@ pub fn transport_feedback(
         *symbol = size as u8;
         statuses += 1;
     }
+
     let symbols = symbols.get(..statuses).unwrap_or_default();
     if symbols.iter().all(|symbol| *symbol == 0) {
         return Written { statuses: 0 };
     }
+
     let start = begin(out, usize::from(FORMAT_TRANSPORT_CC), TRANSPORT_FEEDBACK);
     put(out, &[sender, media_ssrc, u32::from(base) << 16 | statuses as u32]);
     put(out, &[(reference as u32) << 8 | u32::from(feedback_count)]);
     put_chunks(out, symbols);
+
     for (symbol, delta) in symbols.iter().zip(&deltas) {
         match symbol {
             1 => out.push(*delta as u8),
@@ -210,6 +223,7 @@ pub fn transport_feedback(
             _ => {}
         }
     }
+
     let padding = (4 - (out.len() - start) % 4) % 4;
     if padding > 0 {
         // The list of deltas has no length field, so padding needs the padding bit.
@@ -219,6 +233,7 @@ pub fn transport_feedback(
             *first |= 0x20;
         }
     }
+
     finish(out, start);
     Written { statuses }
 }

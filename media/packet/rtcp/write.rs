@@ -43,17 +43,11 @@ fn put_block(out: &mut Vec<u8>, block: &ReportBlock) {
 }
 
 /// Appends a sender report without report blocks, and the SDES CNAME if given.
-pub fn sender_report(
-    out: &mut Vec<u8>,
-    ssrc: u32,
-    ntp: u64,
-    rtp: u32,
-    (packets, octets): (u32, u32),
-    cname: Option<&str>,
-) {
+pub fn sender_report(out: &mut Vec<u8>, ssrc: u32, ntp: u64, rtp: u32, packets: u32, octets: u32, cname: Option<&str>) {
     let start = begin(out, 0, SENDER_REPORT);
     put(out, &[ssrc, (ntp >> 32) as u32, ntp as u32, rtp, packets, octets]);
     finish(out, start);
+
     if let Some(name) = cname {
         let name = name.as_bytes();
         let name = name.get(..name.len().min(CNAME_MAX)).unwrap_or_default();
@@ -77,6 +71,7 @@ pub fn receiver_report(out: &mut Vec<u8>, reporter: u32, blocks: &[ReportBlock])
         for block in chunk {
             put_block(out, block);
         }
+
         finish(out, start);
         rest = tail;
         if rest.is_empty() {
@@ -105,8 +100,10 @@ pub fn nack(out: &mut Vec<u8>, sender: u32, media_ssrc: u32, lost: &[u16]) {
                 }
                 rest = tail;
             }
+
             put(out, &[u32::from(base) << 16 | u32::from(mask)]);
         }
+
         finish(out, start);
     }
 }

@@ -73,6 +73,7 @@ fn subtitles(canvas: Canvas, events: impl Iterator<Item = String>) -> String {
          Style: Plate,sans-serif,20,&H00FFFFFF,&H00FFFFFF,&H00FFFFFF,1,0,0,5,-1\n\n\
          [Events]\nFormat: Layer, Start, End, Style, Text\n"
     );
+
     for (layer, event) in events.enumerate() {
         let _ = writeln!(text, "Dialogue: {layer},0:00:00.00,9:59:59.00,{event}");
     }
@@ -99,6 +100,7 @@ fn plate(identity: &str, display_name: &str, tile: TileRect) -> Vec<String> {
         format!("Plate,{{\\an7\\pos({x},{y})\\1c{}\\p1}}{outline}", colour(hue, saturation, lightness))
     };
     let initials = escape(&initials(display_name));
+
     vec![
         shape(x, y, (0.30, 0.24), &area),
         shape(middle_x, middle_y, (0.28, 0.42), &circle(radius)),
@@ -110,7 +112,8 @@ fn plate(identity: &str, display_name: &str, tile: TileRect) -> Vec<String> {
 fn circle(radius: f32) -> String {
     /// Distance of the control points from the ends of a curve, relative to the radius.
     const CONTROL: f32 = 0.5523;
-    let (r, c) = (radius.round() as i32, (radius * CONTROL).round() as i32);
+    let r = radius.round() as i32;
+    let c = (radius * CONTROL).round() as i32;
     let quarters = [[c, -r, r, -c, r, 0], [r, c, c, r, 0, r], [-c, r, -r, c, -r, 0], [-r, -c, -c, -r, 0, -r]];
     let points: Vec<String> = quarters.as_flattened().iter().map(i32::to_string).collect();
     format!("m 0 {} b {}", -r, points.join(" "))
@@ -151,7 +154,7 @@ fn initials(name: &str) -> String {
     let is_between = |letter: char| letter.is_whitespace() || "._-".contains(letter);
     let letters = name.split(is_between).filter_map(|word| word.chars().find(|letter| letter.is_alphanumeric()));
     let letters: Vec<char> = letters.collect();
-    let last = letters.last().filter(|_| letters.len() > 1);
+    let last = if letters.len() > 1 { letters.last() } else { None };
     let initials: String = letters.first().into_iter().chain(last).flat_map(|letter| letter.to_uppercase()).collect();
     if initials.is_empty() { "?".to_owned() } else { initials }
 }
@@ -207,6 +210,7 @@ mod tests {
         ] {
             assert_eq!(initials(name), expected);
         }
+
         assert_eq!([hue("ada"), hue("王")], [246.0, 350.0]);
         assert_eq!([colour(0.0, 1.0, 0.5), colour(210.0, 0.5, 0.4)], ["&H0000FF&", "&H996633&"]);
     }

@@ -50,7 +50,8 @@ impl<'a, P: FnMut(Progress<'_>)> PartEncoder<'a, P> {
 
     /// Encodes a scene. If ffmpeg fails, the videos are tested one by one; those that fail are replaced by a plate.
     pub(super) fn scene(&mut self, manifest: &Manifest, scene: &Scene) -> Result<String, ComposeError> {
-        let (composition, parts_folder) = (self.composition, self.parts_folder);
+        let composition = self.composition;
+        let parts_folder = self.parts_folder;
         let encode = |scene: &Scene| ffmpeg_task::encode_scene(manifest, scene, composition, parts_folder);
         let task = encode(scene);
         let length_us = task.length_us.min(self.duration_us) as f64;
@@ -59,18 +60,24 @@ impl<'a, P: FnMut(Progress<'_>)> PartEncoder<'a, P> {
         if !result.as_ref().is_err_and(FfmpegError::may_be_caused_by_input) {
             return Ok(result?);
         }
+
         ffmpeg_process::check_version(self.folder)?;
         let can_decode = |tile: &Tile| {
             let scene = Scene { tiles: vec![*tile], ..*scene };
             let task = ffmpeg_task::render_scene(manifest, &scene, composition, parts_folder);
             ffmpeg_process::can_decode(self.folder, &task)
         };
+
         let mut tiles = scene.tiles.clone();
         for tile in &mut tiles {
-            let Some(track) = tile.track.filter(|_| !can_decode(tile)) else { continue };
+            let Some(track) = tile.track else { continue };
+            if can_decode(tile) {
+                continue;
+            }
             self.undecodable_tracks.insert(manifest.tracks[track].sid.clone());
             tile.track = None;
         }
+
         Ok(self.create(&encode(&Scene { tiles, ..*scene }), share)?)
     }
 
@@ -88,8 +95,10 @@ impl<'a, P: FnMut(Progress<'_>)> PartEncoder<'a, P> {
                     channel: Channel::Both,
                 }));
             }
+
             inputs = mixed;
         }
+
         self.mix_once(&inputs, share, true)
     }
 
@@ -98,7 +107,9 @@ impl<'a, P: FnMut(Progress<'_>)> PartEncoder<'a, P> {
         if inputs.is_empty() {
             return Ok(None);
         }
-        let (duration_us, composition) = (self.duration_us, self.composition);
+
+        let duration_us = self.duration_us;
+        let composition = self.composition;
         let task = |inputs: &[AudioInput]| match is_last {
             true => ffmpeg_task::encode_mix(inputs, duration_us, composition),
             false => ffmpeg_task::mix_group(inputs, duration_us),
@@ -107,6 +118,7 @@ impl<'a, P: FnMut(Progress<'_>)> PartEncoder<'a, P> {
         if !result.as_ref().is_err_and(FfmpegError::may_be_caused_by_input) {
             return Ok(Some(result?));
         }
+
         ffmpeg_process::check_version(self.folder)?;
         let can_decode = |input: &AudioInput| {
             ffmpeg_process::can_decode(
@@ -114,6 +126,7 @@ impl<'a, P: FnMut(Progress<'_>)> PartEncoder<'a, P> {
                 &ffmpeg_task::render_mix(std::slice::from_ref(input), self.duration_us),
             )
         };
+
         let (decodable, undecodable): (Vec<AudioInput>, Vec<AudioInput>) = inputs.iter().cloned().partition(can_decode);
         self.undecodable_tracks.extend(undecodable.into_iter().map(|input| input.track));
         if decodable.is_empty() {

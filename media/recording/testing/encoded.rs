@@ -39,9 +39,11 @@ pub(crate) fn encode(codec: Codec, source: &str) -> Vec<Encoded> {
         Codec::Pcma => ("pcm_alaw -ar 8000", "alaw"),
         Codec::Av1 => ("libaom-av1 -usage realtime -cpu-used 8 -lag-in-frames 0 -g 45 -threads 1", "ivf"),
     };
+
     let folder = TemporaryFolder::new();
     let path = folder.path().join("encoded");
     let kind = if codec.is_video() { "v" } else { "a" };
+
     // Standard error is not checked: encoders print messages at this log level too.
     let status = reference_ffmpeg()
         .args(["-nostdin", "-v", "error", "-f", "lavfi", "-i", source, &format!("-c:{kind}")])
@@ -50,6 +52,7 @@ pub(crate) fn encode(codec: Codec, source: &str) -> Vec<Encoded> {
         .arg(&path)
         .status();
     assert!(status.unwrap().success(), "ffmpeg cannot encode {source}");
+
     let bytes = std::fs::read(path).unwrap();
     match codec {
         Codec::Opus | Codec::Red => ogg(&bytes),
@@ -63,7 +66,8 @@ pub(crate) fn encode(codec: Codec, source: &str) -> Vec<Encoded> {
 }
 
 fn ivf(codec: Codec, bytes: &[u8]) -> Vec<Encoded> {
-    let (mut rest, mut frames) = (&bytes[32..], Vec::new());
+    let mut rest = &bytes[32..];
+    let mut frames = Vec::new();
     while let Some((header, after)) = rest.split_first_chunk::<12>() {
         let (data, after) = after.split_at(u32::from_le_bytes(*header.first_chunk().unwrap()) as usize);
         let is_key = match codec {
@@ -72,10 +76,12 @@ fn ivf(codec: Codec, bytes: &[u8]) -> Vec<Encoded> {
             // A temporal delimiter of two bytes precedes the first OBU; type 1 is a sequence header.
             _ => data[2] >> 3 == 1,
         };
+
         let data = if codec == Codec::Av1 { &data[2..] } else { data };
         frames.push(Encoded { at_us: frames.len() as i64 * 1_000_000 / 30, is_key, data: data.to_vec() });
         rest = after;
     }
+
     frames
 }
 
@@ -83,12 +89,14 @@ fn ivf(codec: Codec, bytes: &[u8]) -> Vec<Encoded> {
 fn annex_b(codec: Codec, bytes: &[u8]) -> Vec<Encoded> {
     let starts: Vec<usize> = (3..bytes.len()).filter(|&at| bytes[at - 3..at] == [0, 0, 1]).collect();
     let ends = starts.iter().skip(1).map(|next| next - 3).chain([bytes.len()]);
-    let (mut frames, mut data) = (Vec::new(), Vec::new());
+    let mut frames = Vec::new();
+    let mut data = Vec::new();
     for (&start, end) in starts.iter().zip(ends) {
         let mut unit = &bytes[start..end];
         while let Some(shorter) = unit.strip_suffix(&[0]) {
             unit = shorter;
         }
+
         data.extend((unit.len() as u32).to_be_bytes());
         data.extend(unit);
         let (is_picture, is_key) = if codec == Codec::H264 {
@@ -96,16 +104,20 @@ fn annex_b(codec: Codec, bytes: &[u8]) -> Vec<Encoded> {
         } else {
             (unit[0] >> 1 < 32, unit[0] >> 1 >= 16)
         };
+
         if is_picture {
             let at_us = frames.len() as i64 * 1_000_000 / 30;
             frames.push(Encoded { at_us, is_key, data: std::mem::take(&mut data) });
         }
     }
+
     frames
 }
 
 fn ogg(bytes: &[u8]) -> Vec<Encoded> {
-    let (mut rest, mut packets, mut packet) = (bytes, Vec::new(), Vec::new());
+    let mut rest = bytes;
+    let mut packets = Vec::new();
+    let mut packet = Vec::new();
     while !rest.is_empty() {
         let (sizes, mut data) = rest[27..].split_at(usize::from(rest[26]));
         for &size in sizes {
@@ -116,8 +128,10 @@ fn ogg(bytes: &[u8]) -> Vec<Encoded> {
                 packets.push(std::mem::take(&mut packet));
             }
         }
+
         rest = data;
     }
+
     // The first two packets are headers.
     let audio = packets.into_iter().skip(2).enumerate();
     audio.map(|(index, data)| Encoded { at_us: index as i64 * 20_000, is_key: true, data }).collect()

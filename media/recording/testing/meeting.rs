@@ -43,7 +43,8 @@ impl Meeting {
 
     /// Adds a participant whose shortest network delay is `delay_us`.
     pub(crate) fn join(&mut self, at_us: i64, name: &str, delay_us: i64) {
-        let [participant, identity] = [name.to_owned(), name.to_owned()];
+        let participant = name.to_owned();
+        let identity = name.to_owned();
         let event = Event::Joined { participant, identity, name: name.to_owned(), is_agent: false, kind: 0 };
         self.event(at_us, event);
         self.event(at_us, Event::RoundTrip { participant: name.to_owned(), us: 2 * delay_us as u32 });
@@ -59,8 +60,10 @@ impl Meeting {
         frames: &[Encoded],
         network: Network,
     ) {
-        let (sid, source) = (format!("TR_{track}"), if codec.is_video() { Source::Camera } else { Source::Microphone });
+        let sid = format!("TR_{track}");
+        let source = if codec.is_video() { Source::Camera } else { Source::Microphone };
         self.event(at_us, Event::Published { track, sid, participant: participant.to_owned(), codec, source });
+
         let rate = i64::from(codec.clock_rate());
         let mut count: usize = 0;
         for (index, frame) in frames.iter().enumerate() {
@@ -70,12 +73,14 @@ impl Meeting {
             let sent_us = at_us + frame.at_us;
             let payloads = packetize(codec, &frame.data, frame.is_key, 1100);
             let last = payloads.len() - 1;
+
             for (part, payload) in payloads.into_iter().enumerate() {
                 let mut packet = vec![0x80, 96 | u8::from(part == last && codec.is_video()) << 7];
                 packet.extend((count as u16).wrapping_sub(30).to_be_bytes());
                 packet.extend(timestamp.to_be_bytes());
                 packet.extend([0, 0, 0, track as u8]);
                 packet.extend(payload);
+
                 // Jitter of up to 35 ms, which reorders packets.
                 let arrival_us = sent_us + network.delay_us + (count as i64 * 7919 % 8) * 5000;
                 if !(network.loses)(count) {
@@ -83,9 +88,11 @@ impl Meeting {
                 }
                 count += 1;
             }
+
             if index % 50 == 25 {
                 let participant_us = sent_us + network.clock_error_us;
-                let (seconds, us) = (participant_us / 1_000_000 + 3_000_000_000, participant_us % 1_000_000);
+                let seconds = participant_us / 1_000_000 + 3_000_000_000;
+                let us = participant_us % 1_000_000;
                 let ntp = ((seconds as u64) << 32) + ((us as u64) << 32) / 1_000_000;
                 self.0.push((sent_us + network.delay_us + 3000, Input::Report(track, ntp, timestamp)));
             }
@@ -97,6 +104,7 @@ impl Meeting {
         let mut inputs: Vec<_> = self.0.iter().collect();
         inputs.sort_by_key(|(at_us, _)| *at_us);
         let started_unix_us = 1_700_000_000_000_000 + from_us as u64;
+
         let mut log =
             LogFolder::create(&folder.join(SEGMENTS_FOLDER), Epoch { number: epoch, started_unix_us, salt: 5 })
                 .unwrap();
@@ -111,8 +119,10 @@ impl Meeting {
                 }
                 Input::Rtp(..) | Input::Report(..) => {}
             }
+
             log.write(now).unwrap();
         }
+
         log.finish(Duration::from_micros((to_us - from_us) as u64)).unwrap();
     }
 }

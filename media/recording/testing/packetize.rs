@@ -26,7 +26,9 @@ fn described(frame: &[u8], size: usize, descriptor: impl Fn(bool, bool) -> u8) -
 
 /// Short NAL units before the first long one share an aggregation packet.
 fn nal_units(frame: &[u8], size: usize, aggregation: &[u8]) -> Vec<Vec<u8>> {
-    let (mut rest, mut short, mut payloads) = (frame, aggregation.to_vec(), Vec::new());
+    let mut rest = frame;
+    let mut short = aggregation.to_vec();
+    let mut payloads = Vec::new();
     while let Some((length, units)) = rest.split_first_chunk::<4>() {
         let (unit, after) = units.split_at(u32::from_be_bytes(*length) as usize);
         rest = after;
@@ -35,13 +37,16 @@ fn nal_units(frame: &[u8], size: usize, aggregation: &[u8]) -> Vec<Vec<u8>> {
             short.extend(unit);
             continue;
         }
+
         if short.len() > aggregation.len() {
             payloads.push(std::mem::replace(&mut short, aggregation.to_vec()));
         }
+
         if unit.len() <= size {
             payloads.push(unit.to_vec());
             continue;
         }
+
         let count = (unit.len() - aggregation.len()).div_ceil(size);
         for (index, part) in unit[aggregation.len()..].chunks(size).enumerate() {
             let edges = u8::from(index == 0) << 7 | u8::from(index + 1 == count) << 6;
@@ -52,6 +57,7 @@ fn nal_units(frame: &[u8], size: usize, aggregation: &[u8]) -> Vec<Vec<u8>> {
             payloads.push([header, part].concat());
         }
     }
+
     if short.len() > aggregation.len() {
         payloads.push(short);
     }
@@ -60,10 +66,12 @@ fn nal_units(frame: &[u8], size: usize, aggregation: &[u8]) -> Vec<Vec<u8>> {
 
 /// Each packet has one OBU element without a length field.
 fn av1(frame: &[u8], size: usize) -> Vec<Vec<u8>> {
-    let (mut rest, mut payloads) = (frame, Vec::new());
+    let mut rest = frame;
+    let mut payloads = Vec::new();
     while !rest.is_empty() {
         let head = 1 + usize::from(rest[0] & 4 != 0);
-        let (mut length, mut at) = (0, head);
+        let mut length = 0;
+        let mut at = head;
         loop {
             length |= usize::from(rest[at] & 0x7f) << (7 * (at - head));
             at += 1;
@@ -71,6 +79,7 @@ fn av1(frame: &[u8], size: usize) -> Vec<Vec<u8>> {
                 break;
             }
         }
+
         let unit = [&[rest[0] & !2], &rest[1..head], &rest[at..at + length]].concat();
         let count = unit.len().div_ceil(size);
         for (index, part) in unit.chunks(size).enumerate() {
@@ -78,7 +87,9 @@ fn av1(frame: &[u8], size: usize) -> Vec<Vec<u8>> {
             let begins = payloads.is_empty() && rest[0] >> 3 & 15 == 1;
             payloads.push([&[flags | 0x10 | u8::from(begins) << 3], part].concat());
         }
+
         rest = &rest[at + length..];
     }
+
     payloads
 }

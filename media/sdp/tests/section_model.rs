@@ -110,7 +110,8 @@ impl Single {
             Step::Unpublish(n) if self.published.remove(&n) => {
                 let cid = format!("a=msid:- cid{n}\r\n");
                 for part in self.browser.parts.iter_mut().filter(|part| part.extra == cid) {
-                    (part.direction, part.extra) = ("inactive", String::new());
+                    part.direction = "inactive";
+                    part.extra = String::new();
                 }
                 self.exchange();
                 self.server.unpublish(TrackKey(100 + u64::from(n)));
@@ -136,9 +137,11 @@ impl Single {
             }
             self.exchange();
         }
+
         let n = self.exchange();
         assert_eq!(n.unplaced, (0, 0));
         assert_eq!(n.senders.len(), self.wanted.len());
+
         self.browser.settled(&self.wanted);
         let published: BTreeSet<u64> = n.published.iter().map(|p| p.track.0).collect();
         assert_eq!(published, self.published.iter().map(|n| 100 + u64::from(*n)).collect());
@@ -157,12 +160,14 @@ proptest! {
             published: BTreeSet::new(),
         };
         meeting.exchange();
+
         for (index, step) in list.into_iter().enumerate() {
             meeting.step(step);
             if index % pause == 0 {
                 meeting.settle();
             }
         }
+
         meeting.settle();
         // Twelve tracks at a time never need more than twice as many sections.
         prop_assert!(meeting.browser.parts.len() < 7 + 24 + 40);
@@ -170,10 +175,12 @@ proptest! {
 
     #[test]
     fn subscriber_connection_has_one_section_per_subscription(list in steps()) {
-        let (mut server, mut browser) = (Offerer::new(policy()), Browser::default());
+        let mut server = Offerer::new(policy());
+let mut browser = Browser::default();
         let mut wanted = BTreeSet::new();
         let mut open: Option<String> = None;
         server.request_offer();
+
         let answer = |server: &mut Offerer, browser: &mut Browser, text: String| {
             let before: BTreeMap<String, String> = browser.tracks.clone();
             let mut n = server.apply_answer(&answer_to(&text)).unwrap();
@@ -184,6 +191,7 @@ proptest! {
             browser.apply(&text, &n);
             before.len()
         };
+
         for step in list {
             match step {
                 Step::Subscribe(n) => { server.subscribe(subscribed(track_number(n), kind(n))); wanted.insert(n); }
@@ -195,15 +203,18 @@ proptest! {
                 Step::Publish(_) | Step::Unpublish(_) => {}
             }
         }
+
         if let Some(text) = open {
             answer(&mut server, &mut browser, text);
         }
+
         let mut rounds = 0;
         while let Some(text) = server.create_offer(&local()) {
             rounds += 1;
             prop_assert!(rounds < 5);
             answer(&mut server, &mut browser, text);
         }
+
         browser.settled(&wanted);
     }
 }

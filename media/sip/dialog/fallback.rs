@@ -17,13 +17,17 @@ impl Dialog {
     }
 
     pub(super) fn limit_wait(&mut self, now: Instant) {
-        if let Some(at) = self.own_invite().filter(|_| !self.fallbacks.is_empty()) {
+        if let Some(at) = self.own_invite()
+            && !self.fallbacks.is_empty()
+        {
             self.requests[at].deadline = Some(now + FIRST_RESPONSE_WAIT);
         }
     }
 
     pub(super) fn fall_back(&mut self, peer: Peer, invite: &Transaction, now: Instant) {
-        (self.state.peer, self.state.sequence, self.is_proceeding) = (peer, self.state.sequence + 1, false);
+        self.state.peer = peer;
+        self.state.sequence += 1;
+        self.is_proceeding = false;
         let mut again = invite.renewed(self.local, self.state.sequence);
         again.remove("Authorization");
         again.remove("Proxy-Authorization");

@@ -194,7 +194,9 @@ impl Dialog {
     /// Starts an outgoing call.
     pub fn invite(&mut self, invitation: Invitation, now: Instant) {
         self.state.from = format!("{};tag={}", invitation.from, self.state.tag);
-        (self.state.to, self.state.target, self.stage) = (invitation.to.to_string(), invitation.uri, Stage::Calling);
+        self.state.to = invitation.to.to_string();
+        self.state.target = invitation.uri;
+        self.stage = Stage::Calling;
         self.send_offer(invitation.headers, now);
         self.limit_wait(now);
     }
@@ -243,8 +245,9 @@ impl Dialog {
     }
 
     fn cancel(&mut self, now: Instant) {
-        if let (Stage::Cancelling { is_sent: false }, true, Some(at)) =
-            (&self.stage, self.is_proceeding, self.own_invite())
+        if matches!(self.stage, Stage::Cancelling { is_sent: false })
+            && self.is_proceeding
+            && let Some(at) = self.own_invite()
         {
             let invite = &mut self.requests[at];
             invite.deadline = Some(now + TIMEOUT);
@@ -316,12 +319,14 @@ impl Dialog {
                 self.abandoned.push(request);
             }
         }
+
         if let Some(lost) = self.unacknowledged.take_if(|response| response.has_expired(now))
             && (matches!(self.stage, Stage::Closing(_)) || self.is_established() && lost.message.code() == 200)
         {
             self.bye(Headers::new(), now);
             self.end(End::NoAck);
         }
+
         if self.refresh_at.take_if(|at| *at <= now).is_some() {
             self.set_timer(self.state.interval_s, true, now);
             self.reinvite(now);

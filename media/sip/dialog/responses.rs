@@ -9,19 +9,22 @@ use std::time::{Duration, Instant};
 
 impl Dialog {
     pub(super) fn handle_response(&mut self, response: &Message, now: Instant) {
-        let (is_invite, code) = (response.method == "INVITE", response.code());
+        let is_invite = response.method == "INVITE";
+        let code = response.code();
         let Some(at) = self.requests.iter().position(|request| request.is_answered_by(response)) else {
             if !self.dismiss_late_response(response, now) && is_invite && code >= 200 {
                 self.handle_further_answer(self.state.peer.clone(), response, now);
             }
             return;
         };
+
         if code < 200 {
             if is_invite {
                 self.handle_progress(at, response, now);
             }
             return;
         }
+
         let request = self.requests.remove(at);
         if code < 300 {
             if is_invite {
@@ -29,15 +32,18 @@ impl Dialog {
             }
             return;
         }
+
         if is_invite {
             self.is_proceeding = false;
             self.acknowledge(request.peer.clone(), request.companion("ACK", response));
         }
+
         // Another node may have used higher numbers in an attempt to take over.
         let is_outdated = code == 500 && request.message.tag("To").is_some() && response.method != "OPTIONS";
         if is_outdated {
             self.skip_numbers();
         }
+
         let again = |at| request.repeated(self.local, self.state.sequence + 1, at);
         let again = match code {
             _ if matches!(self.stage, Stage::Cancelling { .. }) => None,
@@ -45,6 +51,7 @@ impl Dialog {
             491 => again(now + Duration::from_millis(rand::random_range(200..2_000))),
             _ => again(now).and_then(|again| again.authorized(response, &self.state.credentials)),
         };
+
         if let Some(again) = again {
             self.state.sequence += 1;
             self.requests.push(again);
@@ -54,7 +61,8 @@ impl Dialog {
     }
 
     fn handle_progress(&mut self, at: usize, response: &Message, now: Instant) {
-        (self.requests[at].send_at, self.is_proceeding) = (None, true);
+        self.requests[at].send_at = None;
+        self.is_proceeding = true;
         if matches!(self.stage, Stage::Calling) {
             // The call's owner limits the ringing.
             self.requests[at].deadline = None;
@@ -66,6 +74,7 @@ impl Dialog {
                 self.events.push_back(DialogEvent::Negotiated);
             }
         }
+
         self.cancel(now);
     }
 
@@ -75,6 +84,7 @@ impl Dialog {
         } else {
             self.state.follow_contact(response);
         }
+
         self.acknowledge(self.state.peer.clone(), self.state.request("ACK", response.sequence, self.local));
         let event = match self.stage {
             Stage::Calling => DialogEvent::Answered(response.headers.clone()),
@@ -82,10 +92,12 @@ impl Dialog {
             Stage::Cancelling { .. } => return self.bye(Headers::new(), now),
             _ => return,
         };
+
         self.stage = Stage::Established;
         let timer = session_timer(response);
         self.set_timer(timer.map(|(seconds, _)| seconds), !matches!(timer, Some((_, Some("uas")))), now);
         self.apply_answer(response, now);
+
         if self.is_established() {
             self.events.push_back(event);
         }
@@ -140,9 +152,9 @@ impl Dialog {
 
     pub(super) fn handle_failure(&mut self, request: &Transaction, status: Status, now: Instant) {
         match (request.message.method.as_str(), &self.stage) {
-            ("INVITE", Stage::Calling) => match self.fallbacks.pop_front().filter(|_| matches!(status.0, 408 | 503)) {
-                Some(peer) => self.fall_back(peer, request, now),
-                None => self.end(End::Failed(status)),
+            ("INVITE", Stage::Calling) => match self.fallbacks.pop_front() {
+                Some(peer) if matches!(status.0, 408 | 503) => self.fall_back(peer, request, now),
+                _ => self.end(End::Failed(status)),
             },
             ("REFER", _) => self.events.push_back(DialogEvent::Transferred(status)),
             // No BYE follows: another node may have the call by now.

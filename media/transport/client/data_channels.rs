@@ -74,6 +74,7 @@ impl DataChannels {
             }
             _ => {}
         }
+
         let messages = self.take_events(now);
         self.collect_packets(now);
         messages
@@ -112,6 +113,7 @@ impl DataChannels {
                 _ => {}
             }
         }
+
         while let Some((handle, event)) = self
             .association
             .as_mut()
@@ -119,6 +121,7 @@ impl DataChannels {
         {
             self.endpoint.handle_event(handle, event);
         }
+
         if is_connected {
             self.open_channels(now);
         }
@@ -128,14 +131,17 @@ impl DataChannels {
     /// Handles a new association. Only the first one announces the channels to the server; after a restart by another
     /// server they are still open.
     fn open_channels(&mut self, now: Instant) {
-        (self.is_up, self.has_opened) = (true, true);
+        self.is_up = true;
+        self.has_opened = true;
         let is_first = !std::mem::replace(&mut self.was_opened, true);
         let Some((_, association)) = &mut self.association else { return };
+
         for ((id, label), reliability) in CHANNELS.into_iter().zip([Reliability::RELIABLE, Reliability::LOSSY]) {
             if association.stream(id).is_err() {
                 // Fails only for a stream that exists already.
                 let _ = association.open_stream(id, Protocol::Binary);
             }
+
             let Ok(mut stream) = association.stream(id) else { continue };
             if is_first {
                 let _ = stream.write_with_ppi(
@@ -144,15 +150,21 @@ impl DataChannels {
                     Protocol::Dcep,
                 );
             }
+
             let (unordered, kind, value) = reliability.parameters();
             let _ = stream.set_reliability_params(unordered, kind, value);
         }
+
         self.send_queued(now);
     }
 
     fn send_queued(&mut self, now: Instant) {
-        let Some((_, association)) = self.association.as_mut().filter(|_| self.is_up) else { return };
+        let Some((_, association)) = self.association.as_mut() else { return };
+        if !self.is_up {
+            return;
+        }
         let Ok(mut stream) = association.stream(CHANNELS[0].0) else { return };
+
         while let Some(message) = self.queue.pop_front() {
             if stream.write_with_ppi(now, &message, Protocol::Binary).is_err() {
                 self.queue.push_front(message);
@@ -168,11 +180,14 @@ impl DataChannels {
             let Ok(mut stream) = association.stream(id) else { continue };
             while let Ok(Some(message)) = stream.read_sctp() {
                 let is_data = message.ppi == Protocol::Binary;
-                if let Some(payload) = message.to_payload(MESSAGE_BYTES_MAX).ok().filter(|_| is_data) {
+                if let Some(payload) = message.to_payload(MESSAGE_BYTES_MAX).ok()
+                    && is_data
+                {
                     messages.push(payload.freeze());
                 }
             }
         }
+
         messages
     }
 

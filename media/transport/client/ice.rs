@@ -106,6 +106,7 @@ impl Ice {
         if let Some(offered) = self.offered.take() {
             self.previous = Some(std::mem::replace(&mut self.local, offered));
         }
+
         if self.remote.as_ref() != Some(&remote) {
             self.candidates.clear();
             self.pending.clear();
@@ -114,6 +115,7 @@ impl Ice {
                 *priority = 0;
             }
         }
+
         for (priority, address) in candidates {
             self.add(*address, *priority, now);
         }
@@ -124,16 +126,19 @@ impl Ice {
     pub(super) fn add(&mut self, address: SocketAddr, priority: u32, now: Instant) {
         if let Some(candidate) = self.candidates.iter_mut().find(|candidate| candidate.address == address) {
             if priority > candidate.priority {
-                (candidate.priority, candidate.last_check) = (priority, None);
+                candidate.priority = priority;
+                candidate.last_check = None;
             }
             return;
         }
+
         if self.candidates.len() >= CANDIDATES_MAX {
             let selected = self.selected();
             if let Some(at) = self.candidates.iter().position(|candidate| Some(candidate.address) != selected) {
                 self.candidates.remove(at);
             }
         }
+
         self.candidates.push(Candidate { address, priority, since: now, last_check: None, has_answered: false });
     }
 
@@ -152,11 +157,13 @@ impl Ice {
         else {
             return;
         };
+
         self.out.push_back((
             from,
             Writer::new(MessageType::Success, message.transaction).xor_mapped_address(from).finish(password),
         ));
         self.touch(from, now);
+
         // A known candidate keeps the priority that the server signaled.
         if self.remote.is_some() && !self.candidates.iter().any(|candidate| candidate.address == from) {
             self.add(from, message.priority.unwrap_or(0), now);
@@ -171,6 +178,7 @@ impl Ice {
             return false;
         };
         let Some((_, last_check)) = self.pending.remove(at) else { return false };
+
         let remote = self.remote.as_ref().map(|remote| remote.pwd.clone()).unwrap_or_default();
         if last_check != from || !message.is_authentic(&remote) {
             return false;
@@ -178,16 +186,20 @@ impl Ice {
         let Some(candidate) = self.candidates.iter_mut().find(|candidate| candidate.address == from) else {
             return false;
         };
+
         candidate.has_answered = true;
         let priority = candidate.priority;
         self.touch(from, now);
+
         let is_silent = self.silence(now).is_none_or(|silence| silence > RECEIVING_TIMEOUT);
         let is_better = self.selected.is_none_or(|(_, best)| priority > best || is_silent);
         if !is_better {
             return false;
         }
+
         let moved = self.selected() != Some(from);
-        (self.selected, self.last_received) = (Some((from, priority)), Some(now));
+        self.selected = Some((from, priority));
+        self.last_received = Some(now);
         self.send_check(from, now);
         moved
     }
@@ -196,11 +208,13 @@ impl Ice {
     /// libwebrtc prunes them.
     pub(super) fn handle_timeout(&mut self, now: Instant) {
         let works = self.silence(now).is_some_and(|silence| silence <= RECEIVING_TIMEOUT);
-        let (selected, best) = self.selected.filter(|_| works).unzip();
-        let stable = selected.filter(|_| self.silence(now).is_some_and(|silence| silence < SLOW_CHECK_INTERVAL));
+        let (selected, best) = if works { self.selected.unzip() } else { (None, None) };
+        let stable =
+            if self.silence(now).is_some_and(|silence| silence < SLOW_CHECK_INTERVAL) { selected } else { None };
         let is_useful = |candidate: &&Candidate| {
             Some(candidate.address) == selected || best.is_none_or(|best| candidate.priority > best)
         };
+
         let due: Vec<SocketAddr> = self
             .candidates
             .iter()
@@ -214,6 +228,7 @@ impl Ice {
             })
             .map(|candidate| candidate.address)
             .collect();
+
         for address in due {
             self.send_check(address, now);
         }
@@ -228,9 +243,11 @@ impl Ice {
             Writer::new(MessageType::Request, transaction).username(&username).priority(OWN_PRIORITY).controlling(1);
         let check = if self.selected() == Some(address) { check.use_candidate() } else { check };
         self.out.push_back((address, check.finish(&remote.pwd)));
+
         if self.pending.len() >= PENDING_MAX {
             self.pending.pop_front();
         }
+
         self.pending.push_back((transaction, address));
         if let Some(candidate) = self.candidates.iter_mut().find(|candidate| candidate.address == address) {
             candidate.last_check = Some(now);
@@ -264,6 +281,7 @@ mod tests {
             &[(PRIORITY, address(1))],
             now,
         );
+
         let response = response(&mut ice, address(1), "secret");
         assert!(ice.handle(address(1), &response, now) && ice.selected() == Some(address(1)));
         (ice, now)
@@ -309,6 +327,7 @@ mod tests {
             .priority(PRIORITY + 7)
             .finish(&ice.local.pwd);
         ice.handle(address(3), &request, now);
+
         let response = response(&mut ice, address(3), "secret");
         assert!(ice.handle(address(3), &response, now));
         assert_eq!(ice.selected(), Some(address(3)));

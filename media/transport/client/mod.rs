@@ -131,6 +131,7 @@ impl ClientTransport {
             self.dtls.set_remote(&remote.fingerprint, true);
             self.server_fingerprint.clone_from(&remote.fingerprint);
         }
+
         let credentials = IceCredentials { ufrag: remote.ufrag.clone(), pwd: remote.pwd.clone() };
         self.ice.handle_answer(credentials, &remote.candidates, now);
         self.flush(now);
@@ -184,6 +185,7 @@ impl ClientTransport {
             }
             _ => {}
         }
+
         self.flush(now);
         None
     }
@@ -222,14 +224,19 @@ impl ClientTransport {
 
     /// Appends an encrypted RTP or RTCP packet to `out`, and returns its destination; `None` without a connection.
     pub fn encrypt(&mut self, packet: &[u8], out: &mut Vec<u8>) -> Option<SocketAddr> {
-        let to = self.ice.selected().filter(|_| self.is_connected())?;
+        let to = self.ice.selected()?;
+        if !self.is_connected() {
+            return None;
+        }
+
         let media = self.media.as_mut()?;
         if let [_, 192..=223, ..] = packet {
             let mut compound = packet.to_vec();
             media.srtp.encrypt_rtcp(&mut compound).ok()?;
             out.append(&mut compound);
         } else {
-            let (header, start) = (rtp::parse(packet).ok()?, out.len());
+            let header = rtp::parse(packet).ok()?;
+            let start = out.len();
             let highest = media.indices.entry(header.ssrc).or_insert(header.sequence.into());
             let index = sequence::unwrap(*highest, header.sequence);
             *highest = index.max(*highest);
@@ -237,6 +244,7 @@ impl ClientTransport {
             out.resize(out.len() + media.encryptor.overhead(), 0);
             media.encryptor.encrypt(&mut out[start..], header.length, index);
         }
+
         Some(to)
     }
 

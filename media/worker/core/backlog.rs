@@ -87,19 +87,27 @@ mod tests {
 
     #[test]
     fn queued_messages_keep_their_order_and_are_bounded() {
-        let (mut backlog, one, other) = (Backlog::default(), Bytes::from_static(b"1"), Bytes::from_static(b"2"));
+        let mut backlog = Backlog::default();
+        let one = Bytes::from_static(b"1");
+        let other = Bytes::from_static(b"2");
         assert!(push(&mut backlog, &[1, 2, 3], &one) && push(&mut backlog, &[2, 3, 2], &other));
         assert_eq!(
             backlog.take_messages_for(PeerId(2)).iter().map(|(_, payload)| payload[0]).collect::<Vec<_>>(),
             b"122"
         );
+
         let rest: Vec<_> = std::iter::from_fn(|| backlog.next_delivery()).map(|it| (it.0.0, it.2[0])).collect();
         assert_eq!(rest, [(1, b'1'), (3, b'1'), (3, b'2')]);
         assert!(backlog.is_empty() && backlog.message_bytes == 0);
-        assert_eq!((0..MESSAGES_MAX + 9).filter(|_| push(&mut backlog, &[1], &one)).count(), MESSAGES_MAX);
+
+        let taken: usize = (0..MESSAGES_MAX + 9).map(|_| usize::from(push(&mut backlog, &[1], &one))).sum();
+        assert_eq!(taken, MESSAGES_MAX);
         while backlog.next_delivery().is_some() {}
+
         let large = Bytes::from(vec![0; 1 << 20]);
-        assert_eq!((0..99).filter(|_| push(&mut backlog, &[1], &large)).count(), 63, "and the lists count");
+        let taken: usize = (0..99).map(|_| usize::from(push(&mut backlog, &[1], &large))).sum();
+        assert_eq!(taken, 63, "and the lists count");
+
         while backlog.next_delivery().is_some() {}
         assert_eq!(backlog.message_bytes, 0);
     }

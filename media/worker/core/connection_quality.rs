@@ -11,10 +11,12 @@ use std::time::{Duration, Instant};
 impl WorkerCore {
     /// Evaluates the connection quality of a peer, in both directions.
     pub(super) fn evaluate_quality(&mut self, now: Instant, index: usize) {
-        let (sent, received) = (self.peers[index].ingress.track_stats(now), self.received_stats(index));
+        let sent = self.peers[index].ingress.track_stats(now);
+        let received = self.received_stats(index);
         let mut windows = self.published_stats(&sent);
         windows.extend(received);
         self.peers[index].link_sample = self.sample_link(index, &sent, received);
+
         let peer = &mut self.peers[index];
         if let Some((quality, score)) = peer.quality.poll(now, windows) {
             let peer = peer.id;
@@ -27,7 +29,8 @@ impl WorkerCore {
     }
 
     fn sample_link(&mut self, index: usize, up: &[TrackStats], down: Option<StreamStats>) -> Option<LinkSample> {
-        let (peer, mut octets) = (&self.peers[index], 0);
+        let peer = &self.peers[index];
+        let mut octets = 0;
         for reference in &peer.subscriptions {
             if let Some(subscriber) =
                 self.tracks.get_mut(reference.track).and_then(|it| it.subscriber_mut(index, reference.ssrc))
@@ -36,6 +39,7 @@ impl WorkerCore {
                 octets += total.saturating_sub(std::mem::replace(&mut subscriber.evaluated_octets, total));
             }
         }
+
         // The relay of a former host is not the client's own path.
         let path = peer.transport.selected_path().filter(|path| peer.transport.is_connected() && !path.is_relayed())?;
         Some(LinkSample {
@@ -62,6 +66,7 @@ impl WorkerCore {
                 muted: track.muted,
             })
         };
+
         // A silent layer is paused: by dynacast if nobody requests it, or by the publisher's congestion control. Only a
         // track of which no layer arrives, although somebody wants it, is lost.
         let is_paused = |stream: &&TrackStats| {
@@ -83,11 +88,15 @@ impl WorkerCore {
     /// Returns the statistics of the media that the peer receives, from its report blocks. The loss of each stream is
     /// weighted by the packets sent.
     pub(super) fn received_stats(&mut self, index: usize) -> Option<StreamStats> {
-        let (mut expected, mut lost, mut layers_missing, mut codec) = (0, 0.0, 0, None);
+        let mut expected = 0;
+        let mut lost = 0.0;
+        let mut layers_missing = 0;
+        let mut codec = None;
         for reference in &self.peers[index].subscriptions {
             let Some(track) = self.tracks.get_mut(reference.track) else { continue };
             let carried = track.sources.first().map(|source| source.codec);
             let Some(subscriber) = track.subscriber_mut(index, reference.ssrc) else { continue };
+
             layers_missing = layers_missing.max(u8::from(subscriber.congested));
             let packets = subscriber.subscription.snapshot().packets;
             let sent = packets.saturating_sub(std::mem::replace(&mut subscriber.evaluated_packets, packets));
@@ -96,10 +105,12 @@ impl WorkerCore {
             lost += sent as f64 * f64::from(loss);
             codec = codec.or(carried);
         }
+
         if expected == 0 && layers_missing == 0 {
             // No packet was sent, so there is no loss either.
             return None;
         }
+
         let rtt = self.peer_senders[index].as_ref().and_then(PeerSender::rtt).unwrap_or_default();
         Some(StreamStats {
             codec: codec?,

@@ -78,7 +78,8 @@ impl WorkerCore {
     pub(crate) fn handle_from_worker(
         &mut self,
         now: Instant,
-        (local, remote): (SocketAddr, SocketAddr),
+        local: SocketAddr,
+        remote: SocketAddr,
         datagram: &mut [u8],
         arena: &mut SendArena,
     ) {
@@ -97,22 +98,26 @@ impl WorkerCore {
             None if class == DatagramClass::Unknown => None,
             None => self.by_path.get(&path),
         };
+
         let Some(&index) = peer else {
             match Address::parse(datagram) {
-                Some(to) => self.handle_trunk_datagram(now, (to, path), origin == Origin::Network, datagram, arena),
-                None => self.handle_unmatched(now, (origin, ufrag), path, datagram, arena),
+                Some(to) => self.handle_trunk_datagram(now, to, path, origin == Origin::Network, datagram, arena),
+                None => self.handle_unmatched(now, origin, ufrag, path, datagram, arena),
             }
             return;
         };
+
         if class != DatagramClass::Stun && self.peers[index].transport.media_received_on(now, path) {
             self.pump(now, index, arena);
             if !self.peers.contains(index) {
                 return;
             }
         }
+
         if matches!(class, DatagramClass::Rtp | DatagramClass::Rtcp) && !path.is_relayed() {
             self.peers[index].last_media = Some(now);
         }
+
         match class {
             DatagramClass::Rtp => self.handle_rtp(now, index, datagram),
             DatagramClass::Rtcp => self.handle_rtcp(now, index, datagram, arena),
@@ -143,20 +148,25 @@ impl WorkerCore {
     fn handle_unmatched(
         &mut self,
         now: Instant,
-        (origin, ufrag): (Origin, Option<&[u8]>),
+        origin: Origin,
+        ufrag: Option<&[u8]>,
         path: Path,
         datagram: &[u8],
         arena: &mut SendArena,
     ) {
         let is_udp = matches!(path, Path::Udp { .. });
-        if let Some(response) = binding_response(datagram, path.remote()).filter(|_| is_udp) {
+        if let Some(response) = binding_response(datagram, path.remote())
+            && is_udp
+        {
             arena.send(path, &response);
             return;
         }
+
         if self.config.has_turn_server && is_for_turn_server(datagram) {
             self.turn_requests.push_back((path, datagram.into()));
             return;
         }
+
         let migrated = self.migrated_peers.find(ufrag, &path);
         // A peer that has left the node may have returned to another worker.
         let may_be_elsewhere =
@@ -167,6 +177,7 @@ impl WorkerCore {
         if let Some(peer) = migrated.filter(|peer| self.migrated_peers.has_lost_importer(now, *peer)) {
             return self.close_relayed(peer, arena);
         }
+
         if !migrated.is_some_and(|peer| self.migrated_peers.receive(now, peer, path, datagram)) {
             self.counters.datagrams_refused += 1;
         }
@@ -174,14 +185,17 @@ impl WorkerCore {
 
     /// Sends the transport's datagrams and processes its events.
     fn pump(&mut self, now: Instant, index: usize, arena: &mut SendArena) {
-        let (mut ended, mut eventful) = (self.send_reliable(now, index), false);
+        let mut ended = self.send_reliable(now, index);
+        let mut eventful = false;
         while let Some((path, datagram)) = self.peers[index].transport.poll_transmit() {
             arena.send(path, &datagram);
         }
+
         while let Some(event) = self.peers[index].transport.poll_event() {
             eventful = true;
             ended = ended.or(self.handle_transport_event(now, index, event, arena));
         }
+
         match ended {
             Some(end) => self.end_peer(index, Some(end)),
             None => {
@@ -231,6 +245,7 @@ impl WorkerCore {
                         self.forward_held(now, index, arena);
                     }
                 }
+
                 // The relayed path is the one used before the migration. A client that only answers checks here still
                 // sends through the relay.
                 let is_used = !path.is_relayed() && self.peers[index].transport.is_used_by_peer(path);
@@ -243,6 +258,7 @@ impl WorkerCore {
             TransportEvent::Data { channel, payload } => self.push_data(index, channel, payload),
             TransportEvent::Closed(end) => return Some(end),
         }
+
         None
     }
 }

@@ -6,6 +6,17 @@ use crate::id::TrackKey;
 use crate::packet::SourcePacket;
 use std::time::Instant;
 
+/// The track and the source that a packet belongs to.
+#[derive(Clone, Copy)]
+pub(super) struct PacketOrigin {
+    /// Index in the worker's tracks.
+    pub(super) track: usize,
+    pub(super) key: TrackKey,
+    /// Index in the track's sources.
+    pub(super) source: u8,
+    pub(super) layer: u8,
+}
+
 /// One packet of a track that waits for a subscriber.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct PacedPacket {
@@ -61,14 +72,16 @@ impl Pacers {
         &mut self,
         now: Instant,
         subscriber: &Subscriber,
-        (track, key): (usize, TrackKey),
-        (source, layer): (u8, u8),
+        origin: PacketOrigin,
         packet: &SourcePacket<'_>,
     ) {
-        let (subscription, peer) = (&subscriber.subscription, subscriber.peer);
+        let PacketOrigin { track, key, source, layer } = origin;
+        let subscription = &subscriber.subscription;
+        let peer = subscriber.peer;
         if !subscription.accepts(layer) || subscriber.codec.is_some_and(|codec| codec != packet.codec) {
             return;
         }
+
         let ssrc = subscription.ssrc();
         let Some(pacer) = self.pacer(peer) else { return };
         if subscription.switches_at(layer, packet) {
@@ -79,7 +92,9 @@ impl Pacers {
                 kept || waiting.ssrc != ssrc
             });
         }
-        let (sequence, starts_frame) = (packet.sequence, packet.info.frame_start);
+
+        let sequence = packet.sequence;
+        let starts_frame = packet.info.frame_start;
         let waiting = PacedPacket { track, key, ssrc, source, starts_frame, sequence };
         pacer.push(waiting, packet.payload.len() + PACKET_OVERHEAD);
         self.due.get_or_insert(now + PACING_INTERVAL);
@@ -104,12 +119,14 @@ impl Pacers {
         if !self.active.contains(&peer) {
             self.active.push(peer);
         }
+
         if with_pacer && !self.is_paced(peer) {
             if self.pacers.len() <= peer {
                 self.pacers.resize_with(peer + 1, || None);
             }
             self.pacers[peer] = Some(Box::default());
         }
+
         self.due.get_or_insert(now + PACING_INTERVAL);
     }
 }

@@ -30,6 +30,7 @@ impl WorkerCore {
         if self.by_path.get(&path).is_some_and(|owner| *owner != index && self.is_in_use(now, *owner, path)) {
             return;
         }
+
         if let Some(Addresses { local, .. }) = udp_addresses(path, arena) {
             let peer = &self.peers[index];
             let rank = match (peer.transport.selected_path() == Some(path), peer.published.is_empty()) {
@@ -37,10 +38,11 @@ impl WorkerCore {
                 (true, true) => Rank::Subscriber,
                 (true, false) => Rank::Publisher,
             };
-            if !self.routes.claim_path(now, (path, local), rank, self.bound_until(index, path)) {
+            if !self.routes.claim_path(now, path, local, rank, self.bound_until(index, path)) {
                 return;
             }
         }
+
         if let Some(owner) = self.by_path.insert(path, index) {
             self.peers[owner].paths.retain(|bound| *bound != path);
         }
@@ -49,9 +51,10 @@ impl WorkerCore {
 
     /// Leads a new path of a migrated peer to this worker, unless another peer uses it.
     pub(super) fn route_relayed_path(&mut self, now: Instant, path: Path, arena: &SendArena) {
-        if let Some(Addresses { local, .. }) = udp_addresses(path, arena).filter(|_| !self.by_path.contains_key(&path))
+        if let Some(Addresses { local, .. }) = udp_addresses(path, arena)
+            && !self.by_path.contains_key(&path)
         {
-            self.routes.claim_path(now, (path, local), Rank::Spare, None);
+            self.routes.claim_path(now, path, local, Rank::Spare, None);
         }
     }
 
@@ -104,32 +107,37 @@ impl WorkerCore {
     ) -> bool {
         let Some(addresses) = udp_addresses(path, arena) else { return false };
         let Some(worker) = self.routes.find(ufrag, addresses) else { return false };
+
         // A NAT has given the address of a silent peer to a new client, whose next datagrams must not go to that peer.
         if self.by_path.get(&path).is_some_and(|owner| !self.is_in_use(now, *owner, path)) {
             self.unbind_path(path);
         }
+
         if self.routes.hand_over(worker, addresses, datagram) {
             self.counters.datagrams_handed_over += 1;
         } else {
             self.counters.datagrams_refused += 1;
         }
+
         true
     }
 
     /// Processes a batch of datagrams from each worker that has handed some over. Returns whether more may be waiting.
     pub(crate) fn receive_handed_over(&mut self, now: Instant, arena: &mut SendArena) -> bool {
-        let (mut start, mut has_more) = (0, false);
+        let mut start = 0;
+        let mut has_more = false;
         while let Some(ring) = self.routes.next_ring(start) {
             let mut datagram = std::mem::take(&mut self.routes.buffer);
             for _ in 0..DATAGRAMS_PER_TURN {
                 let Some(Addresses { local, remote }) = self.routes.pop(ring, &mut datagram) else { break };
-                self.handle_from_worker(now, (local, remote), &mut datagram, arena);
+                self.handle_from_worker(now, local, remote, &mut datagram, arena);
             }
             self.routes.buffer = datagram;
             self.forward_due(now, arena);
             has_more |= self.routes.next_ring(ring) == Some(ring);
             start = ring + 1;
         }
+
         has_more
     }
 }

@@ -14,12 +14,15 @@ const FIRST_SUBSCRIBERS: usize = 2;
 impl WorkerCore {
     /// Starts loading the state that these datagrams need. Has no other effect.
     pub(crate) fn prefetch_senders(&self, datagrams: impl Iterator<Item = (Path, DatagramClass)>) {
-        let (mut publishers, mut count, mut last) = ([0; SENDERS_MAX], 0, None);
+        let mut publishers = [0; SENDERS_MAX];
+        let mut count = 0;
+        let mut last = None;
         let changes = datagrams.filter(|datagram| last.replace(*datagram) != Some(*datagram));
         for (path, class) in changes.take(SENDERS_MAX) {
             let Some(&index) = self.by_path.get(&path) else { continue };
             let peer = &self.peers[index];
             peer.transport.prefetch_inbound(class);
+
             if class == DatagramClass::Rtp {
                 prefetch(&peer.ingress);
                 prefetch(&peer.sources);
@@ -31,12 +34,14 @@ impl WorkerCore {
                 prefetch(peer_sender);
             }
         }
+
         let publishers = || publishers[..count].iter().map(|index| &self.peers[*index]);
         for peer in publishers() {
             peer.ingress.prefetch_streams();
             prefetch_slice(&peer.sources);
             prefetch_slice(&peer.published);
         }
+
         for track in publishers().flat_map(|peer| &peer.published).filter_map(|track| self.tracks.get(*track)) {
             prefetch_slice(&track.sources);
             prefetch_slice(&track.subscribers[..track.subscribers.len().min(FIRST_SUBSCRIBERS)]);

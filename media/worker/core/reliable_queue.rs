@@ -155,9 +155,11 @@ impl ReliableQueue {
     /// Judges the client's rate, after the association has taken what it may. Returns the number of dropped messages.
     pub(super) fn judge_rate(&mut self, now: Instant) -> usize {
         if self.messages.is_empty() && (!self.is_slow || self.buffered == 0) {
-            (self.period, self.is_slow) = (None, false);
+            self.period = None;
+            self.is_slow = false;
             return 0;
         }
+
         let (minimum, length) = if self.threshold > 0 { (self.threshold, THRESHOLD_PERIOD) } else { DEFAULT_MINIMUM };
         let period = self.period.get_or_insert(Progress { since: now, bytes: 0 });
         let elapsed = now.saturating_duration_since(period.since);
@@ -169,6 +171,7 @@ impl ReliableQueue {
             }
             self.is_slow = is_slow;
         }
+
         if self.is_slow && self.threshold > 0 { self.take_all().len() } else { 0 }
     }
 
@@ -178,7 +181,10 @@ impl ReliableQueue {
     }
 
     pub(super) fn take_all(&mut self) -> VecDeque<Bytes> {
-        (self.bytes, self.period) = (0, self.period.filter(|_| self.is_slow));
+        self.bytes = 0;
+        if !self.is_slow {
+            self.period = None;
+        }
         std::mem::take(&mut self.messages)
     }
 }
@@ -193,6 +199,7 @@ mod tests {
         let start = Instant::now();
         let mut queue = ReliableQueue::new(0, false, start);
         (0..8).for_each(|_| queue.push(vec![0; SEND_AHEAD_BYTES.0].into()));
+
         let changes = (0..12).filter_map(|step| {
             let now = start + SEND_AHEAD * step;
             queue.set_buffered(0, now);

@@ -42,7 +42,8 @@ pub(super) struct Source {
 impl Source {
     /// Creates a source without packets.
     pub(super) fn new(layer: u8, codec: Codec, kind: Kind, numbering_id: u64) -> Self {
-        let (history, rate) = (History::new(kind), SourceRate::default());
+        let history = History::new(kind);
+        let rate = SourceRate::default();
         Self { layer, codec, numbering_id, newest: 0, history, rate, report: None }
     }
 }
@@ -244,6 +245,7 @@ impl Track {
         if std::mem::replace(&mut self.muted, muted) == muted {
             return;
         }
+
         // Pictures from a muted time must never be replayed.
         self.sources.iter_mut().for_each(|source| source.history.forget_key_frame());
         for subscriber in &mut self.subscribers {
@@ -282,7 +284,8 @@ impl Track {
     /// Continues subscriptions with the source's numbering, and restarts the others. The source comes from another
     /// worker.
     pub(super) fn continue_or_restart_subscribers(&mut self, source: usize) {
-        let (layer, numbering_id) = (self.sources[source].layer, self.sources[source].numbering_id);
+        let layer = self.sources[source].layer;
+        let numbering_id = self.sources[source].numbering_id;
         for subscriber in
             self.subscribers.iter_mut().filter(|subscriber| subscriber.last_numbering_id != Some(numbering_id))
         {
@@ -298,7 +301,9 @@ impl Track {
         else {
             return;
         };
-        if let Some(subscriber) = self.subscriber_mut(peer, ssrc).filter(|_| last_numbering_id != numbering_id)
+
+        if let Some(subscriber) = self.subscriber_mut(peer, ssrc)
+            && last_numbering_id != numbering_id
             && let Some((layer, _)) = subscriber.subscription.newest_source()
         {
             subscriber.subscription.source_restarted(layer);
@@ -306,7 +311,7 @@ impl Track {
     }
 
     /// Adds the source of a publisher that has migrated here. A source with the same numbering stays, with its history.
-    pub(super) fn import_source(&mut self, (layer, codec, numbering_id): (u8, Codec, u64)) -> usize {
+    pub(super) fn import_source(&mut self, layer: u8, codec: Codec, numbering_id: u64) -> usize {
         let known = self.sources.iter().position(|source| source.layer == layer && source.codec == codec);
         match known {
             Some(place) if self.sources[place].numbering_id == numbering_id => place,
@@ -327,7 +332,8 @@ impl Track {
 
     /// Restarts the subscriptions that were sent another numbering.
     fn restart_mismatched_subscribers(&mut self, source: usize) {
-        let (layer, numbering_id) = (self.sources[source].layer, self.sources[source].numbering_id);
+        let layer = self.sources[source].layer;
+        let numbering_id = self.sources[source].numbering_id;
         let other = |subscriber: &&mut Subscriber| {
             subscriber.last_numbering_id.is_some_and(|last_numbering_id| last_numbering_id != numbering_id)
         };
@@ -375,10 +381,12 @@ impl SourceRate {
         self.bytes[spatial] += (packet.payload.len() + PACKET_OVERHEAD) as u64;
         self.spatial_seen = self.spatial_seen.max(spatial as u8);
         self.temporal_seen = self.temporal_seen.max(packet.info.temporal);
+
         let last = self.last_packet.replace(now);
         if packet.timestamp == self.frame && last.is_some() {
             return false;
         }
+
         self.frame = packet.timestamp;
         self.pause = last.map_or(Duration::ZERO, |last| now.saturating_duration_since(last)).min(STILL_PICTURE_MAX);
         let is_resumed = self.pause >= LAYER_TIMEOUT && packet.info.key_frame && packet.info.frame_start;
@@ -386,6 +394,7 @@ impl SourceRate {
             // The rest of this interval would make the layer seem cheap.
             self.measured_at = None;
         }
+
         is_resumed
     }
 

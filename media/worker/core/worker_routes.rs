@@ -53,6 +53,7 @@ impl WorkerRoutes {
             all[from].writers.push(writer);
             all[to].readers.extend(reader);
         }
+
         all
     }
 
@@ -73,7 +74,8 @@ impl WorkerRoutes {
     pub(super) fn claim_path(
         &mut self,
         now: Instant,
-        (path, local): (Path, SocketAddr),
+        path: Path,
+        local: SocketAddr,
         rank: Rank,
         protected_until: Option<Instant>,
     ) -> bool {
@@ -83,6 +85,7 @@ impl WorkerRoutes {
         if claim == Claim::Refused {
             return false;
         }
+
         // A socket's index gets another address when the machine has lost the former one.
         if let Some(former) = self.paths.insert(path, key).filter(|former| *former != key) {
             table.remove(former, self.worker);

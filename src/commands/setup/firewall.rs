@@ -19,9 +19,12 @@ pub(crate) fn ports(config: &Config) -> Vec<(PortRange, &'static str)> {
     let udp = [config.rtc.udp_ports(), one(if tls.is_on() { tls.port } else { 0 }), one(config.cluster.port)];
     let udp = udp.into_iter().chain(config.turn_udp_port().map(one));
     let Telephone { port, tls_port, rtp_ports, .. } = config.telephone;
-    let sip = [(one(port), "udp"), (one(port), "tcp"), (one(tls_port), "tcp"), (rtp_ports, "udp")]
-        .into_iter()
-        .filter(|_| port != 0);
+
+    let sip = if port == 0 {
+        Vec::new()
+    } else {
+        vec![(one(port), "udp"), (one(port), "tcp"), (one(tls_port), "tcp"), (rtp_ports, "udp")]
+    };
     tcp.chain(udp.map(|port| (port, "udp"))).chain(sip).filter(|(port, _)| port.first != 0).collect()
 }
 
@@ -42,6 +45,7 @@ impl Firewall {
             false => format!("{first}{dash}{last}"),
         };
         let words = |text: String| text.split(' ').map(str::to_owned).collect();
+
         match self {
             Self::Ufw => ports(config)
                 .into_iter()
@@ -66,12 +70,14 @@ mod tests {
         let mut config = Config::default();
         config.tls.domain = vec!["meet.example.org".into()];
         config.rtc.udp_port = PortRange { first: 7882, last: 7885 };
+
         let text = |firewall: Firewall| {
             let commands = firewall.commands(&config);
             commands.iter().map(|words| words.join(" ")).collect::<Vec<_>>().join("\n")
         };
         let ufw = ["443/tcp", "80/tcp", "7881/tcp", "7946/tcp", "7882:7885/udp", "443/udp", "7946/udp"];
         assert_eq!(text(Firewall::Ufw), ufw.map(|port| format!("ufw allow {port}")).join("\n"));
+
         let firewalld = ["443/tcp", "80/tcp", "7881/tcp", "7946/tcp", "7882-7885/udp", "443/udp", "7946/udp"];
         let expected = firewalld.map(|port| format!("--add-port={port}")).join(" ");
         assert_eq!(text(Firewall::Firewalld), format!("firewall-cmd --permanent {expected}\nfirewall-cmd --reload"));
@@ -81,7 +87,8 @@ mod tests {
     fn telephone_ports_are_open_once_configured() {
         let mut config = Config::default();
         let before = Firewall::Ufw.commands(&config).len();
-        (config.telephone.port, config.telephone.tls_port) = (5060, 5061);
+        config.telephone.port = 5060;
+        config.telephone.tls_port = 5061;
         let added = Vec::from_iter(Firewall::Ufw.commands(&config)[before..].iter().map(|words| words[2].clone()));
         assert_eq!(added, ["5060/udp", "5060/tcp", "5061/tcp", "10000:11999/udp"]);
     }
@@ -90,7 +97,8 @@ mod tests {
     fn http_port_is_open_only_without_https() {
         assert!(ports(&Config::default()).iter().any(|(port, _)| port.first == 7880));
         let mut config = Config::default();
-        (config.tls.cert_file, config.rtc.tcp_port) = ("cert.pem".into(), 0);
+        config.tls.cert_file = "cert.pem".into();
+        config.rtc.tcp_port = 0;
         assert!(ports(&config).iter().all(|(port, _)| ![0, 7880].contains(&port.first)));
     }
 }

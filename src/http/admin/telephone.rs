@@ -81,14 +81,17 @@ pub(super) async fn telephone(_: Viewer, State(state): State<Arc<HttpState>>) ->
         started_ms: call.started_ms,
         reason: call.reason,
     });
+
     let mut body = TelephoneBody {
         nodes: Vec::new(),
         missing: gateways.missing(),
         registrations: Vec::new(),
         calls: calls.collect(),
     };
+
     for (node, status) in gateways.answered {
-        let (node_id, (last_refusal_ms, last_refusal)) = (node.node_id.to_string(), status.last_refusal.unzip());
+        let node_id = node.node_id.to_string();
+        let (last_refusal_ms, last_refusal) = status.last_refusal.unzip();
         let registrations = status.registrations.into_iter();
         body.registrations.extend(registrations.map(|it| RegistrationBody {
             provider: it.provider,
@@ -97,5 +100,6 @@ pub(super) async fn telephone(_: Viewer, State(state): State<Arc<HttpState>>) ->
         }));
         body.nodes.push(SipNodeBody { node_id, address: status.address, last_refusal, last_refusal_ms });
     }
+
     answer(&body)
 }

@@ -25,17 +25,20 @@ pub(super) async fn serve(
         url: url(state, headers, info.input_type()).unwrap_or_default(),
         ..info
     };
+
     let info = match method {
         "CreateIngress" => {
             let request: lk::CreateIngressRequest = call.read()?;
             let action = action_for(&request.name, &request.participant_identity, &request.url);
             caller.may(action, Object::Room(&request.room_name))?;
+
             if request.url.is_empty() && url(state, headers, request.input_type()).is_none() {
                 return Err(TwirpError::new(
                     Code::FailedPrecondition,
                     "RTMP is off: set ingress.rtmp_port, or use WHIP",
                 ));
             }
+
             let info = ingress.create(request, &limits).await?;
             audit(state, caller, AuditAction::LinkCreated, &info);
             info
@@ -91,7 +94,8 @@ fn action_for(name: &str, identity: &str, source_url: &str) -> Action {
 
 /// The address for a sender; `None` if this node knows of no RTMP port.
 fn url(state: &HttpState, headers: &HeaderMap, input: lk::IngressInput) -> Option<String> {
-    let (settings, page) = (&state.ingress.settings, public_url(state, headers));
+    let settings = &state.ingress.settings;
+    let page = public_url(state, headers);
     match input {
         lk::IngressInput::RtmpInput if settings.rtmp_base_url.is_empty() => {
             Some(format!("rtmp://{}:{}/live", page.parse::<Uri>().ok()?.host()?, state.ingress.rtmp_port()?))

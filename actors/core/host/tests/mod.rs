@@ -65,11 +65,13 @@ impl Host {
         config.room.defaults.empty_timeout_s = 100_000;
         config.webhook_urls.set(vec!["hook".into()]);
         change(&mut config);
+
         let now = calendar.at;
         let mut state = RoomState::new(Arc::new(config), RoomKey(1), name, Numbers::default(), calendar, seed);
         if let Some(document) = document {
             state = state.restore(document);
         }
+
         let room = HostedRoom::new(state, member("ND_me"), epoch(1));
         let mut host =
             Self { room, standby: Replicas::default(), in_flight: Vec::new(), effects: Vec::new(), now, requests: 0 };
@@ -124,7 +126,8 @@ impl Host {
     }
 
     fn connect(&mut self, join: Join) -> String {
-        let (identity, request) = (join.claims.sub.clone(), self.join_with(join));
+        let identity = join.claims.sub.clone();
+        let request = self.join_with(join);
         self.replicate();
         let Some(RoomReply::Session(Ok(first))) = self.reply(request) else { panic!("{identity} has not joined") };
         let sid = first.joined_sid().unwrap();

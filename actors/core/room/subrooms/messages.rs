@@ -23,7 +23,10 @@ const REPEATED_BYTES_MAX: usize = 2 << 20;
 impl RoomState {
     /// Sends a message of this part's participants or of the server to the other parts.
     pub(crate) fn share_message(&mut self, message: &ReliableMessage, channel: Channel, is_metrics: bool) {
-        let Some(channel) = channel_number(channel).filter(|_| self.is_large()) else { return };
+        let Some(channel) = channel_number(channel) else { return };
+        if !self.is_large() {
+            return;
+        }
         // The message may have listed its sender.
         self.share_member(&message.sender);
         self.pass_on(None, SharedMessage { message: message.clone(), channel, age_ms: None, is_metrics });
@@ -38,7 +41,8 @@ impl RoomState {
     }
 
     fn pass_on(&mut self, from: Option<&str>, shared: SharedMessage) {
-        let (homes, is_reliable) = (self.homes_of_destinations(&shared.message), shared.channel == 0);
+        let homes = self.homes_of_destinations(&shared.message);
+        let is_reliable = shared.channel == 0;
         let item = Item::Message(shared).encoded();
         for (id, link) in self.links() {
             match Some(id) != from && (id == ROOT || homes.as_ref().is_none_or(|homes| homes.contains(id))) {
@@ -64,29 +68,34 @@ impl RoomState {
 
     /// The recent reliable messages for the subroom with this id, or for the [`ROOT`].
     pub(super) fn recent_messages(&self, id: &str, now: Instant) -> Vec<Blob> {
-        let (now_ms, mut bytes) = (self.calendar.unix_ms(now), 0);
+        let now_ms = self.calendar.unix_ms(now);
+        let mut bytes = 0;
         let is_needed = |message: &&ReliableMessage| {
             // A subroom can lack messages of its own participants, which they sent to another host or in a rebuilt session.
             let is_for_subroom = || self.homes_of_destinations(message).is_none_or(|homes| homes.contains(id));
             message.has_name() && now_ms - message.at_ms <= REPEATED_AGE_MS && (id == ROOT || is_for_subroom())
         };
+
         let newest = self.log.messages().iter().rev().filter(is_needed).take_while(|message| {
             bytes += message.payload.len();
             bytes <= REPEATED_BYTES_MAX
         });
         let mut items: Vec<Blob> = newest.map(|message| Item::Message(repeated(message, now_ms)).encoded()).collect();
         items.reverse();
+
         items
     }
 
     pub(super) fn message_arrived(&mut self, from: &str, shared: SharedMessage, now: Instant) {
         let Some(channel) = CHANNELS.get(usize::from(shared.channel)).copied() else { return };
         let at_ms = self.calendar.unix_ms(now).saturating_sub(shared.age_ms.unwrap_or(0).max(0));
+
         // Nodes of earlier versions send no position.
         let position =
             shared.message.position.or_else(|| (channel == Channel::Reliable).then(|| self.log.next_position()));
         let message = ReliableMessage::from(ReliableMessageBody { at_ms, position, ..(*shared.message).clone() });
         let is_repeated = shared.age_ms.is_some();
+
         if shared.is_metrics {
             self.deliver(&message, channel, |member| member.permission.can_subscribe_metrics);
             return self.pass_on(Some(from), shared);
@@ -94,19 +103,23 @@ impl RoomState {
         if channel == Channel::Reliable && !self.is_new_message(&message, is_repeated) {
             return;
         }
+
         if channel == Channel::Reliable
             && let Some(packet) = self.part.role.root().and_then(|_| message.payload.read().ok())
         {
             self.observe_message(&message.sender, &packet, now);
         }
+
         if is_repeated {
             self.skip_late_message(&message);
         }
+
         self.deliver_in_turn(&message, channel, now);
         if self.has_subrooms() {
             self.share_member(&message.sender);
             self.pass_on(Some(from), SharedMessage { message: message.clone(), ..shared });
         }
+
         if channel == Channel::Reliable {
             self.log.keep(message);
         }
@@ -120,7 +133,12 @@ impl RoomState {
         {
             return false;
         }
-        let Some(sender) = self.members.get_mut(&message.sender).filter(|_| message.sequence > 0) else { return true };
+
+        let Some(sender) = self.members.get_mut(&message.sender) else { return true };
+        if message.sequence == 0 {
+            return true;
+        }
+
         let is_new = message.sequence > sender.reliable_sequence;
         sender.reliable_sequence = sender.reliable_sequence.max(message.sequence);
         is_new
@@ -128,7 +146,10 @@ impl RoomState {
 
     /// Sends a packet of a data track to the other parts, each of which has its own handle for the track.
     pub(crate) fn share_frame(&mut self, sid: &str, packet: &Bytes) {
-        let Some(member) = self.members.get(sid).filter(|_| self.is_large()) else { return };
+        let Some(member) = self.members.get(sid) else { return };
+        if !self.is_large() {
+            return;
+        }
         let from = member.remote().map(|remote| if self.has_subrooms() { remote.home.clone() } else { ROOT.into() });
         self.share_item(from.as_deref(), &Item::Frame { sid: sid.into(), packet: packet.clone().into() });
     }

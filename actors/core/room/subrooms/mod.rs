@@ -65,7 +65,8 @@ impl RoomState {
     pub(super) fn choose_role(&mut self) {
         let Some(id) = id_of(&self.room.name) else { return };
         self.part.role = Role::Subroom(Box::new(Subroom::new(id.into(), self.calendar.at)));
-        (self.room.parts.instance, self.room.start_is_unreported) = (self.ids.seed(), false);
+        self.room.parts.instance = self.ids.seed();
+        self.room.start_is_unreported = false;
         self.room.settings = crate::RoomSettings::default();
         self.members.keep_track_keys();
         self.closes_at = Some(self.calendar.at + self.departure_timeout());
@@ -74,7 +75,9 @@ impl RoomState {
     /// Continues as the root or subroom that the room's record describes.
     pub(super) fn restore_parts(&mut self, now: Instant) {
         if let Some(subroom) = self.part.role.subroom_mut() {
-            subroom.awaits_until = subroom.awaits_until.filter(|_| !self.room.is_configured);
+            if self.room.is_configured {
+                subroom.awaits_until = None;
+            }
             self.counted = self.room.parts.counted;
         } else if !self.room.parts.subrooms.is_empty() {
             self.become_root(now);
@@ -103,13 +106,18 @@ impl RoomState {
     }
 
     fn part_message(&mut self, from: MemberId, mut message: SubroomMessage, now: Instant) {
-        let Some(id) = id_of(&message.subroom).filter(|_| message.is_for_root == self.part.decides()) else {
+        let Some(id) = id_of(&message.subroom) else { return };
+        if message.is_for_root != self.part.decides() {
             return;
-        };
+        }
+
         let id = if message.is_for_root { id.to_owned() } else { ROOT.to_owned() };
-        if let Some(origin) = message.origin.take().filter(|_| message.is_for_root) {
+        if let Some(origin) = message.origin.take()
+            && message.is_for_root
+        {
             self.begin_attachment(&id, &from, &message, origin, now);
         }
+
         let Some(link) = self.link(&id).filter(|link| link.node == from && link.attachment == message.attachment)
         else {
             self.root_has_moved(&from, &message, now);
@@ -119,14 +127,17 @@ impl RoomState {
             self.refuse(from, &message);
             return self.detach(&id, false, now);
         }
+
         let items: Vec<Item> = message.items.iter().filter_map(|item| decode(&item.bytes()).ok()).collect();
         let has_data = items.iter().any(|item| matches!(item, Item::Message(shared) if shared.channel == 0));
         let credit = has_data.then(|| link.watch(message.number, now));
+
         for item in items {
             if !self.closed && self.link(&id).is_some() {
                 self.handle_item(&id, item, now);
             }
         }
+
         self.attach_credit(credit);
     }
 
@@ -241,13 +252,18 @@ impl RoomState {
 
     fn update_sources(&mut self) {
         let changes = Some(self.members.track_changes());
-        let Some((me, _)) = self.part.host.as_ref().filter(|_| self.part.sharing.sources_of != changes) else { return };
+        let Some((me, _)) = self.part.host.as_ref() else { return };
+        if self.part.sharing.sources_of == changes {
+            return;
+        }
+
         self.part.sharing.sources_of = changes;
         let mut sources = BTreeMap::new();
         for publisher in self.members.publishers().filter(|publisher| !self.is_arriving(publisher)) {
             let node = publisher.media_node(me);
             sources.extend(publisher.tracks().values().filter_map(|track| Some((track.facts.key, node?.clone()))));
         }
+
         if sources != self.part.sharing.sources {
             self.part.sharing.sources.clone_from(&sources);
             self.effects.push_back(RoomEffect::TrackSources(sources));

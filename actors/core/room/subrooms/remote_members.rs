@@ -30,21 +30,27 @@ impl RoomState {
         if !self.part.decides() && member.remote().is_some() {
             return;
         }
+
         let home = member.remote().map(|remote| remote.home.clone());
         if self.has_subrooms() && !member.is_shared() {
             return self.share_departure(sid, home.as_deref(), DisconnectReason::UnknownReason);
         }
+
         let mut record = member.remote_record();
         let has_tracks = !record.tracks.is_empty();
         record.is_arriving = has_tracks && self.is_arriving(member);
+
         if self.has_subrooms() {
             record.tracks.iter_mut().for_each(|track| track.is_idle = self.room.idle_microphones.contains(&track.sid));
             // Clients receive the quality of publishers only.
-            record.quality = record.quality.filter(|_| has_tracks);
+            if !has_tracks {
+                record.quality = None;
+            }
             if home.is_none() && has_tracks {
                 record.node = self.part.host.as_ref().and_then(|(me, _)| member.media_node(me)).cloned();
             }
         }
+
         let item = Item::Member(Box::new(record)).encoded();
         if self.part.sharing.records.get(sid) != Some(&item) {
             if has_tracks {
@@ -117,6 +123,7 @@ impl RoomState {
             else {
                 continue;
             };
+
             if self.is_large() && info.sid == sid && !self.members.has_identity(&info.identity) {
                 self.insert_remote(&info, &record.token, session.data.handles);
                 if let Some(member) = self.members.get_mut(&sid) {
@@ -137,7 +144,9 @@ impl RoomState {
     ) {
         let bare = lk::ParticipantInfo { sid: info.sid.clone(), identity: info.identity.clone(), ..Default::default() };
         let mut member = Member::new(bare, Endpoint::Remote(Remote { token: token.clone(), ..Remote::default() }));
-        (member.auto_subscribe, member.listing, member.data.handles) = (false, Listing::Unlisted, handles);
+        member.auto_subscribe = false;
+        member.listing = Listing::Unlisted;
+        member.data.handles = handles;
         self.members.insert(member);
     }
 
@@ -148,36 +157,49 @@ impl RoomState {
         mut info: lk::ParticipantInfo,
         now: Instant,
     ) -> Vec<OpenedTrack> {
-        let (sid, tracks) = (info.sid.clone(), track_facts(record.tracks, &info));
+        let sid = info.sid.clone();
+        let tracks = track_facts(record.tracks, &info);
         let Some(member) = self.members.get_mut(&sid) else { return Vec::new() };
-        let (was_visible, was_listed, had_tracks) = (member.visible(), member.is_listed(), !member.tracks().is_empty());
+
+        let was_visible = member.visible();
+        let was_listed = member.is_listed();
+        let had_tracks = !member.tracks().is_empty();
         let RemoteRecord { home, node, is_host, may_record, token, .. } = record;
         let token = TokenFacts { may_record, ..token };
-        let node = member.remote().filter(|_| record.is_arriving).and_then(|remote| remote.node.clone()).or(node);
+
+        let node =
+            if record.is_arriving { member.remote().and_then(|remote| remote.node.clone()).or(node) } else { node };
         if member.remote().is_some_and(|remote| remote.node != node) {
             self.part.sharing.sources_of = None;
         }
+
         let has_new_role = member.is_host() != is_host;
         member.endpoint = Endpoint::Remote(Remote { home, node, is_host, token });
-        (member.dependent, member.concealed, member.waits) = (record.is_dependent, record.is_concealed, record.waits);
-        (member.listing, member.data.blobs) = (record.listing, record.blobs);
+        member.dependent = record.is_dependent;
+        member.concealed = record.is_concealed;
+        member.waits = record.waits;
+        member.listing = record.listing;
+        member.data.blobs = record.blobs;
         member.quality = record.quality.unwrap_or((Quality::Excellent, 5.0));
         member.permission = info.permission.clone().unwrap_or_default();
+
         let audience: lk::SubscriptionPermission = record.audience.read().unwrap_or_default();
         let has_new_audience = std::mem::replace(&mut member.audience, audience.clone()) != audience;
+
         // Of two hosts of its part, the one with the lower version may have won. Clients would ignore its updates.
         info.version = info.version.max(member.info.version);
         // An equal info would encode its attributes in another order, which looks like a change.
         let before = (member.info != info).then(|| std::mem::replace(&mut member.info, info));
         let is_visible = member.visible();
 
-        self.announce_remote(&sid, (was_listed, before.is_some()), had_tracks, now);
+        self.announce_remote(&sid, was_listed, before.is_some(), had_tracks, now);
         let opened = self.update_remote_tracks(&sid, tracks, now);
         if was_listed && !is_visible {
             self.drop_client_subscribers(&sid);
         } else if had_tracks && (has_new_audience || has_new_role || (is_visible && !was_visible)) {
             self.reconcile_publisher(&sid);
         }
+
         self.update_remote_data_tracks(&sid, before.map(|info| info.data_tracks), has_new_audience);
         opened
     }
@@ -186,18 +208,28 @@ impl RoomState {
     pub(super) fn announce_remote(
         &mut self,
         sid: &str,
-        (was_listed, is_changed): (bool, bool),
+        was_listed: bool,
+        is_changed: bool,
         had_tracks: bool,
         now: Instant,
     ) {
-        let Some(member) = self.members.get(sid).filter(|_| self.members.all().next().is_some()) else { return };
+        let Some(member) = self.members.get(sid) else { return };
+        if self.members.all().next().is_none() {
+            return;
+        }
+
         let is_urgent = had_tracks || member.info.is_publisher;
         if member.is_listed() && (is_changed || !was_listed) {
             let may_send = !was_listed && member.listing != Listing::Viewer;
-            let (identity, info) = (member.info.identity.clone(), member.encoded_info().clone());
+            let identity = member.info.identity.clone();
+            let info = member.encoded_info().clone();
             self.broadcast_participant(Update { sid: sid.into(), identity, info }, is_urgent, now);
+
             if may_send {
-                let sent_at = self.updates.hasten(now).filter(|_| !is_urgent).unwrap_or(now);
+                let sent_at = match self.updates.hasten(now) {
+                    Some(at) if !is_urgent => at,
+                    _ => now,
+                };
                 self.delay_messages(sid, sent_at);
             }
         } else if was_listed && !member.is_listed() {
@@ -214,6 +246,7 @@ impl RoomState {
             self.members.remove_track(sid, &track_sid);
             self.drop_subscribers(&track_sid);
         }
+
         let mut opened = Vec::new();
         for facts in tracks {
             match self.members.get_mut(sid).and_then(|member| member.track_mut(&facts.info.sid)) {
@@ -230,6 +263,7 @@ impl RoomState {
                 }
             }
         }
+
         opened
     }
 
@@ -237,17 +271,21 @@ impl RoomState {
     fn update_remote_data_tracks(&mut self, sid: &str, before: Option<Vec<lk::DataTrackInfo>>, has_new_audience: bool) {
         let Some(member) = self.members.get_mut(sid) else { return };
         let is_changed = before.is_some();
-        let (mut ended, current) = (before.unwrap_or_default(), member.info.data_tracks.clone());
+        let mut ended = before.unwrap_or_default();
+        let current = member.info.data_tracks.clone();
         ended.retain(|old| current.iter().all(|info| info.sid != old.sid));
         member.data.handles.retain(|published, _| ended.iter().all(|old| old.pub_handle != u32::from(*published)));
+
         let published = current.iter().filter_map(|info| u16::try_from(info.pub_handle).ok());
         let new: Vec<u16> = published.filter(|published| !member.data.handles.contains_key(published)).collect();
         self.drop_data_subscribers(&ended);
+
         for published in new {
             if let Some((handle, member)) = self.next_data_handle().zip(self.members.get_mut(sid)) {
                 member.data.handles.insert(published, handle);
             }
         }
+
         if !current.is_empty() && (is_changed || has_new_audience) {
             self.reconcile_data_tracks();
         }

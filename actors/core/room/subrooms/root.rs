@@ -52,15 +52,20 @@ impl RoomState {
         if !subrooms.contains_key(id) && subrooms.len() < 2 * SUBROOMS_MAX {
             self.add_subroom(id, origin.region, now);
         }
+
         let Some(branch) = self.part.role.root_mut().and_then(|root| root.subrooms.get_mut(id)) else { return };
         if branch.link.is_some() && branch.epoch.as_ref() > Some(&origin.epoch) {
             return;
         }
+
         let link = Link::new(from.clone(), first.subroom.clone(), first.attachment, None, now);
-        (branch.link, branch.epoch) = (Some(link), Some(origin.epoch));
+        branch.link = Some(link);
+        branch.epoch = Some(origin.epoch);
+
         if let Some(record) = self.room.parts.subrooms.get_mut(id) {
             branch.was_lost |= record.node.is_some() && record.instance != origin.instance;
-            (record.node, record.instance) = (Some(from.clone()), origin.instance);
+            record.node = Some(from.clone());
+            record.instance = origin.instance;
         }
     }
 
@@ -81,9 +86,11 @@ impl RoomState {
         let branch = self.part.role.root_mut().and_then(|root| root.subrooms.get_mut(id));
         let was_lost = branch.is_some_and(|branch| std::mem::take(&mut branch.was_lost));
         self.remove_members_of(id, &named, was_lost, now);
+
         for sid in std::mem::take(&mut self.part.sharing.touched) {
             self.share_member(&sid);
         }
+
         let changes = self.meeting.rules().into_iter().map(|(key, record)| (key, Some(record))).collect();
         // The subroom may have missed an announcement.
         let mut items = vec![self.room_item(true).encoded(), Item::Rules { changes, is_whole: true }.encoded()];
@@ -92,10 +99,13 @@ impl RoomState {
         items.extend(self.part.sharing.records.iter().filter(|(sid, _)| is_needed(sid)).map(|(_, item)| item.clone()));
         items.push(Item::Complete.encoded());
         items.extend(self.recent_messages(id, now));
+
         let Some(root) = self.part.role.root_mut() else { return };
         root.has_new_levels = true;
         let Some(Branch { link: Some(link), is_known, .. }) = root.subrooms.get_mut(id) else { return };
-        (link.named, *is_known) = (None, true);
+
+        link.named = None;
+        *is_known = true;
         items.into_iter().for_each(|item| link.push(item));
         link.flush(&mut self.effects);
     }
@@ -106,12 +116,16 @@ impl RoomState {
         if self.room.is_configured || !self.take_over_room(room) {
             return;
         }
+
         // This metadata was set after the loss.
         if self.metadata_changed || !metadata.is_empty() {
             self.room.settings.metadata = metadata;
         }
+
         tracing::warn!("the room was lost with its standby, and continues with what a subroom knows of it");
-        (self.room.is_configured, self.room.start_is_unreported) = (true, false);
+        self.room.is_configured = true;
+        self.room.start_is_unreported = false;
+
         // The room is as old as the lost one now, but lacks its log of calls.
         self.log.forget_calls(self.calendar.unix_ms(now));
         self.meeting.merge(rules);
@@ -122,7 +136,8 @@ impl RoomState {
     /// The subroom's participants stay until it attaches again or its time is over.
     pub(super) fn detach_subroom(&mut self, id: &str, now: Instant) {
         if let Some(branch) = self.part.role.root_mut().and_then(|root| root.subrooms.get_mut(id)) {
-            (branch.link, branch.detached_at) = (None, now);
+            branch.link = None;
+            branch.detached_at = now;
         }
         self.set_levels(id, Vec::new());
     }
@@ -137,6 +152,7 @@ impl RoomState {
                 self.request_quality(&format!("{id}/{codec}"), &track_sid, codec, None, now);
             }
         }
+
         self.room.parts.subrooms.remove(id);
         if let Some(root) = self.part.role.root_mut() {
             root.subrooms.remove(id);
@@ -158,7 +174,9 @@ impl RoomState {
         let Some(root) = self.part.role.root_mut().filter(|root| root.has_new_levels && root.merge_from <= now) else {
             return;
         };
-        (root.has_new_levels, root.merge_from) = (false, now + MERGE_INTERVAL);
+
+        root.has_new_levels = false;
+        root.merge_from = now + MERGE_INTERVAL;
         let mut levels: Vec<(TrackKey, f32)> = root.levels.values().flatten().copied().collect();
         levels.sort_by(|one, other| other.1.total_cmp(&one.1));
         levels.truncate(SPEAKERS_MAX);
@@ -176,12 +194,14 @@ impl RoomState {
     }
 
     fn terms(&mut self) -> Terms {
-        let (has_viewer_place, active_listed_max) = (self.has_viewer_place(), self.active_listed_max());
+        let has_viewer_place = self.has_viewer_place();
+        let active_listed_max = self.active_listed_max();
         Terms { media: self.room.settings.media, has_viewer_place, active_listed_max }
     }
 
     pub(super) fn shared_room(&mut self, is_announced: bool) -> Box<SharedRoom> {
-        let (info, sif_trailer) = (Blob::of(&self.info()), self.room.sif_trailer.clone().into());
+        let info = Blob::of(&self.info());
+        let sif_trailer = self.room.sif_trailer.clone().into();
         Box::new(SharedRoom { info, sif_trailer, terms: self.terms(), is_announced })
     }
 
@@ -213,10 +233,13 @@ impl RoomState {
         if now < root.tick_at {
             return;
         }
+
         root.tick_at = now + HEARTBEAT_INTERVAL;
         root.admissions.retain(|_, admission| now < admission.until);
         let grace = Duration::from_secs(self.config.reconnect_grace_s.into());
-        let (mut silent, mut lost) = (Vec::new(), Vec::new());
+
+        let mut silent = Vec::new();
+        let mut lost = Vec::new();
         for (id, branch) in &mut root.subrooms {
             match &mut branch.link {
                 Some(link) if link.is_silent(now) => silent.push(id.clone()),
@@ -225,6 +248,7 @@ impl RoomState {
                 None => {}
             }
         }
+
         silent.iter().for_each(|id| self.detach(id, true, now));
         lost.iter().for_each(|id| self.remove_subroom(id, true, now));
     }
@@ -233,28 +257,35 @@ impl RoomState {
         if !self.has_subrooms() {
             return;
         }
+
         self.announce_new_host();
         self.merge_speakers(now);
         self.share_rules();
+
         let terms = Some(self.terms());
         if self.part.role.root_mut().is_some_and(|root| std::mem::replace(&mut root.terms, terms) != terms) {
             let item = self.room_item(false);
             self.share_item(None, &item);
         }
+
         let Some(root) = self.part.role.root_mut() else { return };
         if !root.lacks_members() {
             root.awaits_until = None;
         }
+
         if root.flush_from <= now || self.closed {
             for link in root.subrooms.values_mut().filter_map(|it| it.link.as_mut()).filter(|link| link.has_items()) {
                 link.flush(&mut self.effects);
                 root.flush_from = now + FLUSH_INTERVAL;
             }
         }
+
         if root.subrooms.is_empty() {
-            (self.part.role, self.part.sharing) = (Role::Alone, Sharing::default());
+            self.part.role = Role::Alone;
+            self.part.sharing = Sharing::default();
             self.effects.push_back(RoomEffect::TrackSources(BTreeMap::new()));
         }
+
         if !self.closed {
             self.update_closing_time(now);
         }

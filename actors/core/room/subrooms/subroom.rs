@@ -21,24 +21,30 @@ const LOCATE_BACKOFF: Backoff = Backoff::from_millis(15, 1_000);
 
 impl RoomState {
     pub(super) fn root_located(&mut self, host: Option<MemberId>, now: Instant) {
-        let Some(((_, epoch), node)) = self.part.host.clone().zip(host).filter(|_| !self.closed && !self.retired)
-        else {
+        let host = if self.closed || self.retired { None } else { host };
+        let Some(((_, epoch), node)) = self.part.host.clone().zip(host) else {
             return self.detach_from_root(false, now);
         };
+
         for sid in self.members.sids() {
             self.share_member(&sid);
         }
+
         let origin = Origin { instance: self.room.parts.instance, epoch, region: self.config.node.region.clone() };
         let attachment = self.ids.seed().max(ANY_ATTACHMENT + 1);
         let mut link = Link::new(node, self.room.name.clone(), attachment, Some(origin), now);
         if self.room.is_configured {
             link.push(Item::LastKnown { room: self.shared_room(false), rules: self.meeting.rules() }.encoded());
         }
+
         self.part.sharing.records.values().for_each(|item| link.push(item.clone()));
         link.push(Item::Complete.encoded());
         self.recent_messages(ROOT, now).into_iter().for_each(|item| link.push(item));
+
         if let Some(subroom) = self.part.role.subroom_mut() {
-            (subroom.link, subroom.locate, subroom.tick_at) = (Some(link), None, now + HEARTBEAT_INTERVAL);
+            subroom.link = Some(link);
+            subroom.locate = None;
+            subroom.tick_at = now + HEARTBEAT_INTERVAL;
         }
     }
 
@@ -46,15 +52,18 @@ impl RoomState {
     pub(super) fn detach_from_root(&mut self, suspects_node: bool, now: Instant) {
         let Some(subroom) = self.part.role.subroom_mut() else { return };
         let pause = LOCATE_BACKOFF.pause(subroom.failures);
-        let failed_host = subroom.link.take().map(|link| link.node).filter(|_| suspects_node);
-        (subroom.locate, subroom.failures) = (Some((now + pause, failed_host)), subroom.failures.saturating_add(1));
+        let link = subroom.link.take();
+        let failed_host = if suspects_node { link.map(|link| link.node) } else { None };
+        subroom.locate = Some((now + pause, failed_host));
+        subroom.failures = subroom.failures.saturating_add(1);
     }
 
     /// Handles a message from outside the attachment, with which a root may announce its new host.
     pub(super) fn root_has_moved(&mut self, from: &MemberId, message: &SubroomMessage, now: Instant) {
-        let Some(subroom) = self.part.role.subroom_mut().filter(|_| message.attachment == ANY_ATTACHMENT) else {
+        let Some(subroom) = self.part.role.subroom_mut() else { return };
+        if message.attachment != ANY_ATTACHMENT {
             return;
-        };
+        }
         if subroom.link.as_ref().map_or(subroom.locate.is_some(), |link| link.node != *from) {
             subroom.failures = 0;
             self.detach_from_root(false, now);
@@ -80,7 +89,9 @@ impl RoomState {
         if let Some(link) = subroom.link.as_mut().filter(|link| link.has_items()) {
             link.flush(&mut self.effects);
         }
-        if let Some((_, failed_host)) = subroom.locate.take_if(|(at, _)| *at <= now).filter(|_| !self.closed) {
+        if let Some((_, failed_host)) = subroom.locate.take_if(|(at, _)| *at <= now)
+            && !self.closed
+        {
             self.effects.push_back(RoomEffect::LocateRoot { failed_host, create: self.members.counts().sessions > 0 });
         }
     }
@@ -115,7 +126,9 @@ impl RoomState {
     fn root_state_complete(&mut self, now: Instant) {
         let Some(subroom) = self.part.role.subroom_mut() else { return };
         let Some(named) = subroom.link.as_mut().and_then(|link| link.named.take()) else { return };
-        (subroom.failures, subroom.awaits_until, self.room.is_configured) = (0, None, true);
+        subroom.failures = 0;
+        subroom.awaits_until = None;
+        self.room.is_configured = true;
         let gone = self.members.everybody().filter(|it| it.remote().is_some() && !named.contains(&it.info.sid));
         for sid in gone.map(|member| member.info.sid.clone()).collect::<Vec<_>>() {
             self.remove(&sid, DisconnectReason::UnknownReason, now);
@@ -125,9 +138,14 @@ impl RoomState {
     fn mirror_room(&mut self, room: &SharedRoom) {
         let without_numbers = |info: lk::Room| lk::Room { num_participants: 0, num_publishers: 0, ..info };
         let before = without_numbers(self.info());
-        let Some(info) = room.info.read::<lk::Room>().ok().filter(|_| self.take_over_room(room)) else { return };
+        let Some(info) = room.info.read::<lk::Room>().ok() else { return };
+        if !self.take_over_room(room) {
+            return;
+        }
+
         self.counted = (info.num_participants as usize, info.num_publishers as usize, info.active_recording);
         self.room.parts.counted = self.counted;
+
         // A replica that is found later must not replace the root's metadata.
         self.metadata_changed = true;
         if let Some(subroom) = self.part.role.subroom_mut() {
@@ -143,7 +161,9 @@ impl RoomState {
         let Ok(info) = room.info.read::<lk::Room>() else { return false };
         let own = &mut *self.room;
         own.settings = RoomSettings::of_room(&info, room.terms.media, lk::RoomEgress::default());
-        (own.sid, own.creation_time_ms, own.codecs) = (info.sid, info.creation_time_ms, info.enabled_codecs);
+        own.sid = info.sid;
+        own.creation_time_ms = info.creation_time_ms;
+        own.codecs = info.enabled_codecs;
         own.sif_trailer = room.sif_trailer.bytes().to_vec();
         true
     }
@@ -153,10 +173,13 @@ impl RoomState {
         else {
             return;
         };
-        let (sid, is_own) = (info.sid.clone(), record.home == subroom.id);
+
+        let sid = info.sid.clone();
+        let is_own = record.home == subroom.id;
         if let Some(named) = subroom.link.as_mut().and_then(|link| link.named.as_mut()) {
             named.insert(sid.clone());
         }
+
         let idle: Vec<(String, bool)> = record.tracks.iter().map(|track| (track.sid.clone(), track.is_idle)).collect();
         let mut opened = Vec::new();
         if !is_own {
@@ -171,9 +194,11 @@ impl RoomState {
                     self.insert_remote(&info, &record.token, BTreeMap::new());
                 }
             }
+
             opened = self.update_remote(record, info, now);
             self.repeat_quality_requests(&sid);
         }
+
         for (track_sid, is_idle) in idle {
             let is_new = opened.iter().any(|(track, is_new)| *is_new && track.info.sid == track_sid);
             let is_published = self.members.publisher_of(&track_sid) == Some(&sid);

@@ -5,7 +5,8 @@ use crate::room::tests::*;
 impl Room {
     /// Joins and gets metadata of this size, and an attribute of 50,000 bytes.
     fn join_with_values(&mut self, identity: &str, bytes: usize) -> String {
-        let (sid, large) = (self.join(identity), "x".repeat(bytes));
+        let sid = self.join(identity);
+        let large = "x".repeat(bytes);
         let attributes = vec![("notes".to_owned(), "x".repeat(50_000))];
         self.state
             .update_participant(
@@ -17,6 +18,7 @@ impl Room {
                 self.now,
             )
             .unwrap();
+
         sid
     }
 
@@ -48,10 +50,12 @@ fn kept_values_are_replicated_limited_and_expire() {
         let sid = room.join_with_values(identity, 400_000);
         room.state.remove(&sid, DisconnectReason::ClientInitiated, room.now);
     }
+
     let kept: Vec<String> = room.state.document().room.omitted_values.into_iter().map(|it| it.identity).collect();
     assert_eq!(kept, ["bob", "cy"]);
     let deadline = room.state.room.omitted_values.deadline(room.state.calendar).unwrap();
     assert!(deadline > room.now + Duration::from_secs(100));
+
     room.state.handle_timeout(deadline);
     assert!(room.state.room.omitted_values.is_empty());
 }

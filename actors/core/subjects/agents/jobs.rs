@@ -26,6 +26,7 @@ impl Agents {
             worker_id,
             ..Default::default()
         };
+
         true
     }
 
@@ -108,8 +109,10 @@ impl Agents {
     fn end_job(&mut self, job_id: &str, status: JobStatus, error: String, cx: &Context<'_>) {
         self.forget(job_id);
         if let Some(state) = self.state_mut(job_id) {
-            (state.status, state.error) = (status as i32, error);
-            (state.updated_at, state.ended_at) = (cx.unix_ns, cx.unix_ns);
+            state.status = status as i32;
+            state.error = error;
+            state.updated_at = cx.unix_ns;
+            state.ended_at = cx.unix_ns;
         }
     }
 
@@ -145,6 +148,7 @@ impl Agents {
             let error = if state.status() == JobStatus::JsFailed { state.error } else { AGENT_LOST.into() };
             self.end_job(job_id, JobStatus::JsFailed, error, cx);
         }
+
         if self.job_of_agent(&state.participant_identity).is_none()
             && let Some(sid) = agent_sid(cx.members, &state.participant_identity)
         {
@@ -157,6 +161,7 @@ impl Agents {
         if self.dismissed.remove(&info.sid).is_none() && info.kind == lk::participant_info::Kind::Agent as i32 {
             self.agent_left(&info.identity, reason, cx);
         }
+
         let mut needless = Vec::new();
         for dispatch in self.dispatches.values() {
             let abandoned = jobs_of(dispatch).iter().filter(|job| is_abandoned(cx.members, job));
@@ -166,6 +171,7 @@ impl Agents {
                 without_agent.partition(|job| state_of(job).status() == JobStatus::JsPending);
             needless.extend(waiting.into_iter().chain(past.into_iter().rev().skip(PAST_JOBS_MAX)).cloned());
         }
+
         needless.iter().for_each(|job| self.discard_job(job, cx));
     }
 
@@ -194,7 +200,7 @@ impl Agents {
             _ => {
                 // A worker that reports on its jobs also claims them when it returns. If it does not, it has crashed, and its
                 // agent has left for that reason. Any other worker may have returned unnoticed.
-                let lost = self.lost.get(&job.id).copied().filter(|_| self.reported.contains(&job.id));
+                let lost = if self.reported.contains(&job.id) { self.lost.get(&job.id).copied() } else { None };
                 terminate_job(&job, cx);
                 self.end_job(&job.id, JobStatus::JsSuccess, String::new(), cx);
                 self.lost.extend(lost.map(|at| (job.id.clone(), at)));
@@ -214,10 +220,12 @@ impl Agents {
                 self.removals.push((sid, DisconnectReason::ParticipantRemoved));
             }
         }
+
         self.left.retain(|_, until| *until > cx.now);
         for job_id in due(&mut self.failed, cx.now) {
             self.restart_job(&job_id, cx);
         }
+
         for job_id in due(&mut self.lost, cx.now) {
             let sid = self.job(&job_id).and_then(|job| agent_sid(cx.members, &state_of(job).participant_identity));
             let agent = sid.and_then(|sid| cx.members.get(&sid));

@@ -23,12 +23,14 @@ const CHAT_CHARS_MAX: usize = 500;
 impl BigBlueButton {
     pub(super) async fn create(&self, request: &Request, body: Bytes) -> Result<Xml, Failure> {
         let candidate = Meeting::read(request, now_ms())?;
-        let (origin, known) = (candidate.origin.clone(), self.registry.table().open(candidate.key()));
+        let origin = candidate.origin.clone();
+        let known = self.registry.table().open(candidate.key());
         let meeting = match known {
             Some(meeting) => meeting,
             None => self.open(self.prepare(candidate, request, body).await?).await?,
         };
         let xml = summary(&meeting).text("parentMeetingID", "bbb-none");
+
         if meeting.origin == origin {
             tracing::info!(
                 room = meeting.room(),
@@ -38,12 +40,14 @@ impl BigBlueButton {
             );
             return Ok(xml.message("", ""));
         }
+
         let differs = |name, password: &str| request.get(name).is_some_and(|given| !is_same(given, password));
         if differs("attendeePW", &meeting.settings().viewer_password)
             || differs("moderatorPW", &meeting.settings().moderator_password)
         {
             return Err(Failure::new("idNotUnique", "a meeting with this meetingID and other passwords is open"));
         }
+
         Ok(xml.message("duplicateWarning", "this meeting is already open, and keeps its settings"))
     }
 
@@ -55,18 +59,21 @@ impl BigBlueButton {
                 older.id.node_id
             )));
         }
+
         if self.registry.table().has_open(&request.application, OPEN_MAX) {
             return Err(Failure::new(
                 "maxMeetingsReached",
                 format!("an application may have {OPEN_MAX} open meetings"),
             ));
         }
+
         self.options.limits.get().check_room_name(&meeting.room()).map_err(Failure::invalid)?;
         self.add_dial_in(&mut meeting, request)?;
         self.check_addresses(meeting.settings().callback_urls().cloned().collect()).await?;
         if meeting.settings().restrictions.allow_slides() {
             self.add_documents(&mut meeting, request, body).await?;
         }
+
         Ok(meeting)
     }
 
@@ -98,7 +105,7 @@ impl BigBlueButton {
     pub(super) async fn meetings(&self, request: &Request) -> Result<Xml, Failure> {
         let all = self.open_with_attendees(request).await?;
         let xml =
-            Xml::default().list(("meetings", "meeting"), all.iter().map(|(meeting, people)| details(meeting, people)));
+            Xml::default().list("meetings", "meeting", all.iter().map(|(meeting, people)| details(meeting, people)));
         Ok(if all.is_empty() { xml.message("noMeetings", "no meeting is open") } else { xml })
     }
 
@@ -109,12 +116,13 @@ impl BigBlueButton {
             let about = || Xml::default().text("meetingID", &meeting.id).text("meetingName", &meeting.origin.name);
             sessions.extend(people.iter().map(|person| about().text("userName", &person.name)));
         }
+
         let xml = if sessions.is_empty() {
             Xml::default().message("noSessions", "nobody is in a meeting")
         } else {
             Xml::default()
         };
-        Ok(xml.list(("sessions", "meeting"), sessions))
+        Ok(xml.list("sessions", "meeting", sessions))
     }
 
     async fn open_with_attendees(
@@ -127,15 +135,18 @@ impl BigBlueButton {
     }
 
     pub(super) async fn send_chat(&self, request: &Request) -> Result<Xml, Failure> {
-        let (name, text) = (request.get("userName"), request.required("message")?);
+        let name = request.get("userName");
+        let text = request.required("message")?;
         if name.into_iter().chain([text]).any(|it| it.chars().count() > CHAT_CHARS_MAX) {
             return Err(Failure::invalid(format!("message and userName may have {CHAT_CHARS_MAX} characters")));
         }
+
         let message = name.map_or_else(|| text.to_owned(), |name| format!("{name}: {text}"));
         let payload = json!({ "id": random_key(), "message": message }).to_string().into_bytes();
         let user = lk::UserPacket { payload, topic: Some("lk-chat-topic".into()), ..Default::default() };
         let packet =
             Blob::of(&lk::DataPacket { value: Some(lk::data_packet::Value::User(user)), ..Default::default() });
+
         match self.find(request).await? {
             Some(meeting)
                 if self.rooms.call(&meeting.room(), RoomCall::SendData { packet, channel: 0 }).await?.is_done() =>
@@ -151,6 +162,7 @@ impl BigBlueButton {
         if request.get("password").is_some_and(|given| !is_same(given, &named.settings().moderator_password)) {
             return Err(Failure::new("invalidPassword", "password is not that of the moderators"));
         }
+
         let open: Vec<_> =
             self.registry.table().of_key(named.key()).filter(|it| it.stage == Stage::Open).cloned().collect();
         for meeting in open {
@@ -162,12 +174,14 @@ impl BigBlueButton {
                 let _ = self.rooms.call(&room, RoomCall::Close).await;
             }
         }
+
         Ok(Xml::default().message("sentEndMeetingRequest", "the meeting has ended"))
     }
 }
 
 fn summary(meeting: &Meeting) -> Xml {
-    let (settings, created_ms) = (meeting.settings(), meeting.origin.created_ms);
+    let settings = meeting.settings();
+    let created_ms = meeting.origin.created_ms;
     Xml::default()
         .text("meetingID", &meeting.origin.external_id)
         .text("internalMeetingID", &meeting.id)
@@ -201,6 +215,7 @@ fn details(meeting: &Meeting, people: &[lk::ParticipantInfo]) -> Xml {
             .text("hasVideo", shows(person, TrackSource::Camera))
             .text("clientType", "HTML5")
     };
+
     let microphones = people.iter().filter(|it| has_microphone(it)).count();
     summary(meeting)
         .text("meetingName", &meeting.origin.name)
@@ -214,7 +229,7 @@ fn details(meeting: &Meeting, people: &[lk::ParticipantInfo]) -> Xml {
         .text("videoCount", people.iter().filter(|it| shows(it, TrackSource::Camera)).count())
         .text("maxUsers", meeting.settings().max_participants)
         .text("moderatorCount", people.iter().filter(|it| is_moderator(it)).count())
-        .list(("attendees", "attendee"), people.iter().map(attendee))
+        .list("attendees", "attendee", people.iter().map(attendee))
         .child("metadata", meeting.metadata_xml())
         .text("isBreakout", false)
 }

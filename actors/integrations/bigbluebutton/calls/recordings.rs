@@ -40,7 +40,9 @@ impl BigBlueButton {
         if self.may_be_cut_off() && !request.list("recordID").iter().all(is_settled) {
             return Err(Failure::unavailable("a recording may be on the nodes that this one does not reach"));
         }
-        let (states, wanted) = (request.list("state"), request.metadata()?);
+
+        let states = request.list("state");
+        let wanted = request.metadata()?;
         let mut found = self.candidates(request).await;
         found.retain_mut(|meeting| {
             let has_metadata = wanted.iter().all(|(name, value)| meeting.metadata().get(&**name) == Some(&&**value));
@@ -50,17 +52,21 @@ impl BigBlueButton {
                 && has_state
                 && self.keep_existing(meeting)
         });
+
         found.sort_by(|one, other| (other.origin.created_ms, &other.id).cmp(&(one.origin.created_ms, &one.id)));
         found.dedup_by(|one, other| one.id == other.id);
-        let (offset, limit) = (request.number("offset")?, request.number("limit")?.filter(|limit| *limit > 0));
+        let offset = request.number("offset")?;
+        let limit = request.number("limit")?.filter(|limit| *limit > 0);
         let page =
             found.iter().skip(offset.unwrap_or(0) as usize).take(limit.map_or(usize::MAX, |limit| limit as usize));
+
         let mut items = Vec::new();
         for meeting in page {
             items.push(recording(meeting, &request.base_url));
             tokio::task::consume_budget().await;
         }
-        let xml = Xml::default().list(("recordings", "recording"), items);
+
+        let xml = Xml::default().list("recordings", "recording", items);
         let xml = if offset.or(limit).is_some() { xml.text("totalElements", found.len()) } else { xml };
         Ok(if found.is_empty() { xml.message("noRecordings", "there are no such recordings") } else { xml })
     }
@@ -86,7 +92,9 @@ impl BigBlueButton {
         } else {
             return self.scan(|meeting| meeting.origin.application == request.application).await;
         };
-        let (table, ids) = (self.registry.table(), std::collections::BTreeSet::from_iter(ids));
+
+        let table = self.registry.table();
+        let ids = std::collections::BTreeSet::from_iter(ids);
         ids.iter()
             .flat_map(|id| table.of_key(id).chain(table.get(id)))
             .filter(|it| !it.parts.is_empty())
@@ -96,7 +104,8 @@ impl BigBlueButton {
 
     /// The wanted meetings with a recording. Other calls run meanwhile.
     async fn scan(&self, is_wanted: impl Fn(&Meeting) -> bool) -> Vec<Meeting> {
-        let (mut found, mut next) = (Vec::new(), Some(String::new()));
+        let mut found = Vec::new();
+        let mut next = Some(String::new());
         while let Some(after) = next.take() {
             for meeting in self.registry.table().after(&after).take(SCAN_ROWS) {
                 next = Some(meeting.id.clone());
@@ -104,6 +113,7 @@ impl BigBlueButton {
             }
             tokio::task::yield_now().await;
         }
+
         found
     }
 
@@ -129,7 +139,8 @@ impl BigBlueButton {
     /// All recordings of `recordID`, or an error.
     fn named(&self, request: &Request) -> Result<Vec<Meeting>, Failure> {
         self.require_current()?;
-        let (text, ids) = (request.required("recordID")?, request.list("recordID"));
+        let text = request.required("recordID")?;
+        let ids = request.list("recordID");
         let find = |id: &str| {
             let meeting =
                 self.get(id).filter(|it| it.origin.application == request.application && !it.parts.is_empty());
@@ -152,22 +163,26 @@ impl BigBlueButton {
                 self.audit(request, meeting, if publishes { Change::Published(id) } else { Change::Unpublished(id) });
             }
         }
+
         Ok(Xml::default().text("published", publishes))
     }
 
     pub(super) async fn update_recordings(&self, request: &Request) -> Result<Xml, Failure> {
-        let (changes, mut rows) = (request.metadata()?, Vec::new());
+        let changes = request.metadata()?;
+        let mut rows = Vec::new();
         if request.is_on("protect")? {
             return Err(Failure::new(
                 "unsupportedSetting",
                 "this server cannot apply protect=true; unpublish the recording instead",
             ));
         }
+
         for mut meeting in self.named(request)? {
             for (name, value) in &changes {
                 let known = meeting.metadata.entry(name.clone()).or_default();
                 *known = (next_version(known.0), Some(value.clone()).filter(|value| !value.is_empty()));
             }
+
             let sizes = meeting
                 .metadata
                 .iter()
@@ -177,8 +192,10 @@ impl BigBlueButton {
                     "the metadata of a recording may have {PARAMETERS_BYTES_MAX} bytes"
                 )));
             }
+
             rows.push(Row::Meeting(meeting.into()));
         }
+
         self.store(&rows).await?;
         Ok(Xml::default().text("updated", true))
     }
@@ -195,6 +212,7 @@ impl BigBlueButton {
                 }
             }
         }
+
         self.store(&Vec::from_iter(meetings.into_iter().map(tombstone))).await?;
         Ok(Xml::default().text("deleted", true))
     }
@@ -208,6 +226,7 @@ impl BigBlueButton {
         let has_file = |meeting: &&Meeting| meeting.parts.iter().any(|part| part.egress_id == egress_id);
         let room = self.rooms.objects().entry(egress_id).map(|entry| entry.about.room).unwrap_or_default();
         id_of_room(&room).map_or(Ok(()), |_| self.require_current())?;
+
         let meeting = id_of_room(&room).and_then(|id| self.registry.table().get(id).filter(has_file).cloned());
         let meeting = meeting.filter(|it| !it.is_unpublished.1 && is_same(link, &it.origin.playback_key));
         Ok(meeting.map(|mut meeting| {
@@ -227,7 +246,8 @@ fn state(meeting: &Meeting) -> &'static str {
 }
 
 fn recording(meeting: &Meeting, base_url: &str) -> Xml {
-    let (origin, bytes) = (&meeting.origin, meeting.parts.iter().map(|part| part.bytes).sum::<u64>());
+    let origin = &meeting.origin;
+    let bytes = meeting.parts.iter().map(|part| part.bytes).sum::<u64>();
     let format = meeting.parts.first().map(|first| {
         Xml::default()
             .text("type", "presentation")
@@ -235,6 +255,7 @@ fn recording(meeting: &Meeting, base_url: &str) -> Xml {
             .text("length", meeting.parts.iter().map(|part| part.duration_ms).sum::<u64>().div_ceil(60_000))
             .text("size", bytes)
     });
+
     let metadata = meeting.metadata_xml().text("isBreakout", false).text("meetingId", &origin.external_id);
     Xml::default()
         .text("recordID", &meeting.id)
@@ -249,5 +270,5 @@ fn recording(meeting: &Meeting, base_url: &str) -> Xml {
         .text("participants", meeting.participants)
         .text("size", bytes)
         .child("metadata", metadata.text("meetingName", &origin.name))
-        .list(("playback", "format"), format)
+        .list("playback", "format", format)
 }

@@ -9,7 +9,7 @@ use serde::de::DeserializeOwned;
 use starling_cluster::member::{LinkState, MemberId};
 use starling_cluster::messaging::{Unreadable, Urgency};
 use starling_cluster::{View, heartbeats};
-use starling_core::{CheckpointRefusal, FencingTerm, RevokeOutcome, SILENT_HOST_CHECKPOINTS_KEPT, Side};
+use starling_core::{CheckpointRefusal, FencingTerm, NewCheckpoint, RevokeOutcome, SILENT_HOST_CHECKPOINTS_KEPT, Side};
 use starling_runtime::clock;
 use starling_runtime::encoding::{decode, encode};
 use std::sync::Arc;
@@ -39,12 +39,21 @@ fn sweep_after(context: &Arc<NodeContext>, wait: Duration) {
 pub(crate) fn receive(context: &NodeContext, from: &MemberId, body: &[u8]) {
     match decode::<Cast>(body) {
         Ok(Cast::Store { room, term, sid, serial, checkpoint }) => {
-            let (number, bytes) = (term.number, checkpoint.len());
+            let number = term.number;
+            let bytes = checkpoint.len();
             context.checkpoints.change(|store| {
-                let kept = store.keep((from, term), (&room, sid.clone(), serial), (checkpoint, bytes), clock::now());
+                let kept = store.keep(
+                    from,
+                    term,
+                    &room,
+                    NewCheckpoint { sid: sid.clone(), serial, checkpoint, bytes },
+                    clock::now(),
+                );
+
                 if let Err(refusal) = &kept {
                     tracing::debug!(%from, room, %refusal, "session checkpoint not stored");
                 }
+
                 // The acknowledgement raises the limit of the indices that the host may use. It is also sent after `TooMuch`,
                 // because the session's earlier checkpoint, which set that limit, is deleted.
                 if matches!(kept, Ok(()) | Err(CheckpointRefusal::TooMuch)) {
@@ -96,10 +105,12 @@ pub(crate) fn send(context: &NodeContext, to: &MemberId, cast: &Cast) -> Result<
 
 /// Ends a fencing term of this host: the standby deletes its checkpoints, or else the witness decides.
 pub(crate) async fn revoke(context: &NodeContext, room: String, term: &FencingTerm) -> RevokeOutcome {
-    let (host, number) = (context.me.clone(), term.number);
+    let host = context.me.clone();
+    let number = term.number;
     if ask(context, &term.standby, &Call::DiscardTerm { room, term: number }).await == Some(true) {
         return RevokeOutcome::Revoked;
     }
+
     match ask::<Option<Side>>(context, &term.witness, &Call::Decide { host, term: number, side: Side::Host }).await {
         Some(Some(Side::Host)) => RevokeOutcome::Revoked,
         Some(Some(Side::Standby)) => RevokeOutcome::TakenOver,
@@ -130,19 +141,23 @@ pub(crate) async fn claim(context: &Arc<NodeContext>, room: &str, claim: Claim) 
                 LinkState::Own | LinkState::Down | LinkState::Silent => false,
             })
     };
+
     let claimed = context.checkpoints.change(|store| store.claim(room, has_ended, clock::now()));
     let Some(claimed) = claimed else {
         tracing::info!(room, "no checkpoints of an ended host: clients will resume");
         sweep_after(context, SILENT_HOST_CHECKPOINTS_KEPT);
         return None;
     };
-    let (host, term) = (claimed.host, claimed.term);
+
+    let host = claimed.host;
+    let term = claimed.term;
     let decide = Call::Decide { host: host.clone(), term: term.number, side: Side::Standby };
     let verdict = ask::<Option<Side>>(context, &term.witness, &decide).await;
     if verdict != Some(Some(Side::Standby)) {
         tracing::info!(room, %host, witness = %term.witness, ?verdict, "witness does not let this node continue the connections");
         return None;
     }
+
     let mut handed = TransferBatch::default();
     for (checkpoint, age) in claimed.sessions {
         match decode::<SessionCheckpoint>(&checkpoint.bytes()) {
@@ -154,6 +169,7 @@ pub(crate) async fn claim(context: &Arc<NodeContext>, room: &str, claim: Claim) 
             Err(error) => tracing::warn!(room, %host, %error, "session checkpoint not readable"),
         }
     }
+
     Some((host, handed))
 }
 

@@ -108,11 +108,12 @@ impl DatagramRelays {
         let mut arrived = self.arrived();
         for (at, of, remote, datagram) in std::mem::take(&mut arrived.early) {
             if of == key {
-                deliver(context, (ours, worker), remote, datagram);
+                deliver(context, ours, worker, remote, datagram);
             } else {
                 arrived.early.push_back((at, of, remote, datagram));
             }
         }
+
         arrived.peers.insert(key, (ours, worker));
     }
 
@@ -128,7 +129,8 @@ impl DatagramRelays {
             Cast::FromClients(datagrams) => {
                 let mut arrived = self.arrived();
                 for Datagram { peer, remote, payload } in datagrams {
-                    let (key, Some(remote)) = ((from.clone(), peer), remote) else { continue };
+                    let Some(remote) = remote else { continue };
+                    let key = (from.clone(), peer);
                     match arrived.peers.get(&key) {
                         Some((peer, worker)) => batches.add_received(*worker, *peer, remote, payload.bytes()),
                         None => arrived.queue_early(key, remote, payload.bytes()),
@@ -143,6 +145,7 @@ impl DatagramRelays {
                 }
             }
         }
+
         for (worker, commands) in batches.0 {
             // An overloaded worker loses them, as a network would; `send` counts the refusal.
             let _ = context.send(worker, MediaCommand::Batch(commands));
@@ -156,7 +159,8 @@ struct WorkerBatches(BTreeMap<usize, Vec<MediaCommand>>);
 
 impl WorkerBatches {
     fn add_received(&mut self, worker: usize, peer: PeerId, remote: SocketAddr, datagram: Bytes) {
-        let (connection, commands) = (ConnectionId::relayed(peer), self.0.entry(worker).or_default());
+        let connection = ConnectionId::relayed(peer);
+        let commands = self.0.entry(worker).or_default();
         match commands.last_mut() {
             Some(MediaCommand::ReceiveRelayed { connection: last, remote: at, datagrams })
                 if (*last, *at) == (connection, remote) =>
@@ -177,8 +181,9 @@ impl WorkerBatches {
 }
 
 /// An overloaded worker loses the datagram, as a network would; `send` counts the refusal.
-fn deliver(context: &NodeContext, (peer, worker): (PeerId, usize), remote: SocketAddr, datagram: Bytes) {
-    let (connection, datagrams) = (ConnectionId::relayed(peer), vec![datagram]);
+fn deliver(context: &NodeContext, peer: PeerId, worker: usize, remote: SocketAddr, datagram: Bytes) {
+    let connection = ConnectionId::relayed(peer);
+    let datagrams = vec![datagram];
     let _ = context.send(worker, MediaCommand::ReceiveRelayed { connection, remote, datagrams });
 }
 
@@ -205,8 +210,10 @@ pub(crate) fn relay_to(context: &Arc<NodeContext>, to: &MemberId, peers: &[(Peer
         // If the worker refuses the command, the client is unreachable until it uses the target's address.
         let _ = context.send(*worker, relay);
     }
+
     drop(queue);
-    let (context, to) = (Arc::clone(context), to.clone());
+    let context = Arc::clone(context);
+    let to = to.clone();
     let peers: Vec<PeerId> = peers.iter().map(|(peer, _)| *peer).collect();
     tokio::spawn(async move {
         let mut batch = Vec::new();
@@ -217,6 +224,7 @@ pub(crate) fn relay_to(context: &Arc<NodeContext>, to: &MemberId, peers: &[(Peer
                 tokio::time::sleep(DATAGRAM_BATCH_DELAY).await;
                 let _ = datagrams_in.recv_many(&mut batch, room).now_or_never();
             }
+
             let datagrams = batch.drain(..).map(|LateDatagram { peer, remote, datagram }| {
                 let payload = Blob::from(datagram);
                 Datagram { peer, remote: Some(remote), payload }
@@ -227,6 +235,7 @@ pub(crate) fn relay_to(context: &Arc<NodeContext>, to: &MemberId, peers: &[(Peer
                 break;
             }
         }
+
         for peer in peers {
             context.datagram_relays.departed_peers.remove(&peer);
             context.datagram_relays.lasting.remove(&peer);
@@ -263,9 +272,11 @@ impl ReturnPaths {
 
     /// Sends the workers' datagrams for these clients to the source, until the workers close their ends.
     pub(crate) fn start(mut self, context: &Arc<NodeContext>, from: &MemberId) {
-        let (context, from) = (Arc::clone(context), from.clone());
+        let context = Arc::clone(context);
+        let from = from.clone();
         tokio::spawn(async move {
-            let (mut batch, mut ended) = (Vec::new(), Vec::new());
+            let mut batch = Vec::new();
+            let mut ended = Vec::new();
             while !self.0.is_empty() {
                 poll_fn(|context| self.poll(context, &mut batch, &mut ended)).await;
                 tokio::time::sleep(DATAGRAM_BATCH_DELAY).await;
@@ -273,6 +284,7 @@ impl ReturnPaths {
                 for theirs in ended.drain(..) {
                     context.datagram_relays.remove_peer(&from, theirs);
                 }
+
                 let mut rest = batch.drain(..).peekable();
                 while rest.peek().is_some() {
                     let datagrams = rest.by_ref().take(DATAGRAM_BATCH_MAX).collect();
@@ -303,6 +315,7 @@ impl ReturnPaths {
             ended.extend(is_over.then_some(way.theirs));
             !is_over
         });
+
         if batch.is_empty() && ended.is_empty() { Poll::Pending } else { Poll::Ready(()) }
     }
 }

@@ -65,24 +65,29 @@ pub(crate) async fn search(
                 sleep(within).await;
                 is_found.subscribe().wait_for(|is_found| *is_found).await.is_ok()
             };
+
             let answer = tokio::select! {
                 biased;
-                answer = fetch(context, &peer, (room, None), SLOW_FETCH_TIMEOUT) => answer,
+                answer = fetch(context, &peer, room, None, SLOW_FETCH_TIMEOUT) => answer,
                 true = is_dispensable => None,
             };
             is_found.send_modify(|is_found| *is_found |= matches!(answer, Some(Some(_))));
+
             (peer, answer)
         };
+
         for (peer, answer) in join_all(nodes.into_iter().map(fetched)).await {
             match answer {
                 Some(replica) => result.replica = result.replica.into_iter().chain(replica).max_by_key(age),
                 None => drop(result.answered.remove(&peer)),
             }
         }
+
         if result.replica.is_some() {
             break;
         }
     }
+
     result
 }
 
@@ -99,10 +104,11 @@ pub(crate) async fn merge_late_replicas(
         while moved_to.has_changed().is_ok() || moved_to.borrow().is_some() {
             let linked = linked_nodes(&view.borrow_and_update(), &room);
             for node in late.unasked(linked) {
-                let Some(replica) = fetch(&context, &node, (&room, Some(late.started())), SLOW_FETCH_TIMEOUT).await
+                let Some(replica) = fetch(&context, &node, &room, Some(late.started()), SLOW_FETCH_TIMEOUT).await
                 else {
                     continue;
                 };
+
                 late.moved_to.clone_from(&moved_to.borrow());
                 if late.answered(node, replica.as_ref().map(age))
                     && let Some(replica) = replica
@@ -110,19 +116,21 @@ pub(crate) async fn merge_late_replicas(
                     merge_late(&context, &room, replica, late.moved_to.as_ref()).await;
                 }
             }
+
             if matches!(timeout(LATE_FETCH_RETRY, view.changed()).await, Ok(Err(_))) {
                 return;
             }
         }
     };
+
     // The end of the search is regular.
     let _ = timeout(LATE_REPLICA_SEARCH, search).await;
 }
 
 async fn merge_late(context: &NodeContext, room: &str, (epoch, document): Replica, moved_to: Option<&MemberId>) {
     tracing::info!(%room, %epoch, sessions = document.sessions.len(), "later replica found");
-    let (document, source) =
-        (Box::new(document), moved_to.map_or(MergeSource::FormerHost, |_| MergeSource::BeforeMove));
+    let document = Box::new(document);
+    let source = moved_to.map_or(MergeSource::FormerHost, |_| MergeSource::BeforeMove);
     let actor = context.served.get(room).map(|entry| entry.clone());
     if let Some(actor) = actor {
         ask_within(&actor, MERGE_TIMEOUT, |reply| RoomMessage::Merge { document, source, reply }).await;
@@ -144,14 +152,15 @@ pub(crate) fn age((epoch, document): &Replica) -> (Epoch, u64) {
 /// Waits until a node has handled the request to drop its replica: the link keeps the order. A node that does not answer in time
 /// handles the request when it continues.
 pub(crate) async fn await_drop(context: &NodeContext, node: &MemberId, room: &str) {
-    fetch(context, node, (room, None), FETCH_TIMEOUT).await;
+    fetch(context, node, room, None, FETCH_TIMEOUT).await;
 }
 
 /// Fetches another node's replica of a room. Returns `None` if the node does not answer, and `Some(None)` if it has no replica.
 async fn fetch(
     context: &NodeContext,
     from: &MemberId,
-    (room, started): (&str, Option<&Epoch>),
+    room: &str,
+    started: Option<&Epoch>,
     within: Duration,
 ) -> Option<Option<Replica>> {
     let call = encode(&Call::Fetch { room: room.to_owned(), started: started.cloned() }).ok()?;
@@ -163,6 +172,7 @@ async fn fetch(
         answer = context.cluster.call(from, REPLICATION, call, within) => answer,
         true = async { view.wait_for(is_lost).await.is_ok() } => return None,
     };
+
     let answer =
         answer.inspect_err(|error| tracing::info!(%room, keeper = %from, %error, "replica of a room not fetched"));
     decode(&answer.ok()?).ok()

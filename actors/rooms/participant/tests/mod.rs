@@ -105,6 +105,7 @@ impl Client {
             permission: Some(starling_core::permission::from_grants(&join.claims.video)),
             ..Default::default()
         };
+
         let record = ParticipantRecord {
             supports_migration: true,
             is_dual: dual,
@@ -116,7 +117,9 @@ impl Client {
             allow_pause,
             ..ParticipantRecord::default()
         };
-        let (permission, origin) = (info.permission.clone().unwrap(), SessionOrigin::Joined { websocket: 1, rejoins });
+
+        let permission = info.permission.clone().unwrap();
+        let origin = SessionOrigin::Joined { websocket: 1, rejoins };
         let start = SessionStart { info, permission, record, tracks: [].into(), origin };
         let ice = IceCredentials { ufrag: "0abcdefghij".into(), pwd: "p".repeat(24) };
         let calendar = Calendar { at: now, unix_ms: 1_000_000 };
@@ -213,6 +216,7 @@ fn offer(ufrag: &str, msid: Option<&str>) -> String {
         "c=IN IP4 0.0.0.0\r\na=ice-ufrag:{ufrag}\r\na=ice-pwd:0123456789abcdef01234567\r\n\
          a=fingerprint:sha-256 {fingerprint}\r\na=setup:actpass\r\n"
     );
+
     format!(
         "v=0\r\no=- 1 2 IN IP4 127.0.0.1\r\ns=-\r\nt=0 0\r\na=group:BUNDLE 0 1\r\n\
          m=audio 9 UDP/TLS/RTP/SAVPF 111\r\n{transport}a=mid:0\r\n{direction}a=rtcp-mux\r\n\

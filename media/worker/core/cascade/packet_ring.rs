@@ -120,6 +120,7 @@ mod tests {
             assert_eq!((source.sequence, source.payload), (sequence, &payload[..]));
             assert_eq!(source.extension_bytes, &[0, 1, 30]);
         }
+
         assert!(reader.pop(&mut bytes).is_none());
     }
 
@@ -128,11 +129,13 @@ mod tests {
         let (mut writer, mut reader) = with_capacity(4, 100);
         let taken = (70_000..70_010).filter(|sequence| push(&mut writer, &audio(*sequence, &[1; 30]))).count();
         assert_eq!(taken, 3, "by bytes");
+
         let mut bytes = Vec::new();
         assert_eq!(reader.pop(&mut bytes).unwrap().sequence, 70_000);
         let taken = (70_010..70_020).filter(|sequence| push(&mut writer, &audio(*sequence, &[]))).count();
         assert_eq!(taken, 2, "by packets");
         assert!(!push(&mut writer, &audio(70_030, &[0; MAX_PACKET_BYTES + 1])), "no history could keep it");
+
         let rest: Vec<u64> = std::iter::from_fn(|| reader.pop(&mut bytes)).map(|received| received.sequence).collect();
         assert_eq!(rest, [70_001, 70_002, 70_010, 70_011]);
     }
@@ -140,7 +143,8 @@ mod tests {
     #[test]
     fn ring_between_two_threads_keeps_every_packet_in_order() {
         let (mut writer, mut reader) = with_capacity(16, 1_000);
-        let (mut refused, mut taken) = (0, 0);
+        let mut refused = 0;
+        let mut taken = 0;
         std::thread::scope(|scope| {
             let sender = scope.spawn(move || {
                 let mut refused = 0_u64;
@@ -153,6 +157,7 @@ mod tests {
                 }
                 refused
             });
+
             let mut bytes = Vec::new();
             let mut next = 70_000;
             while next < 90_000 {
@@ -162,10 +167,13 @@ mod tests {
                 };
                 assert_eq!((received.sequence, bytes.len()), (next, next as usize % 90));
                 assert!(bytes.iter().all(|byte| *byte == next as u8));
-                (next, taken) = (next + 1, taken + 1);
+                next += 1;
+                taken += 1;
             }
+
             refused = sender.join().unwrap();
         });
+
         assert!(taken == 20_000 && refused > 0, "{taken} taken, {refused} refused");
     }
 }

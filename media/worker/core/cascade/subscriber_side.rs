@@ -57,12 +57,13 @@ impl Track {
                 None => resume_points.push(ResumePoint { numbering_id, after }),
             }
         }
+
         resume_points
     }
 
     /// Returns the index of a source and whether it is new. The source is created, or restarted if its numbering has
     /// changed. `None` if the track has too many sources.
-    pub(super) fn remote_source(&mut self, (layer, codec, numbering_id): (u8, Codec, u64)) -> Option<(usize, bool)> {
+    pub(super) fn remote_source(&mut self, layer: u8, codec: Codec, numbering_id: u64) -> Option<(usize, bool)> {
         let known = self.sources.iter().position(|source| source.layer == layer && source.codec == codec);
         if let Some(place) = known {
             if self.sources[place].numbering_id == numbering_id {
@@ -74,9 +75,11 @@ impl Track {
             self.restart_source(place);
             return Some((place, true));
         }
+
         if self.sources.len() >= usize::from(u8::MAX) {
             return None;
         }
+
         self.sources.push(Source::new(layer, codec, self.kind, numbering_id));
         let place = self.sources.len() - 1;
         self.continue_or_restart_subscribers(place);
@@ -103,6 +106,7 @@ impl WorkerCore {
             }
             return;
         }
+
         for (worker, other) in self.cascade.others() {
             let may_publish = entry.publisher_worker.is_none_or(|publisher_worker| publisher_worker == worker);
             let is_more = other.our_interests.get(&entry.key).is_none_or(|layers| may_publish && needed & !layers != 0);
@@ -117,6 +121,7 @@ impl WorkerCore {
         if self.cascade.other_workers.is_empty() {
             return false;
         }
+
         let mut more = false;
         for worker in 0..self.cascade.other_workers.len() {
             let mut taken = 0;
@@ -129,6 +134,7 @@ impl WorkerCore {
             }
             more |= taken == PACKETS_PER_TURN;
         }
+
         self.forward_due(now, arena);
         more
     }
@@ -152,26 +158,31 @@ impl WorkerCore {
             return;
         };
         let complete = packet.marker || received.late || packet.codec.kind() == Kind::Audio;
-        self.store_remote_packet(now, (track, source, is_new), &packet, complete);
+        self.store_remote_packet(now, track, source, is_new, &packet, complete);
     }
 
     /// Stores a packet from another worker or node in a source, which may be new, and queues it for forwarding.
     pub(super) fn store_remote_packet(
         &mut self,
         now: Instant,
-        (track, source, is_new): (usize, usize, bool),
+        track: usize,
+        source: usize,
+        is_new: bool,
         packet: &SourcePacket<'_>,
         complete: bool,
     ) {
         let entry = &mut self.tracks[track];
-        let (known, is_muted) = (&mut entry.sources[source], entry.muted);
+        let known = &mut entry.sources[source];
+        let is_muted = entry.muted;
         known.rate.count(now, packet);
         known.newest = known.newest.max(packet.sequence);
         known.history.insert(packet);
+
         if is_new {
             self.choose_codecs(track);
             self.allocate_track(now, track);
         }
+
         if !is_muted {
             self.queue_for_forwarding(now, track, (source as u8, packet.sequence), complete);
         }
@@ -187,12 +198,13 @@ impl WorkerCore {
         if let Some(place) = entry.sources.iter().position(same) {
             return Some((place, false));
         }
+
         let is_ours = entry.is_origin() || !entry.is_forwarded();
         // Packets that a former publisher's worker had in its ring are outdated.
         if is_ours || entry.publisher_worker.is_some_and(|publisher_worker| publisher_worker != from) {
             return None;
         }
-        entry.remote_source((received.layer, received.codec, received.numbering_id))
+        entry.remote_source(received.layer, received.codec, received.numbering_id)
     }
 
     /// Updates a track with the state from its publisher's worker.
@@ -202,16 +214,19 @@ impl WorkerCore {
         if entry.is_origin() || !entry.is_forwarded() || entry.kind != info.kind {
             return;
         }
+
         let is_found = entry.publisher_worker.replace(from) != Some(from);
         entry.set_muted(info.muted);
         entry.speech = info.speech;
         if is_found {
             entry.stop_unlisted_sources(&info.sources);
         }
+
         let mut is_new = false;
         for source in &info.sources {
             is_new |= entry.apply_source_info(source);
         }
+
         self.cascade.queue_track_info(entry);
         if is_new {
             self.choose_codecs(track);
@@ -219,6 +234,7 @@ impl WorkerCore {
         if is_new || is_found {
             self.allocate_track(now, track);
         }
+
         self.update_interest(info.track);
     }
 
@@ -248,6 +264,7 @@ impl WorkerCore {
         else {
             return;
         };
+
         if other.resend_requests.len() < RESENDS_MAX {
             other.resend_requests.insert((entry.key, numbering_id, sequence));
         }
@@ -273,7 +290,8 @@ impl Track {
     pub(super) fn stop_unlisted_sources(&mut self, named: &[SourceInfo]) {
         for source in &mut self.sources {
             if !named.iter().any(|info| info.numbering_id == source.numbering_id) {
-                (source.rate.last_packet, source.rate.supply) = (None, Supply::Measured);
+                source.rate.last_packet = None;
+                source.rate.supply = Supply::Measured;
             }
         }
     }
@@ -281,20 +299,23 @@ impl Track {
     /// Updates a source with the state from the publisher's worker. Returns whether the source is new, or has
     /// started or ceased to be withheld.
     pub(super) fn apply_source_info(&mut self, info: &SourceInfo) -> bool {
-        let Some((place, is_new)) = self.remote_source((info.layer, info.codec, info.numbering_id)) else {
+        let Some((place, is_new)) = self.remote_source(info.layer, info.codec, info.numbering_id) else {
             return false;
         };
+
         let source = &mut self.sources[place];
         let last_packet = source.rate.last_packet.max(info.rate.last_packet);
         let [was_withheld, is_withheld] = [source.rate.supply, info.rate.supply].map(|it| it == Supply::Withheld);
         source.rate = info.rate;
         source.rate.last_packet = last_packet;
+
         if let Some(report) = info.report.filter(|report| source.report != Some(*report)) {
             source.report = Some(report);
             for subscriber in &mut self.subscribers {
                 subscriber.subscription.handle_source_report(report.at, info.layer, report.ntp, report.rtp);
             }
         }
+
         if is_withheld && !was_withheld {
             // The layer continues after a gap that no retransmission fills.
             let subscriptions = self.subscribers.iter_mut().map(|subscriber| &mut subscriber.subscription);
@@ -304,6 +325,7 @@ impl Track {
                 subscription.stop_until_key_frame();
             }
         }
+
         is_new || is_withheld != was_withheld
     }
 }

@@ -11,7 +11,8 @@ use std::time::Duration;
 
 /// Creates a checkpoint of a client's peer at node 0.
 fn checkpoint(world: &mut World, client: usize) -> Vec<u8> {
-    let (peer, (reply, mut answer)) = (world.clients[client].peer, tokio::sync::oneshot::channel());
+    let peer = world.clients[client].peer;
+    let (reply, mut answer) = tokio::sync::oneshot::channel();
     world.command(0, MediaCommand::CheckpointPeer { peer, reply });
     answer.try_recv().unwrap().unwrap()
 }
@@ -28,7 +29,8 @@ fn continue_from_checkpoints(world: &mut World, checkpoints: Vec<Vec<u8>>, age: 
     world.former_node = Some(0);
     let tracks: BTreeMap<_, _> = [10, 11].map(|track| (TrackKey(track), TrackKey(track + 500))).into();
     for (client, state) in checkpoints.into_iter().enumerate() {
-        let (peer, room) = (world.clients[client].peer, world.clients[client].room);
+        let peer = world.clients[client].peer;
+        let room = world.clients[client].room;
         let (reply, mut answer) = tokio::sync::oneshot::channel();
         let context = Some(Box::new(ImportContext { tracks: tracks.clone(), relay: None, generation: 40, age }));
         world.home[client] = Some(1);
@@ -46,25 +48,31 @@ fn node_continues_from_checkpoints_after_the_host_dies() {
         "{:?}",
         checkpoints.iter().map(Vec::len).collect::<Vec<_>>()
     );
+
     world.run(5_000);
     world.freeze(0);
     world.run(200);
     world.events.clear();
+
     let at = world.now - world.start;
     continue_from_checkpoints(&mut world, checkpoints, Duration::from_millis(5_200));
     assert!(
         world.run_until(60, |world| world.clients.iter().all(|client| client.node == 1)),
         "both clients are redirected at once"
     );
+
     world.run(3_000);
     for (track, clock_khz, within) in [(10, 48, 100), (11, 90, 200)] {
         let packets = world.clients[1].of(TrackKey(track));
         let (before, after): (Vec<Received>, Vec<Received>) = packets.into_iter().partition(|packet| packet.at <= at);
-        let (last, first) = (before.last().unwrap(), &after[0]);
+        let last = before.last().unwrap();
+        let first = &after[0];
         assert!(first.at - at < Duration::from_millis(within), "track {track} after {:?}", first.at - at);
+
         let silence_ms = (first.at - last.at).as_millis() as u32;
         let step_ms = first.timestamp.wrapping_sub(last.timestamp) / clock_khz;
         assert!(step_ms.abs_diff(silence_ms) < 100, "{step_ms} ms of media in {silence_ms} ms");
+
         if track == 10 {
             assert_whole(&in_order(&after));
         } else {
@@ -72,6 +80,7 @@ fn node_continues_from_checkpoints_after_the_host_dies() {
             assert_decodable(&in_order(&after));
         }
     }
+
     assert!(!world.has(|event| matches!(event, MediaEvent::PeerEnded { .. })));
     world.send_data(1, &[1], Channel::Reliable, b"after the death");
     let now = world.now;
@@ -87,6 +96,7 @@ fn resumed_host_never_reuses_nonces_of_its_checkpoints() {
         let mut world = meeting(820 + seed);
         let mut checkpoints = vec![checkpoint(&mut world, 0), checkpoint(&mut world, 1)];
         world.run(2_000);
+
         if seed % 2 == 0 {
             // A further checkpoint, which may or may not have replaced the first one.
             let newer = vec![checkpoint(&mut world, 0), checkpoint(&mut world, 1)];
@@ -96,12 +106,14 @@ fn resumed_host_never_reuses_nonces_of_its_checkpoints() {
         } else {
             each(&mut world, |peer| MediaCommand::ExtendReservation { peer });
         }
+
         world.run(1_000);
         world.freeze(0);
         world.run(300 * (seed + 1));
         continue_from_checkpoints(&mut world, checkpoints, Duration::from_millis(1_000 + 300 * (seed + 1)));
         world.run(100);
         world.thaw(0);
+
         // Clients that the resumed node still reaches receive its packets too, so each client's observer checks all
         // indices.
         world.run(3_000);

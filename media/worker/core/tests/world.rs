@@ -93,10 +93,12 @@ impl World {
                 has_turn_server: false,
             };
             change(&mut config);
+
             let mut core = WorkerCore::new(config);
             core.seed_numbering_ids((index as u64 + 1) << 32);
             Node { core, arena: SendArena::capturing() }
         };
+
         Self {
             now,
             start: now,
@@ -145,12 +147,17 @@ impl World {
         let id = index as u64 + 1;
         let address = SocketAddr::from(([192, 0, 2, 1], 10_000 + id as u16));
         let client = Client::new(self.now, self.start, PeerId(id), RoomKey(room), address, node);
-        let (local, remote) = (client.remote.clone(), self.remote_of(&client));
+        let local = client.remote.clone();
+        let remote = self.remote_of(&client);
+
         self.clients.push(client);
         self.pipes.push((Pipe::default(), Pipe::default()));
         self.home.push(Some(node));
         self.addresses.insert(address, index);
-        let (peer, room, allow_pause) = (PeerId(id), RoomKey(room), self.allow_pause);
+
+        let peer = PeerId(id);
+        let room = RoomKey(room);
+        let allow_pause = self.allow_pause;
         let channels = if open_channels { Channels::OpenedByServer } else { Channels::OpenedByClient };
         self.command(
             node,
@@ -164,6 +171,7 @@ impl World {
                 allow_pause,
             },
         );
+
         self.command(node, MediaCommand::SetRemote { peer: PeerId(id), remote });
         index
     }
@@ -195,6 +203,7 @@ impl World {
         let node = self.clients[client].node;
         let now = self.now;
         self.clients[client].restart_ice(now, name("client"), name("server"));
+
         let remote = self.remote_of(&self.clients[client]);
         self.command(node, MediaCommand::RestartIce { peer, local: name("server"), generation: 0 });
         self.command(node, MediaCommand::SetRemote { peer, remote });
@@ -225,6 +234,7 @@ impl World {
             let stream = Stream::new(TrackKey(track), kind, &mid, rid, layer as u8, ssrc);
             self.clients[client].streams.push(stream);
         }
+
         self.clients[client].receivers.push(ReceiveSection {
             flexfec: None,
             mid,
@@ -234,6 +244,7 @@ impl World {
             rids: rids.iter().map(|rid| (*rid).to_owned()).collect(),
             ssrcs: Vec::new(),
         });
+
         self.send_receivers(client);
     }
 
@@ -246,7 +257,9 @@ impl World {
 
     pub(super) fn send_receivers(&mut self, client: usize) {
         let Client { peer, node, receivers, .. } = &self.clients[client];
-        let (peer, node, sections) = (*peer, *node, receivers.clone());
+        let peer = *peer;
+        let node = *node;
+        let sections = receivers.clone();
         self.command(node, MediaCommand::SetReceivers { peer, extensions: EXTENSIONS, sections });
     }
 
@@ -272,6 +285,7 @@ impl World {
         };
         self.clients[client].senders.push(section);
         self.send_senders(client);
+
         ssrc
     }
 
@@ -284,13 +298,16 @@ impl World {
         let now = self.now;
         self.clients[client].configure_sink(now);
         let Client { peer, node, senders, .. } = &self.clients[client];
-        let (peer, node, sections) = (*peer, *node, senders.clone());
+        let peer = *peer;
+        let node = *node;
+        let sections = senders.clone();
         self.command(node, MediaCommand::SetSenders { peer, extensions: EXTENSIONS, sections });
     }
 
     pub(super) fn prefer(&mut self, client: usize, track: u64, spatial_max: u8, enabled: bool) {
         let preference = Preference { spatial_max, enabled, ..Preference::default() };
-        let (peer, node) = (self.clients[client].peer, self.clients[client].node);
+        let peer = self.clients[client].peer;
+        let node = self.clients[client].node;
         self.command(node, MediaCommand::SetPreference { peer, track: TrackKey(track), preference });
     }
 
@@ -299,7 +316,8 @@ impl World {
             stream.active = !muted;
             stream.key_wanted = true;
         }
-        let (peer, node) = (self.clients[client].peer, self.clients[client].node);
+        let peer = self.clients[client].peer;
+        let node = self.clients[client].node;
         self.command(node, MediaCommand::SetMuted { peer, track: TrackKey(track), muted });
     }
 
@@ -309,14 +327,16 @@ impl World {
     }
 
     pub(super) fn close(&mut self, client: usize) {
-        let (peer, node) = (self.clients[client].peer, self.clients[client].node);
+        let peer = self.clients[client].peer;
+        let node = self.clients[client].node;
         self.command(node, MediaCommand::ClosePeer { peer });
         self.home[client] = None;
         self.clients[client].gone = true;
     }
 
     pub(super) fn export(&mut self, client: usize) -> Option<Vec<u8>> {
-        let (peer, node) = (self.clients[client].peer, self.home[client]?);
+        let peer = self.clients[client].peer;
+        let node = self.home[client]?;
         let (reply, mut answer) = oneshot::channel();
         self.command(node, MediaCommand::ExportPeer { peer, reply });
         self.home[client] = None;
@@ -324,7 +344,8 @@ impl World {
     }
 
     pub(super) fn import(&mut self, client: usize, node: usize, state: Vec<u8>) {
-        let (peer, room) = (self.clients[client].peer, self.clients[client].room);
+        let peer = self.clients[client].peer;
+        let room = self.clients[client].room;
         let (reply, mut answer) = oneshot::channel();
         self.home[client] = Some(node);
         self.command(node, MediaCommand::ImportPeer { peer, room, state, context: None, reply });
@@ -349,12 +370,14 @@ impl World {
 
     /// Delivers a datagram from any address to a node at once.
     pub(super) fn inject(&mut self, node: usize, remote: SocketAddr, mut datagram: Vec<u8>) {
-        let (now, node) = (self.now, self.receiver.unwrap_or(node));
+        let now = self.now;
+        let node = self.receiver.unwrap_or(node);
         let path = if self.tcp == Some(node) {
             Path::Tcp { connection: ConnectionId(u64::from(remote.port())), remote }
         } else {
             Path::Udp { socket: 0, remote }
         };
+
         let Node { core, arena } = &mut self.nodes[node];
         core.handle_datagram(now, path, &mut datagram, arena);
         self.collect(node);
@@ -373,14 +396,18 @@ impl World {
                 Destination::Tcp(connection) => {
                     let peers = self.clients.iter().map(|client| client.peer);
                     let peer = peers.into_iter().find(|peer| ConnectionId::relayed(*peer) == connection);
-                    let (peer, former_node) = (peer.expect("a relayed peer"), self.former_node.expect("a former node"));
+                    let peer = peer.expect("a relayed peer");
+                    let former_node = self.former_node.expect("a former node");
                     self.relayed += 1;
                     self.command(former_node, MediaCommand::SendRelayed { peer, datagrams: vec![datagram.into()] });
                     continue;
                 }
             };
+
             let to = usize::from(address.port());
-            if let Some(pipe) = self.trunk_pipes.get_mut(&(node, to)).filter(|_| address == address_of(to)) {
+            if let Some(pipe) = self.trunk_pipes.get_mut(&(node, to))
+                && address == address_of(to)
+            {
                 let to = self.misdelivered.filter(|(of, _)| *of == to).map_or(to, |(_, other)| other);
                 for at in pipe.carry(self.now, datagram.len(), &mut self.random) {
                     self.order += 1;
@@ -390,11 +417,13 @@ impl World {
                 self.last_trunk_datagram = Some((to, datagram));
                 continue;
             }
+
             let Some(&client) = self.addresses.get(&address) else { continue };
             assert!(
                 self.home[client] == Some(node) || self.former_node == Some(node) || self.receiver.is_some(),
                 "a node sends to a client of another node"
             );
+
             let state = &mut self.clients[client];
             state.observer.see(&state.dtls, &datagram);
             for at in self.pipes[client].1.carry(self.now, datagram.len(), &mut self.random) {
@@ -402,6 +431,7 @@ impl World {
                 self.wire.insert((at, self.order), (End::Client(node, address), datagram.clone()));
             }
         }
+
         while let Some(event) = self.nodes[node].core.poll_event() {
             self.events.push(event);
         }
@@ -422,7 +452,9 @@ impl World {
     /// Advances time by one millisecond.
     pub(super) fn step(&mut self) {
         self.now += Duration::from_millis(1);
-        let (now, ntp) = (self.now, self.ntp());
+        let now = self.now;
+        let ntp = self.ntp();
+
         while let Some(entry) = self.wire.first_entry().filter(|entry| entry.key().0 <= now) {
             match entry.remove() {
                 (End::Client(node, address), datagram) => {
@@ -436,6 +468,7 @@ impl World {
                 },
             }
         }
+
         self.carry_worker_messages();
         for index in (0..self.nodes.len()).filter(|index| !self.frozen.contains_key(index)).collect::<Vec<_>>() {
             let awake = !self.asleep.contains(&index);
@@ -444,6 +477,7 @@ impl World {
                 core.receive_from_workers(now, arena);
                 core.receive_handed_over(now, arena);
             }
+
             core.forward_due(now, arena);
             core.process_backlog(now, arena);
             if core.poll_timeout(false).is_some_and(|at| at <= now) {
@@ -453,6 +487,7 @@ impl World {
             assert!(core.poll_timeout(false).is_none_or(|at| at > now), "a core that is due again at once spins");
             self.collect(index);
         }
+
         for index in 0..self.clients.len() {
             self.clients[index].tick(now, ntp);
             let from = self.clients[index].address;

@@ -36,12 +36,14 @@ impl WorkerCore {
             }
             TrunkCommand::Connect { trunk, remote_worker, addresses } => {
                 if let Some(incoming) = trunks.incoming.get_mut(&trunk) {
-                    (incoming.link.to.worker, incoming.addresses) = (remote_worker, addresses);
+                    incoming.link.to.worker = remote_worker;
+                    incoming.addresses = addresses;
                 }
             }
             TrunkCommand::SetTable(table) => self.set_trunk_table(now, table, arena),
             TrunkCommand::Report(reply) => return drop(reply.send(self.trunk_snapshots(now))),
         }
+
         let trunks = &mut self.cascade.trunks;
         trunks.ticks = (!trunks.incoming.is_empty() || !trunks.outgoing.is_empty()).then_some((now, now));
     }
@@ -58,10 +60,12 @@ impl WorkerCore {
         for (_, incoming) in trunks.incoming.extract_if(.., |trunk, _| !table.open.contains(trunk)) {
             paths.extend(incoming.link.path);
         }
+
         for (_, outgoing) in trunks.outgoing.extract_if(.., |trunk, _| !table.open.contains(trunk)) {
             paths.extend(outgoing.link.path);
             changed.extend(outgoing.served.keys());
         }
+
         paths.into_iter().for_each(|path| self.drop_path_route(path));
         for key in changed {
             self.apply_route(now, key);
@@ -73,7 +77,8 @@ impl WorkerCore {
     pub(crate) fn handle_trunk_datagram(
         &mut self,
         now: Instant,
-        (to, path): (Address, Path),
+        to: Address,
+        path: Path,
         may_hand_over: bool,
         datagram: &mut [u8],
         arena: &mut SendArena,
@@ -82,7 +87,7 @@ impl WorkerCore {
             Path::Tcp { .. } => false,
             Path::Udp { socket, remote } if usize::from(to.worker) != self.cascade.worker => {
                 let is_known = may_hand_over && self.cascade.trunks.table.open.contains(&to.trunk);
-                let local = arena.sockets.local_of(socket).filter(|_| is_known);
+                let local = if is_known { arena.sockets.local_of(socket) } else { None };
                 let is_handed = local.is_some_and(|local| {
                     self.routes.hand_over(to.worker.into(), Addresses { local, remote }, datagram)
                 });
@@ -107,15 +112,18 @@ impl WorkerCore {
             self.expire_trunk_interests(now, arena);
             self.claim_trunk_paths(now, arena);
         }
+
         let is_busy = self.tick_incoming(now, arena) | self.tick_outgoing(now, next <= now, arena);
         let due = now + if is_busy { BUSY_TICK } else { IDLE_TICK };
         let trunks = &mut self.cascade.trunks;
-        (trunks.ticks, trunks.is_urgent) = (Some((now, if next <= now { due } else { due.min(next) })), false);
+        trunks.ticks = Some((now, if next <= now { due } else { due.min(next) }));
+        trunks.is_urgent = false;
     }
 
     /// Removes the resume points that all other workers have been sent. Those for a trunk leave with its next request.
     fn drop_sent_resume_points(&mut self) {
-        let (others, trunks) = (&self.cascade.other_workers, &mut self.cascade.trunks);
+        let others = &self.cascade.other_workers;
+        let trunks = &mut self.cascade.trunks;
         let is_waiting = |key: &TrackKey| others.iter().flatten().any(|other| other.resumed.contains(key));
         trunks.resume.retain(|key, _| trunks.table.routes.contains_key(key) || is_waiting(key));
     }
@@ -128,7 +136,7 @@ impl WorkerCore {
             if let Path::Udp { socket, .. } = path
                 && let Some(local) = arena.sockets.local_of(socket)
             {
-                self.routes.claim_path(now, (path, local), Rank::Publisher, None);
+                self.routes.claim_path(now, path, local, Rank::Publisher, None);
             }
         }
     }
@@ -138,7 +146,9 @@ impl WorkerCore {
         let incoming = trunks.incoming.values().map(|end| (&end.link, self.incoming_traffic(now, end)));
         let outgoing = trunks.outgoing.values().map(|end| (&end.link, self.outgoing_traffic(now, end)));
         let snapshots = incoming.chain(outgoing).map(|(link, mut traffic)| {
-            (traffic.packets, traffic.bytes, traffic.bps) = (link.packets, link.bytes, link.bps);
+            traffic.packets = link.packets;
+            traffic.bytes = link.bytes;
+            traffic.bps = link.bps;
             traffic.lost = traffic.repaired.saturating_add(traffic.unrepaired);
             TrunkSnapshot { trunk: link.to.trunk, is_up: link.is_up(now), round_trip: link.round_trip, traffic }
         });

@@ -13,23 +13,30 @@ impl WorkerCore {
         let trunk = self.cascade.trunks.trunk_of(key, self.cascade.worker);
         let wanted = self.cascade.others().find_map(|(_, other)| other.their_interests.get(&key).copied());
         let hidden = self.cascade.trunks.hidden.get(&key).copied();
-        let kind = hidden.map(|hidden| self.tracks[hidden].kind).or(wanted.filter(|_| trunk.is_some()).map(|it| it.1));
+        let wanted_kind = if trunk.is_some() { wanted.map(|it| it.1) } else { None };
+        let kind = hidden.map(|hidden| self.tracks[hidden].kind).or(wanted_kind);
         let known = self.track_by_key.get(&key).copied();
         let Some(track) = known.or_else(|| Some(self.track_index(key, kind?))) else { return };
+
         let is_routed = self.cascade.trunks.is_routed(key);
         if is_routed {
             self.hide_publisher(track);
         }
+
         if let Some(former) = std::mem::replace(&mut self.tracks[track].from_trunk, trunk) {
             self.cascade.trunks.update_request(former, key);
             self.detach_publisher(track);
         }
+
         if let Some(trunk) = trunk {
             self.cascade.trunks.update_request(trunk, key);
             self.become_origin(track);
-        } else if let Some(hidden) = hidden.filter(|_| !is_routed) {
+        } else if let Some(hidden) = hidden
+            && !is_routed
+        {
             self.reveal_publisher(now, hidden, track);
         }
+
         self.remove_track_if_unused(track);
     }
 
@@ -60,6 +67,7 @@ impl WorkerCore {
         let Track { key, publisher, muted, speech, mut sources, .. } = self.tracks.remove(hidden);
         self.cascade.trunks.hidden.remove(&key);
         let Some(peer) = publisher else { return };
+
         self.move_publisher(peer, hidden, track);
         let entry = &mut self.tracks[track];
         for former in entry.take_sources() {
@@ -71,13 +79,18 @@ impl WorkerCore {
                 }
             }
         }
-        (entry.publisher, entry.speech, entry.sources) = (publisher, speech, sources);
+
+        entry.publisher = publisher;
+        entry.speech = speech;
+        entry.sources = sources;
         entry.set_muted(muted);
         (0..entry.sources.len()).for_each(|source| entry.continue_or_restart_subscribers(source));
+
         for ResumePoint { numbering_id, after } in entry.resume_points() {
             let Some((source, missed)) = self.tracks[track].missed_packets(numbering_id, after) else { continue };
             missed.for_each(|sequence| self.queue_for_forwarding(now, track, (source as u8, sequence), true));
         }
+
         self.become_origin(track);
         self.choose_codecs(track);
         self.allocate_track(now, track);

@@ -26,7 +26,8 @@ const RESTORED_PERCENT: u64 = 50;
 
 /// Returns a packet from the histories, with its layer.
 fn find<'a>(
-    (tracks, by_key): (&'a Slab<Track>, &HashMap<TrackKey, usize>),
+    tracks: &'a Slab<Track>,
+    by_key: &HashMap<TrackKey, usize>,
     (key, numbering_id, sequence): PacketName,
 ) -> Option<(u8, SourcePacket<'a>)> {
     let source = tracks.get(*by_key.get(&key)?)?.sources.iter().find(|source| source.numbering_id == numbering_id)?;
@@ -37,15 +38,16 @@ fn find<'a>(
 fn repeat(
     now: Instant,
     outgoing: &mut Outgoing,
-    tracks: (&Slab<Track>, &HashMap<TrackKey, usize>),
+    tracks: &Slab<Track>,
+    by_key: &HashMap<TrackKey, usize>,
     number: u64,
     arena: &mut SendArena,
 ) {
     if let Some(name) = outgoing.name_of(number)
-        && let Some((layer, packet)) = find(tracks, name)
+        && let Some((layer, packet)) = find(tracks, by_key, name)
         && outgoing.may_repeat(now, name.0, layer, packet.codec.kind())
     {
-        outgoing.write(now, (number, true), (name.0, name.1, layer), &packet, arena);
+        outgoing.write(now, number, true, (name.0, name.1, layer), &packet, arena);
     }
 }
 
@@ -58,18 +60,22 @@ impl WorkerCore {
         packets: &[(u8, u64)],
         arena: &mut SendArena,
     ) {
-        let (entry, trunks) = (&self.tracks[track], &mut self.cascade.trunks);
+        let entry = &self.tracks[track];
+        let trunks = &mut self.cascade.trunks;
         for subscriber in &entry.subscriber_trunks {
             let Some(outgoing) = trunks.outgoing.get_mut(&subscriber.trunk) else { continue };
             for (source, sequence) in packets {
                 let source = &entry.sources[usize::from(*source)];
-                if let Some(packet) = source.history.get(*sequence).filter(|_| subscriber.needs(source.layer)) {
+                if let Some(packet) = source.history.get(*sequence)
+                    && subscriber.needs(source.layer)
+                {
                     // An idle trunk has slow timers.
                     trunks.is_urgent |= !outgoing.link.is_active(now);
                     outgoing.link.packets += 1;
                     outgoing.send_packet(now, (entry.key, source.numbering_id, source.layer), &packet, arena);
                 }
             }
+
             arena.flush_if_full();
         }
     }
@@ -86,8 +92,10 @@ impl WorkerCore {
         let trunks = &mut self.cascade.trunks;
         let outgoing = trunks.outgoing.get_mut(&trunk)?;
         let (counter, content) = outgoing.link.opener.open(datagram)?;
-        let (is_newest, former) = (counter + 1 == outgoing.link.opener.expected(), outgoing.link.path);
+        let is_newest = counter + 1 == outgoing.link.opener.expected();
+        let former = outgoing.link.path;
         outgoing.link.heard_at = Some(now);
+
         if is_newest && former != Some(path) {
             // The receiver tries several paths at once, and keeps the first one that is answered.
             outgoing.link.use_path(path);
@@ -95,14 +103,17 @@ impl WorkerCore {
             let heartbeat = outgoing.poll_heartbeat(now).map(Notice::Heartbeat);
             outgoing.link.bytes += outgoing.link.send_messages(heartbeat.as_slice(), arena);
             outgoing.changed.extend(outgoing.served.keys());
-            (trunks.is_urgent, trunks.sweep_at) = (true, None);
+            trunks.is_urgent = true;
+            trunks.sweep_at = None;
             former.into_iter().for_each(|former| self.drop_path_route(former));
         }
+
         for request in message::decode(content) {
             if is_newest || !matches!(request, Request::Feedback(_)) {
                 self.handle_request(now, trunk, request, arena);
             }
         }
+
         Some(())
     }
 
@@ -122,8 +133,9 @@ impl WorkerCore {
                 self.request_layers(now, track, (layers & carried).into());
             }
             Request::Repeat(numbers) => {
-                let tracks = (&self.tracks, &self.track_by_key);
-                numbers.into_iter().for_each(|number| repeat(now, outgoing, tracks, number, arena));
+                for number in numbers {
+                    repeat(now, outgoing, &self.tracks, &self.track_by_key, number, arena);
+                }
             }
             Request::Resend(key, packets) => {
                 for (numbering_id, sequence) in packets {
@@ -138,6 +150,7 @@ impl WorkerCore {
                 }
             }
         }
+
         Some(())
     }
 
@@ -146,9 +159,11 @@ impl WorkerCore {
         let track = *self.track_by_key.get(&key)?;
         let entry = &self.tracks[track];
         entry.subscriber_trunks.iter().find(|subscriber| subscriber.trunk == trunk)?;
+
         let source = entry.sources.iter().find(|source| source.numbering_id == numbering_id)?;
         let outgoing = self.cascade.trunks.outgoing.get_mut(&trunk)?;
         outgoing.may_repeat(now, key, source.layer, entry.kind).then_some(())?;
+
         match source.history.get(sequence) {
             Some(packet) => outgoing.send_packet(now, (key, numbering_id, source.layer), &packet, arena),
             None => self.request_resend(track, numbering_id, sequence),
@@ -160,20 +175,26 @@ impl WorkerCore {
     pub(super) fn serve_track(&mut self, now: Instant, key: TrackKey, arena: &mut SendArena) {
         let trunks = &mut self.cascade.trunks;
         let is_routed = trunks.is_routed(key);
-        let (mut subscribers, mut resume, mut kind) = (Vec::new(), Vec::new(), None);
-        for (trunk, outgoing) in trunks.outgoing.iter_mut().filter(|_| !is_routed) {
-            let Some(served) = outgoing.served.get_mut(&key) else { continue };
-            let subscriber = SubscriberTrunk { trunk: *trunk, layers: served.carried() };
-            resume.extend(served.resume.drain(..).map(|point| (subscriber, point)));
-            subscribers.push(subscriber);
-            kind = Some(served.kind);
+        let mut subscribers = Vec::new();
+        let mut resume = Vec::new();
+        let mut kind = None;
+        if !is_routed {
+            for (trunk, outgoing) in trunks.outgoing.iter_mut() {
+                let Some(served) = outgoing.served.get_mut(&key) else { continue };
+                let subscriber = SubscriberTrunk { trunk: *trunk, layers: served.carried() };
+                resume.extend(served.resume.drain(..).map(|point| (subscriber, point)));
+                subscribers.push(subscriber);
+                kind = Some(served.kind);
+            }
         }
+
         let known = self.track_by_key.get(&key).copied();
         let Some(track) = known.or_else(|| Some(self.track_index(key, kind?))) else { return };
         self.tracks[track].subscriber_trunks = subscribers;
         for (subscriber, (numbering_id, after)) in resume {
             self.resume_on_trunk(now, track, subscriber, ResumePoint { numbering_id, after }, arena);
         }
+
         self.update_interest(key);
         self.remove_track_if_unused(track);
     }
@@ -192,12 +213,14 @@ impl WorkerCore {
             self.cascade.trunks.add_resume_point(entry.key, point);
             self.cascade.others().for_each(|(_, other)| other.repeat_interest(entry.key));
         }
+
         let (source, missed) = entry.missed_packets(point.numbering_id, point.after)?;
         let source = Some(&entry.sources[source]).filter(|source| subscriber.needs(source.layer))?;
         let outgoing = self.cascade.trunks.outgoing.get_mut(&subscriber.trunk)?;
         for packet in missed.filter_map(|sequence| source.history.get(sequence)) {
             outgoing.send_packet(now, (entry.key, source.numbering_id, source.layer), &packet, arena);
         }
+
         Some(())
     }
 
@@ -207,7 +230,8 @@ impl WorkerCore {
         let mut limits = Vec::new();
         match advice {
             Advice::Reduce { delivered_bps } => {
-                let (mut videos, mut load_bps) = (Vec::new(), 0);
+                let mut videos = Vec::new();
+                let mut load_bps = 0;
                 for (key, served) in &outgoing.served {
                     let entry = self.track_by_key.get(key).map(|track| &self.tracks[*track]);
                     let Some(entry) = entry.filter(|entry| !entry.muted) else { continue };
@@ -219,6 +243,7 @@ impl WorkerCore {
                     load_bps += video.carried_bps();
                     videos.extend((entry.kind == Kind::Video).then_some(video));
                 }
+
                 let kept = (delivered_bps.min(load_bps) * REDUCED_PERCENT).max(load_bps * KEPT_PERCENT_MIN) / 100;
                 let steps = shed(&mut videos, load_bps - kept);
                 limits.extend(steps.iter().map(|step| (step.track, step.to)));
@@ -232,6 +257,7 @@ impl WorkerCore {
                 }
             }
         }
+
         for (key, limit) in &limits {
             outgoing.served.entry(*key).and_modify(|served| served.limit = *limit);
         }
@@ -249,11 +275,12 @@ impl WorkerCore {
         for outgoing in self.cascade.trunks.outgoing.values_mut() {
             outgoing.send_parity(now, arena);
             while let Some(number) = outgoing.poll_copy(now) {
-                repeat(now, outgoing, (&self.tracks, &self.track_by_key), number, arena);
+                repeat(now, outgoing, &self.tracks, &self.track_by_key, number, arena);
             }
             if is_regular {
                 outgoing.changed.append(&mut outgoing.repeated);
             }
+
             let mut notices = Vec::new();
             for key in std::mem::take(&mut outgoing.changed) {
                 let entry = self.track_by_key.get(&key).map(|track| &self.tracks[*track]).filter(|it| it.is_served());
@@ -265,13 +292,16 @@ impl WorkerCore {
                     served.announced = announced;
                     outgoing.repeated.insert(key);
                 }
+
                 notices.push(Notice::Track(state));
             }
+
             notices.extend(outgoing.poll_heartbeat(now).map(Notice::Heartbeat));
             outgoing.link.bytes += outgoing.link.send_messages(&notices, arena);
             outgoing.link.measure_rate(now);
             is_busy |= outgoing.link.is_active(now) || !outgoing.repeated.is_empty();
         }
+
         is_busy
     }
 
@@ -283,6 +313,7 @@ impl WorkerCore {
             is_congested: outgoing.is_congested(now),
             ..TrunkTraffic::default()
         };
+
         for (key, served) in &outgoing.served {
             if let Some(entry) =
                 self.track_by_key.get(key).map(|track| &self.tracks[*track]).filter(|it| it.is_served())
@@ -290,6 +321,7 @@ impl WorkerCore {
                 entry.count_layers(now, served.layers, |source: &Source| source.layer >= served.limit, &mut traffic);
             }
         }
+
         traffic
     }
 }
