@@ -2,6 +2,7 @@
 // Runs the browser stories one after the other against one shared node and one shared Chromium.
 // usage: run.mjs [--json FILE] [--list] [--gate] [--file NAME] [part of a story's name or file]…
 // --gate: only the stories, and of these only the modes, that are listed in the `gate` of their files
+// --list: prints each story's file and name, and `alone` if its result depends on the machine's load
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -88,7 +89,7 @@ const gate = args.includes('--gate') && args.splice(args.indexOf('--gate'), 1);
 const only = args.includes('--file') ? args.splice(args.indexOf('--file'), 2)[1] : null;
 const stories = await load(args, gate, only);
 if (list) {
-  for (const story of stories) console.log(`${story.file}\t${story.name}`);
+  for (const story of stories) console.log([story.file, story.name, ...(story.alone ? ['alone'] : [])].join('\t'));
   process.exit(0);
 }
 

@@ -1,6 +1,8 @@
 """One node for all Python tests of a run; a test fails if the node ends."""
 
+import json
 import uuid
+from pathlib import Path
 
 import pytest
 from node import open_node
@@ -8,6 +10,19 @@ from node import open_node
 
 def pytest_addoption(parser):
     parser.addoption("--gate", action="store_true", help="only the tests of `make test`, which have the mark `gate`")
+    parser.addoption("--list-marks", type=Path, help="write the files of the chosen tests with their marks to this JSON file")
+
+
+def pytest_collection_finish(session):
+    if not (listing := session.config.getoption("list_marks")):
+        return
+
+    is_gate = session.config.getoption("gate")
+    files = {}
+    for item in session.items:
+        names = {mark.name for mark in item.iter_markers() if not is_gate or mark.kwargs.get("in_gate", True)}
+        files.setdefault(item.path.name, set()).update(names)
+    listing.write_text(json.dumps({name: sorted(marks) for name, marks in sorted(files.items())}))
 
 
 def pytest_collection_modifyitems(config, items):

@@ -12,6 +12,9 @@ from released import FOLDER, Release
 
 from cluster import cluster_of, operate, until
 
+pytestmark = pytest.mark.invariant
+
+
 # The last release that reported a room which it could not reach as missing.
 FAULTY_RELEASE = FOLDER / "9894c0e"
 

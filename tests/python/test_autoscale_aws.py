@@ -19,7 +19,7 @@ from node import KEY, SECRET, Node, free_port
 from process import Process
 from test_package import booted, package  # noqa: F401
 
-pytestmark = pytest.mark.timeout(900)
+pytestmark = [pytest.mark.timeout(900), pytest.mark.machine]
 
 TEMPLATE = COMMANDS / "cloudformation.yaml"
 STACK, GROUP, MOST = "demo", "demo-rooms", 3

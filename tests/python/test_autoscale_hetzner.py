@@ -15,6 +15,9 @@ from test_package import booted, package  # noqa: F401
 
 from cluster import address
 
+pytestmark = pytest.mark.machine
+
+
 SERVER = {"server_type": "ccx13", "image": "debian-12", "networks": [4], "labels": {"team": "video"}}
 POOL = {"starling-pool": "starling-rooms"}
 

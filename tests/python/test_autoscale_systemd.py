@@ -10,7 +10,7 @@ from autoscale_commands import ROLES, await_unit, members, states, yaml_with_key
 from debian_system import DebianSystem
 from test_package import booted, package  # noqa: F401
 
-pytestmark = pytest.mark.timeout(900)
+pytestmark = [pytest.mark.timeout(900), pytest.mark.machine]
 
 COMMAND = "/usr/lib/starling/autoscale/systemd"
 CONFIGURATION = "/etc/starling/node.yaml"

@@ -36,6 +36,9 @@ from websockets.exceptions import ConnectionClosed
 
 from cluster import get
 
+pytestmark = pytest.mark.machine
+
+
 SPARE_BYTES = 256_000_000
 # CPU time of an unoptimised node for one request.
 CPU_S = 2

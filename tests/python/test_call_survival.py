@@ -15,6 +15,9 @@ from test_recording_faults import fill_up, small_disk
 
 from cluster import admin, members, metric, operate, rooms
 
+pytestmark = pytest.mark.machine
+
+
 PHONES = {"baresip": {}, "srtp": {"extra": ";mediaenc=srtp-mand"}, "tcp": {}, "linphone": {"kind": Linphone}}
 CASES = [(fault, "baresip", room) for fault in ("drain", "kill", "power") for room in ("elsewhere", "same")]
 CASES += [("move", "baresip", "same"), *((fault, phone, "elsewhere") for fault in ("drain", "kill") for phone in ("srtp", "tcp", "linphone"))]

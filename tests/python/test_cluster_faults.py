@@ -7,6 +7,9 @@ from netns import Namespaces
 
 from cluster import Cluster, members, metric, serving, until
 
+pytestmark = pytest.mark.machine
+
+
 NODES = 10
 LOSS_PERCENT, LOSS_S = 20, 60
 KNOWN_S, CUT_S, HEALED_S = 4.0, 20, 2.0

@@ -15,6 +15,9 @@ from telephone_network import CALLER, TelephoneNetwork
 
 from cluster import command, operate, post
 
+pytestmark = pytest.mark.machine
+
+
 PROMPTS = "enter-pin wrong-pin waiting joined muted unmuted cannot-unmute hand-raised recording goodbye unavailable may-unmute".split()
 PROMPT_HZ = {name: 1_000 + 200 * index for index, name in enumerate(PROMPTS)}
 

@@ -14,7 +14,7 @@ from test_webhooks import move
 
 from cluster import Cluster, request, rooms
 
-pytestmark = pytest.mark.timeout(600)
+pytestmark = [pytest.mark.timeout(600), pytest.mark.alone(in_gate=False)]
 
 PART_S = 3
 SOUNDS = ["sine=r=44100,volume=4 -c:a aac", "sine=r=48000,volume=4 -ac 2 -c:a aac", "sine=r=44100,volume=4 -c:a libmp3lame"]

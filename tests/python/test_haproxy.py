@@ -19,6 +19,9 @@ from test_https import tls_flags
 
 from cluster import Cluster
 
+pytestmark = pytest.mark.machine
+
+
 PROXIES = ("--set=trusted_proxies=[127.0.0.1]",)
 ATTEMPTS = 12  # more than a client has
 

@@ -17,6 +17,8 @@ from websockets.exceptions import ConnectionClosed
 
 from cluster import Cluster, until
 
+pytestmark = pytest.mark.machine
+
 
 def tls_flags(certificate: Path, key: Path, port: int = 0, redirect_port: int = 0) -> tuple[str, ...]:
     settings = {"cert_file": certificate, "key_file": key, "port": port, "redirect_port": redirect_port}

@@ -13,6 +13,9 @@ from test_https import tls_flags
 
 from cluster import Cluster
 
+pytestmark = pytest.mark.machine
+
+
 NET = "10.79.0"
 HTTPS_PORT = 443
 WORKERS = 2

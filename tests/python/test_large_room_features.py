@@ -18,6 +18,9 @@ from test_webhooks import left, receiver
 
 from cluster import cluster_of, command, operate
 
+pytestmark = pytest.mark.alone
+
+
 TONES_HZ = {"ada": 400, "bob": 900, "cem": 1_500}
 RECORDED_S = 5
 RATE_HZ = 8_000

@@ -18,6 +18,9 @@ from test_https import tls_flags
 
 from cluster import cluster_of, command, post, rooms, until
 
+pytestmark = [pytest.mark.machine, pytest.mark.alone(in_gate=False)]
+
+
 PATIENCE_S = 120
 
 

@@ -16,6 +16,9 @@ from test_buckets import delete_recording, end_room, node_with, reported_rooms, 
 
 from cluster import admin, cluster_of, get, operate, until
 
+pytestmark = [pytest.mark.alone, pytest.mark.heavy]
+
+
 DAY_S = 24 * 3_600
 LISTED = 100
 LONG_S = 240

@@ -13,6 +13,9 @@ from participant import Participant, participants, until
 
 from cluster import cluster_of, get, metric, operate, rooms
 
+pytestmark = pytest.mark.machine
+
+
 NET, NET6 = "10.86.0", "fd86::"
 INTERRUPTIONS = {"reconnecting", "disconnected", "track_unsubscribed"}
 # With one connection for each client, the second participant of a room goes to another worker.

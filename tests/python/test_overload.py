@@ -16,6 +16,9 @@ from websockets.exceptions import InvalidStatus
 
 from cluster import Cluster, get, metric, post, rooms
 
+pytestmark = pytest.mark.alone
+
+
 OVERBOOKED = ("--capacity", "64000m,100Gbps")
 LEVEL = "starling_node_shedding_level"
 

@@ -21,6 +21,9 @@ from released import first_packages
 
 from cluster import answers, get, until
 
+pytestmark = pytest.mark.machine
+
+
 KEY, SECRET = "mykey", "a-secret-of-32-characters-or-more"
 STOP_S = 20
 

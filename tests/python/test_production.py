@@ -18,6 +18,9 @@ from machine import Machine, page_blocks
 from netns import Namespaces, need
 from node import BINARY, ROOT
 
+pytestmark = pytest.mark.machine
+
+
 PAGE = ROOT / "docs/production.md"
 NET = "198.51.100"
 DOMAIN = "meet.example.org"

@@ -17,6 +17,9 @@ from test_admin import run
 
 from cluster import admin, cluster_of, members, metric, request, rooms
 
+pytestmark = [pytest.mark.alone(in_gate=False), pytest.mark.heavy]
+
+
 RECORDED_S = 4
 COMPOSED_S = 120  # ffmpeg runs with a low priority
 

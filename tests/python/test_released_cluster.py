@@ -24,6 +24,9 @@ sys.path.append(str(Path(__file__).resolve().parents[1] / "failover"))
 from figures import UNWANTED  # noqa: E402
 from python_agent import Participant, leave_logs_to_the_library, now_ms  # noqa: E402
 
+pytestmark = pytest.mark.alone
+
+
 OLD, NEW = ("old-1", "old-2"), "new"
 ENTRIES = {"ada": "old-1", "bob": "old-2", "cleo": "new", "dan": "old-1"}
 EXIT_S = 60

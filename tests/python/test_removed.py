@@ -15,6 +15,9 @@ from websockets.exceptions import InvalidStatus
 
 from cluster import cluster_of, rooms, until
 
+pytestmark = pytest.mark.invariant
+
+
 GIVE_UP_S = 10
 
 

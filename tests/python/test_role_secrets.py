@@ -17,6 +17,9 @@ from test_persons import room_service
 
 from cluster import post, request, rooms, until
 
+pytestmark = pytest.mark.machine
+
+
 ROOM = "maths"
 RTMP_PORT = 1935
 

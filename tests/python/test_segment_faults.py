@@ -15,6 +15,8 @@ from test_uploads import target
 
 from cluster import admin, cluster_of, command, operate, rooms
 
+pytestmark = pytest.mark.alone
+
 
 @pytest.mark.parametrize("fault", ["move", "drain", "kill", "drain-composer", "kill-composer"])
 async def test_segments_and_images_are_whole_or_name_their_gap(fault, room_name, tmp_path):

@@ -19,6 +19,9 @@ from websockets.exceptions import ConnectionClosed
 
 from cluster import Cluster, get, metric, serving, until
 
+pytestmark = pytest.mark.machine
+
+
 PARTICIPANTS = 20
 EXIT_S = 60
 PING_S = 0.02

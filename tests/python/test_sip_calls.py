@@ -16,6 +16,8 @@ from test_dial_in import dial_in, talk
 
 from cluster import admin, metric, operate, rooms
 
+pytestmark = pytest.mark.machine
+
 
 async def test_agent_answers_reads_keys_dials_out_and_transfers():
     command = (AGENTS / ".venv/bin/python", AGENTS / "receptionist.py", "start")

@@ -27,7 +27,7 @@ from test_webhooks import move, receiver
 
 from cluster import Cluster, admin, command, rooms, serving
 
-pytestmark = pytest.mark.timeout(1_200)
+pytestmark = [pytest.mark.timeout(1_200), pytest.mark.alone, pytest.mark.heavy]
 
 LENGTH_S = int(os.environ.get("STARLING_STREAM_S", "40"))
 SMALL = api.EncodingOptions(width=320, height=180)

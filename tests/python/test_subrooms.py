@@ -33,6 +33,9 @@ from test_webhooks import receiver
 from cluster import Cluster, admin, cluster_of, command, members, metric, operate, post, rooms
 from cluster import until as wait_until
 
+pytestmark = pytest.mark.machine
+
+
 # An empty subroom ends after 10 s.
 SHRINK_S = 30
 REJOIN_S = 45

@@ -21,6 +21,9 @@ from released import Release, releases_with
 
 from cluster import Cluster, answers, command, get, members, metric, operate, post, rooms, serving
 
+pytestmark = pytest.mark.machine
+
+
 NET = "10.74.0"
 NAMES = ("one", "two", "three")
 LONG_S = 60

@@ -14,6 +14,9 @@ from participant import Participant, until
 
 from cluster import serving
 
+pytestmark = pytest.mark.machine
+
+
 NODES = 3
 SPEAKER = "guest-of-node0"
 SOUND_FRAMES = 100

@@ -25,6 +25,9 @@ from speech import RATE, SENTENCE, MockEndpoint, composed, recorded, samples_of,
 
 from cluster import metric, operate
 
+pytestmark = pytest.mark.alone
+
+
 MODEL = os.environ.get("WHISPER_MODEL", "openai/whisper-tiny")
 LIBRIVOX = Path("/usr/share/pocketsphinx/test/data/librivox")
 ASTERISK = Path("/usr/share/asterisk/sounds/en_US_f_Allison")

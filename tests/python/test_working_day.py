@@ -22,7 +22,7 @@ from test_storage import ask
 
 from cluster import admin
 
-pytestmark = pytest.mark.timeout(900)
+pytestmark = [pytest.mark.timeout(900), pytest.mark.alone, pytest.mark.heavy]
 
 PEOPLE = int(os.environ.get("STARLING_DAY_PEOPLE", "200"))
 GROUPS, ROOMS_PER_GROUP = 5, 5

@@ -1,24 +1,14 @@
 """Tests with the same result each time: of the crates, the web pages and the test tools. They get no second run."""
 
 import json
-import re
+import subprocess
 
+from .install import nextest
 from .result import Part, Result, Status
 from .shell import OUTPUT, ROOT, TESTS, VENV, stream
 from .stories import read_junit
 
 CARGO_TEST = ["cargo", "test", "--workspace"]
-# Each takes from ten seconds to minutes of CPU without optimisation.
-LONG_TESTS = (
-    "a_room_without_a_limit_refuses_a_join_beyond_the_maximum",
-    "changed_or_truncated_corpus_files_make_no_target_panic",
-    "each_deliberate_bug_is_caught_by_the_invariant_that_is_for_it",
-    "each_deliberate_bug_repeats_an_index",
-    "no_history_of_faults_breaks_a_promise",
-    "no_index_is_sealed_twice_whatever_becomes_of_the_nodes",
-    "random_loss_leaves_the_top_layers",
-    "seeds_with_subrooms_that_once_broke_a_promise_keep_it",
-)
 
 
 def build() -> bool:
@@ -28,25 +18,40 @@ def build() -> bool:
 
 def run_short_cargo(part: Part) -> None:
     """Runs the workspace's tests for `make test`: neither the long ones nor documentation tests."""
-    run_cargo(part, "--tests", "--", *(f"--skip={name}" for name in LONG_TESTS))
+    run_nextest(part, "gate")
 
 
-def run_cargo(part: Part, *selection: str) -> None:
-    """Runs the tests of the workspace."""
-    code, lines = stream([*CARGO_TEST, "--no-fail-fast", *selection])
-    failures = 0
-    for line in lines:
-        if match := re.match(r"test (.+?) \.\.\. (\w+)(?:, (.*))?$", line):
-            name, outcome, reason = match.groups()
-            if outcome == "ignored":
-                part.results.append(Result(name, Status.SKIPPED, reason or "ignored in the source, without a reason"))
-            elif outcome == "FAILED":
-                part.results.append(Result(name, Status.FAILED, "see its output above"))
-        elif match := re.match(r"test result: \w+\. (\d+) passed; (\d+) failed", line):
-            part.passed += int(match[1])
-            failures += int(match[2])
-    if code != 0 and failures == 0:
-        part.results.append(Result("cargo test", Status.FAILED, "it did not build, or a test process ended early"))
+def run_cargo(part: Part) -> None:
+    """Runs all tests of the workspace. Nextest cannot run those in the documentation, which count as one."""
+    run_nextest(part, "default")
+    code, _ = stream([*CARGO_TEST, "--doc", "--quiet", "--no-fail-fast"], hide=r"^$|^running 0 tests|^test result: ok")
+    part.results.append(
+        Result("documentation tests", Status.FAILED, "see their output above") if code else Result("documentation tests", Status.PASSED)
+    )
+
+
+def run_nextest(part: Part, profile: str) -> None:
+    """Runs the tests of a profile in .config/nextest.toml."""
+    program = nextest()
+    if program is None:
+        part.results.append(Result("cargo nextest", Status.FAILED, "cargo-nextest is not installed"))
+        return
+
+    selection = ["--workspace", "--profile", profile]
+    report = ROOT / "target/nextest" / profile / "junit.xml"
+    report.unlink(missing_ok=True)
+    code, _ = stream([program, "nextest", "run", *selection])
+    cases = list(read_junit(report)) if report.exists() else []
+    part.results += [Result(case.name, case.status, case.reason) for case in cases]
+    if code != 0 and all(case.status is not Status.FAILED for case in cases):
+        part.results.append(Result("cargo nextest", Status.FAILED, f"it ended with {code}, see its output above"))
+        return
+
+    # The report lacks the ignored tests.
+    listing = subprocess.run([program, "nextest", "list", *selection, "--message-format=json"], cwd=ROOT, capture_output=True, check=True)
+    for suite in json.loads(listing.stdout)["rust-suites"].values():
+        ignored = [name for name, test in suite["testcases"].items() if test["ignored"]]
+        part.results += [Result(name, Status.SKIPPED, "ignored in the source") for name in ignored]
 
 
 def run_pages(part: Part) -> None:

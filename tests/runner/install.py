@@ -21,6 +21,8 @@ DEBIAN = {
     "promtool": "prometheus",
     "xz": "xz-utils",
 }
+NEXTEST = ROOT / "target/tools/nextest"
+NEXTEST_VERSION = "0.9.132"
 PATHS = f"{os.environ.get('PATH', os.defpath)}:/usr/sbin"  # Debian's path of haproxy
 
 
@@ -68,6 +70,20 @@ def install_python(environment: Path = VENV, requirements: Path = TESTS / "pytho
 def install_agents() -> bool:
     """Installs LiveKit Agents for Node and for Python, which needs an older version of the Python SDK than the other stories."""
     return install_npm(TESTS / "agents") and install_python(TESTS / "agents/.venv", TESTS / "agents/requirements.txt")
+
+
+def nextest() -> str | None:
+    """The path of cargo-nextest, if it is installed."""
+    return shutil.which("cargo-nextest") or shutil.which("cargo-nextest", path=NEXTEST / "bin")
+
+
+def install_nextest() -> bool:
+    """Takes conda-forge's build where micromamba is installed, because compiling nextest takes minutes."""
+    if not nextest() and shutil.which("micromamba"):
+        stream(["micromamba", "create", "-y", "-q", "-p", str(NEXTEST), "-c", "conda-forge", f"cargo-nextest={NEXTEST_VERSION}"])
+    if not nextest():
+        stream(["cargo", "install", "--debug", "--locked", "--root", str(NEXTEST), f"cargo-nextest@{NEXTEST_VERSION}"])
+    return nextest() is not None
 
 
 def install_all() -> bool:

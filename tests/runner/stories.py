@@ -3,7 +3,6 @@
 import functools
 import json
 import os
-import re
 import shutil
 import xml.etree.ElementTree as xml
 from collections.abc import Callable, Iterator
@@ -19,34 +18,6 @@ CHROMIUM = shutil.which("chromium") or "/usr/bin/chromium"
 PYTHON = str(VENV / "bin/python")
 CHAOS = {"smoke": (3, 3, 30), "returns": (2, 2, 12)}  # scenario: nodes, rooms, seconds
 GATE_FAILOVER = "1,5"
-# Files whose results depend on the machine's load.
-ALONE = {
-    "test_large_room_features.py",
-    "test_many_objects.py",
-    "test_overload.py",
-    "test_released_cluster.py",
-    "test_segment_faults.py",
-    "test_streams.py",
-    "test_whisper.py",
-    "test_working_day.py",
-    "32-loss-sound.mjs",
-    "50-recording.mjs",
-    "60-meet-busy.mjs",
-    "61-meet-six.mjs",
-    "63-firefox-older-clients.mjs",
-    "70-move.mjs",
-    "70-move-one-port.mjs",
-    "83-hls.mjs",
-    "95-admin-subrooms.mjs",
-}
-# The same, except for their stories in `make test`.
-ALONE_IN_FULL = {"test_encoders.py", "test_load_test.py", "test_recordings.py"}
-# Files that get the optimised node when all their stories run.
-HEAVY = {"test_many_objects.py", "test_recordings.py", "test_streams.py", "test_working_day.py"}
-# Files whose failures are broken invariants.
-INVARIANTS = {"test_api_under_faults.py", "test_removed.py"}
-# Python code that changes the machine's network or cgroups, or needs them unchanged.
-USES_MACHINE = re.compile(r"Namespaces\(|ip netns add|chromium|CHROMIUM|from (systemd|scarcity|telephone_network) ")
 PYTEST_NOTHING_CHOSEN = 5
 # pytest's totals of single files would hide the totals at the end.
 PYTEST_SUMMARY = r"^=* ?\d+ (passed|failed|skipped|error|deselected).* in [\d.]+s|^-+ generated xml|^=+ slowest durations|durations < .* hidden"
@@ -74,7 +45,7 @@ class Case:
 
 
 def read_junit(report: Path) -> Iterator[Case]:
-    """Test cases of a pytest report."""
+    """Test cases of a report of pytest or nextest."""
     for case in xml.parse(report).iter("testcase"):
         name = case.get("name", "")
         broken = next((found for kind in ("failure", "error") if (found := case.find(kind)) is not None), None)
@@ -101,31 +72,47 @@ def alone(name: str, run: Callable[[], list[Result]]) -> Callable[[], Result]:
     return again
 
 
+@dataclass(frozen=True)
+class PythonFile:
+    """A file with chosen tests, and the marks of these tests, which tests/python/pytest.ini explains."""
+
+    name: str
+    marks: frozenset[str]
+
+    @property
+    def lane(self) -> Lane:
+        if "alone" in self.marks:
+            return Lane.ALONE
+        return Lane.MAIN if "machine" in self.marks else Lane.SIDE
+
+
+def python_files(chosen: list[str]) -> tuple[list[PythonFile], bool]:
+    """The files with tests that these arguments of pytest choose, and whether all files could be read."""
+    listing = OUTPUT / "python-marks.json"
+    listing.unlink(missing_ok=True)
+    command = [PYTHON, "-m", "pytest", "--collect-only", "-qq", f"--list-marks={listing}", *chosen]
+    code, _ = stream(command, TESTS / "python", hide=r"^\S+: \d+$|^$")
+
+    marks = json.loads(listing.read_text()) if listing.exists() else {}
+    return [PythonFile(name, frozenset(marks[name])) for name in marks], code in (0, PYTEST_NOTHING_CHOSEN)
+
+
 def python_jobs(choice: Choice) -> Iterator[Job]:
     """The tests with the Python SDK, signaling clients and clusters. Each file has a process of its own, because
     some server errors make the SDK abort, which would end the other files."""
     chosen = ["--gate"] if choice.gate else []
     chosen += ["-k", " or ".join(choice.names)] if choice.names else []
-    for file in sorted((TESTS / "python").glob("test_*.py")):
-        if not choice.gate or "pytest.mark.gate" in file.read_text():
-            is_alone = file.name in (ALONE if choice.gate else ALONE | ALONE_IN_FULL)
-            lane = Lane.ALONE if is_alone else Lane.MAIN if _uses_machine(file, set()) else Lane.SIDE
-            yield job(f"python: {file.name}", lane, _pytest, file, file.name, chosen, file.name in HEAVY and not chosen)
+
+    files, is_complete = python_files(chosen)
+    if not is_complete:
+        yield job("python", Lane.SIDE, lambda: [Result("Python stories", Status.FAILED, "they could not all be listed")])
+    for file in files:
+        yield job(f"python: {file.name}", file.lane, _pytest, file, file.name, chosen, "heavy" in file.marks and not chosen)
 
 
-def _uses_machine(file: Path, seen: set[Path]) -> bool:
-    """Searches a file and the neighbours that it imports."""
-    if file in seen or not file.exists():
-        return False
-    seen.add(file)
-    text = file.read_text()
-    imported = re.findall(r"^(?:from|import) (\w+)", text, re.MULTILINE)
-    return bool(USES_MACHINE.search(text)) or any(_uses_machine(file.with_stem(name), seen) for name in imported)
-
-
-def _pytest(file: Path, what: str, chosen: list[str], is_heavy: bool) -> list[Result]:
+def _pytest(file: PythonFile, what: str, chosen: list[str], is_heavy: bool) -> list[Result]:
     """Runs a file or one test of it (`what`)."""
-    report = OUTPUT / f"{file.stem}.xml"
+    report = OUTPUT / Path(file.name).with_suffix(".xml")
     report.unlink(missing_ok=True)
     code, _ = stream(
         [PYTHON, "-m", "pytest", "-v", "--tb=short", "--no-header", "--durations=0", "--durations-min=5", f"--junitxml={report}", *chosen, what],
@@ -141,7 +128,7 @@ def _pytest(file: Path, what: str, chosen: list[str], is_heavy: bool) -> list[Re
     results = []
     for case in read_junit(report):
         test = f"{file.name}::{case.name}"
-        again = None if file.name in INVARIANTS else alone(test, functools.partial(_pytest, file, test, [], is_heavy))
+        again = None if "invariant" in file.marks else alone(test, functools.partial(_pytest, file, test, [], is_heavy))
         results.append(Result(test, case.status, case.reason, again))
     return results
 
@@ -152,9 +139,10 @@ def browser_jobs(choice: Choice) -> Iterator[Job]:
     code, lines = stream(["node", "run.mjs", "--list", *gate, *choice.names], TESTS / "browser", hide="\t")
     if code != 0:
         yield job("browser", Lane.MAIN, lambda: [Result("browser stories", Status.FAILED, "they could not be listed")])
-    for file in sorted({line.split("\t")[0] for line in lines if "\t" in line}):
+    listed = [line.split("\t") for line in lines if "\t" in line]
+    for file, is_alone in sorted({(columns[0], "alone" in columns[2:]) for columns in listed}):
         command = ["node", "run.mjs", "--file", file]
-        yield job(f"browser: {file}", Lane.ALONE if file in ALONE else Lane.MAIN, _with_runner, "browser", command, [*gate, *choice.names])
+        yield job(f"browser: {file}", Lane.ALONE if is_alone else Lane.MAIN, _with_runner, "browser", command, [*gate, *choice.names])
 
 
 def conformance_jobs(choice: Choice) -> Iterator[Job]:

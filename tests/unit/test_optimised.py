@@ -18,6 +18,8 @@ def run(monkeypatch, tmp_path):
     for name in ("STARLING_BINARY", "STARLING_E2E_URL", "STARLING_TESTS_UNTIL"):
         monkeypatch.delenv(name, raising=False)
     monkeypatch.setattr(stories, "OUTPUT", tmp_path)
+    files = [stories.PythonFile("test_working_day.py", frozenset({"heavy"})), stories.PythonFile("test_sip_api.py", frozenset())]
+    monkeypatch.setattr(stories, "python_files", lambda _: (files, True))
 
     def run(name, choice, build_code=0):
         nodes = []

@@ -5,6 +5,7 @@ const CONCEALED = 0.02; // of the samples; LiveKit's server conceals about as mu
 
 export default {
   name: '10 % loss in both directions: hardly any sound is concealed',
+  alone: true,
   modes: ['v1'], // the number of peer connections makes no difference to packet loss
   async run(stage) {
     const participants = await lossyPair(stage);

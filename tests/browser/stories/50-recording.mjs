@@ -146,6 +146,7 @@ const playAndSeek = async source => {
 
 export default {
   name: 'a recording keeps audio and video in sync',
+  alone: true,
   modes: ['v1'],
   async run(stage) {
     const { node } = stage;

@@ -4,6 +4,7 @@ import { until } from '../lib/check.mjs';
 
 export default {
   name: 'the page says that the server is busy, and joins once there is space',
+  alone: true,
   modes: [null],
   gate: [null],
   node: ['--set', 'limit.num_tracks=1'],

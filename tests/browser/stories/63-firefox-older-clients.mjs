@@ -30,6 +30,7 @@ async function awaitVideos(page, version, wanted) {
 
 export default {
   name: 'older clients in Firefox tell the camera from the shared screen',
+  alone: true,
   modes: [''],
   async run(stage) {
     if (spawnSync(process.env.FIREFOX ?? 'firefox-esr', ['--version']).error) skip('needs Firefox (Debian package firefox-esr)');

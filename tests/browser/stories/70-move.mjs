@@ -76,6 +76,7 @@ async function move(stage, worker) {
 /** The story with one port for all workers, or with three ports. */
 export const moveStory = ports => ({
   name: `a room migrates between three media workers ${ports === 1 ? 'at one port ' : ''}without packet loss`,
+  alone: true,
   node: ['--set', `rtc.udp_port=${FIRST_PORT}-${FIRST_PORT + ports - 1}`, '--set', 'rtc.workers=3'],
   gate: ports === 1 ? [] : ['v1'],
   async run(stage) {

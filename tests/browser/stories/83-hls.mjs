@@ -53,6 +53,7 @@ const shows = (page, state) => page.locator(`[data-stream=${state}]`).waitFor();
 
 export default {
   name: 'HLS plays through every node, under 4 s behind the room',
+  alone: true,
   modes: [''],
   async run(stage) {
     const flags = name => ['--capacity', '16000m,1000Mbps', '--roles', name === 'room' ? 'room' : 'transcode'];

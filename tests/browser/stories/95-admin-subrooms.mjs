@@ -15,6 +15,7 @@ const rows = (page, table) =>
 
 export default {
   name: 'the admin page shows the nodes and trunks of a large room',
+  alone: true,
   modes: ['subrooms'],
   run: stage =>
     withMeeting(stage, NODES, [], async nodes => {
