@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 pub const READ_RULES: &str = "read-rules";
 /// Gives a breakout room the rules of its main room.
 pub const INHERIT_RULES: &str = "inherit-rules";
-/// Reports to a main room that the caller was removed from one of its breakout rooms. The body is its [`TokenFacts`], and empty
-/// from released nodes.
+/// Reports to a main room that the caller was removed while it was in a breakout room or not connected. The body is its
+/// [`TokenFacts`], and empty from released nodes.
 pub const REMOVED: &str = "removed";
 /// Gives a main room the work of the breakout room whose name is the caller's identity. The reply is the body of [`WORK_KEPT`].
 pub const KEEP_WORK: &str = "keep-work";

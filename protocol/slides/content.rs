@@ -1,7 +1,13 @@
 //! The base64 text of a document, which is decoded as it arrives so that it is never in memory twice.
 
-use base64::prelude::{BASE64_STANDARD, Engine};
+use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
+use base64::{Engine, alphabet};
 
+/// Some encoders leave the padding out.
+const BASE64: GeneralPurpose = GeneralPurpose::new(
+    &alphabet::STANDARD,
+    GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent),
+);
 /// Characters that are decoded at a time; a multiple of four.
 const BATCH_CHARS: usize = 16 << 10;
 
@@ -42,7 +48,7 @@ impl ContentDecoder {
 
     fn decode(&mut self, chars: usize) {
         if !self.is_invalid {
-            self.is_invalid = BASE64_STANDARD.decode_vec(&self.pending[..chars], &mut self.decoded).is_err();
+            self.is_invalid = BASE64.decode_vec(&self.pending[..chars], &mut self.decoded).is_err();
         }
         self.pending.drain(..chars);
     }
@@ -63,9 +69,10 @@ mod tests {
         let batch_bytes = BATCH_CHARS / 4 * 3;
         for length in [1, 2, 3, batch_bytes - 1, batch_bytes, batch_bytes + 1, 3 * batch_bytes + 2] {
             let document: Vec<u8> = (0..=250).cycle().take(length).collect();
-            let text = BASE64_STANDARD.encode(&document);
+            let text = BASE64.encode(&document);
             for piece_chars in [1, 77, BATCH_CHARS, usize::MAX] {
                 assert_eq!(decoded(&text, piece_chars).as_ref(), Some(&document));
+                assert_eq!(decoded(text.trim_end_matches('='), piece_chars).as_ref(), Some(&document));
                 assert_eq!(decoded(&text.replace('A', "A\r\n"), piece_chars).as_ref(), Some(&document));
             }
         }
@@ -74,7 +81,7 @@ mod tests {
     #[test]
     fn text_after_padding_is_refused_also_between_batches() {
         let padded_batch = "A".repeat(BATCH_CHARS - 2) + "==";
-        for text in ["", " ", "YW", "YQ==YQ==", "Y!Jj", &format!("{padded_batch}YWJj")] {
+        for text in ["", " ", "Y", "YQ==YQ==", "Y!Jj", &format!("{padded_batch}YWJj")] {
             assert_eq!(decoded(text, 77), None);
         }
     }

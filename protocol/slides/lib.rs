@@ -148,7 +148,7 @@ fn offer(element: &BytesStart<'_>) -> Result<Offer, quick_xml::Error> {
         let attribute = attribute?;
         // Moodle does not escape the ampersands of an address.
         let value = || {
-            let text = decode_html_entities(&String::from_utf8_lossy(&attribute.value)).into_owned();
+            let text = decode_html_entities(&text_of(&attribute.value)).into_owned();
             (!text.is_empty()).then_some(text)
         };
         match attribute.key.as_ref() {
@@ -159,6 +159,11 @@ fn offer(element: &BytesStart<'_>) -> Result<Offer, quick_xml::Error> {
         }
     }
     Ok(offer)
+}
+
+/// Bytes that are not UTF-8 count as ISO 8859-1, the only other encoding in which applications write these bodies.
+fn text_of(bytes: &[u8]) -> String {
+    str::from_utf8(bytes).map_or_else(|_| bytes.iter().copied().map(char::from).collect(), String::from)
 }
 
 #[cfg(test)]
@@ -172,6 +177,7 @@ mod tests {
         let offers = read_offers(body.as_bytes()).unwrap();
         assert_eq!(offers[0].url.as_deref(), Some("http://a/?b=1&c=2&d"));
         assert_eq!(offers[1].content.as_deref(), Some(&b"abc"[..]));
+        assert_eq!(read_offers(b"<document name='\xdcbung.pdf'/>").unwrap()[0].name.as_deref(), Some("Übung.pdf"));
 
         let entities = "<!DOCTYPE a [<!ENTITY b 'c'>]><a>&b;</a>";
         for wrong in [entities, "<modules>", "{}", &"<document/>".repeat(41), &"<a>".repeat(9)] {

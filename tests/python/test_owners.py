@@ -8,15 +8,18 @@ from functools import cache
 import jitsi
 import pytest
 import requests
+from bigbluebutton import ask_room
 from node import Node, token
 from openid_provider import OpenIdProvider
 from participant import joined
 from released import releases_with
 from signal_client import Session
+from test_audit import entries
 from test_ingress import OFFER, SDP
 from test_meetings import LINKS, join
 from test_objects import run
 from test_past_meetings import write_notes
+from test_persons import identity_of
 from test_storage import ask
 from test_stored_meetings import User, entry_of, with_login
 
@@ -120,7 +123,7 @@ def test_co_owners_are_named_by_address_id_or_group():
 def test_removed_co_owner_leaves_the_meeting_and_the_others_stay():
     with closing(OpenIdProvider()) as provider, Node((*with_staff(), *PRIVATE, *provider.settings())) as node:
         ada = Colleague(node, "ada")
-        room = ada.ask(node, "POST", "meetings", title="Maths", co_owners=["bob", "group:Year 7", "group:Year 8"])["room"]
+        room, link = ada.ask(node, "POST", "meetings", title="Maths", co_owners=["bob", "group:Year 7", "group:Year 8"])["path"].split("/")[2:]
         users = [
             Colleague(node, "bob"),
             *(Colleague(node, f"u-{len(groups)}", provider, groups=groups) for groups in (["Year 7"], ["Year 7", "Year 8"])),
@@ -136,9 +139,25 @@ def test_removed_co_owner_leaves_the_meeting_and_the_others_stay():
             assert [get(node, "/rtc/validate", access)[0] for access in (gone, removed, staying)] == [401, 401, 200]
             assert [post(node, "/meet/links", access, {"room": room})[0] for access in (gone, removed, staying)] == [403, 403, 200]
 
-            ada.ask(node, "PATCH", f"meetings/{room}", co_owners=["bob"])
-            with Session(node, again := users[0].token(node, room)):
-                assert post(node, "/meet/links", again, {"room": room})[0] == 200
+            ask_room(node, staying, "entry/mode", mode="waiting")
+            assert entry_of(node, users[0].token(node, room, link=link)) == "waiting"
+            with Session(node, owner := ada.token(node, room)):
+                assert post(node, "/meet/room/entry/ban", staying, {"identity": identity_of(owner)})[0] == 403
+
+                ada.ask(node, "PATCH", f"meetings/{room}", co_owners=["bob"])
+                with Session(node, again := users[0].token(node, room)):
+                    assert [post(node, "/meet/links", access, {"room": room})[0] for access in (gone, again)] == [403, 200]
+        until("the trail has the removals", lambda: [each["object"] for each in entries(node, action="removed")] == ["openid:u-1", "openid:u-2"])
+
+
+@pytest.mark.gate
+def test_host_who_stores_a_meeting_with_a_token_alone_is_its_owner():
+    with Node((*with_staff(), *PRIVATE)) as node:
+        ada, bob = Colleague(node, "ada"), Colleague(node, "bob")
+        for room, path, body in [("art", "/meet/links", {"room": "art", "title": "Art"}), ("music", "/meet/room/entry/mode", {"mode": "waiting"})]:
+            with Session(node, host := ada.token(node, room)):
+                assert post(node, path, host, body)[0] == 200
+                assert room in ada.rooms(node) and bob.role(node, room) == "link_required"
 
 
 @pytest.mark.gate
@@ -239,6 +258,8 @@ def test_offboarding_outlives_an_absent_node_a_restart_and_an_older_backup(tmp_p
             waiting.receive("leave")
         assert done == planned and "meetings.users" in done["remaining"][0]
         assert [done[key] for key in ("transferred", "co_owner_removed", "disconnected")] == [[room], [shared], sorted([shared, guarded])]
+        expected = {(room, "new owner"), (shared, "co-owner removed"), (shared, "offboarded"), (guarded, "offboarded")}
+        until("the trail has each change", lambda: expected <= {(each.get("room"), each.get("detail")) for each in entries(one)})
         assert (ada.role(two, room), bob.role(two, room), bob.past(two)) == ("link_required", "host", [past])
 
         for node in (one, two):

@@ -4,7 +4,7 @@ use super::answer::{Answer, COMMON, answer};
 use super::change_request::ChangeRequest;
 use crate::audit::AuditAction;
 use crate::http::meetings::co_owners::require_ownership;
-use crate::http::meetings::presence::devices_of;
+use crate::http::meetings::presence::visits_of;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
 use crate::stored_meetings::{StoredMeeting, StoredMeetings};
@@ -90,10 +90,20 @@ pub(super) async fn offboard(change: ChangeRequest<OffboardingRequest>) -> Answe
             let event = change.event(AuditAction::OwnersChanged).detail("new owner");
             state.audit(event.room(room).object(to.as_deref().unwrap_or_default()));
         }
+        for room in &co_owner_removed {
+            let event = change.event(AuditAction::OwnersChanged).detail("co-owner removed");
+            state.audit(event.room(room).object(&account));
+        }
     }
 
     let mut remaining = remaining_access(state, &account, request);
     let disconnected = disconnect(state, &account, request.dry_run, &mut remaining).await;
+    if !request.dry_run {
+        for room in &disconnected {
+            state.audit(change.event(AuditAction::Removed).detail("offboarded").room(room).object(&account));
+        }
+    }
+
     answer(Offboarding { account, to, transferred, co_owner_removed, disconnected, remaining })
 }
 
@@ -181,25 +191,20 @@ async fn disconnect(
     remaining: &mut Vec<String>,
 ) -> BTreeSet<String> {
     let mut rooms = BTreeSet::new();
-    let devices = match devices_of(state, account, |_| true).await {
-        Ok(devices) => devices,
+    let visits = match visits_of(state, account, |_| true).await {
+        Ok(visits) => visits,
         Err(error) => {
             remaining.push(format!("running meetings, which could not be searched ({error}): repeat the request"));
             return rooms;
         }
     };
 
-    for device in devices {
-        let removal = async {
-            if !is_dry_run {
-                state.services()?.rooms.remove_participant(&device.room, &device.identity).await?;
-            }
-            Ok::<_, Refusal>(())
-        };
-
-        match removal.await {
-            Ok(()) => drop(rooms.insert(device.room)),
-            Err(error) => remaining.push(format!("the running meeting {} ({error}): repeat the request", device.room)),
+    for visit in visits {
+        let removal = if is_dry_run { Ok(()) } else { visit.end(state).await };
+        match removal {
+            Ok(()) if visit.is_connected() => drop(rooms.insert(visit.room)),
+            Ok(()) => {}
+            Err(error) => remaining.push(format!("the running meeting {} ({error}): repeat the request", visit.room)),
         }
     }
 

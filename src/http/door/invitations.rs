@@ -10,6 +10,7 @@ use crate::http::state::HttpState;
 use axum::extract::{ConnectInfo, FromRequestParts};
 use axum::http::request::Parts;
 use starling_access::{Action, Caller, Object};
+use starling_protocol::token::Claims;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
@@ -59,6 +60,14 @@ impl Inviter {
         match self {
             Self::Token(caller) => actor_of(&caller.claims),
             Self::Operator(name, _) => admin_actor(name),
+        }
+    }
+
+    /// The claims of the caller's access token.
+    pub(crate) fn claims(&self) -> Option<&Claims> {
+        match self {
+            Self::Token(caller) => Some(&caller.claims),
+            Self::Operator(..) => None,
         }
     }
 

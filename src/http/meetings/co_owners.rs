@@ -1,7 +1,9 @@
 //! The co-owners in a request, the check that all nodes honour them, and the end of their role.
 
-use super::presence::{devices_of, running_room};
+use super::presence::{running_room, visits_of};
 use super::removal::end_unused_host_tokens;
+use super::user_audit::UserAudit;
+use crate::audit::AuditAction;
 use crate::config::MeetingAccess;
 use crate::erasure::meeting_of;
 use crate::http::refusal::Refusal;
@@ -63,7 +65,11 @@ async fn check_node(state: &HttpState, member: &Member, feature: &str) -> Result
 }
 
 /// Ends the role of the hosts who are no longer co-owners of a meeting, and disconnects them.
-pub(super) async fn end_roles_of_former(state: &HttpState, meeting: &StoredMeeting) -> Result<(), Refusal> {
+pub(super) async fn end_roles_of_former(
+    state: &HttpState,
+    meeting: &StoredMeeting,
+    audit: &UserAudit,
+) -> Result<(), Refusal> {
     end_unused_host_tokens(state, &meeting.room).await?;
     if are_all_users_hosts(state) {
         return Ok(());
@@ -73,8 +79,11 @@ pub(super) async fn end_roles_of_former(state: &HttpState, meeting: &StoredMeeti
     let hosts = report.into_iter().flat_map(|report| report.participants).filter(|stay| stay.was_host);
     let accounts: BTreeSet<String> = hosts.map(|stay| stay.account).collect();
     for account in accounts.iter().filter(|account| meeting.is_former_co_owner(account)) {
-        for device in devices_of(state, account, |room| meeting_of(room) == meeting.room).await? {
-            state.services()?.rooms.remove_participant(&device.room, &device.identity).await?;
+        for visit in visits_of(state, account, |room| meeting_of(room) == meeting.room).await? {
+            visit.end(state).await?;
+            if visit.is_connected() {
+                audit.record_with(AuditAction::Removed, &visit.room, account, "no longer a co-owner");
+            }
         }
     }
     Ok(())

@@ -2,6 +2,7 @@
 
 use super::join::check_link;
 use super::link::{MeetingLink, VALIDITY_MAX_S};
+use super::login::login_behind;
 use super::refusal::MeetingRefusal;
 use super::removal::withdraw_all;
 use super::role::Role;
@@ -78,7 +79,7 @@ pub(super) async fn create(
     }
     let change = SettingsRequest { title, entry, wait_for_host, locks, ..SettingsRequest::default() }.change()?;
     if change != Change::default() {
-        settings::change(&state, &room, &change).await?;
+        settings::change(&state, &room, inviter.claims().and_then(login_behind), &change).await?;
     } else if let Some(stored) = state.meetings.stored.get() {
         stored.record_use(&room).await;
     }

@@ -125,6 +125,12 @@ fn password_hash<'a>(state: &'a HttpState, name: &str) -> Option<&'a Secret> {
     Some(&user.password_hash)
 }
 
+/// The account of the login for which a host has got this token.
+pub(super) fn login_behind(claims: &token::Claims) -> Option<String> {
+    let is_login = claims.account.split_once(':').is_some_and(|(kind, _)| [PASSWORD, OPENID].contains(&kind));
+    (is_login && claims.video.meeting_page && !claims.video.cohost).then(|| claims.account.clone())
+}
+
 /// The account of [`logged_in`].
 pub(super) fn owner(state: &HttpState, headers: &HeaderMap) -> Result<String, MeetingRefusal> {
     logged_in(state, headers).map(|user| user.account)

@@ -97,10 +97,10 @@ pub(super) async fn change(
     }
 
     let change = Change { co_owners, ..request.change()? };
-    let meeting = settings::change(&state, &room, &change).await?;
+    let meeting = settings::change(&state, &room, None, &change).await?;
     record_co_owners(&audit, &room, before.co_owners(), meeting.co_owners());
     if !before.co_owners().is_subset(meeting.co_owners()) {
-        end_roles_of_former(&state, &meeting).await?;
+        end_roles_of_former(&state, &meeting, &audit).await?;
     }
 
     Ok(json(StatusCode::OK, &body(&state, &headers, &user, &meeting)?))

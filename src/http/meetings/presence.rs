@@ -1,4 +1,4 @@
-//! The people in running rooms, and the devices of one user among them.
+//! The people in running rooms, and the removal of one user from them.
 
 use super::settings::ask_room;
 use crate::http::door::standing::devices_in;
@@ -7,7 +7,11 @@ use crate::http::state::HttpState;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use serde::Deserialize;
 use serde_json::json;
+use starling_meeting::internal::REMOVED;
+use starling_meeting::{Caller, TokenFacts};
+use starling_node::RoomCall;
 use starling_objects::Report;
+use starling_runtime::clock;
 use std::collections::BTreeSet;
 
 /// Rooms that are asked at the same time.
@@ -22,11 +26,39 @@ pub(super) struct RoomAttendance {
     pub(super) present: BTreeSet<String>,
 }
 
-/// A participant of a running room.
+/// An account's part in a running room.
 #[derive(Debug)]
-pub(crate) struct Device {
+pub(crate) struct Visit {
     pub(crate) room: String,
-    pub(crate) identity: String,
+    account: String,
+    /// Identities of the devices in the room and its waiting room.
+    connected: Vec<String>,
+    /// Identities of the devices that have entered and gone. The room would admit them again.
+    gone: Vec<String>,
+}
+
+impl Visit {
+    /// Whether a device is in the room or its waiting room.
+    pub(crate) fn is_connected(&self) -> bool {
+        !self.connected.is_empty()
+    }
+
+    /// Removes the person as a host does, which also ends its admission and its tokens for the room.
+    pub(crate) async fn end(&self, state: &HttpState) -> Result<(), Refusal> {
+        let rooms = &state.services()?.rooms;
+        for identity in &self.connected {
+            rooms.remove_participant(&self.room, identity).await?;
+        }
+
+        let issued_ms = Some(clock::calendar().unix_ms);
+        let token = json!(TokenFacts { account: self.account.clone(), issued_ms, ..TokenFacts::default() });
+        for identity in &self.gone {
+            let from = Caller { identity: identity.clone(), is_host: true, ..Caller::default() };
+            let call = RoomCall::Meeting { from, path: REMOVED.into(), body: token.to_string().into_bytes().into() };
+            rooms.call_room(&self.room, call).await?;
+        }
+        Ok(())
+    }
 }
 
 pub(super) async fn running_room(state: &HttpState, room: String) -> Result<RoomAttendance, Refusal> {
@@ -36,18 +68,26 @@ pub(super) async fn running_room(state: &HttpState, room: String) -> Result<Room
     serde_json::from_slice(&reply.body.bytes()).map_err(|_| Refusal::Unreadable)
 }
 
-/// The devices of an account in the wanted rooms of the cluster.
-pub(crate) async fn devices_of(
+/// The visits of an account to the wanted rooms among those that are running.
+pub(crate) async fn visits_of(
     state: &HttpState,
     account: &str,
     is_wanted: impl Fn(&str) -> bool,
-) -> Result<Vec<Device>, Refusal> {
+) -> Result<Vec<Visit>, Refusal> {
     let rooms = state.services()?.rooms.list_rooms(Vec::new()).await?;
     let names: Vec<String> = rooms.into_iter().map(|room| room.name).filter(|name| is_wanted(name)).collect();
 
-    let calls = stream::iter(names).map(|room| async move {
-        let identities = devices_in(state, &room, account).await?;
-        Ok(Vec::from_iter(identities.into_iter().map(|identity| Device { room: room.clone(), identity })))
-    });
-    calls.buffer_unordered(PARALLEL_CALLS).try_concat().await
+    let calls = stream::iter(names).map(|room| visit_to(state, room, account));
+    let visits: Vec<Option<Visit>> = calls.buffer_unordered(PARALLEL_CALLS).try_collect().await?;
+    Ok(visits.into_iter().flatten().collect())
+}
+
+async fn visit_to(state: &HttpState, room: String, account: &str) -> Result<Option<Visit>, Refusal> {
+    let connected = devices_in(state, &room, account).await?;
+    let report = running_room(state, room.clone()).await?.report;
+    let stays = report.into_iter().flat_map(|report| report.participants).filter(|stay| stay.account == account);
+    let gone: Vec<String> = stays.map(|stay| stay.identity).filter(|identity| !connected.contains(identity)).collect();
+
+    let has_devices = !connected.is_empty() || !gone.is_empty();
+    Ok(has_devices.then(|| Visit { room, account: account.into(), connected, gone }))
 }

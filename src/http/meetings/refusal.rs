@@ -20,7 +20,7 @@ pub(crate) enum MeetingRefusal {
     LinkExpired,
     #[error("this link was withdrawn")]
     LinkWithdrawn,
-    #[error("joining needs a link or a login")]
+    #[error("joining needs a link, or the login of one of the meeting's hosts")]
     LinkRequired,
     #[error("joining needs a login")]
     LoginRequired,

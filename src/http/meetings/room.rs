@@ -56,6 +56,10 @@ async fn perform(
         let path = format!("{feature}/{method}");
         running::check_request(&state, &path, &body)?;
         let event = audit_event(&state, &caller, &path, &body).await?;
+        if let Some(ban) = event.as_ref().filter(|event| event.action == AuditAction::Banned) {
+            check_ban(&state, &ban.room, &ban.object).await?;
+        }
+
         let reply = forward(&state, &path, &caller, body.clone()).await?;
         // The room decides who is a host, so it comes first.
         if is_success(&reply) {
@@ -135,6 +139,16 @@ async fn audit_event(
     let room = &caller.claims.video.room;
     let person = standing_of_target(state, room, &identity).await?.person;
     Ok(Some(AuditEvent::by(caller, action).room(room).object(person)))
+}
+
+/// A ban would keep the owner from ending the meeting, and from removing the host who has banned them.
+async fn check_ban(state: &HttpState, room: &str, person: &str) -> Result<(), Refusal> {
+    let main = main_room(room).map_or(room, |(main, _)| main);
+    let meeting = state.stored_meetings().await?.get(main);
+    if meeting.is_some_and(|meeting| meeting.owner() == Some(person)) {
+        return Err(Denial::Role("the owner of a meeting cannot be removed for the rest of it").into());
+    }
+    Ok(())
 }
 
 fn response(reply: Reply) -> Response {

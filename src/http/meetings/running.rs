@@ -1,7 +1,7 @@
 //! Running rooms of stored meetings: a room begins with the stored settings, and its hosts change them.
 
 use super::claim::change_or_claim;
-use super::login::owner;
+use super::login::{login_behind, owner};
 use super::refusal::MeetingRefusal;
 use super::settings::{enforceable, room_config};
 use crate::http::refusal::Refusal;
@@ -169,7 +169,8 @@ pub(super) async fn store_change(
         _ => Change { locks: request.locks, ..Change::default() },
     };
     let stored = state.stored_meetings().await?;
-    change_or_claim(state, &grants.room, owner(state, headers).ok(), change).await?;
+    let owner = owner(state, headers).ok().or_else(|| login_behind(claims));
+    change_or_claim(state, &grants.room, owner, change).await?;
     record_join(state, claims);
     Ok(stored.store().await.map_err(Refusal::from)?)
 }

@@ -1,5 +1,6 @@
 //! Settings of stored meetings in requests, in tokens and in running rooms.
 
+use super::claim::change_or_claim;
 use super::refusal::MeetingRefusal;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
@@ -89,7 +90,12 @@ pub(super) fn room_config(settings: &Settings) -> Option<Value> {
 }
 
 /// Changes a meeting on all nodes, in its room if that is running, and in the storage.
-pub(super) async fn change(state: &HttpState, room: &str, change: &Change) -> Result<StoredMeeting, MeetingRefusal> {
+pub(super) async fn change(
+    state: &HttpState,
+    room: &str,
+    owner: Option<String>,
+    change: &Change,
+) -> Result<StoredMeeting, MeetingRefusal> {
     let stored = state.stored_meetings().await?;
     // A form sends all settings. These must not undo what a host has chosen for the running meeting only.
     let before = stored.get(room).map(|meeting| meeting.settings()).unwrap_or_default();
@@ -105,7 +111,7 @@ pub(super) async fn change(state: &HttpState, room: &str, change: &Change) -> Re
     {
         return Err(MeetingRefusal::Running);
     }
-    let meeting = stored.change(room, origin(None), change).await?;
+    let meeting = change_or_claim(state, room, owner, change.clone()).await?;
     let (applied, is_stored) = tokio::join!(apply_to_room(state, room, change), stored.store());
     is_stored.map_err(Refusal::from)?;
     applied?;
