@@ -147,6 +147,7 @@ impl Applicant {
             Self::Visitor { is_host: None } => return Ok(role_by_arrival(venue, false)),
             Self::Browser { login, link } => (login, link),
         };
+
         let is_host_by_login = match login {
             Some(Relation::Owner | Relation::CoOwner) => true,
             Some(Relation::Colleague) => !venue.is_private && venue.access != AccessMode::Login,

@@ -184,6 +184,7 @@ fn co_owner_name(text: &str, directory: &Directory<'_>) -> Result<String, CoOwne
         None if is_address(text) => Some(email_name(text)),
         _ => None,
     };
+
     match name {
         Some(name) if directory.has_provider => Ok(name),
         Some(_) => Err(CoOwnerError::NoProvider(text.into())),

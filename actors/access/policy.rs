@@ -29,6 +29,7 @@ impl Caller {
         if self.has_meeting_role() {
             check_role(self, &grants, action, object)?;
         }
+
         match object {
             Object::Recording(recording) => check_recording(self, &grants, action, &recording),
             Object::File { uploaded_ms } if grants.meeting_page => check_file(self, uploaded_ms),
@@ -180,6 +181,7 @@ fn check_recording(
     if !grants.only_room && !caller.has_meeting_role() {
         return Ok(());
     }
+
     let is_reading = action == Action::ReadRecording;
     if is_reading && recording.is_of_integration {
         return Err(Denial::Unauthorized);
@@ -196,6 +198,7 @@ fn check_recording(
                 recording.room_sid == standing.room_sid
             }
         });
+
     // A host's token must not get around the owner's decisions.
     if is_reading && (recording.is_unshared || (recording.has_owner && !is_of_this_meeting)) {
         return Err(Denial::Unauthorized);
@@ -203,6 +206,7 @@ fn check_recording(
     if caller.has_meeting_role() && !is_of_this_meeting {
         return Err(Denial::OtherRecording);
     }
+
     Ok(())
 }
 

@@ -54,6 +54,7 @@ pub(crate) fn excess(revocations: &BTreeMap<String, Revocation>) -> Vec<String> 
         }
         dropped.extend(beyond_limit(rows));
     }
+
     dropped
 }
 

@@ -60,6 +60,7 @@ impl AuditEntry {
             (&mut self.detail, &other.detail),
             (&mut self.address, &other.address),
         ];
+
         for (own, other) in texts {
             if other == ERASED {
                 erase(own);
@@ -87,6 +88,7 @@ impl AuditEntry {
             erase(&mut entry.actor);
             erase(&mut entry.address);
         }
+
         if is_object {
             erase(&mut entry.object);
         }
@@ -102,6 +104,7 @@ impl AuditEntry {
         let mut entry = self.clone();
         erase(&mut entry.room);
         erase(&mut entry.object);
+
         if ![ADMIN, KEY, APPLICATION].iter().any(|prefix| entry.actor.starts_with(prefix)) {
             erase(&mut entry.actor);
             erase(&mut entry.address);

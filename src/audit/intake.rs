@@ -92,6 +92,7 @@ impl Period {
         let pool = Pool::of(facts);
         let limits = pool.limits();
         let source = Source::of(facts).into_owned();
+
         let mut summary =
             AuditEntry { action: facts.action.clone(), detail: BEYOND_LIMIT.into(), ..AuditEntry::default() };
 

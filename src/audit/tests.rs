@@ -82,6 +82,7 @@ fn full_pool_drops_the_oldest_entries_of_its_largest_source() {
     let mut table = AuditTable::default();
     table.merge(entry(&AuditEvent::new("admin:root", AuditAction::OperatorChange), 1));
     table.merge(entry(&refused(1), 2));
+
     for time_ms in 10..11 + limit {
         table.merge(entry(&refused(2), time_ms));
     }
@@ -100,6 +101,7 @@ fn erasure_wins_over_other_copies_in_any_order() {
         original.without_person(|name| name == "bob").unwrap(),
         AuditEntry { count: 2, ..original.clone() },
     ];
+
     let expected =
         AuditEntry { actor: ERASED.into(), object: ERASED.into(), address: ERASED.into(), count: 2, ..original };
 

@@ -197,6 +197,7 @@ async fn select(
             before = chunk.last().map(|entry| entry.id.clone());
             found.extend(chunk.into_iter().filter_map(&pick).take(limit - found.len()));
         }
+
         if before.is_none() || found.len() == limit {
             return found;
         }

@@ -44,6 +44,7 @@ impl Stores {
             self.telephone.routing().table(),
             self.bigbluebutton.table(),
         ];
+
         let sources = self.sources(erasures);
         results.extend(join_all(tables.map(|table| table.purge(&sources))).await);
 
@@ -79,6 +80,7 @@ impl Stores {
                 replacements.extend(without_attendees(callback, |user| subject.has_participant(&callback.room, user)));
             }
         }
+
         webhooks.send_callbacks(replacements).await;
 
         webhooks.discard(events.into_iter().map(|queued| queued.event.id).collect()).await;

@@ -70,6 +70,7 @@ async fn perform(
 ) -> Result<Answer, Failure> {
     let verify =
         |query: &str| Request::verify(call, query, &state.integrations.bigbluebutton, access::page_url(state, headers));
+
     // A form has the parameters in place of the query, which may still have the checksum.
     let is_form = query.split('&').all(|pair| pair.is_empty() || pair.starts_with("checksum="));
     let (request, body, _permit) = if is_form {
@@ -89,12 +90,14 @@ async fn perform(
     } else {
         (verify(query)?, Bytes::new(), None)
     };
+
     state.services_after_start().await.map_err(Failure::unavailable)?;
     let result = state.bigbluebutton.get().ok_or(Failure::unavailable(Refusal::Starting))?.call(&request, body).await;
     if let (Err(error), "create" | "insertDocument" | "hooks/create") = (&result, call) {
         // Most applications do not show the reason.
         tracing::warn!(call, error = error.to_string(), "a call of BigBlueButton's API was refused");
     }
+
     result
 }
 
@@ -113,12 +116,14 @@ async fn read(body: Body, bytes_max: usize) -> Result<Bytes, Failure> {
         if length > bytes_max {
             return Err(too_large(bytes_max));
         }
+
         if length > PARAMETERS_BYTES_MAX {
             // Growing in steps would copy the body. Pages that stay unwritten cost no memory.
             bytes.reserve_exact(bytes_max - bytes.len());
         }
         bytes.extend_from_slice(&piece);
     }
+
     Ok(bytes.into())
 }
 

@@ -152,21 +152,25 @@ impl Service {
             };
             return Ok(Opened::Turn(connection, turn.clone()));
         }
+
         let Some(tls) = &self.tls else { return Ok(Opened::Http(Either::Left(stream))) };
         let Some(media) = &self.media else {
             return Ok(Opened::Http(Either::Right(Box::new(tls.accept(stream).await?))));
         };
+
         let mut first = [0];
         if stream.peek(&mut first).await? == 1 && first[0] < TLS_HANDSHAKE {
             media.ice.serve_ice_tcp(stream, remote);
             return Ok(Opened::IceTcp);
         }
+
         let mut stream = Box::new(tls.accept(stream).await?);
         if stream.fill_buf().await?.first().is_some_and(|first| *first <= STUN_REQUEST_MAX) {
             // Without this option video only arrives later.
             let _ = socket2::SockRef::from(stream.get_ref().0).set_tcp_notsent_lowat(UNSENT_BYTES_MAX);
             return Ok(Opened::Turn(Either::Right(stream), media.turn.clone()));
         }
+
         Ok(Opened::Http(Either::Right(stream)))
     }
 }
@@ -184,6 +188,7 @@ pub(crate) async fn serve(
         let limits = ConnectionLimits { idle_time: request_time, ..bounds };
         tokio::spawn(serve_stream(service.clone(), stream, remote, permit, limits, phase.clone()));
     };
+
     loop {
         let accepting = async {
             let permit = Arc::clone(&permits).acquire_owned().await.ok()?;
@@ -202,6 +207,7 @@ pub(crate) async fn serve(
             None => break,
         }
     }
+
     // The system would reset the connections that wait in the backlog.
     if let Ok(listener) = listener.into_std() {
         while let Ok(permit) = Arc::clone(&permits).try_acquire_owned()
@@ -211,6 +217,7 @@ pub(crate) async fn serve(
             start(permit, (stream, remote), &phase);
         }
     }
+
     // Wait until all connections have ended. This fails only if the semaphore is closed, which never happens.
     let _ = permits.acquire_many(bounds.connections).await;
 }
@@ -227,11 +234,13 @@ async fn serve_stream(
     if let Err(error) = stream.set_nodelay(true) {
         tracing::debug!(%error, "TCP_NODELAY not set");
     }
+
     let opening = async {
         // Proxies may open a connection before they need it.
         let remote = timeout(limits.idle_time, service.client(&mut stream, remote)).await??;
         Ok((remote, timeout(limits.head_time, service.open(stream, remote)).await??))
     };
+
     let opened: std::io::Result<_> = tokio::select! {
         opened = opening => opened,
         _ = phase.wait_for(|phase| *phase == ServerPhase::Stopped) => return,
@@ -271,6 +280,7 @@ async fn serve_connection(
     } else {
         serve_http1(connection, remote, routes, request_time, stop).await
     };
+
     if let Err(error) = ended {
         tracing::debug!(%remote, %error, "HTTP connection ended");
     }
@@ -285,6 +295,7 @@ async fn serve_http1(
 ) -> hyper::Result<()> {
     let mut http = http1::Builder::new();
     http.timer(TokioTimer::new()).header_read_timeout(request_time);
+
     // `Router::layer` would copy every route for each connection.
     let routes = TowerToHyperService::new(routes);
     let service = service_fn(move |mut request: Request<Incoming>| {
@@ -292,6 +303,7 @@ async fn serve_http1(
         super::dot_names::restore(request.uri_mut());
         super::request_body::serve(&routes, request)
     });
+
     let mut connection = http.serve_connection(TokioIo::new(connection), service).with_upgrades();
     let ended = tokio::select! {
         ended = &mut connection => ended,
@@ -313,6 +325,7 @@ async fn serve_http1(
         // The connection ends whether or not the client reads this.
         let _ = timeout(HEAD_TIME, respond).await;
     }
+
     ended
 }
 
@@ -355,6 +368,7 @@ mod tests {
             stream.write_all(b"GET / HTTP/1.1\r\nx: ").await.expect("part of a head");
             slow.push(stream);
         }
+
         // Both connections are occupied until the slow requests time out.
         assert!(ask(address).await.ends_with("hello"));
         for mut stream in slow {
@@ -367,14 +381,17 @@ mod tests {
 
     #[tokio::test]
     async fn first_half_of_the_connections_may_be_idle_for_longer() {
-        let (head_time, idle_time) = (Duration::from_millis(100), Duration::from_secs(60));
+        let head_time = Duration::from_millis(100);
+        let idle_time = Duration::from_secs(60);
         let (address, _stop) = listening_within(ConnectionLimits { connections: 2, head_time, idle_time }).await;
         let mut first = TcpStream::connect(address).await.expect("connection");
         first.write_all(b"GET / HTTP/1.1\r\nhost: node\r\n\r\n").await.expect("request");
         assert!(first.read(&mut [0; 1024]).await.expect("response") > 0);
+
         let mut second = TcpStream::connect(address).await.expect("connection");
         second.read_to_end(&mut Vec::new()).await.expect("the server closes the second connection");
         first.write_all(REQUEST).await.expect("request");
+
         let mut response = String::new();
         first.read_to_string(&mut response).await.expect("response");
         assert!(response.ends_with("hello"));
@@ -398,12 +415,14 @@ mod tests {
         let mut early = TcpStream::connect(address).await.expect("connection");
         let mut waiting = TcpStream::connect(address).await.expect("connection");
         stop.send_replace(ServerPhase::Closed);
+
         for stream in [&mut early, &mut waiting] {
             stream.write_all(REQUEST).await.expect("request");
             let mut answer = String::new();
             stream.read_to_string(&mut answer).await.expect("answer");
             assert!(answer.ends_with("hello"), "{answer}");
         }
+
         assert!(TcpStream::connect(address).await.is_err());
     }
 }

@@ -76,6 +76,7 @@ fn limited(body: Body, reception: &Arc<Reception>) -> Body {
     if body.is_end_stream() {
         return body;
     }
+
     let reader = Reader {
         frames: body.into_data_stream(),
         has_ended: false,
@@ -83,6 +84,7 @@ fn limited(body: Body, reception: &Arc<Reception>) -> Body {
         time_left: DELAY_MAX,
         reception: Arc::clone(reception),
     };
+
     let pieces = stream::try_unfold(reader, |mut reader| async move {
         let piece = reader.next_piece().await?;
         Ok::<_, axum::Error>(piece.map(|piece| (piece, reader)))
@@ -122,6 +124,7 @@ impl Reader {
                 None => self.has_ended = true,
             }
         }
+
         if bytes.is_empty() {
             *self.reception.retained.lock() = Some(Vec::new());
             return Ok(None);
@@ -131,6 +134,7 @@ impl Reader {
         if self.received <= FREE_BYTES || self.reception.overdraft.get().is_some() {
             return Ok(Some(bytes.into()));
         }
+
         let share = timeout(MEMORY_WAIT_MAX, self.await_memory(bytes.capacity())).await;
         let share = share.map_err(|_| self.fail(BodyFailure::NoMemory))?;
         Ok(Some(Bytes::from_owner(Piece { bytes, share, reception: Arc::clone(&self.reception) })))

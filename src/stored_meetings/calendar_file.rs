@@ -17,7 +17,8 @@ const LOCAL_TIME: &str = "%Y%m%dT%H%M%S";
 /// The file, with `url` as the place; `None` for a meeting without a date.
 pub(crate) fn calendar_file(meeting: &StoredMeeting, url: &str, dial_in: &str) -> Option<String> {
     let schedule = meeting.schedule()?;
-    let (zone, start) = (schedule.zone.iana_name()?, schedule.start);
+    let zone = schedule.zone.iana_name()?;
+    let start = schedule.start;
     let end = Timestamp::from_second(schedule.start_on(start.date())?.as_second() + schedule.seconds()).ok()?;
     let local_end = schedule.zone.to_datetime(end);
     let id = Sha256::digest(format!("{} {}", meeting.created_ms(), meeting.room));
@@ -25,6 +26,7 @@ pub(crate) fn calendar_file(meeting: &StoredMeeting, url: &str, dial_in: &str) -
     let mut lines = Vec::from(
         ["BEGIN:VCALENDAR", "VERSION:2.0", "PRODID:-//Starling//Meetings//EN", "BEGIN:VTIMEZONE"].map(String::from),
     );
+
     lines.push(format!("TZID:{zone}"));
     lines.extend(observances(&schedule)?);
     lines.extend([
@@ -46,6 +48,7 @@ pub(crate) fn calendar_file(meeting: &StoredMeeting, url: &str, dial_in: &str) -
         format!("DESCRIPTION:{}{}", escaped(url), escaped(dial_in)),
         format!("URL:{url}"),
     ]);
+
     lines.extend(schedule.rule().map(|rule| format!("RRULE:{rule}")));
     lines.extend(["END:VEVENT", "END:VCALENDAR"].map(String::from));
     Some(lines.iter().map(|line| folded(line)).collect())
@@ -53,9 +56,11 @@ pub(crate) fn calendar_file(meeting: &StoredMeeting, url: &str, dial_in: &str) -
 
 /// The definition of the time zone (§3.6.5), from the year before the start. Outlook reads only yearly rules.
 fn observances(schedule: &Schedule) -> Option<Vec<String>> {
-    let (zone, first_year) = (&schedule.zone, schedule.start.year() - 1);
+    let zone = &schedule.zone;
+    let first_year = schedule.start.year() - 1;
     let since = DateTime::new(first_year, 1, 1, 0, 0, 0, 0).ok()?;
     let first = zone.to_offset(zone.to_timestamp(since).ok()?);
+
     let mut changes: BTreeMap<(Offset, Offset), Vec<DateTime>> = BTreeMap::new();
     let mut before = first;
     for change in zone.following(zone.to_timestamp(since).ok()?) {
@@ -66,12 +71,15 @@ fn observances(schedule: &Schedule) -> Option<Vec<String>> {
         changes.entry((before, change.offset())).or_default().push(onset);
         before = change.offset();
     }
+
     if changes.values().flatten().all(|onset| onset.year() > first_year) {
         changes.insert((first, first), vec![since]);
     }
+
     let mut lines = Vec::new();
     for ((from, to), onsets) in changes {
-        let (kind, rule) = (if to > from { "DAYLIGHT" } else { "STANDARD" }, yearly_rule(&onsets));
+        let kind = if to > from { "DAYLIGHT" } else { "STANDARD" };
+        let rule = yearly_rule(&onsets);
         for onset in onsets.iter().take(if rule.is_some() { 1 } else { usize::MAX }) {
             lines.extend([
                 format!("BEGIN:{kind}"),
@@ -83,12 +91,17 @@ fn observances(schedule: &Schedule) -> Option<Vec<String>> {
             lines.push(format!("END:{kind}"));
         }
     }
+
     Some(lines)
 }
 
 /// The rule of a change that takes place every year, such as on the last Sunday of March.
 fn yearly_rule(onsets: &[DateTime]) -> Option<String> {
-    let first = onsets.first().filter(|_| onsets.len() == ZONE_YEARS as usize)?;
+    let first = onsets.first()?;
+    if onsets.len() != ZONE_YEARS as usize {
+        return None;
+    }
+
     let fits = |nth: &i8| {
         onsets.iter().all(|onset| {
             (onset.month(), onset.time()) == (first.month(), first.time())
@@ -96,6 +109,7 @@ fn yearly_rule(onsets: &[DateTime]) -> Option<String> {
         })
     };
     let nth = [week_of_month(first.date()), -1].into_iter().find(fits)?;
+
     Some(format!("RRULE:FREQ=YEARLY;BYMONTH={};BYDAY={nth}{}", first.month(), Day::of(first.date()).code()))
 }
 
@@ -111,7 +125,8 @@ fn escaped(text: &str) -> String {
 
 /// A line with its end, folded between characters.
 fn folded(line: &str) -> String {
-    let (mut text, mut bytes) = (String::new(), 0);
+    let mut text = String::new();
+    let mut bytes = 0;
     for letter in line.chars() {
         if bytes + letter.len_utf8() > LINE_BYTES_MAX {
             text.push_str("\r\n ");
@@ -120,5 +135,6 @@ fn folded(line: &str) -> String {
         text.push(letter);
         bytes += letter.len_utf8();
     }
+
     text + "\r\n"
 }

@@ -164,7 +164,7 @@ impl StoredMeeting {
 
     /// The title that the meeting had at this time. A recording that has no start yet has the present one.
     pub(crate) fn title_when(&self, time_ms: i64) -> Option<&str> {
-        let earlier = self.earlier_titles.range(time_ms..).next().filter(|_| time_ms > 0);
+        let earlier = if time_ms > 0 { self.earlier_titles.range(time_ms..).next() } else { None };
         earlier.map(|(_, title)| title.as_str()).or_else(|| self.title())
     }
 
@@ -258,6 +258,7 @@ impl StoredMeeting {
         } else {
             self.other_rooms.insert(sid, OtherRoom { is_foreign: usage == RoomUse::Foreign, created_s, breakout });
         }
+
         true
     }
 
@@ -291,6 +292,7 @@ impl StoredMeeting {
                 *field = (version_after(field.0, now), value);
             }
         }
+
         let renamed_s = self.earlier_titles.last_key_value().map_or(0, |(at_ms, _)| at_ms / 1_000);
         if let (Some(old), Some(new)) = (&self.title.1, &change.title)
             && old != new
@@ -298,11 +300,13 @@ impl StoredMeeting {
         {
             self.earlier_titles.insert(now.0, old.clone());
         }
+
         set(&mut self.title, change.title.clone().map(Some), now);
         set(&mut self.has_waiting_room, change.has_waiting_room, now);
         set(&mut self.waits_for_host, change.waits_for_host, now);
         set(&mut self.is_webinar, change.is_webinar, now);
         set(&mut self.keeps_content, change.keeps_content, now);
+
         let schedule = change.schedule.as_ref().map(|it| serde_json::to_string(&it.as_ref()?.fields).ok());
         // Saving a meeting without a date again must not revive the link of its series.
         let schedule = schedule.filter(|new| *new != self.schedule.1);
@@ -313,6 +317,7 @@ impl StoredMeeting {
         if change.co_owners.as_ref().is_some_and(|new| !new.is_superset(self.co_owners())) {
             self.end_owner_links(now);
         }
+
         set(&mut self.co_owners, change.co_owners.clone(), now);
         if let Some(room) = &change.foreign_room {
             self.record_room(room, RoomUse::Foreign);
@@ -327,25 +332,30 @@ impl StoredMeeting {
                 *field = other;
             }
         }
+
         if self.deleted_ms != other.deleted_ms {
             if self.deleted_ms < other.deleted_ms {
                 *self = other;
             }
             return;
         }
+
         self.origin = self.origin.take().into_iter().chain(other.origin).min();
         later(&mut self.successor, other.successor);
         if let (Some(origin), Some(successor)) = (&mut self.origin, &self.successor.1) {
             origin.owner = Some(successor.clone());
         }
+
         later(&mut self.co_owners, other.co_owners);
         for (account, login) in other.co_owner_logins {
             later(self.co_owner_logins.entry(account).or_default(), login);
         }
+
         let accounts = self.co_owner_logins.iter().map(|(account, login)| (login.at_ms, account));
         for account in all_but_latest(accounts, CO_OWNER_ACCOUNTS_MAX) {
             self.co_owner_logins.remove(&account);
         }
+
         later(&mut self.used_ms, other.used_ms);
         later(&mut self.title, other.title);
         later(&mut self.has_waiting_room, other.has_waiting_room);
@@ -355,6 +365,7 @@ impl StoredMeeting {
         later(&mut self.schedule, other.schedule);
         later(&mut self.links_withdrawn_s, other.links_withdrawn_s);
         later(&mut self.unshared_ms, other.unshared_ms);
+
         for (until_ms, title) in other.earlier_titles {
             later(self.earlier_titles.entry(until_ms).or_default(), title);
         }
@@ -364,6 +375,7 @@ impl StoredMeeting {
         for (sid, share) in other.shares {
             later(self.shares.entry(sid).or_default(), share);
         }
+
         let withdrawn = self.shares.iter().filter(|(_, (_, share))| share.is_none());
         for sid in all_but_latest(withdrawn.map(|(sid, (version, _))| (version.0, sid)), SHARES_MAX) {
             self.shares.remove(&sid);
@@ -377,11 +389,13 @@ impl StoredMeeting {
         for (sid, room) in other.other_rooms {
             later(self.other_rooms.entry(sid).or_default(), room);
         }
+
         self.rooms.retain(|sid, _| !self.other_rooms.get(sid).is_some_and(|room| room.is_foreign));
         self.other_rooms.retain(|sid, _| !self.rooms.contains_key(sid));
         for sid in all_but_latest(self.other_rooms.iter().map(|(sid, room)| (room.created_s, sid)), ROOMS_MAX) {
             self.other_rooms.remove(&sid);
         }
+
         while self.rooms.len() > ROOMS_MAX {
             let oldest = self.rooms.iter().min_by_key(|(_, room)| **room).map(|(sid, _)| sid.clone());
             self.rooms.remove(&oldest.unwrap_or_default());

@@ -111,12 +111,14 @@ impl StoredMeetings {
                 let co_owners = Some(meeting.co_owners() - names);
                 meeting.apply(&Change { co_owners, ..Change::default() }, now);
             }
+
             if let Some(successor) = successor
                 && meeting.owner() == Some(account)
             {
                 meeting.transfer(successor, now);
             }
         }
+
         self.0.publish_all(&meetings).await;
     }
 

@@ -102,6 +102,7 @@ impl TryFrom<ScheduleFields> for Schedule {
         if !zone.to_timestamp(start).is_ok_and(|instant| zone.to_datetime(instant) == start) {
             return Err(format!("start {text} does not exist in {time_zone}, because the clocks go forward"));
         }
+
         check_range("minutes", *minutes, &MINUTES)?;
         let last_date = repeat.as_mut().map_or(Ok(start.date()), |repeat| repeat.complete(start.date()))?;
         *text = start.strftime("%Y-%m-%dT%H:%M").to_string();
@@ -134,7 +135,8 @@ impl Schedule {
 
     /// The value of `RRULE` (RFC 5545 §3.3.10).
     pub(super) fn rule(&self) -> Option<String> {
-        let (repeat, first) = (self.fields.repeat.as_ref()?, self.start.date());
+        let repeat = self.fields.repeat.as_ref()?;
+        let first = self.start.date();
         let pattern = match repeat.every {
             Period::Day => "DAILY".to_owned(),
             Period::Week => {
@@ -150,6 +152,7 @@ impl Schedule {
             }
             Period::MonthByWeekday => format!("MONTHLY;BYDAY={}{}", week_of_month(first), Day::of(first).code()),
         };
+
         let until = repeat.until.as_ref().and_then(|_| self.start_on(self.last_date));
         let until = until.map(|last| last.strftime(";UNTIL=%Y%m%dT%H%M%SZ").to_string()).unwrap_or_default();
         Some(format!("FREQ={pattern};INTERVAL={}{until}", repeat.interval.unwrap_or(1)))
@@ -168,6 +171,7 @@ impl Repeat {
             (Period::Week, _) | (_, true) => {}
             _ => return Err("repeat.weekdays needs \"every\": \"week\"".into()),
         }
+
         let Some(until) = &self.until else { return Ok(Date::MAX) };
         let last = Date::strptime("%Y-%m-%d", until).ok().filter(|last| *last >= first && YEARS.contains(&last.year()));
         last.ok_or_else(|| format!("repeat.until is {until:?}, but must be a date from {first} to 2099-12-31"))

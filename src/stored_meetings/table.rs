@@ -75,12 +75,14 @@ impl MeetingTable {
                 self.by_co_owner.remove(&alias);
             }
         }
+
         if let Some(Origin { owner, .. }) = &meeting.origin {
             self.count -= 1;
             if self.by_owner.get_mut(owner).is_some_and(|rooms| rooms.remove(room) && rooms.is_empty()) {
                 self.by_owner.remove(owner);
             }
         }
+
         Some(meeting)
     }
 
@@ -156,6 +158,7 @@ impl Table for MeetingTable {
         for name in meeting.co_owners() {
             self.by_co_owner.entry(Alias::of(name)).or_default().insert(meeting.room.clone());
         }
+
         if let Some(Origin { owner, .. }) = &meeting.origin {
             self.count += 1;
             self.by_owner.entry(owner.clone()).or_default().insert(meeting.room.clone());
@@ -205,6 +208,7 @@ mod tests {
             created("a", Some("bob"), 2, &locks(Lock::Chat)),
             created("a", None, 3, &locks(Lock::Notes)),
         ];
+
         let locks = [Lock::Chat, Lock::Notes].into();
         let expected = Settings { title: Some("New".into()), has_waiting_room: true, locks, ..Settings::default() };
         for turn in 0..6 {
@@ -235,11 +239,13 @@ mod tests {
         };
         let refusal =
             |table: &MeetingTable, room, owner| table.changed(room, origin(owner, 2), &Change::default(), (2, 0)).err();
+
         let cases = [
             (filled(OF_ONE_OWNER_MAX, |_| Some("ada".into())), [Some(TooManyMeetings::OfOwner), None]),
             (filled(WITHOUT_OWNER_MAX, |_| None), [None, Some(TooManyMeetings::WithoutOwner)]),
             (filled(MEETINGS_MAX, |at| Some(at.to_string())), [Some(TooManyMeetings::OfCluster); 2]),
         ];
+
         for (table, expected) in cases {
             assert_eq!([refusal(&table, "new", Some("ada")), refusal(&table, "new", None)], expected);
             assert_eq!(refusal(&table, "0", Some("ada")), None);
@@ -271,7 +277,8 @@ mod tests {
     #[test]
     fn older_copies_undo_no_withdrawal_and_no_setting() {
         let change = Change { is_webinar: Some(true), keeps_content: Some(true), ..Change::default() };
-        let (mut shared, released) = (created("a", None, 1, &change), created("a", None, 1, &Change::default()));
+        let mut shared = created("a", None, 1, &change);
+        let released = created("a", None, 1, &Change::default());
         shared.set_share("RM_a", Some(Share::default()), (9, 0));
         let mut withdrawn = shared.clone();
         withdrawn.set_share("RM_a", None, (2, 0));
@@ -309,6 +316,7 @@ mod tests {
             ("RM_colleague", 30, 0, RoomUse::Undecided),
             ("RM_colleague_group", 31, 1, RoomUse::Own),
         ];
+
         let copies = uses.map(|(sid, created_s, breakout, usage)| {
             let mut copy = empty.clone();
             copy.record_room(&SeenRoom { sid: sid.into(), created_s, breakout }, usage);
@@ -327,6 +335,7 @@ mod tests {
             "used_ms":1,"title":[[1,2],"Maths 7B"],"has_waiting_room":[[1,2],true],"waits_for_host":[[1,2],true],
             "locks":{"private_chat":[[1,2],true],"notes":[[1,2],true],"later":[[1,2],true]},"rooms":{"RM_a":[1,0]}}"#;
         let meeting: StoredMeeting = serde_json::from_str(stored).unwrap();
+
         let tags = [
             ("starling.entry", "waiting".to_owned()),
             ("starling.locks", "private_chat,notes".to_owned()),

@@ -45,6 +45,7 @@ impl BigBlueButton {
             url: Some(url),
             ..Offer::default()
         }));
+
         if meeting.documents.len() + offers.len() > DOCUMENTS_MAX {
             return Err(SlidesError::Documents.into());
         }
@@ -53,6 +54,7 @@ impl BigBlueButton {
         let count = offers.len();
         self.check_addresses(offers.iter().filter_map(|it| web_address(it.url.as_ref()?)).map(String::from).collect())
             .await?;
+
         for (index, Offer { name, url, content, .. }) in offers.into_iter().enumerate() {
             let error = || Failure::invalid("the url of a document must have http or https, and up to 2000 bytes");
             let url = url.map(|url| web_address(&url).ok_or_else(error)).transpose()?;
@@ -64,8 +66,10 @@ impl BigBlueButton {
                 Some(url) => Content::Url(url.into()),
                 None => self.store_embedded(meeting, &name, content).await?,
             };
+
             meeting.documents.insert(random_key(), Document { content, name, is_current: current == Some(index) });
         }
+
         Ok(count)
     }
 
@@ -108,6 +112,7 @@ impl BigBlueButton {
         let Some(Document { content: Content::Url(url), name, is_current }) = meeting.documents.remove(&id) else {
             return;
         };
+
         let mut failures = 0;
         let content = loop {
             match self.download(&meeting, &name, &url).await {
@@ -135,10 +140,12 @@ impl BigBlueButton {
                 let body = response.bytes_stream().map_err(std::io::Error::other).boxed();
                 return self.store_file(meeting, name, body).await.map_err(|error| error.to_string());
             }
-            let location = response.headers().get(LOCATION).filter(|_| response.status().is_redirection());
+
+            let location = if response.status().is_redirection() { response.headers().get(LOCATION) } else { None };
             let next = location.and_then(|location| url.join(location.to_str().ok()?).ok());
             url = next.ok_or_else(|| format!("the application answered {}", response.status()))?;
         }
+
         Err(format!("more than {REDIRECTS_MAX} redirects"))
     }
 }

@@ -90,6 +90,7 @@ pub(super) async fn offboard(change: ChangeRequest<OffboardingRequest>) -> Answe
             let event = change.event(AuditAction::OwnersChanged).detail("new owner");
             state.audit(event.room(room).object(to.as_deref().unwrap_or_default()));
         }
+
         for room in &co_owner_removed {
             let event = change.event(AuditAction::OwnersChanged).detail("co-owner removed");
             state.audit(event.room(room).object(&account));

@@ -30,6 +30,7 @@ impl FromRequestParts<Arc<HttpState>> for Inviter {
         if state.meetings.config.access == MeetingAccess::Off {
             return Err(MeetingRefusal::Off);
         }
+
         let claims = verified_claims(state, &parts.headers, None)?;
         let Some(claims) = claims.filter(|claims| claims.admin.is_empty()) else {
             let ConnectInfo(remote) = parts.extensions.get::<ConnectInfo<SocketAddr>>().ok_or(Refusal::Permission)?;

@@ -45,6 +45,7 @@ pub(crate) async fn check_breakout_room(state: &HttpState, join: &mut Join) -> R
     if !join.parameters.reconnect {
         return check_group(state, join).await;
     }
+
     match timeout(RESUME_WAIT_MAX, check_group(state, join)).await {
         Err(_) | Ok(Err(Refusal::Unavailable(_))) => Ok(()),
         Ok(result) => result,
@@ -54,6 +55,7 @@ pub(crate) async fn check_breakout_room(state: &HttpState, join: &mut Join) -> R
 async fn check_group(state: &HttpState, join: &mut Join) -> Result<(), Refusal> {
     let room = &join.claims.video.room;
     let Some((main, number)) = main_room(room) else { return Ok(()) };
+
     // A session that is still there moves once it has resumed.
     if join.parameters.reconnect {
         let find = RoomCall::Participant { identity: join.claims.sub.clone() };

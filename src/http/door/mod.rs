@@ -110,9 +110,11 @@ async fn identify(state: &HttpState, claims: Claims, action: Action) -> Result<C
     if action.needs_standing() && action != Action::UseRoom && action != Action::UseFiles {
         rooms.complete_revocations().await?;
     }
+
     caller.is_revoked =
         is_revoked(state, &caller.claims)? || is_token_of_former(state, &caller.claims, dates.unused_hosts_ms);
     caller.unused_hosts_ms = dates.unused_hosts_ms;
+
     let needs_standing = action.needs_standing() || caller.must_have_entered();
     if caller.has_meeting_role() && needs_standing && !caller.is_revoked {
         caller.standing = standing_of(state, &caller.claims).await?;
@@ -147,6 +149,7 @@ pub(super) fn verified_claims(
     if token.is_empty() {
         return Ok(None);
     }
+
     Ok(Some(token::verify(&token, &state.keys.get(), super::clock::now_s())?))
 }
 

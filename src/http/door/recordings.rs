@@ -38,6 +38,7 @@ pub(crate) async fn check_recording(
         let main = main_room(facts.room).map_or(facts.room, |(main, _)| main);
         facts.has_owner = state.stored_meetings().await?.get(main).is_some_and(|meeting| meeting.owner().is_some());
     }
+
     if facts.has_owner && !caller.has_meeting_role() {
         caller.standing = standing_of(state, &caller.claims).await?;
     }

@@ -72,6 +72,7 @@ impl Watcher {
         if query(uri).contains_key("link") {
             return Err(Refusal::Permission);
         }
+
         let name = admin_actor(&may_look(state, remote, &parts.headers)?);
         let recording = recording().await?;
         Ok(Self { id, recording, name, remote })

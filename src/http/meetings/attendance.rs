@@ -60,6 +60,7 @@ async fn read_rooms(state: &HttpState, meeting: &StoredMeeting) -> Result<Vec<Ro
     for report in found.iter().filter_map(|room| room.report.as_ref()) {
         ended.remove(&report.sid);
     }
+
     let rooms = &state.services()?.rooms;
     let reports = stream::iter(ended).map(|sid| async move { rooms.report(&sid).await });
     let reports: Vec<Option<Report>> = reports.buffered(PARALLEL_READS).try_collect().await?;
@@ -82,6 +83,7 @@ pub(super) fn session(rooms: &[(Report, BTreeSet<String>)]) -> Session {
     for stay in rooms.iter().flat_map(|(report, _)| &report.participants) {
         stays.entry(stay.person()).or_default().push(stay);
     }
+
     let people = stays.into_values().filter_map(|mut stays| {
         stays.sort_by_key(|stay| stay.joined_ms);
         let last = stays.iter().max_by_key(|stay| stay.left_ms)?;
@@ -96,6 +98,7 @@ pub(super) fn session(rooms: &[(Report, BTreeSet<String>)]) -> Session {
             seconds: (present_ms(&stays) + 500) / 1_000,
         })
     });
+
     let mut people: Vec<Person> = people.collect();
     people.sort_by_key(|person| person.joined_at);
     let left_at: Option<Vec<i64>> = people.iter().map(|person| person.left_at).collect();
@@ -132,6 +135,7 @@ mod tests {
             present_ms: seconds * 1_000,
             ..Attendance::default()
         };
+
         let participants = stays.iter().map(stay).collect();
         let report = Report { room: name.into(), started_ms: started_s * 1_000, participants, ..Report::default() };
         RoomAttendance { report: Some(report), present: present.iter().map(|&it| it.to_owned()).collect() }
@@ -157,6 +161,7 @@ mod tests {
             room("a/breakout-1", 20, &[("eve", 20, 30, 10)], &[]),
             RoomAttendance::default(),
         ];
+
         let person = |identity: &str, joined_at, left_at, seconds| Person {
             identity: identity.into(),
             name: identity.to_uppercase(),
@@ -165,6 +170,7 @@ mod tests {
             left_at,
             seconds,
         };
+
         let earlier = vec![person("ada", 100, Some(200), 100), person("cem", 110, Some(190), 80)];
         let expected = [
             Session { started_at: 500, ended_at: None, people: vec![person("cem", 500, None, 30)] },

@@ -19,7 +19,8 @@ pub(crate) async fn are_open(state: &HttpState, main: &str) -> Result<bool, Refu
 /// moves to the main room.
 pub(super) async fn forward(
     state: &HttpState,
-    (main, room): (&str, &str),
+    main: &str,
+    room: &str,
     identity: &str,
     path: String,
     body: Blob,
@@ -30,6 +31,7 @@ pub(super) async fn forward(
     if let RoomAnswer::Meeting(reply) = rooms.call_room(main, RoomCall::Meeting { from, path, body }).await? {
         return Ok(reply);
     }
+
     match rooms.transfer(room, identity, main, Transfer::MoveInMeeting).await {
         Ok(()) => Ok(Reply { status: 200, body: br#"{"open":false,"rooms":[],"room":0}"#.to_vec().into() }),
         Err(TransferError::NoParticipant) => Err(Refusal::Unknown("participant in the room")),

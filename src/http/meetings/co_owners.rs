@@ -86,6 +86,7 @@ pub(super) async fn end_roles_of_former(
             }
         }
     }
+
     Ok(())
 }
 

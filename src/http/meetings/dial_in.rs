@@ -73,21 +73,24 @@ pub(crate) struct DialIn {
 impl DialIn {
     async fn search(&self, given: &str) -> Result<Option<String>, Refusal> {
         let state = self.state.upgrade().ok_or(Refusal::Draining)?;
-        let (keys, first) =
-            (derive_all(&state.keys.get(), PINS), given.get(..3).and_then(|digits| digits.parse().ok()));
+        let keys = derive_all(&state.keys.get(), PINS);
+        let first = given.get(..3).and_then(|digits| digits.parse().ok());
         let has_it = |it: &StoredMeeting| {
             Some(group(&it.room)) == first && keys.iter().any(|(_, secret)| pin(it, secret) == given)
         };
+
         let mut rooms = state.bigbluebutton.get().ok_or(Refusal::Starting)?.rooms_with_pin(given).await?;
         if is_offered(&state) {
             rooms.extend(state.stored_meetings().await?.page("", 2, has_it).into_iter().map(|meeting| meeting.room));
         }
+
         if rooms.len() > 1 {
             return Err(Unavailable::new(format!(
                 "the meetings {rooms:?} have the same PIN: withdraw the links of one"
             ))
             .into());
         }
+
         Ok(rooms.pop())
     }
 }
@@ -103,6 +106,7 @@ impl Meetings for DialIn {
             Refusal::Denied(_) => JoinError::TokenRevoked,
             other => JoinError::Unavailable { reason: other.to_string().into() },
         };
+
         Box::pin(async move {
             let state = self.state.upgrade().ok_or(Refusal::Draining).map_err(refused)?;
             door::joins::admit_claims(&state, &mut join).await.map_err(refused)?;

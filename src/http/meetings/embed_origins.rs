@@ -21,8 +21,13 @@ pub(crate) struct EmbedOrigins {
 
 impl EmbedOrigins {
     pub(super) fn new(config: &Config) -> Self {
-        let configured = config.meetings.embed_origins.iter().map(String::as_str);
-        let list = configured.chain(LOOPBACK.into_iter().filter(|_| config.development)).collect::<Vec<_>>().join(" ");
+        let mut origins: Vec<&str> = config.meetings.embed_origins.iter().map(String::as_str).collect();
+        if config.development {
+            origins.extend(LOOPBACK);
+        }
+
+        let list = origins.join(" ");
+
         // The configuration accepts only characters that are valid in a header.
         let policy = (!config.meetings.embed_origins.is_empty()).then(|| {
             HeaderValue::from_str(&format!("frame-ancestors 'self' {list}"))

@@ -53,12 +53,14 @@ pub(super) fn random_identity(name: &str) -> String {
             identity.push('-');
         }
     }
+
     if identity.is_empty() {
         identity.push_str("guest");
     }
     if !identity.ends_with('-') {
         identity.push('-');
     }
+
     let mut random = rand::rng();
     let letters = (0..RANDOM_LETTERS).map(|_| char::from(random.sample(rand::distr::Alphanumeric)));
     identity.extend(letters.map(|letter| letter.to_ascii_lowercase()));

@@ -23,23 +23,28 @@ const SAME_LINK_S: i64 = VALIDITY_MAX_S / 2;
 
 /// The path with which guests join. Every node derives the same link, and the next one once that is withdrawn.
 pub(super) fn guest_path(state: &HttpState, meeting: &StoredMeeting) -> Result<String, Refusal> {
-    let (room, now_s) = (&meeting.room, clock::now_s());
+    let room = &meeting.room;
+    let now_s = clock::now_s();
+
     // Without a link, the page would join the room in lower case.
     if state.meetings.config.access != MeetingAccess::Link && *room == room.trim().to_lowercase() {
         return Ok(room_path(room));
     }
+
     let rooms = &state.services()?.rooms;
     let first_s = meeting.first_link_s().max(rooms.links_withdrawn_until(room) + 1);
     let (since_s, validity_s) = match meeting.schedule().and_then(|schedule| schedule.next_start(now_s)) {
         Some(_) => (first_s, VALIDITY_OF_SERIES),
         None => (first_s + (now_s - first_s).max(0) / SAME_LINK_S * SAME_LINK_S, VALIDITY_MAX_S),
     };
+
     let link = |index: u8| MeetingLink {
         created_at: since_s + i64::from(index / 32),
         validity_s,
         role: Role::Guest,
         number: index % 32,
     };
+
     // Fewer links than these can be withdrawn one by one.
     let valid = (0..=u8::MAX).map(link).find(|link| !rooms.is_link_withdrawn(room, &link.id(), link.created_at));
     link_path(state, room, &valid.ok_or(Refusal::Unknown("link that is not withdrawn"))?, None)
@@ -58,11 +63,13 @@ pub(super) async fn calendar(
     if !entitlement.covers_series {
         return Err(Refusal::Permission.into());
     }
+
     let meeting = meeting.ok_or(Refusal::Unknown("scheduled meeting"))?;
     let url = public_url(&state, &headers) + &guest_path(&state, &meeting)?;
     let dial_in = DialInBody::of(&state, &meeting)?.map(|it| it.lines()).unwrap_or_default();
     let file = calendar_file(&meeting, &url, &dial_in).ok_or(Refusal::Unknown("scheduled meeting"))?;
     let name = format!("{}.ics", meeting.title().unwrap_or(&room).replace(['/', '\n'], " "));
+
     let headers = [
         (header::CONTENT_TYPE, "text/calendar; charset=utf-8".to_owned()),
         (header::CONTENT_DISPOSITION, disposition(&name, false)),

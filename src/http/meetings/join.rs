@@ -65,15 +65,18 @@ pub(super) async fn join(
     if request.room.is_empty() {
         return Err(Refusal::NoRoom.into());
     }
+
     let limits = state.limits.get();
     limits.check_room_name(&request.room).map_err(Refusal::from)?;
     limits.check_name(name).map_err(Refusal::from)?;
+
     let now = clock::now_s();
     let entitlement = match &request.jwt {
         Some(jwt) => entitlement_by_jwt(&state, &request.room, jwt, now).await?,
         None => entitlement(&state, &headers, &request.room, request.link.as_deref(), now).await?,
     };
     let title = request.title.as_deref().map(checked_title).transpose()?;
+
     let browser = request.browser.as_deref().map(|secret| Browser {
         secret,
         room: &request.room,
@@ -81,24 +84,32 @@ pub(super) async fn join(
         has_host_link: matches!(entitlement.applicant, Applicant::Browser { link: ShownLink::Host, .. }),
     });
     browser.as_ref().map(Browser::check).transpose()?;
+
     let keys = state.keys.get();
     let (key, secret) = keys.first().ok_or(Refusal::Starting)?;
     let stored = state.stored_meetings().await?;
     let meeting = stored.get(&request.room);
     let as_host = browser.map(|browser| browser.identity(Role::Host, secret));
     let role = role(&state, &request.room, &entitlement, as_host).await?;
+
     if let Some(user) = &entitlement.user
         && matches!(entitlement.applicant, Applicant::Browser { login: Some(Relation::CoOwner), .. })
     {
         stored.record_co_owner(&request.room, user).await;
     }
+
     let mut settings = meeting.map(|meeting| meeting.settings()).unwrap_or_default();
-    if let Some(title) = title.filter(|_| role == Role::Host && settings.title.is_none()) {
+    if let Some(title) = title
+        && role == Role::Host
+        && settings.title.is_none()
+    {
         settings.title = store_title(&state, &request.room, entitlement.account().map(String::from), title).await;
     }
+
     let identity = browser.map_or_else(|| random_identity(name), |browser| browser.identity(role, secret));
     let mut claims = role.claims(&request.room, identity, name.to_owned(), now);
     claims.account = entitlement.account().unwrap_or_default().to_owned();
+
     // The clock of the node that ended earlier tokens may be ahead.
     let ended_ms = state.services()?.rooms.meeting_dates(&request.room).latest_ms();
     claims.issued_ms = state.date_meeting_token(&claims.account).await.max(ended_ms + 1);
@@ -106,12 +117,14 @@ pub(super) async fn join(
     if let Some(visitor) = entitlement.visitor {
         visitor.complete(&mut claims);
     }
+
     let token = token::sign(&claims, key, secret).map_err(|_| Refusal::Starting)?;
     if role == Role::Host {
         state.audit(
             AuditEvent::new(actor_of(&claims), AuditAction::HostJoined).room(&request.room).address(remote.ip()),
         );
     }
+
     metrics::counter!("starling_meetings_tokens_total", "role" => role.name()).increment(1);
     let url = access::websocket_url(&state, &headers);
     let kept = state.meetings.retention.body(&settings);
@@ -222,6 +235,7 @@ pub(super) async fn entitlement(
         (Err(refusal), _) => return Err(refusal.into()),
         (Ok(()), checked) => checked.ok().flatten(),
     };
+
     let covers_series = applicant.enters_by_login(&venue)
         || venue.access == AccessMode::Open
         || valid_link.is_some_and(|link| link.is_of_series());
@@ -270,6 +284,7 @@ async fn has_only_callers(state: &HttpState, room: &str) -> Result<bool, Refusal
     if !state.telephone.get().is_some_and(|telephone| telephone.has_calls_in(room)) {
         return Ok(false);
     }
+
     let list = state
         .services()?
         .rooms

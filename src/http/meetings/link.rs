@@ -71,14 +71,17 @@ impl MeetingLink {
         if !keys.iter().any(|(_, secret)| is_signed(secret)) {
             return Err(LinkError::Invalid);
         }
+
         let fields = u64::from_be_bytes(*fields);
         let role = match fields >> 5 & 3 {
             0 => Role::Guest,
             1 => Role::Host,
             _ => return Err(LinkError::Invalid),
         };
+
         let part = |value: u64| i64::try_from(value).unwrap_or_default();
-        let [created_at, validity_s] = [part(fields >> 32), part(fields >> 7 & 0x1ff_ffff)];
+        let created_at = part(fields >> 32);
+        let validity_s = part(fields >> 7 & 0x1ff_ffff);
         let link = Self { created_at, validity_s, role, number: (fields & 31) as u8 };
         if link.expires_at() <= now_s { Err(LinkError::Expired) } else { Ok(link) }
     }
@@ -148,6 +151,7 @@ mod tests {
             changed.replace_range(index..=index, other);
             assert_eq!(decode(&changed, "room", &keys()), Err(LinkError::Invalid), "{changed}");
         }
+
         let longer = format!("{text}AA");
         for text in ["", "A", "%%%", &text[..21], &text[..11], &longer, "weekly"] {
             assert_eq!(decode(text, "room", &keys()), Err(LinkError::Invalid), "{text:?}");
@@ -156,6 +160,7 @@ mod tests {
             assert_eq!(decode(&text, room, &keys()), Err(LinkError::Invalid), "of the room {room:?}");
         }
         assert_eq!(decode(&text, "room", &KeyRing::single("one", "other")), Err(LinkError::Invalid));
+
         let mut more = KeyRing::single("another", "other");
         more.extend(keys());
         assert_eq!(decode(&text, "room", &more), Ok(link()), "a key was added");

@@ -72,25 +72,30 @@ pub(super) async fn create(
     inviter.may(if role == Role::Host { Action::InviteHost } else { Action::Invite }, &room)?;
     let who = inviter.name();
     state.limits.get().check_room_name(&room).map_err(Refusal::from)?;
+
     let validity_s = expires_s.unwrap_or(VALIDITY_S);
     if !(1..=VALIDITY_MAX_S).contains(&validity_s) {
         let error = format!("expires_s is {validity_s}, but must be from 1 to {VALIDITY_MAX_S} (366 days)");
         return Err(Refusal::Body(error).into());
     }
+
     let change = SettingsRequest { title, entry, wait_for_host, locks, ..SettingsRequest::default() }.change()?;
     if change != Change::default() {
         settings::change(&state, &room, inviter.claims().and_then(login_behind), &change).await?;
     } else if let Some(stored) = state.meetings.stored.get() {
         stored.record_use(&room).await;
     }
+
     // A link that is created right after all links of the room were withdrawn is valid.
     let created_at = clock::now_s().max(state.services()?.rooms.links_withdrawn_until(&room) + 1);
     let link = MeetingLink { created_at, validity_s, role, number: NEXT_NUMBER.fetch_add(1, Ordering::Relaxed) % 32 };
     let path = link_path(&state, &room, &link, request_key(&state, &headers).as_deref())?;
     state.services()?.rooms.note_link(&room, created_at).await;
+
     let detail = format!("{} link for {validity_s} s", role.name());
     state.audit(inviter.event(AuditAction::LinkCreated).room(&room).detail(detail));
     tracing::info!(who, room, ?role, validity_s, "meeting link created");
+
     let url = format!("{}{path}", public_url(&state, &headers));
     let answer = json!({ "url": url, "path": path, "role": role, "expires_at": link.expires_at() });
     Ok(json(StatusCode::OK, &answer))
@@ -121,10 +126,12 @@ pub(super) async fn withdraw(
     let WithdrawRequest { room, link } = read_json(&headers, &body)?;
     inviter.may(Action::Invite, &room)?;
     let who = inviter.name();
+
     match &link {
         Some(link) => withdraw_one(&state, &room, &pasted_links::link_in(link)).await?,
         None => withdraw_all(&state, &room).await?,
     }
+
     let detail = if link.is_some() { "one link" } else { "all links" };
     state.audit(inviter.event(AuditAction::LinkWithdrawn).room(&room).detail(detail));
     tracing::info!(who, room, all = link.is_none(), "meeting links withdrawn");
@@ -144,5 +151,6 @@ async fn withdraw_one(state: &HttpState, room: &str, link: &str) -> Result<(), M
         Err(MeetingRefusal::LinkExpired | MeetingRefusal::LinkWithdrawn) => {}
         Err(refusal) => return Err(refusal),
     }
+
     Ok(rooms.store_withdrawn_links().await.map_err(Refusal::from)?)
 }

@@ -43,12 +43,14 @@ pub(super) async fn before_join(
     if room.is_empty() {
         return Err(Refusal::NoRoom.into());
     }
+
     state.limits.get().check_room_name(&room).map_err(Refusal::from)?;
     if let Some(jwt) = jwt {
         jitsi::verify(&jwt, &room, &state.integrations.jitsi, clock::now_s()).map_err(MeetingRefusal::Jwt)?;
     } else if !state.development {
         entitlement(&state, &headers, &room, link.as_deref(), clock::now_s()).await?;
     }
+
     Ok(json(StatusCode::OK, &serde_json::json!(of_room(&state, &room).await?)))
 }
 

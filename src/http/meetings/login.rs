@@ -197,11 +197,13 @@ async fn verify(state: &HttpState, remote: SocketAddr, login: Login) -> Result<M
         } else {
             count_login("limited");
         }
+
         // An unknown name may be a password in the wrong field.
         let account = if hash.is_some() { format!("{PASSWORD}:{}", login.user) } else { String::new() };
         audit(state, account, AuditAction::LoginRefused, remote);
         return Err(refusal);
     }
+
     Ok(MeetingUser { id: login.user.clone(), name: login.user, by_password: true, aliases: Vec::new() })
 }
 
@@ -223,6 +225,7 @@ pub(super) async fn set_cookie(
     };
     stamp.write(&mut claims);
     aliases::write(state, &user.aliases, &mut claims).await?;
+
     if user.by_password
         && let Some(hash) = password_hash(state, &user.id)
     {
@@ -235,6 +238,7 @@ pub(super) async fn set_cookie(
     COOKIE.set(&state.path_prefix, headers, &token, age, response);
     count_login("ok");
     tracing::info!(user = user.id, "login to the meeting page");
+
     Ok(())
 }
 

@@ -62,6 +62,7 @@ pub(super) fn router() -> Router<Arc<HttpState>> {
         .route("/meet/meetings/{room}/stream", get(watch_link::stream))
         .route("/meet/meetings/{room}/stream/nodes", get(watch_link::nodes))
         .layer(from_fn(open_to_pages));
+
     Router::new()
         .merge(for_tokens)
         .merge(past::router())

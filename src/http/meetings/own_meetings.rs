@@ -62,17 +62,22 @@ pub(super) async fn create(
     let co_owners = changed_co_owners(&state, request.co_owners.take(), &BTreeSet::new()).await?;
     let change = Change { co_owners, ..request.change()? };
     check_nodes(&state, &change)?;
+
     if change.title.is_none() {
         return Err(Refusal::Body("title is missing".into()).into());
     }
-    let (stored, room) = (state.stored_meetings().await?, random_room());
+
+    let stored = state.stored_meetings().await?;
+    let room = random_room();
     state.limits.get().check_room_name(&room).map_err(Refusal::from)?;
+
     let meeting = stored.change(&room, Origin { is_reserved: true, ..origin(Some(owner.clone())) }, &change).await?;
     if let Err(error) = stored.store().await {
         // Otherwise each repetition of the request would leave a meeting behind.
         stored.delete(&room).await;
         return Err(Refusal::from(error).into());
     }
+
     tracing::info!(owner, room, "meeting created");
     audit.record(AuditAction::LinkCreated, &room, "");
     record_co_owners(&audit, &room, &BTreeSet::new(), meeting.co_owners());
@@ -120,21 +125,25 @@ pub(super) async fn delete(
     if let Some(meeting) = &meeting {
         permit(&user, meeting, OwnerAction::Delete)?;
     }
+
     let mut erased = None;
     if query.erase
         && let Some(meeting) = meeting
     {
         erased = Some(erase(&state, &meeting, Archive::open(&state).await?.sessions(&meeting), &audit).await?);
     }
+
     if let Some(meeting) = state.stored_meetings().await?.get(&room)
         && is_private_and_running(&state, &meeting).await?
     {
         return Err(MeetingRefusal::Running);
     }
+
     delete_stored(&state, &room, |meeting| permit(&user, meeting, OwnerAction::Delete).is_ok()).await?;
     if let Some(subject) = erased {
         purge(&state, &subject).await?;
     }
+
     tracing::info!(owner, room, "meeting deleted");
     audit.record(AuditAction::MeetingDeleted, &room, "");
     Ok(json(StatusCode::OK, &json!({ "done": "deleted" })))
@@ -168,7 +177,8 @@ fn random_room() -> String {
 }
 
 fn body(state: &HttpState, headers: &HeaderMap, user: &User, meeting: &StoredMeeting) -> Result<Value, Refusal> {
-    let (settings, path) = (meeting.settings(), guest_path(state, meeting)?);
+    let settings = meeting.settings();
+    let path = guest_path(state, meeting)?;
     let schedule = meeting.schedule();
     Ok(json!({
         "room": meeting.room,

@@ -33,6 +33,7 @@ pub(super) async fn list(
         .filter_map(|info| Some((info, meeting_of(info, &meetings)?)))
         .collect();
     own.sort_by_key(|(info, _)| std::cmp::Reverse(started_ns(info)));
+
     let mut recordings = Vec::new();
     for (info, meeting) in own {
         recordings.push(body(&state, info, meeting).await?);
@@ -71,12 +72,14 @@ fn meeting_of<'a>(info: &EgressInfo, meetings: &'a [StoredMeeting]) -> Option<&'
 }
 
 async fn body(state: &HttpState, info: &EgressInfo, meeting: &StoredMeeting) -> Result<Value, Refusal> {
-    let (id, status) = (&info.egress_id, status(info));
+    let id = &info.egress_id;
+    let status = status(info);
     let path = match status {
         "failed" => None,
         _ if is_unshared(state, id).await? => Some(format!("/r/{id}/{}", short_link(state, &for_owner(id, meeting))?)),
         _ => Some(watch::recording_path(state, id)?),
     };
+
     Ok(json!({
         "id": info.egress_id,
         "room": meeting.room,

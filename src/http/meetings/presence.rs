@@ -57,6 +57,7 @@ impl Visit {
             let call = RoomCall::Meeting { from, path: REMOVED.into(), body: token.to_string().into_bytes().into() };
             rooms.call_room(&self.room, call).await?;
         }
+
         Ok(())
     }
 }

@@ -13,6 +13,7 @@ pub(super) async fn withdraw_all(state: &HttpState, room: &str) -> Result<(), Re
     let rooms = &state.services()?.rooms;
     // Links that were created in the second of the previous withdrawal are dated one second later.
     let until = clock::now_s().max(rooms.links_withdrawn_until(room) + 1);
+
     // The link of a stored meeting has the date of its creation, by the clock of another node.
     let stored = state.stored_meetings().await?;
     let until = until.max(stored.get(room).map_or(0, |meeting| meeting.created_ms() / 1_000));
@@ -20,6 +21,7 @@ pub(super) async fn withdraw_all(state: &HttpState, room: &str) -> Result<(), Re
     end_unused_host_tokens(state, room).await?;
     stored.record_withdrawal(room, rooms.links_withdrawn_until(room)).await;
     tokio::try_join!(rooms.store_withdrawn_links(), stored.store())?;
+
     Ok(())
 }
 
@@ -53,15 +55,18 @@ pub(crate) async fn delete_stored(
         if is_private_and_running(state, meeting).await? {
             return Err(Refusal::InUse("this private meeting is still running: end it first".into()));
         }
+
         // Without the meeting, its owner could no longer stop the sharing.
         if meeting.owner().is_some() && state.services()?.rooms.node().is_some() {
             let sessions = Archive::open(state).await?.sessions(meeting);
             recording_access::unshare(state, sessions.iter().flat_map(Session::recording_ids).collect()).await?;
         }
+
         // The links go first: without the meeting, they would lead past its waiting room.
         withdraw_all(state, room).await?;
         stored.delete(room).await;
     }
+
     // Also without a meeting: this may repeat a request that the storage failed.
     stored.store().await?;
     meeting.map(drop).ok_or(Refusal::Unknown("meeting"))

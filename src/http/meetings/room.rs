@@ -68,8 +68,10 @@ async fn perform(
             }
             running::store_change(&state, &headers, &caller.claims, &path, &body).await?;
         }
+
         Ok::<_, MeetingRefusal>(response(reply))
     };
+
     performed.await.unwrap_or_else(|refusal| match refusal {
         // Errors of this route are plain text.
         MeetingRefusal::TooMany(limit) => text(StatusCode::CONFLICT, format!("the change is not stored: {limit}")),
@@ -85,6 +87,7 @@ async fn forward(
 ) -> Result<Reply, Refusal> {
     let room = &caller.claims.video.room;
     let identity = caller.claims.identity();
+
     // People in a breakout room are about to return to the main room.
     if path == live_preview::PATH {
         return Ok(Reply::json(&live_preview::of_room(state, main_room(room).map_or(room, |(main, _)| main)).await?));
@@ -92,8 +95,9 @@ async fn forward(
     if path.starts_with("breakouts/")
         && let Some((main, _)) = main_room(room)
     {
-        return breakouts::forward(state, (main, room), identity, path.to_owned(), body.into()).await;
+        return breakouts::forward(state, main, room, identity, path.to_owned(), body.into()).await;
     }
+
     // The main room has the locks, roles and bans of all rooms of its meeting.
     if Meeting::is_for_main_room(path)
         && let Some((main, _)) = main_room(room)
@@ -104,6 +108,7 @@ async fn forward(
             return Ok(reply);
         }
     }
+
     let is_host = if SETTINGS_PATHS.contains(&path) { caller.may_prepare() } else { caller.is_host() };
     let from = Caller { identity: identity.to_owned(), is_host, ..Caller::default() };
     if path == WEBINAR_PREVIEW {
@@ -113,6 +118,7 @@ async fn forward(
             &serde_json::json!({ "viewer": webinar::will_be_viewer(state, room, from).await.unwrap_or(false) }),
         ));
     }
+
     let call = RoomCall::Meeting { from, path: path.to_owned(), body: body.into() };
     match state.services()?.rooms.call_room(room, call).await? {
         RoomAnswer::Meeting(reply) => Ok(reply),
@@ -134,6 +140,7 @@ async fn audit_event(
         "entry/ban" => AuditAction::Banned,
         _ => return Ok(None),
     };
+
     let Ok(Target { identity }) = serde_json::from_slice(body) else { return Ok(None) };
 
     let room = &caller.claims.video.room;

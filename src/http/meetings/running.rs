@@ -33,8 +33,12 @@ struct HostRequest {
 
 /// The stored meeting that applies to a token. Tokens that released nodes have issued or refreshed lack `meeting_page`.
 fn meeting_of(state: &HttpState, grants: &VideoGrants) -> Option<StoredMeeting> {
+    if !grants.only_room {
+        return None;
+    }
+
     let room = main_room(&grants.room).map_or(grants.room.as_str(), |(main, _)| main);
-    state.meetings.stored.get().filter(|_| grants.only_room)?.get(room)
+    state.meetings.stored.get()?.get(room)
 }
 
 /// Replaces the settings in a token of the meeting page, which may be older than the last change of its meeting.
@@ -45,15 +49,18 @@ pub(crate) async fn update_token(state: &HttpState, join: &mut Join) -> Result<(
     if let Some(application) = state.application_of(&join.claims.video.room)? {
         return Ok(application.admit(join).await?);
     }
+
     let grants = &join.claims.video;
     if grants.meeting_page && !join.parameters.reconnect {
         state.stored_meetings().await?;
     }
+
     if let Some(meeting) = meeting_of(state, grants).filter(|meeting| meeting.room == grants.room)
         && (grants.meeting_page || join.claims.room_config.is_none())
     {
         join.claims.room_config = room_config(&meeting.settings());
     }
+
     Ok(())
 }
 
@@ -63,6 +70,7 @@ pub(crate) fn record_join(state: &Arc<HttpState>, claims: &Claims) {
     let name = claims.video.room.clone();
     let (main, breakout) = main_room(&name).unwrap_or((name.as_str(), 0));
     let main = main.to_owned();
+
     // A node that has just started may get the meeting in a moment.
     if stored.is_complete() && stored.get(&main).is_none() {
         return;
@@ -76,6 +84,7 @@ pub(crate) fn record_join(state: &Arc<HttpState>, claims: &Claims) {
             if claims.video.only_room {
                 stored.record_use(&main).await;
             }
+
             if let Some(meeting) = stored.get(&main)
                 && let Some(mut usage) = room_use(&meeting, &claims, breakout)
                 && let Some(room) =
@@ -90,8 +99,10 @@ pub(crate) fn record_join(state: &Arc<HttpState>, claims: &Claims) {
                 let room = SeenRoom { sid: room.sid, created_s: room.creation_time, breakout };
                 stored.record_room(&main, &room, usage).await;
             }
+
             Ok::<_, Refusal>(())
         };
+
         if let Err(error) = recorded.await {
             tracing::warn!(room = name, %error, "a room may be missing from the attendance of its meeting");
         }
@@ -120,6 +131,7 @@ fn room_use(meeting: &StoredMeeting, claims: &Claims, breakout: usize) -> Option
 
     let is_person = matches!(claims.kind.as_str(), "" | "standard") && !grants.agent && !grants.recorder;
     let is_of_application = !grants.only_room || claims.from_jitsi;
+
     // The tokens of released nodes name no account.
     let is_owner = claims.issued_ms == 0 && grants.room_admin || meeting.is_held_by(&claims.account);
     Some(if !is_person {
@@ -157,6 +169,7 @@ pub(super) async fn store_change(
     {
         return Ok(());
     }
+
     let request: HostRequest = serde_json::from_slice(body).map_err(|error| Refusal::Body(error.to_string()))?;
     let change = match path {
         // A door that stayed locked would keep the next meeting's guests out without asking the host.
@@ -168,6 +181,7 @@ pub(super) async fn store_change(
         _ if request.identity.is_some() => return Ok(()),
         _ => Change { locks: request.locks, ..Change::default() },
     };
+
     let stored = state.stored_meetings().await?;
     let owner = owner(state, headers).ok().or_else(|| login_behind(claims));
     change_or_claim(state, &grants.room, owner, change).await?;

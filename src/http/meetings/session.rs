@@ -15,12 +15,15 @@ use std::sync::Arc;
 /// Access mode, ways to log in, name of the user who has logged in, and the reason why the user cannot join with the link
 /// `?room=R&link=L`, or without one; otherwise the title of the meeting, and whether the user would be a viewer of a webinar.
 pub(super) async fn session(State(state): State<Arc<HttpState>>, uri: Uri, headers: HeaderMap) -> Response {
-    let (config, now) = (&state.meetings.config, clock::now_s());
+    let config = &state.meetings.config;
+    let now = clock::now_s();
     let query = access::query(&uri);
-    let (room, link) = (query.get("room").map_or("", String::as_str), query.get("link").map(String::as_str));
+    let room = query.get("room").map_or("", String::as_str);
+    let link = query.get("link").map(String::as_str);
     let is_on = config.access != MeetingAccess::Off;
     let entitlement = entitlement(&state, &headers, room, link, now).await;
     let problem = entitlement.as_ref().err().and_then(|refusal| refusal.code());
+
     // The page shows the room's name while the title is unknown, and the join reports why.
     let stored = if entitlement.is_ok() && !room.is_empty() { state.stored_meetings().await.ok() } else { None };
     let meeting = stored.and_then(|stored| stored.get(room));
@@ -31,11 +34,13 @@ pub(super) async fn session(State(state): State<Arc<HttpState>>, uri: Uri, heade
     };
     let schedule = meeting.as_ref().and_then(|meeting| meeting.schedule());
     let kept = state.meetings.retention.body(&meeting.as_ref().map(|meeting| meeting.settings()).unwrap_or_default());
+
     let brand = json!({
         "name": config.name,
         "logo": state.meetings.logo.as_ref().map(|_| "/meet/logo"),
         "color": (!config.color.is_empty()).then(|| config.color.to_ascii_lowercase()),
     });
+
     let answer = json!({
         "access": config.access,
         "passwords": is_on && !config.users.is_empty(),

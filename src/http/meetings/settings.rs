@@ -105,12 +105,14 @@ pub(super) async fn change(
         ..change.clone()
     };
     check_nodes(state, change)?;
+
     // The participants have seen that their chat is not kept.
     if change.keeps_content == Some(true)
         && !state.services()?.rooms.list_rooms(vec![room.to_owned()]).await.map_err(Refusal::from)?.is_empty()
     {
         return Err(MeetingRefusal::Running);
     }
+
     let meeting = change_or_claim(state, room, owner, change.clone()).await?;
     let (applied, is_stored) = tokio::join!(apply_to_room(state, room, change), stored.store());
     is_stored.map_err(Refusal::from)?;
@@ -134,7 +136,8 @@ pub(super) fn require_upgraded(state: &HttpState, feature: &str) -> Result<(), R
 
 /// The changes of locks that every node understands. Released nodes cannot hide guests from each other.
 pub(super) fn enforceable(state: &HttpState, locks: &BTreeMap<Lock, bool>) -> Result<BTreeMap<Lock, bool>, Refusal> {
-    let (view, mut locks) = (state.services()?.view.borrow(), locks.clone());
+    let view = state.services()?.view.borrow();
+    let mut locks = locks.clone();
     if let Some(older) = view.living().find(|member| member.predates_integrations())
         && let Some((lock, _)) = locks.extract_if(.., |lock, _| lock.hides_guests()).find(|(_, is_locked)| *is_locked)
     {
@@ -147,6 +150,7 @@ async fn apply_to_room(state: &HttpState, room: &str, change: &Change) -> Result
     let mut entry = serde_json::Map::new();
     entry.extend(change.has_waiting_room.map(|has_one| ("mode".to_owned(), json!(Entry::of(has_one)))));
     entry.extend(change.waits_for_host.map(|waits| ("wait_for_host".to_owned(), json!(waits))));
+
     let locks = enforceable(state, &change.locks)?;
     let requests = [
         (!change.locks.is_empty()).then(|| ("locks/set", json!({ "locks": locks }))),
@@ -154,12 +158,14 @@ async fn apply_to_room(state: &HttpState, room: &str, change: &Change) -> Result
         change.is_webinar.map(|is_on| ("webinar/mode", json!({ "on": is_on }))),
         (change.keeps_content == Some(false)).then(|| ("content/discard", json!({}))),
     ];
+
     for (path, body) in requests.into_iter().flatten() {
         if let Some(reply) = ask_room(state, room, path, &body).await?.filter(|reply| !is_success(reply)) {
             let reason = String::from_utf8_lossy(&reply.body.bytes()).into_owned();
             return Err(Unavailable::new(format!("the change applies only from the next meeting on: {reason}")).into());
         }
     }
+
     Ok(())
 }
 

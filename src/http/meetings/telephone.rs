@@ -55,6 +55,7 @@ pub(super) async fn describe(
     let TelephoneRequest { room } = read_json(&headers, &body)?;
     inviter.may(Action::Invite, &room)?;
     state.limits.get().check_room_name(&room).map_err(Refusal::from)?;
+
     let mut dial_in = None;
     if is_offered(&state) && !is_meeting_room(&room) && main_room(&room).is_none() {
         let stored = state.stored_meetings().await?;
@@ -62,8 +63,9 @@ pub(super) async fn describe(
         stored.store().await.map_err(Refusal::from)?;
         dial_in = DialInBody::of(&state, &meeting)?;
     }
-    let providers = state.telephone_settings.providers.iter().filter(|_| may_call(&state, &inviter, &headers));
-    let prefixes: Vec<_> = providers.flat_map(|provider| &provider.dial_prefixes).collect();
+
+    let providers = if may_call(&state, &inviter, &headers) { &state.telephone_settings.providers[..] } else { &[] };
+    let prefixes: Vec<_> = providers.iter().flat_map(|provider| &provider.dial_prefixes).collect();
     Ok(json(StatusCode::OK, &json!({ "dial_in": dial_in, "dial_prefixes": prefixes })))
 }
 
@@ -81,6 +83,7 @@ pub(super) async fn call(
     if !may_call(&state, &inviter, &headers) {
         return Err(Refusal::Permission.into());
     }
+
     tracing::info!(who, room, "call to a guest requested");
     Ok(match state.telephone().map_err(Refusal::from)?.dial_guest(&room, &number).await {
         Ok(guest) => json(StatusCode::OK, &json!({ "identity": guest.participant_identity })),

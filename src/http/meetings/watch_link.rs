@@ -35,6 +35,7 @@ pub(super) async fn stream(
     let playlist = |id| Ok::<_, Refusal>(format!("/hls/{id}/{}/index.m3u8", short_link(&state, &for_viewers(id))?));
     let schedule = meeting.schedule();
     let next_start = schedule.as_ref().and_then(|schedule| schedule.next_start(clock::now_s()));
+
     let answer = json!({
         "title": meeting.title(),
         "next_start": next_start,

@@ -56,12 +56,14 @@ mod tests {
     #[test]
     fn participant_is_listed_until_the_last_websocket_closes() {
         let (guard, mut all_gone) = mpsc::channel(1);
-        let (connected, ada) = (ConnectedParticipants::default(), ("demo".to_owned(), "ada".to_owned()));
+        let connected = ConnectedParticipants::default();
+        let ada = ("demo".to_owned(), "ada".to_owned());
         let first = connected.register(ada.clone(), guard.clone());
         let second = connected.register(ada.clone(), guard);
         drop(first);
         assert_eq!(connected.participants(), BTreeSet::from([ada]));
         assert_eq!(all_gone.try_recv(), Err(mpsc::error::TryRecvError::Empty));
+
         drop(second);
         assert!(connected.participants().is_empty());
         assert_eq!(all_gone.try_recv(), Err(mpsc::error::TryRecvError::Disconnected));

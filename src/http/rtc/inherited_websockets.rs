@@ -28,11 +28,13 @@ async fn continue_session(state: &HttpState, stream: TcpStream, session: Detache
     let registration = state.register_websocket(&client.participant);
     let tcp = stream.set_nonblocking(true).and_then(|()| tokio::net::TcpStream::from_std(stream));
     let (Ok(services), Some(_registration), Ok(tcp)) = (state.services(), registration, tcp) else { return };
+
     let message_bytes = state.limits.get().signal_message_bytes();
     let socket = socket::open(Either::Left(tcp), partial_message, message_bytes).await;
     let admitted = services.rooms.reattach_session(&successor).await;
     let result = if admitted.is_some() { "served" } else { "resumes" };
     metrics::counter!("starling_http_websockets_returned_total", "result" => result).increment(1);
+
     let Some(admitted) = admitted else { return prompt_to_resume(socket, &client).await };
     let unhandled_requests =
         unhandled_requests.iter().filter_map(|bytes| <SignalRequest as prost::Message>::decode(bytes.as_slice()).ok());

@@ -46,13 +46,16 @@ pub(crate) fn join(
     if has_own_values && !parameters.reconnect && claims.video.can_update_own_metadata != Some(true) {
         return Err(Refusal::OwnMetadata);
     }
+
     limits.check_metadata(&parameters.metadata)?;
     limits.check_attributes(&parameters.attributes)?;
     parameters.client.address = remote.ip().to_string();
+
     if parameters.client.browser.is_empty() {
         parameters.client.browser = browser(headers).into();
         parameters.client.browser_version = browser_version(headers);
     }
+
     if parameters.client.os.is_empty() {
         parameters.client.os = operating_system(headers).into();
     }
@@ -66,6 +69,7 @@ pub(crate) fn refusal_response(refusal: &Refusal, uri: &Uri, headers: &HeaderMap
     if !matches!(response.status(), StatusCode::BAD_REQUEST | StatusCode::TOO_MANY_REQUESTS) {
         return response;
     }
+
     let query = query(uri);
     let is_sdk = query.contains_key("sdk") || query.contains_key("join_request");
     let is_react_native = query.get("sdk").is_some_and(|sdk| sdk == "reactnative")
@@ -74,6 +78,7 @@ pub(crate) fn refusal_response(refusal: &Refusal, uri: &Uri, headers: &HeaderMap
     if is_livekit_client {
         *response.status_mut() = StatusCode::FORBIDDEN;
     }
+
     response
 }
 
@@ -120,10 +125,12 @@ fn publish_only(claims: &mut Claims, suffix: &str) -> Result<(), Refusal> {
     if suffix.is_empty() {
         return Ok(());
     }
+
     // With another identity, a guest of the meeting page would escape the rules that a host has set for that guest.
     if claims.video.can_publish == Some(false) || claims.video.meeting_page {
         return Err(Refusal::Permission);
     }
+
     claims.video.can_subscribe = Some(false);
     // Revocations of the participant's tokens apply to this id.
     claims.jti = Some(claims.sub.clone());
@@ -143,6 +150,7 @@ mod tests {
             headers.insert(header::USER_AGENT, HeaderValue::from_static(agent));
             browser(&headers)
         };
+
         let chrome =
             "Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) HeadlessChrome/140.0 Safari/537.36";
         assert_eq!(of(chrome), "Chrome");
@@ -176,6 +184,7 @@ mod tests {
         };
         assert_eq!(of("Mozilla/5.0 (Linux; Android 15; Pixel 9) Chrome/140.0 Mobile Safari/537.36"), "android");
         assert_eq!(of("Mozilla/5.0 (iPhone; CPU iPhone OS 18_3 like Mac OS X) Version/18.3 Safari/604.1"), "ios");
+
         let firefox = "Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0";
         assert_eq!(of(firefox), "linux");
         let headers = HeaderMap::from_iter([(header::USER_AGENT, HeaderValue::from_static(firefox))]);

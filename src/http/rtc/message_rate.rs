@@ -32,12 +32,14 @@ impl MessageRate {
         if self.per_second <= 0.0 {
             return Ok(());
         }
+
         let elapsed = now.saturating_duration_since(self.filled_at).as_secs_f64();
         self.filled_at = now;
         self.tokens = (self.tokens + elapsed * self.per_second).min(self.per_second * BURST_SECONDS);
         if self.tokens < 1.0 {
             return Err(RateError { per_second: self.per_second });
         }
+
         self.tokens -= 1.0;
         Ok(())
     }
@@ -54,10 +56,10 @@ mod tests {
     fn burst_is_accepted_and_then_limited_to_the_rate() {
         let start = Instant::now();
         let mut rate = MessageRate::new(10, start);
-        assert_eq!((0..200).filter(|_| rate.take(start).is_ok()).count(), 100);
+        assert_eq!((0..200).flat_map(|_| rate.take(start)).count(), 100);
         assert_eq!(rate.take(start).unwrap_err().to_string(), "more than 10 signalling messages per second");
         let later = start + Duration::from_secs(1);
-        assert_eq!((0..200).filter(|_| rate.take(later).is_ok()).count(), 10);
+        assert_eq!((0..200).flat_map(|_| rate.take(later)).count(), 10);
     }
 
     #[test]

@@ -56,6 +56,7 @@ pub(super) async fn open(
         }
         Err(refusal) => Err(refusal),
     };
+
     let rooms = state.services().ok().map(|services| Arc::clone(&services.rooms));
     let registration = admitted.is_ok().then(|| state.register_websocket(&participant)).flatten();
     let (admitted, registration) = match (admitted, registration) {
@@ -70,6 +71,7 @@ pub(super) async fn open(
             return join::refusal_response(&refusal, &parts.uri, &parts.headers);
         }
     };
+
     let span = span::participant(&participant.0, &participant.1);
     let message_bytes = state.limits.get().signal_message_bytes();
     upgrade.accept(message_bytes, move |socket| {
@@ -87,7 +89,8 @@ pub(super) async fn open(
 async fn start_session(state: &Arc<HttpState>, mut join: Join) -> Result<AcceptedSession, Refusal> {
     let rooms = &state.services_after_start().await?.rooms;
     door::joins::admit(state, &mut join).await?;
-    let (claims, is_resume) = (join.claims.clone(), join.parameters.reconnect);
+    let claims = join.claims.clone();
+    let is_resume = join.parameters.reconnect;
     let session = rooms.join(join).await?;
     if !is_resume {
         running::record_join(state, &claims);
@@ -118,11 +121,13 @@ pub(super) async fn validate(
             }
             Ok::<_, Refusal>(rooms.validate(&join).await?)
         };
+
         match checked.await {
             Ok(()) => text(StatusCode::OK, "success"),
             Err(refusal) => join::refusal_response(&refusal, &uri, &headers),
         }
     };
+
     // Pages of other sites request this route; without these headers they could not read the status.
     let cors = response.headers_mut();
     cors.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*"));

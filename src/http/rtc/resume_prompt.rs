@@ -64,7 +64,8 @@ impl ResumePrompt {
     /// Schedules the first prompt; later ones are ignored.
     pub(super) fn schedule(&mut self, leave: EncodedResponse, settled: Instant) {
         if self.at.is_none() {
-            (self.leave, self.at) = (Some(leave), Some(settled));
+            self.leave = Some(leave);
+            self.at = Some(settled);
         }
     }
 
@@ -104,6 +105,7 @@ mod tests {
         let now = Instant::now();
         let mut prompt = ResumePrompt::default();
         prompt.schedule(resume_request(), now + RESUME_SETTLE);
+
         let lost = LeaveRequest { reason: DisconnectReason::ServerShutdown as i32, ..LeaveRequest::default() };
         let lost = ResponseMessage::Leave(lost).into();
         for by in [ResumeBy::Leave, ResumeBy::Close, ResumeBy::LeaveAndHangUp] {

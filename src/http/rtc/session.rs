@@ -108,6 +108,7 @@ impl<'a> SignalSession<'a> {
         metrics::counter!("livekit_participant_join_total", "state" => "signal_connected").increment(1);
         let first = std::mem::take(&mut self.admitted.first);
         let sent = self.respond(&first).await;
+
         // The join response of a large room is large.
         drop(first);
         let end = match sent {
@@ -128,6 +129,7 @@ impl<'a> SignalSession<'a> {
             Ok(()) => self.run().await,
             Err(end) => end,
         };
+
         Box::pin(self.end(end)).await;
     }
 
@@ -140,6 +142,7 @@ impl<'a> SignalSession<'a> {
         let mut pings = interval(PING_INTERVAL);
         pings.set_missed_tick_behavior(MissedTickBehavior::Delay);
         pings.reset();
+
         let mut taken = None;
         loop {
             let step = tokio::select! {
@@ -241,7 +244,7 @@ impl<'a> SignalSession<'a> {
     /// Passes a WebSocket message on to the session. Returns the pong if it is a ping that this node answers.
     fn receive(&mut self, message: Option<Result<Message, SocketError>>) -> Result<Option<EncodedResponse>, End> {
         let Some((request, bytes)) = self.decode(message)? else { return Ok(None) };
-        let ping = request.message.as_ref().filter(|_| self.admitted.requests.is_answered_locally());
+        let ping = if self.admitted.requests.is_answered_locally() { request.message.as_ref() } else { None };
         let Some(pong) = ping.and_then(|ping| signal::pong(ping, calendar().unix_ms)) else {
             return self.forward(request, bytes).map(|()| None);
         };
@@ -286,21 +289,26 @@ impl<'a> SignalSession<'a> {
         mut response: EncodedResponse,
         pings: &mut Interval,
     ) -> Result<Option<SessionOutput>, End> {
-        let (mut batch, mut bytes) = (Vec::new(), 0);
+        let mut batch = Vec::new();
+        let mut bytes = 0;
         let next = loop {
             if response.is_pong() {
                 pings.reset();
             }
+
             self.state.record_pending_rejoin(&response, &self.client.participant);
             let message = self.client.message(&response)?;
             bytes += message.len();
             batch.push(message);
+
             match self.admitted.responses.try_recv().ok() {
                 Some(SessionOutput::Signal(next)) if bytes < BATCH_BYTES && !is_resume_prompt(&next) => response = next,
                 other => break other,
             }
         };
-        let (count, sent) = (batch.len(), self.send(batch).await);
+
+        let count = batch.len();
+        let sent = self.send(batch).await;
         count_messages("response", count, sent.is_ok());
         sent.map(|()| next)
     }
@@ -322,26 +330,31 @@ impl<'a> SignalSession<'a> {
                 None => return,
             }
         }
+
         if matches!(end, End::Frame(_) | End::Rate(_) | End::TooLarge(_) | End::Session(SessionError::Busy)) {
             metrics::counter!("starling_http_bad_frames_total").increment(1);
         }
+
         tracing::debug!(reason = %end, "websocket ended");
         let code = end.code();
         if matches!(end, End::TooLarge(_)) {
             drop(self.admitted);
             return refuse_large_message(self.socket, end.to_string()).await;
         }
+
         let Self { mut socket, client, admitted, resumes, .. } = self;
         drop(admitted);
         if code.is_some() && client.resume_by == ResumeBy::LeaveAndHangUp {
             return hang_up(socket).await;
         }
+
         if resumes && code == Some(1000) {
             let closed = timeout(RESUME_CLOSE_TIMEOUT, async { while let Some(Ok(_)) = socket.next().await {} });
             if closed.await.is_ok() {
                 return;
             }
         }
+
         if let Some(code) = code {
             let reason = if code == 1000 { String::new() } else { end.to_string() };
             close(&mut socket, code, reason).await;
@@ -361,13 +374,19 @@ impl<'a> SignalSession<'a> {
                 Err(end) => return Some((self, end)),
             }
         }
+
         let is_flushed = timeout(SEND_TIMEOUT, self.socket.flush()).await.is_ok_and(|flushed| flushed.is_ok());
-        let Some(unhandled_requests) = self.unacked.after(successor.taken).filter(|_| is_flushed) else {
+        if !is_flushed {
+            return Some((self, End::Moved));
+        }
+        let Some(unhandled_requests) = self.unacked.after(successor.taken) else {
             return Some((self, End::Moved));
         };
+
         let unhandled_requests =
             unhandled_requests.iter().map(|(request, _)| prost::Message::encode_to_vec(request)).collect();
         let Self { state, socket, client, .. } = self;
+
         // If the stream cannot be left to the next process, it closes here and its client resumes.
         let (tcp, partial_message) = socket.into_inner().into_parts()?;
         state.handoff.put(tcp, DetachedSession { client, successor, unhandled_requests, partial_message });

@@ -79,6 +79,7 @@ impl AsyncRead for Stream {
             buffer.put_slice(&self.ahead[..count]);
             self.ahead.drain(..count);
         }
+
         self.received = self.received.saturating_add(buffer.filled().len() - before);
         self.tail.read(&buffer.filled()[before..]);
         Poll::Ready(Ok(()))
@@ -133,6 +134,7 @@ impl Upgrade {
                 Err(error) => tracing::debug!(%error, "client disconnected before its WebSocket opened"),
             }
         });
+
         self.response
     }
 }
@@ -157,7 +159,9 @@ async fn with_config(connection: Either<Connection, Empty>, ahead: Vec<u8>, conf
 /// Tungstenite's buffers never shrink, and a join response can have a megabyte. Therefore data messages bypass the write
 /// buffer, and a WebSocket whose read buffer may have grown is replaced between two received messages.
 pub(super) async fn send(socket: &mut Socket, messages: impl IntoIterator<Item = Message>) -> Result<(), Error> {
-    let (config, mut head, mut payload) = (*socket.get_config(), Vec::new(), Bytes::new());
+    let config = *socket.get_config();
+    let mut head = Vec::new();
+    let mut payload = Bytes::new();
     for message in messages {
         let (kind, next) = match message {
             Message::Binary(bytes) => (Data::Binary, bytes),
@@ -170,11 +174,13 @@ pub(super) async fn send(socket: &mut Socket, messages: impl IntoIterator<Item =
         head.extend_from_slice(&std::mem::replace(&mut payload, next));
         FrameHeader { opcode: OpCode::Data(kind), ..FrameHeader::default() }.format(payload.len() as u64, &mut head)?;
     }
+
     // A pong may be half sent.
     socket.flush().await?;
     let stream = socket.get_mut();
     stream.connection.write_all_buf(&mut Buf::chain(head.as_slice(), payload)).await?;
     stream.connection.flush().await?;
+
     if stream.received > READ_BYTES && stream.is_drained && stream.tail == PartialMessage::default() {
         let connection = std::mem::replace(&mut stream.connection, Either::Right(tokio::io::empty()));
         *socket = with_config(connection, Vec::new(), config).await;
@@ -204,6 +210,7 @@ mod tests {
             let (sent, received) = tokio::join!(send(&mut server, [message.clone()]), client.next());
             assert!(sent.is_ok() && received.unwrap().unwrap() == message);
         }
+
         // The client does not read. Tungstenite would copy the payload and drop it before it waits.
         let payload = Bytes::from(vec![7; 100 * LARGE]);
         let mut sending = std::pin::pin!(send(&mut server, [Message::Binary(payload.clone())]));
@@ -225,6 +232,7 @@ mod tests {
         let (sent, large) = tokio::join!(client.send(Message::binary(vec![7; LARGE])), server.next());
         let large = sent.and(large.unwrap()).unwrap().into_data();
         client.get_mut().write_all(&[&frame(1)[..], &frame(2), &frame(3)[..4]].concat()).await.unwrap();
+
         for byte in 1..=3 {
             assert_eq!(server.next().await.unwrap().unwrap(), Message::binary(vec![byte]));
             if byte > 1 {
@@ -235,11 +243,13 @@ mod tests {
                 client.get_mut().write_all(&frame(3)[4..]).await.unwrap();
             }
         }
+
         assert!(
             large.is_unique() && server.get_ref().received == 0,
             "the socket has none of the large message's memory"
         );
         assert!(server.get_ref().can_be_handed_over() && server.get_config().max_message_size == Some(LARGE));
+
         client.send(Message::text("more")).await.unwrap();
         assert_eq!(server.next().await.unwrap().unwrap(), Message::text("more"));
     }

@@ -58,11 +58,13 @@ mod tests {
         for number in 0..100 {
             unacked.push(&ping(number), 10);
         }
+
         let again: Vec<_> = (97..100).map(|number| (ping(number), 10)).collect();
         assert_eq!(unacked.after(97), Some(again));
         assert_eq!(unacked.after(100), Some(vec![]));
         assert!(unacked.after(36).is_some() && unacked.after(35).is_none(), "an older one is not stored");
         assert_eq!(unacked.after(101), None, "more than were sent");
+
         unacked.push(&ping(100), REQUESTS_BYTES_MAX + 1);
         assert_eq!((unacked.after(101), unacked.after(100)), (Some(vec![]), None), "nor is a very large one");
     }

@@ -68,6 +68,7 @@ impl DetachedWebSockets {
                 streams.push(stream);
             }
         }
+
         file.write_all(&rmp_serde::to_vec_named(&record)?)?;
         Ok(streams)
     }

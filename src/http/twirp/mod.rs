@@ -56,6 +56,7 @@ async fn answer(state: &Arc<HttpState>, service: &str, method: &str, request: Re
     let headers = head.headers.clone();
     let mut request = Request::from_parts(head, body);
     DefaultBodyLimit::max(state.limits.get().api_body_bytes()).apply(&mut request);
+
     let body = Bytes::from_request(request, state).await.map_err(IntoResponse::into_response)?;
     let rooms = &*state.services_after_start().await.map_err(refuse)?.rooms;
     let result = dispatch(state, rooms, &caller, service, method, &headers, body).await;

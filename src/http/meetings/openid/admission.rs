@@ -62,7 +62,7 @@ pub(super) fn check(claims: &UserClaims, config: &OpenId) -> Result<(), Denial> 
 
 /// The address and the groups by which the user can be a co-owner. An address counts only if `domains` would trust it.
 pub(super) fn aliases(claims: &UserClaims, config: &OpenId) -> Vec<Alias> {
-    let address = claims.email().filter(|_| check_domain(claims, config).is_ok());
+    let address = if check_domain(claims, config).is_ok() { claims.email() } else { None };
     let groups = claims.groups().unwrap_or_default().into_iter().map(Alias::of_group);
     address.map(Alias::of_email).into_iter().chain(groups).collect()
 }
@@ -75,6 +75,7 @@ fn check_domain(claims: &UserClaims, config: &OpenId) -> Result<(), Denial> {
     if !is_allowed(domain) {
         return Err(Denial::Domain(domain.to_owned()));
     }
+
     let is_unverified = claims.email_verified() == Some(false);
     // No administrator assigns the addresses of Google's accounts, so `trust_email` cannot vouch for unverified ones.
     if config.is_google() && is_unverified {
@@ -86,6 +87,7 @@ fn check_domain(claims: &UserClaims, config: &OpenId) -> Result<(), Denial> {
     if is_unverified {
         return Err(Denial::Unverified("email_verified"));
     }
+
     // A personal account keeps its verified company address after its owner has left the company.
     if config.is_google() && !domain.eq_ignore_ascii_case("gmail.com") {
         let hosted_domain = claims.hosted_domain().ok_or(Denial::PersonalGoogleAccount)?;
@@ -93,6 +95,7 @@ fn check_domain(claims: &UserClaims, config: &OpenId) -> Result<(), Denial> {
             return Err(Denial::HostedDomain(hosted_domain.to_owned()));
         }
     }
+
     // The issuer of Entra ID names one tenant, so the address only selects among the members and guests of that tenant.
     if claims.tenant() == Some(PERSONAL_MICROSOFT_TENANT) {
         return Err(Denial::PersonalMicrosoftAccount);
@@ -100,6 +103,7 @@ fn check_domain(claims: &UserClaims, config: &OpenId) -> Result<(), Denial> {
     if claims.domain_owner_verified() == Some(false) {
         return Err(Denial::Unverified("xms_edov"));
     }
+
     Ok(())
 }
 
@@ -147,6 +151,7 @@ mod tests {
             assert_eq!(result(&google, json!({ "email_verified": true, "hd": "example.org" })), Ok(()));
             assert_eq!(result(&google, json!({ "email_verified": true, "email": "ada@gmail.com" })), Ok(()));
         }
+
         assert_eq!(result(&OpenId { domains: Vec::new(), ..config(GOOGLE) }, json!({})), Ok(()));
     }
 
@@ -163,6 +168,7 @@ mod tests {
         for verified in [Value::Null, json!(true), json!("1")] {
             assert_eq!(result(&entra, json!({ "tid": TENANT, "xms_edov": verified })), Ok(()));
         }
+
         for verified in [json!(false), json!("0")] {
             let claims = json!({ "tid": TENANT, "xms_edov": verified });
             assert_eq!(result(&entra, claims), Err(Denial::Unverified("xms_edov")));
@@ -180,6 +186,7 @@ mod tests {
             assert_eq!(result(&strict, claims.clone()), Err(Denial::Unverified("email_verified")));
             assert_eq!(result(&trusting, claims), Ok(()));
         }
+
         let outsider = json!({ "email": "ada@example.org@example.com" });
         assert_eq!(result(&trusting, outsider), Err(Denial::Domain("example.com".into())));
         assert_eq!(result(&trusting, json!({ "email": "example.org" })), Err(Denial::NoEmail));

@@ -71,10 +71,12 @@ impl UserClaims {
     pub(super) fn complete(&mut self, user_info: Self) {
         // Entra ID leaves unverified addresses out of ID tokens, and its UserInfo has no `xms_edov` that would mark them.
         if self.email().is_none() && self.tenant().is_none() {
-            (self.email, self.email_verified) = (user_info.email, user_info.email_verified);
+            self.email = user_info.email;
+            self.email_verified = user_info.email_verified;
         } else if self.email_verified().is_none() && self.email() == user_info.email() {
             self.email_verified = user_info.email_verified;
         }
+
         if self.name().is_none() {
             self.name = user_info.name;
         }

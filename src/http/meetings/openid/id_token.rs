@@ -54,6 +54,7 @@ impl Verifier<'_> {
         if !claims["azp"].is_null() {
             check_claim(&claims, "azp", &self.config.client_id)?;
         }
+
         #[expect(
             clippy::cast_possible_truncation,
             reason = "the cast saturates, and fractions of a second do not matter"
@@ -65,6 +66,7 @@ impl Verifier<'_> {
         if claims["nonce"] != nonce || nonce.is_empty() {
             return Err(TokenError::Nonce);
         }
+
         let user: UserClaims = serde_json::from_value(claims)?;
         if user.sub.is_empty() || user.sub.len() > 255 {
             return Err(TokenError::Subject);
@@ -92,6 +94,7 @@ impl Verifier<'_> {
             claims
         };
         check_claim(&claims, "sub", sub)?;
+
         Ok(serde_json::from_value(claims)?)
     }
 
@@ -116,10 +119,13 @@ impl Verifier<'_> {
         if token.split('.').count() == 5 {
             return Err(TokenError::Encrypted);
         }
+
         let header = decode_header(token).map_err(TokenError::Header)?;
         let mut validation = Validation::new(header.alg);
         validation.required_spec_claims.clear();
-        (validation.validate_exp, validation.validate_aud) = (false, false);
+        validation.validate_exp = false;
+        validation.validate_aud = false;
+
         let mut error = TokenError::NoKey(header.kid.clone().unwrap_or_default());
         for key in self.decoding_keys(&header)? {
             match decode(token, &key, &validation) {
@@ -127,6 +133,7 @@ impl Verifier<'_> {
                 Err(cause) => error = TokenError::Signature(cause),
             }
         }
+
         Err(error)
     }
 

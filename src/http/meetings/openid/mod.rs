@@ -135,7 +135,8 @@ pub(super) async fn complete(
     headers: HeaderMap,
 ) -> Result<Response, MeetingRefusal> {
     let provider = state.meetings.provider.as_ref().ok_or(Refusal::Unknown("login: meetings.openid is not set"))?;
-    let (query, now) = (access::query(&uri), clock::now_s());
+    let query = access::query(&uri);
+    let now = clock::now_s();
     let login = match PendingLogin::read(&state, &headers, now) {
         Some(login) if query.get("state") == Some(&login.state) => login,
         // The cookie stays for the login that it belongs to.
@@ -144,6 +145,7 @@ pub(super) async fn complete(
             return Ok(failed(&format!("{}/meet", state.path_prefix), &error));
         }
     };
+
     let result = identify(provider, &login, &query, &redirect_uri(&state, &headers), now).await;
     let mut response = match &result {
         Ok(user) => {
@@ -153,6 +155,7 @@ pub(super) async fn complete(
         }
         Err(error) => failed(&login.to, error),
     };
+
     match &result {
         Ok(user) => audit(&state, user.as_owner(), AuditAction::Login, remote),
         Err(LoginError::Denied { user, .. }) => {
@@ -160,6 +163,7 @@ pub(super) async fn complete(
         }
         Err(_) => audit(&state, String::new(), AuditAction::LoginRefused, remote),
     }
+
     let (value, age) =
         if matches!(result, Err(LoginError::Denied { .. })) { (REFUSED, LOGIN_SECONDS) } else { ("", 0) };
     COOKIE.set(&state.path_prefix, &headers, value, age, &mut response);
@@ -184,11 +188,13 @@ async fn authorization_url(
         .append_pair("nonce", &login.nonce)
         .append_pair("code_challenge", &URL_SAFE_NO_PAD.encode(Sha256::digest(login.verifier.as_bytes())))
         .append_pair("code_challenge_method", "S256");
+
     if was_refused {
         // Google does not document `login`, and many other providers refuse `select_account`.
         url.query_pairs_mut()
             .append_pair("prompt", if provider.config.is_google() { "select_account" } else { "login" });
     }
+
     Ok(url.into())
 }
 
@@ -204,20 +210,26 @@ async fn identify(
         let text = |name: &str| query.get(name).map_or("", String::as_str).chars().take(MESSAGE_LETTERS_MAX).collect();
         return Err(LoginError::NoCode { error: text("error"), description: text("error_description") });
     };
+
     let _place = provider.logins.acquire().await;
-    let (config, metadata) = (&provider.config, provider.metadata().await?);
+    let config = &provider.config;
+    let metadata = provider.metadata().await?;
     let tokens = provider.tokens(&metadata, &TokenRequest { code, verifier: &login.verifier, redirect_uri }).await?;
     let keys = provider.keys(&metadata).await?;
     let verifier = Verifier { config, issuer: &metadata.issuer, keys: &keys };
+
     let mut claims = verifier.id_token(&tokens.id_token, &login.nonce, now).map_err(LoginError::IdToken)?;
     let mut user_info_error = None;
-    if let Some(url) = metadata.userinfo_endpoint.as_ref().filter(|_| admission::needs_user_info(&claims, config)) {
+    if let Some(url) = metadata.userinfo_endpoint.as_ref()
+        && admission::needs_user_info(&claims, config)
+    {
         let body = provider.user_info(url, &tokens).await.map_err(LoginError::from);
         match body.and_then(|body| verifier.user_info(&body, &claims.sub).map_err(LoginError::UserInfo)) {
             Ok(user_info) => claims.complete(user_info),
             Err(error) => user_info_error = Some(error),
         }
     }
+
     admit(&claims, config, user_info_error)
 }
 

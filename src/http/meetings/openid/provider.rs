@@ -102,6 +102,7 @@ impl Provider {
         let issuer = self.config.issuer.trim_end_matches('/');
         let url = format!("{issuer}/.well-known/openid-configuration");
         let metadata: Metadata = read_json(self.client()?.get(&url), &url, &[]).await?;
+
         // Entra ID's endpoints `common` and `organizations`, where anybody can create a tenant and give its users any address.
         if metadata.issuer.contains("{tenantid}") {
             return Err(ProviderError::MultiTenant(metadata.issuer));
@@ -109,6 +110,7 @@ impl Provider {
         if metadata.issuer.trim_end_matches('/') != issuer {
             return Err(ProviderError::Issuer { configured: self.config.issuer.clone(), found: metadata.issuer });
         }
+
         Ok(metadata)
     }
 
@@ -143,11 +145,13 @@ impl Provider {
         metadata: &Metadata,
         request: &TokenRequest<'_>,
     ) -> Result<Tokens, ProviderError> {
-        let (url, credentials) = (&metadata.token_endpoint, basic_credentials(&self.config));
+        let url = &metadata.token_endpoint;
+        let credentials = basic_credentials(&self.config);
         let mut post = self.client()?.post(url).header(CONTENT_TYPE, "application/x-www-form-urlencoded");
         if method == AuthMethod::Basic {
             post = post.header(AUTHORIZATION, format!("Basic {credentials}"));
         }
+
         let secrets = [credentials.as_str(), self.config.client_secret.reveal(), request.code, request.verifier];
         let tokens = read_json(post.body(request.body(&self.config, method)), url, &secrets).await?;
         self.prefers_post.store(method == AuthMethod::Post, Ordering::Relaxed);
@@ -195,15 +199,18 @@ async fn read(request: RequestBuilder, url: &str, secrets: &[&str]) -> Result<Ve
             return Err(ProviderError::TooLong { url: url.to_owned() });
         }
     }
+
     if response.status().is_success() {
         return Ok(body);
     }
+
     // UserInfo endpoints give the reason in this header (RFC 6750 §3).
-    let challenge = response.headers().get(WWW_AUTHENTICATE).filter(|_| body.is_empty());
+    let challenge = if body.is_empty() { response.headers().get(WWW_AUTHENTICATE) } else { None };
     let mut text = String::from_utf8_lossy(challenge.map_or(body.as_slice(), |value| value.as_bytes())).into_owned();
     for secret in secrets.iter().filter(|secret| !secret.is_empty()) {
         text = text.replace(secret, "…").replace(&encode(secret), "…");
     }
     let text = text.chars().take(MESSAGE_LETTERS_MAX).collect();
+
     Err(ProviderError::Status { url: url.to_owned(), status: response.status().as_u16(), text })
 }

@@ -25,6 +25,7 @@ impl AuthMethod {
         if config.client_secret.is_empty() {
             return (Self::None, None);
         }
+
         match (is_offered("client_secret_basic"), is_offered("client_secret_post")) {
             (true, true) if prefers_post => (Self::Post, Some(Self::Basic)),
             (true, true) => (Self::Basic, Some(Self::Post)),
@@ -51,12 +52,14 @@ impl TokenRequest<'_> {
             ("code_verifier", self.verifier),
             ("redirect_uri", self.redirect_uri),
         ];
+
         if method != AuthMethod::Basic {
             fields.push(("client_id", &config.client_id));
         }
         if method == AuthMethod::Post {
             fields.push(("client_secret", config.client_secret.reveal()));
         }
+
         let fields: Vec<String> = fields.iter().map(|(name, value)| format!("{name}={}", encode(value))).collect();
         fields.join("&")
     }

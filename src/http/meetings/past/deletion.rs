@@ -67,7 +67,9 @@ pub(crate) async fn erase(
     let subject = sessions.iter().flat_map(|session| &session.rooms).map(|(sid, _)| Name::Sid(sid)).collect();
     let empty_rooms = empty_rooms(state, meeting, &sessions).await?;
     sessions.iter().flat_map(|session| &session.egresses).try_for_each(require_finished)?;
-    let (node, rooms) = (state.node()?, &state.services()?.rooms);
+
+    let node = state.node()?;
+    let rooms = &state.services()?.rooms;
     for session in sessions {
         for info in &session.egresses {
             match rooms.delete_recording(&info.egress_id).await {
@@ -76,14 +78,17 @@ pub(crate) async fn erase(
                 Err(error) => return Err(Refusal::from(error).into()),
             }
         }
+
         let files = session.objects.into_iter().filter(|entry| entry.kind() == Kind::File);
         // A tombstone also stops a report that is not written yet.
         let breakouts = session.rooms.iter().skip(1).map(|(sid, _)| Entry::of_report(sid));
         node.objects().delete(files.chain(breakouts).collect()).await.map_err(Refusal::from)?;
+
         // The main report goes last: as long as it exists, the owner can repeat the request.
         node.objects().delete(vec![Entry::of_report(&session.id)]).await.map_err(Refusal::from)?;
         audit.record(AuditAction::MeetingDeleted, &meeting.room, &session.id);
     }
+
     // Otherwise the next participant would find the chat.
     for room in empty_rooms {
         rooms.close_room(&room).await.map_err(Refusal::from)?;

@@ -41,7 +41,9 @@ pub(super) async fn list(
     LoggedIn(user): LoggedIn,
 ) -> Result<Response, MeetingRefusal> {
     let Query(ListQuery { before }) = Query::try_from_uri(&uri).map_err(|error| Refusal::Query(error.body_text()))?;
-    let (meetings, archive) = (state.stored_meetings().await?.of_user(&user), Archive::open(&state).await?);
+    let meetings = state.stored_meetings().await?.of_user(&user);
+    let archive = Archive::open(&state).await?;
+
     let mut newest: Vec<(&StoredMeeting, Session)> = Vec::new();
     for meeting in &meetings {
         let is_listed = |it: &Session| {
@@ -53,6 +55,7 @@ pub(super) async fn list(
         newest.truncate(PAGE_SIZE + 1);
         tokio::task::yield_now().await;
     }
+
     let next = newest.get(PAGE_SIZE).map(|(_, session)| session.started_ms + 1);
     let past = Vec::from_iter(newest.iter().take(PAGE_SIZE).map(|(meeting, session)| {
         let mut row = summary(meeting, session);
@@ -82,19 +85,24 @@ pub(super) async fn read(
             (meeting, None)
         }
     };
+
     let archive = Archive::open(&state).await?;
-    let (session, objects) = (archive.session(&meeting, &id)?, archive.objects);
+    let session = archive.session(&meeting, &id)?;
+    let objects = archive.objects;
     let is_complete = share.is_none_or(|share| share.is_complete);
     let mut body = summary(&meeting, &session);
-    body["recordings"] = recordings(&state, objects, (&meeting, &session), share).await?.into();
+    body["recordings"] = recordings(&state, objects, &meeting, &session, share).await?.into();
+
     let mut rooms = Vec::new();
     for (sid, number) in session.rooms.iter().filter(|(_, number)| is_complete || *number == 0) {
         let content = objects.shared_content(sid).await.map_err(Refusal::from)?;
         rooms.extend(content.map(|(content, expires_ms)| content_body(*number, &content, expires_ms)));
     }
+
     body["rooms"] = rooms.into();
     body["people"] = if is_complete { people(&state, objects, &room, &session).await? } else { Value::Null };
     body["people_expire_at"] = json!(expires_at(objects, &session, &id));
+
     // The room writes its report when it ends, and retention leaves a tombstone.
     let is_recent = meeting.rooms.iter().filter(|(_, room)| room.1 == 0).max_by_key(|(_, room)| **room);
     body["running"] = (session.object(&id).is_none()
@@ -102,6 +110,7 @@ pub(super) async fn read(
         && is_recent
             .is_some_and(|(sid, (created_s, _))| *sid == id && !state.meetings.retention.has_passed(*created_s)))
     .into();
+
     if share.is_none() {
         body["is_owner"] = may_delete.into();
         body["link"] = json!(meeting.share(&id).map(|share| shared_path(&state, &meeting, &id, share)).transpose()?);
@@ -127,17 +136,20 @@ fn expires_at(objects: &Objects, session: &Session, id: &str) -> Option<i64> {
 async fn recordings(
     state: &HttpState,
     objects: &Objects,
-    (meeting, session): (&StoredMeeting, &Session),
+    meeting: &StoredMeeting,
+    session: &Session,
     share: Option<Share>,
 ) -> Result<Vec<Value>, Refusal> {
     let mut bodies = Vec::new();
     for info in session.recordings() {
-        let (id, breakout) = (&info.egress_id, number_of(&info.room_name));
+        let id = &info.egress_id;
+        let breakout = number_of(&info.room_name);
         let link = match share {
             Some(share) if breakout > 0 && !share.is_complete => continue,
             Some(share) => lasting_link(state, &for_page(id, share))?,
             None => short_link(state, &for_owner(id, meeting))?,
         };
+
         // These links need the recording's entry in the catalog.
         let status = if status(info) == "ready" && session.object(id).is_none() { "preparing" } else { status(info) };
         bodies.push(json!({
@@ -151,6 +163,7 @@ async fn recordings(
             "expires_at": expires_at(objects, session, id),
         }));
     }
+
     Ok(bodies)
 }
 
@@ -177,6 +190,7 @@ async fn people(state: &HttpState, objects: &Objects, room: &str, session: &Sess
         let Some(report) = report.filter(|report| report.sid == session.id) else { return Ok(Value::Null) };
         reports.push((report, present));
     }
+
     for (sid, _) in session.rooms.iter().filter(|(sid, _)| session.object(sid).is_some()) {
         reports.extend(objects.report(sid).await?.map(|report| (report, BTreeSet::new())));
     }

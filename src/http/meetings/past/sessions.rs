@@ -61,6 +61,7 @@ impl<'a> Archive<'a> {
         let recent =
             self.recent.iter().filter(|it| names.contains(&it.room_name) && catalog.get(&it.egress_id).is_none());
         let recent: Vec<EgressInfo> = recent.cloned().collect();
+
         drop(catalog);
         let mut sessions = group(meeting, objects, recent);
         sessions.retain(|it| !it.objects.is_empty() || !self.objects.catalog().is_deleted(&it.id));
@@ -81,16 +82,19 @@ pub(super) fn number_of(room: &str) -> usize {
 fn group(meeting: &StoredMeeting, objects: Vec<Entry>, mut egresses: Vec<EgressInfo>) -> Vec<Session> {
     egresses.extend(objects.iter().filter_map(Entry::egress));
     egresses.sort_by_key(started_ns);
+
     // A later source has the more exact start.
     let recorded =
         egresses.iter().rev().map(|it| (&it.room_id, (started_ns(it) / 1_000_000, number_of(&it.room_name))));
     let joined = meeting.rooms.iter().map(|(sid, (created_s, number))| (sid, (created_s * 1_000 + 999, *number)));
+
     // Without these, the files and breakout rooms of other people would count for the session before theirs.
     let others = meeting.other_rooms.iter().map(|(sid, room)| (sid, (room.created_s * 1_000 + 999, room.breakout)));
     let reports = objects.iter().filter(|entry| entry.kind() == Kind::Report);
     let reported = reports.map(|it| (&it.id, (it.about.started_ms, number_of(&it.about.room))));
     let mut rooms = Vec::from_iter(BTreeMap::from_iter(recorded.chain(others).chain(joined).chain(reported)));
     rooms.sort_by_key(|(_, start)| *start);
+
     let mut sessions: Vec<Session> = rooms
         .chunk_by(|_, (sid, (_, number))| *number > 0 && !meeting.other_rooms.contains_key(*sid))
         .map(|rooms| Session {
@@ -100,15 +104,18 @@ fn group(meeting: &StoredMeeting, objects: Vec<Entry>, mut egresses: Vec<EgressI
             ..Session::default()
         })
         .collect();
+
     let mut owners: BTreeMap<String, usize> = BTreeMap::new();
     for (index, session) in sessions.iter().enumerate() {
         owners.extend(session.rooms.iter().map(|(sid, _)| (sid.clone(), index)));
     }
+
     for info in egresses {
         let Some(&index) = owners.get(&info.room_id) else { continue };
         owners.insert(info.egress_id.clone(), index);
         sessions[index].egresses.push(info);
     }
+
     for entry in objects {
         let index = match entry.kind() {
             // A chat file names no sid.
@@ -119,6 +126,7 @@ fn group(meeting: &StoredMeeting, objects: Vec<Entry>, mut egresses: Vec<EgressI
             sessions[index].objects.push(entry);
         }
     }
+
     sessions.retain(|session| meeting.took_place_in(&session.id, session.started_ms));
     sessions
 }

@@ -41,12 +41,14 @@ pub(super) async fn share(
     let meeting = own_meeting(&state, &user, &room, OwnerAction::Manage).await?;
     let ShareRequest { complete } = read_json(&headers, &body)?;
     Archive::open(&state).await?.session(&meeting, &id)?;
+
     let share = Share { key: meeting.share(&id).map_or_else(rand::random, |share| share.key), is_complete: complete };
     let stored = state.stored_meetings().await?;
     stored.set_share(&room, &id, Some(share)).await?;
     stored.store().await.map_err(Refusal::from)?;
     tracing::info!(room, sid = id, "past meeting shared");
     audit.record(AuditAction::LinkCreated, &room, &id);
+
     Ok(json(StatusCode::OK, &shared_path(&state, &meeting, &id, share)?))
 }
 
@@ -64,6 +66,7 @@ pub(super) async fn unshare(
     recording_access::unshare(&state, session.recording_ids()).await?;
     stored.store().await.map_err(Refusal::from)?;
     audit.record(AuditAction::LinkWithdrawn, &room, &id);
+
     if session.recordings().next().is_some() {
         require_upgraded(&state, "refusing the links to this recording")?;
     }
