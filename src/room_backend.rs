@@ -1,7 +1,6 @@
 //! Interface between HTTP and the rooms, so that HTTP can be tested with rooms that fail on demand.
 
 use starling_agents::Agents;
-use starling_core::{Join, JoinError, Plan, RecordingControl, RoomsSnapshot};
 use starling_egress::{EgressError, EgressFilter, HlsFile, HlsRequest, RecordingWork};
 use starling_media::worker::Relocation;
 use starling_node::{
@@ -13,6 +12,7 @@ use starling_protocol::livekit as lk;
 use starling_protocol::response::EncodedResponse;
 use starling_protocol::token::Claims;
 use starling_revocation::{MeetingDates, Revocation, TooManyLinks};
+use starling_room_logic::{Join, JoinError, Plan, RecordingControl, RoomsSnapshot};
 use starling_rooms::{RelocateError, Session, SessionError, SessionInput, SessionOutput, Successor};
 use starling_runtime::journal::{EventFacts, EventKind};
 use starling_storage::ObjectPart;

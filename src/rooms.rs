@@ -4,9 +4,6 @@ use crate::config;
 use crate::config::{Config, ConfigError};
 use crate::turn::credentials::{TurnCredentials, TurnServer};
 use starling_cluster::member::NodeMetadata;
-use starling_core::{
-    IceServer, Limits, MediaSettings, NodeIdentity, RoomRules, RoomSettings, RoomsConfig, TokenSigner,
-};
 use starling_egress::{CaptureLimits, EgressConfig, Retention};
 use starling_media::codec::PlayoutDelay;
 use starling_node::NodeConfig;
@@ -14,6 +11,9 @@ use starling_objects::{ObjectsConfig, UploadLimits};
 use starling_protocol::keys::KeyRing;
 use starling_protocol::livekit as lk;
 use starling_protocol::token::{Claims, sign};
+use starling_room_logic::{
+    IceServer, Limits, MediaSettings, NodeIdentity, RoomRules, RoomSettings, RoomsConfig, TokenSigner,
+};
 use starling_runtime::live_setting::LiveSetting;
 use starling_storage::StorageConfig;
 use std::path::PathBuf;
@@ -218,7 +218,7 @@ fn ice_servers(stun_servers: &[String]) -> Vec<Arc<dyn IceServer>> {
 
 /// The URLs of the webhooks that the presets of rooms have for their automatic recordings.
 pub(crate) fn preset_webhook_urls(config: &Config) -> std::collections::BTreeSet<String> {
-    let presets = config.room.room_configurations.values().map(starling_core::RoomSettings::from_json);
+    let presets = config.room.room_configurations.values().map(starling_room_logic::RoomSettings::from_json);
     let recordings = presets.filter_map(|settings| settings.egress.room);
     recordings.flat_map(|request| request.webhooks).map(|webhook| webhook.url).collect()
 }

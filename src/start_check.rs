@@ -12,7 +12,7 @@ use crate::telemetry::log_filter;
 use rustix::fs::{Access, access};
 use starling_cluster::identity::{Identity, IdentityError};
 use starling_cluster::member::Role;
-use starling_core::{RoomSettings, check_auto_egress};
+use starling_room_logic::{RoomSettings, check_auto_egress};
 use starling_storage::Store;
 use starling_webhooks::is_https;
 use std::collections::BTreeSet;
@@ -149,7 +149,7 @@ fn roots_error(config: &Config) -> Option<StartError> {
     if settings.is_empty() {
         return None;
     }
-    let cause = starling_certificates::root_certificates().err()?;
+    let cause = starling_http_client::root_certificates().err()?;
     Some(StartError::Roots { settings: settings.join(" and "), cause })
 }
 

@@ -45,7 +45,7 @@ fn rust_files(folder: &str) -> Vec<PathBuf> {
 const CRATE_FOLDERS: [&str; 6] = ["protocol", "cluster", "media", "actors", "src", "chaos"];
 
 /// Crates of a node, lowest first, each with those that it may use: only crates before it. All may use the first.
-const CRATES: [(&str, &str); 42] = [
+const CRATES: [(&str, &str); 43] = [
     ("protocol/backoff", ""),
     ("protocol/address", ""),
     ("protocol/slides", ""),
@@ -62,43 +62,50 @@ const CRATES: [(&str, &str); 42] = [
     ("media/speech", "recording voice"),
     ("media/rtmp", ""),
     ("media/turn", ""),
-    ("actors/types", "address cluster-types media-types protocol"),
-    ("actors/access", "actor-types protocol"),
-    ("actors/placement", "cluster-types protocol"),
-    ("actors/scaling", "cluster-types"),
-    ("actors/meeting", "actor-types protocol"),
-    ("actors/core", "actor-types cluster-types media-types meeting placement protocol recording"),
-    ("actors/runtime", "actor-types cluster protocol"),
-    ("actors/certificates", "cluster protocol runtime"),
-    ("actors/storage", "actor-types certificates runtime"),
-    ("actors/registry", "cluster runtime storage"),
-    ("actors/objects", "actor-types cluster placement protocol registry runtime storage"),
-    ("actors/revocation", "cluster protocol registry runtime storage"),
-    ("actors/webhooks", "certificates cluster core media-types protocol registry runtime storage"),
-    ("actors/trunks", "cluster media runtime"),
+    ("actors/logic/types", "address cluster-types media-types protocol"),
+    ("actors/logic/access", "actor-types protocol"),
+    ("actors/logic/placement", "cluster-types protocol"),
+    ("actors/logic/scaling", "cluster-types"),
+    ("actors/logic/meeting", "actor-types protocol"),
+    ("actors/logic/room", "actor-types cluster-types media-types meeting placement protocol recording"),
+    ("actors/support/runtime", "actor-types cluster protocol"),
+    ("actors/support/http-client", "protocol"),
+    ("actors/services/certificates", "cluster http-client protocol runtime"),
+    ("actors/support/storage", "actor-types http-client runtime"),
+    ("actors/support/tables", "cluster runtime storage"),
+    ("actors/services/objects", "actor-types cluster placement protocol runtime storage tables"),
+    ("actors/services/revocation", "cluster protocol runtime storage tables"),
+    ("actors/services/webhooks", "cluster http-client media-types protocol room-logic runtime storage tables"),
+    ("actors/services/backhaul", "cluster media runtime"),
     (
         "actors/rooms",
-        "cluster core media meeting objects placement protocol revocation runtime storage trunks webhooks",
+        "backhaul cluster media meeting objects placement protocol revocation room-logic runtime storage webhooks",
     ),
-    ("actors/streams", "certificates live recording runtime"),
+    ("actors/services/streams", "http-client live recording runtime"),
     (
         "actors/egress",
-        "certificates cluster core live media objects placement protocol recording rooms runtime speech storage streams webhooks",
+        "cluster http-client live media objects placement protocol recording room-logic rooms runtime speech storage streams webhooks",
     ),
-    ("actors/agents", "cluster core media protocol rooms runtime"),
+    ("actors/agents", "cluster media protocol room-logic rooms runtime"),
     (
         "actors/node",
-        "agents certificates cluster core egress media meeting objects placement protocol revocation rooms runtime storage trunks",
+        "agents backhaul certificates cluster egress media meeting objects placement protocol revocation room-logic rooms runtime storage",
     ),
     ("media/client", "media protocol"),
     ("media/crowd", "client media protocol"),
-    ("media/load", "certificates crowd protocol"),
+    ("media/load", "crowd http-client protocol"),
     (
-        "actors/integrations",
-        "cluster core egress meeting node objects protocol registry runtime slides storage webhooks",
+        "actors/gateways/integrations",
+        "cluster egress meeting node objects protocol room-logic runtime slides storage tables webhooks",
     ),
-    ("actors/ingress", "client cluster core live media node protocol recording registry rooms rtmp runtime"),
-    ("actors/telephone", "certificates client cluster core node placement protocol registry runtime sip voice"),
+    (
+        "actors/gateways/ingress",
+        "client cluster live media node protocol recording room-logic rooms rtmp runtime tables",
+    ),
+    (
+        "actors/gateways/telephone",
+        "certificates client cluster http-client node placement protocol room-logic runtime sip tables voice",
+    ),
     (".", ANY),
 ];
 const ANY: &str = "*";
@@ -131,7 +138,7 @@ const STATE_MACHINES: [&str; 11] = [
 ];
 
 /// The code map's column "what it must not know", as paths that do not occur in the folder's code.
-const MUST_NOT_KNOW: [(&str, &[&str]); 69] = [
+const MUST_NOT_KNOW: [(&str, &[&str]); 70] = [
     ("protocol", &["starling_"]),
     ("protocol/address", EFFECTS),
     ("protocol/backoff", EFFECTS),
@@ -139,16 +146,16 @@ const MUST_NOT_KNOW: [(&str, &[&str]); 69] = [
     ("cluster/types", EFFECTS),
     ("cluster/heartbeats", EFFECTS),
     ("media/types", EFFECTS),
-    ("actors/types", EFFECTS),
-    ("actors/access", EFFECTS),
-    ("actors/core", EFFECTS),
-    ("actors/core/subjects", &["RoomState", "crate::room", "subroom"]),
-    ("actors/scaling", EFFECTS),
-    ("actors/registry", &["axum", "starling_rooms::"]),
-    ("actors/objects", &["axum", "starling_rooms::"]),
-    ("actors/revocation", &["axum", "starling_rooms::"]),
-    ("actors/webhooks", &["axum", "starling_rooms::"]),
-    ("actors/trunks", &["starling_media::packet", "starling_rooms::"]),
+    ("actors/logic/types", EFFECTS),
+    ("actors/logic/access", EFFECTS),
+    ("actors/logic/room", EFFECTS),
+    ("actors/logic/room/subjects", &["RoomState", "crate::room", "subroom"]),
+    ("actors/logic/scaling", EFFECTS),
+    ("actors/support/tables", &["axum", "starling_rooms::"]),
+    ("actors/services/objects", &["axum", "starling_rooms::"]),
+    ("actors/services/revocation", &["axum", "starling_rooms::"]),
+    ("actors/services/webhooks", &["axum", "starling_rooms::"]),
+    ("actors/services/backhaul", &["starling_media::packet", "starling_rooms::"]),
     ("media/trunk", EFFECTS),
     ("cluster/membership", EFFECTS),
     ("cluster/encryption", EFFECTS),
@@ -170,22 +177,23 @@ const MUST_NOT_KNOW: [(&str, &[&str]); 69] = [
     ("media/live", &["tokio", "std::net"]),
     // Its metrics begin with the name of the program.
     ("media/turn", &["starling_media", "starling_cluster", "starling_protocol", "starling_rooms", "starling_node"]),
-    ("actors/runtime", &["starling_placement", "starling_rooms"]),
-    ("actors/placement", &["ractor", "tokio::", "Instant::now()", "SystemTime::now()"]),
-    ("actors/storage", &["starling_recording", "starling_media"]),
-    ("actors/meeting", &["axum", "ractor", "tokio::", "Instant::now()", "SystemTime::now()"]),
+    ("actors/support/runtime", &["starling_placement", "starling_rooms"]),
+    ("actors/logic/placement", &["ractor", "tokio::", "Instant::now()", "SystemTime::now()"]),
+    ("actors/support/http-client", &["axum", "starling_cluster"]),
+    ("actors/support/storage", &["starling_recording", "starling_media"]),
+    ("actors/logic/meeting", &["axum", "ractor", "tokio::", "Instant::now()", "SystemTime::now()"]),
     ("actors/rooms", &["axum", "tokio::net", "UdpSocket", "TcpStream"]),
     ("actors/egress", &["axum", "starling_recording::depacketize"]),
-    ("actors/streams", &["axum", "starling_cluster"]),
+    ("actors/services/streams", &["axum", "starling_cluster"]),
     ("actors/agents", &["axum"]),
-    ("actors/ingress", &["axum"]),
-    ("actors/integrations", &["axum"]),
+    ("actors/gateways/ingress", &["axum"]),
+    ("actors/gateways/integrations", &["axum"]),
     ("media/rtmp", EFFECTS),
     ("media/speech", EFFECTS),
     ("media/sip", EFFECTS),
     ("media/voice", EFFECTS),
-    ("actors/telephone", &["axum"]),
-    ("actors/certificates", &["axum", "starling_rooms"]),
+    ("actors/gateways/telephone", &["axum"]),
+    ("actors/services/certificates", &["axum", "starling_rooms"]),
     ("actors/node", &["axum"]),
     ("src", &["HostedRoom", "starling_media::transport"]),
     ("src/http", &["HostedRoom", "starling_media::transport"]),
@@ -268,7 +276,7 @@ fn only_the_door_and_the_logins_verify_tokens() {
 #[test]
 fn the_room_core_cannot_reach_a_runtime() {
     let mut seen = BTreeSet::new();
-    let mut open = vec!["starling-core".to_owned()];
+    let mut open = vec!["starling-room-logic".to_owned()];
     while let Some(name) = open.pop() {
         let manifest = CRATES.iter().map(|(folder, _)| format!("{folder}/Cargo.toml")).find(|manifest| {
             fs::read_to_string(root().join(manifest)).unwrap().contains(&format!("[package]\nname = \"{name}\""))
@@ -311,12 +319,15 @@ fn third_party_crates_stay_in_their_layer() {
     let fences: [(&str, &[&str]); 8] = [
         ("rtc-", &["media", "media/turn"]),
         ("axum", &["."]),
-        ("ractor", &["actors/runtime", "actors/rooms", "actors/egress", "actors/agents", "actors/node", "cluster"]),
+        (
+            "ractor",
+            &["actors/support/runtime", "actors/rooms", "actors/egress", "actors/agents", "actors/node", "cluster"],
+        ),
         ("ractor_cluster", &["cluster"]),
         ("foca", &["cluster"]),
         ("chitchat", &["cluster"]),
-        ("object_store", &["actors/storage"]),
-        ("redb", &["actors/storage"]),
+        ("object_store", &["actors/support/storage"]),
+        ("redb", &["actors/support/storage"]),
     ];
 
     for (folder, _) in CRATES {
@@ -333,7 +344,8 @@ fn third_party_crates_stay_in_their_layer() {
 fn state_machines_have_no_effects() {
     let folders = ["media/ingress", "media/forward", "media/downtrack", "media/bwe", "media/transport", "protocol"];
     let recording = ["media/recording/clock", "media/recording/depacketize", "media/recording/matroska"];
-    let folders = folders.into_iter().chain(recording).chain(["cluster/roster", "actors/placement", "actors/core"]);
+    let folders =
+        folders.into_iter().chain(recording).chain(["cluster/roster", "actors/logic/placement", "actors/logic/room"]);
     let mut pure: Vec<(PathBuf, String)> = folders.flat_map(sources).collect();
     let is_state = |file: &Path| {
         let is_named = file.ends_with("state.rs") || file.parent().is_some_and(|folder| folder.ends_with("state"));

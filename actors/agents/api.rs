@@ -6,8 +6,8 @@ use crate::wire::{AgentAnswer, AgentCall, NodeCall};
 use ractor::{Actor, ActorRef, SpawnErr};
 use starling_cluster::View;
 use starling_cluster::member::MemberId;
-use starling_core::AgentKind;
 use starling_protocol::livekit as lk;
+use starling_room_logic::AgentKind;
 use starling_rooms::NodeContext;
 use starling_runtime::blob::Blob;
 use starling_runtime::calls::{CALL_TIMEOUT, ask, ask_within};
@@ -73,7 +73,7 @@ impl Agents {
     /// Information about this node for workers.
     #[must_use]
     pub fn server_info(&self) -> lk::ServerInfo {
-        starling_core::server_info(&self.context.config, false)
+        starling_room_logic::server_info(&self.context.config, false)
     }
 
     /// Handles a change of the cluster's members.

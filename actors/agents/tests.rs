@@ -5,11 +5,11 @@ use crate::assignment::rank;
 use crate::state::{AgentEffect, AgentsState};
 use crate::wire::{AgentCall, WorkerOffer};
 use starling_cluster::member::{BootId, MemberId};
-use starling_core::{AgentCommand, AgentKind, JobReport, Termination};
 use starling_media::id::RoomKey;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::worker_message::Message as FromWorker;
 use starling_protocol::livekit::{JobStatus, WorkerStatus};
+use starling_room_logic::{AgentCommand, AgentKind, JobReport, Termination};
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 

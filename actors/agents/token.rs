@@ -1,9 +1,9 @@
 //! Tokens with which agents join their rooms.
 
 use crate::api::Registration;
-use starling_core::permission::source_name;
 use starling_protocol::livekit as lk;
 use starling_protocol::token::{Claims, VideoGrants};
+use starling_room_logic::permission::source_name;
 use std::collections::BTreeMap;
 
 /// Time in which an agent can join with its token, in seconds. Its client gets new tokens after that.

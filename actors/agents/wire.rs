@@ -1,7 +1,7 @@
 //! Calls between the agent services of two nodes.
 
 use serde::{Deserialize, Serialize};
-use starling_core::{AgentKind, JobReport};
+use starling_room_logic::{AgentKind, JobReport};
 use starling_runtime::blob::Blob;
 use std::collections::BTreeSet;
 

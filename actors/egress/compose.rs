@@ -5,14 +5,14 @@ use crate::disk_store::DiskStore;
 use crate::gaps::{described, outer_gaps};
 use crate::recording::{Composed, ComposedFile};
 use crate::synced_files::{replace_file, sync_with_name};
-use starling_core::file_name::media_ending;
-use starling_core::{FileOutput, Plan, encrypted_tracks_error, file_name};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::egress_info::Request;
 use starling_recording::Codec;
 use starling_recording::compose::{Composed as Video, Container, Progress, compose, copy_track};
 use starling_recording::manifest::{Manifest, Track};
 use starling_recording::remux::{MANIFEST_FILE, TRACKS_FOLDER, join_pieces, remux};
+use starling_room_logic::file_name::media_ending;
+use starling_room_logic::{FileOutput, Plan, encrypted_tracks_error, file_name};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 

@@ -1,8 +1,8 @@
 //! Settings of a node's egress service.
 
 use crate::speech::TranscriptionConfig;
-use starling_core::{FileOutput, Plan, PlanError};
 use starling_live::VideoEncoder;
+use starling_room_logic::{FileOutput, Plan, PlanError};
 use starling_runtime::address::AllowedAddresses;
 use starling_runtime::bucket::Bucket;
 use starling_storage::Destination;

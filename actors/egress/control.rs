@@ -5,7 +5,7 @@
 use crate::effect::EgressEffect;
 use crate::recording::Recording;
 use crate::state::EgressState;
-use starling_core::{RecordingControl, set_layout};
+use starling_room_logic::{RecordingControl, set_layout};
 
 /// `EgressInfo.details` of a paused recording: LiveKit has no status for it.
 pub const PAUSED: &str = "paused";

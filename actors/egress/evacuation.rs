@@ -1,5 +1,5 @@
 //! Evacuation of segments: before this node leaves, each must be in the bucket or on a node that stays. That node composes a
-//! recording that is not finished yet, as it would after a crash. `actors/objects/evacuation.rs` explains why several nodes can leave at once.
+//! recording that is not finished yet, as it would after a crash. `actors/services/objects/evacuation.rs` explains why several nodes can leave at once.
 
 use crate::api::Egress;
 use crate::message::{EgressMessage, EgressQuery};

@@ -58,7 +58,7 @@ impl Egress {
                 .is_none_or(|known| known.status != it.status)
         });
 
-        ended.iter_mut().for_each(starling_core::hide_secrets);
+        ended.iter_mut().for_each(starling_room_logic::hide_secrets);
         if !ended.is_empty() {
             let ended = ended.into_iter().map(|info| EndedRecording {
                 is_kept: info.backup_storage_used,

@@ -5,12 +5,12 @@ use crate::live::is_stream_only;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
 use starling_cluster::member::MemberId;
-use starling_core::cuts::has_cuts;
-use starling_core::hide_secrets;
 use starling_media::id::RoomKey;
 use starling_protocol::json;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
+use starling_room_logic::cuts::has_cuts;
+use starling_room_logic::hide_secrets;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 

@@ -11,7 +11,7 @@ const FAILED_CODE: i32 = 500;
 #[must_use]
 #[expect(deprecated, reason = "older applications read `file`")]
 pub fn reported(mut info: lk::EgressInfo) -> lk::EgressInfo {
-    starling_core::hide_secrets(&mut info);
+    starling_room_logic::hide_secrets(&mut info);
     let status = info.status();
     for file in &mut info.file_results {
         if file.ended_at == 0 && file.started_at > 0 && info.ended_at > 0 {

@@ -4,11 +4,11 @@ use crate::effect::EgressEffect;
 use crate::progress::CompositionProgress;
 use crate::recording::{Recording, Stage, is_final, keep_stopped, mark_ending};
 use starling_cluster::member::{MemberId, RecordingLoad};
-use starling_core::cuts::has_cuts;
-use starling_core::streams::stream_urls;
 use starling_media::id::RoomKey;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
+use starling_room_logic::cuts::has_cuts;
+use starling_room_logic::streams::stream_urls;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// Recorders of one recording that are replaced at once when they fail in a row. Further ones start with the next tick.
@@ -383,7 +383,7 @@ impl EgressState {
             recording.stage = Stage::Done;
             recording.egress.set_status(EgressStatus::EgressAborted);
             recording.egress.error = "the recording was stopped before it started".into();
-            starling_core::hide_secrets(&mut recording.egress);
+            starling_room_logic::hide_secrets(&mut recording.egress);
         } else if next == Stage::Captured && recording.log_node.is_some() {
             recording.composing_node.clone_from(&recording.log_node);
         }

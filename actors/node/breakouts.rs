@@ -2,17 +2,17 @@
 
 use crate::rooms::Rooms;
 use futures_util::future::join_all;
-use starling_core::{RoomAnswer, RoomCall};
 use starling_meeting::breakouts::{main_room, room_name};
 use starling_meeting::{BreakoutEffect, Caller, internal};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::participant_info::Kind;
+use starling_room_logic::{RoomAnswer, RoomCall};
 use starling_rooms::BreakoutCommand;
 use starling_runtime::blob::Blob;
 use std::ops::RangeInclusive;
 use tokio::sync::broadcast::error::RecvError;
 
-/// Index of the reliable channel in [`CHANNELS`](starling_core::CHANNELS).
+/// Index of the reliable channel in [`CHANNELS`](starling_room_logic::CHANNELS).
 const RELIABLE: u8 = 0;
 
 /// Runs as long as the node.

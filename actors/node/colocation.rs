@@ -3,8 +3,8 @@
 use crate::rooms::Rooms;
 use parking_lot::Mutex;
 use ractor::ActorRef;
-use starling_core::{ForwardMessage, RoomInput};
 use starling_media::id::RoomKey;
+use starling_room_logic::{ForwardMessage, RoomInput};
 use starling_rooms::{RoomMessage, WantedRoom};
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,9 +1,9 @@
 //! Settings of a node's rooms and services.
 
 use starling_certificates::Issuer;
-use starling_core::RoomsConfig;
 use starling_egress::EgressConfig;
 use starling_objects::ObjectsConfig;
+use starling_room_logic::RoomsConfig;
 use starling_storage::StorageConfig;
 
 /// Configuration of [`crate::Rooms`].

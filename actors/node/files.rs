@@ -2,10 +2,10 @@
 
 use crate::room_calls::CallFailure;
 use crate::rooms::Rooms;
-use starling_core::RoomCall;
 use starling_objects::{ChatFile, FileBody, FileError, NewFile, Objects};
 use starling_placement::RoomHints;
 use starling_protocol::livekit as lk;
+use starling_room_logic::RoomCall;
 use starling_runtime::calls::Unavailable;
 use std::sync::Arc;
 

@@ -3,8 +3,8 @@
 use crate::relay::{JoinRoute, JoinStep, RetryReason};
 use crate::rooms::Rooms;
 use starling_cluster::member::MemberId;
-use starling_core::{Join, JoinError};
 use starling_placement::{Located, RoomHints};
+use starling_room_logic::{Join, JoinError};
 use std::time::Duration;
 
 /// Pause before a request asks the directory node again, multiplied by the number of attempts.

@@ -1,12 +1,12 @@
 //! A participant's signal channel inside the node, in place of a WebSocket.
 
 use crate::rooms::Rooms;
-use starling_core::{Join, JoinError};
 use starling_protocol::join::{Dialect, JoinParameters};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::signal_request::Message as Request;
 use starling_protocol::livekit::signal_response::Message as Response;
 use starling_protocol::token::Claims;
+use starling_room_logic::{Join, JoinError};
 use starling_rooms::{Session, SessionOutput};
 use std::net::SocketAddr;
 use tokio::runtime::Handle;

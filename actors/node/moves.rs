@@ -3,10 +3,10 @@
 
 use crate::room_calls::CallFailure;
 use crate::rooms::Rooms;
-use starling_core::{CallRefusal, JoinError, RoomAnswer, RoomCall};
 use starling_placement::RoomHints;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::participant_info::Kind;
+use starling_room_logic::{CallRefusal, JoinError, RoomAnswer, RoomCall};
 use starling_runtime::blob::Blob;
 use starling_runtime::calls::Unavailable;
 

@@ -1,8 +1,8 @@
 //! Media quality of a room's participants, for operators. The media workers of the room's host measure it.
 
 use crate::rooms::Rooms;
-use starling_core::ParticipantQuality;
 use starling_media::command::PeerSnapshot;
+use starling_room_logic::ParticipantQuality;
 use std::collections::BTreeMap;
 
 impl Rooms {

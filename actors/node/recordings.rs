@@ -2,12 +2,12 @@
 
 use crate::room_lists::in_time;
 use crate::rooms::Rooms;
-use starling_core::{
-    CallRefusal, Plan, PlanError, RecordingControl, RoomAnswer, RoomCall, StreamChange, cuts, set_layout, streams,
-};
 use starling_egress::{EgressError, EgressFilter, PAUSED};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
+use starling_room_logic::{
+    CallRefusal, Plan, PlanError, RecordingControl, RoomAnswer, RoomCall, StreamChange, cuts, set_layout, streams,
+};
 use starling_runtime::blob::Blob;
 use starling_runtime::calls::Unavailable;
 use starling_runtime::clock;

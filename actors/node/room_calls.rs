@@ -5,13 +5,15 @@ use crate::relay::RetryReason;
 use crate::rooms::Rooms;
 use ractor::ActorRef;
 use starling_cluster::member::MemberId;
-use starling_core::{Attempt, CallEvent, CallRefusal, CallRoute, CallStep, HostReply, JoinError, RoomAnswer, RoomCall};
 use starling_meeting::breakouts::main_room;
 use starling_placement::{Located, RoomHints};
 use starling_protocol::livekit as lk;
 use starling_protocol::subroom::{public_name, root_of};
 use starling_protocol::token::Claims;
 use starling_revocation::Revocation;
+use starling_room_logic::{
+    Attempt, CallEvent, CallRefusal, CallRoute, CallStep, HostReply, JoinError, RoomAnswer, RoomCall,
+};
 use starling_rooms::RoomMessage;
 use starling_runtime::calls::{REQUEST_WAIT_MAX, Unavailable, ask, ask_within};
 use starling_runtime::clock;

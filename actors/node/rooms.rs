@@ -15,7 +15,6 @@ use starling_agents::Agents;
 use starling_certificates::Issuer;
 use starling_cluster::View;
 use starling_cluster::member::MemberId;
-use starling_core::{JoinError, RoomSettings, RoomsSnapshot};
 use starling_egress::Egress;
 use starling_media::command::MediaEvent;
 use starling_media::worker::{MediaPlane, Relocation};
@@ -23,6 +22,7 @@ use starling_objects::{Objects, RunningRooms};
 use starling_placement::{AttachRefusal, Epoch, Input, LocateError, Located, RoomHints};
 use starling_protocol::id::NodeId;
 use starling_revocation::Revocations;
+use starling_room_logic::{JoinError, RoomSettings, RoomsSnapshot};
 use starling_rooms::{
     NodeContext, PLACEMENT_TIMEOUT, PlacementMessage, RelocateError, RoomActors, RoomMessage, StartError,
     SupervisorMessage,

@@ -3,9 +3,9 @@
 use crate::joins::check_room_name;
 use crate::room_calls::CallFailure;
 use crate::rooms::Rooms;
-use starling_core::{JoinError, RoomCall, RoomSettings};
 use starling_placement::{Epoch, RoomHints};
 use starling_protocol::livekit as lk;
+use starling_room_logic::{JoinError, RoomCall, RoomSettings};
 use starling_runtime::blob::Blob;
 use starling_runtime::calls::Unavailable;
 

@@ -3,8 +3,8 @@
 use crate::rooms::Rooms;
 use futures_util::future::join_all;
 use ractor::ActorRef;
-use starling_core::{Attempt, CallRefusal, CallRoute, HostReply, Join, JoinError, RoomAnswer, RoomCall, Ticket};
 use starling_placement::RoomHints;
+use starling_room_logic::{Attempt, CallRefusal, CallRoute, HostReply, Join, JoinError, RoomAnswer, RoomCall, Ticket};
 use starling_rooms::{Opened, RoomMessage, Session};
 use starling_runtime::calls::ask;
 use starling_runtime::clock;

@@ -1,8 +1,8 @@
 //! The clients that have recently joined or resumed on this node, for the logs of their connections.
 
 use parking_lot::Mutex;
-use starling_core::Join;
 use starling_media::id::RoomKey;
+use starling_room_logic::Join;
 use starling_runtime::clock;
 
 /// Notes that wait to be taken; further ones are dropped.

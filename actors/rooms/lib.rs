@@ -1,4 +1,4 @@
-//! The actors of one node's rooms: the shell around the state machines of `starling_core`.
+//! The actors of one node's rooms: the shell around the state machines of `starling_room_logic`.
 //!
 //! [`RoomActors::start`] starts them. A supervisor starts the room and participant actors, and handles their panics; the placement
 //! actor decides which node hosts a room. Media packets do not pass through here: actors send `MediaCommand`s to the media workers and

@@ -6,11 +6,11 @@ use crate::room::message::{MigrationStep, RoomMessage};
 use crate::session::Admission;
 use bytes::Bytes;
 use prost::Message as _;
-use starling_core::RoomInput;
 use starling_media::codec::Channel;
 use starling_media::command::MediaEvent;
 use starling_media::id::PeerId;
 use starling_protocol::livekit as lk;
+use starling_room_logic::RoomInput;
 use std::sync::Arc;
 use tokio::sync::mpsc;
 

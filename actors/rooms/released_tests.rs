@@ -2,7 +2,7 @@
 //! the body of a message that this version wrote. The current code must decode all of them, and keep all their fields
 //! when it encodes them again.
 
-#[path = "../runtime/released_messages_tests.rs"]
+#[path = "../support/runtime/released_messages_tests.rs"]
 mod comparison;
 
 use crate::continuity::{checkpoint, migration};
@@ -13,8 +13,8 @@ use std::collections::BTreeMap;
 #[test]
 fn messages_of_released_nodes_are_read_and_written_whole() {
     let checks: BTreeMap<&str, Check> = BTreeMap::from([
-        ("document.Call", lost::<starling_core::continuity::wire::Call> as Check),
-        ("document.Message", lost::<starling_core::continuity::wire::Message>),
+        ("document.Call", lost::<starling_room_logic::continuity::wire::Call> as Check),
+        ("document.Message", lost::<starling_room_logic::continuity::wire::Message>),
         ("handover.Call", lost::<migration::wire::Call>),
         ("handover.Cast", lost::<migration::wire::Cast>),
         ("handover.HandedSession", lost::<migration::wire::SessionTransfer>),

@@ -8,8 +8,8 @@ use crate::payload::Payload;
 use crate::world::World;
 use rand::Rng;
 use starling_cluster_types::member::{LinkState, MemberId};
-use starling_core::{Attempt, CallEvent, CallRoute, CallStep, HeldRoom, HostReply, RoomAnswer, RoomCall, Survey};
 use starling_placement::{AttachRefusal, Epoch, Input, LocateError, Located, RoomHints};
+use starling_room_logic::{Attempt, CallEvent, CallRoute, CallStep, HeldRoom, HostReply, RoomAnswer, RoomCall, Survey};
 
 /// Interval at which an application starts a call or checks the pending one, milliseconds.
 const CHECK_MS: u64 = 50;

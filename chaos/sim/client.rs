@@ -1,8 +1,8 @@
 //! A simulated client: its connection, and what it has received in its session.
 
 use starling_cluster_types::member::MemberId;
-use starling_core::Routing;
 use starling_placement::Epoch;
+use starling_room_logic::Routing;
 use std::collections::{BTreeMap, VecDeque};
 
 /// A simulated client.

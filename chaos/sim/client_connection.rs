@@ -10,8 +10,8 @@ use crate::payload::Payload;
 use crate::world::World;
 use rand::Rng;
 use starling_cluster_types::member::MemberId;
-use starling_core::{Routing, Ticket};
 use starling_placement::{AttachRefusal, Epoch, Input, LocateError, Located, RoomHints};
+use starling_room_logic::{Routing, Ticket};
 
 /// Interval at which a client checks its connection, milliseconds.
 pub(crate) const CHECK_MS: u64 = 100;

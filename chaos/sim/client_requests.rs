@@ -7,8 +7,8 @@ use crate::node::Retired;
 use crate::payload::Payload;
 use crate::world::World;
 use rand::Rng;
-use starling_core::{JoinError, Surroundings};
 use starling_protocol::subroom::is_subroom;
+use starling_room_logic::{JoinError, Surroundings};
 
 /// A client sends a request at one in this many checks of its connection.
 const REQUEST_ONE_IN: u32 = 12;

@@ -6,7 +6,7 @@ use crate::client::identity;
 use crate::event::Event;
 use crate::world::World;
 use rand::Rng;
-use starling_core::{CallRefusal, CallRoute, HostReply, RoomAnswer, RoomCall};
+use starling_room_logic::{CallRefusal, CallRoute, HostReply, RoomAnswer, RoomCall};
 
 impl World {
     /// A random call of an application to a room that may have subrooms.

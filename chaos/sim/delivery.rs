@@ -3,8 +3,8 @@
 use crate::event::Event;
 use crate::payload::Payload;
 use crate::world::World;
-use starling_core::RoomInput;
 use starling_placement::Input;
+use starling_room_logic::RoomInput;
 use std::collections::BTreeSet;
 
 /// Retry interval for a payload on a link that a partition blocks, milliseconds.
@@ -101,7 +101,7 @@ impl World {
             Payload::FetchEnds { room, epoch, is_last } => self.fetch_ends(node, &room, &epoch, is_last),
             Payload::Merge { from, call, room, replica } => self.merge(node, from, call, &room, replica),
             Payload::MergeLate { room, replica } => {
-                self.merge_late(node, &room, replica, starling_core::MergeSource::BeforeMove)
+                self.merge_late(node, &room, replica, starling_room_logic::MergeSource::BeforeMove)
             }
             Payload::Merged { call } => self.with_retired(node, call, |core, now| {
                 core.input(RoomInput::Depart { transferred: BTreeSet::new() }, now)

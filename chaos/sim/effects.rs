@@ -11,8 +11,8 @@ use crate::world::World;
 use rand::Rng;
 use starling_cluster_types::Urgency;
 use starling_cluster_types::member::MemberId;
-use starling_core::RoomInput;
 use starling_placement::{Effect, Input, Message, PlacementEvent, Table};
+use starling_room_logic::RoomInput;
 
 /// One in this many droppable messages is dropped.
 const DROPPED_ONE_IN: u32 = 50;

@@ -6,8 +6,8 @@ use crate::payload::Payload;
 use crate::retired_rooms::MERGE_CALLS;
 use crate::world::World;
 use starling_cluster_types::member::MemberId;
-use starling_core::{LATE_REPLICA_SEARCH, LateReplicas, MergeSource};
 use starling_placement::Epoch;
+use starling_room_logic::{LATE_REPLICA_SEARCH, LateReplicas, MergeSource};
 use std::collections::BTreeSet;
 
 impl World {

@@ -7,9 +7,9 @@ use crate::violation::BrokenInvariant;
 use crate::world::World;
 use rand::Rng;
 use starling_cluster_types::member::MemberId;
-use starling_core::RoomInput;
 use starling_placement::limits::FROZEN_MAX;
 use starling_placement::{Epoch, Input, PrepareRefusal};
+use starling_room_logic::RoomInput;
 
 /// One in this many steps of a migration fails, and as many have no answer.
 const STEP_FAILS_ONE_IN: u32 = 30;

@@ -3,9 +3,9 @@
 use crate::actors::{Connections, Replica, ReplicaStore, Room};
 use crate::event::Event;
 use starling_cluster_types::member::{BootId, MemberId, NodeId};
-use starling_core::LateReplicas;
 use starling_heartbeats::{Heartbeats, Message};
 use starling_placement::{Epoch, PlacementCore};
+use starling_room_logic::LateReplicas;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A simulated node.

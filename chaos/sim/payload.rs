@@ -2,8 +2,8 @@
 
 use crate::actors::{FencingMessage, Replica, ReplicationMessage, RoomRequest};
 use starling_cluster_types::member::MemberId;
-use starling_core::{Attempt, HostReply, RoomCall, SubroomMessage};
 use starling_placement::{Epoch, Input};
+use starling_room_logic::{Attempt, HostReply, RoomCall, SubroomMessage};
 
 /// A payload between two nodes, or of a node to itself.
 #[derive(Debug)]

@@ -8,8 +8,8 @@ use crate::payload::Payload;
 use crate::world::World;
 use rand::Rng;
 use starling_cluster_types::member::MemberId;
-use starling_core::{DepartedRoom, MergeSource, RoomInput};
 use starling_placement::Epoch;
+use starling_room_logic::{DepartedRoom, MergeSource, RoomInput};
 use std::time::Instant;
 
 /// Time that the loser of a conflict waits for the winner to merge its participants, milliseconds: `MERGE_TIMEOUT` of

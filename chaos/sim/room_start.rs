@@ -7,9 +7,9 @@ use crate::payload::Payload;
 use crate::world::World;
 use rand::Rng;
 use starling_cluster_types::member::{LinkState, MemberId};
-use starling_core::RoomInput;
 use starling_placement::{Epoch, Input};
 use starling_protocol::subroom::is_subroom;
+use starling_room_logic::RoomInput;
 use std::collections::BTreeSet;
 
 /// Time that a new host waits for the reported replica, milliseconds: `FETCH_TIMEOUT` of

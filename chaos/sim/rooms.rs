@@ -9,9 +9,9 @@ use crate::retired_rooms::MERGE_CALLS;
 use crate::world::World;
 use rand::Rng;
 use starling_cluster_types::member::MemberId;
-use starling_core::{Failure, RoomInput};
 use starling_placement::{Input, PrepareRefusal};
 use starling_protocol::subroom::is_subroom;
+use starling_room_logic::{Failure, RoomInput};
 use std::sync::Arc;
 use std::time::Instant;
 

@@ -1,7 +1,7 @@
 //! Statistics of rooms with subrooms.
 
-use starling_core::RoomState;
 use starling_protocol::subroom::is_subroom;
+use starling_room_logic::RoomState;
 
 /// Events of one kind of part.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

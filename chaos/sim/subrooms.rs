@@ -6,9 +6,9 @@ use crate::payload::Payload;
 use crate::world::World;
 use rand::Rng;
 use starling_cluster_types::member::MemberId;
-use starling_core::{RoomInput, SubroomEvent, SubroomMessage};
 use starling_placement::{Input, RoomHints};
 use starling_protocol::subroom::public_name;
+use starling_room_logic::{RoomInput, SubroomEvent, SubroomMessage};
 
 /// Numbers of the subrooms' locate requests start here: above those of clients, and below those of applications.
 pub(crate) const ROOT_REQUESTS: u64 = 1 << 58;

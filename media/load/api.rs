@@ -36,7 +36,7 @@ impl Access {
     /// [`Error::Flag`] for a URL that is not one of a server.
     pub fn new(urls: &[String], key: String, secret: Secret) -> Result<Self, Error> {
         let urls = urls.iter().map(|url| http_url("--url", url)).collect::<Result<_, _>>()?;
-        let tls = Arc::new(starling_certificates::tls_client());
+        let tls = Arc::new(starling_http_client::tls_client());
         Ok(Self { entrances: Arc::new(Entrances::new(urls, Some(tls))), key, secret })
     }
 
@@ -87,10 +87,8 @@ pub(crate) struct Api {
 impl Api {
     pub(crate) fn new(access: Access) -> Result<Self, Error> {
         // The people's WebSockets and media use no proxy either.
-        let http = starling_certificates::http_client()
-            .no_proxy()
-            .redirect(reqwest::redirect::Policy::none())
-            .timeout(TIMEOUT);
+        let http =
+            starling_http_client::http_client().no_proxy().redirect(reqwest::redirect::Policy::none()).timeout(TIMEOUT);
         let http = http.build().map_err(|error| Error::Request(format!("cannot create an HTTP client: {error}")))?;
         Ok(Self { access, http, current: AtomicUsize::new(0) })
     }

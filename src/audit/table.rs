@@ -3,7 +3,7 @@
 use super::entry::AuditEntry;
 use super::pool::{Pool, Source};
 use starling_cluster::messaging::Topic;
-use starling_registry::Table;
+use starling_tables::Table;
 use std::borrow::Cow;
 use std::cell::Cell;
 use std::collections::BTreeMap;

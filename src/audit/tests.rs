@@ -7,8 +7,8 @@ use super::table::AuditTable;
 use super::{AuditAction, AuditEvent, actor_of};
 use starling_meeting::breakouts::room_name;
 use starling_protocol::token::Claims;
-use starling_registry::Table;
 use starling_runtime::clock::{self, Calendar};
+use starling_tables::Table;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 fn address(number: u32) -> IpAddr {

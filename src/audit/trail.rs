@@ -7,10 +7,10 @@ use super::intake::Intake;
 use super::table::AuditTable;
 use parking_lot::Mutex;
 use starling_cluster::messaging::{ClusterHandle, MessageHandler};
-use starling_registry::{Calls, ExportedTable, Registry, Table};
 use starling_runtime::calls::Unavailable;
 use starling_runtime::clock;
 use starling_storage::Storage;
+use starling_tables::{Calls, ExportedTable, Registry, Table};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::Notify;
@@ -27,7 +27,7 @@ const SCAN_CHUNK: usize = 1_000;
 
 /// Takes the calls about the audit trail out of the messages of other nodes.
 pub(crate) fn divert_calls(rest: Arc<dyn MessageHandler>) -> (Arc<dyn MessageHandler>, Calls) {
-    starling_registry::divert_calls(AuditTable::TOPIC, rest)
+    starling_tables::divert_calls(AuditTable::TOPIC, rest)
 }
 
 /// This node's copy of the audit trail.

@@ -6,7 +6,7 @@ use futures_util::stream::BoxStream;
 use serde::Serialize;
 use starling_objects::{Entry, Objects, PutError};
 use starling_protocol::keys::KeyRing;
-use starling_registry::ExportedTable;
+use starling_tables::ExportedTable;
 use std::io;
 use utoipa::ToSchema;
 

@@ -8,7 +8,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use reqwest::{Url, redirect};
 use serde_json::Value;
 use starling::config::AdminRole;
-use starling_certificates::{RootsError, http_client, root_certificates};
+use starling_http_client::{RootsError, http_client, root_certificates};
 use starling_protocol::keys::Secret;
 use starling_protocol::token::{Claims, sign};
 use std::time::Duration;

@@ -312,8 +312,11 @@ fn presets_have_the_fields_and_types_of_room_configuration() {
       egress: {room: {audio_only: true, advanced: {key_frame_interval: 2}, file_outputs: [{file_type: MP4}]}}";
 
     let presets = config(&yaml(file)).room.room_configurations;
-    assert_eq!(starling_core::RoomSettings::from_json(&presets["bare"]), starling_core::RoomSettings::default());
-    let webinar = starling_core::RoomSettings::from_json(&presets["webinar"]);
+    assert_eq!(
+        starling_room_logic::RoomSettings::from_json(&presets["bare"]),
+        starling_room_logic::RoomSettings::default()
+    );
+    let webinar = starling_room_logic::RoomSettings::from_json(&presets["webinar"]);
     assert_eq!((webinar.empty_timeout_s, webinar.max_participants, webinar.media.sync_streams), (600, 1_000, true));
     assert_eq!(
         (&*webinar.metadata, &*webinar.tags["starling.entry"], &*webinar.tags["floor"]),

@@ -7,10 +7,10 @@ mod table;
 pub(crate) use stamp::LoginStamp;
 
 use starling_cluster::messaging::{ClusterHandle, MessageHandler};
-use starling_registry::{Calls, ExportedTable, Registry, Table};
 use starling_runtime::calls::Unavailable;
 use starling_runtime::clock;
 use starling_storage::Storage;
+use starling_tables::{Calls, ExportedTable, Registry, Table};
 use std::sync::Arc;
 use std::time::Duration;
 use table::{AccountRow, LoginTable};
@@ -23,7 +23,7 @@ const START_WAIT: Duration = Duration::from_secs(3);
 
 /// Takes the calls about ended logins out of the messages of other nodes.
 pub(crate) fn divert_calls(rest: Arc<dyn MessageHandler>) -> (Arc<dyn MessageHandler>, Calls) {
-    starling_registry::divert_calls(LoginTable::TOPIC, rest)
+    starling_tables::divert_calls(LoginTable::TOPIC, rest)
 }
 
 /// This node's copy of the ended logins.

@@ -10,11 +10,11 @@ use starling_backoff::Backoff;
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{CallError, IncomingMessage, MessageHandler, Topic, Unreadable};
 use starling_node::Unavailable;
-use starling_registry::{Calls, Registry, Table};
 use starling_runtime::ids::Ids;
 use starling_runtime::node_calls::{answer, ids};
 use starling_runtime::{clock, encoding};
 use starling_storage::RowChange;
+use starling_tables::{Calls, Registry, Table};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -43,8 +43,8 @@ pub(crate) struct Inboxes {
 
 /// Takes the calls for this service out of the messages of other nodes.
 pub(crate) fn divert_calls(rest: Arc<dyn MessageHandler>) -> (Arc<dyn MessageHandler>, Inboxes) {
-    let (rest, table) = starling_registry::divert_calls(ErasureTable::TOPIC, rest);
-    let (rest, progress) = starling_registry::divert_calls(PROGRESS, rest);
+    let (rest, table) = starling_tables::divert_calls(ErasureTable::TOPIC, rest);
+    let (rest, progress) = starling_tables::divert_calls(PROGRESS, rest);
     (rest, Inboxes { table, progress })
 }
 

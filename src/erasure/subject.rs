@@ -2,10 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
-use starling_core::webhook_room_name;
 use starling_integrations::bigbluebutton::{attendees_in, user_in};
 use starling_meeting::breakouts::main_room;
 use starling_protocol::subroom::public_name;
+use starling_room_logic::webhook_room_name;
 use starling_runtime::journal::EventFacts;
 use starling_webhooks::QueuedEvent;
 use std::collections::BTreeSet;

@@ -4,7 +4,7 @@ use super::subject::Subject;
 use serde::{Deserialize, Serialize};
 use starling_cluster::messaging::Topic;
 use starling_protocol::id::NodeId;
-use starling_registry::{Table, all_but_latest};
+use starling_tables::{Table, all_but_latest};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::hash::Hash;

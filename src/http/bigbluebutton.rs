@@ -1,4 +1,4 @@
-//! Routes of BigBlueButton's API. `actors/integrations` performs the calls.
+//! Routes of BigBlueButton's API. `actors/gateways/integrations` performs the calls.
 
 use super::access;
 use super::door::{Permitted, ReadLobby};

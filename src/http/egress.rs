@@ -11,9 +11,9 @@ use axum::http::{HeaderMap, Method};
 use axum::middleware::from_fn;
 use axum::response::Response;
 use axum::routing::get;
-use starling_core::cuts::has_cuts;
 use starling_node::Unavailable;
 use starling_protocol::livekit as lk;
+use starling_room_logic::cuts::has_cuts;
 use starling_storage::ObjectPart;
 use std::sync::Arc;
 

@@ -1,8 +1,8 @@
 //! Facts about a recording or stream, as the pages show them.
 
-use starling_core::Plan;
-use starling_core::cuts::has_cuts;
 use starling_protocol::livekit::{EgressInfo, EgressStatus};
+use starling_room_logic::Plan;
+use starling_room_logic::cuts::has_cuts;
 
 pub(super) const NS_PER_S: i64 = 1_000_000_000;
 

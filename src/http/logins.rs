@@ -4,10 +4,10 @@ use super::refusal::Refusal;
 use super::state::HttpState;
 use crate::ended_logins::EndedLogins;
 use starling_cluster::messaging::ClusterHandle;
-use starling_registry::Calls;
 use starling_runtime::calls::Unavailable;
 use starling_runtime::clock;
 use starling_storage::Storage;
+use starling_tables::Calls;
 use std::sync::Arc;
 use tokio::task::JoinSet;
 

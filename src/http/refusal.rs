@@ -4,7 +4,6 @@ use super::response::text;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use starling_access::Denial;
-use starling_core::JoinError;
 use starling_egress::EgressError;
 use starling_meeting::Reply;
 use starling_node::{OperatorError, Unavailable};
@@ -14,6 +13,7 @@ use starling_protocol::join::JoinParseError;
 use starling_protocol::limits::LimitError;
 use starling_protocol::token::TokenError;
 use starling_revocation::TooManyLinks;
+use starling_room_logic::JoinError;
 
 /// Time after which a client may retry a refused request: as long as a join or a placement takes.
 const RETRY_AFTER_SECONDS: &str = "1";

@@ -27,10 +27,10 @@ use starling_node::{ParticipantKey, PendingRejoins, Rooms, Unavailable, is_rejoi
 use starling_protocol::keys::{KeyRing, Secret};
 use starling_protocol::limits::Limits;
 use starling_protocol::response::EncodedResponse;
-use starling_registry::Calls;
 use starling_runtime::address::AllowedAddresses;
 use starling_runtime::live_setting::LiveSetting;
 use starling_storage::{GuardedClient, Storage};
+use starling_tables::Calls;
 use starling_telephone::Telephone;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};

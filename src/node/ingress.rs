@@ -3,7 +3,7 @@
 use crate::http::HttpState;
 use starling_ingress::{Ingress, Reservations};
 use starling_node::Rooms;
-use starling_registry::Calls;
+use starling_tables::Calls;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use tokio::net::TcpListener;

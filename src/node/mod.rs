@@ -37,9 +37,9 @@ use starling_cluster::{Cluster, JoinError};
 use starling_integrations::bigbluebutton;
 use starling_media::worker::{MediaPlane, MediaStartError, TurnRequest};
 use starling_node::{ClusterConnection, DrainPlan, NodeConfig, Rooms};
-use starling_registry::Calls;
 use starling_storage::GuardedClient;
 use starling_storage::StorageError;
+use starling_tables::Calls;
 use starling_telephone::Telephone;
 use starling_webhooks::WebhookSender;
 use std::net::{IpAddr, SocketAddr};
@@ -110,7 +110,7 @@ pub enum StartError {
         /// Names of the settings.
         settings: String,
         /// The reason why there are no root certificates.
-        cause: starling_certificates::RootsError,
+        cause: starling_http_client::RootsError,
     },
 }
 
@@ -480,7 +480,7 @@ async fn join_cluster(
     let (deliver, meetings) = stored_meetings::divert_calls(deliver);
     let (deliver, logins) = crate::ended_logins::divert_calls(deliver);
     let (deliver, audit) = crate::audit::divert_calls(deliver);
-    let (deliver, health) = starling_registry::divert_calls(health::TOPIC, deliver);
+    let (deliver, health) = starling_tables::divert_calls(health::TOPIC, deliver);
     let (deliver, bigbluebutton) = bigbluebutton::divert_calls(deliver);
     let (deliver, telephone) = starling_telephone::divert_calls(deliver);
     let (deliver, erasure) = crate::erasure::divert_calls(deliver);

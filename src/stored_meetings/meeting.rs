@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use starling_access::{Relation, User};
 use starling_meeting::Lock;
 use starling_protocol::limits::TOKEN_LEEWAY_SECONDS;
-use starling_registry::{Version, all_but_latest, version_after};
+use starling_tables::{Version, all_but_latest, version_after};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Rooms whose reports a meeting remembers, breakout rooms included; beyond them the oldest goes.

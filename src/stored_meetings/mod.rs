@@ -17,10 +17,10 @@ pub(crate) use table::TooManyMeetings;
 
 use starling_access::{Alias, User};
 use starling_cluster::messaging::{ClusterHandle, MessageHandler};
-use starling_registry::{Calls, ExportedTable, Registry, Table, next_version};
 use starling_runtime::calls::Unavailable;
 use starling_runtime::clock;
 use starling_storage::Storage;
+use starling_tables::{Calls, ExportedTable, Registry, Table, next_version};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -31,7 +31,7 @@ const CO_OWNED_MAX: usize = 1_000;
 
 /// Takes the calls about stored meetings out of the messages of other nodes.
 pub(crate) fn divert_calls(rest: Arc<dyn MessageHandler>) -> (Arc<dyn MessageHandler>, Calls) {
-    starling_registry::divert_calls(MeetingTable::TOPIC, rest)
+    starling_tables::divert_calls(MeetingTable::TOPIC, rest)
 }
 
 /// This node's copy of the stored meetings.

@@ -4,7 +4,7 @@ use super::meeting::{Origin, SHARES_MAX, StoredMeeting};
 use super::settings::Change;
 use starling_access::Alias;
 use starling_cluster::messaging::Topic;
-use starling_registry::{Table, Version, all_but_latest};
+use starling_tables::{Table, Version, all_but_latest};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::Hash;

@@ -96,7 +96,7 @@ mod tests {
     fn label_values_are_those_that_the_code_chooses_from() {
         for (values, file, function) in [
             (CALL_OUTCOMES, "cluster/link/mod.rs", "fn outcome("),
-            (ABORT_REASONS, "actors/placement/effect.rs", "fn label("),
+            (ABORT_REASONS, "actors/logic/placement/effect.rs", "fn label("),
             (PLACEMENT_EVENTS, "actors/rooms/placement/actor.rs", "fn log_event("),
         ] {
             let text = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(file)).expect(file);

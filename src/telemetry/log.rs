@@ -28,7 +28,7 @@ const CRATES: [&str; 22] = [
     "starling_placement",
     "starling_protocol",
     "starling_recording",
-    "starling_registry",
+    "starling_tables",
     "starling_rooms",
     "starling_runtime",
     "starling_scaling",
@@ -37,7 +37,14 @@ const CRATES: [&str; 22] = [
     "starling_turn",
 ];
 /// Crates that a filter for `starling_rooms` covers too, unless it names them.
-const PARTS_OF_ROOMS: [&str; 4] = ["starling_core", "starling_revocation", "starling_trunks", "starling_webhooks"];
+const PARTS_OF_ROOMS: [&str; 4] =
+    ["starling_room_logic", "starling_revocation", "starling_backhaul", "starling_webhooks"];
+/// Crates and modules that filters of released versions name, each with its present name.
+const FORMER_NAMES: [(&str, &str); 3] = [
+    ("starling_core", "starling_room_logic"),
+    ("starling_registry", "starling_tables"),
+    ("starling_trunks", "starling_backhaul"),
+];
 
 /// Replaces the filter of the running log; returns whether it did.
 type ReplaceFilter = Box<dyn Fn(EnvFilter) -> bool + Send + Sync>;
@@ -61,6 +68,8 @@ pub struct LevelError {
 /// crates, and write only errors.
 pub fn log_filter(level: &str) -> Result<EnvFilter, LevelError> {
     let failed = || LevelError { level: level.to_owned() };
+    let level = FORMER_NAMES.iter().fold(level.to_owned(), |level, (former, present)| level.replace(former, present));
+
     let mut parts: Vec<String> = Vec::new();
     for part in level.split(',').map(str::trim).filter(|part| !part.is_empty()) {
         let lower = part.to_ascii_lowercase();

@@ -3,9 +3,9 @@
 use aws_lc_rs::hmac;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
-use starling_core::IceServer;
 use starling_protocol::keys::Secret;
 use starling_protocol::livekit as lk;
+use starling_room_logic::IceServer;
 
 /// A TURN server.
 #[derive(Clone, Debug, PartialEq, Eq)]

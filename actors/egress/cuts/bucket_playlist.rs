@@ -3,8 +3,8 @@
 //! All segments but the last of an egress have the same length, and a name that follows from their number. A new composing node can
 //! therefore list those of earlier ones without reading the bucket.
 
-use starling_core::cuts::SegmentNames;
-use starling_core::file_name::rfc_3339;
+use starling_room_logic::cuts::SegmentNames;
+use starling_room_logic::file_name::rfc_3339;
 use std::fmt::Write;
 
 /// Segments in the live playlist, as in LiveKit.
@@ -75,8 +75,8 @@ fn escaped(name: &str) -> String {
 mod tests {
     use super::*;
     use serde_json::json;
-    use starling_core::Plan;
     use starling_protocol::livekit as lk;
+    use starling_room_logic::Plan;
 
     #[test]
     fn new_composing_node_lists_the_earlier_segments_too() {

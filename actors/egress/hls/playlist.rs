@@ -1,7 +1,7 @@
 //! The media playlist of a window, for low-latency HLS (draft-pantos-hls-rfc8216bis).
 
 use super::window::Window;
-use starling_core::file_name::rfc_3339;
+use starling_room_logic::file_name::rfc_3339;
 use std::fmt::Write;
 
 /// Segments in a playlist, and the latest ones whose parts are listed too.

@@ -4,12 +4,12 @@ use crate::cuts::{apply_status, finish_results};
 use crate::effect::EgressEffect;
 use crate::recording::Recording;
 use crate::state::EgressState;
-use starling_core::cuts::has_cuts;
-use starling_core::streams::{end_stream, finish_result, stream_result, stream_urls, update_streams};
-use starling_core::{Plan, StreamChange};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
 use starling_protocol::livekit::stream_info::Status;
+use starling_room_logic::cuts::has_cuts;
+use starling_room_logic::streams::{end_stream, finish_result, stream_result, stream_urls, update_streams};
+use starling_room_logic::{Plan, StreamChange};
 use starling_runtime::stream_url::StreamUrl;
 use starling_streams::{CutsStatus, OutputState, OutputStatus, millicores};
 

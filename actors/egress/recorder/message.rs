@@ -1,9 +1,9 @@
 //! Messages to a recorder.
 
 use ractor::RpcReplyPort;
-use starling_core::Roster;
 use starling_live::Demand;
 use starling_recording::layout::Layout;
+use starling_room_logic::Roster;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;

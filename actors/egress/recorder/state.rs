@@ -1,13 +1,13 @@
 //! State machine of a recorder: from the room's participants and tracks it derives subscriptions and log events.
 
 use crate::recorder::loss::LossDetector;
-use starling_core::{Roster, RosterParticipant, Selection, TrackFacts};
 use starling_live::Demand;
 use starling_media::codec::{Codec, Kind, Payload, SendSection};
 use starling_media::id::TrackKey;
 use starling_protocol::livekit::TrackSource;
 use starling_recording::log::Event;
 use starling_recording::{Codec as LogCodec, Source};
+use starling_room_logic::{Roster, RosterParticipant, Selection, TrackFacts};
 use std::collections::BTreeMap;
 use std::time::Duration;
 

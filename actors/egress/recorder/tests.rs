@@ -1,11 +1,11 @@
 //! Tests of the recorder's state machine.
 
 use crate::recorder::state::RecorderState;
-use starling_core::{Roster, RosterParticipant, Selection, TrackFacts};
 use starling_media::codec::Kind;
 use starling_media::id::TrackKey;
 use starling_protocol::livekit as lk;
 use starling_recording::log::Event;
+use starling_room_logic::{Roster, RosterParticipant, Selection, TrackFacts};
 use std::time::Duration;
 
 const EVERYTHING: Selection = Selection::Room { audio: true, video: true };

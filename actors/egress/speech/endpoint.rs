@@ -67,7 +67,7 @@ pub(crate) struct Endpoint {
 impl Endpoint {
     pub(crate) fn new(config: TranscriptionConfig) -> reqwest::Result<Self> {
         // A redirect would send the sound to a server that the operator has not named.
-        let client = starling_certificates::http_client().redirect(redirect::Policy::none()).build()?;
+        let client = starling_http_client::http_client().redirect(redirect::Policy::none()).build()?;
         Ok(Self { client, slots: Semaphore::new(config.requests_max), config, is_failing: AtomicBool::new(false) })
     }
 

@@ -1,11 +1,11 @@
 //! Finds the speech in the log of a recording, and writes it to a spool file. Blocks its thread.
 
 use crate::gaps::described;
-use starling_core::Plan;
 use starling_protocol::livekit as lk;
 use starling_recording::Source;
 use starling_recording::manifest::{Gap, Manifest, Span, Track};
 use starling_recording::remux::{TRACKS_FOLDER, remux_audio};
+use starling_room_logic::Plan;
 use starling_speech::request::{to_bytes, to_samples};
 use starling_speech::{Failure, Interval, Missing, Speaker, Spoken, Utterance, read_utterances};
 use std::collections::BTreeMap;

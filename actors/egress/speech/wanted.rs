@@ -1,6 +1,6 @@
 //! Selects the microphones of a room that are decoded for captions.
 
-use starling_core::Roster;
+use starling_room_logic::Roster;
 use starling_speech::MICROPHONES_MAX;
 use std::sync::Arc;
 

@@ -4,7 +4,7 @@ use crate::relay::wire;
 use crate::relay::wire::{Call, HeldQuery, RoomsPage};
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::ClusterHandle;
-use starling_core::{HeldRoom, RoomSnapshot, RoomsSnapshot};
+use starling_room_logic::{HeldRoom, RoomSnapshot, RoomsSnapshot};
 use starling_runtime::encoding;
 use starling_runtime::node_calls::{call_all, other_nodes};
 use std::sync::Arc;

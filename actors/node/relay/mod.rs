@@ -36,9 +36,9 @@ use retry_queue::RetryQueue;
 use session_table::SessionTable;
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{CastError, ClusterHandle, Urgency};
-use starling_core::signal;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
+use starling_room_logic::signal;
 use starling_rooms::{SessionInput, SessionOutput};
 use starling_runtime::{clock, encoding};
 use std::collections::{BTreeMap, BTreeSet};
@@ -49,7 +49,7 @@ use tokio::task::AbortHandle;
 use wire::Cast;
 
 /// Limit of relayed sessions as signal node, and again as host; further joins are refused as unavailable.
-pub(crate) const RELAY_SESSIONS_MAX: usize = starling_core::DOCUMENT_SESSIONS_MAX;
+pub(crate) const RELAY_SESSIONS_MAX: usize = starling_room_logic::DOCUMENT_SESSIONS_MAX;
 
 /// Key of a session at its host: the signal node, and the session number that the signal node chose.
 type HostKey = (MemberId, u64);

@@ -4,11 +4,11 @@ use crate::drain::{DrainPlan, DrainProgress, PlannedMove};
 use crate::load_history::LoadMinute;
 use crate::node_report::{ActorCount, ActorEntry, Census};
 use serde::{Deserialize, Serialize};
+use starling_backhaul::TrunkReport;
 use starling_cluster::member::Role;
 use starling_placement::MoveRefusal;
 use starling_protocol::id::NodeId;
 use starling_runtime::journal::JournalEntry;
-use starling_trunks::TrunkReport;
 use std::collections::BTreeSet;
 
 /// Request from an operator, or from another node's audit.

@@ -2,15 +2,15 @@
 //! the body of a message that this version wrote. The current code must decode all of them, and keep all their fields
 //! when it encodes them again.
 
-#[path = "../../runtime/released_messages_tests.rs"]
+#[path = "../../support/runtime/released_messages_tests.rs"]
 mod comparison;
 
 use crate::relay::operator_call::NodeAnswer;
 use crate::relay::wire::{Call, Cast, OpenAnswer, RoomsPage};
 use comparison::{Check, assert_read_and_written_whole, lost};
-use starling_core::RoomAnswer;
 use starling_egress::EgressAnswer;
 use starling_objects::StorageAnswer;
+use starling_room_logic::RoomAnswer;
 use starling_rooms::SuccessorAnswer;
 use std::collections::BTreeMap;
 

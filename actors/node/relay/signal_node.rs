@@ -10,11 +10,11 @@ use crate::relay::{Client, Relay, wire};
 use serde::de::DeserializeOwned;
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{CallError, CastError};
-use starling_core::{Join, JoinError, supports_migration};
 use starling_placement::Located;
 use starling_protocol::livekit as lk;
 use starling_protocol::response::EncodedResponse;
 use starling_protocol::subroom::is_subroom;
+use starling_room_logic::{Join, JoinError, supports_migration};
 use starling_rooms::{
     Opened, SESSION_REQUESTS_MAX, SESSION_RESPONSES_MAX, Session, SessionInput, SessionOutput, Successor,
 };

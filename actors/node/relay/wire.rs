@@ -9,10 +9,10 @@ use serde::{Deserialize, Serialize};
 use starling_agents::AgentCall;
 use starling_certificates::CertificateCall;
 use starling_cluster::member::MemberId;
-use starling_core::{Attempt, HeldRoom, JoinError, RoomCall, RoomSnapshot, Routing, Ticket};
 use starling_egress::EgressCall;
 use starling_objects::StorageCall;
 use starling_placement::Epoch;
+use starling_room_logic::{Attempt, HeldRoom, JoinError, RoomCall, RoomSnapshot, Routing, Ticket};
 use starling_rooms::Successor;
 use starling_runtime::blob::Blob;
 
@@ -69,8 +69,8 @@ pub(crate) enum Call {
         #[serde(default)]
         held: Option<HeldQuery>,
     },
-    /// Call of the server API for a room; answered by [`HostReply`](starling_core::HostReply). Nodes of earlier versions
-    /// neither send nor read `attempt`; without it, the answer is a [`RoomAnswer`](starling_core::RoomAnswer).
+    /// Call of the server API for a room; answered by [`HostReply`](starling_room_logic::HostReply). Nodes of earlier versions
+    /// neither send nor read `attempt`; without it, the answer is a [`RoomAnswer`](starling_room_logic::RoomAnswer).
     Room {
         room: String,
         call: RoomCall,

@@ -2,10 +2,10 @@
 //! `JoinRequest`.
 
 use serde::{Deserialize, Serialize};
-use starling_core::{Join, Routing};
 use starling_protocol::join::{Dialect, JoinParameters};
 use starling_protocol::limits::{JOIN_ADD_TRACKS_MAX, JOIN_REQUEST_BYTES_MAX, TOKEN_BYTES_MAX};
 use starling_protocol::livekit as lk;
+use starling_room_logic::{Join, Routing};
 use starling_runtime::blob::Blob;
 use std::net::SocketAddr;
 

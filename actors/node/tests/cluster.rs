@@ -10,7 +10,7 @@ mod websocket_reattach;
 
 use super::fake_cluster::Cluster;
 use super::*;
-use starling_core::{ParticipantSnapshot, RoomSnapshot};
+use starling_room_logic::{ParticipantSnapshot, RoomSnapshot};
 use std::collections::BTreeSet;
 
 impl Cluster {

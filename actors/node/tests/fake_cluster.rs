@@ -10,9 +10,9 @@ use starling_cluster::member::{LinkState, Member, MemberId, MemberState, NodeMet
 use starling_cluster::messaging::{
     BoxFuture, CallError, CastError, ClusterHandle, IncomingMessage, MessageHandler, Topic, Urgency,
 };
-use starling_core::RoomsConfig;
 use starling_media::command::{MediaCommand, MediaEvent};
 use starling_media::worker::MediaPlane;
+use starling_room_logic::RoomsConfig;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;

@@ -130,7 +130,7 @@ async fn node_at_its_track_limit_accepts_only_resumes() {
     let alice_sid = sid(&alice);
     let entry = node.rooms.context().rooms.iter().next().unwrap().actor.clone();
 
-    let facts = starling_core::TrackFacts {
+    let facts = starling_room_logic::TrackFacts {
         key: starling_media::id::TrackKey(900),
         kind: starling_media::codec::Kind::Audio,
         publisher_sid: alice_sid.clone(),
@@ -138,9 +138,12 @@ async fn node_at_its_track_limit_accepts_only_resumes() {
         codecs: Vec::new(),
     };
 
-    let message = Box::new(starling_core::FromEndpoint::TrackChanged(Box::new(facts)));
+    let message = Box::new(starling_room_logic::FromEndpoint::TrackChanged(Box::new(facts)));
     entry
-        .cast(starling_rooms::RoomMessage::Input(starling_core::RoomInput::From { sid: alice_sid.clone(), message }))
+        .cast(starling_rooms::RoomMessage::Input(starling_room_logic::RoomInput::From {
+            sid: alice_sid.clone(),
+            message,
+        }))
         .unwrap();
     settle().await;
 

@@ -2,10 +2,10 @@
 
 use super::{Signer, join, node_metadata, settle};
 use crate::{ClusterConnection, Rooms};
-use starling_core::RoomsConfig;
 use starling_media::command::MediaCommand;
 use starling_media::worker::MediaPlane;
 use starling_protocol::join::Dialect;
+use starling_room_logic::RoomsConfig;
 use std::sync::Arc;
 use tokio::sync::mpsc;
 

@@ -5,7 +5,7 @@ use crate::continuity::checkpoint::serve::Claim;
 use crate::continuity::migration::wire::TransferBatch;
 use crate::room::state::RunningRoom;
 use starling_cluster::member::MemberId;
-use starling_core::{Join, SILENT_HOST_CHECKPOINTS_KEPT};
+use starling_room_logic::{Join, SILENT_HOST_CHECKPOINTS_KEPT};
 use starling_runtime::clock;
 use std::time::{Duration, Instant};
 

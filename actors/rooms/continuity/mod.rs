@@ -1,4 +1,4 @@
-//! Continuity: how a room outlives its host. These modules connect the state machines in `starling_core::continuity` to other nodes and
+//! Continuity: how a room outlives its host. These modules connect the state machines in `starling_room_logic::continuity` to other nodes and
 //! to the media workers. `replication` keeps the room's document at a standby, `migration` moves a room with its connections, and
 //! `checkpoint` lets the standby continue the connections of a lost host.
 

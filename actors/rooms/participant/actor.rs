@@ -9,15 +9,15 @@ use crate::peers::PeerEntry;
 use crate::room::message::RoomMessage;
 use crate::session::SessionOutput;
 use ractor::{Actor, ActorProcessingErr, ActorRef};
-use starling_core::signal::Message;
-use starling_core::{
-    FromEndpoint, OutputCommit, ParticipantRecord, Resume, RoomInput, SessionOrigin, SessionStart, ToEndpoint,
-};
 use starling_media::command::{MediaCommand, MediaEvent};
 use starling_media::id::{PeerId, RoomKey};
 use starling_media::transport::Certificate;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
+use starling_room_logic::signal::Message;
+use starling_room_logic::{
+    FromEndpoint, OutputCommit, ParticipantRecord, Resume, RoomInput, SessionOrigin, SessionStart, ToEndpoint,
+};
 use starling_runtime::alarm::Alarm;
 use starling_runtime::calls::respond;
 use starling_runtime::{clock, span};

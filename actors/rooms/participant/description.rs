@@ -1,12 +1,12 @@
 //! Descriptions of a participant's published tracks: `lk::TrackInfo` for clients, and the track tables of the SDP code.
 
 use crate::participant::state::OwnTrack;
-use starling_core::{legacy, stream_of};
 use starling_media::codec::{Codec, Kind};
 use starling_media::id::TrackKey;
 use starling_media::sdp::PublishedTrack;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::video_layer::Mode;
+use starling_room_logic::{legacy, stream_of};
 
 /// Records what a media section of the client's SDP contains of a track.
 pub(crate) fn record_section(track: &mut OwnTrack, mid: &str, sdp_cid: &str, codecs: &[Codec], rids: &[String]) {

@@ -2,10 +2,10 @@
 
 use crate::continuity::migration::session_migration::RESUME_ELSEWHERE_GRACE;
 use crate::participant::state::{ParticipantEffect, ParticipantState, WebSocketState};
-use starling_core::{FromEndpoint, signal};
 use starling_media::command::Quality;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
+use starling_room_logic::{FromEndpoint, signal};
 use std::time::{Duration, Instant};
 
 /// Time for the client's primary peer connection to be established. Then the session ends.

@@ -2,10 +2,10 @@
 //! these locks may publish a single video: a second one would be the locked source under the name of the other.
 
 use crate::participant::state::ParticipantState;
-use starling_core::permission::{has_video_lock, is_track_locked};
 use starling_media::codec::Kind;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::signal_response::Message;
+use starling_room_logic::permission::{has_video_lock, is_track_locked};
 
 impl ParticipantState {
     /// Whether a lock forbids this new track.

@@ -1,11 +1,11 @@
 //! Events of the media workers about this participant's peers.
 
 use crate::participant::state::{ParticipantState, Transport, WebSocketState};
-use starling_core::FromEndpoint;
 use starling_media::command::{MediaCommand, MediaEvent, PeerEnd, Quality};
 use starling_media::id::PeerId;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
+use starling_room_logic::FromEndpoint;
 use std::time::Instant;
 
 impl ParticipantState {

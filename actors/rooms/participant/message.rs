@@ -3,10 +3,10 @@
 use crate::continuity::migration::wire::SessionTransfer;
 use crate::session::{Admission, SessionOutput, Successor};
 use ractor::RpcReplyPort;
-use starling_core::{Resume, ToEndpoint};
 use starling_media::command::MediaEvent;
 use starling_media::id::{PeerId, TrackKey};
 use starling_protocol::livekit as lk;
+use starling_room_logic::{Resume, ToEndpoint};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::mpsc;

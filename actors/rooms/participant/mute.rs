@@ -1,12 +1,12 @@
 //! Muting of the participant's tracks: by its client, by the server API, and while a host forbids unmuting.
 
 use crate::participant::state::ParticipantState;
-use starling_core::permission::MUTED_ATTRIBUTE;
 use starling_media::codec::Kind;
 use starling_media::command::MediaCommand;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::request_response::{Reason, Request};
 use starling_protocol::livekit::signal_response::Message;
+use starling_room_logic::permission::MUTED_ATTRIBUTE;
 use std::time::Instant;
 
 impl ParticipantState {

@@ -2,14 +2,14 @@
 
 use crate::participant::state::client_return::ClientReturn;
 use crate::participant::state::{ParticipantState, Subscriber, Transport, WebSocketState};
-use starling_core::DisabledCodecs;
-use starling_core::signal::Message;
 use starling_media::codec::{Codec, IceCredentials};
 use starling_media::command::MediaCommand;
 use starling_media::sdp::{CodecPolicy, Offerer, SdpError, next_local_preference, sections_of};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
+use starling_room_logic::DisabledCodecs;
+use starling_room_logic::signal::Message;
 use std::time::{Duration, Instant};
 
 /// Delay of the first negotiation after a pause, so that several changes share it.

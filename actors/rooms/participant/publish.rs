@@ -6,14 +6,14 @@ use crate::participant::description::{
 };
 use crate::participant::state::client_return::ClientReturn;
 use crate::participant::state::{OwnTrack, ParticipantState};
-use starling_core::signal::Message;
-use starling_core::{FromEndpoint, TrackFacts, legacy, permission, replace_disabled_codecs};
 use starling_media::codec::{Codec, Kind, ReceiveSection};
 use starling_media::command::MediaCommand;
 use starling_media::id::TrackKey;
 use starling_media::sdp::Negotiated;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::request_response::{Reason, Request};
+use starling_room_logic::signal::Message;
+use starling_room_logic::{FromEndpoint, TrackFacts, legacy, permission, replace_disabled_codecs};
 use std::collections::BTreeMap;
 use std::time::Instant;
 

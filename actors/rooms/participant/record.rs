@@ -2,7 +2,7 @@
 
 use crate::participant::description::codecs_of;
 use crate::participant::state::{OwnTrack, ParticipantState};
-use starling_core::{ParticipantRecord, TrackRecord};
+use starling_room_logic::{ParticipantRecord, TrackRecord};
 use starling_runtime::blob::Blob;
 
 impl ParticipantState {

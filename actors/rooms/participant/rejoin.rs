@@ -6,7 +6,7 @@
 //! later.
 
 use crate::participant::state::ParticipantState;
-use starling_core::TrackFacts;
+use starling_room_logic::TrackFacts;
 use std::time::{Duration, Instant};
 
 /// Delay of subscriptions after the client's connection is established.

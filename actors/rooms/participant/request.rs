@@ -2,13 +2,13 @@
 
 use crate::participant::state::{ParticipantState, WebSocketState};
 
-use starling_core::{FromEndpoint, TRACK_CHOICES_MAX, signal};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
 use starling_protocol::livekit::request_response::{Reason, Request as Asked};
 use starling_protocol::livekit::signal_request::Message as Request;
 use starling_protocol::livekit::simulate_scenario::Scenario;
+use starling_room_logic::{FromEndpoint, TRACK_CHOICES_MAX, signal};
 use starling_runtime::ids::SID_BYTES_MAX;
 use std::borrow::Cow;
 use std::time::Instant;

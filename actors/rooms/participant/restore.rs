@@ -7,7 +7,6 @@ use crate::participant::negotiate::{next_generation, ufrag_of};
 use crate::participant::publish::truncate;
 use crate::participant::state::client_return::ClientReturn;
 use crate::participant::state::{OwnTrack, ParticipantState, WebSocketState};
-use starling_core::{FromEndpoint, SessionOrigin, SessionStart, TRACK_CHOICES_MAX, TrackFacts, TrackRecord, legacy};
 use starling_media::codec::{Channel, Channels, Codec, Kind};
 use starling_media::command::MediaCommand;
 use starling_media::id::TrackKey;
@@ -16,6 +15,9 @@ use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::client_info::Sdk;
 use starling_protocol::livekit::leave_request::Action;
+use starling_room_logic::{
+    FromEndpoint, SessionOrigin, SessionStart, TRACK_CHOICES_MAX, TrackFacts, TrackRecord, legacy,
+};
 use starling_runtime::ids;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

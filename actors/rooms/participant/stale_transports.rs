@@ -6,7 +6,6 @@ use crate::participant::negotiate::{codec_policy, new_offerer, next_generation, 
 use crate::participant::state::client_return::ClientReturn;
 use crate::participant::state::{ParticipantEffect, ParticipantState, Transport, WebSocketState};
 use crate::participant::subscribe::subscribed_track;
-use starling_core::signal;
 use starling_media::codec::ExtensionIds;
 use starling_media::command::{MediaCommand, Quality};
 use starling_media::sdp::Answerer;
@@ -14,6 +13,7 @@ use starling_media::transport::Certificate;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
+use starling_room_logic::signal;
 use std::sync::Arc;
 use std::time::Instant;
 

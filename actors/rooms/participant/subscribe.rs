@@ -1,13 +1,13 @@
 //! Received tracks, and the quality in which they are sent.
 
 use crate::participant::state::{ParticipantState, Subscription};
-use starling_core::signal::Message;
-use starling_core::{FromEndpoint, TrackFacts, legacy, sync_streams, temporal_layer};
 use starling_media::codec::{Codec, ExtensionIds, Kind, SendSection};
 use starling_media::command::{MediaCommand, Preference, VideoLimit};
 use starling_media::id::{PeerId, TrackKey};
 use starling_media::sdp::SubscribedTrack;
 use starling_protocol::livekit as lk;
+use starling_room_logic::signal::Message;
+use starling_room_logic::{FromEndpoint, TrackFacts, legacy, sync_streams, temporal_layer};
 use std::time::Instant;
 
 impl ParticipantState {

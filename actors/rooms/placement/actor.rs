@@ -9,11 +9,11 @@ use crate::supervisor::message::SupervisorMessage;
 use ractor::{Actor, ActorProcessingErr, ActorRef, RpcReplyPort};
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{ClusterHandle, Urgency};
-use starling_core::RoomInput;
 use starling_placement::{
     AttachRefusal, Effect, Epoch, Input, LocateError, Located, Message, MoveRefusal, PlacementCore, PlacementEvent,
     PlacementSettings,
 };
+use starling_room_logic::RoomInput;
 use starling_runtime::alarm::Alarm;
 use starling_runtime::calls::forward_changes;
 use starling_runtime::calls::respond;

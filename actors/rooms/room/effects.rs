@@ -11,16 +11,16 @@ use crate::room::state::{Caller, RunningRoom};
 use crate::room::worker_assignment;
 use crate::session::{Opened, Session};
 use starling_cluster::member::MemberId;
-use starling_core::{
-    AgentCommand, Document, EgressCommand, ForwardMessage, ForwardedParticipant, HostReply, MergeSource, RequestId,
-    RoomAnswer, RoomEffect, RoomInput, RoomReply, ToEndpoint,
-};
 use starling_meeting::EndedTokens;
 use starling_objects::Report;
 use starling_placement::Epoch;
 use starling_placement::Input;
 use starling_protocol::subroom::public_name;
 use starling_revocation::Revocation;
+use starling_room_logic::{
+    AgentCommand, Document, EgressCommand, ForwardMessage, ForwardedParticipant, HostReply, MergeSource, RequestId,
+    RoomAnswer, RoomEffect, RoomInput, RoomReply, ToEndpoint,
+};
 use starling_runtime::calls::{ask, respond};
 use starling_runtime::clock;
 use starling_webhooks::WebhookMessage;

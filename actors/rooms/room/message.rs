@@ -7,16 +7,16 @@ use crate::session::{Admission, Opened, Session, SuccessorAnswer};
 use ractor::RpcReplyPort;
 use starling_cluster::View;
 use starling_cluster::member::MemberId;
-use starling_core::{
-    Attempt, Document, FromEndpoint, HostReply, JobAcceptance, Join, JoinError, MergeSource, RevokeOutcome, RoomAnswer,
-    RoomCall, RoomInput, RoomSnapshot,
-};
 use starling_media::id::PeerId;
 use starling_media::worker::Relocation;
 use starling_objects::Report;
 use starling_placement::Epoch;
 use starling_protocol::id::NodeId;
 use starling_protocol::token::Claims;
+use starling_room_logic::{
+    Attempt, Document, FromEndpoint, HostReply, JobAcceptance, Join, JoinError, MergeSource, RevokeOutcome, RoomAnswer,
+    RoomCall, RoomInput, RoomSnapshot,
+};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! The room actor: the shell of [`starling_core::HostedRoom`].
+//! The room actor: the shell of [`starling_room_logic::HostedRoom`].
 
 pub(crate) mod actor;
 mod effects;

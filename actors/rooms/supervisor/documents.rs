@@ -6,8 +6,8 @@ use crate::node_context::NodeContext;
 use crate::supervisor::message::FoundDocument;
 use ractor::ActorRef;
 use starling_cluster::member::MemberId;
-use starling_core::LateReplicas;
 use starling_placement::Epoch;
+use starling_room_logic::LateReplicas;
 use starling_runtime::calls::ask;
 
 /// Where the document of a room may be.

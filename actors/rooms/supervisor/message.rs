@@ -4,8 +4,8 @@ use crate::room::message::RoomMessage;
 use ractor::{ActorRef, RpcReplyPort};
 use starling_cluster::View;
 use starling_cluster::member::MemberId;
-use starling_core::{Document, HeldRoom, LateReplicas};
 use starling_placement::Epoch;
+use starling_room_logic::{Document, HeldRoom, LateReplicas};
 use std::sync::Arc;
 
 /// Messages of the supervisor.

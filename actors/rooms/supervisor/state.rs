@@ -4,9 +4,9 @@ use crate::room::message::RoomMessage;
 use ractor::{ActorId, ActorRef};
 use serde_json::{Value, json};
 use starling_cluster::member::MemberId;
-use starling_core::HeldRoom;
 use starling_media::id::RoomKey;
 use starling_placement::Epoch;
+use starling_room_logic::HeldRoom;
 use std::collections::BTreeMap;
 use tokio::sync::watch;
 

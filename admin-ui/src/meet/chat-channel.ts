@@ -18,7 +18,7 @@ const HEADERS_MAX = 100;
 /** Time in which messages share one request for the history, milliseconds. */
 const HISTORY_DELAY_MS = 700;
 
-/** The parts of a message, named as the server stores them (`actors/meeting/chat.rs`). */
+/** The parts of a message, named as the server stores them (`actors/logic/meeting/chat.rs`). */
 interface Content {
   readonly id: string;
   readonly text: string;

@@ -2,8 +2,8 @@
 
 use super::{Replica, ReplicaStore};
 use starling_actor_types::blob::Blob;
-use starling_core::{HeldRoom, RoomAnswer, RoomCall};
 use starling_protocol::livekit as lk;
+use starling_room_logic::{HeldRoom, RoomAnswer, RoomCall};
 use std::collections::BTreeSet;
 use std::time::Instant;
 

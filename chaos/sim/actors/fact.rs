@@ -2,9 +2,9 @@
 
 use super::{Replica, ReplicaStore, Room};
 use starling_cluster_types::member::MemberId;
-use starling_core::Document;
 use starling_placement::Epoch;
 use starling_protocol::livekit as lk;
+use starling_room_logic::Document;
 
 /// An acknowledged change.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

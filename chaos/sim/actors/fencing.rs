@@ -2,10 +2,10 @@
 //! `checkpoint` without actors, for a model of the use of SRTP indices.
 
 use starling_cluster_types::member::MemberId;
-use starling_core::{
+use starling_media_types::reservation::Reservation;
+use starling_room_logic::{
     CheckpointStore, Fencing, FencingEffect, FencingTerm, NewCheckpoint, RevokeOutcome, Side, Witness,
 };
-use starling_media_types::reservation::Reservation;
 use std::ops::Range;
 use std::time::Instant;
 

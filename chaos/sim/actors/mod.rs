@@ -1,4 +1,4 @@
-//! The actors of a node, as the simulation has them: thin shells around the state machines of `starling_core`, which return what the
+//! The actors of a node, as the simulation has them: thin shells around the state machines of `starling_room_logic`, which return what the
 //! real actors would send.
 
 mod calls;
@@ -19,9 +19,9 @@ pub(crate) use replica_store::{ReplicaStore, ReplicaStoreOutput};
 pub(crate) use requests::RoomRequest;
 pub(crate) use room::{Room, RoomKind, RoomOrigin};
 
-use starling_core::Document;
-use starling_core::continuity::wire::Message;
 use starling_placement::Epoch;
+use starling_room_logic::Document;
+use starling_room_logic::continuity::wire::Message;
 
 /// A message between a room's host and a replica store.
 #[derive(Clone, Debug)]

@@ -2,10 +2,10 @@
 
 use super::{Replica, ReplicationMessage};
 use starling_cluster_types::member::MemberId;
-use starling_core::{HostReply, SubroomMessage, Ticket};
 use starling_placement::Epoch;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
+use starling_room_logic::{HostReply, SubroomMessage, Ticket};
 
 /// The links from a room's node to others.
 #[derive(Clone, Debug, Default)]
@@ -101,7 +101,7 @@ pub(crate) enum Output {
         replica: Replica,
     },
     /// Store a replica of the room, which moved to another node.
-    KeepDeparted(Box<starling_core::DepartedRoom>),
+    KeepDeparted(Box<starling_room_logic::DepartedRoom>),
     /// Redirect all participants.
     Redirect {
         /// The new host.

@@ -3,8 +3,8 @@
 use super::{Replica, ReplicationMessage};
 use starling_cluster_types::View;
 use starling_cluster_types::member::MemberId;
-use starling_core::{DepartedRoom, ReplicaEffect, Replicas};
 use starling_placement::Epoch;
+use starling_room_logic::{DepartedRoom, ReplicaEffect, Replicas};
 use std::time::Instant;
 
 /// An output of the replica store.
@@ -72,7 +72,7 @@ impl ReplicaStore {
 
     /// A message could not be sent.
     pub(crate) fn unsent(&mut self, message: &ReplicationMessage) {
-        if let starling_core::continuity::wire::Message::NeedSnapshot { room, epoch } = &message.0 {
+        if let starling_room_logic::continuity::wire::Message::NeedSnapshot { room, epoch } = &message.0 {
             self.replicas.end_migration(room, epoch, true);
         }
     }

@@ -5,14 +5,14 @@ use super::outputs::{Answer, Output};
 use super::room::{Caller, Room};
 use prost::Message as _;
 use starling_actor_types::blob::Blob;
-use starling_core::{
-    Attempt, FromEndpoint, Join, MergeSource, RoomCall, RoomInput, Routing, TrackFacts, TrackRecord, WebSocket,
-};
 use starling_media_types::codec::{Channel, Codec, Kind};
 use starling_protocol::join::{Dialect, JoinParameters};
 use starling_protocol::livekit as lk;
 use starling_protocol::subroom::public_name;
 use starling_protocol::token::{Claims, VideoGrants};
+use starling_room_logic::{
+    Attempt, FromEndpoint, Join, MergeSource, RoomCall, RoomInput, Routing, TrackFacts, TrackRecord, WebSocket,
+};
 use std::time::Instant;
 
 /// A request to a room.

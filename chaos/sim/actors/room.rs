@@ -8,17 +8,17 @@ use prost::Message as _;
 use starling_actor_types::calendar::{Calendar, millis};
 use starling_actor_types::ids::Numbers;
 use starling_cluster_types::member::MemberId;
-use starling_core::continuity::wire::Message;
-use starling_core::{
-    Failure, FromEndpoint, HostReply, HostedRoom, JoinError, OutputCommit, ParticipantRecord, RequestId, Resume,
-    RoomAnswer, RoomEffect, RoomInput, RoomReply, RoomState, RoomsConfig, SessionOrigin, SessionStart, ToEndpoint,
-    TokenSigner, signal,
-};
 use starling_media_types::id::{PeerId, RoomKey, TrackKey};
 use starling_placement::Epoch;
 use starling_protocol::livekit as lk;
 use starling_protocol::response::EncodedResponse;
 use starling_protocol::token::Claims;
+use starling_room_logic::continuity::wire::Message;
+use starling_room_logic::{
+    Failure, FromEndpoint, HostReply, HostedRoom, JoinError, OutputCommit, ParticipantRecord, RequestId, Resume,
+    RoomAnswer, RoomEffect, RoomInput, RoomReply, RoomState, RoomsConfig, SessionOrigin, SessionStart, ToEndpoint,
+    TokenSigner, signal,
+};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};

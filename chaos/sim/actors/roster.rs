@@ -2,11 +2,11 @@
 
 use super::Room;
 use starling_cluster_types::member::MemberId;
-use starling_core::{ToEndpoint, signal};
 use starling_media_types::id::TrackKey;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::participant_info::State;
 use starling_protocol::response::EncodedResponse;
+use starling_room_logic::{ToEndpoint, signal};
 use std::collections::BTreeMap;
 
 /// Everything that a room has sent a session about the others.

@@ -6,7 +6,7 @@ use crate::client::client_named;
 use crate::violation::BrokenInvariant;
 use crate::world::World;
 use starling_cluster_types::member::LinkState;
-use starling_core::{CallRefusal, HeldRoom, RoomAnswer, RoomCall};
+use starling_room_logic::{CallRefusal, HeldRoom, RoomAnswer, RoomCall};
 
 /// Time after the start of a node in which an acknowledgement of its former process may still count, milliseconds.
 const RESTART_MS: u64 = 2_000;

@@ -264,7 +264,7 @@ fn cause(error: &dyn std::error::Error) -> String {
 
 /// The `Date` header of a response.
 async fn date(url: &str) -> Result<SystemTime, String> {
-    let client = starling_certificates::http_client().timeout(ANSWER_TIMEOUT).build().map_err(|error| cause(&error))?;
+    let client = starling_http_client::http_client().timeout(ANSWER_TIMEOUT).build().map_err(|error| cause(&error))?;
     let response = client.head(url).send().await.map_err(|error| cause(&error))?;
     let date = response.headers().get("date").and_then(|date| httpdate::parse_http_date(date.to_str().ok()?).ok());
     date.ok_or_else(|| "its answer has no date".to_owned())

@@ -1,6 +1,6 @@
 //! TLS client of the checks, which verifies a node or its proxy with the root certificates of this machine.
 
-use starling_certificates::{RootsError, root_certificates, tls_client};
+use starling_http_client::{RootsError, root_certificates, tls_client};
 use std::sync::Arc;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;

@@ -13,8 +13,8 @@ use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt, TryStreamExt};
 use starling_objects::PutError;
-use starling_registry::ExportedTable;
 use starling_runtime::journal::{EventFacts, EventKind};
+use starling_tables::ExportedTable;
 use std::net::SocketAddr;
 use std::sync::Arc;
 

@@ -16,7 +16,7 @@ use axum::http::Uri;
 use axum::response::Response;
 use serde_json::{Value, json};
 use starling_cluster::member::MemberId;
-use starling_core::RoomsSnapshot;
+use starling_room_logic::RoomsSnapshot;
 use std::collections::BTreeMap;
 use std::hash::RandomState;
 use std::sync::Arc;

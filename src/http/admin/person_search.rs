@@ -9,13 +9,13 @@ use crate::http::state::HttpState;
 use crate::stored_meetings::StoredMeeting;
 use futures_util::{StreamExt, stream};
 use serde::Deserialize;
-use starling_core::RoomSnapshot;
 use starling_integrations::bigbluebutton::{is_meeting_room, user_in};
 use starling_meeting::Caller;
 use starling_node::{RoomAnswer, RoomCall, Rooms, Unavailable};
 use starling_objects::{Attendance, Catalog, Entry, Kind, Objects, Person, Report, user_of};
 use starling_protocol::subroom::public_name;
 use starling_revocation::Revocation;
+use starling_room_logic::RoomSnapshot;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Reports or rooms that are read at the same time.

@@ -6,9 +6,9 @@ use crate::http::meetings::{breakouts, running};
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
 use starling_access::{Action, Caller, Object};
-use starling_core::Join;
 use starling_meeting::breakouts::main_room;
 use starling_node::RoomCall;
+use starling_room_logic::Join;
 use std::time::Duration;
 use tokio::time::timeout;
 

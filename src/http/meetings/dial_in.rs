@@ -10,9 +10,9 @@ use crate::room_backend::BoxFuture;
 use crate::stored_meetings::StoredMeeting;
 use aws_lc_rs::hmac;
 use serde::Serialize;
-use starling_core::{Join, JoinError};
 use starling_node::{LocalSession, Rooms, Unavailable};
 use starling_protocol::keys::Secret;
+use starling_room_logic::{Join, JoinError};
 use starling_telephone::Meetings;
 use std::sync::Weak;
 

@@ -1,5 +1,5 @@
 //! Requests of meeting pages for what people share in a room: `POST /meet/room/FEATURE/METHOD` with the participant's access token.
-//! The room's host performs them (`actors/meeting`).
+//! The room's host performs them (`actors/logic/meeting`).
 
 use super::refusal::MeetingRefusal;
 use super::settings::is_success;

@@ -10,7 +10,6 @@ use crate::stored_meetings::{Change, RoomUse, SeenRoom, StoredMeeting};
 use axum::http::HeaderMap;
 use serde::Deserialize;
 use starling_access::PAGE_INGRESS_IDENTITY;
-use starling_core::Join;
 use starling_integrations::bigbluebutton::is_meeting_room;
 use starling_meeting::breakouts::main_room;
 use starling_meeting::{EntryMode, Lock};
@@ -18,6 +17,7 @@ use starling_node::RoomCall;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::participant_info::Kind;
 use starling_protocol::token::{Claims, VideoGrants};
+use starling_room_logic::Join;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

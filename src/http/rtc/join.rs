@@ -4,11 +4,11 @@ use crate::http::access::query;
 use crate::http::refusal::Refusal;
 use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::Response;
-use starling_core::Join;
 use starling_protocol::join::JoinParameters;
 use starling_protocol::limits::Limits;
 use starling_protocol::livekit::client_info::Sdk;
 use starling_protocol::token::Claims;
+use starling_room_logic::Join;
 use std::net::SocketAddr;
 
 /// Number of peer connections that a client uses, by the path of its WebSocket.

@@ -27,9 +27,9 @@ pub(super) use join::{PeerMode, join as checked_join};
 use resume_prompt::ResumeBy;
 use session::SignalSession;
 use socket::Upgrade;
-use starling_core::Join;
 use starling_node::ParticipantKey;
 use starling_protocol::frame::Encoding;
+use starling_room_logic::Join;
 use starling_runtime::span;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -117,7 +117,7 @@ pub(super) async fn validate(
             let rooms = &state.services_after_start().await?.rooms;
             door::joins::check_breakout_room(&state, &mut join).await?;
             if let Some(application) = state.application_of(&join.claims.video.room)? {
-                application.welcome(&join.claims.video).await?.ok_or(starling_core::JoinError::RoomNotFound)?;
+                application.welcome(&join.claims.video).await?.ok_or(starling_room_logic::JoinError::RoomNotFound)?;
             }
             Ok::<_, Refusal>(rooms.validate(&join).await?)
         };

@@ -2,11 +2,11 @@
 
 use prost_reflect::{DescriptorPool, DynamicMessage, Kind, MessageDescriptor, Value};
 use serde_json::json;
-use starling_core::{Plan, PlanError, check_auto_egress};
 use starling_protocol::livekit::egress_info::Request;
 use starling_protocol::livekit::start_egress_request::Source;
 use starling_protocol::token::Claims;
 use starling_protocol::{SERVER_API, livekit as lk};
+use starling_room_logic::{Plan, PlanError, check_auto_egress};
 use std::collections::BTreeSet;
 
 const PAGE: &str = include_str!("../../../docs/livekit-fields.md");

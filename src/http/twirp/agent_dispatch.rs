@@ -7,10 +7,10 @@ use crate::http::state::HttpState;
 use crate::room_backend::RoomBackend;
 use axum::response::Response;
 use starling_access::{Action, Caller, Object};
-use starling_core::{CallRefusal, check_deployment};
 use starling_node::RoomCall;
 use starling_protocol::limits::Limits;
 use starling_protocol::livekit as lk;
+use starling_room_logic::{CallRefusal, check_deployment};
 use starling_runtime::blob::Blob;
 use std::collections::HashMap;
 
@@ -51,7 +51,11 @@ pub(super) fn check_agent(
     limits: &Limits,
 ) -> Result<(), TwirpError> {
     check_length("agent's metadata size", metadata.len(), limits.max_metadata_size)?;
-    check_length("agent's attribute size", starling_core::attributes_bytes(attributes), limits.max_attributes_size)?;
+    check_length(
+        "agent's attribute size",
+        starling_room_logic::attributes_bytes(attributes),
+        limits.max_attributes_size,
+    )?;
     check_deployment(deployment).map_err(|error| TwirpError::new(Code::InvalidArgument, error.to_string()))
 }
 

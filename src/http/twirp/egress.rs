@@ -8,10 +8,10 @@ use crate::http::state::HttpState;
 use crate::room_backend::RoomBackend;
 use axum::response::Response;
 use starling_access::{Action, Caller, Object};
-use starling_core::{Plan, RecordingControl, StreamChange};
 use starling_egress::{EgressFilter, reported, requested_webhooks};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::egress_info::Request;
+use starling_room_logic::{Plan, RecordingControl, StreamChange};
 use starling_webhooks::check_webhooks;
 
 /// `PauseEgress` and `ResumeEgress`, with the messages of `StopEgress`.

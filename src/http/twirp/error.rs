@@ -5,9 +5,9 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use serde_json::json;
 use starling_access::Denial;
-use starling_core::JoinError;
 use starling_egress::EgressError;
 use starling_node::{CallRefusal, TransferError, Unavailable};
+use starling_room_logic::JoinError;
 use starling_webhooks::WebhookError;
 
 /// Twirp's error codes.

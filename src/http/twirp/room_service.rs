@@ -10,12 +10,12 @@ use crate::room_backend::RoomBackend;
 use axum::response::Response;
 use prost::Message;
 use starling_access::{Action, Caller, Object};
-use starling_core::{CallRefusal, attributes_bytes};
 use starling_node::{RoomAnswer, RoomCall, Transfer};
 use starling_protocol::limits::{Limits, TOKEN_LEEWAY_SECONDS};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::rpc_response;
 use starling_revocation::Revocation;
+use starling_room_logic::{CallRefusal, attributes_bytes};
 use starling_runtime::blob::Blob;
 
 /// Length of a nonce, if there is one: a UUID.
@@ -122,7 +122,7 @@ impl RoomService<'_> {
             check_agent(&agent.metadata, &agent.attributes, &agent.deployment, self.limits)?;
         }
 
-        let plans = request.egress.as_ref().map_or(Ok(Vec::new()), starling_core::check_auto_egress);
+        let plans = request.egress.as_ref().map_or(Ok(Vec::new()), starling_room_logic::check_auto_egress);
         for plan in plans.map_err(|error| TwirpError::new(Code::InvalidArgument, format!("egress: {error}")))? {
             self.rooms.check_destinations(plan).await?;
         }
@@ -292,7 +292,7 @@ impl RoomService<'_> {
         }
 
         let room = request.room.clone();
-        // The index in `starling_core::CHANNELS`.
+        // The index in `starling_room_logic::CHANNELS`.
         let channel = u8::from(request.kind() == lk::data_packet::Kind::Lossy);
         let call = RoomCall::SendData { packet: Blob::of(&data_packet(request)), channel };
         call_room(self.rooms, &room, call).await?;

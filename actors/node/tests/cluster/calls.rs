@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::{CallRefusal, RoomAnswer, RoomCall, Transfer, TransferError};
-use starling_core::JoinError;
+use starling_room_logic::JoinError;
 use tokio::time::timeout;
 
 fn set_metadata() -> RoomCall {
@@ -71,7 +71,7 @@ async fn data_reach_clients_only_when_the_standby_has_logged_the_call() {
     let channel = starling_media::codec::Channel::Reliable;
     room.cast(starling_rooms::RoomMessage::from_endpoint(
         sid(&keeper),
-        starling_core::FromEndpoint::ChannelOpened { channel, peer: starling_media::id::PeerId(0) },
+        starling_room_logic::FromEndpoint::ChannelOpened { channel, peer: starling_media::id::PeerId(0) },
     ))
     .unwrap();
 

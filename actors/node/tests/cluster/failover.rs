@@ -2,8 +2,8 @@
 #![expect(clippy::disallowed_methods, reason = "measures virtual time")]
 
 use super::*;
-use starling_core::{REPLICA_LAG_MAX, RoomInput};
 use starling_placement::Epoch;
+use starling_room_logic::{REPLICA_LAG_MAX, RoomInput};
 use starling_rooms::{RoomMessage, SupervisorMessage};
 
 impl Cluster {

@@ -2,7 +2,7 @@
 
 use parking_lot::{Mutex, MutexGuard};
 use starling_cluster::member::MemberId;
-use starling_core::{CheckpointStore, Side, Witness};
+use starling_room_logic::{CheckpointStore, Side, Witness};
 use starling_runtime::clock;
 
 /// The checkpoints that this node stores, and its decisions as witness.

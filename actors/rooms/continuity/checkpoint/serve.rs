@@ -9,7 +9,9 @@ use serde::de::DeserializeOwned;
 use starling_cluster::member::{LinkState, MemberId};
 use starling_cluster::messaging::{Unreadable, Urgency};
 use starling_cluster::{View, heartbeats};
-use starling_core::{CheckpointRefusal, FencingTerm, NewCheckpoint, RevokeOutcome, SILENT_HOST_CHECKPOINTS_KEPT, Side};
+use starling_room_logic::{
+    CheckpointRefusal, FencingTerm, NewCheckpoint, RevokeOutcome, SILENT_HOST_CHECKPOINTS_KEPT, Side,
+};
 use starling_runtime::clock;
 use starling_runtime::encoding::{decode, encode};
 use std::sync::Arc;

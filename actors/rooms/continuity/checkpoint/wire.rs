@@ -5,8 +5,8 @@ use crate::continuity::migration::wire::SessionTransfer;
 use serde::{Deserialize, Serialize};
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::Topic;
-use starling_core::{FencingTerm, Side};
 use starling_media::id::TrackKey;
+use starling_room_logic::{FencingTerm, Side};
 use starling_runtime::blob::Blob;
 use std::collections::BTreeMap;
 

@@ -3,8 +3,6 @@
 
 use crate::participant::state::relayed_peer::{CANDIDATES_DELAY, CandidateSet, RelayedPeer};
 use crate::participant::state::{ParticipantEffect, ParticipantState, WebSocketState};
-use starling_core::signal;
-use starling_core::signal::Message;
 use starling_media::command::MediaCommand;
 use starling_media::id::{ConnectionId, PeerId};
 use starling_media::sdp::{
@@ -13,6 +11,8 @@ use starling_media::sdp::{
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
+use starling_room_logic::signal;
+use starling_room_logic::signal::Message;
 use std::time::{Duration, Instant};
 
 /// The relay ends after this, and a client that has not switched resumes. libwebrtc rejects an address that it has pruned for

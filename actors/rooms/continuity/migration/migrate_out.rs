@@ -1,5 +1,5 @@
 //! Source of a migration, room actor: pauses participants, then exports their sessions and transfers them to the target. Steps
-//! 2 and 5 to 7 of the list in `mod.rs`; the steps between them are in `actors/core/host/stage.rs`.
+//! 2 and 5 to 7 of the list in `mod.rs`; the steps between them are in `actors/logic/room/host/stage.rs`.
 
 use crate::continuity::migration::wire::{
     AWAIT_ROOM_TIMEOUT, Call, MIGRATION, SessionTransfer, TRANSFER_TIMEOUT, TransferBatch,
@@ -11,11 +11,11 @@ use crate::room::state::RunningRoom;
 use crate::session::Successor;
 use futures_util::future::join_all;
 use starling_cluster::member::MemberId;
-use starling_core::continuity::wire::LateMessage;
-use starling_core::{RevokeOutcome, RoomInput};
 use starling_media::command::MediaCommand;
 use starling_media::id::PeerId;
 use starling_placement::Epoch;
+use starling_room_logic::continuity::wire::LateMessage;
+use starling_room_logic::{RevokeOutcome, RoomInput};
 use starling_runtime::calls::ask_within;
 use starling_runtime::clock;
 use starling_runtime::encoding::{decode, encode};

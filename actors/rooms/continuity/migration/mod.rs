@@ -7,10 +7,10 @@
 //!    changes. If the document does not arrive, placement cancels the migration.
 //! 2. **Pause** (source, `migrate_out.rs`, `pause_participants`): participants queue their clients' requests, for `PAUSE_MAX` at
 //!    most.
-//! 3. **Freeze** (source, `actors/core/host/stage.rs`, `freeze`): the room queues messages that would change it, and waits until the target has
+//! 3. **Freeze** (source, `actors/logic/room/host/stage.rs`, `freeze`): the room queues messages that would change it, and waits until the target has
 //!    the last version of the document. If that takes longer than `FREEZE_TIMEOUT`, placement cancels the migration. After
 //!    `thaw` the room and its participants handle everything that was queued.
-//! 4. **Commit** (source, `actors/core/host/stage.rs`, `served_elsewhere`): placement has made the target the host, where the room starts from the
+//! 4. **Commit** (source, `actors/logic/room/host/stage.rs`, `served_elsewhere`): placement has made the target the host, where the room starts from the
 //!    replica. The source keeps its last document for a while, in case the target is lost.
 //! 5. **Ask** (source, `migrate_out.rs`, `ask_target`; target, `serve.rs`): the target confirms that the room runs. If it does
 //!    not, or if the standby may still use checkpoints of the connections, all clients resume (step 10).
@@ -25,7 +25,7 @@
 //!    necessary, by new candidates. Firefox resumes instead, and restarts ICE on the imported connections
 //!    (`../awaited_connections.rs`). A client that has not switched when the relay ends resumes. The WebSocket follows by a
 //!    ticket (`migrate_in.rs`, `attach_websocket`), and its node repeats the requests that the source did not handle.
-//! 10. **Retire** (source, `actors/core/host/stage.rs`, `depart`): all other clients receive `Leave{RESUME}`. The source forwards
+//! 10. **Retire** (source, `actors/logic/room/host/stage.rs`, `depart`): all other clients receive `Leave{RESUME}`. The source forwards
 //!     their media for `LINGER`, and late data messages to the target. Then the room actor ends.
 //!
 //! A standby that continues connections from checkpoints, after the host was lost, uses steps 8 and 9 as well (`checkpoint/`).

@@ -10,11 +10,11 @@ use crate::participant::state::client_return::ClientReturn;
 use crate::participant::state::{
     OwnTrack, ParticipantState, Subscriber, Subscription, TOKEN_REFRESH_INTERVAL, Transport, WebSocketState,
 };
-use starling_core::signal::Message;
 use starling_media::command::MediaCommand;
 use starling_media::id::{PeerId, TrackKey};
 use starling_media::sdp::{SdpError, next_local_preference};
 use starling_protocol::livekit as lk;
+use starling_room_logic::signal::Message;
 use starling_runtime::blob::Blob;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;

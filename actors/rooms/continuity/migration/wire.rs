@@ -3,11 +3,11 @@
 
 use serde::{Deserialize, Serialize};
 use starling_cluster::messaging::Topic;
-use starling_core::continuity::wire::LateMessage;
 use starling_media::codec::{Codec, ExtensionIds, SendSection};
 use starling_media::id::{PeerId, TrackKey};
 use starling_media::sdp::{Answerer, LocalTransport, Offerer, PublishedTrack};
 use starling_placement::Epoch;
+use starling_room_logic::continuity::wire::LateMessage;
 use starling_runtime::blob::Blob;
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
@@ -67,7 +67,7 @@ pub struct SessionTransfer {
     pub sid: String,
     /// Secret by which the client's WebSocket finds the session at the target.
     pub ticket: u64,
-    /// Open data channels to the client, as indices into [`starling_core::continuity::wire::CHANNELS`].
+    /// Open data channels to the client, as indices into [`starling_room_logic::continuity::wire::CHANNELS`].
     #[serde(rename = "open")]
     pub open_channels: Vec<u8>,
     pub publisher: PeerTransfer,

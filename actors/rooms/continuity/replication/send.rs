@@ -7,9 +7,9 @@ use serde::Serialize;
 use starling_cluster::limits::BODY_BYTES_MAX;
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{CastError, Topic, Urgency};
-use starling_core::continuity::wire::{Call, Message};
-use starling_core::{Document, Failure, MergeSource};
 use starling_placement::Epoch;
+use starling_room_logic::continuity::wire::{Call, Message};
+use starling_room_logic::{Document, Failure, MergeSource};
 use starling_runtime::encoding::{WireError, encode};
 
 /// Bodies of [`Message`] (casts) and [`Call`].

@@ -1,7 +1,7 @@
 //! Tracks whose subscriptions are delayed because their client rejoins.
 
-use starling_core::TrackFacts;
 use starling_protocol::livekit::client_info::Sdk;
+use starling_room_logic::TrackFacts;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 

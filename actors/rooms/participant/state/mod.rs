@@ -9,11 +9,6 @@ use crate::participant::negotiate::{codec_policy, new_offerer};
 use crate::participant::state::client_return::ClientReturn;
 use crate::participant::state::deferred_subscriptions::DeferredSubscriptions;
 use crate::participant::state::relayed_peer::RelayedPeer;
-use starling_core::signal::Message;
-use starling_core::{
-    DisabledCodecs, FromEndpoint, MediaSettings, Resume, RoomsConfig, SessionOrigin, SessionStart, ToEndpoint,
-    TokenValues, TrackFacts, is_waiting, permission, signal,
-};
 use starling_media::codec::{Candidate, Channels, Codec, ExtensionIds, IceCredentials, SendSection};
 use starling_media::command::{MediaCommand, Preference, Quality, VideoLimit};
 use starling_media::id::{PeerId, RoomKey, TrackKey};
@@ -26,6 +21,11 @@ use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
 use starling_protocol::response::EncodedResponse;
 use starling_protocol::token::Claims;
+use starling_room_logic::signal::Message;
+use starling_room_logic::{
+    DisabledCodecs, FromEndpoint, MediaSettings, Resume, RoomsConfig, SessionOrigin, SessionStart, ToEndpoint,
+    TokenValues, TrackFacts, is_waiting, permission, signal,
+};
 use starling_runtime::clock::Calendar;
 use starling_runtime::ids::{Ids, Numbers};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};

@@ -13,11 +13,6 @@ mod video;
 
 use super::state::{ParticipantEffect, ParticipantState};
 use crate::participant::state::SessionPlace;
-use starling_core::signal::Message;
-use starling_core::{
-    DisabledCodecs, FromEndpoint, Join, ParticipantRecord, Resume, RoomsConfig, SessionOrigin, SessionStart,
-    ToEndpoint, TokenSigner, TrackFacts,
-};
 use starling_media::codec::{Codec, IceCredentials, Kind};
 use starling_media::command::{MediaCommand, MediaEvent, PeerEnd};
 use starling_media::id::{PeerId, RoomKey, TrackKey};
@@ -27,6 +22,11 @@ use starling_protocol::livekit as lk;
 use starling_protocol::livekit::leave_request::Action;
 use starling_protocol::livekit::signal_request::Message as Request;
 use starling_protocol::token::{Claims, VideoGrants};
+use starling_room_logic::signal::Message;
+use starling_room_logic::{
+    DisabledCodecs, FromEndpoint, Join, ParticipantRecord, Resume, RoomsConfig, SessionOrigin, SessionStart,
+    ToEndpoint, TokenSigner, TrackFacts,
+};
 use starling_runtime::clock::Calendar;
 use starling_runtime::ids::Numbers;
 use std::sync::Arc;
@@ -102,7 +102,7 @@ impl Client {
         let join = join("room", "alice");
         let info = lk::ParticipantInfo {
             sid: "PA_alice".into(),
-            permission: Some(starling_core::permission::from_grants(&join.claims.video)),
+            permission: Some(starling_room_logic::permission::from_grants(&join.claims.video)),
             ..Default::default()
         };
 

@@ -5,7 +5,7 @@ use crate::continuity::migration::session_migration::RESUME_ELSEWHERE_GRACE;
 use crate::participant::early_offer::RESTART_OFFER_WAIT;
 use crate::participant::leave::JOIN_TIMEOUT;
 use crate::participant::restore::SYNC_STATE_WAIT;
-use starling_core::{ParticipantRecord, SessionStart};
+use starling_room_logic::{ParticipantRecord, SessionStart};
 use std::collections::BTreeMap;
 
 const PUBLISHER_THERE: PeerId = PeerId(11);
@@ -115,7 +115,7 @@ fn the_first_record_equals_the_one_that_the_room_creates() {
     config.ice_lite = true;
     assert_eq!(
         client.state.record(),
-        starling_core::first_record(&join, &config, starling_core::MediaSettings::default())
+        starling_room_logic::first_record(&join, &config, starling_room_logic::MediaSettings::default())
     );
 }
 

@@ -3,7 +3,7 @@
 use super::*;
 use crate::participant::state::TOKEN_VALIDITY_MIN_S;
 
-pub(super) fn resume_with(change: impl FnOnce(&mut starling_core::Join)) -> Resume {
+pub(super) fn resume_with(change: impl FnOnce(&mut starling_room_logic::Join)) -> Resume {
     let mut join = join("room", "alice");
     change(&mut join);
     Resume { claims: join.claims, parameters: join.parameters, updates: Vec::new() }

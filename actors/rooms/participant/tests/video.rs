@@ -1,8 +1,8 @@
 //! Video tracks: layers, codecs, and their descriptions for other participants.
 
 use super::*;
-use starling_core::legacy;
 use starling_protocol::livekit::video_layer::Mode;
+use starling_room_logic::legacy;
 
 /// A camera of 720p in three layers, as livekit-client announces it.
 pub(super) fn camera(codecs: &[(&str, &str)]) -> lk::AddTrackRequest {

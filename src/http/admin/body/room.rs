@@ -3,9 +3,9 @@
 use crate::http::admin::whole_room::WholeRoom;
 use serde::Serialize;
 use starling_cluster::View;
-use starling_core::{ParticipantSnapshot, RoomSnapshot};
 use starling_node::ParticipantQuality;
 use starling_protocol::subroom::root_of;
+use starling_room_logic::{ParticipantSnapshot, RoomSnapshot};
 use utoipa::ToSchema;
 
 /// Rooms of the cluster.

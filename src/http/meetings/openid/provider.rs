@@ -170,7 +170,7 @@ impl Provider {
         if let Some(client) = self.client.get() {
             return Ok(client);
         }
-        let built = starling_certificates::http_client().timeout(REQUEST_TIMEOUT).redirect(redirect::Policy::none());
+        let built = starling_http_client::http_client().timeout(REQUEST_TIMEOUT).redirect(redirect::Policy::none());
         let client =
             built.build().map_err(|source| ProviderError::Request { url: self.config.issuer.clone(), source })?;
         Ok(self.client.get_or_init(|| client))

@@ -1,0 +1,205 @@
+//! One meeting, from its `create` to the deletion of its recording. Copies that have merged the same changes are equal.
+
+use super::failure::Failure;
+use super::request::{Request, hash};
+use super::settings::{Settings, random_key};
+use super::xml::Xml;
+use aws_lc_rs::digest::SHA256;
+use serde::{Deserialize, Serialize};
+use starling_meeting::application_rooms::{KEY_DIGITS, ROOM_PREFIX, id_of_room};
+use starling_tables::Version;
+use std::collections::BTreeMap;
+
+/// Length of an id or a name.
+const TEXT_CHARS_MAX: usize = 256;
+
+/// The last step that is complete.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(super) enum Stage {
+    #[default]
+    Open,
+    Ended,
+    /// The callbacks about the end are queued.
+    Announced,
+    /// So is the attendance.
+    Reported,
+    /// So is the callback about the recording, if there is one.
+    Closed,
+    /// The recording is deleted, or there was none.
+    Deleted,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Meeting {
+    /// `internalMeetingID` and `recordID`: the [`key`] and the time of the creation.
+    pub(super) id: String,
+    pub(super) origin: Origin,
+    pub(super) stage: Stage,
+    /// `None` once the meeting is closed.
+    pub(super) settings: Option<Box<Settings>>,
+    /// Unix times in milliseconds: of the first join, of the end, and of the last visit to the lobby or the deletion.
+    pub(super) started_ms: Option<i64>,
+    pub(super) ended_ms: Option<i64>,
+    pub(super) used_ms: i64,
+    pub(super) documents: BTreeMap<String, Document>,
+    /// A removed value is `None`.
+    pub(super) metadata: BTreeMap<String, (Version, Option<String>)>,
+    pub(super) is_unpublished: (Version, bool),
+    pub(super) participants: usize,
+    /// The files of the recording, in their order. A restart of all nodes begins another one.
+    pub(super) parts: Vec<Part>,
+}
+
+/// The values that never change.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Origin {
+    pub(super) application: String,
+    /// `meetingID`.
+    pub(super) external_id: String,
+    pub(super) name: String,
+    pub(super) created_ms: i64,
+    /// The secret in the links to the recording.
+    pub(super) playback_key: String,
+}
+
+/// Slides from the application.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(super) struct Document {
+    pub(super) content: Content,
+    pub(super) name: String,
+    pub(super) is_current: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(super) enum Content {
+    /// The address from which it has to be fetched.
+    Url(String),
+    /// The reason why that has failed.
+    Problem(String),
+    /// The id of its chat file.
+    File(String),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(super) struct Part {
+    pub(super) egress_id: String,
+    pub(super) duration_ms: u64,
+    pub(super) bytes: u64,
+}
+
+/// The start of the ids of all meetings that an application has created with one `meetingID`.
+pub(super) fn key(application: &str, external_id: &str) -> String {
+    hash(&SHA256, &format!("{}:{application}{external_id}", application.len()))[..KEY_DIGITS].into()
+}
+
+/// Whether a room has the name of one that `create` makes.
+#[must_use]
+pub fn is_meeting_room(room: &str) -> bool {
+    id_of_room(room).is_some()
+}
+
+impl Meeting {
+    pub(super) fn read(request: &Request, created_ms: i64) -> Result<Self, Failure> {
+        let external_id = request.required("meetingID")?;
+        let name = request.get("name").unwrap_or(external_id);
+        if [external_id, name].iter().any(|text| text.chars().count() > TEXT_CHARS_MAX) {
+            return Err(Failure::invalid(format!("meetingID and name may have {TEXT_CHARS_MAX} characters")));
+        }
+        if external_id.contains(|letter: char| letter == ',' || letter.is_control()) {
+            return Err(Failure::invalid("meetingID must not contain commas or control characters"));
+        }
+
+        Ok(Self {
+            id: format!("{}-{created_ms}", key(&request.application, external_id)),
+            origin: Origin {
+                application: request.application.clone(),
+                external_id: external_id.into(),
+                name: name.into(),
+                created_ms,
+                playback_key: random_key(),
+            },
+            settings: Some(Box::new(Settings::read(request, name)?)),
+            used_ms: created_ms,
+            metadata: request.metadata()?.into_iter().map(|(name, value)| (name, ((0, 0), Some(value)))).collect(),
+            ..Self::default()
+        })
+    }
+
+    pub(super) fn key(&self) -> &str {
+        self.id.get(..KEY_DIGITS).unwrap_or_default()
+    }
+
+    /// Each meeting has a room of its own, so no token leads into a later meeting with the same `meetingID`.
+    pub(super) fn room(&self) -> String {
+        format!("{ROOM_PREFIX}{}", self.id)
+    }
+
+    pub(super) fn settings(&self) -> &Settings {
+        static NONE: std::sync::LazyLock<Settings> = std::sync::LazyLock::new(Settings::default);
+        self.settings.as_deref().unwrap_or(&NONE)
+    }
+
+    pub(super) fn metadata(&self) -> BTreeMap<&str, &str> {
+        self.metadata.iter().filter_map(|(name, (_, value))| Some((name.as_str(), value.as_deref()?))).collect()
+    }
+
+    pub(super) fn metadata_xml(&self) -> Xml {
+        self.metadata().into_iter().fold(Xml::default(), |xml, (name, value)| xml.text(name, value))
+    }
+
+    /// Applications rename a recording in its metadata.
+    pub(super) fn recording_title(&self) -> &str {
+        let metadata = self.metadata();
+        let names = ["bbb-recording-name", "recording-name", "name"];
+        names
+            .iter()
+            .find_map(|name| metadata.get(name).copied().filter(|it| !it.is_empty()))
+            .unwrap_or(&self.origin.name)
+    }
+
+    pub(super) fn playback_path(&self, part: &Part) -> String {
+        format!("/r/{}/{}", part.egress_id, self.origin.playback_key)
+    }
+
+    pub(super) fn start_ms(&self) -> i64 {
+        self.started_ms.unwrap_or(self.origin.created_ms)
+    }
+
+    pub(super) fn merge(&mut self, other: Self) {
+        let earlier = |one: Option<i64>, other: Option<i64>| one.into_iter().chain(other).min();
+        self.stage = self.stage.max(other.stage);
+        self.used_ms = self.used_ms.max(other.used_ms);
+
+        if self.stage == Stage::Deleted {
+            *self = Self { id: other.id, stage: self.stage, used_ms: self.used_ms, ..Self::default() };
+            return;
+        }
+
+        self.id = other.id;
+        keep_greater(&mut self.origin, other.origin);
+        keep_greater(&mut self.settings, other.settings);
+        keep_greater(&mut self.is_unpublished, other.is_unpublished);
+        keep_greater(&mut self.participants, other.participants);
+        keep_greater(&mut self.parts, other.parts);
+        self.started_ms = earlier(self.started_ms, other.started_ms);
+        self.ended_ms = earlier(self.ended_ms, other.ended_ms);
+
+        for (name, value) in other.metadata {
+            keep_greater(self.metadata.entry(name).or_default(), value);
+        }
+        for (id, document) in other.documents {
+            keep_greater(self.documents.entry(id).or_insert_with(|| document.clone()), document);
+        }
+        if self.stage == Stage::Closed {
+            (self.settings, self.documents) = Default::default();
+        }
+    }
+}
+
+fn keep_greater<T: Ord>(own: &mut T, other: T) {
+    if other > *own {
+        *own = other;
+    }
+}

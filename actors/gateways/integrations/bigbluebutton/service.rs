@@ -1,0 +1,281 @@
+//! This node's copy of the table, and the agreement on the open meeting of a `meetingID`.
+
+use super::auditor::Auditor;
+use super::failure::Failure;
+use super::meeting::{Meeting, Stage, key};
+use super::request::Request;
+use super::table::{MeetingTable, Row};
+use aws_lc_rs::digest::{SHA256, digest};
+use futures_util::future::try_join_all;
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use starling_backoff::Backoff;
+use starling_cluster::member::MemberId;
+use starling_cluster::messaging::{IncomingMessage, MessageHandler, Topic, Unreadable};
+use starling_cluster::{Isolation, View};
+use starling_node::Rooms;
+use starling_protocol::keys::KeyRing;
+use starling_protocol::limits::Limits;
+use starling_runtime::calls::Unavailable;
+use starling_runtime::clock;
+use starling_runtime::live_setting::LiveSetting;
+use starling_runtime::node_calls::{answer, other_nodes};
+use starling_storage::GuardedClient;
+use starling_tables::{Calls, ExportedTable, Registry, Table};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+
+/// Topic of [`Call`].
+const CALLS: Topic = Topic(0x1101);
+const CALL_TIMEOUT: Duration = Duration::from_secs(1);
+/// Time in which a lost supervisor has to be replaced. Greenlight waits 10 s for an answer.
+const DECISION_TIMEOUT: Duration = Duration::from_secs(8);
+const BACKOFF: Backoff = Backoff::from_millis(50, 400);
+/// Time for which a meeting waits for the storage. After it, the meeting goes on with the copies in all nodes' memory.
+const STORAGE_WAIT: Duration = Duration::from_secs(1);
+
+/// Calls of other nodes about the table, and for the decisions of this node.
+#[derive(Debug)]
+pub struct Inboxes(Calls, Calls);
+
+/// Takes the calls for this service out of the messages of other nodes.
+#[must_use]
+pub fn divert_calls(rest: Arc<dyn MessageHandler>) -> (Arc<dyn MessageHandler>, Inboxes) {
+    let (rest, table) = starling_tables::divert_calls(MeetingTable::TOPIC, rest);
+    let (rest, decisions) = starling_tables::divert_calls(CALLS, rest);
+    (rest, Inboxes(table, decisions))
+}
+
+/// Settings of the service.
+#[derive(Debug)]
+pub struct Options {
+    /// Shared secrets by application.
+    pub secrets: KeyRing,
+    /// API keys, the first of which signs the participants' tokens.
+    pub keys: LiveSetting<KeyRing>,
+    /// Limits of names.
+    pub limits: LiveSetting<Limits>,
+    /// `room.auto_create`.
+    pub auto_create: bool,
+    /// The number for dial-in, if there is one.
+    pub dial_number: Option<String>,
+    /// The client for addresses that applications name.
+    pub client: GuardedClient,
+    /// Whether the node has started without the others.
+    pub isolation: Option<Isolation>,
+    /// The audit trail.
+    pub auditor: Arc<dyn Auditor>,
+}
+
+/// A request to another node.
+#[derive(Debug, Serialize, Deserialize)]
+enum Call {
+    Decide(Box<Question>),
+    /// Fetch a document for a supervisor whose disk is full.
+    Fetch {
+        meeting: String,
+        document: String,
+    },
+}
+
+/// Asks for the open meeting with a key. If there is none, the candidate becomes it.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct Question {
+    key: String,
+    candidate: Option<Meeting>,
+}
+
+/// The meetings of all applications. Every node runs the service, also without secrets.
+#[derive(Debug)]
+pub struct BigBlueButton {
+    pub(super) registry: Registry<MeetingTable>,
+    pub(super) rooms: Rooms,
+    pub(super) options: Options,
+    deciding: Mutex<()>,
+}
+
+impl BigBlueButton {
+    /// Starts the service, which runs for as long as its tasks.
+    pub fn start(rooms: Rooms, options: Options, mut inboxes: Inboxes, tasks: &mut JoinSet<()>) -> Arc<Self> {
+        let registry = Registry::new(Arc::clone(&rooms.context().cluster), &rooms.context().storage);
+        let service = Arc::new(Self { registry, rooms, options, deciding: Mutex::default() });
+        let this = Arc::clone(&service);
+        tasks.spawn(async move {
+            let serve = async {
+                let mut downloads = JoinSet::new();
+                loop {
+                    tokio::select! {
+                        Some(call) = inboxes.0.recv() => this.registry.serve(call),
+                        Some(call) = inboxes.1.recv() => this.serve(call, &mut downloads),
+                        Some(_) = downloads.join_next() => {}
+                        else => break,
+                    }
+                }
+            };
+            tokio::join!(serve, this.registry.run());
+        });
+
+        tasks.spawn(Arc::clone(&service).supervise_all());
+        tasks.spawn(Arc::clone(&service).forget_deleted_recordings());
+        service
+    }
+
+    /// The table, for backups.
+    pub fn table(&self) -> &dyn ExportedTable {
+        &self.registry
+    }
+
+    pub(super) fn view(&self) -> Arc<View> {
+        Arc::clone(&self.rooms.view().borrow())
+    }
+
+    /// The node that decides about the meetings with a key, by rendezvous hashing.
+    pub(super) fn supervisor(&self, key: &str) -> MemberId {
+        let view = self.view();
+        let able = view.living().filter(|it| it.metadata.as_ref().is_some_and(|it| it.has_integrations));
+        let score = |id: &&MemberId| digest(&SHA256, format!("{}{key}", id.node_id).as_bytes()).as_ref().to_vec();
+        able.map(|it| &it.id).max_by_key(score).unwrap_or(&view.me).clone()
+    }
+
+    pub(super) fn supervises(&self, meeting: &Meeting) -> bool {
+        self.supervisor(meeting.key()) == self.rooms.context().me
+    }
+
+    pub(super) fn get(&self, id: &str) -> Option<Meeting> {
+        self.registry.table().get(id).cloned()
+    }
+
+    /// The open meeting that a call names. Its creation may not have reached this node yet.
+    pub(super) async fn find(&self, request: &Request) -> Result<Option<Meeting>, Failure> {
+        let key = key(&request.application, request.required("meetingID")?);
+        if let Some(meeting) = self.registry.table().open(&key) {
+            return Ok(Some(meeting));
+        }
+        if let Some(meeting) = in_time(self.decision(&Question { key: key.clone(), candidate: None })).await? {
+            self.registry.publish(Row::Meeting(meeting.into())).await;
+        }
+        Ok(self.registry.table().open(&key))
+    }
+
+    pub(super) async fn require(&self, request: &Request) -> Result<Meeting, Failure> {
+        self.find(request).await?.ok_or_else(|| Failure::new("notFound", "no meeting with this meetingID is open"))
+    }
+
+    /// Opens a meeting on all nodes, unless one with its key is open. Returns the open one.
+    pub(super) async fn open(&self, candidate: Meeting) -> Result<Meeting, Unavailable> {
+        let question = Question { key: candidate.key().into(), candidate: Some(candidate) };
+        let opening = async {
+            loop {
+                if let Some(mut meeting) = self.decision(&question).await {
+                    // The supervisor may have missed its end.
+                    self.get(&meeting.id).into_iter().for_each(|known| meeting.merge(known));
+                    self.save(meeting.clone()).await;
+                    if meeting.stage == Stage::Open {
+                        return meeting;
+                    }
+                }
+                sleep(BACKOFF.next(Duration::ZERO)).await;
+            }
+        };
+        in_time(opening).await
+    }
+
+    /// Asks until the supervisor or its successor answers.
+    async fn decision(&self, question: &Question) -> Option<Meeting> {
+        let mut pause = Duration::ZERO;
+        loop {
+            if let Some(decision) = self.ask(question).await {
+                return decision;
+            }
+            pause = BACKOFF.next(pause);
+            sleep(pause).await;
+        }
+    }
+
+    /// `None` without an answer.
+    async fn ask(&self, question: &Question) -> Option<Option<Meeting>> {
+        let supervisor = self.supervisor(&question.key);
+        if supervisor == self.rooms.context().me {
+            return self.decide(question);
+        }
+        self.send(&supervisor, &Call::Decide(question.clone().into())).await
+    }
+
+    /// Returns whether another node has begun to fetch a document.
+    pub(super) async fn delegate_fetch(&self, meeting: &Meeting, document: &str) -> bool {
+        let call = Call::Fetch { meeting: meeting.id.clone(), document: document.into() };
+        for node in other_nodes(&*self.rooms.context().cluster) {
+            if self.send(&node, &call).await.is_some() {
+                return true;
+            }
+        }
+        false
+    }
+
+    async fn send(&self, to: &MemberId, call: &Call) -> Option<Option<Meeting>> {
+        let body = serde_json::to_vec(call).ok()?.into();
+        serde_json::from_slice(&self.rooms.context().cluster.call(to, CALLS, body, CALL_TIMEOUT).await.ok()?).ok()
+    }
+
+    fn serve(self: &Arc<Self>, call: IncomingMessage, downloads: &mut JoinSet<()>) {
+        let result = serde_json::from_slice(&call.body).ok().and_then(|call| match call {
+            Call::Decide(question) => self.decide(&question),
+            Call::Fetch { meeting, document } => {
+                let is_able =
+                    |it: &Meeting| it.documents.contains_key(&document) && self.rooms.objects().has_room_for_file();
+                let this = Arc::clone(self);
+                let meeting = self.get(&meeting).filter(is_able)?;
+                downloads.spawn(async move { this.fetch_here(meeting, document).await });
+                Some(None)
+            }
+        });
+        let body = result.and_then(|result| serde_json::to_vec(&result).ok());
+
+        answer(call.reply, body.map(Into::into).ok_or_else(|| Unreadable { why: "this node cannot do that".into() }));
+    }
+
+    fn decide(&self, question: &Question) -> Option<Option<Meeting>> {
+        let _deciding = self.deciding.lock();
+        self.registry.is_complete().then_some(())?;
+        let open = self.registry.table().open(&question.key);
+        let add = |candidate: &Meeting| _ = self.registry.merge(vec![Row::Meeting(candidate.clone().into())]);
+        Some(open.or_else(|| question.candidate.clone().inspect(add)))
+    }
+
+    /// Changes a meeting on all nodes. A failing storage does not stop a lesson.
+    pub(super) async fn save(&self, meeting: Meeting) {
+        let id = meeting.id.clone();
+        self.registry.publish(Row::Meeting(meeting.into())).await;
+        if timeout(STORAGE_WAIT, self.registry.store()).await != Ok(true) {
+            tracing::warn!(meeting = id, "a change of a meeting is not stored yet");
+        }
+    }
+
+    /// Changes rows on all nodes, and fails unless they are stored.
+    pub(super) async fn store(&self, rows: &[Row]) -> Result<(), Unavailable> {
+        self.registry.publish_all(rows).await;
+        let reason = "the change is not stored yet, because the storage fails";
+        self.registry.store().await.then_some(()).ok_or_else(|| Unavailable::new(reason))
+    }
+
+    /// Refuses addresses to which nodes must not connect.
+    pub(super) async fn check_addresses(&self, urls: Vec<String>) -> Result<(), Failure> {
+        let checks = urls.into_iter().map(|url| async move {
+            let url = url::Url::parse(&url).map_err(Failure::invalid)?;
+            let refused =
+                |error| Failure::new("addressRefused", format!("{}: {error}", url.host_str().unwrap_or_default()));
+            self.options.client.check(&url).await.map_err(refused)
+        });
+        try_join_all(checks).await.map(drop)
+    }
+}
+
+async fn in_time<T>(decision: impl Future<Output = T>) -> Result<T, Unavailable> {
+    timeout(DECISION_TIMEOUT, decision).await.map_err(|_| Unavailable::new("the meeting's node does not answer"))
+}
+
+pub(super) fn now_ms() -> i64 {
+    clock::calendar().unix_ms
+}

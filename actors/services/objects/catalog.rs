@@ -1,0 +1,151 @@
+//! The table of all objects, with indexes by time and by room.
+
+use crate::entry::{Entry, TranscriptState};
+use crate::keys::{Kind, room_tag};
+use starling_cluster::messaging::Topic;
+use starling_tables::Table;
+use std::borrow::Cow;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::Hash;
+use std::ops::Bound::{Excluded, Unbounded};
+use std::sync::Arc;
+
+/// Topic of the calls about the catalog.
+pub const CATALOG: Topic = Topic(0x0f00);
+/// Time for which a tombstone is kept. A disk that was away for longer brings its objects back.
+const TOMBSTONE_KEPT_MS: i64 = 90 * 24 * 3_600_000;
+
+/// A place in a list: the time and the id of an entry.
+pub type Position = (i64, String);
+
+/// All objects of the cluster. Only `entry` and `after` return tombstones.
+#[derive(Debug, Default)]
+pub struct Catalog {
+    entries: BTreeMap<Arc<str>, Box<Entry>>,
+    by_time: BTreeSet<(Kind, i64, Arc<str>)>,
+    by_room: BTreeSet<(u128, Arc<str>)>,
+    pending_transcripts: BTreeSet<Arc<str>>,
+    /// Entries that were merged since this node last compared them with its disk.
+    unchecked: RefCell<BTreeSet<Arc<str>>>,
+}
+
+impl Catalog {
+    /// An object that exists.
+    pub fn get(&self, id: &str) -> Option<&Entry> {
+        self.entry(id).filter(|entry| !entry.is_deleted())
+    }
+
+    /// Whether an object was deleted.
+    pub fn is_deleted(&self, id: &str) -> bool {
+        self.entry(id).is_some_and(Entry::is_deleted)
+    }
+
+    /// The objects of a kind before a position, the newest first.
+    pub fn newest(&self, kind: Kind, (time_ms, id): &Position) -> impl Iterator<Item = &Entry> + use<'_> {
+        let range = self.by_time.range((kind, i64::MIN, "".into())..(kind, *time_ms, id.as_str().into()));
+        range.rev().filter_map(|(.., id)| self.entry(id))
+    }
+
+    /// The objects of all rooms that have had this name.
+    pub fn of_room(&self, room: &str) -> impl Iterator<Item = &Entry> + use<'_> {
+        let tag = room_tag(room);
+        self.by_room.range((tag, "".into())..).take_while(move |it| it.0 == tag).filter_map(|(_, id)| self.entry(id))
+    }
+
+    /// The ids of the recordings that wait for their transcripts.
+    pub fn pending_transcripts(&self) -> &BTreeSet<Arc<str>> {
+        &self.pending_transcripts
+    }
+
+    /// The connection logs of a report, or the transcripts of a recording.
+    pub fn parts_of(&self, sid: &str) -> impl Iterator<Item = &Entry> + use<'_> {
+        let prefix = format!("{sid}-");
+        self.after(&prefix).take_while(move |entry| entry.id.starts_with(&prefix)).filter(|entry| !entry.is_deleted())
+    }
+
+    /// The entries whose ids come after this one.
+    pub fn after(&self, id: &str) -> impl Iterator<Item = &Entry> + use<'_> {
+        self.entries.range::<str, _>((Excluded(id), Unbounded)).map(|(_, entry)| &**entry)
+    }
+
+    /// The number of entries and tombstones.
+    pub(crate) fn len(&self) -> usize {
+        self.entries.len()
+    }
+
+    pub(crate) fn set_unchecked(&self, id: &str) {
+        self.unchecked.borrow_mut().extend(self.entries.get_key_value(id).map(|(id, _)| Arc::clone(id)));
+    }
+
+    pub(crate) fn take_unchecked(&self) -> BTreeSet<Arc<str>> {
+        self.unchecked.take()
+    }
+
+    fn take(&mut self, id: &str) -> Option<Box<Entry>> {
+        let (id, entry) = self.entries.remove_entry(id)?;
+        self.by_time.remove(&(entry.kind(), entry.about.time_ms, Arc::clone(&id)));
+        self.pending_transcripts.remove(&id);
+        self.by_room.remove(&(entry.room_tag(), id));
+        Some(entry)
+    }
+}
+
+impl Table for Catalog {
+    type Entry = Entry;
+
+    const NAME: &str = "recordings, files and reports";
+    const TOPIC: Topic = CATALOG;
+    const KEY: &str = "objects";
+    const BATCH_MAX: usize = 200;
+
+    fn id(entry: &Entry) -> Cow<'_, str> {
+        Cow::from(&entry.id)
+    }
+
+    fn versions(entry: &Entry) -> impl Hash {
+        entry
+    }
+
+    fn has_expired(entry: &Entry, now_ms: i64) -> bool {
+        entry.is_deleted() && entry.deleted_ms < now_ms - TOMBSTONE_KEPT_MS
+    }
+
+    fn entries(&self) -> impl Iterator<Item = &Entry> {
+        self.after("")
+    }
+
+    fn entry(&self, id: &str) -> Option<&Entry> {
+        self.entries.get(id).map(|entry| &**entry)
+    }
+
+    fn merge(&mut self, other: Entry) {
+        // A later version may have further kinds.
+        if !other.is_valid() || self.entry(&other.id) == Some(&other) {
+            return;
+        }
+
+        let id: Arc<str> = other.id.as_str().into();
+        let mut entry = self.take(&id).unwrap_or_else(|| Box::new(Entry { id: other.id.clone(), ..Entry::default() }));
+        entry.merge(other);
+
+        if !entry.is_deleted() {
+            self.by_time.insert((entry.kind(), entry.about.time_ms, Arc::clone(&id)));
+            self.by_room.insert((entry.room_tag(), Arc::clone(&id)));
+        }
+
+        if entry.transcript.is_some_and(|job| job.state == TranscriptState::Pending) {
+            self.pending_transcripts.insert(Arc::clone(&id));
+        }
+        self.unchecked.get_mut().insert(Arc::clone(&id));
+        self.entries.insert(id, entry);
+    }
+
+    fn remove(&mut self, id: &str) {
+        self.take(id);
+    }
+
+    fn excess(&self) -> Vec<String> {
+        Vec::new()
+    }
+}

@@ -1,0 +1,109 @@
+//! Tests of the catalog and of the decisions about copies. `chaos/disks` runs the rest.
+
+use crate::catalog::Catalog;
+use crate::entry::{Content, CopyState, Description, Entry, Person};
+use crate::keys::{Kind, id_of, recording_key, report_key, room_folder};
+use crate::plan::{Nodes, Shortage, Verdict, Work, judge};
+use rand::prelude::*;
+use starling_cluster::SingleNode;
+use starling_cluster::member::{BootId, MemberId, NodeMetadata};
+use starling_cluster::messaging::ClusterHandle;
+use starling_tables::Table;
+use std::sync::Arc;
+use std::time::Duration;
+
+fn held(key: String, holders: &[&str]) -> Entry {
+    let content = Some(Content { version: 1, bytes: 5, checksum: Some(7), erasures: 0 });
+    let entry = Entry { content, ..Entry::new(key, Description::default()) };
+    holders.iter().fold(entry, |entry, holder| entry.claimed(holder, CopyState::Held(7), 1))
+}
+
+fn recording(holders: &[&str]) -> Entry {
+    held(recording_key("EG_000000000000"), holders)
+}
+
+/// The view of the first node, some time after its start.
+fn nodes(living: &[&str], after_s: u64) -> Nodes {
+    let views = living.iter().map(|name| {
+        let id = MemberId { node_id: (*name).to_owned().try_into().unwrap(), boot_id: BootId::after(None, 1) };
+        (**SingleNode::new(NodeMetadata::new(id)).view().borrow()).clone()
+    });
+    let view = views.reduce(|mut all, other| {
+        all.members.extend(other.members);
+        all
+    });
+    let view = Arc::new(view.unwrap());
+    let start = starling_runtime::clock::now();
+    let mut nodes = Nodes::new(Arc::clone(&view), false, start);
+    nodes.update(view, start + Duration::from_secs(after_s));
+
+    nodes
+}
+
+#[test]
+fn changes_merge_to_the_same_entry_in_any_order() {
+    for seed in 0..200 {
+        let mut random = StdRng::seed_from_u64(seed);
+        let mut change = |_| {
+            let [version, holder, person, erased] = [5, 20, 30, 60].map(|end| random.random_range(0..end));
+            let mut entry = recording(&[]).claimed(&holder.to_string(), CopyState::Held(person as u32), version);
+            entry.about.version = version;
+            entry.about.time_ms = holder;
+            [entry.people, entry.erased] = [person, erased].map(|it| vec![Person::named(&it.to_string())]);
+            if random.random_ratio(1, 100) { entry.deleted(version + 1) } else { entry }
+        };
+
+        let mut changes: Vec<Entry> = (0..30).map(&mut change).collect();
+        let mut merged = || {
+            changes.shuffle(&mut random);
+            let mut catalog = Catalog::default();
+            changes.iter().chain(&changes[..5]).for_each(|change| catalog.merge(change.clone()));
+            let listed = catalog.newest(Kind::Recording, &(i64::MAX, String::new())).count();
+            assert_eq!(listed, usize::from(!catalog.is_deleted("EG_000000000000")));
+            Vec::from_iter(catalog.entries().cloned())
+        };
+        assert_eq!(merged(), merged(), "seed {seed}");
+    }
+}
+
+#[test]
+fn only_keys_of_objects_have_an_id() {
+    for key in ["tables.redb", "recordings/../result", "uploads/../FI_000000000000/a", "reports/EG_000000000000.json"] {
+        assert_eq!(id_of(key), None, "{key}");
+    }
+    let tombstone = held(format!("{}/FI_000000000000/salaries.pdf", room_folder("board")), &["a"]).deleted(1);
+    assert!(tombstone.is_valid() && !format!("{tombstone:?}").contains("salaries"));
+}
+
+#[test]
+fn a_changed_file_is_damaged_unless_it_may_be_a_version_of_a_report() {
+    let verdicts = [None, Some((5, 7)), Some((5, 8)), Some((4, 7))].map(|found| judge(&recording(&["a"]), "a", found));
+    assert_eq!(verdicts, [Verdict::Absent, Verdict::Good(7), Verdict::Damaged, Verdict::Damaged]);
+    let report = held(report_key("RM_000000000000"), &["a", "b"]);
+    assert_eq!(judge(&report, "a", Some((6, 8))), Verdict::Damaged);
+    assert_eq!(judge(&report.claimed("a", CopyState::Held(8), 2), "a", Some((6, 8))), Verdict::OtherVersion);
+}
+
+#[test]
+fn recordings_wait_for_a_reboot_but_not_for_an_emptied_disk() {
+    let entry = recording(&["a", "b"]);
+    let early = nodes(&["a", "c"], 299);
+    assert_eq!((early.work(&entry, false), early.shortage(&entry)), (None, Some(Shortage::OneCopy)));
+    assert_eq!(nodes(&["a", "c"], 300).work(&entry, false), Some(Work::Copy));
+    assert_eq!(nodes(&["c"], 0).shortage(&entry), Some(Shortage::NoCopy));
+    assert_eq!(nodes(&["a", "b"], 0).work(&entry.claimed("b", CopyState::Missing, 2), false), Some(Work::Copy));
+    assert_eq!(nodes(&["a"], 0).shortage(&recording(&["a"])), None);
+}
+
+#[test]
+fn one_wrong_clock_expires_only_its_own_copy() {
+    let entry = recording(&["a", "b"]);
+    assert_eq!(nodes(&["c", "a", "b"], 999).work(&entry, true), None);
+    assert_eq!(nodes(&["a", "b"], 999).work(&entry, true), Some(Work::Expire));
+    let entry = entry.claimed("a", CopyState::Expired, 2);
+    assert_eq!(nodes(&["a", "b"], 999).work(&entry, true), None);
+    assert_eq!(
+        [false, true].map(|is_expired| nodes(&["b", "a"], 999).work(&entry, is_expired)),
+        [None, Some(Work::Delete)]
+    );
+}

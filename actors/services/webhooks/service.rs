@@ -1,0 +1,163 @@
+//! Connects the outbox to the table, the other nodes and the sender.
+
+use crate::queue::{WebhookMessage, WebhookQueue};
+use crate::state::{Effects, Members, Outbox, Phase};
+use crate::table::{Entry, EventTable};
+use parking_lot::{Mutex, MutexGuard};
+use starling_cluster::member::MemberId;
+use starling_cluster::messaging::{ClusterHandle, IncomingMessage, Topic, Urgency};
+use starling_room_logic::PendingWebhook;
+use starling_runtime::clock;
+use starling_runtime::encoding::{decode, encode};
+use starling_runtime::ids::Numbers;
+use starling_runtime::node_calls::count_dropped;
+use starling_storage::Storage;
+use starling_tables::Registry;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::Notify;
+use tokio::time::{sleep, timeout};
+
+/// Topic of the calls about the order of events, and of the casts of released nodes.
+pub const WEBHOOK: Topic = Topic(0x0700);
+
+/// Time for which a starting node looks for others before it adopts events.
+const JOIN_WAIT: Duration = Duration::from_secs(3);
+/// Longest time between two reconciliations.
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
+/// The pause after a reconciliation is this many times as long as the reconciliation, whose cost grows with the backlog.
+const PAUSE_FACTOR: u32 = 20;
+
+/// The webhook events of one node.
+#[derive(Debug)]
+pub struct Webhooks {
+    /// Events on their way to the sender.
+    pub queue: WebhookQueue,
+    pub(crate) cluster: Arc<dyn ClusterHandle>,
+    pub(crate) me: MemberId,
+    pub(crate) registry: Arc<Registry<EventTable>>,
+    /// Locked before the table.
+    outbox: Mutex<Outbox>,
+    pub(crate) has_changed: Notify,
+    numbers: Numbers,
+}
+
+impl Webhooks {
+    /// No events yet. The [sender](crate::WebhookSender) reads the stored ones.
+    #[must_use]
+    pub fn new(cluster: Arc<dyn ClusterHandle>, numbers: Numbers, storage: &Storage) -> Self {
+        let me = cluster.view().borrow().me.clone();
+        // Unrelated nodes in development mode share a folder, and must not adopt each other's events.
+        let is_own = storage.database().is_some() || storage.shared().is_some();
+        let none = Storage::default();
+        let registry = Arc::new(Registry::new(Arc::clone(&cluster), if is_own { storage } else { &none }));
+        let (queue, has_changed) = Default::default();
+        Self { queue, cluster, outbox: Mutex::new(Outbox::new(me.clone())), me, registry, has_changed, numbers }
+    }
+
+    /// Sends events that no running room keeps, after the earlier ones with their room's name.
+    pub fn send(&self, events: impl IntoIterator<Item = PendingWebhook>) {
+        let room = self.numbers.room();
+        events.into_iter().for_each(|event| self.queue.push(WebhookMessage::Send { room, event: Arc::new(event) }));
+        self.queue.push(WebhookMessage::RoomClosed(room));
+    }
+
+    /// Answers another node's call about the table.
+    pub fn serve_table(&self, call: IncomingMessage) {
+        self.registry.serve(call);
+    }
+
+    /// Handles the cast of a released node.
+    pub fn receive(&self, from: &MemberId, body: &[u8]) {
+        match decode(body).map(|message| self.outbox().copies.receive(from, message)) {
+            Ok(true) => {}
+            Ok(false) => count_dropped("overload"),
+            Err(_) => count_dropped("unreadable"),
+        }
+    }
+
+    /// Gives all undelivered events to the other nodes, and adopts no more.
+    pub async fn prepare_to_stop(&self) {
+        self.outbox().phase = Phase::Stopping;
+        self.registry.publish_all(&self.reconcile()).await;
+    }
+
+    pub(crate) fn outbox(&self) -> MutexGuard<'_, Outbox> {
+        self.outbox.lock()
+    }
+
+    /// Keeps the table up to date, and never returns.
+    pub(crate) async fn run(&self) {
+        tokio::join!(self.registry.run(), self.finish_start(), self.keep_reconciled());
+    }
+
+    async fn finish_start(&self) {
+        sleep(JOIN_WAIT).await;
+        // Without the whole table, an event is sent twice rather than never.
+        let _ = self.registry.complete().await;
+        let mut outbox = self.outbox();
+        if outbox.phase == Phase::Starting {
+            outbox.phase = Phase::Running;
+        }
+    }
+
+    async fn keep_reconciled(&self) {
+        loop {
+            let began = clock::now();
+            let entries = self.reconcile();
+            if !entries.is_empty() {
+                // A silent node must not delay later changes.
+                let registry = Arc::clone(&self.registry);
+                tokio::spawn(async move { registry.publish_all(&entries).await });
+            }
+
+            sleep(((clock::now() - began) * PAUSE_FACTOR).min(CHECK_INTERVAL * 4)).await;
+            // The interval ends this wait too.
+            let _ = timeout(CHECK_INTERVAL, self.has_changed.notified()).await;
+        }
+    }
+
+    /// Returns the entries to publish.
+    pub(crate) fn reconcile(&self) -> Vec<Entry> {
+        let view = Arc::clone(&self.cluster.view().borrow());
+        let others = || view.living().filter(|it| it.id != self.me);
+        let members = Members {
+            living: others().map(|it| it.id.clone()).chain([self.me.clone()]).collect(),
+            released: others().filter(|it| it.predates_catalog()).map(|it| it.id.clone()).collect(),
+        };
+
+        // The lock is held until the sender has the adopted events, so that an `OrderQuery` finds them in one of both places.
+        let mut outbox = self.outbox();
+        // Regular calls show that the process is not frozen.
+        outbox.pause(clock::now());
+        let Effects { entries, casts, adopted, yielded, unstored } =
+            outbox.reconcile(&self.registry.table(), &members, clock::now());
+        if !entries.is_empty() {
+            self.registry.merge(entries.clone());
+        }
+
+        if !adopted.is_empty() {
+            tracing::info!(count = adopted.len(), "sending webhooks that a lost or restarted node has not delivered");
+            self.send(adopted);
+        }
+
+        yielded.into_iter().for_each(|(room_name, ids)| self.queue.push(WebhookMessage::Stop { room_name, ids }));
+        for (to, message) in casts {
+            if !matches!(
+                encode(&message).map(|body| self.cluster.cast(&to, WEBHOOK, Urgency::Needed, body)),
+                Ok(Ok(()))
+            ) {
+                tracing::debug!(%to, "cannot send the copy of a webhook");
+            }
+        }
+
+        if unstored > 0 {
+            tracing::warn!(
+                count = unstored,
+                "webhooks are not stored: the limits are 64 MiB for all and 700 kB for one"
+            );
+        }
+
+        entries
+    }
+}

@@ -1,0 +1,267 @@
+//! The events that this node sends, what the table should say about them, and which events of lost nodes it adopts. Without I/O.
+
+use crate::legacy::{BackupMessage, COPIES_MAX, Copies};
+use crate::table::{Entry, EventTable, State, Waiting};
+use starling_cluster::member::MemberId;
+use starling_media_types::id::RoomKey;
+use starling_room_logic::PendingWebhook;
+use starling_tables::Table;
+use std::collections::{BTreeMap, BTreeSet};
+use std::mem::{replace, take};
+use std::time::{Duration, Instant};
+
+/// Time for which only a running room and its replica have an event. Most are delivered within it, and cost no write.
+pub(crate) const WRITE_DELAY: Duration = Duration::from_millis(500);
+/// Time after the loss of a node in which the next hosts of its rooms claim their events.
+pub(crate) const FAILOVER_WAIT: Duration = Duration::from_secs(10);
+/// A gap between two reconciliations after which other nodes may have taken this one for dead.
+const STALL_MIN: Duration = Duration::from_millis(2_500);
+/// Time after such a gap in which the node learns what they have sent.
+pub(crate) const STALL_WAIT: Duration = Duration::from_secs(5);
+/// Size of the waiting events of all nodes, and of one event.
+pub(crate) const TABLE_BYTES_MAX: usize = 64 << 20;
+pub(crate) const EVENT_BYTES_MAX: usize = 700_000;
+
+/// The living members, this one included.
+#[derive(Debug)]
+pub(crate) struct Members {
+    pub(crate) living: Vec<MemberId>,
+    /// Members whose version lacks the table.
+    pub(crate) released: Vec<MemberId>,
+}
+
+impl Members {
+    /// The oldest process adopts events, so a node that joins does not change the choice.
+    fn adopter(&self) -> Option<&MemberId> {
+        self.living.iter().filter(|it| !self.released.contains(it)).min_by_key(|it| (it.boot_id, &it.node_id))
+    }
+
+    /// The node for copies while no other one has the table.
+    fn backup(&self) -> Option<&MemberId> {
+        if self.living.len() == self.released.len() + 1 { self.released.first() } else { None }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Phase {
+    /// Other nodes may not be known yet, nor what they have delivered.
+    Starting,
+    Running,
+    Stopping,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Effects {
+    /// Changes of the table. They must be merged before the next [`Outbox::reconcile`].
+    pub(crate) entries: Vec<Entry>,
+    pub(crate) casts: Vec<(MemberId, BackupMessage)>,
+    /// Events of lost nodes, in their order.
+    pub(crate) adopted: Vec<PendingWebhook>,
+    /// Ids of events that another node sends or has sent, by room name.
+    pub(crate) yielded: BTreeMap<String, BTreeSet<String>>,
+    /// Number of new events that exceed a limit of the table.
+    pub(crate) unstored: usize,
+}
+
+#[derive(Debug)]
+struct OwnEvent {
+    room: RoomKey,
+    /// URLs that need another attempt.
+    urls: BTreeSet<String>,
+    waiting: Waiting,
+    queued_at: Instant,
+    queued_us: i64,
+    was_refused: bool,
+}
+
+#[derive(Debug)]
+pub(crate) struct Outbox {
+    me: MemberId,
+    pub(crate) phase: Phase,
+    pub(crate) copies: Copies,
+    own: BTreeMap<String, OwnEvent>,
+    /// Events that have left `own` since the last reconciliation.
+    ended: BTreeMap<String, State>,
+    last_queued_us: i64,
+    /// Senders of waiting events that are not living.
+    lost_since: BTreeMap<MemberId, Instant>,
+    awake_at: Option<Instant>,
+    paused_until: Option<Instant>,
+}
+
+impl Outbox {
+    pub(crate) fn new(me: MemberId) -> Self {
+        let (copies, own, ended, lost_since) = Default::default();
+        Self {
+            me,
+            phase: Phase::Starting,
+            copies,
+            own,
+            ended,
+            last_queued_us: 0,
+            lost_since,
+            awake_at: None,
+            paused_until: None,
+        }
+    }
+
+    /// The end of the pause of a process that was frozen. Until then it sends nothing.
+    pub(crate) fn pause(&mut self, now: Instant) -> Option<Instant> {
+        if self.awake_at.replace(now).is_some_and(|at| at + STALL_MIN < now) {
+            self.paused_until = Some(now + STALL_WAIT);
+        }
+        self.paused_until.filter(|until| now < *until)
+    }
+
+    /// The sender has queued an event for these URLs.
+    pub(crate) fn add(
+        &mut self,
+        room: RoomKey,
+        room_name: String,
+        event: PendingWebhook,
+        urls: BTreeSet<String>,
+        now: Instant,
+        now_ms: i64,
+    ) {
+        let id = event.id.clone();
+        if urls.is_empty() {
+            return self.end(&id, State::Done);
+        }
+        self.ended.remove(&id);
+        self.last_queued_us = (self.last_queued_us + 1).max(now_ms * 1_000);
+        let waiting = Waiting { room_name, is_in_room: true, copied_to: None, event };
+        let own = OwnEvent { room, urls, waiting, queued_at: now, queued_us: self.last_queued_us, was_refused: false };
+        self.own.entry(id).or_insert(own);
+    }
+
+    /// An event needs no further attempt for a URL.
+    pub(crate) fn delivered(&mut self, id: &str, url: &str) {
+        let Some(own) = self.own.get_mut(id) else { return };
+        own.urls.remove(url);
+        own.waiting.event.delivered.insert(url.to_owned());
+        if own.urls.is_empty() {
+            self.end(id, State::Done);
+        }
+    }
+
+    pub(crate) fn end(&mut self, id: &str, state: State) {
+        self.own.remove(id);
+        self.ended.insert(id.to_owned(), state);
+    }
+
+    /// The events that this node sends.
+    pub(crate) fn events(&self) -> impl Iterator<Item = &PendingWebhook> {
+        self.own.values().map(|own| &own.waiting.event)
+    }
+
+    pub(crate) fn room_closed(&mut self, room: RoomKey) {
+        self.own.values_mut().filter(|own| own.room == room).for_each(|own| own.waiting.is_in_room = false);
+    }
+
+    /// Compares this node's events with the table.
+    pub(crate) fn reconcile(&mut self, table: &EventTable, members: &Members, now: Instant) -> Effects {
+        let mut effects = Effects::default();
+        self.adopt(table, members, now, &mut effects);
+        self.yield_events(table, members, &mut effects);
+        self.write_waiting(table, members, now, &mut effects);
+
+        for (id, state) in take(&mut self.ended) {
+            let Some(known) = table.entry(&id).filter(|known| known.state != State::Done) else { continue };
+            if state == State::Done || known.sender == self.me || !members.living.contains(&known.sender) {
+                effects.entries.push(Entry {
+                    state,
+                    version: known.version + 1,
+                    sender: self.me.clone(),
+                    id,
+                    ..*known
+                });
+            }
+        }
+
+        effects.casts = effects.entries.iter().flat_map(|entry| backup_messages(table, entry)).collect();
+        effects
+    }
+
+    fn adopt(&mut self, table: &EventTable, members: &Members, now: Instant, effects: &mut Effects) {
+        let mut lost: Vec<_> = table.waiting().filter(|(entry, _)| !members.living.contains(&entry.sender)).collect();
+        let senders: BTreeSet<&MemberId> = lost.iter().map(|(entry, _)| &entry.sender).collect();
+        let since = |sender: &MemberId| (sender.clone(), self.lost_since.get(sender).copied().unwrap_or(now));
+        self.lost_since = senders.into_iter().map(since).collect();
+
+        if self.phase != Phase::Stopping {
+            effects.adopted = self.copies.take_lost(&members.living);
+        }
+
+        if self.phase != Phase::Running || members.adopter() != Some(&self.me) {
+            return;
+        }
+
+        lost.retain(|(entry, _)| !self.own.contains_key(&entry.id) && !self.ended.contains_key(&entry.id));
+        lost.sort_by_key(|(entry, _)| entry.queued_us);
+        for (entry, waiting) in lost {
+            if waiting.copied_to.as_ref().is_some_and(|backup| members.living.contains(backup)) {
+                self.end(&entry.id, State::HandedOver);
+            } else if !waiting.is_in_room || self.lost_since[&entry.sender] + FAILOVER_WAIT <= now {
+                effects.adopted.push(waiting.event.clone());
+            }
+        }
+    }
+
+    /// After a partition, two nodes may have one event. Running rooms keep theirs: only a delivery takes it out of their documents.
+    fn yield_events(&mut self, table: &EventTable, members: &Members, effects: &mut Effects) {
+        let is_taken = |known: &Entry| match &known.state {
+            State::Waiting(it) => !it.is_in_room && known.sender != self.me && members.living.contains(&known.sender),
+            state => *state == State::Done,
+        };
+        let taken = self.own.extract_if(.., |id, own| !own.waiting.is_in_room && table.entry(id).is_some_and(is_taken));
+        for (id, own) in taken {
+            effects.yielded.entry(own.waiting.room_name).or_default().insert(id);
+        }
+    }
+
+    fn write_waiting(&mut self, table: &EventTable, members: &Members, now: Instant, effects: &mut Effects) {
+        let mut bytes: usize = table.waiting().map(|(_, waiting)| waiting.size()).sum();
+        let backup = if self.own.len() <= COPIES_MAX { members.backup() } else { None };
+        let is_stopping = self.phase == Phase::Stopping;
+        for (id, OwnEvent { waiting, queued_at, queued_us, was_refused, .. }) in &mut self.own {
+            waiting.copied_to = if waiting.is_in_room { None } else { backup.cloned() };
+            let known = table.entry(id);
+            let is_due = match known.map(|known| (&known.state, &known.sender)) {
+                Some((State::Waiting(stored), sender)) if *sender == self.me => **stored != *waiting,
+                Some((State::Waiting(_), sender)) => !is_stopping && !members.living.contains(sender),
+                Some((state, _)) => *state == State::HandedOver,
+                None if waiting.is_in_room && !is_stopping && now < *queued_at + WRITE_DELAY => false,
+                None if waiting.size() > EVENT_BYTES_MAX || bytes + waiting.size() > TABLE_BYTES_MAX => {
+                    effects.unstored += usize::from(!replace(was_refused, true));
+                    false
+                }
+                None => {
+                    bytes += waiting.size();
+                    true
+                }
+            };
+
+            if is_due {
+                effects.entries.push(Entry {
+                    id: id.clone(),
+                    version: known.map_or(0, |known| known.version + 1),
+                    sender: self.me.clone(),
+                    queued_us: *queued_us,
+                    state: State::Waiting(Box::new(waiting.clone())),
+                });
+            }
+        }
+    }
+}
+
+/// The casts that update the copies at released nodes after a change.
+fn backup_messages(table: &EventTable, entry: &Entry) -> impl Iterator<Item = (MemberId, BackupMessage)> {
+    let room = entry.queued_us.unsigned_abs();
+    let backup_of = |entry: &Entry| entry.waiting()?.copied_to.clone();
+    let former = table.entry(&entry.id).and_then(backup_of).filter(|it| Some(it) != backup_of(entry).as_ref());
+    let keep = |(to, waiting): (_, &Waiting)| (to, BackupMessage::Keep { room, events: vec![waiting.event.clone()] });
+    former
+        .map(|to| (to, BackupMessage::Forget { room }))
+        .into_iter()
+        .chain(backup_of(entry).zip(entry.waiting()).map(keep))
+}

@@ -1,0 +1,185 @@
+//! Outboxes of several nodes around one table.
+
+use crate::legacy::{BackupMessage, COPIES_MAX, Copies};
+use crate::state::{Effects, FAILOVER_WAIT, Members, Outbox, Phase, STALL_WAIT, WRITE_DELAY};
+use crate::table::{EventTable, State};
+use starling_cluster::member::{BootId, MemberId};
+use starling_media_types::id::RoomKey;
+use starling_room_logic::PendingWebhook;
+use starling_tables::Table;
+use std::time::Instant;
+
+const ROOM: RoomKey = RoomKey(1);
+
+fn member(node: usize) -> MemberId {
+    MemberId { node_id: format!("ND_{node}").try_into().unwrap(), boot_id: BootId::after(None, 1 + node as u64) }
+}
+
+fn event(id: &str) -> PendingWebhook {
+    PendingWebhook { id: id.into(), event: vec![0, 255].into(), ..PendingWebhook::default() }
+}
+
+struct Cluster {
+    nodes: [Outbox; 3],
+    members: Members,
+    table: EventTable,
+    now: Instant,
+}
+
+impl Cluster {
+    /// Node 0 has the events "z" and "a" of a running room, for two URLs.
+    fn new() -> Self {
+        let mut nodes = [0, 1, 2].map(|node| Outbox::new(member(node)));
+        nodes.iter_mut().for_each(|node| node.phase = Phase::Running);
+        let members = Members { living: [0, 1, 2].map(member).into(), released: Vec::new() };
+        let mut cluster = Self { nodes, members, table: EventTable::default(), now: starling_runtime::clock::now() };
+        cluster.add(0, ["z", "a"].map(event));
+        cluster
+    }
+
+    fn add(&mut self, node: usize, events: impl IntoIterator<Item = PendingWebhook>) {
+        for event in events {
+            let urls = ["x", "y"].into_iter().map(String::from).filter(|url| !event.delivered.contains(url)).collect();
+            self.nodes[node].add(ROOM, "room".into(), event, urls, self.now, 0);
+        }
+    }
+
+    fn deliver(&mut self, node: usize, id: &str) {
+        ["x", "y"].into_iter().for_each(|url| self.nodes[node].delivered(id, url));
+    }
+
+    fn step(&mut self, node: usize) -> Effects {
+        let effects = self.nodes[node].reconcile(&self.table, &self.members, self.now);
+        for entry in &effects.entries {
+            self.table.merge(serde_json::from_str(&serde_json::to_string(entry).unwrap()).unwrap());
+        }
+        effects
+    }
+
+    fn close(&mut self, node: usize) -> Effects {
+        self.nodes[node].room_closed(ROOM);
+        self.step(node)
+    }
+
+    fn set_living(&mut self, nodes: &[usize]) {
+        self.members.living = nodes.iter().copied().map(member).collect();
+    }
+}
+
+#[test]
+fn only_events_that_wait_are_written_and_each_once() {
+    let mut cluster = Cluster::new();
+    cluster.deliver(0, "z");
+    assert_eq!(cluster.step(0).entries, []);
+    cluster.now += WRITE_DELAY;
+    assert_eq!([cluster.step(0).entries.len(), cluster.step(0).entries.len()], [1, 0]);
+}
+
+#[test]
+fn one_node_adopts_the_events_of_a_lost_one_in_their_order() {
+    let mut cluster = Cluster::new();
+    cluster.nodes[0].delivered("z", "x");
+    cluster.close(0);
+    cluster.set_living(&[1, 2]);
+
+    let expected = [PendingWebhook { delivered: ["x".to_owned()].into(), ..event("z") }, event("a")];
+    assert_eq!((cluster.step(2).adopted, cluster.step(1).adopted), (vec![], expected.to_vec()));
+    cluster.add(1, expected);
+    cluster.deliver(1, "z");
+    assert_eq!(cluster.close(1).adopted, []);
+
+    cluster.set_living(&[2]);
+    assert_eq!(cluster.step(2).adopted, [event("a")]);
+}
+
+#[test]
+fn events_of_a_running_room_are_adopted_unless_its_next_host_claims_them() {
+    let mut cluster = Cluster::new();
+    cluster.now += WRITE_DELAY;
+    cluster.step(0);
+    cluster.set_living(&[1, 2]);
+    assert_eq!(cluster.step(1).adopted, []);
+    cluster.add(2, [event("a")]);
+    cluster.step(2);
+    cluster.now += FAILOVER_WAIT;
+    assert_eq!(cluster.step(1).adopted, [event("z")]);
+}
+
+#[test]
+fn an_event_follows_its_room_whichever_host_acts_first() {
+    for order in [[0, 1, 1], [1, 0, 1]] {
+        let mut cluster = Cluster::new();
+        cluster.now += WRITE_DELAY;
+        cluster.step(0);
+        ["z", "a"].into_iter().for_each(|id| cluster.nodes[0].end(id, State::HandedOver));
+        cluster.add(1, ["z", "a"].map(event));
+        cluster.nodes[1].room_closed(ROOM);
+        assert!(order.into_iter().all(|node| cluster.step(node).yielded.is_empty()));
+        assert_eq!(cluster.table.waiting().filter(|(entry, _)| entry.sender == member(1)).count(), 2);
+    }
+}
+
+#[test]
+fn a_node_that_was_thought_dead_yields_and_its_disk_brings_nothing_back() {
+    let mut cluster = Cluster::new();
+    let disk = cluster.close(0).entries;
+    cluster.set_living(&[1, 2]);
+
+    let adopted = cluster.step(1).adopted;
+    cluster.add(1, adopted);
+    cluster.deliver(1, "z");
+    cluster.close(1);
+    cluster.set_living(&[0, 1, 2]);
+    disk.into_iter().for_each(|entry| cluster.table.merge(entry));
+    assert_eq!((cluster.step(0).yielded["room"].len(), cluster.step(1).yielded.len()), (2, 0));
+    assert_eq!(cluster.table.waiting().count(), 1);
+}
+
+#[test]
+fn an_event_beyond_the_limit_is_reported_once_and_written_when_there_is_space() {
+    let mut cluster = Cluster::new();
+    let large = PendingWebhook { event: vec![0; 690_000].into(), ..event("") };
+    cluster.add(0, (0..98).map(|number| PendingWebhook { id: format!("{number:02}"), ..large.clone() }));
+    cluster.nodes[0].room_closed(ROOM);
+    let effects = cluster.nodes[0].reconcile(&cluster.table, &cluster.members, cluster.now);
+    effects.entries.into_iter().for_each(|entry| cluster.table.merge(entry));
+    cluster.deliver(0, "00");
+    assert_eq!((effects.unstored, cluster.step(0).unstored), (1, 0));
+    assert_eq!(cluster.step(0).entries[0].id, "97");
+}
+
+#[test]
+fn a_released_node_gets_copies_while_no_other_has_the_table() {
+    let mut cluster = Cluster::new();
+    let mut copies = Copies::default();
+    cluster.members.released = vec![member(1)];
+    assert_eq!(cluster.close(0).casts, []);
+
+    cluster.set_living(&[0, 1]);
+    let kept = cluster.step(0).casts;
+    cluster.deliver(0, "z");
+    for (to, message) in kept.into_iter().chain(cluster.step(0).casts) {
+        assert!(to == member(1) && copies.receive(&member(0), message));
+    }
+    assert_eq!([&[member(0)][..], &[], &[]].map(|living| copies.take_lost(living)), [vec![], vec![event("a")], vec![]]);
+
+    cluster.set_living(&[1, 2]);
+    assert_eq!((cluster.step(2).adopted, cluster.table.waiting().count()), (vec![], 0));
+}
+
+#[test]
+fn a_released_node_at_its_limit_can_update_its_copies_and_displaces_no_other() {
+    let mut copies = Copies::default();
+    let keep = |room| BackupMessage::Keep { room, events: vec![event("a")] };
+    assert_eq!((0..2_000).filter(|room| copies.receive(&member(0), keep(*room))).count(), COPIES_MAX);
+    assert!(copies.receive(&member(0), keep(0)) && copies.receive(&member(1), keep(0)));
+}
+
+#[test]
+fn a_process_that_was_frozen_pauses_once() {
+    let mut outbox = Outbox::new(member(0));
+    let start = starling_runtime::clock::now();
+    let at = |seconds| start + std::time::Duration::from_secs(seconds);
+    let until = Some(at(20) + STALL_WAIT);
+    assert_eq!([0, 1, 20, 22, 24, 25].map(|it| outbox.pause(at(it))), [None, None, until, until, until, None]);
+}
