@@ -14,10 +14,10 @@ pub use starling_media_types::credit::Credit;
 pub(crate) use starling_media_types::credit::SenderWindow;
 pub use starling_media_types::measurement::{Quality, SpeakerLevel};
 
+use crate::backhaul::BackhaulCommand;
 use crate::codec::{Channel, Channels, ExtensionIds, IceCredentials, ReceiveSection, RemoteTransport, SendSection};
 use crate::id::{ConnectionId, PeerId, RoomKey, TrackKey};
 use crate::transport::Certificate;
-use crate::trunk::TrunkCommand;
 use crate::worker::CaptureWriter;
 use bytes::Bytes;
 use std::collections::BTreeMap;
@@ -230,8 +230,8 @@ pub enum MediaCommand {
         /// Index of the home worker.
         worker: usize,
     },
-    /// Opens, routes or inspects trunks to other nodes.
-    Trunk(TrunkCommand),
+    /// Opens, routes or inspects backhauls to other nodes.
+    Backhaul(BackhaulCommand),
     /// Executes several commands without processing a datagram in between.
     Batch(Vec<MediaCommand>),
     /// Counts the peers whose datagrams arrive.
@@ -254,7 +254,7 @@ pub enum MediaCommand {
         /// Receives the measurement.
         reply: oneshot::Sender<Pressure>,
     },
-    /// Sets how far video is reduced. It applies from each subscriber's next allocation on, and not to recorders or trunks.
+    /// Sets how far video is reduced. It applies from each subscriber's next allocation on, and not to recorders or backhauls.
     Shed(Shedding),
     /// Replies with the last sample of each connected peer.
     LinkSamples {

@@ -156,7 +156,7 @@ const MUST_NOT_KNOW: [(&str, &[&str]); 70] = [
     ("actors/services/revocation", &["axum", "starling_rooms::"]),
     ("actors/services/webhooks", &["axum", "starling_rooms::"]),
     ("actors/services/backhaul", &["starling_media::packet", "starling_rooms::"]),
-    ("media/trunk", EFFECTS),
+    ("media/backhaul", EFFECTS),
     ("cluster/membership", EFFECTS),
     ("cluster/encryption", EFFECTS),
     ("cluster/node_metadata", &["crate::membership", "foca"]),
@@ -166,9 +166,9 @@ const MUST_NOT_KNOW: [(&str, &[&str]); 70] = [
     ("cluster/node", ROOMS),
     ("media/packet", EFFECTS),
     ("media/sdp", EFFECTS),
-    ("media/transport", &["crate::worker", "crate::forward", "crate::ingress", "crate::downtrack"]),
-    ("media/ingress", &["crate::downtrack"]),
-    ("media/downtrack", &["crate::ingress"]),
+    ("media/transport", &["crate::worker", "crate::forward", "crate::uptrack", "crate::downtrack"]),
+    ("media/uptrack", &["crate::downtrack"]),
+    ("media/downtrack", &["crate::uptrack"]),
     ("media/forward", &["bytes::"]),
     ("media/bwe", &["bytes::"]),
     ("media/worker/core", EFFECTS),
@@ -342,7 +342,7 @@ fn third_party_crates_stay_in_their_layer() {
 
 #[test]
 fn state_machines_have_no_effects() {
-    let folders = ["media/ingress", "media/forward", "media/downtrack", "media/bwe", "media/transport", "protocol"];
+    let folders = ["media/uptrack", "media/forward", "media/downtrack", "media/bwe", "media/transport", "protocol"];
     let recording = ["media/recording/clock", "media/recording/depacketize", "media/recording/matroska"];
     let folders =
         folders.into_iter().chain(recording).chain(["cluster/roster", "actors/logic/placement", "actors/logic/room"]);

@@ -13,7 +13,7 @@ const TARGETS: [(&str, Target); 18] = [
     ("rtp", starling_media::packet::fuzz::fuzz_rtp),
     ("rtcp", starling_media::packet::fuzz::fuzz_rtcp),
     ("payload", starling_media::packet::fuzz::fuzz_payload),
-    ("trunk", starling_media::trunk::fuzz::fuzz_trunk),
+    ("backhaul", starling_media::backhaul::fuzz::fuzz_backhaul),
     ("log", starling_recording::fuzz::fuzz_log),
     ("depacketize", starling_recording::fuzz::fuzz_depacketize),
     ("remux", starling_recording::fuzz::fuzz_remux),

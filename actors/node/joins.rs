@@ -173,7 +173,7 @@ impl Rooms {
     ) -> Result<Surroundings, JoinError> {
         let context = self.context();
         let full = if join.parameters.reconnect { None } else { context.full().or(busy) };
-        let is_cut_off = context.trunks.are_all_down();
+        let is_cut_off = context.backhauls.are_all_down();
         let surroundings =
             Surroundings { is_cut_off, ..Surroundings::of(&context.cluster.view().borrow(), signal_node, full) };
         let may_grow = surroundings.has_other_nodes && context.config.room.subroom_size > 0;

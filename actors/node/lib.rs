@@ -47,6 +47,6 @@ pub use pending_rejoins::{PendingRejoins, is_rejoin_request};
 pub use relay::isolation::BALANCER_NOTICE;
 pub use relay::operator_call::{ForgetOutcome, NodeAnswer, NodeCall, OperatorError};
 pub use rooms::Rooms;
-pub use starling_backhaul::{TrunkReport, TrunkTraffic};
+pub use starling_backhaul::{BackhaulReport, BackhaulTraffic};
 pub use starling_room_logic::{CallRefusal, ParticipantQuality, RoomAnswer, RoomCall};
 pub use starling_runtime::calls::Unavailable;

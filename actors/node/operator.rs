@@ -82,7 +82,7 @@ impl Rooms {
             }
             NodeCall::Census { signal_node } => return NodeAnswer::Census(self.census(&signal_node).await),
             NodeCall::Forget { node } => return NodeAnswer::Forgotten(self.forget(&node)),
-            NodeCall::Trunks => return NodeAnswer::Trunks(self.context().trunks.reports()),
+            NodeCall::Backhauls => return NodeAnswer::Backhauls(self.context().backhauls.reports()),
         }
 
         NodeAnswer::Progress(self.drain_progress().await)

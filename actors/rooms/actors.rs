@@ -20,7 +20,7 @@ use crate::supervisor::state::SupervisorState;
 use dashmap::DashMap;
 use futures_util::future::BoxFuture;
 use ractor::{Actor, ActorRef};
-use starling_backhaul::Trunks;
+use starling_backhaul::Backhauls;
 use starling_cluster::View;
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::ClusterHandle;
@@ -101,7 +101,7 @@ impl RoomActors {
         let me = cluster.view().borrow().me.clone();
         let numbers = Numbers::with_track_base(Ids::random().seed());
         let webhooks = Arc::new(Webhooks::new(Arc::clone(&cluster), numbers.clone(), &objects.storage));
-        let trunks = Trunks::new(Arc::clone(&cluster), media.clone());
+        let backhauls = Backhauls::new(Arc::clone(&cluster), media.clone());
         let revocations = Revocations::start(Arc::clone(&cluster), &objects.storage).await;
 
         let context = Arc::new(NodeContext {
@@ -132,7 +132,7 @@ impl RoomActors {
             datagram_relays: DatagramRelays::default(),
             checkpoints: Checkpoints::default(),
             webhooks,
-            trunks,
+            backhauls,
         });
 
         let arguments = PlacementArguments { peers: cluster, settings, journal: Arc::clone(&context.journal) };

@@ -1,4 +1,4 @@
-//! Dispatcher of other nodes' messages about placement, replicas, migrations, checkpoints, trunks and webhook events.
+//! Dispatcher of other nodes' messages about placement, replicas, migrations, checkpoints, backhauls and webhook events.
 
 use crate::actors::RoomActors;
 use crate::continuity::checkpoint::wire::CHECKPOINT;
@@ -11,7 +11,7 @@ use crate::placement::message::PlacementMessage;
 use crate::room::subrooms::{self, SUBROOMS};
 use crate::session::Admission;
 use bytes::Bytes;
-use starling_backhaul::TRUNK;
+use starling_backhaul::BACKHAUL;
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{IncomingMessage, Unreadable};
 use starling_placement::Message;
@@ -62,8 +62,8 @@ impl Dispatcher {
             (WEBHOOK_TABLE, reply) => context.webhooks.serve_table(IncomingMessage { from, topic, body, reply }),
             (WEBHOOK, None) => context.webhooks.receive(&from, &body),
             (WEBHOOK, Some(reply)) => drop(tokio::spawn(context.webhooks.serve(&body, reply))),
-            (TRUNK, None) => context.trunks.receive(&from, &body),
-            (TRUNK, reply) => answer(reply, context.trunks.serve(&from, &body)),
+            (BACKHAUL, None) => context.backhauls.receive(&from, &body),
+            (BACKHAUL, reply) => answer(reply, context.backhauls.serve(&from, &body)),
             (MIGRATION, None) => migration::receive(context, &from, &body),
             (MIGRATION, Some(reply)) => self.migration_call(from, body, reply),
             (topic, reply) => {

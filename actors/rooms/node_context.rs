@@ -10,7 +10,7 @@ use crate::peers::Peers;
 use crate::room::message::RoomMessage;
 use dashmap::DashMap;
 use ractor::{ActorId, ActorRef, DerivedActorRef};
-use starling_backhaul::Trunks;
+use starling_backhaul::Backhauls;
 use starling_cluster::member::{MemberId, RecordingLoad};
 use starling_cluster::messaging::ClusterHandle;
 use starling_media::command::{LinkSample, MediaCommand, PeerSnapshot};
@@ -106,7 +106,7 @@ pub struct NodeContext {
     /// Webhook events on their way to the sender, and those that outlast their room.
     pub webhooks: Arc<Webhooks>,
     /// Media from and to other nodes.
-    pub trunks: Trunks,
+    pub backhauls: Backhauls,
 }
 
 /// Action of a meeting in one of its breakout rooms, or in the main room.

@@ -4,6 +4,7 @@
 //! `run` starts the forwarder and the load as separate processes, each pinned to its own core, and prints a table.
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a command-line tool prints its results")]
 
+mod backhaul;
 mod capture;
 mod cluster;
 mod compose;
@@ -25,7 +26,6 @@ mod signalling;
 mod standby;
 mod stream;
 mod table;
-mod trunk;
 mod udp_batch;
 mod webrtc_client;
 
@@ -69,10 +69,11 @@ enum Command {
     Room(room::RoomArguments),
     /// Measures the CPU per packet of media workers that share one UDP port, beside workers with a port each.
     OnePort(one_port::OnePortArguments),
-    /// Measures the delay and the CPU per packet that a trunk between two nodes adds.
-    Trunk(trunk::TrunkArguments),
-    /// Runs two media planes with a trunk as a forwarder (started by `trunk`).
-    SfuStarlingTrunk(CoreArguments),
+    /// Measures the delay and the CPU per packet that a backhaul between two nodes adds.
+    #[command(name = "trunk")]
+    Backhaul(backhaul::BackhaulArguments),
+    /// Runs two media planes with a backhaul as a forwarder (started by `trunk`).
+    SfuStarlingBackhaul(CoreArguments),
     /// Runs Starling's media plane as a forwarder (started by `run`).
     SfuStarling(CoreArguments),
     /// Runs a forwarder built on str0m (started by `run`).
@@ -107,8 +108,8 @@ fn main() -> Result<(), Box<dyn Error>> {
             pin(arguments.core)?;
             sfu_starling::run(false, announce)?;
         }
-        Command::Trunk(arguments) => trunk::run(&arguments)?,
-        Command::SfuStarlingTrunk(arguments) => {
+        Command::Backhaul(arguments) => backhaul::run(&arguments)?,
+        Command::SfuStarlingBackhaul(arguments) => {
             pin(arguments.core)?;
             sfu_starling::run(true, announce)?;
         }

@@ -53,7 +53,7 @@ pub(crate) enum Forwarder {
     Starling,
     /// The publisher and the subscribers are at different nodes.
     #[value(skip)]
-    StarlingTrunk,
+    StarlingBackhaul,
     Str0m,
 }
 
@@ -61,7 +61,7 @@ impl Forwarder {
     fn subcommand(self) -> &'static str {
         match self {
             Self::Starling => "sfu-starling",
-            Self::StarlingTrunk => "sfu-starling-trunk",
+            Self::StarlingBackhaul => "sfu-starling-backhaul",
             Self::Str0m => "sfu-str0m",
         }
     }
@@ -179,7 +179,7 @@ pub(crate) fn measure(forwarder: Forwarder, subscribers: usize, setting: Setting
 impl Report {
     fn figures(&mut self, forwarder: Forwarder) -> &mut Figures {
         match forwarder {
-            Forwarder::Starling | Forwarder::StarlingTrunk => &mut self.starling,
+            Forwarder::Starling | Forwarder::StarlingBackhaul => &mut self.starling,
             Forwarder::Str0m => &mut self.str0m,
         }
     }

@@ -2,13 +2,13 @@
 
 use crate::load_client::PUBLISHED_TRACK_ID;
 use crate::signalling::{Join, Role, listen};
+use starling_media::backhaul::{BackhaulCommand, BackhaulId, BackhaulKeys, BackhaulRoute, BackhaulTable};
 use starling_media::codec::{Channels, Codec, Kind};
 use starling_media::command::MediaCommand;
 use starling_media::id::{PeerId, RoomKey, TrackKey};
 use starling_media::sdp::{
     Answerer, CodecPolicy, FIRST_LOCAL_PREFERENCE, LocalTransport, PublishedTrack, SubscribedTrack,
 };
-use starling_media::trunk::{TrunkCommand, TrunkId, TrunkKeys, TrunkRoute, TrunkTable};
 use starling_media::worker::{MediaConfig, MediaPlane, start};
 use std::io;
 use std::net::SocketAddr;
@@ -20,9 +20,9 @@ const TRACK: TrackKey = TrackKey(1);
 /// SSRC of the first subscription. Each subscription uses two: for media, and for retransmissions.
 const FIRST_SSRC: u32 = 0x1000;
 
-/// Runs until the process is killed. Calls `announce` once with the signalling address. With `has_trunk`, the subscribers
+/// Runs until the process is killed. Calls `announce` once with the signalling address. With `has_backhaul`, the subscribers
 /// are at a second media plane.
-pub(crate) fn run(has_trunk: bool, announce: impl FnOnce(SocketAddr)) -> io::Result<()> {
+pub(crate) fn run(has_backhaul: bool, announce: impl FnOnce(SocketAddr)) -> io::Result<()> {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
     let start_plane = || {
         let (plane, _, mut events) = runtime.block_on(start(MediaConfig::default())).map_err(io::Error::other)?;
@@ -31,7 +31,7 @@ pub(crate) fn run(has_trunk: bool, announce: impl FnOnce(SocketAddr)) -> io::Res
     };
 
     let publishers = start_plane()?;
-    let subscribers = if has_trunk { connect(&publishers, start_plane()?)? } else { publishers.clone() };
+    let subscribers = if has_backhaul { connect(&publishers, start_plane()?)? } else { publishers.clone() };
     let (address, joins) = listen()?;
     announce(address);
 
@@ -44,21 +44,22 @@ pub(crate) fn run(has_trunk: bool, announce: impl FnOnce(SocketAddr)) -> io::Res
     Ok(())
 }
 
-/// Routes the track over a trunk, and returns the receiving plane.
+/// Routes the track over a backhaul, and returns the receiving plane.
 fn connect(sender: &MediaPlane, receiver: MediaPlane) -> io::Result<MediaPlane> {
-    let trunk = TrunkId(1);
-    let keys = TrunkKeys::random();
+    let backhaul = BackhaulId(1);
+    let keys = BackhaulKeys::random();
     let remote_worker = WORKER as u8;
     let addresses = sender.candidates(WORKER).iter().filter(|it| !it.tcp).map(|it| it.address).collect();
 
-    let table = TrunkTable { open: [trunk].into(), routes: [(TRACK, TrunkRoute { worker: WORKER, trunk })].into() };
+    let table =
+        BackhaulTable { open: [backhaul].into(), routes: [(TRACK, BackhaulRoute { worker: WORKER, backhaul })].into() };
     for (plane, command) in [
-        (sender, TrunkCommand::OpenOutgoing { trunk, keys: keys.clone(), remote_worker }),
-        (&receiver, TrunkCommand::OpenIncoming { trunk, keys }),
-        (&receiver, TrunkCommand::Connect { trunk, remote_worker, addresses }),
-        (&receiver, TrunkCommand::SetTable(table.into())),
+        (sender, BackhaulCommand::OpenOutgoing { backhaul, keys: keys.clone(), remote_worker }),
+        (&receiver, BackhaulCommand::OpenIncoming { backhaul, keys }),
+        (&receiver, BackhaulCommand::Connect { backhaul, remote_worker, addresses }),
+        (&receiver, BackhaulCommand::SetTable(table.into())),
     ] {
-        plane.send(WORKER, MediaCommand::Trunk(command)).map_err(io::Error::other)?;
+        plane.send(WORKER, MediaCommand::Backhaul(command)).map_err(io::Error::other)?;
     }
 
     Ok(receiver)

@@ -93,7 +93,7 @@ pub(super) struct PictureIds {
 }
 
 impl PictureIds {
-    /// Writes the ids into a payload. A payload without readable descriptor stays unchanged; ingress forwards none.
+    /// Writes the ids into a payload. A payload without readable descriptor stays unchanged; `Uptracks` forwards none.
     fn write(self, payload: &mut [u8]) {
         let _ = match self.codec {
             Codec::Vp8 => vp8::rewrite(payload, self.picture_id, self.tl0),

@@ -156,7 +156,7 @@ impl World {
             let due: Vec<(u64, Owned)> = due;
             for (_, packet) in due {
                 self.arrive(&packet);
-                // A duplicate that passed ingress must not be encrypted again.
+                // A duplicate that passed `Uptracks` must not be encrypted again.
                 self.arrive(&packet);
             }
 

@@ -23,7 +23,7 @@ use std::time::{Duration, Instant};
 const MID_PACKETS: u64 = 50;
 /// Longest MID in a one-byte extension element. Our MIDs are short numbers.
 const MID_BYTES: usize = 16;
-/// Interval of requests for the same key frame. Ingress throttles the requests of all subscribers together.
+/// Interval of requests for the same key frame. `Uptracks` throttles the requests of all subscribers together.
 const KEY_FRAME_INTERVAL: Duration = Duration::from_millis(500);
 /// Largest difference between a mapped timestamp and the elapsed time. Beyond it the source's clock is wrong.
 const TIMESTAMP_SLACK: Duration = Duration::from_secs(1);

@@ -22,7 +22,7 @@ pub use cursor::PayloadError;
 
 use crate::codec::Codec;
 
-/// Properties of a payload that forwarding needs; parsed once, at ingress.
+/// Properties of a payload that forwarding needs; parsed once, at `Uptracks`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PayloadInfo {
     /// The packet belongs to a key frame: decoding can start here. Always true for audio.

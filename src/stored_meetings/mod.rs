@@ -24,19 +24,19 @@ use starling_tables::{Calls, ExportedTable, Registry, Table, next_version};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use table::{MeetingTable, USE_INTERVAL_MS};
+use table::{StoredMeetingTable, USE_INTERVAL_MS};
 
 /// Meetings of other owners in the lists of a co-owner; beyond them the oldest are left out.
 const CO_OWNED_MAX: usize = 1_000;
 
 /// Takes the calls about stored meetings out of the messages of other nodes.
 pub(crate) fn divert_calls(rest: Arc<dyn MessageHandler>) -> (Arc<dyn MessageHandler>, Calls) {
-    starling_tables::divert_calls(MeetingTable::TOPIC, rest)
+    starling_tables::divert_calls(StoredMeetingTable::TOPIC, rest)
 }
 
 /// This node's copy of the stored meetings.
 #[derive(Debug)]
-pub(crate) struct StoredMeetings(Registry<MeetingTable>);
+pub(crate) struct StoredMeetings(Registry<StoredMeetingTable>);
 
 impl StoredMeetings {
     pub(crate) fn new(cluster: Arc<dyn ClusterHandle>, storage: &Storage) -> Arc<Self> {

@@ -39,7 +39,7 @@ pub(crate) enum TooManyMeetings {
 
 /// Meetings and deletions by room.
 #[derive(Debug, Default, PartialEq)]
-pub(crate) struct MeetingTable {
+pub(crate) struct StoredMeetingTable {
     entries: BTreeMap<String, Box<StoredMeeting>>,
     /// The rooms of each owner's meetings.
     by_owner: BTreeMap<Option<String>, BTreeSet<String>>,
@@ -49,7 +49,7 @@ pub(crate) struct MeetingTable {
     count: usize,
 }
 
-impl MeetingTable {
+impl StoredMeetingTable {
     pub(super) fn get(&self, room: &str) -> Option<&StoredMeeting> {
         self.entry(room).filter(|meeting| meeting.origin.is_some())
     }
@@ -121,7 +121,7 @@ impl MeetingTable {
     }
 }
 
-impl Table for MeetingTable {
+impl Table for StoredMeetingTable {
     type Entry = StoredMeeting;
 
     const NAME: &str = "stored meetings";
@@ -189,14 +189,14 @@ mod tests {
         Origin { created_ms, owner: owner.map(str::to_owned), is_reserved: false }
     }
 
-    fn table(entries: impl IntoIterator<Item = StoredMeeting>) -> MeetingTable {
-        let mut table = MeetingTable::default();
+    fn table(entries: impl IntoIterator<Item = StoredMeeting>) -> StoredMeetingTable {
+        let mut table = StoredMeetingTable::default();
         entries.into_iter().for_each(|entry| table.merge(entry));
         table
     }
 
     fn created(room: &str, owner: Option<&str>, at_ms: i64, change: &Change) -> StoredMeeting {
-        MeetingTable::default().changed(room, origin(owner, at_ms), change, (at_ms, 0)).unwrap()
+        StoredMeetingTable::default().changed(room, origin(owner, at_ms), change, (at_ms, 0)).unwrap()
     }
 
     #[test]
@@ -237,8 +237,9 @@ mod tests {
         let filled = |count: usize, owner: fn(usize) -> Option<String>| {
             table((0..count).map(|at| created(&at.to_string(), owner(at).as_deref(), 1, &Change::default())))
         };
-        let refusal =
-            |table: &MeetingTable, room, owner| table.changed(room, origin(owner, 2), &Change::default(), (2, 0)).err();
+        let refusal = |table: &StoredMeetingTable, room, owner| {
+            table.changed(room, origin(owner, 2), &Change::default(), (2, 0)).err()
+        };
 
         let cases = [
             (filled(OF_ONE_OWNER_MAX, |_| Some("ada".into())), [Some(TooManyMeetings::OfOwner), None]),
@@ -259,7 +260,7 @@ mod tests {
         let [unused, used] =
             [("unused", 1), ("used", UNUSED_MS)].map(|(room, at)| created(room, None, at, &Change::default()));
         let table = table([owned, unused, used]);
-        let kept = table.after("").filter(|meeting| !MeetingTable::has_expired(meeting, UNUSED_MS + 1));
+        let kept = table.after("").filter(|meeting| !StoredMeetingTable::has_expired(meeting, UNUSED_MS + 1));
         assert_eq!(kept.map(|it| it.room.as_str()).collect::<Vec<_>>(), ["owned", "used"]);
         let rooms = &table.get("owned").unwrap().rooms;
         assert!(rooms.len() == ROOMS_MAX && !rooms.contains_key("RM_0"));

@@ -40,7 +40,11 @@ const CRATES: [&str; 22] = [
 const PARTS_OF_ROOMS: [&str; 4] =
     ["starling_room_logic", "starling_revocation", "starling_backhaul", "starling_webhooks"];
 /// Crates and modules that filters of released versions name, each with its present name.
-const FORMER_NAMES: [(&str, &str); 3] = [
+const FORMER_NAMES: [(&str, &str); 7] = [
+    ("bigbluebutton::supervisor", "bigbluebutton::coordinator"),
+    ("cascade::trunks", "cascade::backhauls"),
+    ("starling_media::ingress", "starling_media::uptrack"),
+    ("starling_media::trunk", "starling_media::backhaul"),
     ("starling_core", "starling_room_logic"),
     ("starling_registry", "starling_tables"),
     ("starling_trunks", "starling_backhaul"),
@@ -193,7 +197,14 @@ mod tests {
     #[test]
     fn filter_for_rooms_covers_their_core_and_webhooks() {
         let filter = log_filter("warn,starling_rooms=debug,starling_webhooks=error").unwrap().to_string();
-        assert!(filter.contains("starling_core=debug") && filter.contains("starling_webhooks=error"), "{filter}");
+        assert!(filter.contains("starling_room_logic=debug") && filter.contains("starling_webhooks=error"), "{filter}");
+    }
+
+    #[test]
+    fn filters_of_released_versions_select_the_renamed_code() {
+        let filter = log_filter("starling_core=trace,starling_media::trunk=debug").unwrap().to_string();
+        assert!(filter.contains("starling_room_logic=trace"), "{filter}");
+        assert!(filter.contains("starling_media::backhaul=debug"), "{filter}");
     }
 
     #[test]

@@ -80,7 +80,7 @@ pub struct Numbers {
 }
 
 impl Numbers {
-    /// A counter whose tracks start at `track_base`. With a random one, they are unique in the cluster, as trunks need them.
+    /// A counter whose tracks start at `track_base`. With a random one, they are unique in the cluster, as backhauls need them.
     pub fn with_track_base(track_base: u64) -> Self {
         Self { last: Arc::default(), track_base }
     }

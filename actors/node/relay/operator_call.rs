@@ -4,7 +4,7 @@ use crate::drain::{DrainPlan, DrainProgress, PlannedMove};
 use crate::load_history::LoadMinute;
 use crate::node_report::{ActorCount, ActorEntry, Census};
 use serde::{Deserialize, Serialize};
-use starling_backhaul::TrunkReport;
+use starling_backhaul::BackhaulReport;
 use starling_cluster::member::Role;
 use starling_placement::MoveRefusal;
 use starling_protocol::id::NodeId;
@@ -57,8 +57,9 @@ pub enum NodeCall {
         /// The dead node.
         node: NodeId,
     },
-    /// Report the node's trunks. Only nodes that run subrooms can read this request.
-    Trunks,
+    /// Report the node's backhauls. Only nodes that run subrooms can read this request.
+    #[serde(rename = "Trunks")]
+    Backhauls,
     /// Return hashes of the settings that must be the same on all nodes.
     Settings,
 }
@@ -98,8 +99,9 @@ pub enum NodeAnswer {
     LoadHistory(Vec<LoadMinute>),
     /// Result of removing a node from the list of members.
     Forgotten(ForgetOutcome),
-    /// The node's trunks with each other node.
-    Trunks(Vec<TrunkReport>),
+    /// The node's backhauls with each other node.
+    #[serde(rename = "Trunks")]
+    Backhauls(Vec<BackhaulReport>),
     /// A hash for the name of each setting.
     Settings(std::collections::BTreeMap<String, String>),
 }

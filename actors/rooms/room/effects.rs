@@ -94,7 +94,7 @@ impl RunningRoom {
             RoomEffect::HasSubrooms(has_subrooms) => drop(
                 self.placement.cast(PlacementMessage::Input(Input::RoomSubrooms { room: self.name(), has_subrooms })),
             ),
-            RoomEffect::TrackSources(sources) => context.trunks.set_sources(room, sources),
+            RoomEffect::TrackSources(sources) => context.backhauls.set_sources(room, sources),
             RoomEffect::Breakout(effect) => {
                 drop(context.breakout_commands.send(BreakoutCommand { main: self.name(), effect }))
             }

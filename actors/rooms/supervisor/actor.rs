@@ -311,7 +311,7 @@ impl Supervisor {
 
         if let Some((name, slot)) = self.state.remove(id) {
             self.context.rooms.remove(&slot.key);
-            self.context.trunks.remove_room(slot.key);
+            self.context.backhauls.remove_room(slot.key);
             self.context.served.remove(&name);
             self.context.send_to_egress(EgressCommand::RoomClosed { room: slot.key, is_elsewhere: false });
             // Placement lives as long as the supervisor.
@@ -319,7 +319,7 @@ impl Supervisor {
             self.end_participants_of(slot.key);
         } else if let Some(key) = self.state.retired.remove(&id) {
             self.context.rooms.remove(&key);
-            self.context.trunks.remove_room(key);
+            self.context.backhauls.remove_room(key);
             self.end_participants_of(key);
         } else if let Some(entry) = self.context.forget_participant(id)
             && let Some(room) = self.context.rooms.get(&entry.room)

@@ -1,5 +1,5 @@
-//! Trunks: media between the workers of different nodes. Rooms name the node of each track's publisher. This crate opens a trunk
-//! from each such node, gives the media workers the routes, and reports on the trunks. A node without trunks runs no task.
+//! Backhauls: media between the workers of different nodes. Rooms name the node of each track's publisher. This crate opens a backhaul
+//! from each such node, gives the media workers the routes, and reports on the backhauls. A node without backhauls runs no task.
 
 mod message;
 mod report;
@@ -8,23 +8,23 @@ mod state;
 #[cfg(test)]
 mod tests;
 
-pub use message::TRUNK;
-pub use report::TrunkReport;
-pub use starling_media::trunk::TrunkTraffic;
+pub use message::BACKHAUL;
+pub use report::BackhaulReport;
+pub use starling_media::backhaul::BackhaulTraffic;
 
 use bytes::Bytes;
 use message::{Close, Open, Opened};
 use parking_lot::Mutex;
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{ClusterHandle, Unreadable, Urgency};
+use starling_media::backhaul::{BackhaulCommand, BackhaulId, BackhaulKeys, BackhaulTable};
 use starling_media::command::MediaCommand;
 use starling_media::id::{RoomKey, TrackKey};
-use starling_media::trunk::{TrunkCommand, TrunkId, TrunkKeys, TrunkTable};
 use starling_media::worker::MediaPlane;
 use starling_runtime::clock::now;
 use starling_runtime::encoding::{decode, encode};
 use starling_runtime::node_calls::count_dropped;
-use state::{Effect, TrunksState};
+use state::{BackhaulsState, Effect};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -34,9 +34,9 @@ use tokio::sync::oneshot;
 const TICK: Duration = Duration::from_millis(500);
 const OPEN_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The trunks of one node. Its functions need a tokio runtime.
+/// The backhauls of one node. Its functions need a tokio runtime.
 #[derive(Debug)]
-pub struct Trunks(Arc<Shared>);
+pub struct Backhauls(Arc<Shared>);
 
 #[derive(Debug)]
 struct Shared {
@@ -48,22 +48,22 @@ struct Shared {
 
 #[derive(Debug)]
 struct Guarded {
-    state: TrunksState,
+    state: BackhaulsState,
     /// The table that all workers have; `None` if one of them has refused it.
-    sent: Option<Arc<TrunkTable>>,
+    sent: Option<Arc<BackhaulTable>>,
     is_ticking: bool,
 }
 
-impl Trunks {
-    /// No trunks yet.
+impl Backhauls {
+    /// No backhauls yet.
     #[must_use]
     pub fn new(cluster: Arc<dyn ClusterHandle>, media: MediaPlane) -> Self {
-        let state = TrunksState::new(cluster.view().borrow().me.clone(), media.worker_count());
+        let state = BackhaulsState::new(cluster.view().borrow().me.clone(), media.worker_count());
         let guarded = Mutex::new(Guarded { state, sent: Some(Arc::default()), is_ticking: false });
         Self(Arc::new(Shared { cluster, media, guarded }))
     }
 
-    /// Replaces a room's list of tracks with the node of each publisher. Tracks of this node need no trunk. If rooms disagree
+    /// Replaces a room's list of tracks with the node of each publisher. Tracks of this node need no backhaul. If rooms disagree
     /// about a track, the latest change counts.
     pub fn set_sources(&self, room: RoomKey, sources: BTreeMap<TrackKey, MemberId>) {
         let mut guarded = self.0.guarded.lock();
@@ -77,68 +77,69 @@ impl Trunks {
         self.set_sources(room, BTreeMap::new());
     }
 
-    /// State of the trunks with each other node, as measured twice per second.
+    /// State of the backhauls with each other node, as measured twice per second.
     #[must_use]
-    pub fn reports(&self) -> Vec<TrunkReport> {
+    pub fn reports(&self) -> Vec<BackhaulReport> {
         self.0.guarded.lock().state.reports()
     }
 
-    /// Whether this node has trunks, and none of them works. That is the case if a firewall blocks media between the nodes.
+    /// Whether this node has backhauls, and none of them works. That is the case if a firewall blocks media between the nodes.
     #[must_use]
     pub fn are_all_down(&self) -> bool {
         let view = Arc::clone(&self.0.cluster.view().borrow());
         self.0.guarded.lock().state.is_cut_off(now(), |node| view.alive(node).is_some())
     }
 
-    /// Answers another node's call, which opens a trunk.
+    /// Answers another node's call, which opens a backhaul.
     ///
     /// # Errors
-    /// [`Unreadable`] if the call cannot be read or the trunk cannot be opened.
+    /// [`Unreadable`] if the call cannot be read or the backhaul cannot be opened.
     pub fn serve(&self, from: &MemberId, body: &[u8]) -> Result<Bytes, Unreadable> {
         let refuse = |why: &dyn std::fmt::Display| Unreadable { why: why.to_string() };
-        let Open { trunk, keys, worker: remote_worker } = decode(body).map_err(|error| refuse(&error))?;
+        let Open { backhaul, keys, worker: remote_worker } = decode(body).map_err(|error| refuse(&error))?;
         let mut guarded = self.0.guarded.lock();
-        let worker = guarded.state.accept(now(), from, trunk).ok_or_else(|| refuse(&"the trunk's id is in use"))?;
-        let is_open = self.0.send(worker, TrunkCommand::OpenOutgoing { trunk, keys, remote_worker });
+        let worker = guarded.state.accept(now(), from, backhaul).ok_or_else(|| refuse(&"the trunk's id is in use"))?;
+        let is_open = self.0.send(worker, BackhaulCommand::OpenOutgoing { backhaul, keys, remote_worker });
         self.0.update(&mut guarded);
         is_open.then_some(()).ok_or_else(|| refuse(&"the media worker is busy"))?;
         let addresses = self.0.media.candidates(worker).iter().filter(|it| !it.tcp).map(|it| it.address).collect();
         encode(&Opened { worker: worker as u8, addresses }).map_err(|error| refuse(&error))
     }
 
-    /// Handles another node's cast, which closes a trunk.
+    /// Handles another node's cast, which closes a backhaul.
     pub fn receive(&self, from: &MemberId, body: &[u8]) {
-        let Ok(Close { trunk }) = decode(body) else { return count_dropped("unreadable") };
-        self.0.guarded.lock().state.lose(from, trunk);
+        let Ok(Close { backhaul }) = decode(body) else { return count_dropped("unreadable") };
+        self.0.guarded.lock().state.lose(from, backhaul);
     }
 }
 
 impl Shared {
     /// Returns whether the worker has accepted the command. The next tick notices and repairs a refusal.
-    fn send(&self, worker: usize, command: TrunkCommand) -> bool {
-        let sent = self.media.send(worker, MediaCommand::Trunk(command));
+    fn send(&self, worker: usize, command: BackhaulCommand) -> bool {
+        let sent = self.media.send(worker, MediaCommand::Backhaul(command));
         sent.inspect_err(|_| metrics::counter!("starling_actors_media_commands_refused_total").increment(1)).is_ok()
     }
 
     fn update(self: &Arc<Self>, guarded: &mut Guarded) {
         let view = Arc::clone(&self.cluster.view().borrow());
-        let generate = || (TrunkId(rand::random()), TrunkKeys::random());
+        let generate = || (BackhaulId(rand::random()), BackhaulKeys::random());
         for effect in guarded.state.update(now(), |node| view.alive(node).is_some(), generate) {
             match effect {
                 Effect::Open(node, open) => {
-                    let trunk = open.trunk;
+                    let backhaul = open.backhaul;
                     let keys = open.keys.clone();
-                    self.send(open.worker.into(), TrunkCommand::OpenIncoming { trunk, keys });
+                    self.send(open.worker.into(), BackhaulCommand::OpenIncoming { backhaul, keys });
                     let shared = Arc::clone(self);
                     tokio::spawn(async move {
                         if shared.connect(&node, &open).await.is_none() {
-                            shared.guarded.lock().state.lose(&node, trunk);
+                            shared.guarded.lock().state.lose(&node, backhaul);
                         }
                     });
                 }
                 // Without the message, the other node closes its end when that falls silent.
-                Effect::Close(node, trunk) => {
-                    let _ = encode(&Close { trunk }).map(|body| self.cluster.cast(&node, TRUNK, Urgency::Needed, body));
+                Effect::Close(node, backhaul) => {
+                    let _ = encode(&Close { backhaul })
+                        .map(|body| self.cluster.cast(&node, BACKHAUL, Urgency::Needed, body));
                 }
                 Effect::Down(node) => {
                     tracing::warn!(%node, "no media arrive from a node; nodes must reach each other's rtc.udp_port");
@@ -149,7 +150,7 @@ impl Shared {
         let table = Arc::new(guarded.state.table());
         if guarded.sent.as_ref() != Some(&table) {
             let workers = 0..self.media.worker_count();
-            let refusals = workers.filter(|worker| !self.send(*worker, TrunkCommand::SetTable(Arc::clone(&table))));
+            let refusals = workers.filter(|worker| !self.send(*worker, BackhaulCommand::SetTable(Arc::clone(&table))));
             guarded.sent = (refusals.count() == 0).then_some(table);
         }
 
@@ -159,16 +160,16 @@ impl Shared {
     }
 
     async fn connect(&self, node: &MemberId, open: &Open) -> Option<()> {
-        let answer = self.cluster.call(node, TRUNK, encode(open).ok()?, OPEN_TIMEOUT).await;
+        let answer = self.cluster.call(node, BACKHAUL, encode(open).ok()?, OPEN_TIMEOUT).await;
         let answer = answer.inspect_err(|error| tracing::debug!(%node, %error, "cannot open a trunk")).ok()?;
         let opened: Opened = decode(&answer).ok()?;
         let addresses = opened.addresses_from(self.cluster.view().borrow().alive(node)?.address.ip());
-        let connect = TrunkCommand::Connect { trunk: open.trunk, remote_worker: opened.worker, addresses };
+        let connect = BackhaulCommand::Connect { backhaul: open.backhaul, remote_worker: opened.worker, addresses };
         self.send(open.worker.into(), connect).then_some(())
     }
 }
 
-/// Measures and repairs the trunks as long as there are any.
+/// Measures and repairs the backhauls as long as there are any.
 async fn tick(shared: Weak<Shared>) {
     loop {
         tokio::time::sleep(TICK).await;
@@ -179,7 +180,7 @@ async fn tick(shared: Weak<Shared>) {
         };
         for worker in workers {
             let (reply, answer) = oneshot::channel();
-            if shared.send(worker, TrunkCommand::Report(reply))
+            if shared.send(worker, BackhaulCommand::Report(reply))
                 && let Ok(Ok(snapshots)) = tokio::time::timeout(TICK, answer).await
             {
                 shared.guarded.lock().state.measure(asked_at, worker, &snapshots, report::count);

@@ -1,25 +1,26 @@
-//! Messages by which two nodes open and close a trunk. The receiver of the media sends both.
+//! Messages by which two nodes open and close a backhaul. The receiver of the media sends both.
 
 use serde::{Deserialize, Serialize};
 use starling_cluster::messaging::Topic;
-use starling_media::trunk::{TrunkId, TrunkKeys};
+use starling_media::backhaul::{BackhaulId, BackhaulKeys};
 use std::net::{IpAddr, SocketAddr};
 
-/// Topic of the calls that open a trunk, and of the casts that close one.
-pub const TRUNK: Topic = Topic(0x0b00);
+/// Topic of the calls that open a backhaul, and of the casts that close one.
+pub const BACKHAUL: Topic = Topic(0x0b00);
 /// Addresses that are tried; further ones are ignored.
 const ADDRESSES_MAX: usize = 16;
 
-/// Opens a trunk to the caller, in place of an earlier one. The answer is [`Opened`].
+/// Opens a backhaul to the caller, in place of an earlier one. The answer is [`Opened`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Open {
-    pub(crate) trunk: TrunkId,
-    pub(crate) keys: TrunkKeys,
+    #[serde(rename = "trunk")]
+    pub(crate) backhaul: BackhaulId,
+    pub(crate) keys: BackhaulKeys,
     /// The caller's worker.
     pub(crate) worker: u8,
 }
 
-/// The sending end of a new trunk.
+/// The sending end of a new backhaul.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Opened {
     pub(crate) worker: u8,
@@ -27,10 +28,11 @@ pub(crate) struct Opened {
     pub(crate) addresses: Vec<SocketAddr>,
 }
 
-/// Closes a trunk to the sender of this message.
+/// Closes a backhaul to the sender of this message.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct Close {
-    pub(crate) trunk: TrunkId,
+    #[serde(rename = "trunk")]
+    pub(crate) backhaul: BackhaulId,
 }
 
 impl Opened {

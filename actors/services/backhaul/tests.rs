@@ -4,7 +4,7 @@ use super::*;
 use starling_cluster::View;
 use starling_cluster::member::{BootId, LinkState, Member, MemberState};
 use starling_cluster::messaging::{BoxFuture, CallError, CastError, Topic};
-use starling_media::trunk::TrunkSnapshot;
+use starling_media::backhaul::BackhaulSnapshot;
 use starling_media::worker::{MediaConfig, start};
 use std::sync::OnceLock;
 use tokio::sync::watch;
@@ -28,12 +28,12 @@ fn latest_change_names_the_node_of_a_track() {
 }
 
 #[test]
-fn silent_or_lost_trunk_is_replaced_and_an_idle_one_closed() {
+fn silent_or_lost_backhaul_is_replaced_and_an_idle_one_closed() {
     let start = now();
-    let mut state = TrunksState::new(member(0), 1);
+    let mut state = BackhaulsState::new(member(0), 1);
     let at = |seconds| start + Duration::from_secs(seconds);
-    let update = |state: &mut TrunksState, seconds| -> String {
-        let effects = state.update(at(seconds), |_| true, || (TrunkId(seconds as u32), TrunkKeys::random()));
+    let update = |state: &mut BackhaulsState, seconds| -> String {
+        let effects = state.update(at(seconds), |_| true, || (BackhaulId(seconds as u32), BackhaulKeys::random()));
         effects.iter().filter_map(|effect| format!("{effect:?}").chars().next()).collect()
     };
 
@@ -45,7 +45,12 @@ fn silent_or_lost_trunk_is_replaced_and_an_idle_one_closed() {
     assert_eq!([2, 6].map(|seconds| state.is_cut_off(at(seconds), |_| true)), [false, true]);
     assert!(!state.is_cut_off(at(6), |_| false), "a node that has died");
 
-    let up = TrunkSnapshot { trunk: TrunkId(6), is_up: true, round_trip: None, traffic: TrunkTraffic::default() };
+    let up = BackhaulSnapshot {
+        backhaul: BackhaulId(6),
+        is_up: true,
+        round_trip: None,
+        traffic: BackhaulTraffic::default(),
+    };
     state.measure(at(9), 0, &[up], |_, _, _| {});
     assert!(update(&mut state, 9).is_empty() && state.reports()[0].is_up);
     assert!(!state.is_cut_off(at(9), |_| true));
@@ -54,10 +59,10 @@ fn silent_or_lost_trunk_is_replaced_and_an_idle_one_closed() {
     assert_eq!(update(&mut state, 10), "O", "the worker has restarted");
     state.sources.set(RoomKey(1), BTreeMap::new());
     assert_eq!([19, 20].map(|seconds| update(&mut state, seconds)), ["", "C"]);
-    assert!(state.is_empty() && state.table() == TrunkTable::default());
+    assert!(state.is_empty() && state.table() == BackhaulTable::default());
 }
 
-/// The link of one of two nodes, which passes calls to the other one's trunks.
+/// The link of one of two nodes, which passes calls to the other one's backhauls.
 #[derive(Debug)]
 struct Link {
     view: watch::Sender<Arc<View>>,
@@ -81,14 +86,14 @@ impl ClusterHandle for Link {
         body: Bytes,
         _: Duration,
     ) -> BoxFuture<'a, Result<Bytes, CallError>> {
-        let other = Trunks(self.other.get().unwrap().upgrade().unwrap());
+        let other = Backhauls(self.other.get().unwrap().upgrade().unwrap());
         let me = self.view.borrow().me.clone();
         Box::pin(async move { other.serve(&me, &body).map_err(|_| CallError::LinkLost(to.clone())) })
     }
 }
 
 #[tokio::test]
-async fn trunks_come_up_at_a_shared_port_and_at_a_port_for_each_worker() {
+async fn backhauls_come_up_at_a_shared_port_and_at_a_port_for_each_worker() {
     let listed = |number| {
         let id = member(number);
         let address = ([127, 0, 0, 1], 0).into();
@@ -102,7 +107,7 @@ async fn trunks_come_up_at_a_shared_port_and_at_a_port_for_each_worker() {
         let (media, ..) = start(MediaConfig { workers: 2, udp_ports, ..MediaConfig::default() }).await.unwrap();
         let view = View { me: member(number), generation: 1, members: [0, 1].map(listed).into() };
         let link = Arc::new(Link { view: watch::Sender::new(Arc::new(view)), other: OnceLock::new() });
-        nodes.push((Trunks::new(link.clone(), media), link));
+        nodes.push((Backhauls::new(link.clone(), media), link));
     }
 
     for (own, other) in [(0, 1), (1, 0)] {
@@ -110,12 +115,12 @@ async fn trunks_come_up_at_a_shared_port_and_at_a_port_for_each_worker() {
         nodes[own].0.set_sources(RoomKey(1), sources(other as u64));
     }
 
-    let is_up = |report: &TrunkReport| {
+    let is_up = |report: &BackhaulReport| {
         report.is_up && report.round_trip_ms.is_some() && report.incoming.bytes > 0 && report.outgoing.bytes > 0
     };
     let all_up = async {
         let mut polls = tokio::time::interval(Duration::from_millis(20));
-        while !nodes.iter().all(|(trunks, _)| trunks.reports().iter().any(is_up)) {
+        while !nodes.iter().all(|(backhauls, _)| backhauls.reports().iter().any(is_up)) {
             polls.tick().await;
         }
     };

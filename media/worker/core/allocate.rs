@@ -4,6 +4,7 @@ use super::peer::{Peer, PeerSender};
 use super::replay::KEY_FRAME_AGE_MAX;
 use super::state::WorkerCore;
 use super::track::{LAYER_TIMEOUT, SourceRate, Subscriber, Track};
+use crate::backhaul::message::Supply;
 use crate::bwe::BandwidthEstimator;
 use crate::codec::Kind;
 use crate::command::{MediaEvent, Shedding};
@@ -12,7 +13,6 @@ use crate::forward::bit_rate::BitRate;
 use crate::forward::layer::{SourceLayers, options};
 use crate::forward::priority::{pinned_layer, priority};
 use crate::forward::speaker::Speech;
-use crate::trunk::message::Supply;
 use std::time::{Duration, Instant};
 
 /// Longest time for which the first key frame request waits for the settings of a client with adaptive stream. They usually

@@ -50,7 +50,7 @@ impl WorkerCore {
             }
             MediaCommand::EndRelay { connection } => self.end_relay(now, connection, arena),
             MediaCommand::SetHomeWorker { room, worker } => self.cascade.set_home(room, worker),
-            MediaCommand::Trunk(command) => self.handle_trunk_command(now, command, arena),
+            MediaCommand::Backhaul(command) => self.handle_backhaul_command(now, command, arena),
             MediaCommand::Batch(commands) => {
                 commands.into_iter().for_each(|command| self.handle_command(now, command, arena));
             }

@@ -5,13 +5,13 @@ use super::state::WorkerCore;
 use crate::command::{LinkSample, MediaEvent};
 use crate::forward::quality::{QUALITY_INTERVAL, StreamStats};
 use crate::id::{Path, PeerId, TrackKey};
-use crate::ingress::TrackStats;
+use crate::uptrack::TrackStats;
 use std::time::{Duration, Instant};
 
 impl WorkerCore {
     /// Evaluates the connection quality of a peer, in both directions.
     pub(super) fn evaluate_quality(&mut self, now: Instant, index: usize) {
-        let sent = self.peers[index].ingress.track_stats(now);
+        let sent = self.peers[index].uptracks.track_stats(now);
         let received = self.received_stats(index);
         let mut windows = self.published_stats(&sent);
         windows.extend(received);
@@ -46,7 +46,7 @@ impl WorkerCore {
             packets: [up.iter().map(|it| it.expected).sum(), down.map_or(0, |it| it.expected)],
             lost: [up.iter().map(|it| it.lost + it.recovered).sum(), down.map_or(0, |it| it.lost)],
             bps: [up.iter().map(|it| it.bitrate_bps).sum(), octets * 8 / QUALITY_INTERVAL.as_secs()],
-            rtt: self.peer_senders[index].as_ref().and_then(PeerSender::rtt).or_else(|| peer.ingress.rtt()),
+            rtt: self.peer_senders[index].as_ref().and_then(PeerSender::rtt).or_else(|| peer.uptracks.rtt()),
             is_tcp: matches!(path, Path::Tcp { .. }),
             remote: path.remote().ip().to_canonical(),
         })

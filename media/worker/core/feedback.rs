@@ -72,7 +72,7 @@ impl WorkerCore {
     ) {
         match item {
             RtcpItem::SenderReport { ssrc, ntp, rtp, .. } => self.handle_sender_report(now, index, ssrc, ntp, rtp),
-            RtcpItem::Bye { ssrc } => self.peers[index].ingress.handle_bye(ssrc),
+            RtcpItem::Bye { ssrc } => self.peers[index].uptracks.handle_bye(ssrc),
             RtcpItem::Nack { media_ssrc, lost } => {
                 if let Some(subscription) = self.subscription(index, media_ssrc) {
                     for sequence in lost.take(limits.nacks) {
@@ -119,14 +119,14 @@ impl WorkerCore {
                     peer_sender.handle_rrtr(ssrc, ntp, now);
                 }
             }
-            RtcpItem::Dlrr { last_rr, delay, .. } => self.peers[index].ingress.handle_dlrr(now, last_rr, delay),
+            RtcpItem::Dlrr { last_rr, delay, .. } => self.peers[index].uptracks.handle_dlrr(now, last_rr, delay),
             RtcpItem::Other => {}
         }
     }
 
     fn handle_sender_report(&mut self, now: Instant, index: usize, ssrc: u32, ntp: u64, rtp: u32) {
-        self.peers[index].ingress.handle_sender_report(now, ssrc, ntp, rtp);
-        let Some((track, layer)) = self.peers[index].ingress.layer_of(ssrc) else { return };
+        self.peers[index].uptracks.handle_sender_report(now, ssrc, ntp, rtp);
+        let Some((track, layer)) = self.peers[index].uptracks.layer_of(ssrc) else { return };
         let Some(track) = self.published_index(track) else { return };
 
         let entry = &mut self.tracks[track];
@@ -150,7 +150,7 @@ impl WorkerCore {
         subscriber.reported_loss = Some(reported.loss);
         if let Some(rtt) = reported.rtt {
             peer_sender.set_rtt(rtt);
-            self.peers[index].ingress.observe_rtt(rtt);
+            self.peers[index].uptracks.observe_rtt(rtt);
         }
 
         if reported.loss > 0.0 {

@@ -8,9 +8,9 @@ use super::track::{PACKET_OVERHEAD, Source, Subscriber, Track};
 use crate::codec::Kind;
 use crate::command::MediaEvent;
 use crate::forward::speaker::assumed_level;
-use crate::ingress::Accepted;
 use crate::packet::{SourcePacket, rtp};
 use crate::prefetch::prefetch;
+use crate::uptrack::Accepted;
 use crate::worker::arena::SendArena;
 use std::collections::VecDeque;
 use std::time::Instant;
@@ -37,21 +37,21 @@ impl WorkerCore {
 
         self.counters.packets_in += 1;
         let packet = &datagram[..length];
-        let accepted = peer.ingress.handle_rtp(now, &header, packet);
+        let accepted = peer.uptracks.handle_rtp(now, &header, packet);
 
         if peer.due > now + TICK {
-            let due = peer.wake_for_ingress(now);
+            let due = peer.wake_for_uptracks(now);
             self.wake_by(due);
         }
 
         if let Some(accepted) = accepted {
-            while let Some(recovered) = self.peers[index].ingress.recover_redundant(&accepted, packet) {
+            while let Some(recovered) = self.peers[index].uptracks.recover_redundant(&accepted, packet) {
                 self.accept(now, index, &recovered, packet);
             }
             self.accept(now, index, &accepted, packet);
         }
 
-        while let Some((recovered, packet)) = self.peers[index].ingress.recover_protected(now) {
+        while let Some((recovered, packet)) = self.peers[index].uptracks.recover_protected(now) {
             self.accept(now, index, &recovered, &packet);
         }
     }
@@ -119,7 +119,7 @@ impl WorkerCore {
 
         if is_added || known.is_none() {
             // The allocation has requested a key frame, because this one is not forwarded yet.
-            self.peers[index].ingress.answer_key_frame_requests(accepted);
+            self.peers[index].uptracks.answer_key_frame_requests(accepted);
         }
         let complete = accepted.marker || accepted.recovered || !is_video(accepted);
         self.queue_for_forwarding(now, track, (source as u8, accepted.sequence), complete);
@@ -236,8 +236,8 @@ impl WorkerCore {
 
     fn forward_track(&mut self, now: Instant, index: usize, arena: &mut SendArena) {
         let mut pending = std::mem::take(&mut self.tracks[index].pending);
-        if !self.tracks[index].subscriber_trunks.is_empty() {
-            self.forward_to_trunks(now, index, &pending, arena);
+        if !self.tracks[index].subscriber_backhauls.is_empty() {
+            self.forward_to_backhauls(now, index, &pending, arena);
         }
 
         let mut wanted_layers = 0;
@@ -390,7 +390,7 @@ impl WorkerCore {
         }
     }
 
-    /// Requests key frames from the publisher, of the layers whose bits are set. Ingress throttles the requests.
+    /// Requests key frames from the publisher, of the layers whose bits are set. `Uptracks` throttles the requests.
     pub(super) fn request_layers(&mut self, now: Instant, track: usize, layers: u32) {
         let Some(entry) = self.tracks.get(track) else { return };
         let key = entry.key;
@@ -400,7 +400,7 @@ impl WorkerCore {
         };
 
         for layer in (0..8_u8).filter(|layer| layers & (1 << layer) != 0) {
-            self.peers[publisher].ingress.request_key_frame(now, key, layer);
+            self.peers[publisher].uptracks.request_key_frame(now, key, layer);
         }
 
         if layers != 0 {

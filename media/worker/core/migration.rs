@@ -11,9 +11,9 @@ use crate::codec::Kind;
 use crate::command::{DatagramRelay, ImportContext, MediaEvent, PeerEnd};
 use crate::downtrack::{Subscription, SubscriptionState};
 use crate::id::{Path, PeerId, RoomKey};
-use crate::ingress::Ingress;
 use crate::sdp::next_local_preference;
 use crate::transport::{Transport, TransportConfig};
+use crate::uptrack::Uptracks;
 use crate::worker::arena::SendArena;
 use peer_state::{LayerState, PeerState, PeerTransport, VERSION};
 use serde_bytes::ByteBuf;
@@ -39,8 +39,8 @@ impl WorkerCore {
 
         // Packets without feedback would count as lost in the client's congestion control.
         if self.peers[index].transport.selected_path().is_some() {
-            self.peers[index].ingress.make_feedback_due(now);
-            self.send_ingress_feedback(now, index, arena);
+            self.peers[index].uptracks.make_feedback_due(now);
+            self.send_uptrack_feedback(now, index, arena);
         }
 
         // Datagrams encrypted here must leave before any that the importer encrypts.
@@ -114,7 +114,7 @@ impl WorkerCore {
             transport,
             path,
             ufrags: peer.ufrags.iter().map(|ufrag| ufrag.to_vec()).collect(),
-            ingress: peer.ingress.export(now),
+            uptracks: peer.uptracks.export(now),
             layers: self.layer_states(index),
             senders: (peer.send_extensions, peer.senders.clone()),
             subscriptions: subscriptions.collect(),
@@ -193,7 +193,7 @@ impl WorkerCore {
 
         let ufrags = state.ufrags.into_iter().map(Vec::into_boxed_slice).collect();
         let mut peer = Peer::new(id, room, transport, ufrags, now);
-        peer.ingress = Ingress::import(now, state.ingress, age).map_err(|error| format!("peer state: {error}"))?;
+        peer.uptracks = Uptracks::import(now, state.uptracks, age).map_err(|error| format!("peer state: {error}"))?;
         peer.preferences = state.preferences.into_iter().collect();
         peer.muted = state.muted;
         peer.has_migrated = true;
@@ -347,7 +347,7 @@ impl WorkerCore {
 
     fn import_layers(&mut self, now: Instant, index: usize, layers: Vec<LayerState>) {
         /// Streams of one peer.
-        const STREAMS_MAX: usize = crate::ingress::STREAMS_MAX;
+        const STREAMS_MAX: usize = crate::uptrack::STREAMS_MAX;
 
         for state in layers.into_iter().take(STREAMS_MAX).filter(|state| state.stream < STREAMS_MAX) {
             let Some(track) = self.published_index(state.track) else { continue };
@@ -373,7 +373,7 @@ impl WorkerCore {
     }
 
     fn import_receivers(&mut self, index: usize) {
-        for section in self.peers[index].ingress.sections().to_vec() {
+        for section in self.peers[index].uptracks.sections().to_vec() {
             self.publish(index, section.track, section.kind);
         }
     }

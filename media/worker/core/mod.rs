@@ -46,10 +46,10 @@ pub(crate) use migrated_peers::RelayedDatagram;
 pub(crate) use state::{CoreConfig, TurnTraffic, WorkerCore};
 pub(crate) use worker_routes::WorkerRoutes;
 
+use crate::backhaul::cipher::Address;
 use crate::command::{MediaEvent, PeerEnd};
 use crate::id::{ConnectionId, Path};
 use crate::transport::{DatagramClass, TransportEvent, binding_response, classify, is_for_turn_server, local_ufrag};
-use crate::trunk::cipher::Address;
 use crate::worker::arena::SendArena;
 use crate::worker::impairer::Direction;
 use std::net::SocketAddr;
@@ -101,7 +101,7 @@ impl WorkerCore {
 
         let Some(&index) = peer else {
             match Address::parse(datagram) {
-                Some(to) => self.handle_trunk_datagram(now, to, path, origin == Origin::Network, datagram, arena),
+                Some(to) => self.handle_backhaul_datagram(now, to, path, origin == Origin::Network, datagram, arena),
                 None => self.handle_unmatched(now, origin, ufrag, path, datagram, arena),
             }
             return;

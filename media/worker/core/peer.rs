@@ -7,9 +7,9 @@ use crate::command::{Preference, SenderWindow};
 use crate::downtrack::PeerSenderState;
 use crate::forward::quality::QualityMonitor;
 use crate::id::{Path, PeerId, RoomKey, TrackKey};
-use crate::ingress::Ingress;
 use crate::packet::EncryptRtp;
 use crate::transport::{RtpEncryptor, Transport};
+use crate::uptrack::Uptracks;
 use crate::worker::arena::Destination;
 use starling_backoff::Backoff;
 use std::collections::{BTreeMap, BTreeSet};
@@ -66,12 +66,12 @@ pub(super) struct Peer {
     pub(super) id: PeerId,
     pub(super) room: RoomKey,
     pub(super) transport: Transport,
-    pub(super) ingress: Ingress,
+    pub(super) uptracks: Uptracks,
     /// Flow control of the client's reliable messages.
     pub(super) window: SenderWindow,
     /// Reliable messages for the client, from the first one on.
     pub(super) reliable: Option<Box<ReliableQueue>>,
-    /// Track index and source index, by ingress stream.
+    /// Track index and source index, by uptrack stream.
     pub(super) sources: Vec<Option<(usize, usize)>>,
     /// Local ufrags by which ICE checks find this peer.
     pub(super) ufrags: Vec<Box<[u8]>>,
@@ -122,7 +122,7 @@ impl Peer {
             id,
             room,
             transport,
-            ingress: Ingress::new(now),
+            uptracks: Uptracks::new(now),
             window: SenderWindow::default(),
             reliable: None,
             sources: Vec::new(),
@@ -173,8 +173,8 @@ impl Peer {
     }
 
     /// Schedules a visit for the next feedback to the publisher, at least one [`TICK`] from now. Returns its time.
-    pub(super) fn wake_for_ingress(&mut self, now: Instant) -> Instant {
-        self.wake_for(self.ingress.poll_timeout(), now)
+    pub(super) fn wake_for_uptracks(&mut self, now: Instant) -> Instant {
+        self.wake_for(self.uptracks.poll_timeout(), now)
     }
 
     fn wake_for(&mut self, timer: Option<Instant>, now: Instant) -> Instant {

@@ -39,7 +39,7 @@ impl WorkerCore {
             self.peers[index].transport.prefer_repeated_indices();
         }
 
-        self.peers[index].ingress.configure(now, extensions, sections);
+        self.peers[index].uptracks.configure(now, extensions, sections);
         for track in ended {
             for source in self.peers[index].sources.iter_mut() {
                 if source.is_some_and(|(owner, _)| owner == track) {
@@ -79,22 +79,26 @@ impl WorkerCore {
         if let Some(index) = self.track_by_key.get(&key) {
             return *index;
         }
-        let index = self.tracks.insert(Track { from_trunk: self.cascade.trunk_of(key), ..Track::new(key, kind) });
+        let index = self.tracks.insert(Track { from_backhaul: self.cascade.backhaul_of(key), ..Track::new(key, kind) });
         self.track_by_key.insert(key, index);
         index
     }
 
     /// Returns the index of the track that a publisher here feeds: a hidden one while the track has a route to another node.
     pub(super) fn published_index(&self, key: TrackKey) -> Option<usize> {
-        let trunks = &self.cascade.trunks;
-        if trunks.is_routed(key) { trunks.hidden.get(&key).copied() } else { self.track_by_key.get(&key).copied() }
+        let backhauls = &self.cascade.backhauls;
+        if backhauls.is_routed(key) {
+            backhauls.hidden.get(&key).copied()
+        } else {
+            self.track_by_key.get(&key).copied()
+        }
     }
 
     /// Makes a peer the publisher of a track.
     pub(super) fn publish(&mut self, index: usize, key: TrackKey, kind: Kind) {
-        let is_hidden = self.cascade.trunks.is_routed(key);
+        let is_hidden = self.cascade.backhauls.is_routed(key);
         let track = if is_hidden {
-            *self.cascade.trunks.hidden.entry(key).or_insert_with(|| self.tracks.insert(Track::new(key, kind)))
+            *self.cascade.backhauls.hidden.entry(key).or_insert_with(|| self.tracks.insert(Track::new(key, kind)))
         } else {
             self.track_index(key, kind)
         };
@@ -139,11 +143,11 @@ impl WorkerCore {
         let unused = self.tracks.get(track).is_some_and(|entry| entry.publisher.is_none() && !entry.is_wanted());
         if unused {
             let key = self.tracks.remove(track).key;
-            let trunks = &mut self.cascade.trunks;
-            if trunks.hidden.get(&key) == Some(&track) {
-                trunks.hidden.remove(&key);
+            let backhauls = &mut self.cascade.backhauls;
+            if backhauls.hidden.get(&key) == Some(&track) {
+                backhauls.hidden.remove(&key);
             } else {
-                trunks.take_resume_points(key);
+                backhauls.take_resume_points(key);
                 self.track_by_key.remove(&key);
             }
         }

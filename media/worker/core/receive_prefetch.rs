@@ -24,7 +24,7 @@ impl WorkerCore {
             peer.transport.prefetch_inbound(class);
 
             if class == DatagramClass::Rtp {
-                prefetch(&peer.ingress);
+                prefetch(&peer.uptracks);
                 prefetch(&peer.sources);
                 prefetch(&peer.published);
                 prefetch(&peer.due);
@@ -37,7 +37,7 @@ impl WorkerCore {
 
         let publishers = || publishers[..count].iter().map(|index| &self.peers[*index]);
         for peer in publishers() {
-            peer.ingress.prefetch_streams();
+            peer.uptracks.prefetch_streams();
             prefetch_slice(&peer.sources);
             prefetch_slice(&peer.published);
         }

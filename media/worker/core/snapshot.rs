@@ -83,9 +83,9 @@ impl WorkerCore {
             bandwidth_bps: peer_sender.map_or(0, |peer_sender| peer_sender.bwe.estimate_bps()),
             rtt_ms: peer_sender
                 .and_then(PeerSender::rtt)
-                .or_else(|| peer.ingress.rtt())
+                .or_else(|| peer.uptracks.rtt())
                 .map(|rtt| rtt.as_secs_f32() * 1000.0),
-            layers: peer.ingress.layers(),
+            layers: peer.uptracks.layers(),
             subscriptions: subscriptions.collect(),
         }
     }

@@ -174,7 +174,7 @@ impl WorkerCore {
     pub(crate) fn poll_timeout(&self, is_busy: bool) -> Option<Instant> {
         let late = |tick: Option<Instant>, slack| tick.map(|tick| if is_busy { tick + slack } else { tick });
         let ticks = [late(self.next_tick, ROUTINE_SLACK), late(self.next_urgent_tick, URGENT_SLACK)];
-        let exact = [self.forwarding.due(self.config.hold), self.pacing.due(), self.cascade.trunks.poll_timeout()];
+        let exact = [self.forwarding.due(self.config.hold), self.pacing.due(), self.cascade.backhauls.poll_timeout()];
         ticks.into_iter().chain(exact).flatten().min()
     }
 

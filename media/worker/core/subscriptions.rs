@@ -160,7 +160,7 @@ impl WorkerCore {
             return;
         };
 
-        peer.ingress.allow_repeated_audio(peer.transport.allows_repeated_indices());
+        peer.uptracks.allow_repeated_audio(peer.transport.allows_repeated_indices());
         let mut peer_sender =
             PeerSender::new(RtpEncryption::Client(encryptor), path.into(), peer.send_extensions, REPORTER_SSRC, now);
         if let Some(state) = peer.imported_peer_sender.take() {

@@ -19,7 +19,7 @@ const EARLY_VISITS_MAX: usize = 64;
 const UNCONNECTED_INTERVAL: Duration = Duration::from_secs(1);
 /// Interval of connection quality, as in LiveKit.
 const QUALITY_INTERVAL: Duration = Duration::from_secs(5);
-/// RTCP compounds that ingress may send per tick. The rest stays due.
+/// RTCP compounds that `Uptracks` may send per tick. The rest stays due.
 const COMPOUNDS_PER_TICK: usize = 16;
 /// Sender reports in one compound packet: 868 bytes, which fit into a datagram.
 const REPORTS_PER_COMPOUND: usize = 31;
@@ -32,8 +32,8 @@ impl WorkerCore {
         if self.next_tick.is_some_and(|tick| tick <= now) {
             self.tick_peers(now, ntp, arena);
         }
-        // Last, because the timers of peers cause requests on trunks.
-        self.tick_trunks(now, arena);
+        // Last, because the timers of peers cause requests on backhauls.
+        self.tick_backhauls(now, arena);
     }
 
     fn tick_peers(&mut self, now: Instant, ntp: u64, arena: &mut SendArena) {
@@ -93,7 +93,7 @@ impl WorkerCore {
         // Feedback for a migrated client that has no path here yet would be lost, so it must stay due.
         let is_heard = self.peers[index].transport.selected_path().is_some();
         if is_heard {
-            self.send_ingress_feedback(now, index, arena);
+            self.send_uptrack_feedback(now, index, arena);
         }
         if self.peers[index].is_connected() {
             self.tick_connected(now, ntp, index, arena);
@@ -102,8 +102,8 @@ impl WorkerCore {
         let peer = &mut self.peers[index];
         let connected = peer.is_connected();
         let mut due = if connected { peer.next_allocation.max(now + TICK) } else { now + UNCONNECTED_INTERVAL };
-        let ingress = if is_heard { peer.ingress.poll_timeout() } else { None };
-        for part in [peer.transport.poll_timeout(), ingress].into_iter().flatten() {
+        let uptracks = if is_heard { peer.uptracks.poll_timeout() } else { None };
+        for part in [peer.transport.poll_timeout(), uptracks].into_iter().flatten() {
             due = due.min(part);
         }
 
@@ -134,12 +134,12 @@ impl WorkerCore {
     }
 
     /// Sends receiver reports, NACKs, transport-wide feedback and key-frame requests to a publisher.
-    pub(super) fn send_ingress_feedback(&mut self, now: Instant, index: usize, arena: &mut SendArena) {
+    pub(super) fn send_uptrack_feedback(&mut self, now: Instant, index: usize, arena: &mut SendArena) {
         let mut rtcp = std::mem::take(&mut self.rtcp);
-        let before = self.peers[index].ingress.counters();
+        let before = self.peers[index].uptracks.counters();
         for _ in 0..COMPOUNDS_PER_TICK {
             rtcp.clear();
-            self.peers[index].ingress.handle_timeout(now, &mut rtcp);
+            self.peers[index].uptracks.handle_timeout(now, &mut rtcp);
             let is_more_due = self.repair_layers(now, index);
             if !rtcp.is_empty() {
                 self.send_rtcp(index, &mut rtcp, arena);
@@ -148,7 +148,7 @@ impl WorkerCore {
             }
         }
 
-        let after = self.peers[index].ingress.counters();
+        let after = self.peers[index].uptracks.counters();
         self.counters.to_publishers.plis += after.key_frame_requests - before.key_frame_requests;
         self.counters.to_publishers.nacks += after.packets_requested - before.packets_requested;
         self.rtcp = rtcp;
@@ -158,10 +158,10 @@ impl WorkerCore {
     /// would only load the publisher's line. Returns whether there are such layers.
     fn repair_layers(&mut self, now: Instant, index: usize) -> bool {
         let mut is_any = false;
-        while let Some((key, layer)) = self.peers[index].ingress.take_broken_layer() {
+        while let Some((key, layer)) = self.peers[index].uptracks.take_broken_layer() {
             let track = self.track_by_key.get(&key).and_then(|&track| self.tracks.get(track));
             if track.is_some_and(|track| track.is_received(layer)) {
-                self.peers[index].ingress.request_key_frame(now, key, layer);
+                self.peers[index].uptracks.request_key_frame(now, key, layer);
                 is_any = true;
             }
         }

@@ -1,6 +1,9 @@
 //! Tracks: their source layers, each with a history that all subscribers share, and their subscribers.
 
 use super::replay::Replay;
+use crate::backhaul::BackhaulId;
+use crate::backhaul::media_header::LAYERS_MAX;
+use crate::backhaul::message::Supply;
 use crate::codec::{Codec, Kind, SendSection};
 use crate::command::{Preference, VideoLimit};
 use crate::downtrack::{History, Subscription};
@@ -8,9 +11,6 @@ use crate::forward::bit_rate::BitRate;
 use crate::forward::speaker::Speech;
 use crate::id::TrackKey;
 use crate::packet::SourcePacket;
-use crate::trunk::TrunkId;
-use crate::trunk::media_header::LAYERS_MAX;
-use crate::trunk::message::Supply;
 use std::time::{Duration, Instant};
 
 /// Bytes of headers and authentication tag that a packet has besides its payload.
@@ -116,15 +116,15 @@ impl SubscriberWorker {
     }
 }
 
-/// A trunk to another node with subscribers of a track.
+/// A backhaul to another node with subscribers of a track.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct SubscriberTrunk {
-    pub(super) trunk: TrunkId,
+pub(super) struct SubscriberBackhaul {
+    pub(super) backhaul: BackhaulId,
     /// Layers that it carries, as bits.
     pub(super) layers: u8,
 }
 
-impl SubscriberTrunk {
+impl SubscriberBackhaul {
     pub(super) const fn needs(&self, layer: u8) -> bool {
         layer < LAYERS_MAX && self.layers & (1 << layer) != 0
     }
@@ -137,12 +137,12 @@ pub(super) struct Track {
     pub(super) publisher: Option<usize>,
     /// The publisher's worker, if it is another one and known.
     pub(super) publisher_worker: Option<usize>,
-    /// The trunk on which this worker receives the track, if its publisher is at another node.
-    pub(super) from_trunk: Option<TrunkId>,
+    /// The backhaul on which this worker receives the track, if its publisher is at another node.
+    pub(super) from_backhaul: Option<BackhaulId>,
     /// Other workers with subscribers, if this worker is the track's origin.
     pub(super) subscriber_workers: Vec<SubscriberWorker>,
-    /// Trunks of this worker on which other nodes request the track.
-    pub(super) subscriber_trunks: Vec<SubscriberTrunk>,
+    /// Backhauls of this worker on which other nodes request the track.
+    pub(super) subscriber_backhauls: Vec<SubscriberBackhaul>,
     /// Time at which the other workers were last sent the bit rates.
     pub(super) info_sent_at: Option<Instant>,
     pub(super) muted: bool,
@@ -163,9 +163,9 @@ impl Track {
             kind,
             publisher: None,
             publisher_worker: None,
-            from_trunk: None,
+            from_backhaul: None,
             subscriber_workers: Vec::new(),
-            subscriber_trunks: Vec::new(),
+            subscriber_backhauls: Vec::new(),
             info_sent_at: None,
             speech: None,
             muted: false,
@@ -175,14 +175,14 @@ impl Track {
         }
     }
 
-    /// Whether the track enters the node at this worker, from its publisher or from a trunk.
+    /// Whether the track enters the node at this worker, from its publisher or from a backhaul.
     pub(super) fn is_origin(&self) -> bool {
-        self.publisher.is_some() || self.from_trunk.is_some()
+        self.publisher.is_some() || self.from_backhaul.is_some()
     }
 
-    /// Whether this worker sends the track to peers or on trunks.
+    /// Whether this worker sends the track to peers or on backhauls.
     pub(super) fn is_forwarded(&self) -> bool {
-        !self.subscribers.is_empty() || !self.subscriber_trunks.is_empty()
+        !self.subscribers.is_empty() || !self.subscriber_backhauls.is_empty()
     }
 
     /// Whether anybody gets the track from this worker.
@@ -194,7 +194,7 @@ impl Track {
     pub(super) fn is_received(&self, layer: u8) -> bool {
         self.subscribers.iter().any(|subscriber| subscriber.subscription.accepts(layer))
             || self.subscriber_workers.iter().any(|other| other.needs(layer))
-            || self.subscriber_trunks.iter().any(|trunk| trunk.needs(layer))
+            || self.subscriber_backhauls.iter().any(|backhaul| backhaul.needs(layer))
     }
 
     /// Returns the position of a subscription among the subscribers, or the position at which to insert it.

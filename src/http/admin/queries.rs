@@ -120,8 +120,8 @@ pub(super) async fn trunks(_: Monitor, State(state): State<Arc<HttpState>>) -> A
     let view = Arc::clone(&services.view.borrow());
     // Nodes of earlier versions have no trunks, and cannot read the request.
     let asked = ids(view.living().filter(|member| member.runs_subrooms()));
-    let read = |answer| if let NodeAnswer::Trunks(it) = answer { Some(it) } else { None };
-    let answers = ask_all(&*services.rooms, asked, |_| Some(NodeCall::Trunks), read).await;
+    let read = |answer| if let NodeAnswer::Backhauls(it) = answer { Some(it) } else { None };
+    let answers = ask_all(&*services.rooms, asked, |_| Some(NodeCall::Backhauls), read).await;
     let missing = answers.missing();
     let answers: Vec<_> = answers.answered.into_iter().map(|(node, trunks)| (node.node_id, trunks)).collect();
     answer(TrunksBody::of(&answers, missing))

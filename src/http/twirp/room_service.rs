@@ -137,7 +137,7 @@ impl RoomService<'_> {
         self.caller.may(Action::EndMeeting, Object::Room(&request.room))?;
         self.state.end_meeting_in(&request.room).await?;
         let closed = call_room(self.rooms, &request.room, RoomCall::Close).await;
-        // The supervisor of an application's meeting may have been quicker.
+        // The coordinator of an application's meeting may have been quicker.
         if self.state.application_of(&request.room)?.is_none() {
             closed?;
         }

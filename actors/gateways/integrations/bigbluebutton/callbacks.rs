@@ -16,7 +16,7 @@ pub(super) const FORM: &str = "application/x-www-form-urlencoded";
 /// Validity of the token of the attendance: as long as an undelivered callback is stored.
 const TOKEN_SECONDS: i64 = 30 * 24 * 3_600;
 
-/// A GET request. Every supervisor gives it the same id, so that it is queued once.
+/// A GET request. Every coordinator gives it the same id, so that it is queued once.
 pub(super) fn callback(meeting: &Meeting, subject: &str, url: &str) -> Callback {
     let id = format!("EV_{}", &hash(&SHA256, &format!("{}\n{subject}\n{url}", meeting.id))[..24]);
     Callback { id, room: meeting.room(), url: url.into(), ..Callback::default() }

@@ -30,7 +30,7 @@ impl From<SlidesError> for Failure {
 }
 
 impl BigBlueButton {
-    /// Adds the documents of a call, and returns their number. The supervisor fetches those with an address.
+    /// Adds the documents of a call, and returns their number. The coordinator fetches those with an address.
     pub(super) async fn add_documents(
         &self,
         meeting: &mut Meeting,

@@ -15,7 +15,7 @@ pub(super) enum Presence {
     Unknown,
 }
 
-/// The observations of one supervisor. Its successor begins again, so that people have time to return after an outage.
+/// The observations of one coordinator. Its successor begins again, so that people have time to return after an outage.
 #[derive(Debug)]
 pub(super) struct Lifetime {
     occupied_ms: i64,

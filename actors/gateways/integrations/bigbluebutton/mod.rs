@@ -2,14 +2,15 @@
 //!
 //! - `request`, `xml`, `failure`: checksums, parameters and answers
 //! - `settings`, `restrictions`, `documents`: the contents of `create`
-//! - `meeting`, `table`: the rows that every node has; `service` shares them, and chooses each meeting's supervisor
+//! - `meeting`, `table`: the rows that every node has; `service` shares them, and chooses each meeting's coordinator
 //! - `calls`: the API; `auditor`: the calls that the audit trail records; `room`: the room of a meeting
-//! - `lifetime`, `callbacks`, `events`: when a meeting ends and what the application receives; `supervisor` carries that out
+//! - `lifetime`, `callbacks`, `events`: when a meeting ends and what the application receives; `coordinator` carries that out
 //! - `erasure`: removes a meeting from the table, and a person from callbacks
 
 mod auditor;
 mod callbacks;
 mod calls;
+mod coordinator;
 mod dial_in;
 mod documents;
 mod erasure;
@@ -22,7 +23,6 @@ mod restrictions;
 mod room;
 mod service;
 mod settings;
-mod supervisor;
 mod table;
 #[cfg(test)]
 mod tests;

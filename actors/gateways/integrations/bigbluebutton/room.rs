@@ -76,7 +76,7 @@ impl BigBlueButton {
         join.claims.room_config = Some(json!({
             "tags": settings.restrictions.tags,
             "maxParticipants": limit,
-            // The supervisor closes the room before this time.
+            // The coordinator closes the room before this time.
             "departureTimeout": (settings.empty_minutes + 1) * 60,
             "egress": { "room": settings.records_at_once.then(|| json!({ "layout": LAYOUT })) },
         }));

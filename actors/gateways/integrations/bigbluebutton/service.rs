@@ -4,7 +4,7 @@ use super::auditor::Auditor;
 use super::failure::Failure;
 use super::meeting::{Meeting, Stage, key};
 use super::request::Request;
-use super::table::{MeetingTable, Row};
+use super::table::{ApplicationMeetingTable, Row};
 use aws_lc_rs::digest::{SHA256, digest};
 use futures_util::future::try_join_all;
 use parking_lot::Mutex;
@@ -30,7 +30,7 @@ use tokio::time::{sleep, timeout};
 /// Topic of [`Call`].
 const CALLS: Topic = Topic(0x1101);
 const CALL_TIMEOUT: Duration = Duration::from_secs(1);
-/// Time in which a lost supervisor has to be replaced. Greenlight waits 10 s for an answer.
+/// Time in which a lost coordinator has to be replaced. Greenlight waits 10 s for an answer.
 const DECISION_TIMEOUT: Duration = Duration::from_secs(8);
 const BACKOFF: Backoff = Backoff::from_millis(50, 400);
 /// Time for which a meeting waits for the storage. After it, the meeting goes on with the copies in all nodes' memory.
@@ -43,7 +43,7 @@ pub struct Inboxes(Calls, Calls);
 /// Takes the calls for this service out of the messages of other nodes.
 #[must_use]
 pub fn divert_calls(rest: Arc<dyn MessageHandler>) -> (Arc<dyn MessageHandler>, Inboxes) {
-    let (rest, table) = starling_tables::divert_calls(MeetingTable::TOPIC, rest);
+    let (rest, table) = starling_tables::divert_calls(ApplicationMeetingTable::TOPIC, rest);
     let (rest, decisions) = starling_tables::divert_calls(CALLS, rest);
     (rest, Inboxes(table, decisions))
 }
@@ -73,7 +73,7 @@ pub struct Options {
 #[derive(Debug, Serialize, Deserialize)]
 enum Call {
     Decide(Box<Question>),
-    /// Fetch a document for a supervisor whose disk is full.
+    /// Fetch a document for a coordinator whose disk is full.
     Fetch {
         meeting: String,
         document: String,
@@ -90,7 +90,7 @@ struct Question {
 /// The meetings of all applications. Every node runs the service, also without secrets.
 #[derive(Debug)]
 pub struct BigBlueButton {
-    pub(super) registry: Registry<MeetingTable>,
+    pub(super) registry: Registry<ApplicationMeetingTable>,
     pub(super) rooms: Rooms,
     pub(super) options: Options,
     deciding: Mutex<()>,
@@ -117,7 +117,7 @@ impl BigBlueButton {
             tokio::join!(serve, this.registry.run());
         });
 
-        tasks.spawn(Arc::clone(&service).supervise_all());
+        tasks.spawn(Arc::clone(&service).coordinate_all());
         tasks.spawn(Arc::clone(&service).forget_deleted_recordings());
         service
     }
@@ -132,15 +132,15 @@ impl BigBlueButton {
     }
 
     /// The node that decides about the meetings with a key, by rendezvous hashing.
-    pub(super) fn supervisor(&self, key: &str) -> MemberId {
+    pub(super) fn coordinator(&self, key: &str) -> MemberId {
         let view = self.view();
         let able = view.living().filter(|it| it.metadata.as_ref().is_some_and(|it| it.has_integrations));
         let score = |id: &&MemberId| digest(&SHA256, format!("{}{key}", id.node_id).as_bytes()).as_ref().to_vec();
         able.map(|it| &it.id).max_by_key(score).unwrap_or(&view.me).clone()
     }
 
-    pub(super) fn supervises(&self, meeting: &Meeting) -> bool {
-        self.supervisor(meeting.key()) == self.rooms.context().me
+    pub(super) fn coordinates(&self, meeting: &Meeting) -> bool {
+        self.coordinator(meeting.key()) == self.rooms.context().me
     }
 
     pub(super) fn get(&self, id: &str) -> Option<Meeting> {
@@ -169,7 +169,7 @@ impl BigBlueButton {
         let opening = async {
             loop {
                 if let Some(mut meeting) = self.decision(&question).await {
-                    // The supervisor may have missed its end.
+                    // The coordinator may have missed its end.
                     self.get(&meeting.id).into_iter().for_each(|known| meeting.merge(known));
                     self.save(meeting.clone()).await;
                     if meeting.stage == Stage::Open {
@@ -182,7 +182,7 @@ impl BigBlueButton {
         in_time(opening).await
     }
 
-    /// Asks until the supervisor or its successor answers.
+    /// Asks until the coordinator or its successor answers.
     async fn decision(&self, question: &Question) -> Option<Meeting> {
         let mut pause = Duration::ZERO;
         loop {
@@ -196,11 +196,11 @@ impl BigBlueButton {
 
     /// `None` without an answer.
     async fn ask(&self, question: &Question) -> Option<Option<Meeting>> {
-        let supervisor = self.supervisor(&question.key);
-        if supervisor == self.rooms.context().me {
+        let coordinator = self.coordinator(&question.key);
+        if coordinator == self.rooms.context().me {
             return self.decide(question);
         }
-        self.send(&supervisor, &Call::Decide(question.clone().into())).await
+        self.send(&coordinator, &Call::Decide(question.clone().into())).await
     }
 
     /// Returns whether another node has begun to fetch a document.

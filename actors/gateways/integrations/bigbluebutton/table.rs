@@ -43,7 +43,7 @@ pub(super) fn hook_prefix(application: &str, external_id: &str) -> String {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct MeetingTable {
+pub(super) struct ApplicationMeetingTable {
     rows: BTreeMap<String, Row>,
     /// Ids of the meetings that are not closed.
     unfinished: BTreeSet<String>,
@@ -64,7 +64,7 @@ impl Row {
     }
 }
 
-impl MeetingTable {
+impl ApplicationMeetingTable {
     pub(super) fn get(&self, id: &str) -> Option<&Meeting> {
         self.rows.get(id)?.meeting()
     }
@@ -112,7 +112,7 @@ impl MeetingTable {
     }
 }
 
-impl Table for MeetingTable {
+impl Table for ApplicationMeetingTable {
     type Entry = Row;
 
     const NAME: &str = "meetings of applications";

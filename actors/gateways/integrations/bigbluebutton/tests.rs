@@ -5,7 +5,7 @@ use super::lifetime::{Lifetime, Presence};
 use super::meeting::{Meeting, Stage};
 use super::request::{Request, hash};
 use super::settings::plain_text;
-use super::table::{MeetingTable, Row};
+use super::table::{ApplicationMeetingTable, Row};
 use super::{Failure, callbacks};
 use aws_lc_rs::digest::{SHA1_FOR_LEGACY_USE_ONLY, SHA256, SHA384, SHA512};
 use rand::prelude::*;
@@ -106,7 +106,7 @@ fn copies_are_equal_after_the_same_changes_in_any_order() {
 
         let mut changes: Vec<Meeting> = (0..3).map(change).collect();
         let mut merged = || {
-            let mut table = MeetingTable::default();
+            let mut table = ApplicationMeetingTable::default();
             changes.push(changes[0].clone());
             changes.shuffle(&mut random);
             changes.iter().for_each(|it| table.merge(Row::Meeting(it.clone().into())));

@@ -8,7 +8,7 @@ use starling_cluster_types::member::{Member, MemberId, NodeId};
 use std::time::Duration;
 
 /// Round trip to a signal node in another region from which its clients get a subroom there. Nearer regions, such as the zones of
-/// one site, are not worth a trunk.
+/// one site, are not worth a backhaul.
 const FAR_ROUND_TRIP: Duration = Duration::from_millis(50);
 /// Load from which a node leaves joins to others, percent of its capacity.
 pub(crate) const BUSY_PERCENT: u64 = 80;

@@ -1,6 +1,6 @@
 //! Media between the workers of one node, for rooms whose peers are on several workers.
 //!
-//! A peer is on one worker, with its transport, ingress and subscriptions. Packets to a client are therefore always
+//! A peer is on one worker, with its transport, uptracks and subscriptions. Packets to a client are therefore always
 //! encrypted by the same worker. The *publisher's worker* of a track sends each packet once to every other worker with
 //! subscribers, the *subscribers' workers*.
 //!
@@ -19,17 +19,17 @@
 //! - **Speakers.** A room's home worker reports the active speakers. The other workers send it the levels of their own
 //!   speakers, at the same interval. The publisher's worker sends when a track's publisher last spoke, because the active
 //!   speaker's video gets bandwidth first.
-//! - **Other nodes.** [`trunks`] connect the cascades of different nodes.
+//! - **Other nodes.** [`backhauls`] connect the cascades of different nodes.
 //!
 //! The control plane decides which worker serves a peer, and which one is a room's home worker. The queues and wake-ups
 //! between the worker threads are outside the core.
 
+mod backhauls;
 mod message;
 mod other_workers;
 mod packet_ring;
 mod publisher_side;
 mod subscriber_side;
-mod trunks;
 
 pub(crate) use message::WorkerMessage;
 pub(super) use other_workers::Cascade;
@@ -93,7 +93,7 @@ impl WorkerCore {
                 if let WorkerMessage::Interest { resume, .. } = &mut interest
                     && is_resumed
                 {
-                    resume.extend(cascade.trunks.resume_points(key));
+                    resume.extend(cascade.backhauls.resume_points(key));
                 }
                 return Some(interest);
             }

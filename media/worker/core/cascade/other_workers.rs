@@ -1,11 +1,11 @@
 //! State that this worker keeps about the other workers: what they need, and what waits to be sent to them.
 
+use super::backhauls::table::Backhauls;
 use super::packet_ring::{RingReader, RingWriter};
-use super::trunks::table::Trunks;
+use crate::backhaul::BackhaulId;
 use crate::codec::Kind;
 use crate::command::SpeakerLevel;
 use crate::id::{RoomKey, TrackKey};
-use crate::trunk::TrunkId;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// State that this worker keeps for one other worker.
@@ -91,7 +91,7 @@ pub(in super::super) struct Cascade {
     /// Buffer for the packet just read.
     pub(super) bytes: Vec<u8>,
     pub(in super::super) counters: CascadeCounters,
-    pub(in super::super) trunks: Trunks,
+    pub(in super::super) backhauls: Backhauls,
 }
 
 impl Cascade {
@@ -102,9 +102,9 @@ impl Cascade {
         self.last_numbering_id
     }
 
-    /// Returns the trunk on which this worker receives a track.
-    pub(in super::super) fn trunk_of(&self, key: TrackKey) -> Option<TrunkId> {
-        self.trunks.trunk_of(key, self.worker)
+    /// Returns the backhaul on which this worker receives a track.
+    pub(in super::super) fn backhaul_of(&self, key: TrackKey) -> Option<BackhaulId> {
+        self.backhauls.backhaul_of(key, self.worker)
     }
 
     pub(super) fn other_worker(&mut self, worker: usize) -> Option<&mut OtherWorker> {
@@ -153,7 +153,7 @@ impl Cascade {
             other_workers: self.other_workers.into_iter().map(renew).collect(),
             home_workers: BTreeMap::new(),
             bytes: Vec::new(),
-            trunks: self.trunks.reset_after_panic(),
+            backhauls: self.backhauls.reset_after_panic(),
             ..self
         }
     }

@@ -37,15 +37,15 @@ impl Cascade {
         }
     }
 
-    /// Schedules a track update for the workers and trunks with subscribers.
+    /// Schedules a track update for the workers and backhauls with subscribers.
     pub(in super::super) fn queue_track_info(&mut self, track: &Track) {
         for subscriber_worker in &track.subscriber_workers {
             if let Some(other) = self.other_worker(subscriber_worker.worker) {
                 other.track_updates.insert(track.key);
             }
         }
-        for subscriber in &track.subscriber_trunks {
-            self.trunks.queue_track_state(subscriber.trunk, track.key);
+        for subscriber in &track.subscriber_backhauls {
+            self.backhauls.queue_track_state(subscriber.backhaul, track.key);
         }
     }
 }
@@ -103,7 +103,7 @@ impl WorkerCore {
         for track in &self.peers[index].published {
             let entry = &mut self.tracks[*track];
             let due = entry.info_sent_at.is_none_or(|at| now.saturating_duration_since(at) >= INFO_INTERVAL);
-            if due && !(entry.subscriber_workers.is_empty() && entry.subscriber_trunks.is_empty()) {
+            if due && !(entry.subscriber_workers.is_empty() && entry.subscriber_backhauls.is_empty()) {
                 entry.info_sent_at = Some(now);
                 self.cascade.queue_track_info(entry);
             }
@@ -118,7 +118,7 @@ impl WorkerCore {
         resume: &[ResumePoint],
     ) {
         if let Some((_, kind)) = demand
-            && self.cascade.trunk_of(key).is_some()
+            && self.cascade.backhaul_of(key).is_some()
         {
             // A track of another node needs no subscriber at the worker that receives it.
             self.track_index(key, kind);
@@ -145,9 +145,9 @@ impl WorkerCore {
             (None, None) => {}
         }
 
-        if let Some(trunk) = entry.from_trunk {
-            resume.iter().for_each(|point| cascade.trunks.add_resume_point(key, *point));
-            cascade.trunks.update_request(trunk, key);
+        if let Some(backhaul) = entry.from_backhaul {
+            resume.iter().for_each(|point| cascade.backhauls.add_resume_point(key, *point));
+            cascade.backhauls.update_request(backhaul, key);
         }
 
         for one in resume {
@@ -185,8 +185,8 @@ impl WorkerCore {
             let source = entry.sources.iter().find(|source| source.numbering_id == *numbering_id);
             if let Some((source, packet)) = source.and_then(|source| Some((source, source.history.get(*sequence)?))) {
                 cascade.send_to_worker(to, (key, *numbering_id, source.layer), &packet, true);
-            } else if let Some(trunk) = entry.from_trunk {
-                cascade.trunks.request_resend(trunk, (key, *numbering_id, *sequence));
+            } else if let Some(backhaul) = entry.from_backhaul {
+                cascade.backhauls.request_resend(backhaul, (key, *numbering_id, *sequence));
             }
         }
     }
@@ -194,8 +194,8 @@ impl WorkerCore {
     /// Requests key frames from the publisher's worker or node, of the layers whose bits are set.
     pub(in super::super) fn request_remote_layers(&mut self, track: usize, layers: u32) {
         let Some(entry) = self.tracks.get(track) else { return };
-        if let Some(trunk) = entry.from_trunk {
-            return self.cascade.trunks.request_key_frames(trunk, entry.key, (layers & 0xff) as u8);
+        if let Some(backhaul) = entry.from_backhaul {
+            return self.cascade.backhauls.request_key_frames(backhaul, entry.key, (layers & 0xff) as u8);
         }
         let Some(other) =
             entry.publisher_worker.and_then(|publisher_worker| self.cascade.other_worker(publisher_worker))

@@ -5,12 +5,12 @@ use super::super::state::WorkerCore;
 use super::super::track::{Source, Subscriber, Track};
 use super::message::{ResumePoint, SourceInfo, TrackInfo};
 use super::packet_ring::RingPacket;
+use crate::backhaul::media_header::SCREEN_BIT;
+use crate::backhaul::message::Supply;
 use crate::codec::{Codec, Kind};
 use crate::command::SpeakerLevel;
 use crate::id::{RoomKey, TrackKey};
 use crate::packet::SourcePacket;
-use crate::trunk::media_header::SCREEN_BIT;
-use crate::trunk::message::Supply;
 use crate::worker::arena::SendArena;
 use std::time::Instant;
 
@@ -37,10 +37,10 @@ impl Track {
         (!self.is_origin() && self.is_forwarded()).then(|| self.layers_wanted())
     }
 
-    /// Returns the layers (bits) that peers, other workers and trunks need from this worker.
+    /// Returns the layers (bits) that peers, other workers and backhauls need from this worker.
     pub(super) fn layers_wanted(&self) -> u8 {
         let workers = self.subscriber_workers.iter().map(|other| other.layers);
-        let elsewhere = workers.chain(self.subscriber_trunks.iter().map(|trunk| trunk.layers));
+        let elsewhere = workers.chain(self.subscriber_backhauls.iter().map(|backhaul| backhaul.layers));
         elsewhere.fold(layers_of(&self.subscribers), |sum, layers| sum | layers)
     }
 
@@ -100,9 +100,9 @@ impl WorkerCore {
     pub(in super::super) fn subscriptions_changed(&mut self, track: usize, peer: usize) {
         let Some(entry) = self.tracks.get_mut(track).filter(|entry| entry.publisher.is_none()) else { return };
         let needed = layers_of(entry.subscribers_of(peer));
-        if let Some(trunk) = entry.from_trunk {
-            if entry.subscribers.is_empty() || !self.cascade.trunks.requests(trunk, entry.key, needed) {
-                self.cascade.trunks.update_request(trunk, entry.key);
+        if let Some(backhaul) = entry.from_backhaul {
+            if entry.subscribers.is_empty() || !self.cascade.backhauls.requests(backhaul, entry.key, needed) {
+                self.cascade.backhauls.update_request(backhaul, entry.key);
             }
             return;
         }
@@ -256,8 +256,8 @@ impl WorkerCore {
     /// Requests a packet that a subscriber needs and the history here lacks from the publisher's worker.
     pub(in super::super) fn request_resend(&mut self, track: usize, numbering_id: u64, sequence: u64) {
         let Some(entry) = self.tracks.get(track) else { return };
-        if let Some(trunk) = entry.from_trunk {
-            return self.cascade.trunks.request_resend(trunk, (entry.key, numbering_id, sequence));
+        if let Some(backhaul) = entry.from_backhaul {
+            return self.cascade.backhauls.request_resend(backhaul, (entry.key, numbering_id, sequence));
         }
         let Some(other) =
             entry.publisher_worker.and_then(|publisher_worker| self.cascade.other_worker(publisher_worker))

@@ -19,7 +19,7 @@ const TRANSPORT_NUMBERS: u16 = 1 << 14;
 impl PeerState {
     /// Removes counters that will be outdated when the checkpoint is used.
     fn remove_outdated_counters(&mut self) {
-        self.ingress.reset_reception();
+        self.uptracks.reset_reception();
         self.layers.iter_mut().for_each(|layer| layer.numbering_id = 0);
         self.numbering_ids.clear();
         if let Some(peer_sender) = &mut self.peer_sender {

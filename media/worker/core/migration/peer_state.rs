@@ -5,8 +5,8 @@ use crate::codec::{Channels, Codec, ExtensionIds, IceCredentials, SendSection};
 use crate::command::Preference;
 use crate::downtrack::{PeerSenderState, SubscriptionState};
 use crate::id::TrackKey;
-use crate::ingress::IngressState;
 use crate::transport::{Certificate, TransportState};
+use crate::uptrack::UptracksState;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -24,7 +24,8 @@ pub(super) struct PeerState {
     /// use.
     pub(super) path: Option<(SocketAddr, SocketAddr)>,
     pub(super) ufrags: Vec<Vec<u8>>,
-    pub(super) ingress: IngressState,
+    #[serde(rename = "ingress")]
+    pub(super) uptracks: UptracksState,
     pub(super) layers: Vec<LayerState>,
     pub(super) senders: (ExtensionIds, Vec<SendSection>),
     pub(super) subscriptions: Vec<SubscriptionState>,
@@ -58,7 +59,7 @@ pub(super) enum PeerTransport {
 /// One incoming layer. It preserves the bit rates, so that layer selection continues unchanged.
 #[derive(serde::Serialize, serde::Deserialize)]
 pub(super) struct LayerState {
-    /// Index of the stream in ingress.
+    /// Index of the stream in `Uptracks`.
     pub(super) stream: usize,
     pub(super) track: TrackKey,
     pub(super) layer: u8,
@@ -77,7 +78,7 @@ impl PeerState {
                 .ok_or_else(|| format!("peer state refers to track {}, which this node does not have", track.0))?;
             Ok::<_, String>(())
         };
-        self.ingress.tracks_mut().try_for_each(number)?;
+        self.uptracks.tracks_mut().try_for_each(number)?;
         self.layers.iter_mut().map(|layer| &mut layer.track).try_for_each(number)?;
         self.senders.1.iter_mut().map(|section| &mut section.track).try_for_each(number)?;
 

@@ -6,11 +6,11 @@ use super::sender::{EXTENSIONS, OPUS, RED, Stream, VP8, VP8_RTX};
 use crate::codec::{Codec, IceCredentials, Kind, Payload, ReceiveSection, SendSection};
 use crate::downtrack::testing::vp8_ids;
 use crate::id::{PeerId, RoomKey, TrackKey};
-use crate::ingress::Ingress;
 use crate::packet::rtcp::{self, RtcpItem};
 use crate::packet::rtp;
 use crate::transport::testing::{self, ClientSrtp, DtlsClient, Stun};
 use crate::transport::{DatagramClass, classify};
+use crate::uptrack::Uptracks;
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -75,7 +75,7 @@ pub(super) struct Client {
     pub(super) streams: Vec<Stream>,
     pub(super) receivers: Vec<ReceiveSection>,
     pub(super) senders: Vec<SendSection>,
-    pub(super) sink: Ingress,
+    pub(super) sink: Uptracks,
     /// A libwebrtc-like receiver that replaces the simple one.
     pub(super) browser: Option<Browser>,
     pub(super) received: Vec<Received>,
@@ -124,7 +124,7 @@ impl Client {
             streams: Vec::new(),
             receivers: Vec::new(),
             senders: Vec::new(),
-            sink: Ingress::new(now),
+            sink: Uptracks::new(now),
             browser: None,
             received: Vec::new(),
             padding: 0,

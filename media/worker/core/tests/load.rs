@@ -126,7 +126,7 @@ fn busy_worker_delays_nacks_by_5_ms_at_most() {
     for _ in 0..2_000 {
         world.step();
         let core = &world.nodes[0].core;
-        let Some(nack) = core.peers[0].ingress.poll_timeout() else { continue };
+        let Some(nack) = core.peers[0].uptracks.poll_timeout() else { continue };
         assert!(core.poll_timeout(true).unwrap() <= nack.max(world.now) + TICK + Duration::from_millis(5));
     }
     assert!(world.clients[0].streams[0].retransmitted > 0);

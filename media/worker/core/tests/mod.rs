@@ -1,6 +1,7 @@
 //! Tests of the whole worker core in virtual time: clients, a lossy network and one or more cores, without sockets.
 
 mod audio;
+mod backhauls;
 mod browser;
 mod cascade;
 mod checkpoint;
@@ -22,7 +23,6 @@ mod sender;
 mod shared_port;
 mod shedding;
 mod slow_reader;
-mod trunks;
 mod world;
 
 use client::Received;

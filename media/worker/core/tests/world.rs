@@ -1,10 +1,10 @@
 //! Simulation of cores, clients and the network between them, in steps of one millisecond.
 
 use super::super::{CoreConfig, WorkerCore};
+use super::backhauls::address_of;
 use super::client::{Client, payloads};
 use super::pipe::Pipe;
 use super::sender::{EXTENSIONS, Stream};
-use super::trunks::address_of;
 use crate::codec::{Channel, Channels, IceCredentials, Kind, ReceiveSection, RemoteTransport, SendSection, Setup};
 use crate::command::{MediaCommand, MediaEvent, Preference, WorkerSnapshot};
 use crate::id::{ConnectionId, Path, PeerId, RoomKey, TrackKey};
@@ -62,12 +62,12 @@ pub(super) struct World {
     /// Number of consecutive cores that are the workers of one process.
     pub(super) workers_per_node: usize,
     /// The network from one core to another.
-    pub(super) trunk_pipes: BTreeMap<(usize, usize), Pipe>,
+    pub(super) backhaul_pipes: BTreeMap<(usize, usize), Pipe>,
     /// A core whose datagrams from other nodes arrive at another core, and that core.
     pub(super) misdelivered: Option<(usize, usize)>,
-    pub(super) largest_trunk_datagram: usize,
+    pub(super) largest_backhaul_datagram: usize,
     /// The latest datagram between cores, with its receiver.
-    pub(super) last_trunk_datagram: Option<(usize, Vec<u8>)>,
+    pub(super) last_backhaul_datagram: Option<(usize, Vec<u8>)>,
     wire: BTreeMap<(Instant, u64), (End, Vec<u8>)>,
     order: u64,
     addresses: BTreeMap<SocketAddr, usize>,
@@ -118,10 +118,10 @@ impl World {
             frozen: BTreeMap::new(),
             relayed: 0,
             workers_per_node: nodes,
-            trunk_pipes: BTreeMap::new(),
+            backhaul_pipes: BTreeMap::new(),
             misdelivered: None,
-            largest_trunk_datagram: 0,
-            last_trunk_datagram: None,
+            largest_backhaul_datagram: 0,
+            last_backhaul_datagram: None,
             wire: BTreeMap::new(),
             order: 0,
             addresses: BTreeMap::new(),
@@ -405,7 +405,7 @@ impl World {
             };
 
             let to = usize::from(address.port());
-            if let Some(pipe) = self.trunk_pipes.get_mut(&(node, to))
+            if let Some(pipe) = self.backhaul_pipes.get_mut(&(node, to))
                 && address == address_of(to)
             {
                 let to = self.misdelivered.filter(|(of, _)| *of == to).map_or(to, |(_, other)| other);
@@ -413,8 +413,8 @@ impl World {
                     self.order += 1;
                     self.wire.insert((at, self.order), (End::Node(to, address_of(node)), datagram.clone()));
                 }
-                self.largest_trunk_datagram = self.largest_trunk_datagram.max(datagram.len());
-                self.last_trunk_datagram = Some((to, datagram));
+                self.largest_backhaul_datagram = self.largest_backhaul_datagram.max(datagram.len());
+                self.last_backhaul_datagram = Some((to, datagram));
                 continue;
             }
 

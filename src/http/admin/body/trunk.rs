@@ -1,7 +1,7 @@
 //! Responses about the trunks between nodes.
 
 use serde::Serialize;
-use starling_node::{TrunkReport, TrunkTraffic};
+use starling_node::{BackhaulReport, BackhaulTraffic};
 use starling_protocol::id::NodeId;
 use std::collections::BTreeMap;
 use utoipa::ToSchema;
@@ -47,13 +47,13 @@ pub(crate) struct TrunkBody {
 /// One direction, as one of its two nodes reports it.
 #[derive(Clone, Copy)]
 struct End<'a> {
-    report: &'a TrunkReport,
-    traffic: &'a TrunkTraffic,
+    report: &'a BackhaulReport,
+    traffic: &'a BackhaulTraffic,
 }
 
 impl TrunksBody {
     /// Joins the reports of each node. The figures are the receiver's, or the sender's if only that node has a report.
-    pub(crate) fn of(answers: &[(NodeId, Vec<TrunkReport>)], missing: Vec<String>) -> Self {
+    pub(crate) fn of(answers: &[(NodeId, Vec<BackhaulReport>)], missing: Vec<String>) -> Self {
         let mut directions: BTreeMap<(&NodeId, &NodeId), Vec<End<'_>>> = BTreeMap::new();
         for (node, reports) in answers {
             for report in reports {

@@ -170,7 +170,7 @@ impl BigBlueButton {
             self.audit(request, &meeting, Change::Ended);
             self.mark_ended(meeting, "the application has ended it").await;
             if let Some(room) = room {
-                // If this fails, the supervisor closes the room.
+                // If this fails, the coordinator closes the room.
                 let _ = self.rooms.call(&room, RoomCall::Close).await;
             }
         }

@@ -129,7 +129,7 @@ impl BigBlueButton {
             tokio::time::sleep(SWEEP_INTERVAL).await;
             let is_gone =
                 |it: &Meeting| it.parts.iter().all(|part| self.rooms.objects().catalog().is_deleted(&part.egress_id));
-            let gone = self.scan(|meeting| is_gone(meeting) && self.supervises(meeting)).await;
+            let gone = self.scan(|meeting| is_gone(meeting) && self.coordinates(meeting)).await;
             if !gone.is_empty() {
                 self.registry.publish_all(&Vec::from_iter(gone.into_iter().map(tombstone))).await;
             }

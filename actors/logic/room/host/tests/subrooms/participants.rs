@@ -64,7 +64,7 @@ fn call_about_a_participant_with_a_ticket_is_not_refused() {
 }
 
 #[test]
-fn root_without_working_trunks_takes_joins_itself() {
+fn root_without_working_backhauls_takes_joins_itself() {
     let mut parts = Parts::new();
     parts.root.join("cy");
     let mut join = join("room", "di");
