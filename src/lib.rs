@@ -7,7 +7,6 @@ pub mod audit;
 pub mod backup;
 mod cluster;
 pub mod config;
-mod derived_keys;
 mod ended_logins;
 mod erasure;
 pub mod fd_store;
@@ -21,7 +20,6 @@ pub mod reload;
 pub mod room_backend;
 pub mod rooms;
 mod start_check;
-mod stored_meetings;
 pub mod telemetry;
 mod turn;
 

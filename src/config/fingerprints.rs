@@ -1,8 +1,8 @@
 //! Hashes of the settings that must be the same on all nodes, by which nodes compare them without sending secrets.
 
 use super::Config;
-use crate::derived_keys::derive;
 use serde_json::{Value, json};
+use starling_access::derived_keys::derive;
 use std::collections::BTreeMap;
 
 /// Settings, and sections whose settings are compared one by one.

@@ -3,7 +3,6 @@
 use super::subject::Subject;
 use super::table::Erasure;
 use crate::audit::AuditTrail;
-use crate::stored_meetings::StoredMeetings;
 use futures_util::future::join_all;
 use starling_cluster::member::MemberId;
 use starling_ingress::Ingress;
@@ -11,6 +10,7 @@ use starling_integrations::bigbluebutton::{BigBlueButton, without_attendees};
 use starling_node::{Rooms, Unavailable};
 use starling_protocol::id::NodeId;
 use starling_runtime::node_calls::other_nodes;
+use starling_stored_meetings::StoredMeetings;
 use starling_tables::PurgedTable;
 use starling_telephone::Telephone;
 use starling_webhooks::{Callback, QueuedEvent};

@@ -2,11 +2,11 @@
 
 use super::login_attempts::{Attempt, LoginAttempts, Verdict};
 use super::refusal::Refusal;
-use crate::derived_keys::derive;
 use argon2::Argon2;
 use argon2::password_hash::PasswordVerifier;
 use argon2::password_hash::phc::PasswordHash;
 use parking_lot::Mutex;
+use starling_access::derived_keys::derive;
 use starling_protocol::keys::Secret;
 use starling_protocol::token::Claims;
 use starling_runtime::calls::Unavailable;

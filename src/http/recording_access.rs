@@ -11,10 +11,10 @@ use super::clock;
 use super::recording_link::{self, RECORDING_LINKS};
 use super::refusal::Refusal;
 use super::state::HttpState;
-use crate::derived_keys::derive_all;
-use crate::stored_meetings::{Share, StoredMeeting};
+use starling_access::derived_keys::derive_all;
 use starling_meeting::breakouts::main_room;
 use starling_revocation::Revocation;
+use starling_stored_meetings::{Share, StoredMeeting};
 
 /// Longest validity of a plain link, seconds: 366 days.
 pub(super) const VALIDITY_MAX_S: i64 = 366 * 24 * 3_600;

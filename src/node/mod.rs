@@ -27,7 +27,7 @@ use crate::rooms::{rooms_config, set_limits, webhook_urls};
 use crate::telemetry::LevelError;
 use crate::turn::port::TurnPort;
 use crate::turn::{BuiltInTurn, media_addresses, urls_by_name};
-use crate::{COMMIT, VERSION, health, stored_meetings, telemetry};
+use crate::{COMMIT, VERSION, health, telemetry};
 use starling_certificates::FileError;
 use starling_cluster::identity::{Identity, IdentityError};
 use starling_cluster::key::{ClusterKeys, KeyError};
@@ -477,7 +477,7 @@ async fn join_cluster(
 
     let (deliver, inbox) = starling_node::inbox();
     let (deliver, ingress) = starling_ingress::divert_calls(deliver);
-    let (deliver, meetings) = stored_meetings::divert_calls(deliver);
+    let (deliver, meetings) = starling_stored_meetings::divert_calls(deliver);
     let (deliver, logins) = crate::ended_logins::divert_calls(deliver);
     let (deliver, audit) = crate::audit::divert_calls(deliver);
     let (deliver, health) = starling_tables::divert_calls(health::TOPIC, deliver);

@@ -211,7 +211,13 @@ mod tests {
     fn crates_of_a_node_can_be_selected() {
         let manifest = include_str!("../../Cargo.toml");
         let named = manifest.lines().filter_map(|line| line.strip_suffix(".workspace = true"));
-        let without_logs = ["starling-backoff", "starling-access", "starling-actor-types"];
+        let without_logs = [
+            "starling-backoff",
+            "starling-access",
+            "starling-actor-types",
+            "starling-http-client",
+            "starling-stored-meetings",
+        ];
         for name in named.filter(|name| name.starts_with("starling-") && !without_logs.contains(name)) {
             assert!(log_filter(&format!("{}=debug", name.replace('-', "_"))).is_ok(), "{name}");
         }

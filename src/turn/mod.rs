@@ -4,11 +4,11 @@ pub(crate) mod credentials;
 pub(crate) mod port;
 
 use crate::config::Config;
-use crate::derived_keys::derive;
 use crate::machine::local_address::machine_addresses;
 use crate::turn::credentials::{TurnCredentials, TurnServer as ClientServer};
 use bytes::Bytes;
 use futures_util::stream::poll_fn;
+use starling_access::derived_keys::derive;
 use starling_certificates::Certificates;
 use starling_cluster::member::{MediaAddresses, Member};
 use starling_cluster::view::View;

@@ -8,11 +8,11 @@ use super::object_search::{PAGE_DEFAULT, page_size};
 use crate::http::meetings::removal::delete_stored;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
-use crate::stored_meetings::StoredMeeting;
 use axum::extract::{Query, State};
 use axum::http::Uri;
 use serde::{Deserialize, Serialize};
 use starling_runtime::journal::EventFacts;
+use starling_stored_meetings::StoredMeeting;
 use std::sync::Arc;
 use utoipa::{IntoParams, ToSchema};
 

@@ -2,12 +2,12 @@
 
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
-use crate::stored_meetings::StoredMeetings;
 use axum::extract::Query;
 use axum::http::Uri;
 use serde::Deserialize;
 use starling_meeting::breakouts::main_room;
 use starling_objects::{Catalog, Entry, Kind, Objects, Person, Position};
+use starling_stored_meetings::StoredMeetings;
 use std::collections::BTreeSet;
 use utoipa::IntoParams;
 

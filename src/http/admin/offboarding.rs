@@ -7,10 +7,10 @@ use crate::http::meetings::co_owners::require_ownership;
 use crate::http::meetings::presence::visits_of;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
-use crate::stored_meetings::{StoredMeeting, StoredMeetings};
 use serde::{Deserialize, Serialize};
 use starling_access::email_name;
 use starling_runtime::journal::EventFacts;
+use starling_stored_meetings::{StoredMeeting, StoredMeetings};
 use std::collections::BTreeSet;
 use utoipa::ToSchema;
 

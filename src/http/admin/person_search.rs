@@ -6,7 +6,6 @@ use super::room_search::{of_ingress, revoked_tokens, unfinished_recordings};
 use crate::erasure::{Name, Subject, meeting_of};
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
-use crate::stored_meetings::StoredMeeting;
 use futures_util::{StreamExt, stream};
 use serde::Deserialize;
 use starling_integrations::bigbluebutton::{is_meeting_room, user_in};
@@ -16,6 +15,7 @@ use starling_objects::{Attendance, Catalog, Entry, Kind, Objects, Person, Report
 use starling_protocol::subroom::public_name;
 use starling_revocation::Revocation;
 use starling_room_logic::RoomSnapshot;
+use starling_stored_meetings::StoredMeeting;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Reports or rooms that are read at the same time.

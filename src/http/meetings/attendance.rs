@@ -6,7 +6,6 @@ use super::refusal::MeetingRefusal;
 use crate::http::refusal::Refusal;
 use crate::http::response::json;
 use crate::http::state::HttpState;
-use crate::stored_meetings::StoredMeeting;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::response::Response;
@@ -16,6 +15,7 @@ use serde_json::json;
 use starling_access::OwnerAction;
 use starling_meeting::breakouts::{main_room, room_name};
 use starling_objects::{Attendance, Report};
+use starling_stored_meetings::StoredMeeting;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

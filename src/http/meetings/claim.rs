@@ -4,12 +4,12 @@ use super::refusal::MeetingRefusal;
 use super::settings::{ask_room, origin};
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
-use crate::stored_meetings::{Change, SeenRoom, StoredMeeting};
 use serde::Deserialize;
 use serde_json::json;
 use starling_node::RoomCall;
 use starling_objects::Report;
 use starling_protocol::livekit as lk;
+use starling_stored_meetings::{Change, SeenRoom, StoredMeeting};
 
 /// The answer to `attendance/recorded`.
 #[derive(Deserialize)]

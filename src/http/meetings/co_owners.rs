@@ -8,13 +8,13 @@ use crate::config::MeetingAccess;
 use crate::erasure::meeting_of;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
-use crate::stored_meetings::StoredMeeting;
 use futures_util::future::try_join_all;
 use starling_access::{Directory, co_owner_names};
 use starling_cluster::member::Member;
 use starling_node::{NodeAnswer, NodeCall, Unavailable};
 use starling_protocol::limits::TOKEN_LEEWAY_SECONDS;
 use starling_protocol::token::Claims;
+use starling_stored_meetings::StoredMeeting;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

@@ -2,17 +2,17 @@
 
 use super::running::record_join;
 use crate::config::MeetingAccess;
-use crate::derived_keys::derive_all;
 use crate::http::door;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
 use crate::room_backend::BoxFuture;
-use crate::stored_meetings::StoredMeeting;
 use aws_lc_rs::hmac;
 use serde::Serialize;
+use starling_access::derived_keys::derive_all;
 use starling_node::{LocalSession, Rooms, Unavailable};
 use starling_protocol::keys::Secret;
 use starling_room_logic::{Join, JoinError};
+use starling_stored_meetings::StoredMeeting;
 use starling_telephone::Meetings;
 use std::sync::Weak;
 

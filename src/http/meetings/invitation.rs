@@ -2,20 +2,20 @@
 
 use super::dial_in::DialInBody;
 use super::join::entitlement;
-use super::link::{MeetingLink, VALIDITY_MAX_S, VALIDITY_OF_SERIES};
 use super::links::{link_path, room_path};
 use super::refusal::MeetingRefusal;
-use super::role::Role;
 use crate::config::MeetingAccess;
 use crate::http::access::{public_url, query};
 use crate::http::clock;
 use crate::http::download::disposition;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
-use crate::stored_meetings::{StoredMeeting, calendar_file};
 use axum::extract::{Path, State};
 use axum::http::{HeaderMap, Uri, header};
 use axum::response::{IntoResponse, Response};
+use starling_access::Role;
+use starling_access::link::{MeetingLink, VALIDITY_MAX_S, VALIDITY_OF_SERIES};
+use starling_stored_meetings::{StoredMeeting, calendar_file};
 use std::sync::Arc;
 
 /// Time for which a meeting without a date is listed with the same link, seconds. The link is then valid for at least as long again.

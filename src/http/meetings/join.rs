@@ -2,29 +2,28 @@
 
 use super::breakouts;
 use super::claim::change_or_claim;
-use super::identity::{Browser, random_identity};
-use super::link::{LinkError, MeetingLink};
 use super::login::{MeetingUser, user};
 use super::refusal::MeetingRefusal;
-use super::role::Role;
 use super::settings::{ask_room, checked_title, is_success, room_config};
 use super::state::LINKS;
 use super::webinar;
 use crate::audit::{AuditAction, AuditEvent, actor_of};
 use crate::config::MeetingAccess;
-use crate::derived_keys::derive_all;
 use crate::http::admin::read_json;
 use crate::http::refusal::Refusal;
 use crate::http::response::json;
 use crate::http::state::HttpState;
 use crate::http::{access, clock};
-use crate::stored_meetings::{Change, StoredMeeting};
 use axum::body::Bytes;
 use axum::extract::{ConnectInfo, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use serde::Deserialize;
 use serde_json::json;
+use starling_access::Role;
+use starling_access::derived_keys::derive_all;
+use starling_access::identity::{Browser, random_identity};
+use starling_access::link::{LinkError, MeetingLink};
 use starling_access::{AccessMode, Applicant, EntryRefusal, Relation, RoleDecision, ShownLink, User, Venue};
 use starling_integrations::bigbluebutton::is_meeting_room;
 use starling_integrations::jitsi::{self, Visitor};
@@ -32,6 +31,7 @@ use starling_meeting::Caller;
 use starling_meeting::breakouts::main_room;
 use starling_node::RoomCall;
 use starling_protocol::{livekit as lk, token};
+use starling_stored_meetings::{Change, StoredMeeting};
 use std::net::SocketAddr;
 use std::sync::Arc;
 
@@ -83,7 +83,7 @@ pub(super) async fn join(
         user: entitlement.account().or(entitlement.visitor.as_ref().map(|visitor| &*visitor.user)),
         has_host_link: matches!(entitlement.applicant, Applicant::Browser { link: ShownLink::Host, .. }),
     });
-    browser.as_ref().map(Browser::check).transpose()?;
+    browser.as_ref().map(Browser::check).transpose().map_err(|error| Refusal::Body(error.to_string()))?;
 
     let keys = state.keys.get();
     let (key, secret) = keys.first().ok_or(Refusal::Starting)?;

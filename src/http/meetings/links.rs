@@ -1,11 +1,9 @@
 //! Links to meetings, which hosts, applications and operators create and withdraw.
 
 use super::join::check_link;
-use super::link::{MeetingLink, VALIDITY_MAX_S};
 use super::login::login_behind;
 use super::refusal::MeetingRefusal;
 use super::removal::withdraw_all;
-use super::role::Role;
 use super::settings::{self, Entry, SettingsRequest};
 use super::state::LINKS;
 use crate::audit::AuditAction;
@@ -17,7 +15,6 @@ use crate::http::refusal::Refusal;
 use crate::http::response::json;
 use crate::http::state::HttpState;
 use crate::http::{clock, pasted_links};
-use crate::stored_meetings::Change;
 use axum::body::Bytes;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
@@ -25,8 +22,11 @@ use axum::response::Response;
 use serde::Deserialize;
 use serde_json::json;
 use starling_access::Action;
+use starling_access::Role;
+use starling_access::link::{MeetingLink, VALIDITY_MAX_S};
 use starling_meeting::Lock;
 use starling_revocation::Revocation;
+use starling_stored_meetings::Change;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::{Arc, LazyLock};
 

@@ -18,7 +18,6 @@ use crate::http::clock;
 use crate::http::refusal::Refusal;
 use crate::http::response::json;
 use crate::http::state::HttpState;
-use crate::stored_meetings::{Change, Origin, StoredMeeting};
 use axum::body::Bytes;
 use axum::extract::{Path, Query, State};
 use axum::http::{HeaderMap, StatusCode, Uri};
@@ -27,6 +26,7 @@ use rand::Rng;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use starling_access::{OwnerAction, Relation, User};
+use starling_stored_meetings::{Change, Origin, StoredMeeting};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

@@ -9,7 +9,6 @@ use crate::http::response::json;
 use crate::http::state::HttpState;
 use crate::http::transcripts::repeat_transcript;
 use crate::http::watch;
-use crate::stored_meetings::StoredMeeting;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::response::Response;
@@ -18,6 +17,7 @@ use starling_access::{OwnerAction, User};
 use starling_egress::EgressFilter;
 use starling_meeting::breakouts::main_room;
 use starling_protocol::livekit::EgressInfo;
+use starling_stored_meetings::StoredMeeting;
 use std::sync::Arc;
 
 /// Lists the recordings, the newest first.

@@ -4,10 +4,10 @@ use super::login::logged_in;
 use super::refusal::MeetingRefusal;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
-use crate::stored_meetings::StoredMeeting;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use starling_access::{OwnerAction, OwnerRefusal, User};
+use starling_stored_meetings::StoredMeeting;
 use std::sync::Arc;
 
 /// Extractor for the user who has logged in, in a request from the page's own origin.

@@ -2,12 +2,12 @@
 
 use crate::http::refusal::Refusal;
 use crate::http::response::json;
-use crate::stored_meetings::TooManyMeetings;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use serde_json::json;
 use starling_access::EntryRefusal;
 use starling_protocol::token::TokenError;
+use starling_stored_meetings::TooManyMeetings;
 
 /// Reason why a request of the meeting page is refused.
 #[derive(Debug, thiserror::Error)]

@@ -1,13 +1,13 @@
 //! Withdrawal of all links to a meeting, and its deletion by its owner or an operator.
 
-use super::link::VALIDITY_MAX_S;
 use super::past::sessions::{Archive, Session};
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
 use crate::http::{clock, recording_access};
-use crate::stored_meetings::StoredMeeting;
+use starling_access::link::VALIDITY_MAX_S;
 use starling_protocol::limits::TOKEN_LEEWAY_SECONDS;
 use starling_revocation::Revocation;
+use starling_stored_meetings::StoredMeeting;
 
 pub(super) async fn withdraw_all(state: &HttpState, room: &str) -> Result<(), Refusal> {
     let rooms = &state.services()?.rooms;

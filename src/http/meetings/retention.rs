@@ -2,8 +2,8 @@
 
 use crate::config::Config;
 use crate::http::clock;
-use crate::stored_meetings::Settings;
 use serde_json::{Value, json};
+use starling_stored_meetings::Settings;
 use std::time::Duration;
 
 /// A time of zero means until somebody deletes the data.

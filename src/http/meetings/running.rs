@@ -6,7 +6,6 @@ use super::refusal::MeetingRefusal;
 use super::settings::{enforceable, room_config};
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
-use crate::stored_meetings::{Change, RoomUse, SeenRoom, StoredMeeting};
 use axum::http::HeaderMap;
 use serde::Deserialize;
 use starling_access::PAGE_INGRESS_IDENTITY;
@@ -18,6 +17,7 @@ use starling_protocol::livekit as lk;
 use starling_protocol::livekit::participant_info::Kind;
 use starling_protocol::token::{Claims, VideoGrants};
 use starling_room_logic::Join;
+use starling_stored_meetings::{Change, RoomUse, SeenRoom, StoredMeeting};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

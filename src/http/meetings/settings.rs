@@ -4,13 +4,13 @@ use super::claim::change_or_claim;
 use super::refusal::MeetingRefusal;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
-use crate::stored_meetings::{Change, Origin, Schedule, ScheduleFields, Settings, StoredMeeting, TITLE_CHARS_MAX};
 use axum::http::StatusCode;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Value, json};
 use starling_meeting::{Caller, Lock, Reply};
 use starling_node::{RoomAnswer, RoomCall, Unavailable};
 use starling_runtime::clock;
+use starling_stored_meetings::{Change, Origin, Schedule, ScheduleFields, Settings, StoredMeeting, TITLE_CHARS_MAX};
 use std::collections::BTreeMap;
 
 /// How guests enter a stored meeting.

@@ -5,7 +5,7 @@ use super::openid::provider::Provider;
 use super::retention::Retention;
 use super::running_streams::RunningStreams;
 use crate::config::{Config, Logo, Meetings};
-use crate::stored_meetings::StoredMeetings;
+use starling_stored_meetings::StoredMeetings;
 use std::sync::{Arc, OnceLock};
 
 /// Purpose of the derived keys that sign links.

@@ -11,7 +11,6 @@ use crate::http::refusal::Refusal;
 use crate::http::response::json;
 use crate::http::state::HttpState;
 use crate::http::twirp::error::TwirpError;
-use crate::stored_meetings::Change;
 use axum::body::Bytes;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
@@ -21,6 +20,7 @@ use serde_json::json;
 use starling_access::Action;
 use starling_integrations::bigbluebutton::is_meeting_room;
 use starling_meeting::breakouts::main_room;
+use starling_stored_meetings::Change;
 use std::sync::Arc;
 
 /// Request for the PIN of a meeting.

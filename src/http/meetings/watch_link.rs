@@ -9,11 +9,11 @@ use crate::http::recording_access::{for_viewers, is_link, lasting_link, short_li
 use crate::http::refusal::Refusal;
 use crate::http::response::json;
 use crate::http::state::HttpState;
-use crate::stored_meetings::StoredMeeting;
 use axum::extract::{Path, State};
 use axum::http::{StatusCode, Uri};
 use axum::response::Response;
 use serde_json::json;
+use starling_stored_meetings::StoredMeeting;
 use std::sync::Arc;
 
 /// `/w/ROOM/LINK`, if the meeting is a webinar.

@@ -112,7 +112,8 @@ async fn typing_the_name_of_a_breakout_room_does_not_open_it() {
 
 #[tokio::test]
 async fn google_login_without_the_check_of_hd_must_be_repeated() {
-    let keys = crate::derived_keys::derive_all(&KeyRing::single("devkey", "secret"), "starling meeting login");
+    let keys =
+        starling_access::derived_keys::derive_all(&KeyRing::single("devkey", "secret"), "starling meeting login");
     let cookie = |metadata: &str| {
         let exp = clock::now_s() + 60;
         let claims = Claims { sub: "1".into(), metadata: metadata.into(), exp, ..Claims::default() };

@@ -11,7 +11,6 @@ use crate::http::meetings::user_audit::UserAudit;
 use crate::http::refusal::Refusal;
 use crate::http::response::json;
 use crate::http::state::HttpState;
-use crate::stored_meetings::StoredMeeting;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::response::Response;
@@ -21,6 +20,7 @@ use starling_egress::EgressError;
 use starling_meeting::breakouts::room_name;
 use starling_objects::{Entry, Kind};
 use starling_protocol::livekit::{EgressInfo, EgressStatus};
+use starling_stored_meetings::StoredMeeting;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

@@ -12,7 +12,6 @@ use crate::http::recording_access::{for_owner, for_page, is_unshared, lasting_li
 use crate::http::refusal::Refusal;
 use crate::http::response::json;
 use crate::http::state::HttpState;
-use crate::stored_meetings::{Share, StoredMeeting};
 use axum::extract::{Path, Query, State};
 use axum::http::{StatusCode, Uri};
 use axum::response::Response;
@@ -20,6 +19,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use starling_access::OwnerAction;
 use starling_objects::{Objects, Post, SharedContent};
+use starling_stored_meetings::{Share, StoredMeeting};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::Arc;

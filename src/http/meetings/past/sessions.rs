@@ -4,11 +4,11 @@
 use crate::http::egress_facts::{has_file, started_ns};
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
-use crate::stored_meetings::StoredMeeting;
 use starling_egress::EgressFilter;
 use starling_meeting::breakouts::{ROOMS_MAX, main_room, room_name};
 use starling_objects::{Entry, Kind, Objects};
 use starling_protocol::livekit::EgressInfo;
+use starling_stored_meetings::StoredMeeting;
 use std::collections::BTreeMap;
 
 /// One time that a meeting took place.

@@ -12,7 +12,6 @@ use crate::http::recording_access::{self, is_link, lasting_link};
 use crate::http::refusal::Refusal;
 use crate::http::response::json;
 use crate::http::state::HttpState;
-use crate::stored_meetings::{Share, StoredMeeting};
 use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::http::{HeaderMap, StatusCode};
@@ -20,6 +19,7 @@ use axum::response::Response;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use starling_access::OwnerAction;
+use starling_stored_meetings::{Share, StoredMeeting};
 use std::sync::Arc;
 
 #[derive(Debug, Default, Deserialize)]

@@ -14,7 +14,7 @@ const YEARS: RangeInclusive<i16> = 2000..=2099;
 /// A schedule, as requests and the table have it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct ScheduleFields {
+pub struct ScheduleFields {
     /// Local time, such as `2027-03-01T10:00`.
     start: String,
     /// Name in the IANA database.
@@ -78,8 +78,9 @@ impl Day {
 
 /// A valid schedule.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Schedule {
-    pub(crate) fields: ScheduleFields,
+pub struct Schedule {
+    /// The schedule as its owner has written it.
+    pub fields: ScheduleFields,
     pub(super) start: DateTime,
     pub(super) zone: TimeZone,
     /// No meeting starts after this date.
@@ -117,7 +118,7 @@ impl Schedule {
     }
 
     /// Start of the first meeting that has not ended at this time. Both are seconds since the epoch.
-    pub(crate) fn next_start(&self, now_s: i64) -> Option<i64> {
+    pub fn next_start(&self, now_s: i64) -> Option<i64> {
         let since_s = now_s - self.seconds();
         let first = self.start.date();
         let from = self.zone.to_datetime(Timestamp::from_second(since_s).ok()?).date().max(first);

@@ -4,17 +4,18 @@ use serde::{Deserialize, Serialize};
 
 /// A running room of a stored meeting's name.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct SeenRoom {
-    pub(crate) sid: String,
+pub struct SeenRoom {
+    /// Id of the room.
+    pub sid: String,
     /// Seconds since the epoch.
-    pub(crate) created_s: i64,
+    pub created_s: i64,
     /// Number of the breakout room, or 0.
-    pub(crate) breakout: usize,
+    pub breakout: usize,
 }
 
 /// The consequence of a join for its room.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum RoomUse {
+pub enum RoomUse {
     /// The room belongs to the meeting, unless it is [`Self::Foreign`].
     Own,
     /// The room belongs to the meeting only once an owner joins.
@@ -26,11 +27,11 @@ pub(crate) enum RoomUse {
 /// A room that has a meeting's name, but is not the owner's.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct OtherRoom {
+pub struct OtherRoom {
     /// Whether it stays so after an owner has joined.
-    pub(crate) is_foreign: bool,
+    pub is_foreign: bool,
     /// Seconds since the epoch.
-    pub(crate) created_s: i64,
+    pub created_s: i64,
     /// Number of the breakout room, or 0.
-    pub(crate) breakout: usize,
+    pub breakout: usize,
 }

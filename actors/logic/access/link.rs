@@ -15,15 +15,15 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use starling_protocol::keys::{KeyRing, Secret};
 
 /// Longest validity of a link, seconds: 366 days.
-pub(super) const VALIDITY_MAX_S: i64 = 366 * 24 * 3_600;
+pub const VALIDITY_MAX_S: i64 = 366 * 24 * 3_600;
 /// Marks a link that lasts as long as the series of its meeting. Released nodes read it as 388 days.
-pub(super) const VALIDITY_OF_SERIES: i64 = 0x1ff_ffff;
+pub const VALIDITY_OF_SERIES: i64 = 0x1ff_ffff;
 /// Bytes of the fields, and of the code that authenticates them.
 const FIELDS_BYTES: usize = 8;
 
 /// Reason why a link is refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum LinkError {
+pub enum LinkError {
     /// The link is incomplete, changed, or of another room or cluster.
     Invalid,
     /// The link has expired.
@@ -32,28 +32,30 @@ pub(super) enum LinkError {
 
 /// The fields of a link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct MeetingLink {
+pub struct MeetingLink {
     /// Unix time of its creation, seconds.
-    pub(super) created_at: i64,
+    pub created_at: i64,
     /// Validity, seconds; at most [`VALIDITY_MAX_S`], or [`VALIDITY_OF_SERIES`].
-    pub(super) validity_s: i64,
-    pub(super) role: Role,
+    pub validity_s: i64,
+    /// The role that the link gives.
+    pub role: Role,
     /// Number below 32.
-    pub(super) number: u8,
+    pub number: u8,
 }
 
 impl MeetingLink {
     /// Unix time at which the link expires.
-    pub(super) fn expires_at(&self) -> i64 {
+    pub fn expires_at(&self) -> i64 {
         if self.is_of_series() { i64::MAX } else { self.created_at + self.validity_s }
     }
 
-    pub(super) fn is_of_series(&self) -> bool {
+    /// Whether the link is valid for as long as its meeting's series.
+    pub fn is_of_series(&self) -> bool {
         self.validity_s == VALIDITY_OF_SERIES
     }
 
     /// Text of the link for a room, after the room's name in the URL.
-    pub(super) fn encode(&self, room: &str, secret: &Secret) -> String {
+    pub fn encode(&self, room: &str, secret: &Secret) -> String {
         let fields = self.fields();
         URL_SAFE_NO_PAD.encode([fields, authentication_code(&fields, room, secret)].concat())
     }
@@ -62,7 +64,7 @@ impl MeetingLink {
     ///
     /// # Errors
     /// [`LinkError`].
-    pub(super) fn decode(text: &str, room: &str, keys: &KeyRing, now_s: i64) -> Result<Self, LinkError> {
+    pub fn decode(text: &str, room: &str, keys: &KeyRing, now_s: i64) -> Result<Self, LinkError> {
         let bytes = URL_SAFE_NO_PAD.decode(text).map_err(|_| LinkError::Invalid)?;
         let (fields, code) = bytes.split_first_chunk::<FIELDS_BYTES>().ok_or(LinkError::Invalid)?;
         let is_signed = |secret: &Secret| {
@@ -87,7 +89,7 @@ impl MeetingLink {
     }
 
     /// Id by which the link is withdrawn. It is not sufficient to join.
-    pub(super) fn id(&self) -> String {
+    pub fn id(&self) -> String {
         URL_SAFE_NO_PAD.encode(self.fields())
     }
 

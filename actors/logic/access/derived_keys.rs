@@ -6,7 +6,7 @@ use starling_protocol::keys::{KeyRing, Secret};
 use std::fmt::Write as _;
 
 /// Derives the secret for a purpose.
-pub(crate) fn derive(secret: &str, purpose: &str) -> Secret {
+pub fn derive(secret: &str, purpose: &str) -> Secret {
     let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes()), purpose.as_bytes());
     let mut text = String::new();
     for byte in tag.as_ref() {
@@ -17,7 +17,7 @@ pub(crate) fn derive(secret: &str, purpose: &str) -> Secret {
 }
 
 /// The same keys with the secrets for a purpose.
-pub(crate) fn derive_all(keys: &KeyRing, purpose: &str) -> KeyRing {
+pub fn derive_all(keys: &KeyRing, purpose: &str) -> KeyRing {
     let mut derived = KeyRing::default();
     for (key, secret) in keys.iter() {
         derived.extend(KeyRing::single(key, derive(secret.reveal(), purpose).reveal()));

@@ -6,29 +6,33 @@ use starling_meeting::Lock;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Longest title, characters: as long as a room name that is typed on the meeting page.
-pub(crate) const TITLE_CHARS_MAX: usize = 256;
+pub const TITLE_CHARS_MAX: usize = 256;
 
 /// The settings that a meeting keeps.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Settings {
-    pub(crate) title: Option<String>,
-    pub(crate) has_waiting_room: bool,
-    pub(crate) waits_for_host: bool,
+pub struct Settings {
+    /// The title for pages and invitations.
+    pub title: Option<String>,
+    /// Whether guests wait until a host admits them.
+    pub has_waiting_room: bool,
+    /// Whether guests wait until a host has entered.
+    pub waits_for_host: bool,
     /// Locks for everybody.
-    pub(crate) locks: BTreeSet<Lock>,
-    pub(crate) is_webinar: bool,
+    pub locks: BTreeSet<Lock>,
+    /// Whether guests are viewers.
+    pub is_webinar: bool,
     /// Whether the public chat, notes and polls are stored when a room ends.
-    pub(crate) keeps_content: bool,
+    pub keeps_content: bool,
 }
 
 impl Settings {
     /// Whether the settings restrict guests.
-    pub(crate) fn restrict_guests(&self) -> bool {
+    pub fn restrict_guests(&self) -> bool {
         self.has_waiting_room || self.waits_for_host || !self.locks.is_empty() || self.is_webinar
     }
 
     /// Tags that give a new room these settings.
-    pub(crate) fn tags(&self) -> BTreeMap<&'static str, String> {
+    pub fn tags(&self) -> BTreeMap<&'static str, String> {
         let locks: Vec<&str> = self.locks.iter().map(|lock| lock.name()).collect();
         let tags = [
             self.has_waiting_room.then(|| ("starling.entry", "waiting".to_owned())),
@@ -43,16 +47,23 @@ impl Settings {
 
 /// New values for some of the settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Change {
-    pub(crate) title: Option<String>,
-    pub(crate) has_waiting_room: Option<bool>,
-    pub(crate) waits_for_host: Option<bool>,
-    pub(crate) locks: BTreeMap<Lock, bool>,
-    pub(crate) is_webinar: Option<bool>,
-    pub(crate) keeps_content: Option<bool>,
+pub struct Change {
+    /// The title for pages and invitations.
+    pub title: Option<String>,
+    /// Whether guests wait until a host admits them.
+    pub has_waiting_room: Option<bool>,
+    /// Whether guests wait until a host has entered.
+    pub waits_for_host: Option<bool>,
+    /// The locks to set or lift.
+    pub locks: BTreeMap<Lock, bool>,
+    /// Whether guests are viewers.
+    pub is_webinar: Option<bool>,
+    /// Whether the public chat, notes and polls are stored when a room ends.
+    pub keeps_content: Option<bool>,
     /// `Some(None)` removes the date.
-    pub(crate) schedule: Option<Option<Schedule>>,
-    pub(crate) co_owners: Option<BTreeSet<String>>,
+    pub schedule: Option<Option<Schedule>>,
+    /// The names of all co-owners.
+    pub co_owners: Option<BTreeSet<String>>,
     /// A room of other people that is running when the meeting is first stored.
-    pub(crate) foreign_room: Option<SeenRoom>,
+    pub foreign_room: Option<SeenRoom>,
 }

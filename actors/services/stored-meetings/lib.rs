@@ -8,12 +8,12 @@ mod schedule;
 mod settings;
 mod table;
 
-pub(crate) use calendar_file::calendar_file;
-pub(crate) use meeting::{Origin, Share, StoredMeeting};
-pub(crate) use room_use::{RoomUse, SeenRoom};
-pub(crate) use schedule::{Schedule, ScheduleFields};
-pub(crate) use settings::{Change, Settings, TITLE_CHARS_MAX};
-pub(crate) use table::TooManyMeetings;
+pub use calendar_file::calendar_file;
+pub use meeting::{Origin, Share, StoredMeeting};
+pub use room_use::{RoomUse, SeenRoom};
+pub use schedule::{Schedule, ScheduleFields};
+pub use settings::{Change, Settings, TITLE_CHARS_MAX};
+pub use table::TooManyMeetings;
 
 use starling_access::{Alias, User};
 use starling_cluster::messaging::{ClusterHandle, MessageHandler};
@@ -30,21 +30,22 @@ use table::{StoredMeetingTable, USE_INTERVAL_MS};
 const CO_OWNED_MAX: usize = 1_000;
 
 /// Takes the calls about stored meetings out of the messages of other nodes.
-pub(crate) fn divert_calls(rest: Arc<dyn MessageHandler>) -> (Arc<dyn MessageHandler>, Calls) {
+pub fn divert_calls(rest: Arc<dyn MessageHandler>) -> (Arc<dyn MessageHandler>, Calls) {
     starling_tables::divert_calls(StoredMeetingTable::TOPIC, rest)
 }
 
 /// This node's copy of the stored meetings.
 #[derive(Debug)]
-pub(crate) struct StoredMeetings(Registry<StoredMeetingTable>);
+pub struct StoredMeetings(Registry<StoredMeetingTable>);
 
 impl StoredMeetings {
-    pub(crate) fn new(cluster: Arc<dyn ClusterHandle>, storage: &Storage) -> Arc<Self> {
+    /// An empty copy, which [`Self::run`] fills.
+    pub fn new(cluster: Arc<dyn ClusterHandle>, storage: &Storage) -> Arc<Self> {
         Arc::new(Self(Registry::new(cluster, storage)))
     }
 
     /// Exchanges the meetings with the other nodes and the storage, and never returns.
-    pub(crate) async fn run(self: Arc<Self>, mut calls: Calls) {
+    pub async fn run(self: Arc<Self>, mut calls: Calls) {
         let serve = async {
             while let Some(call) = calls.recv().await {
                 self.0.serve(call);
@@ -54,30 +55,32 @@ impl StoredMeetings {
     }
 
     /// Waits until a meeting that this node lacks does not exist.
-    pub(crate) async fn complete(&self) -> Result<(), Unavailable> {
+    pub async fn complete(&self) -> Result<(), Unavailable> {
         self.0.complete().await
     }
 
-    pub(crate) fn is_complete(&self) -> bool {
+    /// Whether [`Self::complete`] would return at once.
+    pub fn is_complete(&self) -> bool {
         self.0.is_complete()
     }
 
-    pub(crate) fn get(&self, room: &str) -> Option<StoredMeeting> {
+    /// The meeting of a room.
+    pub fn get(&self, room: &str) -> Option<StoredMeeting> {
         self.0.table().get(room).cloned()
     }
 
     /// The table, for backups.
-    pub(crate) fn table(&self) -> &dyn ExportedTable {
+    pub fn table(&self) -> &dyn ExportedTable {
         &self.0
     }
 
     /// The title of a room's meeting, unless that was created after this time.
-    pub(crate) fn title_at(&self, room: &str, time_ms: i64) -> Option<String> {
+    pub fn title_at(&self, room: &str, time_ms: i64) -> Option<String> {
         self.0.table().get(room).filter(|meeting| meeting.created_ms() <= time_ms)?.title().map(str::to_owned)
     }
 
     /// The meetings of which a user is the owner or a co-owner, the newest first.
-    pub(crate) fn of_user(&self, user: &User) -> Vec<StoredMeeting> {
+    pub fn of_user(&self, user: &User) -> Vec<StoredMeeting> {
         let table = self.0.table();
         let named = user.all_aliases().flat_map(|alias| table.of_co_owner(alias));
         let shared = named.filter(|meeting| meeting.owner() != Some(&user.account));
@@ -91,18 +94,18 @@ impl StoredMeetings {
     }
 
     /// Whether a meeting has this co-owner.
-    pub(crate) fn has_co_owner(&self, alias: Alias) -> bool {
+    pub fn has_co_owner(&self, alias: Alias) -> bool {
         self.0.table().of_co_owner(alias).next().is_some()
     }
 
     /// Whether a meeting has this account as its owner or as a co-owner.
-    pub(crate) fn names(&self, account: &str) -> bool {
+    pub fn names(&self, account: &str) -> bool {
         let is_owner = self.0.table().of_owner(account).next().is_some();
         is_owner || self.has_co_owner(Alias::of(account))
     }
 
     /// Gives the meetings of an account to its successor, and removes the co-owners with these names, on every node.
-    pub(crate) async fn offboard(&self, account: &str, names: &BTreeSet<String>, successor: Option<&str>) {
+    pub async fn offboard(&self, account: &str, names: &BTreeSet<String>, successor: Option<&str>) {
         let is_affected = |it: &StoredMeeting| it.owner() == Some(account) || !it.co_owners().is_disjoint(names);
         let mut meetings = self.page("", usize::MAX, is_affected);
         for meeting in &mut meetings {
@@ -123,7 +126,7 @@ impl StoredMeetings {
     }
 
     /// Records that a co-owner gets a token, so that the account's rooms belong to the meeting, and its role ends with its removal.
-    pub(crate) async fn record_co_owner(&self, room: &str, user: &User) {
+    pub async fn record_co_owner(&self, room: &str, user: &User) {
         if let Some(mut meeting) = self.get(room)
             && meeting.record_co_owner(user, clock::calendar().unix_ms)
         {
@@ -132,35 +135,25 @@ impl StoredMeetings {
     }
 
     /// Up to `limit` wanted meetings whose rooms come after this name, in the order of the names.
-    pub(crate) fn page(
-        &self,
-        after: &str,
-        limit: usize,
-        is_wanted: impl Fn(&StoredMeeting) -> bool,
-    ) -> Vec<StoredMeeting> {
+    pub fn page(&self, after: &str, limit: usize, is_wanted: impl Fn(&StoredMeeting) -> bool) -> Vec<StoredMeeting> {
         self.0.table().after(after).filter(|meeting| is_wanted(meeting)).take(limit).cloned().collect()
     }
 
     /// Changes a meeting on every node. If the room has none, it gets one with this origin.
-    pub(crate) async fn change(
-        &self,
-        room: &str,
-        origin: Origin,
-        change: &Change,
-    ) -> Result<StoredMeeting, TooManyMeetings> {
+    pub async fn change(&self, room: &str, origin: Origin, change: &Change) -> Result<StoredMeeting, TooManyMeetings> {
         let meeting = self.0.table().changed(room, origin, change, next_version((0, 0)))?;
         self.0.publish(meeting.clone()).await;
         Ok(meeting)
     }
 
     /// Deletes a meeting on every node.
-    pub(crate) async fn delete(&self, room: &str) {
+    pub async fn delete(&self, room: &str) {
         let deletion = self.0.table().deletion(room, clock::calendar().unix_ms);
         self.0.publish(deletion).await;
     }
 
     /// Keeps the meeting of a room from expiring.
-    pub(crate) async fn record_use(&self, room: &str) {
+    pub async fn record_use(&self, room: &str) {
         let now_ms = clock::calendar().unix_ms;
         if let Some(mut meeting) = self.get(room).filter(|meeting| meeting.used_ms < now_ms - USE_INTERVAL_MS) {
             meeting.used_ms = now_ms;
@@ -169,7 +162,7 @@ impl StoredMeetings {
     }
 
     /// Records whose a running room is, so that only the meeting's own reports and recordings are found later.
-    pub(crate) async fn record_room(&self, name: &str, room: &SeenRoom, usage: RoomUse) {
+    pub async fn record_room(&self, name: &str, room: &SeenRoom, usage: RoomUse) {
         if let Some(mut meeting) = self.get(name)
             && meeting.record_room(room, usage)
         {
@@ -178,7 +171,7 @@ impl StoredMeetings {
     }
 
     /// Records that all links up to this time are withdrawn. Unlike the table of withdrawals, the meeting never forgets that.
-    pub(crate) async fn record_withdrawal(&self, room: &str, until_s: i64) {
+    pub async fn record_withdrawal(&self, room: &str, until_s: i64) {
         if let Some(mut meeting) = self.get(room) {
             meeting.links_withdrawn_s = until_s;
             self.0.publish(meeting).await;
@@ -186,7 +179,7 @@ impl StoredMeetings {
     }
 
     /// Shares the page of a past meeting, or with `None` stops that.
-    pub(crate) async fn set_share(&self, room: &str, sid: &str, share: Option<Share>) -> Result<(), TooManyMeetings> {
+    pub async fn set_share(&self, room: &str, sid: &str, share: Option<Share>) -> Result<(), TooManyMeetings> {
         let Some(mut meeting) = self.get(room) else { return Ok(()) };
         if !meeting.set_share(sid, share, next_version((0, 0))) {
             return Err(TooManyMeetings::Shared);
@@ -196,7 +189,7 @@ impl StoredMeetings {
     }
 
     /// Waits until all changes are in the storage.
-    pub(crate) async fn store(&self) -> Result<(), Unavailable> {
+    pub async fn store(&self) -> Result<(), Unavailable> {
         let reason = "the change of the meeting is not stored, because the storage fails";
         self.0.store().await.then_some(()).ok_or_else(|| Unavailable::new(reason))
     }

@@ -9,7 +9,7 @@ const TOKEN_SECONDS: i64 = 600;
 /// Role in a meeting, the lower one first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(super) enum Role {
+pub enum Role {
     /// Takes part.
     #[default]
     Guest,
@@ -18,12 +18,13 @@ pub(super) enum Role {
 }
 
 impl Role {
-    pub(super) fn name(self) -> &'static str {
+    /// The name in the API and in metrics.
+    pub fn name(self) -> &'static str {
         if self == Self::Host { "host" } else { "guest" }
     }
 
     /// Claims of a participant's token.
-    pub(super) fn claims(self, room: &str, identity: String, name: String, now_s: i64) -> Claims {
+    pub fn claims(self, room: &str, identity: String, name: String, now_s: i64) -> Claims {
         let video = VideoGrants::of_meeting_page(room.to_owned(), self == Self::Host);
         Claims { sub: identity, name, nbf: Some(now_s), exp: now_s + TOKEN_SECONDS, video, ..Claims::default() }
     }

@@ -15,7 +15,7 @@ const ZONE_YEARS: i16 = 12;
 const LOCAL_TIME: &str = "%Y%m%dT%H%M%S";
 
 /// The file, with `url` as the place; `None` for a meeting without a date.
-pub(crate) fn calendar_file(meeting: &StoredMeeting, url: &str, dial_in: &str) -> Option<String> {
+pub fn calendar_file(meeting: &StoredMeeting, url: &str, dial_in: &str) -> Option<String> {
     let schedule = meeting.schedule()?;
     let zone = schedule.zone.iana_name()?;
     let start = schedule.start;

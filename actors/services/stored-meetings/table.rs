@@ -26,7 +26,7 @@ const DELETIONS_MAX: usize = MEETINGS_MAX;
 
 /// Reason why a further meeting is not stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum TooManyMeetings {
+pub enum TooManyMeetings {
     #[error("you have {OF_ONE_OWNER_MAX} meetings, which is the limit: delete one first")]
     OfOwner,
     #[error("this cluster stores {WITHOUT_OWNER_MAX} meetings without an owner, which is the limit")]
@@ -39,7 +39,7 @@ pub(crate) enum TooManyMeetings {
 
 /// Meetings and deletions by room.
 #[derive(Debug, Default, PartialEq)]
-pub(crate) struct StoredMeetingTable {
+pub struct StoredMeetingTable {
     entries: BTreeMap<String, Box<StoredMeeting>>,
     /// The rooms of each owner's meetings.
     by_owner: BTreeMap<Option<String>, BTreeSet<String>>,
@@ -181,8 +181,8 @@ impl Table for StoredMeetingTable {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::stored_meetings::meeting::ROOMS_MAX;
-    use crate::stored_meetings::{RoomUse, ScheduleFields, SeenRoom, Settings, Share};
+    use crate::meeting::ROOMS_MAX;
+    use crate::{RoomUse, ScheduleFields, SeenRoom, Settings, Share};
     use starling_meeting::Lock;
 
     fn origin(owner: Option<&str>, created_ms: i64) -> Origin {

@@ -26,30 +26,31 @@ type Versioned<T> = (Version, T);
 /// The creation of a meeting. If two nodes create the same one, the earlier creation counts.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Origin {
+pub struct Origin {
     /// Milliseconds since the epoch.
-    pub(crate) created_ms: i64,
+    pub created_ms: i64,
     /// The user to whom the meeting belongs.
-    pub(crate) owner: Option<String>,
+    pub owner: Option<String>,
     /// Whether the owner has created it on the start page.
-    pub(crate) is_reserved: bool,
+    pub is_reserved: bool,
 }
 
 /// The sharing of a past meeting's page.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Share {
+pub struct Share {
     /// Random number that the link signs, so that sharing again does not revive an earlier link.
-    pub(crate) key: u32,
+    pub key: u32,
     /// Whether readers also see the attendance and the breakout rooms.
-    pub(crate) is_complete: bool,
+    pub is_complete: bool,
 }
 
 /// A meeting, as nodes exchange and store it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct StoredMeeting {
-    pub(crate) room: String,
+pub struct StoredMeeting {
+    /// Name of the room.
+    pub room: String,
     /// Last deletion of a meeting in this room, milliseconds since the epoch. It wins over all changes that were made without it.
     pub(super) deleted_ms: i64,
     /// `None` once the meeting is deleted.
@@ -62,7 +63,7 @@ pub(crate) struct StoredMeeting {
     /// By name, so that the locks of later versions are kept.
     locks: BTreeMap<String, Versioned<bool>>,
     /// Rooms in which the meeting took place, by sid: creation in seconds since the epoch, and the breakout room's number or 0.
-    pub(crate) rooms: BTreeMap<String, (i64, usize)>,
+    pub rooms: BTreeMap<String, (i64, usize)>,
     #[serde(skip_serializing_if = "is_default")]
     is_webinar: Versioned<bool>,
     #[serde(skip_serializing_if = "is_default")]
@@ -72,7 +73,7 @@ pub(crate) struct StoredMeeting {
     schedule: Versioned<Option<String>>,
     /// Time up to which all links are withdrawn, seconds since the epoch.
     #[serde(skip_serializing_if = "is_default")]
-    pub(crate) links_withdrawn_s: i64,
+    pub links_withdrawn_s: i64,
     /// By the sid of the main room.
     #[serde(skip_serializing_if = "is_default")]
     shares: BTreeMap<String, Versioned<Option<Share>>>,
@@ -93,7 +94,7 @@ pub(crate) struct StoredMeeting {
     successor: Versioned<Option<String>>,
     /// Rooms of this name that are not the owner's, by sid.
     #[serde(skip_serializing_if = "is_default")]
-    pub(crate) other_rooms: BTreeMap<String, OtherRoom>,
+    pub other_rooms: BTreeMap<String, OtherRoom>,
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
@@ -106,32 +107,35 @@ impl StoredMeeting {
         Self { room: room.to_owned(), deleted_ms, origin, ..Self::default() }
     }
 
-    pub(crate) fn owner(&self) -> Option<&str> {
+    /// The account to which the meeting belongs.
+    pub fn owner(&self) -> Option<&str> {
         self.origin.as_ref()?.owner.as_deref()
     }
 
-    pub(crate) fn co_owners(&self) -> &BTreeSet<String> {
+    /// The names of the co-owners.
+    pub fn co_owners(&self) -> &BTreeSet<String> {
         &self.co_owners.1
     }
 
-    pub(crate) fn relation(&self, user: &User) -> Relation {
+    /// The relation of a user to the meeting.
+    pub fn relation(&self, user: &User) -> Relation {
         user.relation(self.owner(), self.co_owners())
     }
 
     /// Whether this account is the owner, or has joined as one of the present co-owners.
-    pub(crate) fn is_held_by(&self, account: &str) -> bool {
+    pub fn is_held_by(&self, account: &str) -> bool {
         self.owner() == Some(account)
             || self.co_owners().contains(account)
             || self.co_owner_logins.get(&key_of(account)).is_some_and(|login| login.holds_among(self.co_owners()))
     }
 
     /// Whether this account has joined as a co-owner, and is none now.
-    pub(crate) fn is_former_co_owner(&self, account: &str) -> bool {
+    pub fn is_former_co_owner(&self, account: &str) -> bool {
         self.co_owner_logins.contains_key(&key_of(account)) && !self.is_held_by(account)
     }
 
     /// The last change of the co-owners, milliseconds since the epoch.
-    pub(crate) fn co_owners_changed_ms(&self) -> i64 {
+    pub fn co_owners_changed_ms(&self) -> i64 {
         self.co_owners.0.0
     }
 
@@ -158,25 +162,29 @@ impl StoredMeeting {
         self.unshared_ms = now.0.max(self.unshared_ms + 1);
     }
 
-    pub(crate) fn title(&self) -> Option<&str> {
+    /// The present title.
+    pub fn title(&self) -> Option<&str> {
         self.title.1.as_deref()
     }
 
     /// The title that the meeting had at this time. A recording that has no start yet has the present one.
-    pub(crate) fn title_when(&self, time_ms: i64) -> Option<&str> {
+    pub fn title_when(&self, time_ms: i64) -> Option<&str> {
         let earlier = if time_ms > 0 { self.earlier_titles.range(time_ms..).next() } else { None };
         earlier.map(|(_, title)| title.as_str()).or_else(|| self.title())
     }
 
-    pub(crate) fn created_ms(&self) -> i64 {
+    /// Creation, milliseconds since the epoch.
+    pub fn created_ms(&self) -> i64 {
         self.origin.as_ref().map_or(0, |origin| origin.created_ms)
     }
 
-    pub(crate) fn is_reserved(&self) -> bool {
+    /// Whether the owner has created the meeting on the start page.
+    pub fn is_reserved(&self) -> bool {
         self.origin.as_ref().is_some_and(|origin| origin.is_reserved)
     }
 
-    pub(crate) fn settings(&self) -> Settings {
+    /// The settings with which a room begins.
+    pub fn settings(&self) -> Settings {
         let is_locked = |lock: &Lock| self.locks.get(lock.name()).is_some_and(|(_, is_locked)| *is_locked);
         Settings {
             title: self.title.1.clone(),
@@ -188,7 +196,8 @@ impl StoredMeeting {
         }
     }
 
-    pub(crate) fn schedule(&self) -> Option<Schedule> {
+    /// The date or series; `None` also for the rules of a later version.
+    pub fn schedule(&self) -> Option<Schedule> {
         serde_json::from_str::<ScheduleFields>(self.schedule.1.as_ref()?).ok()?.try_into().ok()
     }
 
@@ -199,18 +208,18 @@ impl StoredMeeting {
     }
 
     /// Date of the oldest link of a series that is valid, seconds since the epoch.
-    pub(crate) fn first_link_s(&self) -> i64 {
+    pub fn first_link_s(&self) -> i64 {
         (self.created_ms() / 1_000).max(self.links_withdrawn_s + 1)
     }
 
     /// Whether the link of the series has expired. The removal of the date ends a series too.
-    pub(crate) fn is_series_over(&self, now_s: i64) -> bool {
+    pub fn is_series_over(&self, now_s: i64) -> bool {
         let since_s = now_s - SERIES_GRACE_S;
         self.schedule().map_or(self.schedule.0.0 / 1_000 < since_s, |schedule| schedule.next_start(since_s).is_none())
     }
 
     /// Whether a room of this name belongs to the owner. A name from the start page is random, so only this meeting uses it.
-    pub(crate) fn took_place_in(&self, sid: &str, started_ms: i64) -> bool {
+    pub fn took_place_in(&self, sid: &str, started_ms: i64) -> bool {
         if self.is_reserved() {
             return self.rooms.contains_key(sid) || started_ms >= self.created_ms();
         }
@@ -262,15 +271,18 @@ impl StoredMeeting {
         true
     }
 
-    pub(crate) fn share(&self, sid: &str) -> Option<Share> {
+    /// The sharing of the past meeting with this sid.
+    pub fn share(&self, sid: &str) -> Option<Share> {
         self.shares.get(sid)?.1
     }
 
-    pub(crate) fn shares(&self) -> impl Iterator<Item = Share> {
+    /// The shares of all past meetings.
+    pub fn shares(&self) -> impl Iterator<Item = Share> {
         self.shares.values().filter_map(|(_, share)| *share)
     }
 
-    pub(crate) fn last_unshared_ms(&self) -> i64 {
+    /// Last time that the owner stopped sharing, milliseconds since the epoch.
+    pub fn last_unshared_ms(&self) -> i64 {
         self.unshared_ms
     }
 

@@ -2,7 +2,6 @@
 
 use super::role::Role;
 use crate::derived_keys::derive;
-use crate::http::refusal::Refusal;
 use rand::Rng;
 use serde_json::json;
 use starling_protocol::keys::Secret;
@@ -16,26 +15,36 @@ const BROWSER_CHARS_MAX: usize = 64;
 /// Hexadecimal digits of an identity that is derived from a browser's secret: 96 bits.
 const DERIVED_DIGITS: usize = 24;
 
+/// A browser's secret is empty or too long.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("browser has {0} characters, but must have 1 to {BROWSER_CHARS_MAX}")]
+pub struct SecretLengthError(usize);
+
 /// Everything that distinguishes the participants of one browser.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Browser<'a> {
+pub struct Browser<'a> {
     /// Random text that only this browser has.
-    pub(super) secret: &'a str,
-    pub(super) room: &'a str,
+    pub secret: &'a str,
+    /// Name of the room.
+    pub room: &'a str,
     /// On a shared computer, the next person must not continue as the user who has logged out.
-    pub(super) user: Option<&'a str>,
-    pub(super) has_host_link: bool,
+    pub user: Option<&'a str>,
+    /// Whether the browser has opened a host link.
+    pub has_host_link: bool,
 }
 
 impl Browser<'_> {
-    pub(super) fn check(&self) -> Result<(), Refusal> {
+    /// Checks the length of the secret.
+    ///
+    /// # Errors
+    /// [`SecretLengthError`].
+    pub fn check(&self) -> Result<(), SecretLengthError> {
         let length = self.secret.chars().count();
-        let error = || format!("browser has {length} characters, but must have 1 to {BROWSER_CHARS_MAX}");
-        (1..=BROWSER_CHARS_MAX).contains(&length).then_some(()).ok_or_else(|| Refusal::Body(error()))
+        if (1..=BROWSER_CHARS_MAX).contains(&length) { Ok(()) } else { Err(SecretLengthError(length)) }
     }
 
     /// An identity such as `guest-5f0c…`, which reveals neither the secret nor the browser's identities in other rooms.
-    pub(super) fn identity(&self, role: Role, key: &Secret) -> String {
+    pub fn identity(&self, role: Role, key: &Secret) -> String {
         let Self { secret, room, user, has_host_link } = self;
         let purpose = json!(["starling meeting identity", secret, room, user, has_host_link, role]).to_string();
         let digits: String = derive(key.reveal(), &purpose).reveal().chars().take(DERIVED_DIGITS).collect();
@@ -44,7 +53,7 @@ impl Browser<'_> {
 }
 
 /// An identity from the name and random letters: `ana-lopez-x7k2m9q4ab`.
-pub(super) fn random_identity(name: &str) -> String {
+pub fn random_identity(name: &str) -> String {
     let mut identity = String::new();
     for letter in name.to_lowercase().chars().take(IDENTITY_LETTERS_MAX) {
         if letter.is_alphanumeric() {
