@@ -3,7 +3,8 @@
 use crate::rooms::Rooms;
 use futures_util::future::join_all;
 use starling_meeting::breakouts::{main_room, room_name};
-use starling_meeting::{BreakoutEffect, Caller, internal};
+use starling_meeting::method::{BreakoutsMethod, InternalMethod, Method};
+use starling_meeting::{BreakoutEffect, Caller};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::participant_info::Kind;
 use starling_room_logic::{RoomAnswer, RoomCall};
@@ -63,7 +64,7 @@ async fn perform(rooms: Rooms, BreakoutCommand { main, effect }: BreakoutCommand
             if let Some((main, _)) = main_room(&main) {
                 let from = Caller { identity, is_host: true, ..Caller::default() };
                 let body = serde_json::json!(token).to_string().into_bytes().into();
-                rooms.ask_meeting(main, from, internal::REMOVED, body).await;
+                rooms.ask_meeting(main, from, InternalMethod::Removed.into(), body).await;
             }
         }
         BreakoutEffect::HandOver { work } => rooms.hand_over(&main, work).await,
@@ -82,32 +83,39 @@ impl Rooms {
     /// Copies the current rules of a main room to those of its breakout rooms that exist.
     async fn share_rules(&self, main: &str, numbers: RangeInclusive<usize>) {
         let node = || Caller { is_host: true, ..Caller::default() };
-        let Some(rules) = self.ask_meeting(main, node(), internal::READ_RULES, Blob::default()).await else { return };
+        let Some(rules) = self.ask_meeting(main, node(), InternalMethod::ReadRules.into(), Blob::default()).await
+        else {
+            return;
+        };
         let names: Vec<String> = numbers.map(|number| room_name(main, number)).collect();
-        join_all(names.iter().map(|room| self.ask_meeting(room, node(), internal::INHERIT_RULES, rules.clone()))).await;
+        join_all(
+            names.iter().map(|room| self.ask_meeting(room, node(), InternalMethod::InheritRules.into(), rules.clone())),
+        )
+        .await;
     }
 
     /// Copies the work of a breakout room to its main room. Without the acknowledgement, the breakout room retries.
     async fn hand_over(&self, room: &str, work: Blob) {
         let from = || Caller { identity: room.into(), is_host: true, ..Caller::default() };
         if let Some((main, _)) = main_room(room)
-            && let Some(version) = self.ask_meeting(main, from(), internal::KEEP_WORK, work).await
+            && let Some(version) = self.ask_meeting(main, from(), InternalMethod::KeepWork.into(), work).await
         {
-            self.ask_meeting(room, from(), internal::WORK_KEPT, version).await;
+            self.ask_meeting(room, from(), InternalMethod::WorkKept.into(), version).await;
         }
     }
 
     /// Whether a participant belongs in a breakout room now, or is on the way to one: new rooms may have opened since the call back.
     async fn has_place(&self, main: &str, identity: &str) -> bool {
         let from = Caller { identity: identity.into(), ..Caller::default() };
-        let state = self.ask_meeting(main, from, "breakouts/state", Blob::default()).await.unwrap_or_default();
+        let state =
+            self.ask_meeting(main, from, BreakoutsMethod::State.into(), Blob::default()).await.unwrap_or_default();
         let state: serde_json::Value = serde_json::from_slice(&state.bytes()).unwrap_or_default();
         state["open"] == true && state["room"].as_u64() > Some(0)
     }
 
     /// The body of a meeting's reply, if the request has succeeded.
-    async fn ask_meeting(&self, room: &str, from: Caller, path: &str, body: Blob) -> Option<Blob> {
-        match self.call_or_warn(room, RoomCall::Meeting { from, path: path.into(), body }).await {
+    async fn ask_meeting(&self, room: &str, from: Caller, method: Method, body: Blob) -> Option<Blob> {
+        match self.call_or_warn(room, RoomCall::Meeting { from, method, body }).await {
             RoomAnswer::Meeting(reply) if reply.status == 200 => Some(reply.body),
             _ => None,
         }

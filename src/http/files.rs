@@ -18,7 +18,7 @@ use serde_json::json;
 use starling_access::{Action, Caller, Object};
 use starling_integrations::bigbluebutton::is_meeting_room;
 use starling_meeting::breakouts::{main_room, room_name};
-use starling_meeting::internal::{FILE_ACCESS, FIND_PICTURE};
+use starling_meeting::method::InternalMethod;
 use starling_meeting::{FileRequest, MeetingError, Reply};
 use starling_node::{RoomAnswer, RoomCall};
 use starling_objects::{ChatFile, FileBody, NewFile};
@@ -154,7 +154,11 @@ async fn find_picture(state: &HttpState, caller: &Caller, id: &str) -> Result<Op
     let main = main_room(room).map_or(room, |(main, _)| main);
     let is_host = caller.is_host() && room == main;
     let from = starling_meeting::Caller { identity: claims.identity().to_owned(), is_host, ..Default::default() };
-    let call = RoomCall::Meeting { from, path: FIND_PICTURE.into(), body: json!(id).to_string().into_bytes().into() };
+    let call = RoomCall::Meeting {
+        from,
+        method: InternalMethod::FindPicture.into(),
+        body: json!(id).to_string().into_bytes().into(),
+    };
     let RoomAnswer::Meeting(Reply { status: 200, body }) = rooms.call_room(main, call).await? else { return Ok(None) };
     let Ok(number) = serde_json::from_slice(body.as_ref()) else { return Ok(None) };
 
@@ -173,7 +177,12 @@ async fn check_access(state: &HttpState, caller: &Caller, room: &str, id: Option
     };
 
     let body = json!(FileRequest { id: id.map(String::from), is_page_token }).to_string().into_bytes().into();
-    match state.services()?.rooms.call_room(room, RoomCall::Meeting { from, path: FILE_ACCESS.into(), body }).await? {
+    match state
+        .services()?
+        .rooms
+        .call_room(room, RoomCall::Meeting { from, method: InternalMethod::FileAccess.into(), body })
+        .await?
+    {
         // A host of an earlier version answers its participants that it has no such method.
         RoomAnswer::Meeting(reply) if [200, 404].contains(&reply.status) => Ok(()),
         RoomAnswer::Meeting(reply) => Err(Refusal::Meeting(reply)),

@@ -5,6 +5,7 @@ mod closing;
 mod groups;
 mod help;
 
+use crate::method::BreakoutsMethod;
 use crate::request::{Caller, MeetingError, read};
 use crate::{Meeting, MeetingEffect, TokenFacts};
 use serde::{Deserialize, Serialize};
@@ -55,12 +56,12 @@ pub enum BreakoutEffect {
     Removed {
         /// Identity of the participant.
         identity: String,
-        /// Body of [`crate::internal::REMOVED`].
+        /// Body of [`crate::method::InternalMethod::Removed`].
         token: TokenFacts,
     },
     /// Send the work of this breakout room to the main room.
     HandOver {
-        /// Body of [`crate::internal::KEEP_WORK`].
+        /// Body of [`crate::method::InternalMethod::KeepWork`].
         work: Blob,
     },
     /// End a breakout room.
@@ -279,27 +280,27 @@ impl Meeting {
     pub(crate) fn perform_breakouts(
         &mut self,
         caller: &Caller,
-        method: &str,
+        method: BreakoutsMethod,
         body: &[u8],
         now_ms: i64,
     ) -> Result<Value, MeetingError> {
+        use BreakoutsMethod::{Assign, Choose, Close, Help, Message, Open, State, Timer, Work};
+
+        if !matches!(method, State | Work | Help | Choose) {
+            caller.require_host()?;
+        }
+
         match method {
-            "state" => {}
-            "work" => return self.read_work(caller, body),
-            "help" => self.ask_for_help(caller, &read(body)?, now_ms)?,
-            "choose" => self.choose_breakout(caller, read::<ChooseBody>(body)?.room, now_ms)?,
-            _ => {
-                caller.require_host()?;
-                match method {
-                    "open" => self.open_breakouts(read(body)?, now_ms)?,
-                    "assign" => self.assign_breakouts(&read::<AssignBody>(body)?.places, now_ms)?,
-                    "timer" => self.set_breakout_timer(read::<TimerBody>(body)?.minutes, now_ms)?,
-                    "message" => self.send_to_breakouts(caller, &read(body)?, now_ms)?,
-                    "close" if body.is_empty() => self.close_breakouts(now_ms),
-                    "close" => self.close_breakouts_in(read::<CloseBody>(body)?.seconds, now_ms)?,
-                    _ => return Err(MeetingError::UnknownMethod(format!("breakouts/{method}"))),
-                }
-            }
+            State => {}
+            Work => return self.read_work(caller, body),
+            Help => self.ask_for_help(caller, &read(body)?, now_ms)?,
+            Choose => self.choose_breakout(caller, read::<ChooseBody>(body)?.room, now_ms)?,
+            Open => self.open_breakouts(read(body)?, now_ms)?,
+            Assign => self.assign_breakouts(&read::<AssignBody>(body)?.places, now_ms)?,
+            Timer => self.set_breakout_timer(read::<TimerBody>(body)?.minutes, now_ms)?,
+            Message => self.send_to_breakouts(caller, &read(body)?, now_ms)?,
+            Close if body.is_empty() => self.close_breakouts(now_ms),
+            Close => self.close_breakouts_in(read::<CloseBody>(body)?.seconds, now_ms)?,
         }
 
         Ok(self.breakout_state(caller, now_ms))

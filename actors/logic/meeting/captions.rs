@@ -1,6 +1,7 @@
 //! The readers of captions, and the spoken language that a host has chosen.
 
 use crate::Meeting;
+use crate::method::CaptionsMethod;
 use crate::request::{Caller, MeetingError, read};
 use serde::Deserialize;
 
@@ -34,7 +35,7 @@ impl Meeting {
         &mut self,
         caller: &Caller,
         sid: Option<&str>,
-        method: &str,
+        method: CaptionsMethod,
         body: &[u8],
         now_ms: i64,
     ) -> Result<(), MeetingError> {
@@ -43,17 +44,17 @@ impl Meeting {
         }
 
         match method {
-            "read" => {
+            CaptionsMethod::Read => {
                 let ReadBody { reads } = read(body)?;
                 let sid = sid.ok_or(MeetingError::NotInMeeting)?;
                 if reads {
-                    self.require_enabled("captions/read")?;
+                    self.require_enabled(&method.into())?;
                     self.records.put_apart(&format!("{READERS}{sid}"), &(), now_ms);
                 } else {
                     self.remove_caption_reader(sid);
                 }
             }
-            "language" => {
+            CaptionsMethod::Language => {
                 caller.require_host()?;
                 let LanguageBody { language } = read(body)?;
                 if !is_language(&language) {
@@ -62,7 +63,6 @@ impl Meeting {
                 self.records.put_apart(LANGUAGE, &language, now_ms);
                 self.revise_rules(now_ms);
             }
-            _ => return Err(MeetingError::UnknownMethod(format!("captions/{method}"))),
         }
 
         Ok(())

@@ -85,20 +85,12 @@ struct JsonMessage {
 }
 
 /// Performs a request of a page.
-pub(crate) fn perform(
-    records: &Records,
-    caller: &Caller,
-    method: &str,
-    now_ms: i64,
-) -> Result<serde_json::Value, MeetingError> {
-    if method != "history" {
-        return Err(MeetingError::UnknownMethod(format!("chat/{method}")));
-    }
+pub(crate) fn history(records: &Records, caller: &Caller, now_ms: i64) -> serde_json::Value {
     let stored = records.with_prefix::<StoredMessage>(PREFIX).map(|(_, stored)| stored);
     let messages: Vec<Message> =
         stored.filter(|stored| stored.is_for(&caller.identity)).map(|stored| stored.message).collect();
     // Pages compare the time with their own clock.
-    Ok(serde_json::json!({ "now": now_ms, "messages": messages }))
+    serde_json::json!({ "now": now_ms, "messages": messages })
 }
 
 /// The messages to everybody, oldest first.

@@ -11,6 +11,7 @@ mod versions;
 mod tests;
 
 use crate::lock_set::{Lock, Locks};
+use crate::method::DocumentsMethod;
 use crate::records::{Records, digest};
 use crate::request::{Caller, MeetingError, read};
 use base64::Engine as _;
@@ -122,13 +123,13 @@ impl Documents {
         records: &mut Records,
         caller: &Caller,
         locks: Locks,
-        method: &str,
+        method: DocumentsMethod,
         body: &[u8],
         now_ms: i64,
     ) -> Result<(serde_json::Value, Option<Changed>), MeetingError> {
         match method {
-            "sync" => Ok((self.difference(records, &read(body)?)?, None)),
-            "update" => {
+            DocumentsMethod::Sync => Ok((self.difference(records, &read(body)?)?, None)),
+            DocumentsMethod::Update => {
                 caller.require_write()?;
                 let Request { document, update, .. } = read(body)?;
                 if locks.has(document.lock()) {
@@ -139,13 +140,12 @@ impl Documents {
                 let changed = change.map(|update| Changed { document, update: BASE64_STANDARD.encode(update), from });
                 Ok((serde_json::json!({ "complete": complete }), changed))
             }
-            "versions" | "version" => {
+            DocumentsMethod::Versions | DocumentsMethod::Version => {
                 caller.require_host()?;
                 let Request { document, id, .. } = read(body)?;
                 let versions = Versions { records, document };
-                Ok((if method == "versions" { versions.list() } else { versions.content(&id)? }, None))
+                Ok((if method == DocumentsMethod::Versions { versions.list() } else { versions.content(&id)? }, None))
             }
-            _ => Err(MeetingError::UnknownMethod(format!("documents/{method}"))),
         }
     }
 

@@ -1,6 +1,7 @@
 //! Waiting room, lock, and waiting for the host. Participants who wait are connected, but see and send nothing. Each device waits by
 //! itself, and an admission is for all devices of its person.
 
+use crate::method::EntryMethod;
 use crate::request::{Caller, MeetingError, read};
 use crate::{Meeting, MeetingEffect, TokenFacts};
 use serde::{Deserialize, Serialize};
@@ -274,20 +275,19 @@ impl Meeting {
     pub(crate) fn perform_entry(
         &mut self,
         caller: &Caller,
-        method: &str,
+        method: EntryMethod,
         body: &[u8],
         now_ms: i64,
     ) -> Result<Value, MeetingError> {
         caller.require_host()?;
         match method {
-            "state" => {}
-            "mode" => self.set_mode(&read(body)?, now_ms)?,
-            "admit" => self.admit(read::<GuestsBody>(body)?.identities, now_ms)?,
-            "refuse" => self.refuse(caller, read::<GuestsBody>(body)?.identities)?,
-            "cohost" => self.make_cohost(caller, &read::<PersonBody>(body)?.identity, now_ms)?,
-            "demote" => self.demote(&read::<PersonBody>(body)?.identity, now_ms)?,
-            "ban" => self.ban(caller, &read::<PersonBody>(body)?.identity, now_ms)?,
-            _ => return Err(MeetingError::UnknownMethod(format!("entry/{method}"))),
+            EntryMethod::State => {}
+            EntryMethod::Mode => self.set_mode(&read(body)?, now_ms)?,
+            EntryMethod::Admit => self.admit(read::<GuestsBody>(body)?.identities, now_ms)?,
+            EntryMethod::Refuse => self.refuse(caller, read::<GuestsBody>(body)?.identities)?,
+            EntryMethod::Cohost => self.make_cohost(caller, &read::<PersonBody>(body)?.identity, now_ms)?,
+            EntryMethod::Demote => self.demote(&read::<PersonBody>(body)?.identity, now_ms)?,
+            EntryMethod::Ban => self.ban(caller, &read::<PersonBody>(body)?.identity, now_ms)?,
         }
 
         Ok(self.entry_state())

@@ -5,7 +5,7 @@ use crate::{Lock, Meeting};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-/// Body of [`crate::internal::FILE_ACCESS`].
+/// Body of [`crate::method::InternalMethod::FileAccess`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct FileRequest {
@@ -27,7 +27,7 @@ pub enum Presence {
 }
 
 impl Meeting {
-    /// Answers [`crate::internal::FILE_ACCESS`].
+    /// Answers [`crate::method::InternalMethod::FileAccess`].
     pub fn file_access(&self, who: &Caller, presence: Presence, body: &[u8]) -> Reply {
         Reply::of(read(body).and_then(|request| self.check_file(who, presence, &request)).map(|()| json!({})))
     }

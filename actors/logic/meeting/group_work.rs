@@ -31,7 +31,7 @@ const INDEX: &str = "groups/kept/index/";
 const CONTENT: &str = "groups/kept/content/";
 const CHAT: &str = "chat";
 
-/// Body of [`crate::internal::KEEP_WORK`].
+/// Body of [`crate::method::InternalMethod::KeepWork`].
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 struct Work {
@@ -76,7 +76,7 @@ impl Group {
 }
 
 impl Meeting {
-    /// Performs [`crate::internal::KEEP_WORK`] in a main room.
+    /// Performs [`crate::method::InternalMethod::KeepWork`] in a main room.
     pub(crate) fn keep_work(&mut self, sender: &str, body: &[u8], now_ms: i64) -> Result<Value, MeetingError> {
         let (_, room) = main_room(sender).ok_or(MeetingError::NoSuch("breakout room"))?;
         let Work { round: Round { opened_at_ms, rooms }, began_at_ms, version, members, accounts, pictures, parts } =
@@ -137,7 +137,7 @@ impl Meeting {
         if part == CHAT { read(&content) } else { Ok(json!({ "update": BASE64_STANDARD.encode(content) })) }
     }
 
-    /// Answers [`crate::internal::FIND_PICTURE`].
+    /// Answers [`crate::method::InternalMethod::FindPicture`].
     pub(crate) fn find_picture(&self, caller: &Caller, body: &[u8]) -> Result<Value, MeetingError> {
         let id: String = read(body)?;
         let mut groups = self.records.with_prefix::<Group>(INDEX).map(|(_, group)| group);

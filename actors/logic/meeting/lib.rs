@@ -14,11 +14,12 @@ mod documents;
 mod entry;
 mod files;
 mod group_work;
-pub mod internal;
+mod internal;
 mod kept_content;
 mod lock_set;
 mod locks;
 mod messages;
+pub mod method;
 mod microphones;
 mod person;
 mod polls;
@@ -48,9 +49,9 @@ pub use removals::{BANS_MAX, Exclusion, REVOKED_MAX};
 pub use request::{Caller, MeetingError, Reply};
 pub use tags::TagSource;
 pub use token_facts::TokenFacts;
-pub use webinar::WEBINAR_PREVIEW;
 
 use documents::Documents;
+use method::{ChatMethod, ContentMethod, LocksMethod, Method, MicrophonesMethod, PollsMethod, QuestionsMethod};
 use polls::Polls;
 use questions::Questions;
 use serde::Serialize;
@@ -146,23 +147,6 @@ impl Meeting {
         self.documents.restored(&self.records);
     }
 
-    /// Whether requests of this path need [`Meeting::set_people`] before.
-    pub fn needs_people(path: &str) -> bool {
-        ["entry/", "breakouts/", "microphones/", "locks/set", "webinar/stage", "webinar/state"]
-            .iter()
-            .any(|feature| path.starts_with(feature))
-    }
-
-    /// Whether [`Meeting::set_people`] needs nobody but the caller for this request, which each page sends when it connects.
-    pub fn needs_only_caller(caller: &Caller, path: &str) -> bool {
-        ["breakouts/state", "webinar/state"].contains(&path) && !caller.is_host
-    }
-
-    /// Whether the main room performs this request also for the participants of its breakout rooms.
-    pub fn is_for_main_room(path: &str) -> bool {
-        path.starts_with("locks/") || ["entry/cohost", "entry/demote", "entry/ban"].contains(&path)
-    }
-
     /// Whether a meeting page has used the room. Other LiveKit applications receive no attributes or events that they did not ask for.
     pub fn has_page(&self) -> bool {
         self.records.contains(PAGE)
@@ -181,67 +165,71 @@ impl Meeting {
         self.people = people;
     }
 
-    /// Performs a request of a participant. `path` is `FEATURE/METHOD`, `body` JSON.
-    pub fn handle_request(&mut self, caller: &Caller, path: &str, body: &[u8], now_ms: i64) -> Reply {
-        let result = self.perform(caller, path, body, now_ms);
+    /// Performs a request of a participant, whose body is JSON.
+    pub fn handle_request(&mut self, caller: &Caller, method: &Method, body: &[u8], now_ms: i64) -> Reply {
+        let result = self.check_request(caller, method).and_then(|()| self.perform(caller, method, body, now_ms));
         self.handle_timeout(now_ms);
         Reply::of(result)
+    }
+
+    fn check_request(&self, caller: &Caller, method: &Method) -> Result<(), MeetingError> {
+        if matches!(method, Method::Internal(_)) {
+            return Ok(());
+        }
+        if self.is_waiting(&caller.identity) && *method != LocksMethod::State {
+            return Err(MeetingError::Waits);
+        }
+
+        self.require_enabled(method)?;
+        self.require_stage(caller, method)
     }
 
     fn perform(
         &mut self,
         caller: &Caller,
-        path: &str,
+        method: &Method,
         body: &[u8],
         now_ms: i64,
     ) -> Result<serde_json::Value, MeetingError> {
-        if let Some(result) = self.perform_internal(caller, path, body, now_ms) {
-            return result;
-        }
-        if self.is_waiting(&caller.identity) && path != "locks/state" {
-            return Err(MeetingError::Waits);
-        }
-
-        self.require_enabled(path)?;
-        self.require_stage(caller, path)?;
-        let (feature, method) = path.split_once('/').unwrap_or((path, ""));
-        match feature {
-            "chat" if method == "receipt" => self.chat_receipt(caller, body),
-            "chat" if method == "delete" => self.delete_message(caller, body, now_ms),
-            "locks" => self.perform_locks(caller, method, body, now_ms),
-            "chat" => chat::perform(&self.records, caller, method, now_ms),
-            "breakouts" => self.perform_breakouts(caller, method, body, now_ms),
-            "content" if method == "discard" => self.discard_content(caller, now_ms),
-            "entry" => self.perform_entry(caller, method, body, now_ms),
-            "microphones" if method == "rule" => self.set_microphone_rule(caller, body, now_ms),
-            "polls" if method == "list" => {
-                let hides_voters = self.locks_of(caller).has(Lock::People);
-                Ok(self.polls.list(&self.records, caller, hides_voters))
-            }
-            "polls" => {
-                if method == "create" && !caller.is_host {
-                    self.require_unlocked(caller, Lock::Chat)?;
-                }
-                let records_before = self.records.all().len();
-                let reply = self.polls.handle(&mut self.records, caller, method, body, now_ms)?;
-                if method == "vote" && self.records.all().len() > records_before {
-                    self.count(caller, Act::Vote);
-                }
-                Ok(reply)
-            }
-            "slides" => self.perform_slides(caller, method, body, now_ms),
-            "webinar" => self.perform_webinar(caller, method, body, now_ms),
-            "questions" if method == "ask" && !self.is_webinar() => {
-                Err(MeetingError::Conflict("the meeting is not a webinar"))
-            }
-            "questions" => self.questions.handle(&mut self.records, caller, method, body, now_ms),
-            "documents" => {
+        match *method {
+            Method::Breakouts(method) => self.perform_breakouts(caller, method, body, now_ms),
+            Method::Chat(ChatMethod::History) => Ok(chat::history(&self.records, caller, now_ms)),
+            Method::Chat(ChatMethod::Receipt) => self.chat_receipt(caller, body),
+            Method::Chat(ChatMethod::Delete) => self.delete_message(caller, body, now_ms),
+            Method::Content(ContentMethod::Discard) => self.discard_content(caller, now_ms),
+            Method::Documents(method) => {
                 let locks = self.locks_of(caller);
                 let (reply, change) = self.documents.perform(&mut self.records, caller, locks, method, body, now_ms)?;
                 change.iter().for_each(|change| self.send(Vec::new(), documents::EVENT, change));
                 Ok(reply)
             }
-            _ => Err(MeetingError::UnknownMethod(path.into())),
+            Method::Entry(method) => self.perform_entry(caller, method, body, now_ms),
+            Method::Internal(method) => self.perform_internal(caller, method, body, now_ms),
+            Method::Locks(method) => self.perform_locks(caller, method, body, now_ms),
+            Method::Microphones(MicrophonesMethod::Rule) => self.set_microphone_rule(caller, body, now_ms),
+            Method::Polls(method) => {
+                if method == PollsMethod::Create && !caller.is_host {
+                    self.require_unlocked(caller, Lock::Chat)?;
+                }
+
+                let locks = self.locks_of(caller);
+                let records_before = self.records.all().len();
+                let reply = self.polls.handle(&mut self.records, caller, locks, method, body, now_ms)?;
+                if method == PollsMethod::Vote && self.records.all().len() > records_before {
+                    self.count(caller, Act::Vote);
+                }
+                Ok(reply)
+            }
+            Method::Questions(QuestionsMethod::Ask) if !self.is_webinar() => {
+                Err(MeetingError::Conflict("the meeting is not a webinar"))
+            }
+            Method::Questions(method) => self.questions.handle(&mut self.records, caller, method, body, now_ms),
+            Method::Slides(method) => self.perform_slides(caller, method, body, now_ms),
+            Method::Webinar(method) => self.perform_webinar(caller, method, body, now_ms),
+            // The room answers the known ones, for callers who may use them.
+            Method::Attendance(_) | Method::Captions(_) | Method::Live(_) | Method::People(_) | Method::Unknown(_) => {
+                Err(MeetingError::unknown(method))
+            }
         }
     }
 

@@ -3,6 +3,7 @@
 
 use crate::breakouts::Round;
 use crate::lock_set::{Lock, Locks};
+use crate::method::LocksMethod;
 use crate::removals::RemovalsCopy;
 use crate::request::{Caller, MeetingError, read};
 use crate::{Cohost, Meeting, MeetingEffect};
@@ -92,14 +93,13 @@ impl Meeting {
     pub(crate) fn perform_locks(
         &mut self,
         caller: &Caller,
-        method: &str,
+        method: LocksMethod,
         body: &[u8],
         now_ms: i64,
     ) -> Result<Value, MeetingError> {
         match method {
-            "state" => {}
-            "set" => self.set_locks(caller, body, now_ms)?,
-            _ => return Err(MeetingError::UnknownMethod(format!("locks/{method}"))),
+            LocksMethod::State => {}
+            LocksMethod::Set => self.set_locks(caller, body, now_ms)?,
         }
         self.mark_page(now_ms);
         Ok(self.lock_state())
@@ -163,7 +163,7 @@ impl Meeting {
         self.has_lock_rules() || self.has_cohosts() || self.has_removals()
     }
 
-    /// Answers [`crate::internal::READ_RULES`] in a main room.
+    /// Answers [`crate::method::InternalMethod::ReadRules`] in a main room.
     pub(crate) fn copy_rules(&self) -> Value {
         let rules = self.records.with_prefix(RULES).map(|(key, is_locked)| (key.to_owned(), is_locked)).collect();
         json!(RulesCopy {
@@ -178,7 +178,7 @@ impl Meeting {
         })
     }
 
-    /// Performs [`crate::internal::INHERIT_RULES`] in a breakout room.
+    /// Performs [`crate::method::InternalMethod::InheritRules`] in a breakout room.
     pub(crate) fn inherit_rules(&mut self, body: &[u8], now_ms: i64) -> Result<Value, MeetingError> {
         let RulesCopy { revision, rules, removals, cohosts, has_page, language, state, round } = read(body)?;
         if self.records.get::<i64>(INHERITED).is_none_or(|known| known < revision) {

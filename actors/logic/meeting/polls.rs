@@ -1,8 +1,10 @@
 //! Polls. Everybody who may write can ask, everybody in the room can vote. Of an anonymous poll, nobody receives the voters' names.
 
+use crate::method::PollsMethod;
 use crate::records::Records;
 use crate::request::{Caller, MeetingError, check_id, read};
 use crate::throttle::Throttle;
+use crate::{Lock, Locks};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use starling_actor_types::shared_content::PollResult;
@@ -140,19 +142,21 @@ impl Polls {
         &mut self,
         records: &mut Records,
         caller: &Caller,
-        method: &str,
+        locks: Locks,
+        method: PollsMethod,
         body: &[u8],
         now_ms: i64,
     ) -> Result<serde_json::Value, MeetingError> {
         match method {
-            "create" => create(records, caller, read(body)?, now_ms)?,
-            "vote" => vote(records, &mut self.tallies, caller, read(body)?, now_ms)?,
-            "close" => {
+            PollsMethod::List => return Ok(self.list(records, caller, locks.has(Lock::People))),
+            PollsMethod::Create => create(records, caller, read(body)?, now_ms)?,
+            PollsMethod::Vote => vote(records, &mut self.tallies, caller, read(body)?, now_ms)?,
+            PollsMethod::Close => {
                 let PollRequest { id } = read(body)?;
                 let poll = managed(records, caller, &id)?;
                 records.put(&poll_key(&id), &Poll { is_closed: true, ..poll }, now_ms)?;
             }
-            "delete" => {
+            PollsMethod::Delete => {
                 let PollRequest { id } = read(body)?;
                 // A repeated request finds nothing to delete.
                 if records.get::<Poll>(&poll_key(&id)).is_some() {
@@ -162,7 +166,6 @@ impl Polls {
                     self.tallies.remove(&id);
                 }
             }
-            _ => return Err(MeetingError::UnknownMethod(format!("polls/{method}"))),
         }
 
         self.events.note_change();
@@ -352,7 +355,7 @@ mod tests {
     }
 
     fn request(meeting: &mut Meeting, from: &Caller, method: &str, body: &Value) -> Reply {
-        meeting.handle_request(from, &format!("polls/{method}"), body.to_string().as_bytes(), 10_000)
+        meeting.handle_request(from, &format!("polls/{method}").into(), body.to_string().as_bytes(), 10_000)
     }
 
     fn done(meeting: &mut Meeting, from: &Caller, method: &str, body: &Value) {

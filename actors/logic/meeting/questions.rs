@@ -1,6 +1,7 @@
 //! Questions in a webinar. Everybody who may write can ask, everybody in the room can upvote, and hosts mark questions as answered or
 //! delete them.
 
+use crate::method::QuestionsMethod;
 use crate::records::Records;
 use crate::request::{Caller, MeetingError, check_id, read};
 use crate::throttle::Throttle;
@@ -79,17 +80,16 @@ impl Questions {
         &mut self,
         records: &mut Records,
         caller: &Caller,
-        method: &str,
+        method: QuestionsMethod,
         body: &[u8],
         now_ms: i64,
     ) -> Result<Value, MeetingError> {
         let is_changed = match method {
-            "list" => return Ok(json!({ "questions": self.list(records, caller) })),
-            "ask" => ask(records, caller, read(body)?, now_ms)?,
-            "vote" => self.vote(records, caller, &read(body)?, now_ms)?,
-            "answer" => answer(records, caller, &read(body)?, now_ms)?,
-            "delete" => self.delete(records, caller, &read(body)?, now_ms)?,
-            _ => return Err(MeetingError::UnknownMethod(format!("questions/{method}"))),
+            QuestionsMethod::List => return Ok(json!({ "questions": self.list(records, caller) })),
+            QuestionsMethod::Ask => ask(records, caller, read(body)?, now_ms)?,
+            QuestionsMethod::Vote => self.vote(records, caller, &read(body)?, now_ms)?,
+            QuestionsMethod::Answer => answer(records, caller, &read(body)?, now_ms)?,
+            QuestionsMethod::Delete => self.delete(records, caller, &read(body)?, now_ms)?,
         };
 
         if is_changed {

@@ -1,6 +1,7 @@
 //! Requests of meeting pages, and their replies.
 
 use crate::TokenFacts;
+use crate::method::Method;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use starling_actor_types::blob::Blob;
@@ -102,6 +103,10 @@ pub enum MeetingError {
 }
 
 impl MeetingError {
+    pub(crate) fn unknown(method: &Method) -> Self {
+        Self::UnknownMethod(method.path().into())
+    }
+
     fn status(&self) -> u16 {
         match self {
             Self::UnknownMethod(_) | Self::NoSuch(_) => 404,

@@ -1,5 +1,6 @@
 //! Restrictions that an application sets for a whole meeting. Unlike locks, they apply to hosts too, who cannot lift them.
 
+use crate::method::{BreakoutsMethod, CaptionsMethod, ChatMethod, Method, PollsMethod, SlidesMethod};
 use crate::request::MeetingError;
 use crate::{Lock, Meeting};
 
@@ -8,12 +9,12 @@ pub(crate) const DISABLED: &str = "locks/rules/disabled-";
 const CAMERAS_MAX: &str = "cameras/max";
 
 /// Features besides those of locks, each with the request that it needs.
-const REQUESTS: [(&str, &str); 5] = [
-    ("polls", "polls/create"),
-    ("captions", "captions/read"),
-    ("breakouts", "breakouts/open"),
-    ("slides", "slides/add"),
-    ("delete", "chat/delete"),
+const REQUESTS: [(&str, Method); 5] = [
+    ("polls", Method::Polls(PollsMethod::Create)),
+    ("captions", Method::Captions(CaptionsMethod::Read)),
+    ("breakouts", Method::Breakouts(BreakoutsMethod::Open)),
+    ("slides", Method::Slides(SlidesMethod::Add)),
+    ("delete", Method::Chat(ChatMethod::Delete)),
 ];
 const LOCKS: [Lock; 6] = [Lock::Chat, Lock::PrivateChat, Lock::Screen, Lock::Camera, Lock::Notes, Lock::Whiteboard];
 const BREAKOUT_PRIVATE_CHAT: &str = "breakout_private_chat";
@@ -51,8 +52,8 @@ impl Meeting {
     }
 
     /// Refuses a request for a feature that is turned off.
-    pub(crate) fn require_enabled(&self, path: &str) -> Result<(), MeetingError> {
-        let disabled = REQUESTS.into_iter().find(|(name, request)| *request == path && self.is_disabled(name));
+    pub(crate) fn require_enabled(&self, method: &Method) -> Result<(), MeetingError> {
+        let disabled = REQUESTS.into_iter().find(|(name, request)| request == method && self.is_disabled(name));
         disabled.map_or(Ok(()), |(name, _)| Err(MeetingError::Disabled(name)))
     }
 

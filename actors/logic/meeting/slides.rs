@@ -1,6 +1,7 @@
 //! Slide decks of a meeting, each with its page, its drawings and its presenter. A deck is a chat file, which the presenter's page
 //! shows as a shared screen. Only hosts and the deck's owner receive its id, with which they could download it.
 
+use crate::method::SlidesMethod;
 use crate::request::{Caller, MeetingError, read};
 use crate::{Lock, Meeting};
 use serde::{Deserialize, Serialize};
@@ -54,27 +55,26 @@ impl Meeting {
     pub(crate) fn perform_slides(
         &mut self,
         caller: &Caller,
-        method: &str,
+        method: SlidesMethod,
         body: &[u8],
         now_ms: i64,
     ) -> Result<Value, MeetingError> {
         match method {
-            "list" => {}
-            "add" => self.add_deck(caller, read(body)?, now_ms)?,
-            "present" => return self.present_deck(caller, &read(body)?, now_ms),
-            "page" => {
+            SlidesMethod::List => {}
+            SlidesMethod::Add => self.add_deck(caller, read(body)?, now_ms)?,
+            SlidesMethod::Present => return self.present_deck(caller, &read(body)?, now_ms),
+            SlidesMethod::Page => {
                 let request = read(body)?;
                 let deck = Deck { page: page_of(&request)?, ..self.presented_deck(caller, &request)? };
                 self.records.change(&deck_key(&deck.id), &deck, now_ms);
             }
-            "draw" => self.draw(caller, read(body)?, now_ms)?,
-            "stop" => {
+            SlidesMethod::Draw => self.draw(caller, read(body)?, now_ms)?,
+            SlidesMethod::Stop => {
                 let deck = self.deck(caller, &read(body)?)?;
                 if deck.presenter.as_ref() == Some(&caller.identity) {
                     self.change_presenter(deck, None, now_ms);
                 }
             }
-            _ => return Err(MeetingError::UnknownMethod(format!("slides/{method}"))),
         }
 
         Ok(json!({ "decks": self.decks().filter(|deck| deck.is_for(caller)).collect::<Vec<_>>() }))
@@ -201,7 +201,7 @@ mod tests {
     fn ask(meeting: &mut Meeting, identity: &str, method: &str, body: &Value) -> (u16, Value) {
         let caller =
             Caller { identity: identity.into(), is_host: identity != "guest", may_write: true, ..Caller::default() };
-        let reply = meeting.handle_request(&caller, &format!("slides/{method}"), body.to_string().as_bytes(), 1);
+        let reply = meeting.handle_request(&caller, &format!("slides/{method}").into(), body.to_string().as_bytes(), 1);
         (reply.status, serde_json::from_slice(reply.body.as_ref()).unwrap_or_default())
     }
 

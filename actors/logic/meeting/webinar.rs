@@ -2,19 +2,15 @@
 //! Viewers vote, ask and chat, and change nothing else that others see. [`Meeting::locks_of`], [`Meeting::may_unmute`] and
 //! [`Meeting::allows_message`] apply the rule too.
 
+use crate::method::{Method, PollsMethod, SlidesMethod, WebinarMethod};
 use crate::request::{Caller, MeetingError, read};
 use crate::{Meeting, MeetingEffect, TokenFacts};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
-/// Path of the request with which a page finds out, before it joins, whether its user will be a viewer.
-pub const WEBINAR_PREVIEW: &str = "webinar/preview";
 /// People on stage, besides the hosts.
 const STAGE_MAX: usize = 100;
-/// The features that viewers only follow, and the requests that they need for it. Further methods are refused by default.
-const STAGE_FEATURES: [&str; 2] = ["polls/", "slides/"];
-const VIEWER_REQUESTS: [&str; 4] = ["polls/list", "polls/vote", "slides/list", "slides/stop"];
 
 const IS_ON: &str = "webinar/on";
 /// Prefix of the persons on stage. The record of an account has the identity that the host has invited.
@@ -40,10 +36,20 @@ impl Meeting {
     }
 
     /// Refuses a viewer's request that needs a place on stage.
-    pub(crate) fn require_stage(&self, caller: &Caller, path: &str) -> Result<(), MeetingError> {
-        let needs_stage =
-            STAGE_FEATURES.iter().any(|feature| path.starts_with(feature)) && !VIEWER_REQUESTS.contains(&path);
+    pub(crate) fn require_stage(&self, caller: &Caller, method: &Method) -> Result<(), MeetingError> {
+        // Viewers only follow these features. A new method of one is refused by default.
+        let needs_stage = match method {
+            Method::Polls(method) => !matches!(method, PollsMethod::List | PollsMethod::Vote),
+            Method::Slides(method) => !matches!(method, SlidesMethod::List | SlidesMethod::Stop),
+            _ => false,
+        };
         if needs_stage && self.is_viewer(caller) { Err(MeetingError::Viewer) } else { Ok(()) }
+    }
+
+    /// Answers [`WebinarMethod::Preview`], whose caller has not joined.
+    #[must_use]
+    pub fn webinar_preview(&self, caller: &Caller) -> Value {
+        json!({ "viewer": self.is_viewer(caller) })
     }
 
     pub(crate) fn is_webinar(&self) -> bool {
@@ -62,17 +68,18 @@ impl Meeting {
     pub(crate) fn perform_webinar(
         &mut self,
         caller: &Caller,
-        method: &str,
+        method: WebinarMethod,
         body: &[u8],
         now_ms: i64,
     ) -> Result<Value, MeetingError> {
         match method {
-            "state" => {}
-            "mode" => {
+            WebinarMethod::State => {}
+            WebinarMethod::Preview => return Ok(self.webinar_preview(caller)),
+            WebinarMethod::Mode => {
                 caller.require_host()?;
                 self.set_webinar(read::<ModeBody>(body)?.on, now_ms);
             }
-            "stage" => {
+            WebinarMethod::Stage => {
                 let request: StageBody = read(body)?;
                 if request.on_stage || request.identity != caller.identity {
                     caller.require_host()?;
@@ -82,7 +89,6 @@ impl Meeting {
                     StageBody { identity, on_stage: false } => self.leave_stage(&self.speaker(identity)),
                 }
             }
-            _ => return Err(MeetingError::UnknownMethod(format!("webinar/{method}"))),
         }
 
         let mut state = self.webinar_state();

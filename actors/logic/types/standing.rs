@@ -3,9 +3,6 @@
 use serde::{Deserialize, Serialize};
 use starling_protocol::token::Claims;
 
-/// Path of the request for a [`Standing`]. Its body is a [`TokenHolder`]. Hosts of released versions answer 404 or nothing.
-pub const STANDING_PATH: &str = "standing";
-
 /// The holder of a token that Starling has issued for a meeting.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]

@@ -27,19 +27,23 @@ const DELETIONS_MAX: usize = MEETINGS_MAX;
 /// Reason why a further meeting is not stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TooManyMeetings {
+    /// The user has too many meetings.
     #[error("you have {OF_ONE_OWNER_MAX} meetings, which is the limit: delete one first")]
     OfOwner,
+    /// The cluster has too many meetings without an owner.
     #[error("this cluster stores {WITHOUT_OWNER_MAX} meetings without an owner, which is the limit")]
     WithoutOwner,
+    /// The cluster has too many meetings.
     #[error("this cluster stores {MEETINGS_MAX} meetings, which is the limit")]
     OfCluster,
+    /// The meeting has too many shared pages.
     #[error("{SHARES_MAX} past meetings of this meeting are shared, which is the limit")]
     Shared,
 }
 
 /// Meetings and deletions by room.
 #[derive(Debug, Default, PartialEq)]
-pub struct StoredMeetingTable {
+pub(crate) struct StoredMeetingTable {
     entries: BTreeMap<String, Box<StoredMeeting>>,
     /// The rooms of each owner's meetings.
     by_owner: BTreeMap<Option<String>, BTreeSet<String>>,

@@ -10,6 +10,7 @@ use futures_util::{StreamExt, stream};
 use serde::Deserialize;
 use starling_integrations::bigbluebutton::{is_meeting_room, user_in};
 use starling_meeting::Caller;
+use starling_meeting::method::AttendanceMethod;
 use starling_node::{RoomAnswer, RoomCall, Rooms, Unavailable};
 use starling_objects::{Attendance, Catalog, Entry, Kind, Objects, Person, Report, user_of};
 use starling_protocol::subroom::public_name;
@@ -285,7 +286,7 @@ impl<'a> PersonData<'a> {
 /// The report of a running room so far; `None` if the room does not give it.
 async fn attendance(rooms: &Rooms, room: &str) -> Option<Report> {
     let from = Caller { is_host: true, ..Caller::default() };
-    let call = RoomCall::Meeting { from, path: "attendance/recorded".into(), body: b"{}".to_vec().into() };
+    let call = RoomCall::Meeting { from, method: AttendanceMethod::Recorded.into(), body: b"{}".to_vec().into() };
     let RoomAnswer::Meeting(reply) = rooms.call(room, call).await.ok()? else { return None };
     serde_json::from_slice::<RoomAttendance>(reply.body.as_ref()).ok().map(|attendance| attendance.report)
 }

@@ -3,8 +3,9 @@
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
 use crate::room_backend::RoomBackend;
-use starling_actor_types::standing::{Participation, STANDING_PATH, Standing, TokenHolder};
+use starling_actor_types::standing::{Participation, Standing, TokenHolder};
 use starling_meeting::breakouts::main_room;
+use starling_meeting::method::InternalMethod;
 use starling_node::{RoomAnswer, RoomCall, Unavailable};
 use starling_protocol::livekit as lk;
 use starling_protocol::token::{Claims, VideoGrants};
@@ -52,7 +53,7 @@ pub(crate) async fn devices_in(state: &HttpState, room: &str, account: &str) -> 
 async fn ask(rooms: &dyn RoomBackend, room: &str, claims: &Claims) -> Result<Option<Standing>, Refusal> {
     let from = starling_meeting::Caller { is_host: true, ..Default::default() };
     let body = serde_json::json!(TokenHolder::of(claims)).to_string().into_bytes().into();
-    let call = RoomCall::Meeting { from, path: STANDING_PATH.into(), body };
+    let call = RoomCall::Meeting { from, method: InternalMethod::Standing.into(), body };
     let RoomAnswer::Meeting(reply) = rooms.call_room(room, call).await? else { return Ok(None) };
 
     if reply.status == 404 {

@@ -4,13 +4,14 @@ use super::settings::ask_room;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
 use serde_json::json;
+use starling_meeting::method::{BreakoutsMethod, Method};
 use starling_meeting::{Caller, Reply};
 use starling_node::{RoomAnswer, RoomCall, Transfer, TransferError};
 use starling_runtime::blob::Blob;
 
 /// Whether participants of a main room may be in breakout rooms.
 pub(crate) async fn are_open(state: &HttpState, main: &str) -> Result<bool, Refusal> {
-    let Some(reply) = ask_room(state, main, "breakouts/state", &json!({})).await? else { return Ok(false) };
+    let Some(reply) = ask_room(state, main, BreakoutsMethod::State.into(), &json!({})).await? else { return Ok(false) };
     let plan: serde_json::Value = serde_json::from_slice(&reply.body.bytes()).unwrap_or_default();
     Ok(plan["open"] == true)
 }
@@ -22,13 +23,13 @@ pub(super) async fn forward(
     main: &str,
     room: &str,
     identity: &str,
-    path: String,
+    method: Method,
     body: Blob,
 ) -> Result<Reply, Refusal> {
     let rooms = &state.services()?.rooms;
     // The main room knows whether the participant is a host there.
     let from = Caller { identity: identity.into(), ..Caller::default() };
-    if let RoomAnswer::Meeting(reply) = rooms.call_room(main, RoomCall::Meeting { from, path, body }).await? {
+    if let RoomAnswer::Meeting(reply) = rooms.call_room(main, RoomCall::Meeting { from, method, body }).await? {
         return Ok(reply);
     }
 

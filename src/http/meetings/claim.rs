@@ -6,6 +6,7 @@ use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
 use serde::Deserialize;
 use serde_json::json;
+use starling_meeting::method::AttendanceMethod;
 use starling_node::RoomCall;
 use starling_objects::Report;
 use starling_protocol::livekit as lk;
@@ -37,7 +38,7 @@ async fn room_of_others(state: &HttpState, name: &str, account: &str) -> Result<
     let answer = state.services()?.rooms.call_room(name, RoomCall::Room).await?;
     let Some(room) = answer.message::<lk::Room>() else { return Ok(None) };
 
-    let reply = ask_room(state, name, "attendance/recorded", &json!({})).await?;
+    let reply = ask_room(state, name, AttendanceMethod::Recorded.into(), &json!({})).await?;
     let recorded = reply.and_then(|reply| serde_json::from_slice::<Recorded>(reply.body.as_ref()).ok());
     if recorded.is_some_and(|it| it.report.participants.iter().all(|stay| stay.account == account)) {
         return Ok(None);

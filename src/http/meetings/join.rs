@@ -29,6 +29,7 @@ use starling_integrations::bigbluebutton::is_meeting_room;
 use starling_integrations::jitsi::{self, Visitor};
 use starling_meeting::Caller;
 use starling_meeting::breakouts::main_room;
+use starling_meeting::method::AttendanceMethod;
 use starling_node::RoomCall;
 use starling_protocol::{livekit as lk, token};
 use starling_stored_meetings::{Change, StoredMeeting};
@@ -301,7 +302,9 @@ async fn is_present(state: &HttpState, room: &str, identity: Option<String>) -> 
 
 /// An application loads its frame anew, so its user has left before joining again.
 async fn has_attended(state: &HttpState, room: &str, identity: Option<String>) -> Result<bool, Refusal> {
-    let Some(reply) = ask_room(state, room, "attendance/recorded", &json!({})).await? else { return Ok(false) };
+    let Some(reply) = ask_room(state, room, AttendanceMethod::Recorded.into(), &json!({})).await? else {
+        return Ok(false);
+    };
     // A released node does not know the request.
     if !is_success(&reply) {
         return is_present(state, room, identity).await;

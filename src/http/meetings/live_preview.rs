@@ -14,11 +14,9 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use serde::{Deserialize, Serialize};
 use starling_integrations::jitsi;
+use starling_meeting::method::LiveMethod;
 use starling_runtime::calls::Unavailable;
 use std::sync::Arc;
-
-/// Path of the request with a token.
-pub(super) const PATH: &str = "live/preview";
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct LivePreview {
@@ -56,7 +54,7 @@ pub(super) async fn before_join(
 
 /// A room that does not exist is neither recorded nor streamed.
 pub(super) async fn of_room(state: &HttpState, room: &str) -> Result<LivePreview, Refusal> {
-    let Some(reply) = ask_room(state, room, "live/state", &serde_json::json!({})).await? else {
+    let Some(reply) = ask_room(state, room, LiveMethod::State.into(), &serde_json::json!({})).await? else {
         return Ok(LivePreview::default());
     };
     serde_json::from_slice(reply.body.as_ref())

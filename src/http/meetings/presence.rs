@@ -7,7 +7,7 @@ use crate::http::state::HttpState;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use serde::Deserialize;
 use serde_json::json;
-use starling_meeting::internal::REMOVED;
+use starling_meeting::method::{AttendanceMethod, InternalMethod};
 use starling_meeting::{Caller, TokenFacts};
 use starling_node::RoomCall;
 use starling_objects::Report;
@@ -54,7 +54,11 @@ impl Visit {
         let token = json!(TokenFacts { account: self.account.clone(), issued_ms, ..TokenFacts::default() });
         for identity in &self.gone {
             let from = Caller { identity: identity.clone(), is_host: true, ..Caller::default() };
-            let call = RoomCall::Meeting { from, path: REMOVED.into(), body: token.to_string().into_bytes().into() };
+            let call = RoomCall::Meeting {
+                from,
+                method: InternalMethod::Removed.into(),
+                body: token.to_string().into_bytes().into(),
+            };
             rooms.call_room(&self.room, call).await?;
         }
 
@@ -63,7 +67,7 @@ impl Visit {
 }
 
 pub(super) async fn running_room(state: &HttpState, room: String) -> Result<RoomAttendance, Refusal> {
-    let Some(reply) = ask_room(state, &room, "attendance/state", &json!({})).await? else {
+    let Some(reply) = ask_room(state, &room, AttendanceMethod::State.into(), &json!({})).await? else {
         return Ok(RoomAttendance::default());
     };
     serde_json::from_slice(&reply.body.bytes()).map_err(|_| Refusal::Unreadable)

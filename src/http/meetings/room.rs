@@ -20,15 +20,13 @@ use axum::routing::post;
 use serde::Deserialize;
 use starling_access::Denial;
 use starling_meeting::breakouts::main_room;
-use starling_meeting::{Caller, Meeting, Reply, WEBINAR_PREVIEW};
+use starling_meeting::method::{EntryMethod, LiveMethod, Method, WebinarMethod};
+use starling_meeting::{Caller, Reply};
 use starling_node::{RoomAnswer, RoomCall};
 use std::sync::Arc;
 
 /// Largest body of a request, bytes: a long whiteboard drawing.
 const BODY_BYTES_MAX: usize = 1024 * 1024;
-/// The requests for the settings of a meeting, which show none of its content.
-const SETTINGS_PATHS: [&str; 7] =
-    ["entry/mode", "entry/state", "locks/set", "locks/state", "microphones/rule", "webinar/mode", "webinar/state"];
 
 /// The participant whom a request concerns.
 #[derive(Debug, Deserialize)]
@@ -53,20 +51,20 @@ async fn perform(
     body: Bytes,
 ) -> Response {
     let performed = async {
-        let path = format!("{feature}/{method}");
-        running::check_request(&state, &path, &body)?;
-        let event = audit_event(&state, &caller, &path, &body).await?;
+        let method = Method::from(format!("{feature}/{method}"));
+        running::check_request(&state, &method, &body)?;
+        let event = audit_event(&state, &caller, &method, &body).await?;
         if let Some(ban) = event.as_ref().filter(|event| event.action == AuditAction::Banned) {
             check_ban(&state, &ban.room, &ban.object).await?;
         }
 
-        let reply = forward(&state, &path, &caller, body.clone()).await?;
+        let reply = forward(&state, &method, &caller, body.clone()).await?;
         // The room decides who is a host, so it comes first.
         if is_success(&reply) {
             if let Some(event) = event {
                 state.audit(event);
             }
-            running::store_change(&state, &headers, &caller.claims, &path, &body).await?;
+            running::store_change(&state, &headers, &caller.claims, &method, &body).await?;
         }
 
         Ok::<_, MeetingRefusal>(response(reply))
@@ -81,7 +79,7 @@ async fn perform(
 
 async fn forward(
     state: &HttpState,
-    path: &str,
+    method: &Method,
     caller: &starling_access::Caller,
     body: Bytes,
 ) -> Result<Reply, Refusal> {
@@ -89,29 +87,29 @@ async fn forward(
     let identity = caller.claims.identity();
 
     // People in a breakout room are about to return to the main room.
-    if path == live_preview::PATH {
+    if *method == LiveMethod::Preview {
         return Ok(Reply::json(&live_preview::of_room(state, main_room(room).map_or(room, |(main, _)| main)).await?));
     }
-    if path.starts_with("breakouts/")
+    if matches!(method, Method::Breakouts(_))
         && let Some((main, _)) = main_room(room)
     {
-        return breakouts::forward(state, main, room, identity, path.to_owned(), body.into()).await;
+        return breakouts::forward(state, main, room, identity, method.clone(), body.into()).await;
     }
 
     // The main room has the locks, roles and bans of all rooms of its meeting.
-    if Meeting::is_for_main_room(path)
+    if method.is_for_main_room()
         && let Some((main, _)) = main_room(room)
     {
         let from = Caller { identity: identity.to_owned(), ..Caller::default() };
-        let call = RoomCall::Meeting { from, path: path.to_owned(), body: body.clone().into() };
+        let call = RoomCall::Meeting { from, method: method.clone(), body: body.clone().into() };
         if let RoomAnswer::Meeting(reply) = state.services()?.rooms.call_room(main, call).await? {
             return Ok(reply);
         }
     }
 
-    let is_host = if SETTINGS_PATHS.contains(&path) { caller.may_prepare() } else { caller.is_host() };
+    let is_host = if method.is_about_settings() { caller.may_prepare() } else { caller.is_host() };
     let from = Caller { identity: identity.to_owned(), is_host, ..Caller::default() };
-    if path == WEBINAR_PREVIEW {
+    if *method == WebinarMethod::Preview {
         // The answer is about the role after the join.
         let from = Caller { is_host: caller.grants().room_admin, ..from };
         return Ok(Reply::json(
@@ -119,7 +117,7 @@ async fn forward(
         ));
     }
 
-    let call = RoomCall::Meeting { from, path: path.to_owned(), body: body.into() };
+    let call = RoomCall::Meeting { from, method: method.clone(), body: body.into() };
     match state.services()?.rooms.call_room(room, call).await? {
         RoomAnswer::Meeting(reply) => Ok(reply),
         _ if caller.standing.is_some() && caller.grants().room_admin => Err(Denial::NotInMeeting.into()),
@@ -131,13 +129,13 @@ async fn forward(
 async fn audit_event(
     state: &HttpState,
     caller: &starling_access::Caller,
-    path: &str,
+    method: &Method,
     body: &[u8],
 ) -> Result<Option<AuditEvent>, Refusal> {
-    let action = match path {
-        "entry/cohost" => AuditAction::HostMade,
-        "entry/demote" => AuditAction::HostTakenBack,
-        "entry/ban" => AuditAction::Banned,
+    let action = match method {
+        Method::Entry(EntryMethod::Cohost) => AuditAction::HostMade,
+        Method::Entry(EntryMethod::Demote) => AuditAction::HostTakenBack,
+        Method::Entry(EntryMethod::Ban) => AuditAction::Banned,
         _ => return Ok(None),
     };
 

@@ -11,6 +11,7 @@ use serde::Deserialize;
 use starling_access::PAGE_INGRESS_IDENTITY;
 use starling_integrations::bigbluebutton::is_meeting_room;
 use starling_meeting::breakouts::main_room;
+use starling_meeting::method::{EntryMethod, LocksMethod, Method};
 use starling_meeting::{EntryMode, Lock};
 use starling_node::RoomCall;
 use starling_protocol::livekit as lk;
@@ -146,10 +147,11 @@ fn room_use(meeting: &StoredMeeting, claims: &Claims, breakout: usize) -> Option
 }
 
 /// Refuses a body with too many values, and a host's request for a lock that would end if the room moved to an older node.
-pub(super) fn check_request(state: &HttpState, path: &str, body: &[u8]) -> Result<(), Refusal> {
+pub(super) fn check_request(state: &HttpState, method: &Method, body: &[u8]) -> Result<(), Refusal> {
     starling_protocol::complexity::check_json(body).map_err(|error| Refusal::Body(error.to_string()))?;
     // The room refuses an invalid body.
-    let request = (path == "locks/set").then(|| serde_json::from_slice::<HostRequest>(body).unwrap_or_default());
+    let request =
+        (*method == LocksMethod::Set).then(|| serde_json::from_slice::<HostRequest>(body).unwrap_or_default());
     request.map_or(Ok(()), |request| enforceable(state, &request.locks).map(drop))
 }
 
@@ -158,11 +160,11 @@ pub(super) async fn store_change(
     state: &Arc<HttpState>,
     headers: &HeaderMap,
     claims: &Claims,
-    path: &str,
+    method: &Method,
     body: &[u8],
 ) -> Result<(), MeetingRefusal> {
     let grants = &claims.video;
-    if !matches!(path, "entry/mode" | "locks/set")
+    if !matches!(method, Method::Entry(EntryMethod::Mode) | Method::Locks(LocksMethod::Set))
         || main_room(&grants.room).is_some()
         || is_meeting_room(&grants.room)
         || !(grants.meeting_page || meeting_of(state, grants).is_some())
@@ -171,9 +173,9 @@ pub(super) async fn store_change(
     }
 
     let request: HostRequest = serde_json::from_slice(body).map_err(|error| Refusal::Body(error.to_string()))?;
-    let change = match path {
+    let change = match method {
         // A door that stayed locked would keep the next meeting's guests out without asking the host.
-        "entry/mode" => Change {
+        Method::Entry(_) => Change {
             has_waiting_room: request.mode.map(|mode| mode != EntryMode::Open),
             waits_for_host: request.wait_for_host,
             ..Change::default()

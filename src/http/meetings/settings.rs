@@ -7,6 +7,7 @@ use crate::http::state::HttpState;
 use axum::http::StatusCode;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Value, json};
+use starling_meeting::method::{ContentMethod, EntryMethod, LocksMethod, Method, WebinarMethod};
 use starling_meeting::{Caller, Lock, Reply};
 use starling_node::{RoomAnswer, RoomCall, Unavailable};
 use starling_runtime::clock;
@@ -153,14 +154,14 @@ async fn apply_to_room(state: &HttpState, room: &str, change: &Change) -> Result
 
     let locks = enforceable(state, &change.locks)?;
     let requests = [
-        (!change.locks.is_empty()).then(|| ("locks/set", json!({ "locks": locks }))),
-        (!entry.is_empty()).then(|| ("entry/mode", entry.into())),
-        change.is_webinar.map(|is_on| ("webinar/mode", json!({ "on": is_on }))),
-        (change.keeps_content == Some(false)).then(|| ("content/discard", json!({}))),
+        (!change.locks.is_empty()).then(|| (LocksMethod::Set.into(), json!({ "locks": locks }))),
+        (!entry.is_empty()).then(|| (EntryMethod::Mode.into(), entry.into())),
+        change.is_webinar.map(|is_on| (WebinarMethod::Mode.into(), json!({ "on": is_on }))),
+        (change.keeps_content == Some(false)).then(|| (ContentMethod::Discard.into(), json!({}))),
     ];
 
-    for (path, body) in requests.into_iter().flatten() {
-        if let Some(reply) = ask_room(state, room, path, &body).await?.filter(|reply| !is_success(reply)) {
+    for (method, body) in requests.into_iter().flatten() {
+        if let Some(reply) = ask_room(state, room, method, &body).await?.filter(|reply| !is_success(reply)) {
             let reason = String::from_utf8_lossy(&reply.body.bytes()).into_owned();
             return Err(Unavailable::new(format!("the change applies only from the next meeting on: {reason}")).into());
         }
@@ -173,11 +174,11 @@ async fn apply_to_room(state: &HttpState, room: &str, change: &Change) -> Result
 pub(super) async fn ask_room(
     state: &HttpState,
     room: &str,
-    path: &str,
+    method: Method,
     body: &Value,
 ) -> Result<Option<Reply>, Refusal> {
     let from = Caller { is_host: true, ..Caller::default() };
-    let call = RoomCall::Meeting { from, path: path.into(), body: body.to_string().into_bytes().into() };
+    let call = RoomCall::Meeting { from, method, body: body.to_string().into_bytes().into() };
     match state.services()?.rooms.call_room(room, call).await? {
         RoomAnswer::Meeting(reply) => Ok(Some(reply)),
         _ => Ok(None),

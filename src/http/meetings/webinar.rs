@@ -2,7 +2,8 @@
 
 use crate::http::state::HttpState;
 use serde_json::Value;
-use starling_meeting::{Caller, WEBINAR_PREVIEW};
+use starling_meeting::Caller;
+use starling_meeting::method::WebinarMethod;
 use starling_node::{RoomAnswer, RoomCall};
 use std::time::Duration;
 
@@ -12,7 +13,7 @@ const PREVIEW_TIMEOUT: Duration = Duration::from_secs(1);
 /// `None` if the room does not exist or does not answer.
 pub(super) async fn will_be_viewer(state: &HttpState, room: &str, from: Caller) -> Option<bool> {
     let services = state.services().ok()?;
-    let call = RoomCall::Meeting { from, path: WEBINAR_PREVIEW.into(), body: b"{}".to_vec().into() };
+    let call = RoomCall::Meeting { from, method: WebinarMethod::Preview.into(), body: b"{}".to_vec().into() };
     let answer = tokio::time::timeout(PREVIEW_TIMEOUT, services.rooms.call_room(room, call)).await;
     let Ok(Ok(RoomAnswer::Meeting(reply))) = answer else { return None };
     serde_json::from_slice::<Value>(&reply.body.bytes()).ok()?["viewer"].as_bool()

@@ -4,11 +4,12 @@ use super::pong;
 use crate::room_backend::{AcceptedSession, BoxFuture, RequestSink, RoomBackend};
 use futures_util::StreamExt;
 use serde_json::json;
-use starling_actor_types::standing::{Participation, STANDING_PATH, Standing};
+use starling_actor_types::standing::{Participation, Standing};
 use starling_cluster::messaging::ClusterHandle;
 use starling_egress::{EgressError, EgressFilter, PAUSED, RecordingWork};
 use starling_media::id::PeerId;
 use starling_media::worker::Relocation;
+use starling_meeting::method::InternalMethod;
 use starling_node::{
     ActorEntry, DrainProgress, DrainStage, ForgetOutcome, MovedRoom, NodeAnswer, NodeCall, OperatorError,
     ParticipantQuality, PlannedMove, RemainingRoom, RoomAnswer, RoomCall, Transfer, TransferError, Unavailable,
@@ -276,7 +277,7 @@ impl RoomBackend for FakeRooms {
             Ok(match (room, call) {
                 ("r", RoomCall::MuteTrack(request)) if request.track_sid == "TR_x" => RoomAnswer::Nothing,
                 ("r", RoomCall::Participant { identity }) if identity != "ada" => RoomAnswer::Nothing,
-                ("class", RoomCall::Meeting { path, .. }) if path == STANDING_PATH => {
+                ("class", RoomCall::Meeting { method, .. }) if method == InternalMethod::Standing => {
                     let standing = Standing { participation: Participation::Present, ..Standing::default() };
                     RoomAnswer::Meeting(starling_meeting::Reply::json(&standing))
                 }

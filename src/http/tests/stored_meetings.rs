@@ -144,8 +144,9 @@ async fn changes_of_hosts_reach_older_tokens_but_not_applications() {
     assert_eq!(post(&server, "/meet/links", &bearer("operator"), request).await.0, 200);
 
     let calls = server.rooms.room_calls.lock().expect("calls").clone();
-    let paths =
-        calls.iter().filter_map(|call| if let RoomCall::Meeting { path, .. } = call { Some(path) } else { None });
+    let paths = calls
+        .iter()
+        .filter_map(|call| if let RoomCall::Meeting { method, .. } = call { Some(method.path()) } else { None });
     assert_eq!(paths.collect::<Vec<_>>(), ["locks/set", "entry/mode"]);
     assert_eq!(tags_at_join(&guest).await, json!(null));
 }

@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 use starling_cluster::member::MemberState;
 use starling_egress::EgressFilter;
 use starling_meeting::breakouts::{ROOMS_MAX, room_name};
+use starling_meeting::method::{AttendanceMethod, SlidesMethod};
 use starling_node::RoomCall;
 use starling_objects::{Kind, Report};
 use starling_protocol::keys::Secret;
@@ -251,7 +252,7 @@ impl Coordinator {
                 Content::Problem(problem) => json!({ "id": id, "name": document.name, "problem": problem }),
                 Content::File(file) => json!({ "id": file, "name": document.name, "starts": document.is_current }),
             };
-            if self.service.ask_room::<Value>(meeting, "slides/add", &deck).await?.is_some() {
+            if self.service.ask_room::<Value>(meeting, SlidesMethod::Add.into(), &deck).await?.is_some() {
                 self.documents.insert(id.clone(), room.sid.clone());
             }
         }
@@ -262,7 +263,7 @@ impl Coordinator {
     async fn send_events(&mut self, meeting: &Meeting, room: &lk::Room) -> Result<(), Unavailable> {
         if !self.service.hooks(meeting).is_empty() {
             let attendance: Option<RoomAttendance> =
-                self.service.ask_room(meeting, "attendance/recorded", &json!({})).await?;
+                self.service.ask_room(meeting, AttendanceMethod::Recorded.into(), &json!({})).await?;
             let mut events = attendance.map(|it| self.visits.update(&it.report, &it.present)).unwrap_or_default();
             events.extend(
                 (self.is_recorded == Some(!room.active_recording))

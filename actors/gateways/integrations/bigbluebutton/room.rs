@@ -10,6 +10,7 @@ use starling_egress::{EgressError, PAUSED};
 use starling_meeting::Caller;
 use starling_meeting::application_rooms::id_of_room;
 use starling_meeting::breakouts::room_name;
+use starling_meeting::method::{BreakoutsMethod, Method};
 use starling_node::{RoomAnswer, RoomCall};
 use starling_protocol::livekit as lk;
 use starling_protocol::token::VideoGrants;
@@ -138,12 +139,13 @@ impl BigBlueButton {
     pub(super) async fn ask_room<T: DeserializeOwned>(
         &self,
         meeting: &Meeting,
-        path: &str,
+        method: Method,
         body: &Value,
     ) -> Result<Option<T>, Unavailable> {
         let from = Caller { is_host: true, ..Caller::default() };
         let body = body.to_string().into_bytes().into();
-        let answer = self.rooms.call(&meeting.room(), RoomCall::Meeting { from, path: path.into(), body }).await?;
+        let path = method.path().to_owned();
+        let answer = self.rooms.call(&meeting.room(), RoomCall::Meeting { from, method, body }).await?;
         let RoomAnswer::Meeting(reply) = answer else { return Ok(None) };
         let refused = |_| Unavailable::new(format!("{path}: {}", String::from_utf8_lossy(reply.body.as_ref())));
         serde_json::from_slice(reply.body.as_ref()).map(Some).map_err(refused)
@@ -154,7 +156,7 @@ impl BigBlueButton {
         if meeting.started_ms.is_none() {
             return Ok(None);
         }
-        let state = self.ask_room::<Value>(meeting, "breakouts/state", &json!({})).await?;
+        let state = self.ask_room::<Value>(meeting, BreakoutsMethod::State.into(), &json!({})).await?;
         Ok(state.map(|state| state["rooms"].as_array().map_or(0, Vec::len)))
     }
 

@@ -49,7 +49,7 @@ fn deflate(text: &str) -> Vec<u8> {
 }
 
 fn messages(meeting: &mut Meeting, reader: &str) -> Vec<Message> {
-    let reply = meeting.handle_request(&caller(reader), "chat/history", b"{}", NOW_MS);
+    let reply = meeting.handle_request(&caller(reader), &"chat/history".into(), b"{}", NOW_MS);
     assert_eq!(reply.status, 200);
     let mut json: serde_json::Value = serde_json::from_slice(&reply.body.bytes()).unwrap();
     assert_eq!(json["now"], NOW_MS);

@@ -15,7 +15,7 @@ fn caller(identity: &str) -> Caller {
 }
 
 fn post(meeting: &mut Meeting, from: &Caller, method: &str, body: &Value) -> Reply {
-    meeting.handle_request(from, &format!("documents/{method}"), body.to_string().as_bytes(), 1000)
+    meeting.handle_request(from, &format!("documents/{method}").into(), body.to_string().as_bytes(), 1000)
 }
 
 fn json_of(reply: &Reply) -> Value {

@@ -87,7 +87,7 @@ impl Meeting {
         self.records.change(HANDOVER, &Handover { next_ms, ..handover }, now_ms);
     }
 
-    /// Performs [`crate::internal::WORK_KEPT`].
+    /// Performs [`crate::method::InternalMethod::WorkKept`].
     pub(crate) fn end_handover(&mut self, body: &[u8], now_ms: i64) -> Result<Value, MeetingError> {
         let kept: i64 = read(body)?;
         if let Some(handover) = self.records.get::<Handover>(HANDOVER).filter(|handover| handover.version == kept) {

@@ -1,7 +1,6 @@
 //! The way of a group's work from its breakout room to the main room.
 
 use super::*;
-use crate::internal::{FIND_PICTURE, INHERIT_RULES, KEEP_WORK, READ_RULES, WORK_KEPT};
 use crate::{BreakoutEffect, MeetingEffect};
 use starling_actor_types::encoding::encode;
 use starling_protocol::livekit as lk;
@@ -16,7 +15,7 @@ fn person(identity: &str) -> Caller {
 
 /// The reply, or the status of a refusal.
 fn ask(meeting: &mut Meeting, identity: &str, path: &str, body: &Value) -> Value {
-    let reply = meeting.handle_request(&person(identity), path, body.to_string().as_bytes(), 1_000);
+    let reply = meeting.handle_request(&person(identity), &path.into(), body.to_string().as_bytes(), 1_000);
     read(reply.body.as_ref()).unwrap_or(json!(reply.status))
 }
 
@@ -36,7 +35,7 @@ fn closed() -> (Meeting, Meeting) {
     let mut main = Meeting::default();
     let mut room = Meeting::default();
     ask(&mut main, "host", "breakouts/open", &json!({ "id": "1", "rooms": ["Red"] }));
-    ask(&mut room, "", INHERIT_RULES, &ask(&mut main, "", READ_RULES, &json!({})));
+    ask(&mut room, "", "inherit-rules", &ask(&mut main, "", "read-rules", &json!({})));
     room.enter(&person("ana"), 1_000).unwrap();
 
     let doc = Doc::new();
@@ -73,8 +72,8 @@ fn members_and_hosts_read_the_work_after_both_hosts_have_died() {
     let mut room = Meeting::restore(room.records().clone());
     assert!(room.has_breakouts(), "the empty room stays open");
 
-    let reply = main.handle_request(&person(ROOM), KEEP_WORK, next_copy(&mut room).unwrap().as_ref(), 1_000);
-    room.handle_request(&person(""), WORK_KEPT, reply.body.as_ref(), 1_000);
+    let reply = main.handle_request(&person(ROOM), &"keep-work".into(), next_copy(&mut room).unwrap().as_ref(), 1_000);
+    room.handle_request(&person(""), &"work-kept".into(), reply.body.as_ref(), 1_000);
     assert!(!room.has_breakouts());
 
     let mut main = Meeting::restore(main.records().clone());
@@ -85,12 +84,12 @@ fn members_and_hosts_read_the_work_after_both_hosts_have_died() {
     for identity in ["ana", "host"] {
         let messages = ask(&mut main, identity, "breakouts/work", &chat)["messages"].take();
         assert_eq!((&messages[0]["text"], &messages[1]), (&json!("public"), &Value::Null));
-        assert_eq!(ask(&mut main, identity, FIND_PICTURE, &json!(PICTURE)), 1);
+        assert_eq!(ask(&mut main, identity, "find-picture", &json!(PICTURE)), 1);
     }
 
     assert_eq!(listed(&mut main, "cem"), json!([]));
     assert_eq!(ask(&mut main, "cem", "breakouts/work", &chat), 404);
-    assert_eq!(ask(&mut main, "cem", FIND_PICTURE, &json!(PICTURE)), 404);
+    assert_eq!(ask(&mut main, "cem", "find-picture", &json!(PICTURE)), 404);
 }
 
 #[test]

@@ -8,7 +8,7 @@ fn request(meeting: &mut Meeting, identity: &str, path: &str, body: &Value) -> R
     let is_host = identity == "host";
     let may_write = identity != "reader";
     let from = Caller { identity: identity.into(), is_host, may_write, ..Caller::default() };
-    meeting.handle_request(&from, path, body.to_string().as_bytes(), 10_000)
+    meeting.handle_request(&from, &path.into(), body.to_string().as_bytes(), 10_000)
 }
 
 fn ask(meeting: &mut Meeting, identity: &str, id: &str, text: &str) -> u16 {

@@ -46,7 +46,8 @@ impl Rooms {
             _ => self.meeting.away(identity).expect("the main room knows everybody in breakout rooms"),
         };
         let body = body.to_string();
-        let reply = self.meeting.handle_request(&caller, &format!("breakouts/{method}"), body.as_bytes(), self.now_ms);
+        let reply =
+            self.meeting.handle_request(&caller, &format!("breakouts/{method}").into(), body.as_bytes(), self.now_ms);
 
         self.apply();
         let text = String::from_utf8(reply.body.bytes().to_vec()).expect("text");
@@ -85,7 +86,7 @@ impl Rooms {
     fn has_place(&mut self, identity: &str, room: usize) -> bool {
         let Some(caller) = self.meeting.away(identity) else { return false };
         self.count_people();
-        let reply = self.meeting.handle_request(&caller, "breakouts/state", b"", self.now_ms);
+        let reply = self.meeting.handle_request(&caller, &"breakouts/state".into(), b"", self.now_ms);
         let state: Value = serde_json::from_slice(&reply.body.bytes()).expect("JSON");
         state["open"] == true && state["room"] == room
     }

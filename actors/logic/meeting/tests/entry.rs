@@ -44,7 +44,7 @@ impl Room {
         self.meeting.set_people(People { present, free_places: self.free_places, ..People::default() });
         let path = format!("entry/{method}");
         let body = body.to_string();
-        let reply = self.meeting.handle_request(&person("host", is_host), &path, body.as_bytes(), self.now_ms);
+        let reply = self.meeting.handle_request(&person("host", is_host), &path.into(), body.as_bytes(), self.now_ms);
         self.apply();
         let text = String::from_utf8(reply.body.bytes().to_vec()).expect("text");
         (reply.status, serde_json::from_str(&text).unwrap_or(Value::String(text)))

@@ -6,8 +6,8 @@ use crate::snapshot::ParticipantQuality;
 use prost::Message;
 use serde::{Deserialize, Serialize};
 use starling_actor_types::blob::Blob;
-use starling_actor_types::standing::STANDING_PATH;
 use starling_cluster_types::member::MemberId;
+use starling_meeting::method::{InternalMethod, Method};
 use starling_meeting::{Caller, Reply};
 use starling_placement::Epoch;
 use starling_protocol::livekit as lk;
@@ -63,7 +63,12 @@ pub enum RoomCall {
     /// Forwards a participant to another room.
     ForwardParticipant { identity: String, room: String },
     /// Performs a request of a meeting page. Answered with [`RoomAnswer::Meeting`].
-    Meeting { from: Caller, path: String, body: Blob },
+    Meeting {
+        from: Caller,
+        #[serde(rename = "path")]
+        method: Method,
+        body: Blob,
+    },
     /// Closes the room. Its tokens stay valid.
     Close,
     /// Dispatches agents: `lk::CreateAgentDispatchRequest`. Answered with `lk::AgentDispatch`.
@@ -216,8 +221,8 @@ impl RoomCall {
 
     /// Whether the call changes nothing.
     pub(crate) fn only_reads(&self) -> bool {
-        if let Self::Meeting { path, .. } = self {
-            return path == STANDING_PATH;
+        if let Self::Meeting { method, .. } = self {
+            return *method == InternalMethod::Standing;
         }
 
         matches!(

@@ -4,19 +4,18 @@
 use crate::room::RoomState;
 use serde_json::json;
 use starling_actor_types::report::Report;
+use starling_meeting::method::AttendanceMethod;
 use starling_meeting::{Caller, Reply};
 use starling_protocol::livekit as lk;
 use std::time::Instant;
 
-/// Path of the request with which a host reads the attendance of a running room.
-pub(super) const ATTENDANCE_STATE_PATH: &str = "attendance/state";
-/// The same without the latest durations. It changes nothing, so it suits frequent requests.
-pub(super) const ATTENDANCE_RECORDED_PATH: &str = "attendance/recorded";
-
 impl RoomState {
     /// The report up to now, and the identities of the participants who are in the room.
-    pub(super) fn attendance_state(&mut self, caller: &Caller, path: &str, now: Instant) -> Reply {
-        let mut report = if path == ATTENDANCE_STATE_PATH { self.report(now) } else { Some(self.recorded_report()) };
+    pub(super) fn attendance_state(&mut self, caller: &Caller, method: AttendanceMethod, now: Instant) -> Reply {
+        let mut report = match method {
+            AttendanceMethod::State => self.report(now),
+            AttendanceMethod::Recorded => Some(self.recorded_report()),
+        };
         // Only nodes, which have no identity, receive the accounts.
         if let Some(report) = &mut report
             && !caller.identity.is_empty()

@@ -4,12 +4,19 @@ use crate::effect::RoomEffect;
 use crate::recording::CaptionEvent;
 use crate::room::RoomState;
 use crate::subjects::captions::{CaptionState, readers, stream};
+use starling_meeting::method::CaptionsMethod;
 use starling_meeting::{Caller, Reply};
 use std::time::Instant;
 
 impl RoomState {
     /// Performs `captions/METHOD`, and answers with the state.
-    pub(super) fn captions_request(&mut self, caller: &Caller, method: &str, body: &[u8], now: Instant) -> Reply {
+    pub(super) fn captions_request(
+        &mut self,
+        caller: &Caller,
+        method: CaptionsMethod,
+        body: &[u8],
+        now: Instant,
+    ) -> Reply {
         let sid = self.members.sid_of(&caller.identity).map(String::as_str);
         let result = self.meeting.perform_captions(caller, sid, method, body, self.calendar.unix_ms(now));
         self.apply_meeting_effects(now);

@@ -4,16 +4,15 @@
 use crate::effect::RoomEffect;
 use crate::permission::locks;
 use crate::room::RoomState;
-use crate::room::attendance::{ATTENDANCE_RECORDED_PATH, ATTENDANCE_STATE_PATH};
 use crate::state::member::Member;
 use crate::subjects::files::Files;
-use crate::subjects::live::{LIVE_STATE_PATH, LiveState};
-use crate::subjects::people::{PEOPLE_SEARCH_PATH, search_people};
+use crate::subjects::live::LiveState;
+use crate::subjects::people::search_people;
 use crate::subjects::privacy::has_private_list;
 use crate::subjects::rules;
 use starling_media_types::codec::Channel;
-use starling_meeting::internal::FILE_ACCESS;
-use starling_meeting::{Caller, Lock, Meeting, MeetingEffect, Reply, TOPIC, WEBINAR_PREVIEW};
+use starling_meeting::method::{InternalMethod, LiveMethod, Method, PeopleMethod, WebinarMethod};
+use starling_meeting::{Caller, Lock, MeetingEffect, Reply, TOPIC};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::data_packet::Value;
@@ -22,12 +21,18 @@ use std::time::{Duration, Instant};
 
 impl RoomState {
     /// Performs a request of a meeting page. `None` if its sender is not in the room.
-    pub(crate) fn meeting_request(&mut self, from: &Caller, path: &str, body: &[u8], now: Instant) -> Option<Reply> {
-        if path == FILE_ACCESS {
+    pub(crate) fn meeting_request(
+        &mut self,
+        from: &Caller,
+        method: &Method,
+        body: &[u8],
+        now: Instant,
+    ) -> Option<Reply> {
+        if *method == InternalMethod::FileAccess {
             return Some(self.files().file_access(from, body));
         }
-        if path == WEBINAR_PREVIEW {
-            return Some(Reply::json(&serde_json::json!({ "viewer": self.meeting.is_viewer(from) })));
+        if *method == WebinarMethod::Preview {
+            return Some(Reply::json(&self.meeting.webinar_preview(from)));
         }
 
         let member = self.members.by_identity(&from.identity);
@@ -36,26 +41,25 @@ impl RoomState {
         let mut caller = member.map(Member::caller).or_else(absent)?;
         caller.is_host |= from.is_host;
 
-        if [ATTENDANCE_STATE_PATH, ATTENDANCE_RECORDED_PATH].contains(&path) && caller.is_host {
-            return Some(self.attendance_state(&caller, path, now));
-        }
-        if path == LIVE_STATE_PATH {
-            return Some(Reply::json(&LiveState::of(&self.room.recordings, &self.members)));
-        }
-        if let Some(method) = path.strip_prefix("captions/") {
-            return Some(self.captions_request(&caller, method, body, now));
-        }
-        if path == PEOPLE_SEARCH_PATH {
-            return Some(search_people(&mut self.members, &self.meeting, &caller, body));
+        match *method {
+            Method::Attendance(method) if caller.is_host => return Some(self.attendance_state(&caller, method, now)),
+            Method::Live(LiveMethod::State) => {
+                return Some(Reply::json(&LiveState::of(&self.room.recordings, &self.members)));
+            }
+            Method::Captions(method) => return Some(self.captions_request(&caller, method, body, now)),
+            Method::People(PeopleMethod::Search) => {
+                return Some(search_people(&mut self.members, &self.meeting, &caller, body));
+            }
+            _ => {}
         }
 
-        if Meeting::needs_only_caller(&caller, path) {
+        if method.is_sent_on_connect() && !caller.is_host {
             self.meeting.set_people(self.people_among(member.as_slice()));
-        } else if Meeting::needs_people(path) {
+        } else if method.needs_people() {
             self.meeting.set_people(self.people());
         }
 
-        let reply = self.meeting.handle_request(&caller, path, body, self.calendar.unix_ms(now));
+        let reply = self.meeting.handle_request(&caller, method, body, self.calendar.unix_ms(now));
         self.apply_meeting_effects(now);
         Some(reply)
     }

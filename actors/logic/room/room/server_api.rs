@@ -11,8 +11,8 @@ use crate::state::member::Member;
 use prost::Message;
 use starling_actor_types::blob::Blob;
 use starling_actor_types::encoding::decode;
-use starling_actor_types::standing::STANDING_PATH;
 use starling_media_types::codec::Channel;
+use starling_meeting::method::InternalMethod;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
@@ -154,7 +154,7 @@ impl RoomState {
                 RoomAnswer::of(&lk::ListAgentDispatchResponse { agent_dispatches })
             }
             RoomCall::MayWrite { identity } => RoomAnswer::done(self.files().may_upload(identity)?),
-            RoomCall::Meeting { path, body, .. } if path == STANDING_PATH => {
+            RoomCall::Meeting { method, body, .. } if *method == InternalMethod::Standing => {
                 RoomAnswer::Meeting(self.standing(&body.bytes()))
             }
             // The media workers answer `Quality`.
@@ -204,9 +204,9 @@ impl RoomState {
                 let dispatch = self.with_agents(now, |it, cx| it.delete_dispatch(&id, cx));
                 return Ok(RoomAnswer::of(&dispatch.ok_or(CallRefusal::NoDispatch)?));
             }
-            RoomCall::Meeting { from, path, body } => {
+            RoomCall::Meeting { from, method, body } => {
                 return self
-                    .meeting_request(&from, &path, &body.bytes(), now)
+                    .meeting_request(&from, &method, &body.bytes(), now)
                     .map(RoomAnswer::Meeting)
                     .ok_or(CallRefusal::NoParticipant);
             }

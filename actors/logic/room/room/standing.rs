@@ -6,7 +6,7 @@ use starling_actor_types::standing::{Participation, Standing, TokenHolder};
 use starling_meeting::{Caller, MeetingError, Reply, TokenFacts};
 
 impl RoomState {
-    /// Answers [`starling_actor_types::standing::STANDING_PATH`].
+    /// Answers [`starling_meeting::method::InternalMethod::Standing`].
     pub(super) fn standing(&self, body: &[u8]) -> Reply {
         let who = match self.holder(body) {
             Ok(who) => who,

@@ -9,8 +9,6 @@ use starling_meeting::Meeting;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::stream_info::Status;
 
-/// Path of the pages' request for the [`LiveState`].
-pub(crate) const LIVE_STATE_PATH: &str = "live/state";
 /// Type of the event with a changed [`LiveState`].
 const EVENT: &str = "live";
 

@@ -9,8 +9,6 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use starling_meeting::{Caller, Meeting, MeetingError, Reply};
 
-/// Path of the request.
-pub(crate) const PEOPLE_SEARCH_PATH: &str = "people/search";
 /// Participants in one response, and the default of `limit`.
 const PAGE_MAX: usize = 50;
 /// Length of the search text, characters.

@@ -145,7 +145,7 @@ fn call((kind, who, variant): Step, document: &Document) -> RoomCall {
         _ => {
             let from = Caller { identity, is_host: true, ..Caller::default() };
             let body = br#"{"question": "q", "options": ["a", "b"]}"#.to_vec().into();
-            RoomCall::Meeting { from, path: "polls/create".into(), body }
+            RoomCall::Meeting { from, method: "polls/create".into(), body }
         }
     }
 }

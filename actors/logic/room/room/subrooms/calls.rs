@@ -3,7 +3,7 @@
 
 use crate::calls::wire::{CallRefusal, RoomAnswer, RoomCall};
 use crate::room::RoomState;
-use starling_actor_types::standing::STANDING_PATH;
+use starling_meeting::method::InternalMethod;
 use starling_protocol::livekit as lk;
 use starling_protocol::subroom::name;
 
@@ -32,7 +32,9 @@ impl RoomState {
         let identity = match call {
             RoomCall::Participants => return root.lacks_members(),
             RoomCall::MayWrite { identity } | RoomCall::ForwardParticipant { identity, .. } => Some(identity.clone()),
-            RoomCall::Meeting { path, body, .. } if path == STANDING_PATH => self.undecided_holder(&body.bytes()),
+            RoomCall::Meeting { method, body, .. } if *method == InternalMethod::Standing => {
+                self.undecided_holder(&body.bytes())
+            }
             RoomCall::Meeting { from, .. } if !from.is_host => Some(from.identity.clone()),
             call => session_of(call),
         };

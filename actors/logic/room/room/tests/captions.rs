@@ -16,7 +16,7 @@ fn captioned(transcribes: bool) -> (Room, String, String) {
 
     let caller = Caller { identity: "bob".into(), ..Caller::default() };
     assert_eq!(
-        room.state.meeting_request(&caller, "captions/read", br#"{"reads": true}"#, room.now).unwrap().status,
+        room.state.meeting_request(&caller, &"captions/read".into(), br#"{"reads": true}"#, room.now).unwrap().status,
         200
     );
     (room, ada, bob)

@@ -8,7 +8,7 @@ const ENTRY: &str = "starling.entry";
 
 pub(super) fn ask(room: &mut Room, identity: &str, path: &str, body: &str) -> u16 {
     let from = Caller { identity: identity.into(), ..Caller::default() };
-    room.state.meeting_request(&from, path, body.as_bytes(), room.now).unwrap().status
+    room.state.meeting_request(&from, &path.into(), body.as_bytes(), room.now).unwrap().status
 }
 
 /// A room with a host and a guest who waits.

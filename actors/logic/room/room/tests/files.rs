@@ -4,7 +4,6 @@ use crate::room::tests::entry::ask;
 use crate::room::tests::*;
 use serde_json::json;
 use starling_meeting::Caller;
-use starling_meeting::internal::FILE_ACCESS;
 
 /// Statuses of a download and of an upload.
 fn access(room: &mut Room, identity: &str, is_page_token: bool) -> [u16; 2] {
@@ -12,7 +11,7 @@ fn access(room: &mut Room, identity: &str, is_page_token: bool) -> [u16; 2] {
     let from = Caller { identity: identity.into(), may_write: true, ..Caller::default() };
     [Some("FI_a"), None].map(|id| {
         let body = json!({ "id": id, "is_page_token": is_page_token }).to_string();
-        room.state.meeting_request(&from, FILE_ACCESS, body.as_bytes(), room.now).unwrap().status
+        room.state.meeting_request(&from, &"file-access".into(), body.as_bytes(), room.now).unwrap().status
     })
 }
 

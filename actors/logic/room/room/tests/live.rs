@@ -20,7 +20,7 @@ fn activate(room: &mut Room, results: Value) -> String {
 /// Whether the room is live, and whether it is recorded.
 fn signs(room: &mut Room) -> (bool, bool) {
     let ada = Caller { identity: "ada".into(), ..Caller::default() };
-    let reply = room.state.meeting_request(&ada, "live/state", b"{}", room.now).unwrap();
+    let reply = room.state.meeting_request(&ada, &"live/state".into(), b"{}", room.now).unwrap();
     let state: Value = serde_json::from_slice(&reply.body.bytes()).unwrap();
     (state["live"] == true, state["recording"] == true)
 }

@@ -7,7 +7,7 @@ use crate::room::tests::*;
 use lk::data_packet::Value;
 use lk::data_stream::{Chunk, Header, Trailer};
 use serde_json::json;
-use starling_meeting::{Caller, internal};
+use starling_meeting::Caller;
 
 /// A room with a host and two pupils, whose data channels are open. Returns the sids of the host and of Bob too.
 fn class() -> (Room, String, String) {
@@ -33,7 +33,8 @@ pub(super) fn attribute(room: &Room, identity: &str, name: &str) -> String {
 
 fn reply(room: &mut Room, identity: &str, path: &str, body: &[u8]) -> serde_json::Value {
     let from = Caller { identity: identity.into(), is_host: identity.is_empty(), ..Caller::default() };
-    serde_json::from_slice(&room.state.meeting_request(&from, path, body, room.now).unwrap().body.bytes()).unwrap()
+    serde_json::from_slice(&room.state.meeting_request(&from, &path.into(), body, room.now).unwrap().body.bytes())
+        .unwrap()
 }
 
 fn packet(value: Value, to: &[&str]) -> lk::DataPacket {
@@ -230,10 +231,10 @@ fn breakout_room_keeps_the_latest_copy_of_the_rules() {
     let (mut breakout, ..) = class();
     let copies = ["chat", "screen"].map(|lock| {
         set(&mut main, &json!({ "locks": { lock: true }, "identity": "bob" }));
-        reply(&mut main, "", internal::READ_RULES, b"").to_string()
+        reply(&mut main, "", "read-rules", b"").to_string()
     });
     for copy in copies.iter().rev() {
-        reply(&mut breakout, "", internal::INHERIT_RULES, copy.as_bytes());
+        reply(&mut breakout, "", "inherit-rules", copy.as_bytes());
     }
     assert_eq!(["bob", "cem"].map(|who| attribute(&breakout, who, LOCKS_ATTRIBUTE)), ["chat,screen", ""]);
     assert_eq!(attribute(&breakout, "host", HOST_ATTRIBUTE), "true");
@@ -280,8 +281,8 @@ fn removed_participant_stays_out_of_breakout_rooms_until_it_is_back() {
     ask(&mut main, "host", "locks/state", "{}");
 
     let mut may_join = |main: &mut Room| {
-        let copy = reply(main, "", internal::READ_RULES, b"").to_string();
-        reply(&mut breakout, "", internal::INHERIT_RULES, copy.as_bytes());
+        let copy = reply(main, "", "read-rules", b"").to_string();
+        reply(&mut breakout, "", "inherit-rules", copy.as_bytes());
         breakout.try_join("bob", |_| {}).is_ok()
     };
 

@@ -11,7 +11,7 @@ fn caller(identity: &str) -> Caller {
 fn a_request_for_an_unknown_feature_is_refused_by_name() {
     let mut room = Room::new();
     room.join("ada");
-    let reply = room.state.meeting_request(&caller("ada"), "juggling/begin", b"{}", room.now).unwrap();
+    let reply = room.state.meeting_request(&caller("ada"), &"juggling/begin".into(), b"{}", room.now).unwrap();
     assert_eq!(reply.status, 404);
     assert_eq!(reply.body.bytes(), "no such method: juggling/begin");
 }
@@ -20,7 +20,7 @@ fn a_request_for_an_unknown_feature_is_refused_by_name() {
 fn a_request_of_someone_who_is_not_in_the_room_has_no_reply() {
     let mut room = Room::new();
     room.join("ada");
-    assert_eq!(room.state.meeting_request(&caller("eve"), "polls/list", b"{}", room.now), None);
+    assert_eq!(room.state.meeting_request(&caller("eve"), &"polls/list".into(), b"{}", room.now), None);
 }
 
 #[test]
@@ -41,7 +41,7 @@ fn a_late_participant_has_the_chat_and_messages_of_the_server_api() {
     room.state.observe_server_message(&chat("3", &[]), Channel::Reliable, room.now);
     room.join("late");
 
-    let reply = room.state.meeting_request(&caller("late"), "chat/history", b"{}", room.now).unwrap();
+    let reply = room.state.meeting_request(&caller("late"), &"chat/history".into(), b"{}", room.now).unwrap();
     let json: serde_json::Value = serde_json::from_slice(&reply.body.bytes()).unwrap();
     let texts: Vec<_> = json["messages"].as_array().unwrap().iter().map(|message| &message["text"]).collect();
     assert_eq!(texts, ["message 1", "message 3"]);

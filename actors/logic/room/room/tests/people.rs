@@ -9,7 +9,7 @@ const SEARCH: &str = "people/search";
 
 fn search(room: &mut Room, identity: &str, body: &Value) -> Value {
     let from = Caller { identity: identity.into(), ..Caller::default() };
-    let reply = room.state.meeting_request(&from, SEARCH, body.to_string().as_bytes(), room.now).unwrap();
+    let reply = room.state.meeting_request(&from, &SEARCH.into(), body.to_string().as_bytes(), room.now).unwrap();
     serde_json::from_slice(&reply.body.bytes()).unwrap()
 }
 

@@ -8,7 +8,7 @@ use crate::room::tests::locks::attribute;
 use crate::room::tests::*;
 use serde_json::{Value, json};
 use starling_actor_types::standing::{Participation, Standing, TokenHolder};
-use starling_meeting::{BANS_MAX, BreakoutEffect, Caller, REVOKED_MAX, TokenFacts, internal};
+use starling_meeting::{BANS_MAX, BreakoutEffect, Caller, REVOKED_MAX, TokenFacts};
 use starling_protocol::token::VideoGrants;
 
 /// The room's time at its start.
@@ -53,13 +53,13 @@ fn standing(room: &Room, join: &Join) -> Standing {
 /// The reply to a participant, or without an identity to a node.
 fn reply(room: &mut Room, identity: &str, path: &str, body: &str) -> Value {
     let from = Caller { identity: identity.into(), is_host: identity.is_empty(), ..Caller::default() };
-    let reply = room.state.meeting_request(&from, path, body.as_bytes(), room.now).unwrap();
+    let reply = room.state.meeting_request(&from, &path.into(), body.as_bytes(), room.now).unwrap();
     serde_json::from_slice(&reply.body.bytes()).unwrap()
 }
 
 fn share_rules(main: &mut Room, breakout: &mut Room) {
-    let copy = reply(main, "", internal::READ_RULES, "").to_string();
-    reply(breakout, "", internal::INHERIT_RULES, &copy);
+    let copy = reply(main, "", "read-rules", "").to_string();
+    reply(breakout, "", "inherit-rules", &copy);
 }
 
 #[test]

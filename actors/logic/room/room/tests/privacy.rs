@@ -135,7 +135,7 @@ fn recordings_and_searches_leave_out_hidden_guests() {
 
     let seen = |room: &mut Room| {
         let cem = starling_meeting::Caller { identity: "cem".into(), ..Default::default() };
-        let found = room.state.meeting_request(&cem, "people/search", b"{}", room.now).unwrap().body;
+        let found = room.state.meeting_request(&cem, &"people/search".into(), b"{}", room.now).unwrap().body;
         let recorded = roster(&room.state.members, room.state.meeting.locks_for_everybody());
         (
             String::from_utf8_lossy(found.as_ref()).contains("bob"),

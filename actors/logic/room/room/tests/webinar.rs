@@ -4,7 +4,7 @@ use crate::permission::{LOCKS_ATTRIBUTE, MUTED_ATTRIBUTE, VIEWER_ATTRIBUTE};
 use crate::room::tests::entry::ask;
 use crate::room::tests::locks::attribute;
 use crate::room::tests::*;
-use starling_meeting::{Caller, TagSource, WEBINAR_PREVIEW};
+use starling_meeting::{Caller, TagSource};
 
 const VIEWER: [&str; 3] = ["true", "true", "screen,camera,notes,whiteboard"];
 const FREE: [&str; 3] = ["", "", ""];
@@ -78,7 +78,7 @@ fn tag_starts_a_webinar_that_pages_see_before_they_join() {
 
     for (is_host, expected) in [(false, r#"{"viewer":true}"#), (true, r#"{"viewer":false}"#)] {
         let from = Caller { identity: "bob".into(), is_host, ..Caller::default() };
-        let reply = room.state.meeting_request(&from, WEBINAR_PREVIEW, b"{}", room.now).unwrap();
+        let reply = room.state.meeting_request(&from, &"webinar/preview".into(), b"{}", room.now).unwrap();
         assert_eq!(reply.body.bytes(), expected.as_bytes());
     }
 

@@ -194,7 +194,7 @@ impl Parts {
     fn ask_meeting(&mut self, path: &str, body: &str) {
         let from = Caller { identity: "ada".into(), ..Caller::default() };
         let answer =
-            self.root.answer(RoomCall::Meeting { from, path: path.into(), body: body.as_bytes().to_vec().into() });
+            self.root.answer(RoomCall::Meeting { from, method: path.into(), body: body.as_bytes().to_vec().into() });
         assert!(matches!(&answer, RoomAnswer::Meeting(reply) if reply.status == 200), "{answer:?}");
         self.settle();
     }

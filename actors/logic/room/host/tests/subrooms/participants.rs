@@ -11,7 +11,7 @@ fn guest_of_a_subroom_is_admitted_although_the_command_is_lost() {
 
     let from = Caller { identity: "ada".into(), ..Caller::default() };
     let body = br#"{"identities":["guest"]}"#.to_vec();
-    parts.root.answer(RoomCall::Meeting { from, path: "entry/admit".into(), body: body.into() });
+    parts.root.answer(RoomCall::Meeting { from, method: "entry/admit".into(), body: body.into() });
     parts.break_link();
     parts.settle();
 
@@ -116,7 +116,7 @@ fn subroom_follows_the_roles_and_bans_of_its_root() {
 
     let from = Caller { identity: "ada".into(), ..Caller::default() };
     let body = br#"{"identity":"bob"}"#.to_vec().into();
-    parts.root.answer(RoomCall::Meeting { from, path: "entry/ban".into(), body });
+    parts.root.answer(RoomCall::Meeting { from, method: "entry/ban".into(), body });
     parts.break_link();
     parts.settle();
 
