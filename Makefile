@@ -2,6 +2,7 @@
 CARGO ?= cargo
 NPM ?= npm
 ARGS ?=
+CARGO_FLAGS ?=
 FUZZ_SECONDS ?= 30
 RUNS ?= 10
 ONLY ?=
@@ -138,15 +139,15 @@ lint:
 ## builds target/release/starling quickly. The binary needs the pages, so its largest library is compiled while npm downloads.
 node:
 	@$(MAKE) --no-print-directory -j2 ui aws-lc
-	$(CARGO) build --profile quick --bin starling
-	@mkdir -p target/release && ln -f target/quick/starling target/release/starling
+	$(CARGO) build --config .cargo/run.toml --workspace --features test-features --bin starling $(CARGO_FLAGS)
+	@mkdir -p target/release && ln -f target/debug/starling target/release/starling
 
 ## builds target/release/starling with all optimisations, for measurements
 release: ui
 	$(CARGO) build --release --bin starling
 
 aws-lc:
-	MAKEFLAGS= $(CARGO) build --profile quick -p aws-lc-sys
+	MAKEFLAGS= $(CARGO) build -p aws-lc-sys
 
 ## builds the web pages, which the binary embeds
 ui: admin-ui/node_modules/.built
