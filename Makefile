@@ -40,7 +40,7 @@ test-all:
 
 ## measures rooms and forwarding, joins, large rooms, recordings and standbys, and writes target/bench.md: make bench LIVEKIT_SERVER=FILE
 bench: ui
-	$(CARGO) build --release -p starling -p starling-bench
+	$(CARGO) build --release -p starling -p starling-bench --features starling-bench/webrtc
 	target/release/starling-bench run $(ARGS)
 	target/release/starling-bench room --starling target/release/starling $(if $(LIVEKIT_SERVER),--livekit $(LIVEKIT_SERVER)) --output target/bench.md
 	target/release/starling-bench join --starling target/release/starling --count 100 --output target/bench.md

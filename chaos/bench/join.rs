@@ -3,7 +3,6 @@
 #![expect(clippy::disallowed_methods, reason = "the benchmark measures real time")]
 
 use crate::results::append;
-use crate::webrtc_client::Client;
 use clap::{Args, ValueEnum};
 use starling_chaos::bot::join_claims;
 use starling_chaos::testbed::Server;
@@ -41,7 +40,7 @@ pub(crate) struct JoinArguments {
     /// Number of joins, one after the other, into the same room.
     #[arg(long, default_value_t = 100)]
     count: usize,
-    /// Client library: str0m needs little CPU; webrtc behaves like an application with the `webrtc` crate.
+    /// Client library: str0m needs little CPU; webrtc behaves like an application with the `webrtc` crate, and needs the feature `webrtc`.
     #[arg(long, value_enum, default_value_t = ClientKind::Str0m)]
     client: ClientKind,
     /// API key that signs the access tokens.
@@ -58,6 +57,7 @@ pub(crate) struct JoinArguments {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum ClientKind {
     Str0m,
+    #[cfg(feature = "webrtc")]
     Webrtc,
 }
 
@@ -96,14 +96,16 @@ pub(crate) fn run(arguments: &JoinArguments) -> Result<(), Box<dyn Error>> {
 
 async fn join_all(arguments: &JoinArguments, url: &str) -> Result<Vec<Duration>, Failure> {
     let mut times = Vec::new();
+    #[cfg(feature = "webrtc")]
     let mut clients = Vec::new();
     let mut participants = Vec::new();
     for index in 0..arguments.count {
         let claims = join_claims(&format!("bench-{index}"), "bench");
         let token = sign(&claims, &arguments.api_key, &Secret::new(&arguments.api_secret))?;
         match arguments.client {
+            #[cfg(feature = "webrtc")]
             ClientKind::Webrtc => {
-                let (client, time) = Client::join(url, &token).await?;
+                let (client, time) = crate::webrtc_client::Client::join(url, &token).await?;
                 times.push(time);
                 clients.push(client);
             }
@@ -117,6 +119,7 @@ async fn join_all(arguments: &JoinArguments, url: &str) -> Result<Vec<Duration>,
         tokio::time::sleep(JOIN_PAUSE).await;
     }
 
+    #[cfg(feature = "webrtc")]
     for client in clients {
         client.leave().await?;
     }

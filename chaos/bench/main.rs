@@ -27,6 +27,7 @@ mod standby;
 mod stream;
 mod table;
 mod udp_batch;
+#[cfg(feature = "webrtc")]
 mod webrtc_client;
 
 use clap::{Args, Parser, Subcommand};

@@ -6,8 +6,8 @@ from .shell import VENV, stream
 RUFF = str(VENV / "bin/ruff")
 CHECKS = {
     "rustfmt": ["cargo", "fmt", "--all", "--check"],
-    "clippy": ["cargo", "clippy", "--workspace", "--all-targets", "--quiet", "--", "-D", "warnings"],
-    "rustdoc": ["cargo", "doc", "--workspace", "--no-deps", "--document-private-items", "--quiet"],
+    "clippy": ["cargo", "clippy", "--workspace", "--all-targets", "--all-features", "--quiet", "--", "-D", "warnings"],
+    "rustdoc": ["cargo", "doc", "--workspace", "--all-features", "--no-deps", "--document-private-items", "--quiet"],
     "types of the web pages": ["npm", "run", "check", "--silent", "--prefix", "admin-ui"],
     "ruff, linter": [RUFF, "check", "--quiet", "tests"],
     "ruff, formatter": [RUFF, "format", "--check", "--quiet", "tests"],
