@@ -57,10 +57,22 @@ const compressAssets: Plugin = {
   },
 };
 
+/** Writes the files of npm packages that the pages contain to `node_modules/.bundled.json`, for the list of licences of a release. */
+const listBundledFiles: Plugin = {
+  name: 'list-bundled-files',
+  apply: (_, { mode }) => mode === 'production',
+  async writeBundle(_, bundle) {
+    const fs = await nodeModule('fs/promises');
+    const sources = Object.values(bundle).flatMap((file) => (file.type === 'chunk' ? file.moduleIds : file.originalFileNames));
+    const files = sources.flatMap((source) => source.match(/node_modules\/[^?]+/) ?? []);
+    await fs.writeFile('node_modules/.bundled.json', JSON.stringify([...new Set(files)].sort()));
+  },
+};
+
 export default defineConfig({
   // Relative, because the node may be below a path. It inserts the path into the pages themselves.
   base: './',
-  plugins: [excalidraw(), svelte(), compressAssets],
+  plugins: [excalidraw(), svelte(), compressAssets, listBundledFiles],
   appType: 'mpa',
   build: {
     outDir: 'dist',
