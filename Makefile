@@ -11,7 +11,7 @@ SEQUENCES ?= 2000
 
 UI_SOURCES := $(shell find admin-ui -type f -not -path '*/node_modules/*' -not -path '*/dist/*' 2>/dev/null)
 
-.PHONY: run package cluster test test-all bench bench-cluster bench-school bench-telephone capacity overload failover failure-plot quality conformance gallery animation reference chaos fmt lint node release aws-lc ui fuzz
+.PHONY: run package dist cluster test test-all bench bench-cluster bench-school bench-telephone capacity overload failover failure-plot quality conformance gallery animation reference chaos fmt lint node release aws-lc ui fuzz
 
 # The start page and a host's controls, without a login. Flags and a configuration file override these variables.
 run cluster: export STARLING_MEETINGS_ACCESS ?= open
@@ -24,7 +24,13 @@ run: node
 ## builds a Debian package in target/. The version of libc that it requires reads packed relocations, which make the binary smaller.
 package: ui
 	$(CARGO) rustc --profile dist --bin starling -- -C link-arg=-Wl,-z,pack-relative-relocs
-	deploy/debian/build target/dist/starling target
+	CARGO="$(CARGO)" node deploy/release/licences.mjs > target/licences.txt
+	deploy/debian/build target/dist/starling target target/licences.txt
+
+## builds packages and images for amd64 and arm64 in target/packages; deploy/release/build lists the variables: make dist ARCHITECTURES=arm64
+dist: ui
+	rm -rf target/packages
+	CARGO="$(CARGO)" deploy/release/build target/packages
 
 ## runs three nodes on loopback as a cluster; Ctrl-C stops all: make cluster ARGS="--nodes 5"
 cluster: node
