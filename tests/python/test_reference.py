@@ -1,14 +1,15 @@
-"""The pages in docs/reference agree with the binary and the sources."""
+"""The pages in docs/reference and the admin page's types agree with the binary and the sources."""
 
 import pytest
+from node import ROOT
 from reference import routes
 from reference.pages import generate
 
 
 @pytest.mark.gate
-def test_reference_pages_are_up_to_date(node):
+def test_generated_files_are_up_to_date(node):
     for path, text in generate(node.address).items():
-        assert path.read_text(encoding="utf-8") == text, f"docs/reference/{path.name} is out of date: run `make reference`"
+        assert path.read_text(encoding="utf-8") == text, f"{path.relative_to(ROOT)} is out of date: run `make reference`"
 
 
 @pytest.mark.gate

@@ -1,4 +1,4 @@
-"""Writes the pages in docs/reference: `make reference`."""
+"""Writes the pages in docs/reference and the admin page's types: `make reference`."""
 
 from node import Node
 

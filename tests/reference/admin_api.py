@@ -35,7 +35,11 @@ def rows(document: Json) -> Iterator[list[str]]:
             yield [request, code(inputs(operation, document["components"]["schemas"])), meaning]
 
 
-def blocks(address: str) -> list[str]:
+def blocks(document: Json) -> list[str]:
+    return [INTRODUCTION, table(["request", "query or body", "meaning"], rows(document))]
+
+
+def fetch_document(address: str) -> Json:
     request = Request(f"http://{address}{PREFIX}openapi.json", headers={"Authorization": f"Bearer {admin_token()}"})
     with build_opener(ProxyHandler({})).open(request, timeout=30) as response:
-        return [INTRODUCTION, table(["request", "query or body", "meaning"], rows(json.load(response)))]
+        return json.load(response)
