@@ -1,27 +1,13 @@
 // The admin page's logic: the cluster state after each message, the next node after a failure, texts and graphs.
 import { describe, expect, it } from 'vitest';
+import type { ClusterEvent, Member, Quality, Recording, Room } from '../src/admin/api/types';
 import { chartPoints, recordLoad, POINTS_MAX, type History } from '../src/admin/core/history';
 import { originsToTry } from '../src/admin/core/origins';
 import { pathOf, routeOf, type Route } from '../src/admin/core/route';
-import { layers, SAMPLES_MAX, addSamples, polylinePoints, type Quality } from '../src/admin/core/quality';
-import { isPaused, recordingTone, workers, type Recording } from '../src/admin/core/recording';
+import { layers, SAMPLES_MAX, addSamples, polylinePoints } from '../src/admin/core/quality';
+import { isPaused, recordingTone, workers } from '../src/admin/core/recording';
 import { moment, routeOfEvent, describePlan, describeEvent, traffic } from '../src/admin/core/text';
-import {
-  alarms,
-  apply,
-  roomsByHost,
-  statusOf,
-  cellsByHost,
-  health,
-  mergeEvents,
-  EMPTY_CLUSTER,
-  totals,
-  weight,
-  type ClusterEvent,
-  type Member,
-  type Room,
-  type Cluster,
-} from '../src/admin/core/cluster';
+import { alarms, apply, roomsByHost, statusOf, cellsByHost, health, mergeEvents, EMPTY_CLUSTER, totals, weight, type Cluster } from '../src/admin/core/cluster';
 
 const RECORDINGS = { capturing: 3, waiting: 2, composing: 1, slots: 1 };
 const member = (node_id: string, more: Partial<Member> = {}): Member => ({

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
-import { series, type Sample } from '../src/admin/core/call-quality';
+import type { Sample } from '../src/admin/api/types';
+import { series } from '../src/admin/core/call-quality';
 import { queryOf } from '../src/admin/core/list-filter';
 
 it('includes the last day of a filter and leaves out empty fields', () => {

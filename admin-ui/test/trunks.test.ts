@@ -1,9 +1,10 @@
 // Large rooms on the admin page: names of subrooms, parts by host, and the drawing of nodes and trunks.
 import { describe, expect, it } from 'vitest';
-import { EMPTY_CLUSTER, roomsByHost, totals, type Room } from '../src/admin/core/cluster';
+import type { Part, Room, Trunk } from '../src/admin/api/types';
+import { EMPTY_CLUSTER, roomsByHost, totals } from '../src/admin/core/cluster';
 import { pathOf } from '../src/admin/core/route';
 import { partLabel, publicName } from '../src/admin/core/subroom';
-import { BOX, draw, DRAWN_MAX, LABEL, nodesOf, trunksBetween, type Part, type Trunk } from '../src/admin/core/trunks';
+import { BOX, draw, DRAWN_MAX, LABEL, nodesOf, trunksBetween } from '../src/admin/core/trunks';
 
 const SUBROOM = 'hall~SR_abcDEF012345';
 const part = (host: string, id: string | null, participants = 1): Part => ({

@@ -1,10 +1,12 @@
 // Connection to the cluster: a live stream and requests. They use the node that served the page or, if it fails,
 // another one, where a ticket from the stream authenticates the page.
+import { fillPath, PREFIX, type GetResponse, type ListName, type ListPage, type Path, type PostBody, type PostResponse, type Values } from './api/requests';
+import type { Identity, LiveMessage, Login } from './api/types';
 import { protectDots } from './core/route';
 import { originsToTry } from './core/origins';
 import { recordLoad, type History } from './core/history';
 import { basePath } from '../shared/base-path';
-import { EMPTY_CLUSTER, apply, type Change, type Snapshot, type Cluster } from './core/cluster';
+import { EMPTY_CLUSTER, apply, type Cluster } from './core/cluster';
 
 /** Time without a message after which the stream counts as dead, milliseconds; nodes send one every second. */
 const SILENCE_MS = 2500;
@@ -14,12 +16,6 @@ const OPEN_MS = 1500;
 const OWN = location.origin + basePath;
 /** Delay after all nodes were tried, milliseconds. */
 const PAUSE_MS = 500;
-
-export interface Identity {
-  name: string;
-  role: 'monitor' | 'viewer' | 'operator';
-  until_s: number;
-}
 
 export class HttpError extends Error {
   constructor(
@@ -59,7 +55,7 @@ export class Connection {
   /** Requests the user's identity, and opens the stream. */
   async start(): Promise<void> {
     try {
-      this.identity = (await this.get('/session')) as Identity;
+      this.identity = await this.get('/session', {});
       this.open();
     } catch (error) {
       this.phase = error instanceof HttpError && error.status === 401 ? 'login' : 'reconnecting';
@@ -67,8 +63,8 @@ export class Connection {
     }
   }
 
-  async logIn(login: { user?: string; password?: string; token?: string }): Promise<void> {
-    this.identity = (await this.post('/session', login)) as Identity;
+  async logIn(login: Login): Promise<void> {
+    this.identity = await this.post('/session', {}, login);
     this.logoutProblem = '';
     this.open();
   }
@@ -94,19 +90,23 @@ export class Connection {
     this.socket?.close();
   }
 
-  get(path: string): Promise<unknown> {
-    return this.request('GET', path);
+  get<P extends Path<'get'>>(path: P, values: Values<'get', P>): Promise<GetResponse<P>> {
+    return this.request('GET', fillPath(path, values));
   }
 
-  post(path: string, body: unknown = {}): Promise<unknown> {
-    return this.request('POST', path, JSON.stringify(body));
+  getPage<Name extends ListName>(name: Name, query: string): Promise<ListPage<Name>> {
+    return this.request('GET', `/${name}?${query}`);
   }
 
-  private async request(method: string, path: string, body?: string): Promise<unknown> {
+  post<P extends Path<'post'>>(path: P, values: Values<'post', P>, body: PostBody<P>): Promise<PostResponse<P>> {
+    return this.request('POST', fillPath(path, values), JSON.stringify(body));
+  }
+
+  private async request<Body>(method: string, path: string, body?: string): Promise<Body> {
     const headers: Record<string, string> = body === undefined ? {} : { 'content-type': 'application/json' };
     const isOtherNode = this.origin !== OWN;
     if (isOtherNode) headers['authorization'] = `Bearer ${this.ticket}`;
-    const response = await fetch(`${this.origin}/admin/api/v1${protectDots(path)}`, {
+    const response = await fetch(`${this.origin}${PREFIX}${protectDots(path)}`, {
       method,
       headers,
       cache: 'no-store',
@@ -115,12 +115,12 @@ export class Connection {
     });
     const text = await response.text();
     if (!response.ok) throw new HttpError(response.status, text);
-    return text ? JSON.parse(text) : undefined;
+    return (text ? JSON.parse(text) : undefined) as Body;
   }
 
   private open(): void {
     if (this.phase !== 'reconnecting') this.phase = 'connecting';
-    const address = new URL(`${this.origin.replace(/^http/, 'ws')}/admin/api/v1/live`);
+    const address = new URL(`${this.origin.replace(/^http/, 'ws')}${PREFIX}/live`);
     if (this.cluster.feed) {
       address.searchParams.set('feed', this.cluster.feed);
       address.searchParams.set('sequence', String(this.cluster.sequence));
@@ -143,7 +143,7 @@ export class Connection {
   private receive(text: string): void {
     const startedAt = performance.now();
     this.restartTimeout(SILENCE_MS);
-    const message = JSON.parse(text) as Snapshot | Change | { type: 'alive' } | { type: 'ticket'; ticket: string };
+    const message = JSON.parse(text) as LiveMessage;
     if (message.type === 'ticket') this.ticket = message.ticket;
     else if (message.type === 'snapshot' || message.type === 'change') {
       this.cluster = apply(this.cluster, message);
@@ -177,7 +177,7 @@ export class Connection {
   /** Also adopts a changed role, because of which nodes close the stream. */
   private async isLoggedOut(): Promise<boolean> {
     try {
-      const response = await fetch(`${OWN}/admin/api/v1/session`, { signal: AbortSignal.timeout(OPEN_MS) });
+      const response = await fetch(`${OWN}${PREFIX}/session`, { signal: AbortSignal.timeout(OPEN_MS) });
       const identity = response.ok ? ((await response.json()) as Identity) : undefined;
       if (identity && this.identity && identity.role !== this.identity.role) {
         this.identity = identity;

@@ -1,17 +1,5 @@
 // Entries of the audit trail, the names of their actions, and their rows in a spreadsheet. Pure.
-
-export interface AuditEntry {
-  id: string;
-  time_ms: number;
-  last_ms: number;
-  count: number;
-  action: string;
-  actor: string;
-  room: string;
-  object: string;
-  detail: string;
-  address: string;
-}
+import type { AuditEntry } from '../api/types';
 
 export const ACTIONS: Record<string, string> = {
   login: 'Logged in',

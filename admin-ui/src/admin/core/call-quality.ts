@@ -1,19 +1,7 @@
 // The connection of a participant of a past meeting, as series and text. Pure.
+import type { CallEvent, Sample } from '../api/types';
 
-export type Measure = 'loss_up_percent' | 'loss_down_percent' | 'round_trip_ms' | 'up_kbps' | 'down_kbps';
-export type Sample = { at_ms: number; length_ms: number } & Record<Measure, number | null>;
-
-export interface CallEvent {
-  at_ms: number;
-  kind: string;
-  detail: string;
-}
-
-export interface CallQuality {
-  clients: string[];
-  samples: Sample[];
-  events: CallEvent[];
-}
+export type Measure = Exclude<keyof Sample, 'at_ms' | 'length_ms'>;
 
 /** Times in seconds, and the values of each measure. A time without samples interrupts the lines. */
 export function series(samples: Sample[], measures: Measure[]): [number[], ...(number | null)[][]] {

@@ -1,4 +1,5 @@
 // Load of the nodes for the charts: the seconds since this page was opened, and the minutes that the nodes keep. Pure.
+import type { LoadMinute } from '../api/types';
 import { egressKbps, isAlive, lagMs, type Cluster } from './cluster';
 
 /** One point per second, for 15 minutes. */
@@ -14,15 +15,6 @@ export interface Series {
 
 export type Value = Exclude<keyof Series, 'at'>;
 export type History = Map<string, Series>;
-
-/** The highest load within a minute, from a node. */
-export interface LoadMinute {
-  at_s: number;
-  cpu_millicores: number;
-  egress_kbps: number;
-  lag_ms: number;
-  participants: number;
-}
 
 /** Adds the present load of all nodes; `at` is in seconds since the Unix epoch. */
 export function recordLoad(history: History, cluster: Cluster, at: number): void {

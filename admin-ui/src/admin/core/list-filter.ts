@@ -1,4 +1,7 @@
 // The filter of a list of stored things, as a query of the admin API. Pure.
+import type { Values } from '../api/requests';
+
+type Parameter = keyof Values<'get', '/audit'> | keyof Values<'get', '/reports'>;
 
 export interface ListFilter {
   search: string;
@@ -19,7 +22,7 @@ export function queryOf(
   after: string,
   limit: number = PAGE,
 ): string {
-  const fields = {
+  const fields: Record<Parameter, string> = {
     limit: String(limit),
     search: search.trim(),
     identity: identity.trim(),

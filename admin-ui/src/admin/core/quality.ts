@@ -1,18 +1,5 @@
 // Media quality of a room's participants over time. Pure.
-
-export interface Quality {
-  sid: string;
-  connected: boolean;
-  rtt_ms: number | null;
-  estimate_bps: number;
-  received_bps: number;
-  packets: number;
-  missing: number;
-  layers: number[][];
-  sending: number;
-  paused: number;
-  nacks: number;
-}
+import type { Quality } from '../api/types';
 
 export interface QualityHistory {
   now: Quality;

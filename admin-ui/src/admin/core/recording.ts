@@ -1,22 +1,5 @@
 // Recordings as text. Pure.
-
-export interface Recording {
-  id: string;
-  room: string;
-  status: string;
-  started_ms: number;
-  ended_ms: number;
-  details: string;
-  /** The node that captures the recording, and those that compose it. */
-  recorder: string | null;
-  composers: string[];
-  /** Progress of the composition. */
-  composed_percent?: number | null;
-  error: string;
-  file: { name: string; bytes: number; duration_ms: number; location: string; uploads?: string[] } | null;
-  /** Destinations of a live stream. */
-  streams?: { kind?: string; url: string; state: string; error: string }[];
-}
+import type { Recording } from '../api/types';
 
 /** LiveKit's API has no status for paused recordings. */
 export const isPaused = (recording: Recording): boolean => recording.status === 'active' && recording.details === 'paused';

@@ -1,41 +1,5 @@
 // The scaling advice of the admin API, and its presentation. Pure.
-
-export interface SizeChange {
-  at_ms: number;
-  wanted: number;
-  running: number;
-}
-
-export interface Headroom {
-  cpu_used_percent: number;
-  egress_used_percent: number;
-  percent: number;
-  participants: number;
-  people: number | null;
-  people_measured: boolean;
-  recording_slots: number | null;
-}
-
-export interface PoolAdvice {
-  name: string;
-  roles: string[];
-  wanted: number;
-  running: number;
-  min: number;
-  max: number;
-  reason: string;
-  hold: { kind: string; why: string } | null;
-  next_to_remove: string | null;
-  headroom: Headroom;
-  history: SizeChange[];
-}
-
-export interface Advice {
-  at_ms: number;
-  pools: PoolAdvice[];
-  nodes_without_pool: string[];
-  missing_kept_nodes: string[];
-}
+import type { Headroom, SizeChange } from '../api/types';
 
 /** Times in seconds, running nodes and wanted nodes of the last `rangeS` seconds, for a chart of steps. */
 export function sizePoints(history: readonly SizeChange[], nowMs: number, rangeS: number): [number[], number[], number[]] {

@@ -1,6 +1,6 @@
 // Texts of the admin page. Pure.
+import type { ClusterEvent, DrainPreview } from '../api/types';
 import type { Route } from './route';
-import type { ClusterEvent } from './cluster';
 import { publicName } from './subroom';
 
 /** Describes an event in one sentence. */
@@ -134,7 +134,7 @@ export function delayText(ms: number | undefined): string {
 }
 
 /** Summary of a drain plan: `12 rooms → n2: 7, n3: 5, fits`. */
-export function describePlan(preview: { fits: boolean; rooms: { to: string | null }[] }): string {
+export function describePlan(preview: DrainPreview): string {
   const to = new Map<string, number>();
   for (const room of preview.rooms) if (room.to) to.set(room.to, (to.get(room.to) ?? 0) + 1);
   const count = preview.rooms.length;

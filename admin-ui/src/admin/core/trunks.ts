@@ -1,34 +1,6 @@
 // The nodes of a large room, the trunks between them, and their places in a drawing. Pure.
+import type { Part, Trunk } from '../api/types';
 import { kbps } from './text';
-
-/** The root (without an id) or a subroom. */
-export interface Part {
-  name: string;
-  id: string | null;
-  host: string;
-  standby: string | null;
-  region: string | null;
-  participants: number;
-}
-
-/** Media of all rooms from one node to another. */
-export interface Trunk {
-  from: string;
-  to: string;
-  state: 'up' | 'congested' | 'down';
-  round_trip_ms: number | null;
-  bps: number;
-  loss: number;
-  repaired: number;
-  unrepaired: number;
-  tracks: number;
-}
-
-export interface Trunks {
-  trunks: Trunk[];
-  /** Nodes that did not answer. */
-  missing: string[];
-}
 
 export interface RoomNode {
   name: string;

@@ -1,11 +1,10 @@
 <!-- Actors of a node: counts by type, a search, and the state of a selected actor. -->
 <script lang="ts">
+  import type { Actor, ActorKind } from '../api/types';
   import { connection } from '../connection.svelte';
   import Dialog from '../../shared/controls/Dialog.svelte';
   import Scroll from './Scroll.svelte';
 
-  interface Kind { kind: string; count: number; waiting: number; answer_ms: number | null; failures: number }
-  interface Actor { id: string; kind: string; name: string; room: string | null; waiting: number }
   interface Shown { actor: Actor; text: string }
 
   const SHOWN_MAX = 6;
@@ -13,18 +12,17 @@
   const SINGLE = ['placement', 'supervisor', 'keeper'];
 
   let { node }: { node: string } = $props();
-  let kinds = $state.raw<Kind[]>([]);
+  let kinds = $state.raw<ActorKind[]>([]);
   let actors = $state.raw<Actor[]>([]);
   let search = $state('');
   let shown = $state.raw<Shown | undefined>();
-  const path = $derived(`/nodes/${encodeURIComponent(node)}/actors`);
 
   $effect(() => {
-    const url = `${path}?search=${encodeURIComponent(search)}`;
+    const values = { node, search };
     let current = true;
     const refresh = async (): Promise<void> => {
       try {
-        const response = (await connection.get(url)) as { kinds: Kind[]; actors: Actor[] };
+        const response = await connection.get('/nodes/{node}/actors', values);
         if (current) ({ kinds, actors } = response);
       } catch {
         // The previous data stay on screen; the status bar shows a lost connection.
@@ -41,7 +39,7 @@
   async function show(actor: Actor): Promise<void> {
     shown = { actor, text: 'Loading…' };
     try {
-      const response = (await connection.get(`${path}/${encodeURIComponent(actor.id)}`)) as { answers: boolean; state: unknown };
+      const response = await connection.get('/nodes/{node}/actors/{actor}', { node, actor: actor.id });
       shown = { actor, text: response.answers ? JSON.stringify(response.state, null, 2) : 'The actor did not respond within a second.' };
     } catch (error) {
       shown = { actor, text: error instanceof Error ? error.message : String(error) };

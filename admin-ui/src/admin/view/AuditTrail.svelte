@@ -2,14 +2,14 @@
 <script lang="ts">
   import { saveText } from '../../shared/save-file';
   import { separatorOf, spreadsheet } from '../../shared/spreadsheet';
-  import { ACTIONS, type AuditEntry, auditRows } from '../core/audit';
+  import { ACTIONS, auditRows } from '../core/audit';
   import { moment } from '../core/text';
   import { Operation } from '../operation.svelte';
   import { PagedList } from '../paged-list.svelte';
   import PagedTable from './PagedTable.svelte';
   import PageHeader from './PageHeader.svelte';
 
-  const list = new PagedList<AuditEntry>('audit', 5_000, { actor: '', action: '', room: '' });
+  const list = new PagedList('audit', 5_000, { actor: '', action: '', room: '' });
   const operation = new Operation();
 
   async function save(): Promise<void> {

@@ -1,12 +1,13 @@
 <!-- Loss, round trip and bit rate of one participant of a past meeting. -->
 <script lang="ts">
   import uPlot from 'uplot';
+  import type { CallQuality } from '../api/types';
   import { connection } from '../connection.svelte';
-  import { describeCallEvent, series, type CallQuality, type Measure } from '../core/call-quality';
+  import { describeCallEvent, series, type Measure } from '../core/call-quality';
   import { clock } from '../core/text';
 
   let { sid, identity, name }: { sid: string; identity: string; name: string } = $props();
-  const request = $derived(connection.get(`/reports/${sid}/participants/${encodeURIComponent(identity)}`) as Promise<CallQuality>);
+  const request = $derived(connection.get('/reports/{sid}/participants/{identity}', { sid, identity }));
 
   /** Title, measures, and the lowest top of the scale, so that harmless values look harmless. */
   const CHARTS: [string, Measure[], number][] = [

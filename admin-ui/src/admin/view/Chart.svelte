@@ -2,7 +2,8 @@
 <script lang="ts">
   import uPlot from 'uplot';
   import 'uplot/dist/uPlot.min.css';
-  import { chartPoints, type LoadMinute, type Value } from '../core/history';
+  import type { LoadMinute } from '../api/types';
+  import { chartPoints, type Value } from '../core/history';
   import { clock, hours } from '../core/text';
   import { connection } from '../connection.svelte';
 

@@ -4,13 +4,19 @@
   import { connection } from '../connection.svelte';
   import type { Operation } from '../operation.svelte';
 
-  let { what, text, path, operation, after }: { what: string; text: string; path: string; operation: Operation; after: () => Promise<void> } =
-    $props();
+  interface Props {
+    what: string;
+    text: string;
+    request: () => Promise<unknown>;
+    operation: Operation;
+    after: () => Promise<void>;
+  }
+  let { what, text, request, operation, after }: Props = $props();
   let isAsking = $state(false);
 
   function act(): void {
     isAsking = false;
-    void operation.run(`Delete ${what}`, () => connection.post(`${path}/delete`), after);
+    void operation.run(`Delete ${what}`, request, after);
   }
 </script>
 

@@ -1,29 +1,27 @@
 <!-- Plan of a drain, with its deadline and the button that starts it. -->
 <script lang="ts">
+  import type { DrainPreview } from '../api/types';
   import { partLabel } from '../core/subroom';
   import { describePlan } from '../core/text';
   import Scroll from './Scroll.svelte';
   import { connection } from '../connection.svelte';
   import Dialog from '../../shared/controls/Dialog.svelte';
 
-  interface Preview { fits: boolean; rooms: { room: string; participants: number; to: string | null; why: string | null }[] }
-
   let { node, close }: { node: string; close: () => void } = $props();
-  let preview = $state.raw<Preview | undefined>();
+  let preview = $state.raw<DrainPreview | undefined>();
   let seconds = $state(60);
   let problem = $state('');
-  const path = $derived(`/nodes/${encodeURIComponent(node)}/drain`);
 
   $effect(() => {
-    connection.get(`${path}/preview`).then(
-      (response) => (preview = response as Preview),
+    connection.get('/nodes/{node}/drain/preview', { node }).then(
+      (response) => (preview = response),
       (error: unknown) => (problem = String(error)),
     );
   });
 
   async function drain(): Promise<void> {
     try {
-      await connection.post(path, { deadline_s: seconds });
+      await connection.post('/nodes/{node}/drain', { node }, { deadline_s: seconds });
       close();
     } catch (error) {
       problem = error instanceof Error ? error.message : String(error);

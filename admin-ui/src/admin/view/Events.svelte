@@ -1,7 +1,8 @@
 <!-- List of events, the latest first. -->
 <script lang="ts">
+  import type { ClusterEvent } from '../api/types';
   import { pathOf } from '../core/route';
-  import { keyOf, type ClusterEvent } from '../core/cluster';
+  import { keyOf } from '../core/cluster';
   import { moment, routeOfEvent, describeEvent, tone } from '../core/text';
   let { events }: { events: ClusterEvent[] } = $props();
   const latest = $derived([...events].reverse());

@@ -2,16 +2,14 @@
 <script lang="ts">
   import { size } from '../../meet/core/format';
   import { moment } from '../core/text';
+  import { connection } from '../connection.svelte';
   import { Operation } from '../operation.svelte';
   import { PagedList } from '../paged-list.svelte';
   import DeleteButton from './DeleteButton.svelte';
   import PagedTable from './PagedTable.svelte';
   import PageHeader from './PageHeader.svelte';
 
-  const list = new PagedList<{ id: string; name: string; bytes: number; room: string; title: string | null; sender: string; uploaded_ms: number }>(
-    'files',
-    10_000,
-  );
+  const list = new PagedList('files', 10_000);
   const operation = new Operation();
 </script>
 
@@ -40,7 +38,7 @@
             <DeleteButton
               what={file.name}
               text="This permanently deletes the file from every node."
-              path={`/files/${file.id}`}
+              request={() => connection.post('/files/{id}/delete', { id: file.id }, {})}
               {operation}
               after={list.refresh}
             />

@@ -1,8 +1,9 @@
 <!-- The dialog in which an operator starts a live stream of a room. -->
 <script lang="ts">
+  import type { StreamRequest } from '../api/types';
   import { streamUrl } from '../../meet/core/streams';
   import Dialog from '../../shared/controls/Dialog.svelte';
-  let { room, start, close }: { room: string; start: (request: { urls: string[]; layout: string; hls: boolean }) => void; close: () => void } = $props();
+  let { room, start, close }: { room: string; start: (request: StreamRequest) => void; close: () => void } = $props();
   let server = $state('');
   let key = $state('');
   let layout = $state('grid');

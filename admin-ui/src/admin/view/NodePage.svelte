@@ -1,10 +1,10 @@
 <!-- One node: load, rooms, actors, and operations such as a drain. -->
 <script lang="ts">
+  import type { Drain, LoadMinute, Role } from '../api/types';
   import { pathOf } from '../core/route';
   import { ago, counted, delayText, moment, roomCount, traffic } from '../core/text';
   import { egressKbps, isAlive, nodeAlarms, partsOf, statusOf } from '../core/cluster';
   import { partLabel } from '../core/subroom';
-  import type { LoadMinute } from '../core/history';
   import { connection } from '../connection.svelte';
   import { Operation } from '../operation.svelte';
   import Actors from './Actors.svelte';
@@ -14,8 +14,6 @@
   import PageHeader from './PageHeader.svelte';
   import RolesDialog from './RolesDialog.svelte';
   import Scroll from './Scroll.svelte';
-
-  interface Drain { stage: string; rooms_left: number; entries: number; streams_left?: number; data_why?: string | null; rooms: { room: string; why: string | null }[] }
 
   let { name }: { name: string } = $props();
   let drain = $state.raw<Drain | undefined>();
@@ -29,13 +27,12 @@
   const rooms = $derived(Object.values(connection.cluster.rooms).flatMap(partsOf).filter((room) => room.host === name).sort((a, b) => b.participants - a.participants));
   const events = $derived(connection.cluster.events.filter((event) => event.from === name || event.to === name));
   const operator = $derived(connection.identity?.role === 'operator');
-  const path = $derived(`/nodes/${encodeURIComponent(name)}`);
 
   async function refresh(): Promise<void> {
     now = Date.now();
     if (!alive) return;
     try {
-      drain = (await connection.get(`${path}/drain`)) as Drain;
+      drain = await connection.get('/nodes/{node}/drain', { node: name });
     } catch {
       // The previous data stay on screen; the status bar shows a lost connection.
     }
@@ -52,8 +49,10 @@
   /** Rooms that the drain cannot move. */
   const stuck = $derived(drain && drain.stage !== 'serving' ? drain.rooms.filter((room) => room.why) : []);
 
-  const run = (label: string, action: string, body: unknown = {}): Promise<void> =>
-    operation.run(label, () => connection.post(`${path}/${action}`, body), refresh);
+  const run = (label: string, action: 'cordon' | 'uncordon' | 'undrain' | 'forget'): Promise<void> =>
+    operation.run(label, () => connection.post(`/nodes/{node}/${action}`, { node: name }, {}), refresh);
+  const changeRoles = (roles: Role[]): Promise<void> =>
+    operation.run('Roles', () => connection.post('/nodes/{node}/roles', { node: name }, { roles }), refresh);
 
   const RANGES: [string, number][] = [['15 minutes', 900], ['4 hours', 14_400], ['A day', 86_400]];
   let range = $state(900);
@@ -63,7 +62,7 @@
     if (!alive) return;
     const load = async (): Promise<void> => {
       try {
-        minutes = ((await connection.get(`${path}/load`)) as { minutes: LoadMinute[] }).minutes;
+        minutes = (await connection.get('/nodes/{node}/load', { node: name })).minutes;
       } catch {
         // A node of an earlier version keeps no minutes: the charts begin when the page is opened.
       }
@@ -165,5 +164,5 @@
 </section>
 {#if showsDrain}<DrainDialog node={name} close={() => { showsDrain = false; void refresh(); }} />{/if}
 {#if showsRoles}
-  <RolesDialog node={name} roles={member?.roles ?? []} close={() => (showsRoles = false)} act={(roles) => { showsRoles = false; void run('Roles', 'roles', { roles }); }} />
+  <RolesDialog node={name} roles={member?.roles ?? []} close={() => (showsRoles = false)} act={(roles) => { showsRoles = false; void changeRoles(roles); }} />
 {/if}

@@ -1,11 +1,12 @@
 <!-- A table of stored things, with a filter and pages. -->
-<script lang="ts" generics="Item">
+<script lang="ts" generics="Name extends ListName">
   import type { Snippet } from 'svelte';
+  import type { ListName } from '../api/requests';
   import type { PagedList } from '../paged-list.svelte';
   import Scroll from './Scroll.svelte';
 
   interface Props {
-    list: PagedList<Item>;
+    list: PagedList<Name>;
     name: string;
     /** Labels of the text fields; without `person` there is only one. */
     search: string;

@@ -2,7 +2,7 @@
 <script lang="ts">
   import { duration, size } from '../../meet/core/format';
   import { pathOf } from '../core/route';
-  import { isPaused, recordingTone, workers, type Recording } from '../core/recording';
+  import { isPaused, recordingTone, workers } from '../core/recording';
   import { moment } from '../core/text';
   import { connection } from '../connection.svelte';
   import { Operation } from '../operation.svelte';
@@ -11,11 +11,12 @@
   import PagedTable from './PagedTable.svelte';
   import PageHeader from './PageHeader.svelte';
 
-  const list = new PagedList<Recording & { title?: string | null }>('recordings', 2000);
+  const list = new PagedList('recordings', 2000);
   const operation = new Operation();
   const mayAct = $derived(connection.identity?.role === 'operator');
 
-  const run = (label: string, path: string) => () => void operation.run(label, () => connection.post(path), list.refresh);
+  const run = (label: string, id: string, action: 'pause' | 'resume' | 'stop' | 'retry') => () =>
+    void operation.run(label, () => connection.post(`/recordings/{id}/${action}`, { id }, {}), list.refresh);
 </script>
 
 <section class="panel">
@@ -37,15 +38,15 @@
           <td class="acts">
             {#if mayAct && recording.status === 'active' && !recording.streams?.length}
               {@const verb = isPaused(recording) ? 'Resume' : 'Pause'}
-              <button class="plain" onclick={run(`${verb} ${recording.room}`, `/recordings/${recording.id}/${verb.toLowerCase()}`)}>{verb}</button>
+              <button class="plain" onclick={run(`${verb} ${recording.room}`, recording.id, isPaused(recording) ? 'resume' : 'pause')}>{verb}</button>
             {/if}
             {#if mayAct && (recording.status === 'active' || recording.status === 'starting')}
-              <button class="plain" onclick={run(`Stop ${recording.room}`, `/recordings/${recording.id}/stop`)}>Stop</button>
+              <button class="plain" onclick={run(`Stop ${recording.room}`, recording.id, 'stop')}>Stop</button>
             {:else if mayAct && recording.status === 'failed' && (recording.file || !recording.streams?.length)}
-              <button class="plain" onclick={run(`Retry ${recording.room}`, `/recordings/${recording.id}/retry`)}>Retry</button>
+              <button class="plain" onclick={run(`Retry ${recording.room}`, recording.id, 'retry')}>Retry</button>
             {/if}
             {#if mayAct && recording.ended_ms && recording.status !== 'ending'}
-              <DeleteButton what={`the recording of ${recording.room}`} text="This permanently deletes the file from every node." path={`/recordings/${recording.id}`} {operation} after={list.refresh} />
+              <DeleteButton what={`the recording of ${recording.room}`} text="This permanently deletes the file from every node." request={() => connection.post('/recordings/{id}/delete', { id: recording.id }, {})} {operation} after={list.refresh} />
             {/if}
           </td>
         </tr>

@@ -1,5 +1,6 @@
 <!-- Past meetings: participants with their times, devices and connection quality. -->
 <script lang="ts">
+  import type { Attendance, Report } from '../api/types';
   import { duration } from '../../meet/core/format';
   import { moment } from '../core/text';
   import { connection } from '../connection.svelte';
@@ -11,35 +12,16 @@
   import CallQuality from './CallQuality.svelte';
   import Scroll from './Scroll.svelte';
 
-  interface Report {
-    sid: string;
-    room: string;
-    title?: string | null;
-    started_ms: number;
-    ended_ms: number;
-    people: number;
-  }
-  interface Participant {
-    identity: string;
-    name: string;
-    sessions: number;
-    joined_ms: number;
-    present_ms: number;
-    spoke_ms: number;
-    tracks: Record<string, { count: number; on_ms: number }>;
-    quality_ms: Record<string, number>;
-  }
-
-  const list = new PagedList<Report>('reports', 10_000);
+  const list = new PagedList('reports', 10_000);
   const operation = new Operation();
   let selected = $state<Report | undefined>();
-  let participants = $state<Participant[]>([]);
-  let plotted = $state<Participant | undefined>();
+  let participants = $state<Attendance[]>([]);
+  let plotted = $state<Attendance | undefined>();
 
   async function select(report: Report): Promise<void> {
     [selected, participants, plotted, operation.message] = [report, [], undefined, ''];
     try {
-      const details = (await connection.get(`/reports/${report.sid}`)) as { participants: Participant[] };
+      const details = await connection.get('/reports/{sid}', { sid: report.sid });
       if (selected?.sid === report.sid) participants = details.participants;
     } catch (error) {
       operation.message = `The report cannot be read: ${error instanceof Error ? error.message : error}`;
@@ -51,9 +33,9 @@
     return list.refresh();
   }
 
-  const activeTime = (participant: Participant, source: string): string => (participant.tracks[source] ? duration(participant.tracks[source].on_ms) : '–');
+  const activeTime = (participant: Attendance, source: string): string => (participant.tracks[source] ? duration(participant.tracks[source].on_ms) : '–');
   /** Share of the time with a good connection, percent. */
-  function goodShare(participant: Participant): string {
+  function goodShare(participant: Attendance): string {
     const all = Object.values(participant.quality_ms).reduce((sum, length) => sum + length, 0);
     const good = (participant.quality_ms['excellent'] ?? 0) + (participant.quality_ms['good'] ?? 0);
     return all > 0 ? `${Math.round((100 * good) / all)} %` : '–';
@@ -71,7 +53,7 @@
           <td>{moment(report.started_ms)}</td>
           <td class="number">{duration(report.ended_ms - report.started_ms)}</td>
           <td class="number">{report.people}</td>
-          <td class="acts"><DeleteButton what={`the report of ${report.room}`} text="This permanently deletes the attendance from every node. Recordings stay." path={`/reports/${report.sid}`} {operation} after={afterDeletion} /></td>
+          <td class="acts"><DeleteButton what={`the report of ${report.room}`} text="This permanently deletes the attendance from every node. Recordings stay." request={() => connection.post('/reports/{sid}/delete', { sid: report.sid }, {})} {operation} after={afterDeletion} /></td>
         </tr>
       {/each}
     </tbody>

@@ -1,9 +1,10 @@
 <!-- Roles of a node. -->
 <script lang="ts">
+  import type { Role } from '../api/types';
   import Dialog from '../../shared/controls/Dialog.svelte';
 
-  let { node, roles, act, close }: { node: string; roles: string[]; act: (roles: string[]) => void; close: () => void } = $props();
-  const ALL: [string, string][] = [['room', 'Hosts rooms'], ['record', 'Captures recordings'], ['transcode', 'Composes recordings']];
+  let { node, roles, act, close }: { node: string; roles: Role[]; act: (roles: Role[]) => void; close: () => void } = $props();
+  const ALL: [Role, string][] = [['room', 'Hosts rooms'], ['record', 'Captures recordings'], ['transcode', 'Composes recordings']];
   // svelte-ignore state_referenced_locally
   let selected = $state([...roles]);
 </script>

@@ -1,8 +1,9 @@
 <!-- The nodes of a large room and the trunks between them, as a drawing and as tables. -->
 <script lang="ts">
+  import type { Part, Trunks } from '../api/types';
   import { pathOf } from '../core/route';
   import { kbps, participantCount } from '../core/text';
-  import { BOX, draw, LABEL, lossText, nodesOf, toneOf, trunksBetween, type Part, type Trunks } from '../core/trunks';
+  import { BOX, draw, LABEL, lossText, nodesOf, toneOf, trunksBetween } from '../core/trunks';
   import { connection } from '../connection.svelte';
   import Scroll from './Scroll.svelte';
 
@@ -26,7 +27,7 @@
     const load = async (): Promise<void> => {
       if (isLoading) return;
       isLoading = true;
-      answer = await (connection.get('/trunks') as Promise<Trunks>).catch(() => 'failed' as const);
+      answer = await connection.get('/trunks', {}).catch(() => 'failed' as const);
       isLoading = false;
     };
     void load();

@@ -1,12 +1,12 @@
 <!-- The page of one room: participants and their signal nodes, history, and the operations for operators. -->
 <script lang="ts">
+  import type { ClusterEvent, Recording, RoomDetails, StartedStream } from '../api/types';
   import { pathOf } from '../core/route';
-  import { layers, addSamples, polylinePoints, type QualityHistory, type Quality } from '../core/quality';
-  import { isStream, type Recording } from '../core/recording';
+  import { layers, addSamples, polylinePoints, type QualityHistory } from '../core/quality';
+  import { isStream } from '../core/recording';
   import { publicName } from '../core/subroom';
-  import type { Part } from '../core/trunks';
   import { ago, kbps, participantCount } from '../core/text';
-  import { mergeEvents, type ClusterEvent } from '../core/cluster';
+  import { mergeEvents } from '../core/cluster';
   import { connection, HttpError } from '../connection.svelte';
   import { Operation } from '../operation.svelte';
   import Confirm from '../../shared/controls/Confirm.svelte';
@@ -15,9 +15,6 @@
   import PageHeader from './PageHeader.svelte';
   import RoomNodes from './RoomNodes.svelte';
   import Scroll from './Scroll.svelte';
-
-  interface Participant { identity: string; sid: string; name: string; state: string; entry: string; connected: boolean; tracks: number; subscriptions: number; joined_at_ms: number; host?: string }
-  interface RoomDetails { name: string; sid: string; host: string; epoch: number; standby: string | null; participants: Participant[]; recordings?: string[]; parts?: Part[]; participant_count?: number }
 
   /** Participants in the table; the filter finds the others. */
   const SHOWN_MAX = 200;
@@ -37,7 +34,7 @@
   let streams = $state.raw<Recording[]>([]);
   let isGoingLive = $state(false);
   /** Response to the latest "Go live". */
-  let started = $state.raw<{ stream: Recording; watch_path: string | null } | undefined>();
+  let started = $state.raw<StartedStream | undefined>();
 
   const live = $derived(Object.values(connection.cluster.rooms).find((other) => other.name === name));
   /** A large room changes with every message of the live stream, so only a move of a part triggers a request. */
@@ -50,16 +47,15 @@
   const recordings = $derived((room?.recordings ?? []).filter((id) => !streams.some((stream) => stream.id === id)));
   const failure = $derived(started?.stream.status === 'failed' ? started.stream.error : '');
   const operator = $derived(connection.identity?.role === 'operator');
-  const path = $derived(`/rooms/${encodeURIComponent(name)}`);
 
   async function refresh(): Promise<void> {
     now = Date.now();
     const number = ++requested;
     try {
-      const details = (await connection.get(`${path}?limit=${SHOWN_MAX}&search=${encodeURIComponent(search)}`)) as RoomDetails;
+      const details = await connection.get('/rooms/{room}', { room: name, limit: SHOWN_MAX, search });
       const ids = details.recordings ?? [];
       const isFollowed = started?.stream.ended_ms === 0;
-      const all = ids.length || isFollowed ? ((await connection.get('/recordings')) as { recordings: Recording[] }).recordings : [];
+      const all = ids.length || isFollowed ? (await connection.get('/recordings', {})).recordings : [];
       // A late response may belong to an earlier filter.
       if (number < answered) return;
       answered = number;
@@ -69,8 +65,8 @@
       room = { ...details, recordings: ids.filter((id) => all.some((egress) => egress.id === id)) };
       isGone = false;
       const isPartial = details.participants.length < (details.participant_count ?? 0);
-      const only = isPartial ? `?sids=${details.participants.map(({ sid }) => sid).join()}` : '';
-      const quality = (await connection.get(`${path}/quality${only}`)) as { participants: Quality[] };
+      const only = isPartial ? { sids: details.participants.map(({ sid }) => sid).join() } : {};
+      const quality = await connection.get('/rooms/{room}/quality', { room: name, ...only });
       lines = addSamples(lines, quality.participants);
     } catch (error) {
       if (!(error instanceof HttpError && error.status === 404)) return;
@@ -81,7 +77,7 @@
   }
 
   $effect(() => {
-    const response = connection.get(`/events?room=${encodeURIComponent(name)}`) as Promise<{ events: ClusterEvent[] }>;
+    const response = connection.get('/events', { room: name });
     response.then(({ events }) => (earlier = events), () => {
       // The events of the live stream are shown without them.
     });
@@ -96,7 +92,7 @@
   });
 
   const run = (label: string, request: () => Promise<unknown>): Promise<void> => operation.run(label, request, refresh);
-  const move = (part: string): Promise<void> => run('Move', () => connection.post(`/rooms/${encodeURIComponent(part)}/move`, target ? { to: target } : {}));
+  const move = (part: string): Promise<void> => run('Move', () => connection.post('/rooms/{room}/move', { room: part }, target ? { to: target } : {}));
 </script>
 
 {#snippet graph(values: number[], least: number)}
@@ -114,16 +110,16 @@
       </label>
       <button class="secondary" onclick={() => move(name)}>{room?.parts ? 'Move root' : 'Move'}</button>
       {#if recordings.length}
-        <button class="secondary" onclick={() => run('Stop recording', () => Promise.all(recordings.map((id) => connection.post(`/recordings/${id}/stop`))))}>Stop recording</button>
+        <button class="secondary" onclick={() => run('Stop recording', () => Promise.all(recordings.map((id) => connection.post('/recordings/{id}/stop', { id }, {}))))}>Stop recording</button>
       {:else}
-        <button class="secondary" onclick={() => run('Record', () => connection.post(`${path}/record`))}>Record</button>
+        <button class="secondary" onclick={() => run('Record', () => connection.post('/rooms/{room}/record', { room: name }, {}))}>Record</button>
       {/if}
       {#if streams.length}
-        <button class="secondary" onclick={() => (confirmation = { title: `Stop the stream of ${name}?`, text: 'The stream ends for all viewers.', verb: 'Stop stream', act: () => Promise.all(streams.map(({ id }) => connection.post(`/recordings/${id}/stop`))) })}>Stop stream</button>
+        <button class="secondary" onclick={() => (confirmation = { title: `Stop the stream of ${name}?`, text: 'The stream ends for all viewers.', verb: 'Stop stream', act: () => Promise.all(streams.map(({ id }) => connection.post('/recordings/{id}/stop', { id }, {}))) })}>Stop stream</button>
       {:else}
         <button class="secondary" onclick={() => (isGoingLive = true)}>Go live</button>
       {/if}
-      <button class="secondary danger" onclick={() => (confirmation = { title: `Close ${name}?`, text: `${participantCount(count)} will be disconnected.`, verb: 'Close room', act: () => connection.post(`${path}/close`) })}>Close</button>
+      <button class="secondary danger" onclick={() => (confirmation = { title: `Close ${name}?`, text: `${participantCount(count)} will be disconnected.`, verb: 'Close room', act: () => connection.post('/rooms/{room}/close', { room: name }, {}) })}>Close</button>
     {/if}
   </PageHeader>
   {#if room}
@@ -169,7 +165,7 @@
               <td>{participant.tracks} / {participant.subscriptions}{#if line?.now.paused}<small>{line.now.paused} paused</small>{/if}</td>
               <td>{ago(now - participant.joined_at_ms)}</td>
               {#if operator}
-                <td class="acts"><button class="plain" onclick={() => (confirmation = { title: `Remove ${participant.identity}?`, text: `${participant.identity} is disconnected from ${name} and needs a new token to join again.`, verb: 'Remove', act: () => connection.post(`${path}/participants/${encodeURIComponent(participant.identity)}/remove`) })}>Remove</button></td>
+                <td class="acts"><button class="plain" onclick={() => (confirmation = { title: `Remove ${participant.identity}?`, text: `${participant.identity} is disconnected from ${name} and needs a new token to join again.`, verb: 'Remove', act: () => connection.post('/rooms/{room}/participants/{identity}/remove', { room: name, identity: participant.identity }, {}) })}>Remove</button></td>
               {/if}
             </tr>
           {/each}
@@ -182,7 +178,7 @@
   <Events events={history.slice(-50)} />
 </section>
 {#if isGoingLive}
-  <GoLive room={name} close={() => (isGoingLive = false)} start={(request) => { isGoingLive = false; void run('Go live', async () => (started = (await connection.post(`${path}/stream`, request)) as typeof started)); }} />
+  <GoLive room={name} close={() => (isGoingLive = false)} start={(request) => { isGoingLive = false; void run('Go live', async () => (started = await connection.post('/rooms/{room}/stream', { room: name }, request))); }} />
 {/if}
 {#if confirmation}
   <Confirm title={confirmation.title} text={confirmation.text} verb={confirmation.verb} close={() => (confirmation = undefined)}

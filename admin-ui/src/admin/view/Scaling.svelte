@@ -1,8 +1,9 @@
 <!-- The scaling advice: for each pool, the nodes that it wants and has, the reason, and its headroom. -->
 <script lang="ts">
+  import type { Advice } from '../api/types';
   import { connection } from '../connection.svelte';
   import { pathOf } from '../core/route';
-  import { type Advice, describeHeadroom } from '../core/scaling';
+  import { describeHeadroom } from '../core/scaling';
   import PageHeader from './PageHeader.svelte';
   import SizeChart from './SizeChart.svelte';
 
@@ -18,7 +19,7 @@
 
   async function refresh(): Promise<void> {
     try {
-      advice = (await connection.get('/scaling')) as Advice;
+      advice = await connection.get('/scaling', {});
       failure = '';
     } catch (error) {
       failure = `No current advice: ${error instanceof Error ? error.message : String(error)}`;

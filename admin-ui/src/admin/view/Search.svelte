@@ -7,7 +7,6 @@
 
   const RESULTS_MAX = 12;
   interface Result { key: string; kind: string; name: string; more: string; route: Route }
-  interface RoomsResponse { rooms: { name: string; host: string; participants: { identity: string; name: string }[] }[] }
 
   let { close, go }: { close: () => void; go: (route: Route) => void } = $props();
   let text = $state('');
@@ -18,8 +17,8 @@
 
   $effect(() => {
     if (!connection.seesContent) return;
-    connection.get('/rooms').then((response) => {
-      participants = (response as RoomsResponse).rooms.flatMap((room) =>
+    connection.get('/rooms', {}).then((response) => {
+      participants = response.rooms.flatMap((room) =>
         room.participants.map((participant) => ({
           key: `p ${room.name} ${participant.identity}`, kind: 'participant', name: participant.name || participant.identity,
           more: `${participant.identity} in ${room.name}`, route: { view: 'room', name: room.name } as Route,

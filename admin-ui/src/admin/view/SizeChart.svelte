@@ -2,7 +2,8 @@
 <script lang="ts">
   import uPlot from 'uplot';
   import 'uplot/dist/uPlot.min.css';
-  import { type SizeChange, sizePoints } from '../core/scaling';
+  import type { SizeChange } from '../api/types';
+  import { sizePoints } from '../core/scaling';
   import { clock, hours } from '../core/text';
 
   let { history, now, range }: { history: SizeChange[]; now: number; range: number } = $props();

@@ -1,13 +1,14 @@
 <!-- Stored meetings of all owners. -->
 <script lang="ts">
   import { moment } from '../core/text';
+  import { connection } from '../connection.svelte';
   import { Operation } from '../operation.svelte';
   import { PagedList } from '../paged-list.svelte';
   import DeleteButton from './DeleteButton.svelte';
   import PagedTable from './PagedTable.svelte';
   import PageHeader from './PageHeader.svelte';
 
-  const list = new PagedList<{ room: string; title: string | null; owner: string | null; created_ms: number }>('meetings', 10_000);
+  const list = new PagedList('meetings', 10_000);
   const operation = new Operation();
 </script>
 
@@ -34,7 +35,7 @@
             <DeleteButton
               what={`the meeting ${meeting.title ?? meeting.room}`}
               text="Its links stop working. Its reports and recordings stay."
-              path={`/meetings/${encodeURIComponent(meeting.room)}`}
+              request={() => connection.post('/meetings/{room}/delete', { room: meeting.room }, {})}
               {operation}
               after={list.refresh}
             />

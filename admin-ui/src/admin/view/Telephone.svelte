@@ -1,27 +1,20 @@
 <!-- SIP ports, registrations, and the running and latest telephone calls. -->
 <script lang="ts">
+  import type { TelephoneStatus } from '../api/types';
   import { connection } from '../connection.svelte';
   import { moment } from '../core/text';
   import PageHeader from './PageHeader.svelte';
   import Scroll from './Scroll.svelte';
 
-  type Call = Record<'id' | 'node_id' | 'direction' | 'trunk' | 'number' | 'room' | 'state' | 'media' | 'reason', string> & { started_ms: number };
-  interface Status {
-    nodes: { node_id: string; address: string; last_refusal: string | null; last_refusal_ms: number | null }[];
-    missing: string[];
-    registrations: { provider: string; node_id: string; error: string | null }[];
-    calls: Call[];
-  }
-
   const REFRESH_MS = 2000;
   const STATES: Record<string, string> = { pin: 'entering the PIN', automation: 'sending keys', hangup: 'ended' };
 
-  let status = $state.raw<Status>();
+  let status = $state.raw<TelephoneStatus>();
   let message = $state('');
 
   async function refresh(): Promise<void> {
     try {
-      status = (await connection.get('/telephone')) as Status;
+      status = await connection.get('/telephone', {});
       message = status.missing.length > 0 ? `No response from ${status.missing.join(', ')}.` : '';
     } catch (error) {
       message = error instanceof Error ? error.message : String(error);

@@ -2,7 +2,8 @@
 <script lang="ts">
   import { flip } from 'svelte/animate';
   import { crossfade } from 'svelte/transition';
-  import { cellsByHost, cpuShare, egressShare, isAlive, lagMs, LAG_MS_GOOD, statusOf, type Cells, type Member } from '../core/cluster';
+  import type { Member } from '../api/types';
+  import { cellsByHost, cpuShare, egressShare, isAlive, lagMs, LAG_MS_GOOD, statusOf, type Cells } from '../core/cluster';
   import { moment, participantCount, roomCount } from '../core/text';
   import { pathOf } from '../core/route';
   import { connection } from '../connection.svelte';
