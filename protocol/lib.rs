@@ -9,11 +9,14 @@ pub mod join;
 pub mod json;
 pub mod keys;
 pub mod limits;
+mod names;
 pub mod partial_message;
 pub mod response;
 pub mod subroom;
 pub mod text_file;
 pub mod token;
+
+pub use names::{ParticipantIdentity, RoomName};
 
 /// Definitions of LiveKit's server API and signalling, a `google.protobuf.FileDescriptorSet`: services, field names and types, for JSON. The
 /// development manual has the command that made the file from the definitions in the crate livekit-protocol.
