@@ -11,6 +11,7 @@ use crate::{Meeting, MeetingEffect, TokenFacts};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use starling_actor_types::blob::Blob;
+use starling_protocol::{ParticipantIdentity, RoomName};
 use std::collections::BTreeMap;
 
 /// Breakout rooms of one meeting.
@@ -36,7 +37,7 @@ pub enum BreakoutEffect {
     /// Move participants.
     Move {
         /// Identities of the participants.
-        identities: Vec<String>,
+        identities: Vec<ParticipantIdentity>,
         /// Number of the room in which they are.
         from: usize,
         /// Number of their next room.
@@ -55,7 +56,7 @@ pub enum BreakoutEffect {
     /// Report to the main room that a participant was removed from this breakout room.
     Removed {
         /// Identity of the participant.
-        identity: String,
+        identity: ParticipantIdentity,
         /// Body of [`crate::method::InternalMethod::Removed`].
         token: TokenFacts,
     },
@@ -79,12 +80,17 @@ pub enum BreakoutEffect {
 }
 
 /// Name of a room of the meeting.
-pub fn room_name(main: &str, number: usize) -> String {
-    if number == 0 { main.into() } else { format!("{main}{SEPARATOR}{number}") }
+pub fn room_name(main: &RoomName, number: usize) -> RoomName {
+    if number == 0 { main.clone() } else { format!("{main}{SEPARATOR}{number}").into() }
 }
 
 /// Name of the main room of a breakout room, with the number of the latter; `None` for other rooms.
-pub fn main_room(name: &str) -> Option<(&str, usize)> {
+pub fn main_room(name: &RoomName) -> Option<(RoomName, usize)> {
+    split_name(name).map(|(main, number)| (main.into(), number))
+}
+
+/// The parts of a breakout room's name, before and after [`SEPARATOR`].
+pub(crate) fn split_name(name: &RoomName) -> Option<(&str, usize)> {
     let (main, number) = name.rsplit_once(SEPARATOR)?;
     let number = number.parse().ok().filter(|number| (1..=ROOMS_MAX).contains(number))?;
     (!main.is_empty()).then_some((main, number))
@@ -151,7 +157,7 @@ struct OpenBody {
     id: String,
     rooms: Vec<String>,
     #[serde(default)]
-    places: BTreeMap<String, usize>,
+    places: BTreeMap<ParticipantIdentity, usize>,
     #[serde(default)]
     may_choose: bool,
     minutes: Option<usize>,
@@ -159,7 +165,7 @@ struct OpenBody {
 
 #[derive(Deserialize)]
 struct AssignBody {
-    places: BTreeMap<String, usize>,
+    places: BTreeMap<ParticipantIdentity, usize>,
 }
 
 #[derive(Deserialize)]
@@ -206,15 +212,15 @@ impl Meeting {
     }
 
     /// A participant who is in a breakout room.
-    pub fn away(&self, identity: &str) -> Option<Caller> {
+    pub fn away(&self, identity: &ParticipantIdentity) -> Option<Caller> {
         let place: Place = self.records.get(&place_key(identity))?;
         (place.room > 0).then(|| self.caller_at(identity, place))
     }
 
     /// A device with the role that it has now.
-    fn caller_at(&self, identity: &str, place: Place) -> Caller {
+    fn caller_at(&self, identity: &ParticipantIdentity, place: Place) -> Caller {
         let Place { name, is_host, token, .. } = place;
-        let mut who = Caller { identity: identity.into(), name, is_host, may_write: true, is_service: false, token };
+        let mut who = Caller { identity: identity.clone(), name, is_host, may_write: true, is_service: false, token };
         if !who.is_host_by_token() {
             let role = self.cohost(&who);
             who.is_host = role.is_some();
@@ -226,17 +232,17 @@ impl Meeting {
 
     /// The devices in breakout rooms.
     pub(crate) fn all_away(&self) -> Vec<Caller> {
-        let places = self.records.with_prefix::<Place>(PLACES).filter(|(_, place)| place.room > 0);
-        places.map(|(identity, place)| self.caller_at(identity, place)).collect()
+        let places = self.records.by_identity::<Place>(PLACES).filter(|(_, place)| place.room > 0);
+        places.map(|(identity, place)| self.caller_at(&identity, place)).collect()
     }
 
     /// Whether a device is or was in one of the current breakout rooms.
-    pub fn has_place(&self, identity: &str) -> bool {
+    pub fn has_place(&self, identity: &ParticipantIdentity) -> bool {
         self.records.contains(&place_key(identity))
     }
 
     /// A participant has entered the main room.
-    pub(crate) fn returned(&mut self, identity: &str, now_ms: i64) {
+    pub(crate) fn returned(&mut self, identity: &ParticipantIdentity, now_ms: i64) {
         if let Some(place) = self.records.get::<Place>(&place_key(identity)).filter(|place| place.room > 0) {
             self.records.change(&place_key(identity), &Place { room: 0, ..place }, now_ms);
         }
@@ -356,29 +362,33 @@ impl Meeting {
 
     /// All places with their keys.
     fn places(&self) -> Vec<(String, Place)> {
-        self.records.with_prefix(PLACES).map(|(identity, place)| (place_key(identity), place)).collect()
+        self.records.by_identity(PLACES).map(|(identity, place)| (place_key(&identity), place)).collect()
     }
 
     fn remove_places(&mut self, is_obsolete: impl Fn(&Place) -> bool) {
         self.places().iter().filter(|(_, place)| is_obsolete(place)).for_each(|(key, _)| self.records.remove(key));
     }
 
-    fn check_places(&self, plan: &Plan, places: &BTreeMap<String, usize>) -> Result<(), MeetingError> {
+    fn check_places(&self, plan: &Plan, places: &BTreeMap<ParticipantIdentity, usize>) -> Result<(), MeetingError> {
         check("number of participants in breakout rooms", places.len(), PLACES_MAX)?;
         if places.values().any(|room| *room > plan.rooms.len()) {
             return Err(MeetingError::NoSuch("breakout room"));
         }
-        let is_known = |identity: &String| {
+        let is_known = |identity: &ParticipantIdentity| {
             self.people.present.contains_key(identity) || self.records.contains(&place_key(identity))
         };
         if places.keys().all(is_known) { Ok(()) } else { Err(MeetingError::NoSuch("participant in the meeting")) }
     }
 
     /// Moves participants to their rooms, with all their devices.
-    fn assign_breakouts(&mut self, places: &BTreeMap<String, usize>, now_ms: i64) -> Result<(), MeetingError> {
+    fn assign_breakouts(
+        &mut self,
+        places: &BTreeMap<ParticipantIdentity, usize>,
+        now_ms: i64,
+    ) -> Result<(), MeetingError> {
         let plan = self.open_plan()?;
         self.check_places(&plan, places)?;
-        let mut moves: BTreeMap<(usize, usize), Vec<String>> = BTreeMap::new();
+        let mut moves: BTreeMap<(usize, usize), Vec<ParticipantIdentity>> = BTreeMap::new();
         let places = &self.assign_groups(&plan, places, now_ms)?;
         for (identity, room) in places {
             let here = self.people.present.get(identity).map(|who| Place {
@@ -444,8 +454,9 @@ impl Meeting {
             state["message"] = json!(message);
         }
 
-        let place_of = |identity: &str| self.records.get::<Place>(&place_key(identity)).unwrap_or_default();
-        let room_of = |identity: &str| match self.people.present.contains_key(identity) {
+        let place_of =
+            |identity: &ParticipantIdentity| self.records.get::<Place>(&place_key(identity)).unwrap_or_default();
+        let room_of = |identity: &ParticipantIdentity| match self.people.present.contains_key(identity) {
             true => 0,
             false => Some(place_of(identity)).filter(|place| place.next.is_none()).map_or(0, |place| place.room),
         };
@@ -455,10 +466,9 @@ impl Meeting {
         state["work"] = self.list_work(caller).into();
 
         if caller.is_host {
-            let places = self.records.with_prefix::<Place>(PLACES);
-            let away =
-                places.filter(|(identity, place)| place.room > 0 && !self.people.present.contains_key(*identity));
-            let away = away.map(|(identity, place)| (identity.to_owned(), place.name));
+            let places = self.records.by_identity::<Place>(PLACES);
+            let away = places.filter(|(identity, place)| place.room > 0 && !self.people.present.contains_key(identity));
+            let away = away.map(|(identity, place)| (identity, place.name));
             let here = self.people.present.values().map(|person| (person.identity.clone(), person.name.clone()));
             let people = here.chain(away).map(|(identity, name)| {
                 let room = place_of(&identity).next.unwrap_or_else(|| room_of(&identity));
@@ -485,6 +495,6 @@ impl Plan {
     }
 }
 
-fn place_key(identity: &str) -> String {
+fn place_key(identity: &ParticipantIdentity) -> String {
     format!("{PLACES}{identity}")
 }

@@ -9,6 +9,7 @@ use crate::request::{Caller, MeetingError, read};
 use crate::text_stream::{FinishedStream, TEXT_BYTES_MAX, TextStreams};
 use serde::{Deserialize, Serialize};
 use starling_actor_types::shared_content::Post;
+use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::data_packet::Value;
 use starling_protocol::livekit::data_stream::header::ContentHeader;
@@ -34,7 +35,7 @@ const TIME_DIGITS: usize = 14;
 struct Message {
     id: String,
     /// Identity of the author; empty for the server.
-    identity: String,
+    identity: ParticipantIdentity,
     /// Name of the author, who may have left.
     name: String,
     /// Whether the author was a host when the server received the message.
@@ -43,7 +44,7 @@ struct Message {
     /// Unix time at which the server received the message, milliseconds.
     at: i64,
     /// Identities of the recipients; empty for all.
-    to: Vec<String>,
+    to: Vec<ParticipantIdentity>,
     /// Id of the message to which this one replies; empty for none.
     reply_to: String,
     /// Attributes of the text stream, which describe a file.
@@ -56,20 +57,21 @@ struct Message {
 #[serde(default)]
 struct StoredMessage {
     /// Participant who sent the message. It differs from the author if an agent wrote for somebody, or a hidden participant.
-    sender: String,
+    sender: ParticipantIdentity,
     message: Message,
 }
 
 impl StoredMessage {
-    fn is_for(&self, identity: &str) -> bool {
+    fn is_for(&self, identity: &ParticipantIdentity) -> bool {
         let to = &self.message.to;
-        to.is_empty() || self.sender == identity || to.iter().any(|recipient| recipient == identity)
+        to.is_empty() || self.sender == *identity || to.iter().any(|recipient| recipient == identity)
     }
 
     fn bytes(&self) -> usize {
         let Message { id, text, to, reply_to, attributes, .. } = &self.message;
         let attributes = attributes.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>();
-        id.len() + text.len() + reply_to.len() + to.iter().map(String::len).sum::<usize>() + attributes
+        let recipients = to.iter().map(|identity| identity.len()).sum::<usize>();
+        id.len() + text.len() + reply_to.len() + recipients + attributes
     }
 }
 
@@ -106,18 +108,20 @@ pub(crate) fn public_history(records: &Records) -> Option<serde_json::Value> {
 
 /// The same for a report.
 pub(crate) fn public_messages(records: &Records) -> Vec<Post> {
-    public(records).map(|Message { at, identity, name, text, .. }| Post { at_ms: at, identity, name, text }).collect()
+    public(records)
+        .map(|Message { at, identity, name, text, .. }| Post { at_ms: at, identity: identity.into(), name, text })
+        .collect()
 }
 
 impl Meeting {
     /// Answers whether the room has received a message of the caller. That of a hidden participant has no author.
     pub(crate) fn chat_receipt(&self, caller: &Caller, body: &[u8]) -> Result<serde_json::Value, MeetingError> {
         let Message { id, .. } = read(body)?;
-        let is_known = |author: &str| {
-            let named = Message { id: id.clone(), identity: author.into(), ..Message::default() };
+        let is_known = |author: &ParticipantIdentity| {
+            let named = Message { id: id.clone(), identity: author.clone(), ..Message::default() };
             key_of(&self.records, &named).is_some() || self.is_message_deleted(&id, author)
         };
-        Ok(serde_json::json!({ "received": is_known(&caller.identity) || is_known("") }))
+        Ok(serde_json::json!({ "received": is_known(&caller.identity) || is_known(&ParticipantIdentity::default()) }))
     }
 }
 
@@ -136,16 +140,18 @@ impl Chat {
         packet: &lk::DataPacket,
         now_ms: i64,
     ) -> bool {
-        let to = &packet.destination_identities;
         let change = match &packet.value {
-            Some(Value::ChatMessage(chat)) => Some(Change::new(&chat.id, &chat.message, to, chat.deleted)),
-            Some(Value::User(user)) if JSON_TOPICS.contains(&user.topic()) => from_json(user, to),
+            Some(Value::ChatMessage(chat)) => {
+                Some(Change::new(&chat.id, &chat.message, recipients(packet), chat.deleted))
+            }
+            Some(Value::User(user)) if JSON_TOPICS.contains(&user.topic()) => from_json(user, recipients(packet)),
             _ => self.read_stream(sender, packet).map(Change::from),
         };
 
         change.is_some_and(|change| {
+            let author = ParticipantIdentity::from(&packet.participant_identity);
             let before = latest(records);
-            change.apply(records, sender, &packet.participant_identity, now_ms);
+            change.apply(records, sender, &author, now_ms);
             latest(records) > before
         })
     }
@@ -153,11 +159,12 @@ impl Chat {
     /// Reads a packet of a text stream; returns the stream if it has ended.
     pub(crate) fn read_stream(&mut self, sender: &Caller, packet: &lk::DataPacket) -> Option<FinishedStream> {
         let from = &sender.identity;
-        let to = &packet.destination_identities;
         match &packet.value {
-            Some(Value::StreamHeader(header)) if header.topic == TOPIC => self.streams.begin(from, header.clone(), to),
+            Some(Value::StreamHeader(header)) if header.topic == TOPIC => {
+                self.streams.begin(from, header.clone(), recipients(packet))
+            }
             Some(Value::StreamChunk(chunk)) => {
-                self.streams.add_chunk(from, chunk, to);
+                self.streams.add_chunk(from, chunk, &recipients(packet));
                 None
             }
             Some(Value::StreamTrailer(trailer)) => self.streams.end(from, trailer.clone()),
@@ -173,20 +180,20 @@ struct Change {
 }
 
 impl Change {
-    fn new(id: &str, text: &str, to: &[String], is_deleted: bool) -> Self {
-        let message = Message { id: id.into(), text: text.into(), to: to.to_vec(), ..Message::default() };
+    fn new(id: &str, text: &str, to: Vec<ParticipantIdentity>, is_deleted: bool) -> Self {
+        let message = Message { id: id.into(), text: text.into(), to, ..Message::default() };
         Self { message, is_deleted }
     }
 
     /// A message with the id of an earlier one of its author replaces it, unless they have different recipients: the others would read
     /// what was not for them.
-    fn apply(self, records: &mut Records, sender: &Caller, author: &str, now_ms: i64) {
+    fn apply(self, records: &mut Records, sender: &Caller, author: &ParticipantIdentity, now_ms: i64) {
         let Self { mut message, is_deleted } = self;
         if message.id.is_empty() || (message.text.is_empty() && !is_deleted) {
             return;
         }
 
-        message.identity = author.into();
+        message.identity = author.clone();
         let key = key_of(records, &message);
         let before = key.as_ref().and_then(|key| records.get::<StoredMessage>(key));
         if let (Some(key), Some(before)) = (key, before) {
@@ -203,8 +210,8 @@ impl Change {
             }
         } else if !is_deleted {
             message.at = now_ms.max(latest(records) + 1);
-            message.name = if author == sender.identity { sender.name.clone() } else { String::new() };
-            message.is_host = author == sender.identity && sender.is_host;
+            message.name = if *author == sender.identity { sender.name.clone() } else { String::new() };
+            message.is_host = *author == sender.identity && sender.is_host;
             let key = format!("{PREFIX}{:0TIME_DIGITS$}{}", message.at, key_end(&message));
             store(records, &key, &StoredMessage { sender: sender.identity.clone(), message }, now_ms);
         }
@@ -217,20 +224,26 @@ impl From<FinishedStream> for Change {
             Some(ContentHeader::TextHeader(about)) => about,
             _ => TextHeader::default(),
         };
-        let mut change = Self::new(&header.stream_id, &text, &to, about.operation_type() == OperationType::Delete);
+        let mut change = Self::new(&header.stream_id, &text, to, about.operation_type() == OperationType::Delete);
         change.message.reply_to = about.reply_to_stream_id;
         change.message.attributes = header.attributes.into_iter().collect();
         change
     }
 }
 
-fn from_json(user: &lk::UserPacket, to: &[String]) -> Option<Change> {
+fn recipients(packet: &lk::DataPacket) -> Vec<ParticipantIdentity> {
+    packet.destination_identities.iter().map(ParticipantIdentity::from).collect()
+}
+
+fn from_json(user: &lk::UserPacket, mut to: Vec<ParticipantIdentity>) -> Option<Change> {
     #[expect(deprecated, reason = "older clients send the destinations here")]
     let lk::UserPacket { destination_identities: identities, destination_sids: sids, .. } = user;
     let json: JsonMessage = serde_json::from_slice(&user.payload).ok()?;
+    to.extend(identities.iter().map(ParticipantIdentity::from));
+
     // Session ids do not name a recipient for longer than the session.
     let is_readable = !json.ignore_legacy && sids.is_empty();
-    is_readable.then(|| Change::new(&json.id, &json.message, &[to, identities].concat(), json.deleted))
+    is_readable.then(|| Change::new(&json.id, &json.message, to, json.deleted))
 }
 
 /// The message with a new text. Clients send some messages twice: the packet of older clients has no attributes.

@@ -4,6 +4,7 @@
 use crate::Meeting;
 use crate::request::{Caller, MeetingError};
 use serde::{Deserialize, Serialize};
+use starling_protocol::ParticipantIdentity;
 use std::collections::BTreeMap;
 
 /// Co-hosts of one meeting.
@@ -23,7 +24,7 @@ pub struct Cohost {
     /// Whether the host who has given the role may record.
     pub may_record: bool,
     /// The identity that the host has named.
-    identity: String,
+    identity: ParticipantIdentity,
 }
 
 impl Meeting {
@@ -44,7 +45,12 @@ impl Meeting {
     }
 
     /// Performs `entry/cohost`.
-    pub(crate) fn make_cohost(&mut self, caller: &Caller, identity: &str, now_ms: i64) -> Result<(), MeetingError> {
+    pub(crate) fn make_cohost(
+        &mut self,
+        caller: &Caller,
+        identity: &ParticipantIdentity,
+        now_ms: i64,
+    ) -> Result<(), MeetingError> {
         let target = self.device(identity).ok_or(MeetingError::NoSuch("participant in the room"))?;
         if target.is_host_by_token() {
             return Ok(());
@@ -56,7 +62,7 @@ impl Meeting {
         }
 
         let may_record = caller.token.may_record || before.is_some_and(|role| role.may_record);
-        let role = Cohost { may_record, identity: identity.into() };
+        let role = Cohost { may_record, identity: identity.clone() };
         self.records.put(&format!("{COHOSTS}{}", target.person()), &role, now_ms)?;
         self.records.remove_for(DEMOTED, &target);
         self.rules_changed(now_ms);
@@ -64,7 +70,7 @@ impl Meeting {
     }
 
     /// Performs `entry/demote`, also for a co-host who has left.
-    pub(crate) fn demote(&mut self, identity: &str, now_ms: i64) -> Result<(), MeetingError> {
+    pub(crate) fn demote(&mut self, identity: &ParticipantIdentity, now_ms: i64) -> Result<(), MeetingError> {
         let target = self.device(identity).or_else(|| self.absent_cohost(identity));
         let target = target.ok_or(MeetingError::NoSuch("participant in the meeting"))?;
         if target.is_host_by_token() {
@@ -77,10 +83,10 @@ impl Meeting {
         Ok(())
     }
 
-    fn absent_cohost(&self, identity: &str) -> Option<Caller> {
+    fn absent_cohost(&self, identity: &ParticipantIdentity) -> Option<Caller> {
         let mut cohosts = self.copy_cohosts().into_iter();
-        let (person, _) = cohosts.find(|(person, role)| role.identity == identity || person == identity)?;
-        Some(Caller { identity: person, ..Caller::default() })
+        let (person, _) = cohosts.find(|(person, role)| role.identity == *identity || person == identity)?;
+        Some(Caller { identity: person.into(), ..Caller::default() })
     }
 
     pub(crate) fn end_cohost_role(&mut self, who: &Caller, now_ms: i64) {

@@ -4,6 +4,7 @@
 
 use crate::Meeting;
 use crate::request::Caller;
+use starling_protocol::ParticipantIdentity;
 
 /// Hosts whose departures are remembered one by one.
 const HOSTS_MAX: usize = 100;
@@ -17,7 +18,7 @@ const HOSTS: &str = "departures/hosts/";
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EndedTokens {
     /// The identity of their device; `None` for all devices.
-    pub identity: Option<String>,
+    pub identity: Option<ParticipantIdentity>,
     /// Issue time of the newest one, milliseconds.
     pub until_ms: i64,
 }
@@ -57,8 +58,8 @@ impl Meeting {
             return vec![EndedTokens { identity: None, until_ms: last.newest_token_ms }];
         }
 
-        let hosts = self.records.with_prefix(HOSTS);
-        hosts.map(|(identity, until_ms)| EndedTokens { identity: Some(identity.into()), until_ms }).collect()
+        let hosts = self.records.by_identity(HOSTS);
+        hosts.map(|(identity, until_ms)| EndedTokens { identity: Some(identity), until_ms }).collect()
     }
 }
 

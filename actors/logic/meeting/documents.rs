@@ -18,6 +18,7 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use serde::{Deserialize, Serialize};
 use starling_actor_types::blob::Blob;
+use starling_protocol::ParticipantIdentity;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::mem::ManuallyDrop;
@@ -97,7 +98,7 @@ pub(crate) struct Changed {
     /// Base64.
     update: String,
     /// Identity of the participant.
-    from: String,
+    from: ParticipantIdentity,
 }
 
 /// The shared documents of a meeting.
@@ -106,7 +107,7 @@ pub(crate) struct Documents {
     /// Documents that were used since the start of this host.
     open: BTreeMap<Name, Document>,
     /// The content that each participant has inserted through this host, by document and identity.
-    written: BTreeMap<(Name, String), IdSet>,
+    written: BTreeMap<(Name, ParticipantIdentity), IdSet>,
     ask_at_ms: Option<i64>,
 }
 

@@ -6,6 +6,7 @@ use crate::request::{Caller, MeetingError, read};
 use crate::{Meeting, MeetingEffect, TokenFacts};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use starling_protocol::ParticipantIdentity;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Participants who can wait at the same time.
@@ -49,9 +50,9 @@ impl EntryMode {
 #[derive(Clone, Debug, Default)]
 pub struct People {
     /// Participants who have entered, by identity.
-    pub present: BTreeMap<String, Caller>,
+    pub present: BTreeMap<ParticipantIdentity, Caller>,
     /// Identities of those whose connections are not established yet.
-    pub connecting: BTreeSet<String>,
+    pub connecting: BTreeSet<ParticipantIdentity>,
     /// Number of further participants that the room can have, with its limit; `None` without a limit.
     pub free_places: Option<(usize, usize)>,
 }
@@ -67,8 +68,8 @@ struct Waiting {
 }
 
 impl Waiting {
-    fn caller(self, identity: &str) -> Caller {
-        Caller { identity: identity.into(), name: self.name, token: self.token, ..Caller::default() }
+    fn caller(self, identity: &ParticipantIdentity) -> Caller {
+        Caller { identity: identity.clone(), name: self.name, token: self.token, ..Caller::default() }
     }
 }
 
@@ -81,12 +82,12 @@ struct ModeBody {
 /// Participants who wait; all without `identities`.
 #[derive(Deserialize)]
 struct GuestsBody {
-    identities: Option<Vec<String>>,
+    identities: Option<Vec<ParticipantIdentity>>,
 }
 
 #[derive(Deserialize)]
 struct PersonBody {
-    identity: String,
+    identity: ParticipantIdentity,
 }
 
 impl Meeting {
@@ -152,11 +153,11 @@ impl Meeting {
     }
 
     /// Whether a participant waits. After a network partition, the host that has admitted the participant is right.
-    pub fn is_waiting(&self, identity: &str) -> bool {
+    pub fn is_waiting(&self, identity: &ParticipantIdentity) -> bool {
         self.waiting_device(identity).is_some()
     }
 
-    pub(crate) fn waiting_device(&self, identity: &str) -> Option<Caller> {
+    pub(crate) fn waiting_device(&self, identity: &ParticipantIdentity) -> Option<Caller> {
         let who = self.records.get::<Waiting>(&key(WAITING, identity))?.caller(identity);
         (!self.records.contains_for(ADMITTED, &who)).then_some(who)
     }
@@ -170,7 +171,7 @@ impl Meeting {
         if self.may_enter(who) {
             return Ok(false);
         }
-        let others = self.records.with_prefix::<Waiting>(WAITING).filter(|(other, _)| other != identity).count();
+        let others = self.records.by_identity::<Waiting>(WAITING).filter(|(other, _)| other != identity).count();
         if others >= WAITING_MAX {
             return Err(MeetingError::TooLarge { what: "number of people who wait to be admitted", max: WAITING_MAX });
         }
@@ -239,7 +240,7 @@ impl Meeting {
     }
 
     /// A device has left. [`Meeting::remove`] comes first if it was removed.
-    pub fn leave(&mut self, identity: &str, now_ms: i64) {
+    pub fn leave(&mut self, identity: &ParticipantIdentity, now_ms: i64) {
         self.leave_group(now_ms);
         if self.records.contains(&key(WAITING, identity)) {
             self.records.remove(&key(WAITING, identity));
@@ -248,7 +249,7 @@ impl Meeting {
     }
 
     /// Admits a participant whose permissions were changed by LiveKit's `UpdateParticipant`.
-    pub fn admit_by_api(&mut self, identity: &str, now_ms: i64) {
+    pub fn admit_by_api(&mut self, identity: &ParticipantIdentity, now_ms: i64) {
         if let Some(who) = self.waiting_device(identity) {
             self.note_admission(&who, now_ms);
             self.inform_hosts();
@@ -332,18 +333,17 @@ impl Meeting {
     }
 
     /// Identities of those who wait, the first one first.
-    fn waiting(&self) -> Vec<(String, Waiting)> {
-        let waiting = self.records.with_prefix::<Waiting>(WAITING);
-        let mut waiting: Vec<_> = waiting.map(|(identity, waiting)| (identity.to_owned(), waiting)).collect();
+    fn waiting(&self) -> Vec<(ParticipantIdentity, Waiting)> {
+        let mut waiting: Vec<_> = self.records.by_identity::<Waiting>(WAITING).collect();
         waiting.retain(|(identity, _)| self.is_waiting(identity));
         waiting.sort_by(|(a, one), (b, other)| (one.since_ms, a).cmp(&(other.since_ms, b)));
         waiting
     }
 
-    fn admit(&mut self, identities: Option<Vec<String>>, now_ms: i64) -> Result<(), MeetingError> {
+    fn admit(&mut self, identities: Option<Vec<ParticipantIdentity>>, now_ms: i64) -> Result<(), MeetingError> {
         let identities =
             identities.unwrap_or_else(|| self.waiting().into_iter().map(|(identity, _)| identity).collect());
-        let is_known = |identity: &String| {
+        let is_known = |identity: &ParticipantIdentity| {
             self.is_waiting(identity)
                 || self.people.present.contains_key(identity)
                 || self.records.contains(&key(ADMITTED, identity))
@@ -387,7 +387,7 @@ impl Meeting {
         devices
     }
 
-    fn persons_who_wait(&self, identities: &[String]) -> BTreeSet<String> {
+    fn persons_who_wait(&self, identities: &[ParticipantIdentity]) -> BTreeSet<String> {
         let devices = identities.iter().filter_map(|identity| self.waiting_device(identity));
         devices.map(|who| who.person().to_owned()).collect()
     }
@@ -411,7 +411,7 @@ impl Meeting {
     }
 
     /// Removes participants who wait. Those who have left or entered meanwhile are skipped.
-    fn refuse(&mut self, caller: &Caller, identities: Option<Vec<String>>) -> Result<(), MeetingError> {
+    fn refuse(&mut self, caller: &Caller, identities: Option<Vec<ParticipantIdentity>>) -> Result<(), MeetingError> {
         let mut refused = self.waiting_devices();
         if let Some(identities) = identities {
             let persons = self.persons_who_wait(&identities);
@@ -444,6 +444,7 @@ impl Meeting {
     }
 }
 
-fn key(prefix: &str, identity: &str) -> String {
-    format!("{prefix}{identity}")
+/// `name` is an identity or the key of a person, as the prefix requires.
+fn key(prefix: &str, name: &str) -> String {
+    format!("{prefix}{name}")
 }

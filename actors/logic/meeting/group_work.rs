@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use starling_actor_types::blob::Blob;
 use starling_actor_types::encoding::decode;
+use starling_protocol::{ParticipantIdentity, RoomName};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read as _;
 
@@ -40,7 +41,7 @@ struct Work {
     began_at_ms: i64,
     /// Rises with each departure, so that a delayed copy does not replace a later one.
     version: i64,
-    members: BTreeSet<String>,
+    members: BTreeSet<ParticipantIdentity>,
     /// Accounts of the members that have one.
     accounts: BTreeSet<String>,
     /// Ids of the chat files on the whiteboard.
@@ -56,7 +57,7 @@ struct Group {
     room: usize,
     opened_at_ms: i64,
     version: i64,
-    members: BTreeSet<String>,
+    members: BTreeSet<ParticipantIdentity>,
     accounts: BTreeSet<String>,
     pictures: BTreeSet<String>,
     /// Includes the parts that were dropped for lack of space.
@@ -77,7 +78,7 @@ impl Group {
 
 impl Meeting {
     /// Performs [`crate::method::InternalMethod::KeepWork`] in a main room.
-    pub(crate) fn keep_work(&mut self, sender: &str, body: &[u8], now_ms: i64) -> Result<Value, MeetingError> {
+    pub(crate) fn keep_work(&mut self, sender: &RoomName, body: &[u8], now_ms: i64) -> Result<Value, MeetingError> {
         let (_, room) = main_room(sender).ok_or(MeetingError::NoSuch("breakout room"))?;
         let Work { round: Round { opened_at_ms, rooms }, began_at_ms, version, members, accounts, pictures, parts } =
             decode(body).map_err(|error| MeetingError::Body(error.to_string()))?;

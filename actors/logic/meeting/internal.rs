@@ -4,6 +4,7 @@ use crate::method::InternalMethod;
 use crate::request::{Caller, MeetingError, read};
 use crate::{Meeting, TokenFacts};
 use serde_json::{Value, json};
+use starling_protocol::RoomName;
 
 impl Meeting {
     pub(crate) fn perform_internal(
@@ -16,7 +17,11 @@ impl Meeting {
         match method {
             InternalMethod::ReadRules => Ok(self.copy_rules()),
             InternalMethod::InheritRules => self.inherit_rules(body, now_ms),
-            InternalMethod::KeepWork => self.keep_work(&caller.identity, body, now_ms),
+            InternalMethod::KeepWork => {
+                // A breakout room sends its name in place of an identity.
+                let sender = RoomName::from(caller.identity.as_str());
+                self.keep_work(&sender, body, now_ms)
+            }
             InternalMethod::WorkKept => self.end_handover(body, now_ms),
             InternalMethod::FindPicture => self.find_picture(caller, body),
             InternalMethod::Removed => {

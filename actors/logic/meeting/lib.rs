@@ -56,6 +56,7 @@ use polls::Polls;
 use questions::Questions;
 use serde::Serialize;
 use starling_actor_types::report::Act;
+use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit as lk;
 use std::collections::{BTreeMap, VecDeque};
 
@@ -72,7 +73,7 @@ pub enum MeetingEffect {
     /// Send a message to the pages of these participants, or of all if the list is empty.
     Send {
         /// Identities of the recipients.
-        to: Vec<String>,
+        to: Vec<ParticipantIdentity>,
         /// JSON.
         payload: Vec<u8>,
     },
@@ -84,12 +85,12 @@ pub enum MeetingEffect {
     /// Give a participant who waits the permissions of its token.
     Admit {
         /// Identity of the participant.
-        identity: String,
+        identity: ParticipantIdentity,
     },
     /// Remove a participant.
     Remove {
         /// Identity of the participant.
-        identity: String,
+        identity: ParticipantIdentity,
     },
     /// Disconnect all devices of a removed person.
     Expel {
@@ -101,7 +102,7 @@ pub enum MeetingEffect {
     /// Count something that a participant has done, for the report.
     Count {
         /// Identity of the participant.
-        identity: String,
+        identity: ParticipantIdentity,
         /// The kind of contribution.
         act: Act,
     },
@@ -310,7 +311,7 @@ impl Meeting {
 
     /// Sends an event to the pages of these participants, or of all if `to` is empty. An event that exceeds [`EVENT_BYTES_MAX`] is
     /// replaced by `{"type": TYPE}`, upon which the pages request the state.
-    fn send(&mut self, to: Vec<String>, kind: &str, event: &impl Serialize) {
+    fn send(&mut self, to: Vec<ParticipantIdentity>, kind: &str, event: &impl Serialize) {
         self.effects.push_back(MeetingEffect::Send { to, payload: event_payload(kind, event) });
     }
 

@@ -9,6 +9,7 @@ use crate::request::{Caller, MeetingError, read};
 use crate::{Cohost, Meeting, MeetingEffect};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use starling_protocol::ParticipantIdentity;
 use std::collections::BTreeMap;
 
 /// Exceptions of one meeting, each for one lock and one person.
@@ -27,7 +28,7 @@ const INHERITED: &str = "locks/inherited";
 struct SetBody {
     locks: BTreeMap<Lock, bool>,
     /// Without an identity, the locks are for everybody and their exceptions end.
-    identity: Option<String>,
+    identity: Option<ParticipantIdentity>,
 }
 
 /// The rules of a main room, as its breakout rooms receive them.

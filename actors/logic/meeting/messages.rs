@@ -3,6 +3,7 @@
 
 use crate::chat::{JSON_TOPICS, TOPIC as CHAT_TOPIC};
 use crate::{Lock, Locks, Meeting};
+use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::data_packet::Value;
 use std::collections::VecDeque;
@@ -100,7 +101,7 @@ impl Meeting {
     pub fn allows_message(
         &self,
         kind: &MessageKind,
-        author: &str,
+        author: &ParticipantIdentity,
         locks: Locks,
         is_viewer: bool,
         is_private: impl FnOnce() -> bool,

@@ -4,6 +4,7 @@ use crate::Meeting;
 use crate::request::{Caller, MeetingError, read};
 use serde::Deserialize;
 use serde_json::{Value, json};
+use starling_protocol::ParticipantIdentity;
 
 const EVERYBODY: &str = "microphones/everybody";
 const EXCEPTIONS: &str = "microphones/exceptions/";
@@ -12,7 +13,7 @@ const EXCEPTIONS: &str = "microphones/exceptions/";
 struct RuleBody {
     may_unmute: bool,
     /// Without an identity, the rule is for everybody and ends all exceptions.
-    identity: Option<String>,
+    identity: Option<ParticipantIdentity>,
 }
 
 impl Meeting {

@@ -5,6 +5,7 @@ use crate::Meeting;
 use crate::records::Records;
 use crate::request::Caller;
 use serde::de::DeserializeOwned;
+use starling_protocol::ParticipantIdentity;
 
 impl Caller {
     /// The key of the records about this participant's person.
@@ -19,13 +20,13 @@ impl Caller {
 
     /// The possible keys of a record about this person. Released hosts have stored it under the identity.
     pub(crate) fn keys<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = String> + 'a {
-        let names = [&self.token.account, &self.identity];
+        let names = [self.token.account.as_str(), self.identity.as_str()];
         names.into_iter().filter(|name| !name.is_empty()).map(move |name| format!("{prefix}{name}"))
     }
 
     /// Whether a thing with this author belongs to the participant's person.
-    pub(crate) fn is_author(&self, identity: &str, account: &str) -> bool {
-        self.identity == identity || (!account.is_empty() && self.token.account == account)
+    pub(crate) fn is_author(&self, identity: &ParticipantIdentity, account: &str) -> bool {
+        self.identity == *identity || (!account.is_empty() && self.token.account == account)
     }
 }
 
@@ -48,7 +49,7 @@ impl Records {
 
 impl Meeting {
     /// A device in the main room or a breakout room. It needs [`Meeting::set_people`] before.
-    pub(crate) fn device(&self, identity: &str) -> Option<Caller> {
+    pub(crate) fn device(&self, identity: &ParticipantIdentity) -> Option<Caller> {
         self.people.present.get(identity).cloned().or_else(|| self.away(identity))
     }
 

@@ -8,6 +8,7 @@ use crate::{Lock, Locks};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use starling_actor_types::shared_content::PollResult;
+use starling_protocol::ParticipantIdentity;
 use std::collections::BTreeMap;
 
 /// Polls of one meeting.
@@ -24,7 +25,7 @@ const OPTION_MAX: usize = 200;
 #[serde(default)]
 struct Poll {
     created_at_ms: i64,
-    author: String,
+    author: ParticipantIdentity,
     #[serde(skip_serializing_if = "String::is_empty")]
     author_account: String,
     author_name: String,
@@ -265,8 +266,8 @@ fn vote(
     let before = records.get::<Vote>(&key);
 
     // Without a name the results would show the key, which can be an account.
-    let name = if caller.name.is_empty() { &caller.identity } else { &caller.name };
-    let after = (!choices.is_empty()).then(|| Vote { name: name.clone(), choices });
+    let name = if caller.name.is_empty() { caller.identity.as_str() } else { &caller.name };
+    let after = (!choices.is_empty()).then(|| Vote { name: name.to_owned(), choices });
     match &after {
         Some(vote) => records.put(&key, vote, now_ms)?,
         None => records.remove(&key),
@@ -300,10 +301,10 @@ pub(crate) fn totals(records: &Records) -> Vec<PollResult> {
 fn results(records: &Records, tally: &Tally, prefix: &str, poll: &Poll) -> Vec<OptionResult> {
     let totals = tally.votes.iter().take(poll.options.len());
     let mut results: Vec<_> = totals.map(|&votes| OptionResult { votes, names: Vec::new() }).collect();
-    for (identity, vote) in (!poll.is_anonymous).then(|| records.with_prefix::<Vote>(prefix)).into_iter().flatten() {
+    for (person, vote) in (!poll.is_anonymous).then(|| records.with_prefix::<Vote>(prefix)).into_iter().flatten() {
         for choice in &vote.choices {
             let Some(result) = results.get_mut(*choice) else { continue };
-            result.names.push(if vote.name.is_empty() { identity.to_owned() } else { vote.name.clone() });
+            result.names.push(if vote.name.is_empty() { person.to_owned() } else { vote.name.clone() });
         }
     }
     results
@@ -326,7 +327,7 @@ fn view(records: &Records, tallies: &mut Tallies, caller: &Caller, id: &str, pol
         results: sees_results.then(|| results(records, tally, &prefix, &poll)),
         id: id.to_owned(),
         created_at_ms: poll.created_at_ms,
-        author: if poll.author_name.is_empty() { poll.author } else { poll.author_name },
+        author: if poll.author_name.is_empty() { poll.author.into() } else { poll.author_name },
         question: poll.question,
         options: poll.options,
         anonymous: poll.is_anonymous,

@@ -8,6 +8,7 @@ use crate::throttle::Throttle;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use starling_actor_types::shared_content::Post;
+use starling_protocol::ParticipantIdentity;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
@@ -32,7 +33,7 @@ const DELETED: &str = "questions/deleted/";
 #[serde(default)]
 struct Question {
     created_at_ms: i64,
-    author: String,
+    author: ParticipantIdentity,
     #[serde(skip_serializing_if = "String::is_empty")]
     author_account: String,
     author_name: String,
@@ -119,7 +120,7 @@ impl Questions {
             json!({
                 "id": id,
                 "text": question.text,
-                "author": if question.author_name.is_empty() { &question.author } else { &question.author_name },
+                "author": if question.author_name.is_empty() { question.author.as_str() } else { &question.author_name },
                 "identity": caller.is_host.then_some(&question.author),
                 "answered": question.is_answered,
                 "votes": votes(id),
@@ -191,7 +192,7 @@ fn vote_key(id: &str, person: &str) -> String {
 pub(crate) fn all(records: &Records) -> Vec<Post> {
     let post = |(_, it): (&str, Question)| Post {
         at_ms: it.created_at_ms,
-        identity: it.author,
+        identity: it.author.into(),
         name: it.author_name,
         text: it.text,
     };

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use starling_actor_types::blob::Blob;
 use starling_actor_types::encoding::{decode, encode};
+use starling_protocol::ParticipantIdentity;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Bytes of all keys and values but those of [`APART`]. The room's document has to fit one message between nodes, which has 8 MiB.
@@ -108,6 +109,14 @@ impl Records {
         let from = self.all.range::<str, _>((std::ops::Bound::Included(prefix), std::ops::Bound::Unbounded));
         let matching = from.map_while(move |(key, record)| Some((key.strip_prefix(prefix)?, record)));
         matching.filter_map(|(key, record)| Some((key, decode(&record.value.bytes()).ok()?)))
+    }
+
+    /// The same for keys that end with an identity.
+    pub(crate) fn by_identity<'a, T: DeserializeOwned>(
+        &'a self,
+        prefix: &'a str,
+    ) -> impl Iterator<Item = (ParticipantIdentity, T)> {
+        self.with_prefix(prefix).map(|(identity, value)| (identity.into(), value))
     }
 
     /// The keys that begin with `prefix`, in their order, with the bytes of their records.

@@ -4,6 +4,7 @@
 use crate::request::{Caller, MeetingError};
 use crate::{BreakoutEffect, Meeting, MeetingEffect};
 use serde::{Deserialize, Serialize};
+use starling_protocol::ParticipantIdentity;
 use std::collections::BTreeMap;
 
 /// Persons whose tokens are revoked one by one. Beyond it, the earliest revocation applies to everybody outside the meeting.
@@ -40,7 +41,7 @@ pub(crate) struct RemovalsCopy {
     /// Persons who can return only through the main room.
     removed: Vec<String>,
     revoked: BTreeMap<String, i64>,
-    banned: BTreeMap<String, String>,
+    banned: BTreeMap<String, ParticipantIdentity>,
 }
 
 impl Meeting {
@@ -94,9 +95,15 @@ impl Meeting {
     }
 
     /// Performs `entry/ban`.
-    pub(crate) fn ban(&mut self, caller: &Caller, identity: &str, now_ms: i64) -> Result<(), MeetingError> {
+    pub(crate) fn ban(
+        &mut self,
+        caller: &Caller,
+        identity: &ParticipantIdentity,
+        now_ms: i64,
+    ) -> Result<(), MeetingError> {
         let Some(target) = self.device(identity).or_else(|| self.waiting_device(identity)) else {
-            let is_repeated = self.records.with_prefix::<String>(BANNED).any(|(_, named)| named == identity);
+            let is_repeated =
+                self.records.with_prefix::<ParticipantIdentity>(BANNED).any(|(_, named)| named == *identity);
             return if is_repeated { Ok(()) } else { Err(MeetingError::NoSuch("participant in the meeting")) };
         };
         if target.person() == caller.person() {

@@ -5,6 +5,7 @@ use crate::method::Method;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use starling_actor_types::blob::Blob;
+use starling_protocol::ParticipantIdentity;
 
 /// Length of an id that a page chooses, bytes.
 const ID_MAX: usize = 64;
@@ -14,7 +15,7 @@ const ID_MAX: usize = 64;
 #[serde(default)]
 pub struct Caller {
     /// Identity of the participant.
-    pub identity: String,
+    pub identity: ParticipantIdentity,
     /// Display name.
     pub name: String,
     /// Whether the participant's token has the grant `roomAdmin`.

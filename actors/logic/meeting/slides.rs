@@ -6,6 +6,7 @@ use crate::request::{Caller, MeetingError, read};
 use crate::{Lock, Meeting};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use starling_protocol::ParticipantIdentity;
 
 const DECKS_MAX: usize = 100;
 /// Length of an id, a name, a problem or a colour, bytes.
@@ -29,8 +30,8 @@ struct Deck {
     problem: String,
     /// Whether the first host who sees the deck presents it.
     starts: bool,
-    owner: String,
-    presenter: Option<String>,
+    owner: ParticipantIdentity,
+    presenter: Option<ParticipantIdentity>,
     page: u32,
 }
 
@@ -150,7 +151,7 @@ impl Meeting {
         Ok(json!({ "page": page, "drawings": std::collections::BTreeMap::from_iter(drawings) }))
     }
 
-    fn change_presenter(&mut self, deck: Deck, presenter: Option<String>, now_ms: i64) {
+    fn change_presenter(&mut self, deck: Deck, presenter: Option<ParticipantIdentity>, now_ms: i64) {
         self.send(vec![deck.owner.clone()], "slides", &());
         self.send_to_hosts("slides", &());
         self.records.change(&deck_key(&deck.id), &Deck { presenter, starts: false, ..deck }, now_ms);

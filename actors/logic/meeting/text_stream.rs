@@ -2,6 +2,7 @@
 //! compressed.
 
 use flate2::read::DeflateDecoder;
+use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit::data_stream::{Chunk, CompressionType, Header, Trailer};
 use std::collections::VecDeque;
 use std::io::Read;
@@ -18,15 +19,15 @@ const UNFINISHED_OF_SENDER_MAX: usize = 8;
 pub(crate) struct FinishedStream {
     pub header: Header,
     /// Identities of the recipients; empty for all.
-    pub to: Vec<String>,
+    pub to: Vec<ParticipantIdentity>,
     pub text: String,
 }
 
 #[derive(Debug)]
 struct Unfinished {
-    sender: String,
+    sender: ParticipantIdentity,
     header: Header,
-    to: Vec<String>,
+    to: Vec<ParticipantIdentity>,
     content: Vec<u8>,
     next_chunk: u64,
 }
@@ -37,27 +38,31 @@ pub(crate) struct TextStreams(VecDeque<Unfinished>);
 
 impl TextStreams {
     /// Begins a stream, or returns it if the header contains its text.
-    pub(crate) fn begin(&mut self, sender: &str, mut header: Header, to: &[String]) -> Option<FinishedStream> {
+    pub(crate) fn begin(
+        &mut self,
+        sender: &ParticipantIdentity,
+        mut header: Header,
+        to: Vec<ParticipantIdentity>,
+    ) -> Option<FinishedStream> {
         self.drop_stream(sender, &header.stream_id);
-        let to = to.to_vec();
         if let Some(content) = header.inline_content.take() {
             return finish(header, to, &content);
         }
 
-        let of_sender = |stream: &Unfinished| stream.sender == sender;
+        let of_sender = |stream: &Unfinished| stream.sender == *sender;
         if self.0.iter().filter(|stream| of_sender(stream)).count() >= UNFINISHED_OF_SENDER_MAX {
             self.0.iter().position(of_sender).and_then(|oldest| self.0.remove(oldest));
         } else if self.0.len() >= UNFINISHED_MAX {
             self.0.pop_front();
         }
 
-        self.0.push_back(Unfinished { sender: sender.into(), header, to, content: Vec::new(), next_chunk: 0 });
+        self.0.push_back(Unfinished { sender: sender.clone(), header, to, content: Vec::new(), next_chunk: 0 });
         None
     }
 
     /// Adds a chunk. Repeated chunks change nothing. A stream ends unread if it is too long, a chunk is missing, or the chunk has other
     /// recipients than the header.
-    pub(crate) fn add_chunk(&mut self, sender: &str, chunk: &Chunk, to: &[String]) {
+    pub(crate) fn add_chunk(&mut self, sender: &ParticipantIdentity, chunk: &Chunk, to: &[ParticipantIdentity]) {
         let Some(stream) = self.0.iter_mut().find(|stream| stream.is(sender, &chunk.stream_id)) else { return };
         if chunk.chunk_index < stream.next_chunk {
             return;
@@ -73,25 +78,25 @@ impl TextStreams {
     }
 
     /// Ends a stream. `None` if it was aborted or is incomplete.
-    pub(crate) fn end(&mut self, sender: &str, trailer: Trailer) -> Option<FinishedStream> {
+    pub(crate) fn end(&mut self, sender: &ParticipantIdentity, trailer: Trailer) -> Option<FinishedStream> {
         let Unfinished { mut header, to, content, .. } = self.drop_stream(sender, &trailer.stream_id)?;
         header.attributes.extend(trailer.attributes);
         if trailer.reason.is_empty() { finish(header, to, &content) } else { None }
     }
 
-    fn drop_stream(&mut self, sender: &str, id: &str) -> Option<Unfinished> {
+    fn drop_stream(&mut self, sender: &ParticipantIdentity, id: &str) -> Option<Unfinished> {
         let index = self.0.iter().position(|stream| stream.is(sender, id))?;
         self.0.remove(index)
     }
 }
 
 impl Unfinished {
-    fn is(&self, sender: &str, id: &str) -> bool {
-        self.sender == sender && self.header.stream_id == id
+    fn is(&self, sender: &ParticipantIdentity, id: &str) -> bool {
+        self.sender == *sender && self.header.stream_id == id
     }
 }
 
-fn finish(header: Header, to: Vec<String>, content: &[u8]) -> Option<FinishedStream> {
+fn finish(header: Header, to: Vec<ParticipantIdentity>, content: &[u8]) -> Option<FinishedStream> {
     let bytes = match CompressionType::try_from(header.compression).ok()? {
         CompressionType::None => content.to_vec(),
         CompressionType::DeflateRaw => inflate(content)?,

@@ -1,6 +1,7 @@
 //! The claims of a token that tell a meeting which person holds it.
 
 use serde::{Deserialize, Serialize};
+use starling_protocol::ParticipantIdentity;
 use starling_protocol::token::Claims;
 
 /// The claims of a device's token that the meeting needs beside its [`crate::Caller`].
@@ -35,7 +36,7 @@ impl TokenFacts {
     }
 
     /// The person of the device with this identity.
-    pub(crate) fn person<'a>(&'a self, identity: &'a str) -> &'a str {
+    pub(crate) fn person<'a>(&'a self, identity: &'a ParticipantIdentity) -> &'a str {
         if self.account.is_empty() { identity } else { &self.account }
     }
 }

@@ -7,6 +7,7 @@ use crate::request::{Caller, MeetingError, read};
 use crate::{Meeting, MeetingEffect, TokenFacts};
 use serde::Deserialize;
 use serde_json::{Value, json};
+use starling_protocol::ParticipantIdentity;
 use std::collections::BTreeSet;
 
 /// People on stage, besides the hosts.
@@ -25,7 +26,7 @@ struct ModeBody {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct StageBody {
-    identity: String,
+    identity: ParticipantIdentity,
     on_stage: bool,
 }
 
@@ -92,18 +93,18 @@ impl Meeting {
         }
 
         let mut state = self.webinar_state();
-        state["stage"] = self.stage_for(caller).into_iter().collect();
+        state["stage"] = json!(self.stage_for(caller));
         Ok(state)
     }
 
     /// The persons on stage, each with the identity that the host has invited.
-    fn stage(&self) -> Vec<(String, String)> {
-        let stage = self.records.with_prefix::<Option<String>>(STAGE);
+    fn stage(&self) -> Vec<(String, ParticipantIdentity)> {
+        let stage = self.records.with_prefix::<Option<ParticipantIdentity>>(STAGE);
         stage.map(|(person, identity)| (person.into(), identity.unwrap_or_else(|| person.into()))).collect()
     }
 
     /// The identities on stage that the caller sees: hosts all of them, others their own.
-    fn stage_for(&self, caller: &Caller) -> BTreeSet<String> {
+    fn stage_for(&self, caller: &Caller) -> BTreeSet<ParticipantIdentity> {
         let is_on_stage = |who: &&Caller| self.records.contains_for(STAGE, who);
         if !caller.is_host {
             return [caller].into_iter().filter(is_on_stage).map(|who| who.identity.clone()).collect();
@@ -115,7 +116,7 @@ impl Meeting {
     }
 
     /// The participant with this identity, who may have left.
-    fn speaker(&self, identity: String) -> Caller {
+    fn speaker(&self, identity: ParticipantIdentity) -> Caller {
         self.device(&identity).unwrap_or_else(|| {
             let invited = self.stage().into_iter().find(|(_, invited)| *invited == identity);
             let account = invited.map(|(person, _)| person).unwrap_or_default();
@@ -135,7 +136,8 @@ impl Meeting {
         self.effects.push_back(MeetingEffect::RulesChanged);
         if self.has_page() {
             let others = self.people.present.values().filter(|other| other.person() == who.person());
-            let devices: BTreeSet<String> = others.chain([who]).map(|device| device.identity.clone()).collect();
+            let devices: BTreeSet<ParticipantIdentity> =
+                others.chain([who]).map(|device| device.identity.clone()).collect();
             self.send(devices.into_iter().collect(), "stage", &());
             self.send_to_hosts("stage", &());
         }
@@ -154,7 +156,7 @@ impl Meeting {
         }
     }
 
-    fn invite_on_stage(&mut self, identity: &str, now_ms: i64) -> Result<(), MeetingError> {
+    fn invite_on_stage(&mut self, identity: &ParticipantIdentity, now_ms: i64) -> Result<(), MeetingError> {
         if !self.is_webinar() {
             return Err(MeetingError::Conflict("the meeting is not a webinar"));
         }
@@ -168,7 +170,7 @@ impl Meeting {
         if stage.len() >= STAGE_MAX {
             // A speaker who has left keeps the place for a rejoin, until another one needs it.
             let present: BTreeSet<&str> =
-                self.people.present.values().flat_map(|it| [it.person(), &it.identity]).collect();
+                self.people.present.values().flat_map(|it| [it.person(), it.identity.as_str()]).collect();
             let absent = stage.iter().map(|(person, _)| person).find(|person| !present.contains(person.as_str()));
             let absent = absent.ok_or(MeetingError::TooLarge { what: "number of people on stage", max: STAGE_MAX })?;
             self.records.remove(&stage_key(absent));

@@ -4,6 +4,7 @@ use super::{PLACES, Place, Plan, check, place_key};
 use crate::Meeting;
 use crate::request::{Caller, MeetingError};
 use serde::{Deserialize, Serialize};
+use starling_protocol::ParticipantIdentity;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Devices of one person that the main room sends to a group. Each click on an application's link makes another one.
@@ -19,7 +20,7 @@ struct Group {
     opened_at_ms: i64,
     room: usize,
     /// Identities of the person's devices that have a [`Place`], so that none is found by a scan.
-    devices: BTreeSet<String>,
+    devices: BTreeSet<ParticipantIdentity>,
 }
 
 impl Meeting {
@@ -38,8 +39,9 @@ impl Meeting {
         self.devices_with_place(person).iter().filter_map(|identity| self.away(identity)).collect()
     }
 
-    fn devices_with_place(&self, person: &str) -> BTreeSet<String> {
+    fn devices_with_place(&self, person: &str) -> BTreeSet<ParticipantIdentity> {
         let mut devices = self.records.get::<Group>(&group_key(person)).unwrap_or_default().devices;
+        // The key of a person without an account is the identity of the only device.
         devices.insert(person.into());
         devices
     }
@@ -54,9 +56,9 @@ impl Meeting {
     pub(super) fn assign_groups(
         &mut self,
         plan: &Plan,
-        places: &BTreeMap<String, usize>,
+        places: &BTreeMap<ParticipantIdentity, usize>,
         now_ms: i64,
-    ) -> Result<BTreeMap<String, usize>, MeetingError> {
+    ) -> Result<BTreeMap<ParticipantIdentity, usize>, MeetingError> {
         let mut rooms = places.clone();
         let mut groups: BTreeMap<String, Group> = BTreeMap::new();
         for (identity, room) in places {
@@ -86,7 +88,7 @@ impl Meeting {
         Ok(rooms)
     }
 
-    fn device_or_place(&self, identity: &str) -> Option<Caller> {
+    fn device_or_place(&self, identity: &ParticipantIdentity) -> Option<Caller> {
         let with_place = || Some(self.caller_at(identity, self.records.get(&place_key(identity))?));
         self.people.present.get(identity).cloned().or_else(with_place)
     }

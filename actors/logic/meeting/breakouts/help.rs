@@ -33,7 +33,7 @@ impl Meeting {
         plan.help.extend(is_wanted.then_some(room));
         self.records.change(PLAN, &plan, now_ms);
 
-        let places = self.records.with_prefix::<Place>(PLACES);
+        let places = self.records.by_identity::<Place>(PLACES);
         let hosts = places.filter(|(identity, _)| self.away(identity).is_some_and(|who| who.is_host));
         let rooms: BTreeSet<usize> = hosts.map(|(_, place)| place.room).chain([room]).collect();
         let send = |room| BreakoutEffect::Send { room, payload: crate::event_payload("breakouts", &()) };

@@ -7,6 +7,7 @@ use crate::records::digest;
 use crate::request::{Caller, MeetingError, read};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use starling_protocol::ParticipantIdentity;
 
 /// Records of deleted messages, and as many of files. The oldest are dropped first.
 const DELETED_MAX: usize = 1_000;
@@ -20,7 +21,7 @@ const FILE_ID: &str = "file.id";
 struct Deletion {
     id: String,
     /// Identity of the author.
-    identity: String,
+    identity: ParticipantIdentity,
 }
 
 impl Meeting {
@@ -51,7 +52,7 @@ impl Meeting {
         Ok(json!({}))
     }
 
-    pub(crate) fn is_message_deleted(&self, id: &str, author: &str) -> bool {
+    pub(crate) fn is_message_deleted(&self, id: &str, author: &ParticipantIdentity) -> bool {
         let key = || format!("{MESSAGES}{}", digest(key_end(&message_named(id, author)).as_bytes()));
         self.records.sizes(MESSAGES).next().is_some() && self.records.contains(&key())
     }
@@ -69,6 +70,6 @@ impl Meeting {
     }
 }
 
-fn message_named(id: &str, author: &str) -> Message {
-    Message { id: id.into(), identity: author.into(), ..Message::default() }
+fn message_named(id: &str, author: &ParticipantIdentity) -> Message {
+    Message { id: id.into(), identity: author.clone(), ..Message::default() }
 }

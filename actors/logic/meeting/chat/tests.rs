@@ -229,7 +229,7 @@ let id = id.to_string();
             for Message { identity, text, .. } in messages(&mut meeting, reader) {
                 for part in text.trim_matches(['[', ']']).split("][") {
                     let (from, to) = part.split_once('>').unwrap();
-                    prop_assert_eq!(from, &identity);
+                    prop_assert_eq!(from, identity.as_str());
                     prop_assert!(to == "all" || [from, to].contains(&reader), "{reader} reads {text}");
                 }
             }

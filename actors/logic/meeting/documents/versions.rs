@@ -14,6 +14,7 @@ use flate2::read::{DeflateDecoder, DeflateEncoder};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use starling_actor_types::blob::Blob;
+use starling_protocol::ParticipantIdentity;
 use std::io::Read as _;
 
 /// Versions of one document.
@@ -47,7 +48,7 @@ struct Version {
     /// Participants who wrote since the version before.
     names: Vec<String>,
     /// Identity of the participant whose change followed.
-    changed_by: String,
+    changed_by: ParticipantIdentity,
     /// Characters or elements that participants other than their authors deleted between this version and the next one.
     lost: u64,
     /// Time since the version before, milliseconds.
@@ -105,7 +106,7 @@ impl Versions<'_> {
             self.records.put_apart(&self.key("about/", &id), &latest, now_ms);
         }
 
-        let name = if by.name.is_empty() { &by.identity } else { &by.name };
+        let name = if by.name.is_empty() { by.identity.as_str() } else { &by.name };
         add_names(&mut draft.names, [name.chars().take(NAME_CHARS_MAX).collect()]);
         if stored.as_ref() != Some(&draft) {
             self.records.put_apart(&draft_key, &draft, now_ms);

@@ -107,7 +107,7 @@ impl Meeting {
             round: self.records.get(ROUND).unwrap_or_default(),
             began_at_ms,
             version,
-            members: self.records.with_prefix::<()>(MEMBERS).map(|(identity, ())| identity.into()).collect(),
+            members: self.records.by_identity::<()>(MEMBERS).map(|(identity, ())| identity).collect(),
             accounts: self.records.with_prefix::<()>(ACCOUNTS).map(|(account, ())| account.into()).collect(),
             pictures,
             parts: parts.filter_map(|(part, content)| Some((part.into(), compress(&content)?))).collect(),

@@ -48,7 +48,7 @@ fn closed() -> (Meeting, Meeting) {
     say(&mut room, "public", &[]);
     say(&mut room, "private", &["ben"]);
     ask(&mut main, "host", "breakouts/close", &json!({}));
-    room.leave("ana", 1_000);
+    room.leave(&"ana".into(), 1_000);
 
     (main, room)
 }
@@ -105,7 +105,7 @@ fn full_meeting_drops_the_largest_part_and_lists_it() {
     let keep = |main: &mut Meeting, opened_at_ms, version, bytes| {
         let parts = [("whiteboard".into(), vec![0; bytes].into())].into();
         let work = Work { round: Round { opened_at_ms, rooms: vec!["Red".into()] }, version, parts, ..Work::default() };
-        main.keep_work(ROOM, &encode(&work).unwrap(), 1_000).unwrap();
+        main.keep_work(&ROOM.into(), &encode(&work).unwrap(), 1_000).unwrap();
     };
     keep(&mut main, 1, 2, BYTES_MAX / 3);
     keep(&mut main, 1, 1, BYTES_MAX);

@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 use starling_meeting::breakouts::{main_room, room_name};
 use starling_meeting::{BreakoutEffect, Caller, Meeting, MeetingEffect, People};
+use starling_protocol::{ParticipantIdentity, RoomName};
 use std::collections::BTreeMap;
 
 const MINUTE_MS: i64 = 60_000;
@@ -11,7 +12,7 @@ const MINUTE_MS: i64 = 60_000;
 struct Rooms {
     meeting: Meeting,
     /// Rooms of the participants.
-    places: BTreeMap<String, usize>,
+    places: BTreeMap<ParticipantIdentity, usize>,
     /// Whether moves reach the participants. Otherwise they reconnect at this moment.
     is_reachable: bool,
     now_ms: i64,
@@ -29,7 +30,7 @@ fn person(identity: &str) -> Caller {
 
 impl Rooms {
     fn new(people: &[&str]) -> Self {
-        let places = people.iter().map(|identity| ((*identity).to_owned(), 0)).collect();
+        let places = people.iter().map(|identity| ((*identity).into(), 0)).collect();
         Self { meeting: Meeting::default(), places, is_reachable: true, now_ms: 1_000 }
     }
 
@@ -43,7 +44,7 @@ impl Rooms {
         self.count_people();
         let caller = match self.places.get(identity) {
             Some(0) => person(identity),
-            _ => self.meeting.away(identity).expect("the main room knows everybody in breakout rooms"),
+            _ => self.meeting.away(&identity.into()).expect("the main room knows everybody in breakout rooms"),
         };
         let body = body.to_string();
         let reply =
@@ -84,7 +85,7 @@ impl Rooms {
 
     /// The question that a node asks before it calls a participant back.
     fn has_place(&mut self, identity: &str, room: usize) -> bool {
-        let Some(caller) = self.meeting.away(identity) else { return false };
+        let Some(caller) = self.meeting.away(&identity.into()) else { return false };
         self.count_people();
         let reply = self.meeting.handle_request(&caller, &"breakouts/state".into(), b"", self.now_ms);
         let state: Value = serde_json::from_slice(&reply.body.bytes()).expect("JSON");
@@ -196,10 +197,12 @@ fn bad_requests_are_refused_by_name() {
 
 #[test]
 fn names_of_breakout_rooms_lead_to_the_main_room() {
-    assert_eq!(main_room(&room_name("board", 7)), Some(("board", 7)));
-    assert_eq!(room_name("board", 0), "board");
+    let board = RoomName::from("board");
+    assert_eq!(main_room(&room_name(&board, 7)), Some((board.clone(), 7)));
+    assert_eq!(room_name(&board, 0), board);
+
     for other in ["board", "board/breakout-", "board/breakout-0", "board/breakout-99", "/breakout-1"] {
-        assert_eq!(main_room(other), None, "{other}");
+        assert_eq!(main_room(&other.into()), None, "{other}");
     }
 }
 

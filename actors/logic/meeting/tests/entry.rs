@@ -2,14 +2,15 @@
 
 use serde_json::{Value, json};
 use starling_meeting::{Caller, EntryMode, Meeting, MeetingEffect, People, WAITING_MAX};
+use starling_protocol::ParticipantIdentity;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A room as the meeting sees it.
 #[derive(Default)]
 struct Room {
     meeting: Meeting,
-    present: BTreeSet<String>,
-    waiting: BTreeSet<String>,
+    present: BTreeSet<ParticipantIdentity>,
+    waiting: BTreeSet<ParticipantIdentity>,
     free_places: Option<(usize, usize)>,
     now_ms: i64,
 }
@@ -34,7 +35,7 @@ impl Room {
         if is_removed {
             self.meeting.remove(&person(identity, false), self.now_ms);
         }
-        self.meeting.leave(identity, self.now_ms);
+        self.meeting.leave(&identity.into(), self.now_ms);
         self.apply();
     }
 
@@ -135,7 +136,7 @@ fn two_hosts_of_a_partition_agree_that_a_guest_was_admitted() {
     let ours = room.meeting.records().clone();
     room.meeting.merge(other.records().clone());
     other.merge(ours);
-    assert!(!room.meeting.is_waiting("guest") && !other.is_waiting("guest"));
+    assert!(!room.meeting.is_waiting(&"guest".into()) && !other.is_waiting(&"guest".into()));
 }
 
 /// Pseudo-random numbers (xorshift).
@@ -157,9 +158,9 @@ fn nobody_enters_a_closed_room_unasked_whatever_happens() {
         let mut room = Room::default();
 
         // Guests that a host has let in since the room was closed, or that were in it then.
-        let mut known: BTreeMap<String, bool> = BTreeMap::new();
+        let mut known: BTreeMap<ParticipantIdentity, bool> = BTreeMap::new();
         for _ in 0..60 {
-            let identity = format!("guest-{}", dice.roll(5));
+            let identity = ParticipantIdentity::from(format!("guest-{}", dice.roll(5)));
             let is_open = room.meeting.entry_mode() == EntryMode::Open;
             match dice.roll(8) {
                 0 | 1 => {
