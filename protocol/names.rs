@@ -1,6 +1,7 @@
 //! Names that applications choose: of rooms, and of participants. Both are any text, so only their types keep one from being
 //! passed for the other. They are stored, sent, hashed and logged exactly like a `String`.
 
+use ref_cast::RefCast;
 use serde::{Deserialize, Serialize};
 use std::borrow::Borrow;
 use std::fmt;
@@ -9,11 +10,18 @@ use std::ops::Deref;
 macro_rules! text_type {
     ($(#[$attribute:meta])* $name:ident) => {
         $(#[$attribute])*
-        #[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+        #[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, RefCast)]
+        #[repr(transparent)]
         #[serde(transparent)]
         pub struct $name(String);
 
         impl $name {
+            /// Borrows a field of one of LiveKit's messages as this type, without a copy.
+            #[must_use]
+            pub fn from_ref(text: &String) -> &Self {
+                Self::ref_cast(text)
+            }
+
             /// The text.
             #[must_use]
             pub fn as_str(&self) -> &str {

@@ -1,6 +1,8 @@
 //! Names of subrooms. A large room consists of a root, which has the room's name, and of subrooms named
 //! `{room}~SR_{12 ASCII letters or digits}`. Placement treats each subroom as a room; clients never see its name.
 
+use crate::RoomName;
+
 /// Start of a subroom's id.
 pub const ID_PREFIX: &str = "SR_";
 /// Bytes by which a subroom's name is longer than that of its root.
@@ -12,8 +14,8 @@ const ID_CHARACTERS: usize = 12;
 
 /// The name of a subroom of `room`; `id` includes [`ID_PREFIX`].
 #[must_use]
-pub fn name(room: &str, id: &str) -> String {
-    format!("{room}{SEPARATOR}{id}")
+pub fn name(room: &RoomName, id: &str) -> RoomName {
+    format!("{room}{SEPARATOR}{id}").into()
 }
 
 /// The name of a subroom's root; `None` for the name of any other room.
@@ -36,6 +38,20 @@ pub fn public_name(name: &str) -> &str {
     root_of(name).unwrap_or(name)
 }
 
+impl RoomName {
+    /// [`root_of`] this room.
+    #[must_use]
+    pub fn root(&self) -> Option<Self> {
+        root_of(self).map(Self::from)
+    }
+
+    /// The [`public_name`] of this room.
+    #[must_use]
+    pub fn public(&self) -> Self {
+        public_name(self).into()
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -43,7 +59,7 @@ mod tests {
     #[test]
     fn the_name_of_a_subroom_leads_to_its_root() {
         for room in ["a", "Hörsaal ~ 1", "~SR_"] {
-            let subroom = name(room, "SR_abcDEF012345");
+            let subroom = name(&room.into(), "SR_abcDEF012345");
             assert_eq!((root_of(&subroom), public_name(&subroom)), (Some(room), room));
             assert_eq!(subroom.len(), room.len() + 16);
         }

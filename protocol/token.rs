@@ -2,6 +2,7 @@
 
 use crate::complexity::{ComplexityError, check_json};
 use crate::limits::{TOKEN_BYTES_MAX, TOKEN_LEEWAY_SECONDS};
+use crate::{ParticipantIdentity, RoomName};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use jsonwebtoken::{Algorithm, DecodingKey, EncodingKey, Header};
@@ -18,7 +19,7 @@ pub struct Claims {
     /// API key.
     pub iss: String,
     /// Participant identity.
-    pub sub: String,
+    pub sub: ParticipantIdentity,
     /// Expiry, seconds since the epoch; 0 = missing.
     #[serde(deserialize_with = "numeric_date")]
     pub exp: i64,
@@ -30,7 +31,7 @@ pub struct Claims {
     pub iat: Option<i64>,
     /// The participant's identity in older tokens.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub jti: Option<String>,
+    pub jti: Option<ParticipantIdentity>,
     /// Expiry of the application's original token, in a refresh token that is valid for longer.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "optional_numeric_date")]
     pub original_exp: Option<i64>,
@@ -87,7 +88,7 @@ pub struct VideoGrants {
     /// May join `room`.
     pub room_join: bool,
     /// The room.
-    pub room: String,
+    pub room: RoomName,
     /// Absent = true.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub can_publish: Option<bool>,
@@ -117,7 +118,7 @@ pub struct VideoGrants {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub can_manage_agent_session: Option<bool>,
     /// Room into which a participant may be moved.
-    pub destination_room: String,
+    pub destination_room: RoomName,
     /// Limits `room_create` and `room_record` to `room`. Without it they apply to all rooms, as with LiveKit, which is too
     /// much for the host of one meeting.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -136,7 +137,7 @@ pub struct VideoGrants {
 impl VideoGrants {
     /// The grants of a host or a guest of one meeting.
     #[must_use]
-    pub fn of_meeting_page(room: String, is_host: bool) -> Self {
+    pub fn of_meeting_page(room: RoomName, is_host: bool) -> Self {
         Self {
             room_join: true,
             room,
@@ -215,8 +216,11 @@ pub struct SignError {
 impl Claims {
     /// The participant's identity: `sub`, in older tokens `jti`.
     #[must_use]
-    pub fn identity(&self) -> &str {
-        if self.sub.is_empty() { self.jti.as_deref().unwrap_or_default() } else { &self.sub }
+    pub fn identity(&self) -> &ParticipantIdentity {
+        match &self.jti {
+            Some(identity) if self.sub.is_empty() => identity,
+            _ => &self.sub,
+        }
     }
 
     /// Time at which the application issued the token. `None` if unknown (livekit-server-sdk for JavaScript used to

@@ -11,6 +11,7 @@ use starling_objects::{ChatFile, FileBody, FileError, NewFile, Report};
 use starling_protocol::livekit as lk;
 use starling_protocol::response::EncodedResponse;
 use starling_protocol::token::Claims;
+use starling_protocol::{ParticipantIdentity, RoomName};
 use starling_revocation::{MeetingDates, Revocation, TooManyLinks};
 use starling_room_logic::{Join, JoinError, Plan, RecordingControl, RoomsSnapshot};
 use starling_rooms::{RelocateError, Session, SessionError, SessionInput, SessionOutput, Successor};
@@ -111,33 +112,33 @@ room_backend! {
         /// Rooms of the whole cluster, after waiting for those that are moving or have lost their host.
         fn complete_rooms() -> Result<RoomsSnapshot, Unavailable> = rooms.complete_rooms().await;
         /// Makes the actor of a room panic, if test switches are on.
-        fn crash_room(room: &'a str) -> () = rooms.crash_room(room).await;
+        fn crash_room(room: &'a RoomName) -> () = rooms.crash_room(room).await;
         /// Sends a request of an operator to any node of the cluster.
         fn call_node(node: &'a str, call: NodeCall) -> Result<NodeAnswer, OperatorError> =
             rooms.call_node(node, call).await;
         /// Moves a room to the given node, or to the best one.
-        fn move_room(room: &'a str, to: Option<&'a str>) -> Result<MovedRoom, OperatorError> =
+        fn move_room(room: &'a RoomName, to: Option<&'a str>) -> Result<MovedRoom, OperatorError> =
             rooms.move_room(room, to).await;
         /// Media quality of the participants of a room.
-        fn room_quality(room: &'a str) -> Result<Option<Vec<ParticipantQuality>>, Unavailable> =
+        fn room_quality(room: &'a RoomName) -> Result<Option<Vec<ParticipantQuality>>, Unavailable> =
             Ok(match rooms.call(room, RoomCall::Quality).await? {
                 RoomAnswer::Quality(participants) => Some(participants),
                 _ => None,
             });
         /// Closes a room; returns whether it existed.
-        fn close_room(room: &'a str) -> Result<bool, Unavailable> = rooms.delete_room(room).await;
+        fn close_room(room: &'a RoomName) -> Result<bool, Unavailable> = rooms.delete_room(room).await;
         /// Removes a participant from a room; returns whether the participant was there.
-        fn remove_participant(room: &'a str, identity: &'a str) -> Result<bool, Unavailable> =
+        fn remove_participant(room: &'a RoomName, identity: &'a ParticipantIdentity) -> Result<bool, Unavailable> =
             rooms.remove_participant(room, identity).await;
         /// Creates a room, or changes the settings of an existing one.
         fn create_room(request: lk::CreateRoomRequest) -> Result<lk::Room, JoinError> =
             rooms.create_room(request).await;
         /// Rooms of the cluster with these names, or all.
-        fn list_rooms(names: Vec<String>) -> Result<Vec<lk::Room>, Unavailable> = rooms.list_rooms(names).await;
+        fn list_rooms(names: Vec<RoomName>) -> Result<Vec<lk::Room>, Unavailable> = rooms.list_rooms(names).await;
         /// Makes a call of the server API at the host of a room.
-        fn call_room(room: &'a str, call: RoomCall) -> Result<RoomAnswer, Unavailable> = rooms.call(room, call).await;
+        fn call_room(room: &'a RoomName, call: RoomCall) -> Result<RoomAnswer, Unavailable> = rooms.call(room, call).await;
         /// Moves or forwards a participant to another room.
-        fn transfer(from: &'a str, identity: &'a str, to: &'a str, how: Transfer) -> Result<(), TransferError> =
+        fn transfer(from: &'a RoomName, identity: &'a ParticipantIdentity, to: &'a RoomName, how: Transfer) -> Result<(), TransferError> =
             rooms.transfer(from, identity, to, how).await;
         /// Revokes tokens on every node.
         fn revoke_tokens(tokens: Revocation) -> () = rooms.revocations().revoke(vec![tokens]).await;
@@ -170,7 +171,7 @@ room_backend! {
         fn store_file(new: NewFile, body: &'a mut FileBody) -> Result<ChatFile, FileError> =
             rooms.store_file(new, body).await;
         /// Finds a chat file of a room.
-        fn find_file(room: &'a str, id: &'a str) -> Result<Option<ChatFile>, Unavailable> =
+        fn find_file(room: &'a RoomName, id: &'a str) -> Result<Option<ChatFile>, Unavailable> =
             rooms.objects().find_file(room, id).await;
         /// Part of a chat file, from an offset on.
         fn read_file(file: &'a ChatFile, from: u64) -> Option<ObjectPart> = rooms.objects().read_file(file, from).await;
@@ -181,12 +182,12 @@ room_backend! {
         /// Waits until this node knows all withdrawn links.
         fn complete_revocations() -> Result<(), Unavailable> = rooms.revocations().complete().await;
         /// Tells every node the date of a new meeting link.
-        fn note_link(room: &'a str, created_at: i64) -> () =
+        fn note_link(room: &'a RoomName, created_at: i64) -> () =
             rooms.revocations().revoke(vec![Revocation::noting_link(room, created_at)]).await;
         /// Waits until the withdrawn links are stored.
         fn store_withdrawn_links() -> Result<(), Unavailable> = rooms.store_withdrawn_links().await;
         /// Moves the media of a room to another worker.
-        fn relocate(room: &'a str, worker: usize) -> Result<Relocation, RelocateError> =
+        fn relocate(room: &'a RoomName, worker: usize) -> Result<Relocation, RelocateError> =
             rooms.relocate(room, worker).await;
     }
     /// Whether viewers of HLS need no link.
@@ -196,14 +197,14 @@ room_backend! {
     /// The agent service of this node.
     fn agents() -> Option<Agents> = Some(rooms.agents().clone());
     /// Whether a meeting link was withdrawn: this one, or those of its room that were created by that time.
-    fn is_link_withdrawn(room: &str, link: &str, created_at: i64) -> bool =
+    fn is_link_withdrawn(room: &RoomName, link: &str, created_at: i64) -> bool =
         rooms.revocations().withdraws(room, link, created_at);
     /// Whether a token is revoked in this room: its own, or the main room of its breakout room.
-    fn is_token_revoked(room: &str, claims: &Claims) -> bool = rooms.revocations().refuses_in(room, claims);
+    fn is_token_revoked(room: &RoomName, claims: &Claims) -> bool = rooms.revocations().refuses_in(room, claims);
     /// The issue times up to which a room's tokens of the meeting page have ended.
-    fn meeting_dates(room: &str) -> MeetingDates = rooms.revocations().meeting_dates(room);
+    fn meeting_dates(room: &RoomName) -> MeetingDates = rooms.revocations().meeting_dates(room);
     /// Unix time up to which the meeting links of a room are withdrawn; 0 = none.
-    fn links_withdrawn_until(room: &str) -> i64 = rooms.revocations().links_until(room);
+    fn links_withdrawn_until(room: &RoomName) -> i64 = rooms.revocations().links_until(room);
     /// Records an event in this node's journal.
     fn record_event(kind: EventKind, facts: EventFacts) -> () = rooms.journal().record(kind, facts);
 }

@@ -52,7 +52,7 @@ impl Agents {
                 let job_id = job.id.clone();
                 let identity = response.participant_identity.clone();
                 RoomMessage::AcceptJob {
-                    acceptance: JobAcceptance { job_id, worker_id: worker_id.clone(), identity },
+                    acceptance: JobAcceptance { job_id, worker_id: worker_id.clone(), identity: identity.into() },
                     reply,
                 }
             };

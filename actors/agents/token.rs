@@ -24,7 +24,7 @@ pub(crate) fn agent_claims(
 
     Claims {
         iss: worker.api_key.clone(),
-        sub: response.participant_identity.clone(),
+        sub: response.participant_identity.as_str().into(),
         name: response.participant_name.clone(),
         metadata: response.participant_metadata.clone(),
         attributes,
@@ -34,7 +34,7 @@ pub(crate) fn agent_claims(
         exp: now_s + VALID_S,
         video: VideoGrants {
             room_join: true,
-            room: job.room.as_ref().map(|room| room.name.clone()).unwrap_or_default(),
+            room: job.room.as_ref().map(|room| room.name.clone()).unwrap_or_default().into(),
             agent: true,
             can_subscribe: Some(permission.can_subscribe),
             can_publish: Some(permission.can_publish),

@@ -20,6 +20,7 @@ use futures_util::FutureExt;
 use ractor::{Actor, ActorRef, SpawnErr};
 use starling_cluster::member::MemberId;
 use starling_objects::Entry;
+use starling_protocol::RoomName;
 use starling_protocol::livekit::EgressStatus;
 use starling_room_logic::{CallRefusal, Plan, PlanError};
 use starling_rooms::NodeContext;
@@ -37,7 +38,7 @@ use tokio::sync::watch;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EgressFilter {
     /// The room's name; empty = any.
-    pub room: String,
+    pub room: RoomName,
     /// The recording's id; empty = any.
     pub id: String,
     /// Only recordings that have not ended.

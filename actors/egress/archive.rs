@@ -6,6 +6,7 @@ use crate::recording::{Recording, Stage, is_final};
 use crate::service::{EgressService, now_ns};
 use ractor::ActorRef;
 use starling_objects::{EndedRecording, Objects, Person};
+use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit as lk;
 use starling_room_logic::hide_secrets;
 use std::collections::BTreeMap;
@@ -128,7 +129,9 @@ fn describe(recording: Recording, disk: Option<&DiskStore>, transcribes: bool) -
     let mut info = recording.egress;
     hide_secrets(&mut info);
     let participants = disk.and_then(|disk| disk.manifest(&info.egress_id)).into_iter().flat_map(|it| it.participants);
-    let people = participants.flat_map(|it| [Person::with_identity(&it.identity), Person::named(&it.name)]).collect();
+    let people = participants
+        .flat_map(|it| [Person::with_identity(ParticipantIdentity::from_ref(&it.identity)), Person::named(&it.name)])
+        .collect();
     let is_transcribed = transcribes && (is_new_file || now_ns() - info.updated_at < TRANSCRIBED_AGE_NS);
     EndedRecording { info, people, is_new_file, is_kept, is_transcribed }
 }

@@ -95,7 +95,7 @@ impl EgressService {
             return;
         }
 
-        let has_others = !replica_nodes(&self.shared.cluster.view().borrow(), "", &self.shared.me).is_empty();
+        let has_others = !replica_nodes(&self.shared.cluster.view().borrow(), &"".into(), &self.shared.me).is_empty();
         let unreplicated = if has_others { self.state.unreplicated() } else { Vec::new() };
         let disk_store = if !unreplicated.is_empty() && !self.is_replicating { self.disk_store.clone() } else { None };
         let Some(disk_store) = disk_store else { return };

@@ -10,6 +10,7 @@ use crate::stored_here::StoredHere;
 use crate::wire::{EgressAnswer, EgressCall};
 use starling_cluster::member::{MemberId, Role};
 use starling_objects::Unsecured;
+use starling_protocol::RoomName;
 use starling_protocol::livekit as lk;
 use starling_runtime::blob::Blob;
 use starling_runtime::calls::ask;
@@ -45,7 +46,7 @@ impl Egress {
                 continue;
             }
 
-            let mut nodes = replica_nodes(&view, &egress.room_name, &shared.me);
+            let mut nodes = replica_nodes(&view, RoomName::from_ref(&egress.room_name), &shared.me);
             nodes.sort_by_key(|node| holder.as_ref().is_none_or(|holder| holder.node_id != node.node_id));
 
             // A bucket gets everything but the open segment of a remote log by the service's uploads.

@@ -10,6 +10,7 @@ use ractor::ActorRef;
 use starling_cluster::View;
 use starling_cluster::member::{LinkState, Member, MemberId, MemberState, Role};
 use starling_placement::{ranked, standby};
+use starling_protocol::RoomName;
 use starling_protocol::livekit as lk;
 use starling_runtime::blob::Blob;
 use std::collections::BTreeSet;
@@ -28,7 +29,7 @@ pub(crate) fn is_available(member: &Member, roles: &[Role]) -> bool {
 }
 
 /// The nodes that can store replicas of a room's recordings, the best first: the room's standby if it has a recording role.
-pub(crate) fn replica_nodes(view: &View, room: &str, me: &MemberId) -> Vec<MemberId> {
+pub(crate) fn replica_nodes(view: &View, room: &RoomName, me: &MemberId) -> Vec<MemberId> {
     let is_candidate = |member: &Member| member.id != *me && is_available(member, &[Role::Record, Role::Transcode]);
     let mut candidates = ranked(view, room, is_candidate);
     let standby = standby(view, room, me);

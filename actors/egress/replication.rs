@@ -5,6 +5,7 @@ use crate::node_calls::{call_node, is_older};
 use crate::node_selection::replica_nodes;
 use crate::wire::{EgressAnswer, EgressCall};
 use starling_cluster::member::MemberId;
+use starling_protocol::RoomName;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
 use starling_rooms::NodeContext;
@@ -20,7 +21,7 @@ pub(crate) async fn replicate(
     disk_store: &DiskStore,
     egress: &lk::EgressInfo,
 ) -> Option<MemberId> {
-    let nodes = replica_nodes(&shared.cluster.view().borrow(), &egress.room_name, &shared.me);
+    let nodes = replica_nodes(&shared.cluster.view().borrow(), RoomName::from_ref(&egress.room_name), &shared.me);
     for node in nodes {
         if let Some(is_complete) = replicate_to(shared, disk_store, egress, &node, PARTS_MAX).await {
             return is_complete.then_some(node);

@@ -37,8 +37,12 @@ impl EgressService {
         let status = egress.status().as_str_name().trim_start_matches("EGRESS_").to_ascii_lowercase();
         let action = if egress.details == PAUSED { PAUSED.to_owned() } else { status };
         let why = Some(egress.error.clone()).filter(|error| !error.is_empty());
-        let facts =
-            EventFacts { room: Some(egress.room_name.clone()), action: Some(action), why, ..Default::default() };
+        let facts = EventFacts {
+            room: Some(egress.room_name.as_str().into()),
+            action: Some(action),
+            why,
+            ..Default::default()
+        };
         let kind = if is_stream_only(&egress) { EventKind::Stream } else { EventKind::Recording };
         self.shared.journal.record(kind, facts);
 

@@ -7,6 +7,7 @@ use starling_meeting::method::{BreakoutsMethod, InternalMethod, Method};
 use starling_meeting::{BreakoutEffect, Caller};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::participant_info::Kind;
+use starling_protocol::{ParticipantIdentity, RoomName};
 use starling_room_logic::{RoomAnswer, RoomCall};
 use starling_rooms::BreakoutCommand;
 use starling_runtime::blob::Blob;
@@ -37,7 +38,7 @@ async fn perform(rooms: Rooms, BreakoutCommand { main, effect }: BreakoutCommand
             // The locks have to be there before the participants. If the room cannot be created, the move reports that.
             if to > 0
                 && rooms
-                    .create_room(lk::CreateRoomRequest { name: destination.clone(), ..Default::default() })
+                    .create_room(lk::CreateRoomRequest { name: destination.to_string(), ..Default::default() })
                     .await
                     .is_ok()
             {
@@ -53,8 +54,8 @@ async fn perform(rooms: Rooms, BreakoutCommand { main, effect }: BreakoutCommand
             let people = found.unwrap_or_default().participants.into_iter();
             let people = people.filter(|person| ![Kind::Agent as i32, Kind::Egress as i32].contains(&person.kind));
             for person in people {
-                if !rooms.has_place(&main, &person.identity).await {
-                    rooms.move_participants(&from, &main, vec![person.identity]).await;
+                if !rooms.has_place(&main, ParticipantIdentity::from_ref(&person.identity)).await {
+                    rooms.move_participants(&from, &main, vec![person.identity.into()]).await;
                 }
             }
         }
@@ -64,7 +65,7 @@ async fn perform(rooms: Rooms, BreakoutCommand { main, effect }: BreakoutCommand
             if let Some((main, _)) = main_room(&main) {
                 let from = Caller { identity, is_host: true, ..Caller::default() };
                 let body = serde_json::json!(token).to_string().into_bytes().into();
-                rooms.ask_meeting(main, from, InternalMethod::Removed.into(), body).await;
+                rooms.ask_meeting(&main, from, InternalMethod::Removed.into(), body).await;
             }
         }
         BreakoutEffect::HandOver { work } => rooms.hand_over(&main, work).await,
@@ -81,13 +82,13 @@ async fn perform(rooms: Rooms, BreakoutCommand { main, effect }: BreakoutCommand
 
 impl Rooms {
     /// Copies the current rules of a main room to those of its breakout rooms that exist.
-    async fn share_rules(&self, main: &str, numbers: RangeInclusive<usize>) {
+    async fn share_rules(&self, main: &RoomName, numbers: RangeInclusive<usize>) {
         let node = || Caller { is_host: true, ..Caller::default() };
         let Some(rules) = self.ask_meeting(main, node(), InternalMethod::ReadRules.into(), Blob::default()).await
         else {
             return;
         };
-        let names: Vec<String> = numbers.map(|number| room_name(main, number)).collect();
+        let names: Vec<RoomName> = numbers.map(|number| room_name(main, number)).collect();
         join_all(
             names.iter().map(|room| self.ask_meeting(room, node(), InternalMethod::InheritRules.into(), rules.clone())),
         )
@@ -95,18 +96,18 @@ impl Rooms {
     }
 
     /// Copies the work of a breakout room to its main room. Without the acknowledgement, the breakout room retries.
-    async fn hand_over(&self, room: &str, work: Blob) {
-        let from = || Caller { identity: room.into(), is_host: true, ..Caller::default() };
+    async fn hand_over(&self, room: &RoomName, work: Blob) {
+        let from = || Caller { identity: room.as_str().into(), is_host: true, ..Caller::default() };
         if let Some((main, _)) = main_room(room)
-            && let Some(version) = self.ask_meeting(main, from(), InternalMethod::KeepWork.into(), work).await
+            && let Some(version) = self.ask_meeting(&main, from(), InternalMethod::KeepWork.into(), work).await
         {
             self.ask_meeting(room, from(), InternalMethod::WorkKept.into(), version).await;
         }
     }
 
     /// Whether a participant belongs in a breakout room now, or is on the way to one: new rooms may have opened since the call back.
-    async fn has_place(&self, main: &str, identity: &str) -> bool {
-        let from = Caller { identity: identity.into(), ..Caller::default() };
+    async fn has_place(&self, main: &RoomName, identity: &ParticipantIdentity) -> bool {
+        let from = Caller { identity: identity.clone(), ..Caller::default() };
         let state =
             self.ask_meeting(main, from, BreakoutsMethod::State.into(), Blob::default()).await.unwrap_or_default();
         let state: serde_json::Value = serde_json::from_slice(&state.bytes()).unwrap_or_default();
@@ -114,7 +115,7 @@ impl Rooms {
     }
 
     /// The body of a meeting's reply, if the request has succeeded.
-    async fn ask_meeting(&self, room: &str, from: Caller, method: Method, body: Blob) -> Option<Blob> {
+    async fn ask_meeting(&self, room: &RoomName, from: Caller, method: Method, body: Blob) -> Option<Blob> {
         match self.call_or_warn(room, RoomCall::Meeting { from, method, body }).await {
             RoomAnswer::Meeting(reply) if reply.status == 200 => Some(reply.body),
             _ => None,
@@ -122,9 +123,9 @@ impl Rooms {
     }
 
     /// Performs a call that nobody waits for, and logs its failure.
-    async fn call_or_warn(&self, room: &str, call: RoomCall) -> RoomAnswer {
+    async fn call_or_warn(&self, room: &RoomName, call: RoomCall) -> RoomAnswer {
         self.call(room, call).await.unwrap_or_else(|error| {
-            tracing::warn!(room, %error, "a breakout room does not answer");
+            tracing::warn!(room = room.as_str(), %error, "a breakout room does not answer");
             RoomAnswer::Nothing
         })
     }

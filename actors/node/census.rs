@@ -10,8 +10,9 @@ use starling_cluster::limits::SMALL_CLUSTER_MAX;
 use starling_cluster::member::MemberId;
 use starling_cluster::member::{Member, RecordingLoad};
 use starling_media::id::RoomKey;
+use starling_protocol::RoomName;
 use starling_protocol::id::NodeId;
-use starling_protocol::subroom::{is_subroom, public_name, root_of};
+use starling_protocol::subroom::{is_subroom, public_name};
 use starling_runtime::clock;
 use starling_runtime::node_calls::{Answers, call_all, ids};
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,17 +29,17 @@ pub struct ClusterCensus {
     /// Connected participants whose WebSocket is at this node.
     pub participants: BTreeSet<ParticipantKey>,
     /// Names of rooms that more than one node serves.
-    pub duplicate_rooms: BTreeSet<String>,
+    pub duplicate_rooms: BTreeSet<RoomName>,
     /// Living members that did not answer.
     pub missing_nodes: Vec<NodeId>,
     /// Rooms of the nodes that answered; `None` if all nodes were asked.
-    pub only_rooms: Option<BTreeSet<String>>,
+    pub only_rooms: Option<BTreeSet<RoomName>>,
 }
 
 impl ClusterCensus {
     fn of(answers: Answers<Census>, is_partial: bool) -> Self {
         let mut expected = Self::default();
-        let mut served = BTreeMap::<String, usize>::new();
+        let mut served = BTreeMap::<RoomName, usize>::new();
         let mut roots = BTreeSet::new();
         expected.missing_nodes.extend(answers.silent.into_iter().map(|node| node.node_id));
 
@@ -46,7 +47,7 @@ impl ClusterCensus {
             expected.participants.extend(census.participants);
             roots.extend(census.roots);
             for room in census.rooms {
-                roots.extend(root_of(&room).map(str::to_owned));
+                roots.extend(room.root());
                 *served.entry(room).or_default() += 1;
             }
         }
@@ -163,9 +164,7 @@ impl Rooms {
             let there = room.participants.into_iter().filter(|participant| {
                 participant.connected && participant.signal_node == *signal_node && !is_forwarded(&participant.sid)
             });
-            census
-                .participants
-                .extend(there.map(|participant| (public_name(&room.name).to_owned(), participant.identity)));
+            census.participants.extend(there.map(|participant| (room.name.public(), participant.identity)));
             names.push(room.name);
         }
 
@@ -176,7 +175,7 @@ impl Rooms {
     }
 
     /// Removes the subrooms from a list for a node that does not run them, and would take them for rooms.
-    pub(crate) fn listed_for<T>(&self, asker: &NodeId, mut rooms: Vec<T>, name: impl Fn(&T) -> &String) -> Vec<T> {
+    pub(crate) fn listed_for<T>(&self, asker: &NodeId, mut rooms: Vec<T>, name: impl Fn(&T) -> &RoomName) -> Vec<T> {
         if !self.view().borrow().members.get(asker).is_some_and(Member::runs_subrooms) {
             rooms.retain(|room| !is_subroom(name(room)));
         }
@@ -243,9 +242,9 @@ mod tests {
     #[test]
     fn partial_census_skips_rooms_with_subrooms_but_finds_their_duplicates() {
         let subroom = "talk~SR_000000000001";
-        let names = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect::<BTreeSet<_>>();
+        let names = |names: &[&str]| names.iter().map(|&name| RoomName::from(name)).collect::<BTreeSet<_>>();
         let census = |node: &str, rooms: &[&str], roots: &[&str]| {
-            let participants = rooms.iter().map(|room| (public_name(room).to_owned(), "ada".to_owned())).collect();
+            let participants = rooms.iter().map(|room| (RoomName::from(*room).public(), "ada".into())).collect();
             let census = Census { rooms: names(rooms), roots: names(roots), participants };
             (NodeId::try_from(node.to_owned()).expect("node id"), Some(census))
         };
@@ -261,9 +260,9 @@ mod tests {
     fn cluster_census_merges_answers_and_names_silent_nodes() {
         let node = |name: &str| NodeId::try_from(name.to_owned()).expect("node id");
         let census = |rooms: &[&str], participants: &[(&str, &str)]| {
-            let participants = participants.iter().map(|(room, who)| ((*room).to_owned(), (*who).to_owned()));
+            let participants = participants.iter().map(|(room, who)| ((*room).into(), (*who).into()));
             Some(Census {
-                rooms: rooms.iter().map(|room| (*room).to_owned()).collect(),
+                rooms: rooms.iter().map(|&room| room.into()).collect(),
                 participants: participants.collect(),
                 ..Census::default()
             })
@@ -278,6 +277,6 @@ mod tests {
         let expected = ClusterCensus::of(split(&answers), false);
         let participants: Vec<&str> = expected.participants.iter().map(|(_, who)| who.as_str()).collect();
         assert_eq!((participants, expected.missing_nodes), (vec!["ada", "bob"], vec![node("b")]));
-        assert_eq!(expected.duplicate_rooms, BTreeSet::from(["r".to_owned()]));
+        assert_eq!(expected.duplicate_rooms, BTreeSet::from(["r".into()]));
     }
 }

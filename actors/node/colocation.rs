@@ -4,6 +4,7 @@ use crate::rooms::Rooms;
 use parking_lot::Mutex;
 use ractor::ActorRef;
 use starling_media::id::RoomKey;
+use starling_protocol::RoomName;
 use starling_room_logic::{ForwardMessage, RoomInput};
 use starling_rooms::{RoomMessage, WantedRoom};
 use std::collections::BTreeSet;
@@ -23,7 +24,7 @@ const SERVED_PAUSE: Duration = Duration::from_millis(50);
 /// Runs as long as the node.
 pub(crate) async fn run(rooms: Rooms) {
     let mut wanted = rooms.context().wanted_rooms.subscribe();
-    let moving: Arc<Mutex<BTreeSet<String>>> = Arc::default();
+    let moving: Arc<Mutex<BTreeSet<RoomName>>> = Arc::default();
     loop {
         let wanted = match wanted.recv().await {
             Ok(wanted) => wanted,
@@ -58,13 +59,16 @@ async fn bring(rooms: &Rooms, wanted: &WantedRoom) {
                 return;
             }
             Err(error) => {
-                tracing::debug!(room = wanted.room, %error, "a room could not move to the participants that it receives");
+                tracing::debug!(room = wanted.room.as_str(), %error, "a room could not move to the participants that it receives");
                 tokio::time::sleep(ATTEMPT_PAUSE * attempt).await;
             }
         }
     }
 
-    tracing::warn!(room = wanted.room, "the room could not move here, so that participants are not forwarded to it");
+    tracing::warn!(
+        room = wanted.room.as_str(),
+        "the room could not move here, so that participants are not forwarded to it"
+    );
 }
 
 /// The room that forwards participants; `None` if it has ended or moved away. A room that moves here already forwards a moment

@@ -4,6 +4,7 @@ use crate::relay::{JoinRoute, JoinStep, RetryReason};
 use crate::rooms::Rooms;
 use starling_cluster::member::MemberId;
 use starling_placement::{Located, RoomHints};
+use starling_protocol::RoomName;
 use starling_room_logic::{Join, JoinError};
 use std::time::Duration;
 
@@ -40,7 +41,7 @@ impl HostSearch {
     pub(crate) async fn next(
         &self,
         rooms: &Rooms,
-        room: &str,
+        room: &RoomName,
         hints: &RoomHints,
         mut create: bool,
     ) -> Result<Located, JoinError> {

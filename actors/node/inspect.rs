@@ -3,6 +3,7 @@
 use crate::node_report::{ActorCount, ActorEntry, answer_ms};
 use crate::relay::operator_call::NodeAnswer;
 use crate::rooms::Rooms;
+use starling_protocol::RoomName;
 use starling_runtime::inspection::InspectedActor;
 use starling_runtime::mailbox::depth;
 use std::sync::atomic::Ordering;
@@ -46,10 +47,10 @@ impl Rooms {
     }
 
     async fn all_actors(&self) -> Vec<(ActorEntry, InspectedActor)> {
-        let entry_of = |kind: &str, name: String, room: Option<String>, actor: InspectedActor| {
+        let entry_of = |kind: &str, name: String, room: Option<RoomName>, actor: InspectedActor| {
             let id = actor.id().to_string();
             let waiting = depth(actor.id());
-            (ActorEntry { id, kind: kind.into(), name, room, waiting }, actor)
+            (ActorEntry { id, kind: kind.into(), name: name.into(), room, waiting }, actor)
         };
 
         let of_rooms = self.actors.inspect().into_iter();

@@ -6,6 +6,7 @@ use crate::rooms::Rooms;
 use starling_placement::RoomHints;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::participant_info::Kind;
+use starling_protocol::{ParticipantIdentity, RoomName};
 use starling_room_logic::{CallRefusal, JoinError, RoomAnswer, RoomCall};
 use starling_runtime::blob::Blob;
 use starling_runtime::calls::Unavailable;
@@ -40,11 +41,13 @@ pub enum TransferError {
 
 impl Rooms {
     /// Moves participants to another room of their meeting, which is created if it does not exist. Those who have left are skipped.
-    pub(crate) async fn move_participants(&self, from: &str, to: &str, identities: Vec<String>) {
+    pub(crate) async fn move_participants(&self, from: &RoomName, to: &RoomName, identities: Vec<ParticipantIdentity>) {
         for identity in identities {
             match self.transfer(from, &identity, to, Transfer::MoveInMeeting).await {
                 Ok(()) | Err(TransferError::NoParticipant) => {}
-                Err(error) => tracing::warn!(room = to, identity, %error, "a participant cannot move to this room"),
+                Err(error) => {
+                    tracing::warn!(room = to.as_str(), identity = identity.as_str(), %error, "a participant cannot move to this room")
+                }
             }
         }
     }
@@ -53,11 +56,17 @@ impl Rooms {
     ///
     /// # Errors
     /// [`TransferError`]. The participant stays where it is, unless its room did not answer.
-    pub async fn transfer(&self, from: &str, identity: &str, to: &str, how: Transfer) -> Result<(), TransferError> {
+    pub async fn transfer(
+        &self,
+        from: &RoomName,
+        identity: &ParticipantIdentity,
+        to: &RoomName,
+        how: Transfer,
+    ) -> Result<(), TransferError> {
         let identity = identity.to_owned();
         let found = self.call(from, RoomCall::Participant { identity: identity.clone() }).await?;
         let participant: lk::ParticipantInfo = found.message().ok_or(TransferError::NoParticipant)?;
-        let create = || self.create_room(lk::CreateRoomRequest { name: to.into(), ..Default::default() });
+        let create = || self.create_room(lk::CreateRoomRequest { name: to.to_string(), ..Default::default() });
         let destination = self.place_if_needed(to, how != Transfer::Forward, create).await?;
         let takes_place = how != Transfer::Forward && !matches!(participant.kind(), Kind::Agent | Kind::Egress);
         let moved = (how != Transfer::Forward).then(|| Blob::of(&participant));
@@ -66,7 +75,9 @@ impl Rooms {
             reserved => reserved?,
         };
         let call = match how {
-            Transfer::Forward => RoomCall::ForwardParticipant { identity: identity.clone(), room: destination.name },
+            Transfer::Forward => {
+                RoomCall::ForwardParticipant { identity: identity.clone(), room: destination.name.into() }
+            }
             _ => RoomCall::MoveParticipant { identity: identity.clone(), room: Blob::of(&destination) },
         };
 
@@ -88,12 +99,12 @@ impl Rooms {
     async fn reserve(
         &self,
         room: &lk::Room,
-        identity: &str,
+        identity: &ParticipantIdentity,
         takes_place: bool,
         participant: Option<Blob>,
     ) -> Result<bool, TransferError> {
-        let reserve = RoomCall::Reserve { identity: identity.into(), takes_place, participant };
-        match self.route_call(&room.name, reserve, &RoomHints::default()).await {
+        let reserve = RoomCall::Reserve { identity: identity.clone(), takes_place, participant };
+        match self.route_call(RoomName::from_ref(&room.name), reserve, &RoomHints::default()).await {
             Ok(RoomAnswer::Refused(refusal)) => Err(refusal.into()),
             Ok(RoomAnswer::Nothing) => Err(Unavailable::new("the destination room has just ended").into()),
             Ok(_) => Ok(true),
@@ -101,7 +112,9 @@ impl Rooms {
                 if room.max_participants > 0 && room.num_participants >= room.max_participants {
                     return Err(CallRefusal::Full.into());
                 }
-                let known = self.call(&room.name, RoomCall::Participant { identity: identity.into() }).await?;
+                let known = self
+                    .call(RoomName::from_ref(&room.name), RoomCall::Participant { identity: identity.clone() })
+                    .await?;
                 if known.is_done() { Err(CallRefusal::IdentityTaken.into()) } else { Ok(false) }
             }
             Err(failure) => Err(Unavailable::from(failure).into()),

@@ -1,24 +1,25 @@
 //! State of one node for operators and other nodes: participants and actors.
 
 use serde::{Deserialize, Serialize};
+use starling_protocol::{ParticipantIdentity, RoomName};
 use starling_runtime::clock;
 use starling_runtime::inspection::InspectedActor;
 use std::collections::BTreeSet;
 
 /// Room name and identity of a participant.
-pub type ParticipantKey = (String, String);
+pub type ParticipantKey = (RoomName, ParticipantIdentity);
 
 /// Rooms of one node, for the audit of another node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Census {
     /// Names of the rooms.
-    pub rooms: BTreeSet<String>,
+    pub rooms: BTreeSet<RoomName>,
     /// Connected participants whose WebSocket is at the auditing node.
     #[serde(rename = "people")]
     pub participants: BTreeSet<ParticipantKey>,
     /// Names of the rooms that have subrooms.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub roots: BTreeSet<String>,
+    pub roots: BTreeSet<RoomName>,
 }
 
 /// Summary of the actors of one kind on a node.
@@ -46,9 +47,9 @@ pub struct ActorEntry {
     /// Kind of the actor, as in [`ActorCount::kind`].
     pub kind: String,
     /// Name of a room, identity of a participant, id of a recording; otherwise the kind.
-    pub name: String,
+    pub name: RoomName,
     /// Room of a participant.
-    pub room: Option<String>,
+    pub room: Option<RoomName>,
     /// Messages in the actor's mailbox.
     pub waiting: usize,
 }

@@ -5,6 +5,7 @@ use crate::relay::operator_call::{ForgetOutcome, NodeAnswer, NodeCall, OperatorE
 use crate::rooms::Rooms;
 use starling_cluster::member::{Load, Member, MemberId};
 use starling_placement::MoveRefusal;
+use starling_protocol::RoomName;
 use starling_protocol::id::NodeId;
 use starling_rooms::PlacementMessage;
 use starling_runtime::calls::ask_within;
@@ -40,7 +41,7 @@ impl Rooms {
     ///
     /// # Errors
     /// [`OperatorError`] if the node is unknown or the room cannot be moved.
-    pub async fn move_room(&self, room: &str, to: Option<&str>) -> Result<MovedRoom, OperatorError> {
+    pub async fn move_room(&self, room: &RoomName, to: Option<&str>) -> Result<MovedRoom, OperatorError> {
         let to = to.map(|node| self.living_member(node)).transpose()?;
         let room = room.to_owned();
         let moved = |reply| PlacementMessage::Move { room, to, reply };
@@ -70,7 +71,7 @@ impl Rooms {
             }
             NodeCall::Preview => return NodeAnswer::Preview(self.drain_preview().await),
             NodeCall::Events { after, room } => {
-                return NodeAnswer::Events(self.journal().after(after, room.as_deref()));
+                return NodeAnswer::Events(self.journal().after(after, room.as_ref()));
             }
             NodeCall::Actors { search } => return self.list_actors(&search).await,
             NodeCall::Actor { id } => return NodeAnswer::Actor(self.actor_state(&id).await),

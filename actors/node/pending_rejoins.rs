@@ -64,7 +64,7 @@ mod tests {
     use super::*;
 
     fn participant(identity: &str) -> ParticipantKey {
-        ("room".to_owned(), identity.to_owned())
+        ("room".into(), identity.into())
     }
 
     #[test]

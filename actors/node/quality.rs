@@ -2,12 +2,13 @@
 
 use crate::rooms::Rooms;
 use starling_media::command::PeerSnapshot;
+use starling_protocol::RoomName;
 use starling_room_logic::ParticipantQuality;
 use std::collections::BTreeMap;
 
 impl Rooms {
     /// Media quality of the participants of a room on this node; `None` if there is no such room.
-    pub async fn local_room_quality(&self, room: &str) -> Option<Vec<ParticipantQuality>> {
+    pub async fn local_room_quality(&self, room: &RoomName) -> Option<Vec<ParticipantQuality>> {
         let context = self.context();
         let actor = self.room(room).await?;
         let key =

@@ -3,6 +3,7 @@
 use crate::room_lists::in_time;
 use crate::rooms::Rooms;
 use starling_egress::{EgressError, EgressFilter, PAUSED};
+use starling_protocol::RoomName;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
 use starling_room_logic::{
@@ -41,7 +42,7 @@ impl Rooms {
         }
 
         self.egress().check_destinations(&plan).await?;
-        let info = lk::EgressInfo { room_name: plan.room.clone(), request: Some(request), ..Default::default() };
+        let info = lk::EgressInfo { room_name: plan.room.to_string(), request: Some(request), ..Default::default() };
         let recorded = self.call(&plan.room, RoomCall::Record { info: Blob::of(&info), reuse }).await?;
         if matches!(recorded, RoomAnswer::Refused(_)) {
             return Err(EgressError::TooMany);
@@ -99,7 +100,10 @@ impl Rooms {
         }
 
         let is_stop = control == RecordingControl::Stop;
-        match self.call(&info.room_name, RoomCall::OrderRecording { id: id.into(), order: control }).await? {
+        match self
+            .call(RoomName::from_ref(&info.room_name), RoomCall::OrderRecording { id: id.into(), order: control })
+            .await?
+        {
             RoomAnswer::Nothing | RoomAnswer::Refused(CallRefusal::NoRoom) => Err(EgressError::Unknown),
             RoomAnswer::Refused(refusal) => Err(EgressError::Refused(refusal)),
             _ => {

@@ -8,8 +8,9 @@ use starling_cluster::member::MemberId;
 use starling_meeting::breakouts::main_room;
 use starling_placement::{Located, RoomHints};
 use starling_protocol::livekit as lk;
-use starling_protocol::subroom::{public_name, root_of};
+use starling_protocol::subroom::root_of;
 use starling_protocol::token::Claims;
+use starling_protocol::{ParticipantIdentity, RoomName};
 use starling_revocation::Revocation;
 use starling_room_logic::{
     Attempt, CallEvent, CallRefusal, CallRoute, CallStep, HostReply, JoinError, RoomAnswer, RoomCall,
@@ -54,14 +55,14 @@ impl Rooms {
     ///
     /// # Errors
     /// [`Unavailable`] if the room does not answer within [`REQUEST_WAIT_MAX`].
-    pub async fn call(&self, room: &str, call: RoomCall) -> Result<RoomAnswer, Unavailable> {
+    pub async fn call(&self, room: &RoomName, call: RoomCall) -> Result<RoomAnswer, Unavailable> {
         Ok(self.route_call(room, call, &RoomHints::default()).await?)
     }
 
     /// Like [`Rooms::call`]. Placement uses `hints` if the call creates the room.
     pub(crate) async fn route_call(
         &self,
-        room: &str,
+        room: &RoomName,
         call: RoomCall,
         hints: &RoomHints,
     ) -> Result<RoomAnswer, CallFailure> {
@@ -75,7 +76,7 @@ impl Rooms {
     /// Like [`Rooms::route_call`], also for a subroom.
     pub(crate) async fn call_part(
         &self,
-        room: &str,
+        room: &RoomName,
         call: RoomCall,
         hints: &RoomHints,
     ) -> Result<RoomAnswer, CallFailure> {
@@ -85,7 +86,7 @@ impl Rooms {
     pub(crate) async fn follow_route(
         &self,
         mut route: CallRoute,
-        room: &str,
+        room: &RoomName,
         call: RoomCall,
         hints: &RoomHints,
     ) -> Result<RoomAnswer, CallFailure> {
@@ -118,13 +119,13 @@ impl Rooms {
 
         let result = timeout_at(deadline, steps).await;
         let result = result.unwrap_or_else(|_| Err(CallFailure::Unavailable(CallRoute::timed_out())));
-        result.inspect_err(|error| tracing::info!(room, %error, "a call for a room has no answer"))
+        result.inspect_err(|error| tracing::info!(room = room.as_str(), %error, "a call for a room has no answer"))
     }
 
     async fn send(
         &self,
         host: &MemberId,
-        room: &str,
+        room: &RoomName,
         mut call: RoomCall,
         attempt: Attempt,
     ) -> Result<CallEvent, CallFailure> {
@@ -139,7 +140,7 @@ impl Rooms {
     }
 
     /// Performs a call for a room of this node. Like a join, it waits while the room starts or is frozen.
-    pub(crate) async fn perform_attempt(&self, room: &str, call: RoomCall, attempt: Attempt) -> HostReply {
+    pub(crate) async fn perform_attempt(&self, room: &RoomName, call: RoomCall, attempt: Attempt) -> HostReply {
         if self.may_be_replaced(room).await {
             return HostReply::NotHere;
         }
@@ -151,13 +152,13 @@ impl Rooms {
     }
 
     /// After a stall, a room of this node counts only if all other nodes confirm that they do not host it.
-    async fn may_be_replaced(&self, room: &str) -> bool {
+    async fn may_be_replaced(&self, room: &RoomName) -> bool {
         let me = &self.context().me;
         self.stalls.beat(clock::now())
             && !self.survey(Some(room)).await.is_some_and(|survey| survey.has_no_other_host(room, me))
     }
 
-    async fn ask_hosted_room(&self, room: &str, call: RoomCall, attempt: Attempt) -> HostReply {
+    async fn ask_hosted_room(&self, room: &RoomName, call: RoomCall, attempt: Attempt) -> HostReply {
         let actor = match self.hosted_room(room, attempt.epoch.clone()).await {
             Ok(actor) => actor,
             Err(RetryReason::Moved(Located { host, epoch })) => return HostReply::Moved { host, epoch },
@@ -186,7 +187,7 @@ impl Rooms {
             | RoomCall::Delete
             | RoomCall::Close
             | RoomCall::MoveParticipant { .. } => {
-                if let Some(reply) = self.apply_revocations(&actor, public_name(room), &call).await {
+                if let Some(reply) = self.apply_revocations(&actor, &room.public(), &call).await {
                     return reply;
                 }
             }
@@ -207,7 +208,7 @@ impl Rooms {
     }
 
     /// Waits until the directory node has forgotten a closed room, which it would start again if this node died.
-    async fn await_unregistered(&self, room: &str, closed: &ActorRef<RoomMessage>) {
+    async fn await_unregistered(&self, room: &RoomName, closed: &ActorRef<RoomMessage>) {
         let context = self.context();
         let is_reopened = || context.served.get(room).is_some_and(|actor| actor.get_id() != closed.get_id());
         while !is_reopened()
@@ -219,7 +220,12 @@ impl Rooms {
 
     /// Revokes the tokens of participants before a call removes them, so that they cannot return with them. Refuses a move to a room in
     /// which the participant's token is revoked. Returns the reply if the call must not reach the room.
-    async fn apply_revocations(&self, actor: &ActorRef<RoomMessage>, room: &str, call: &RoomCall) -> Option<HostReply> {
+    async fn apply_revocations(
+        &self,
+        actor: &ActorRef<RoomMessage>,
+        room: &RoomName,
+        call: &RoomCall,
+    ) -> Option<HostReply> {
         let identity = match call {
             RoomCall::RemoveParticipant { identity } | RoomCall::MoveParticipant { identity, .. } => {
                 Some(identity.clone())
@@ -232,7 +238,7 @@ impl Rooms {
 
         if let RoomCall::MoveParticipant { room: destination, .. } = call {
             let (_, mut claims) = tokens.pop()?;
-            claims.video.room = destination.read::<lk::Room>().ok()?.name;
+            claims.video.room = destination.read::<lk::Room>().ok()?.name.into();
             let refusal = RoomAnswer::Refused(CallRefusal::TokenRevoked);
             return self.revocations().refuses(&claims).then_some(HostReply::Answered(refusal));
         }
@@ -247,8 +253,9 @@ impl Rooms {
         if !matches!(call, RoomCall::Close) {
             let of_all = matches!(call, RoomCall::Delete).then(|| Revocation::of_all(room, now_s));
             tokens.retain(|(_, claims)| of_all.as_ref().is_none_or(|all| !all.refuses(claims)));
-            let of_sessions =
-                tokens.iter().map(|(identity, claims)| Revocation::of_session(room, identity, claims, now_s));
+            let of_sessions = tokens.iter().map(|(identity, claims)| {
+                Revocation::of_session(room, ParticipantIdentity::from_ref(identity), claims, now_s)
+            });
             revocations.extend(of_sessions.chain(of_all));
         }
 
@@ -259,7 +266,7 @@ impl Rooms {
     }
 
     /// Performs the call of a node that neither repeats calls nor reads other failures than `Nothing`.
-    pub(crate) async fn call_for_older_node(&self, room: &str, call: RoomCall) -> RoomAnswer {
+    pub(crate) async fn call_for_older_node(&self, room: &RoomName, call: RoomCall) -> RoomAnswer {
         match self.call(room, call).await {
             Ok(RoomAnswer::Refused(_)) | Err(_) => RoomAnswer::Nothing,
             Ok(answer) => answer,
@@ -269,7 +276,7 @@ impl Rooms {
 
 /// The revocation that ends the roles in a closing room, if people have joined it from the meeting page. A breakout room closes while
 /// its meeting goes on.
-fn end_of_meeting<'a>(room: &str, tokens: impl Iterator<Item = &'a Claims>, now_ms: i64) -> Option<Revocation> {
+fn end_of_meeting<'a>(room: &RoomName, tokens: impl Iterator<Item = &'a Claims>, now_ms: i64) -> Option<Revocation> {
     if main_room(room).is_some() {
         return None;
     }

@@ -6,6 +6,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use starling_cluster::member::LinkState;
 use starling_cluster::member::MemberId;
 use starling_placement::RoomHints;
+use starling_protocol::RoomName;
 use starling_protocol::livekit as lk;
 use starling_room_logic::{RoomCall, RoomsSnapshot, Survey};
 use starling_runtime::calls::{REQUEST_WAIT_MAX, Unavailable};
@@ -27,7 +28,7 @@ impl Rooms {
     ///
     /// # Errors
     /// [`Unavailable`] if a room could be missing from the list.
-    pub async fn list_rooms(&self, names: Vec<String>) -> Result<Vec<lk::Room>, Unavailable> {
+    pub async fn list_rooms(&self, names: Vec<RoomName>) -> Result<Vec<lk::Room>, Unavailable> {
         in_time(async {
             let is_long = names.len() > NAMES_LOCATED_MAX;
             let mut names = if names.is_empty() { Vec::from_iter(self.complete_survey().await.names()) } else { names };
@@ -71,14 +72,14 @@ impl Rooms {
     }
 
     /// Whether one of these rooms and subrooms exists. Each of those is running when it has answered.
-    async fn any_part_answers(&self, names: BTreeSet<String>) -> Result<bool, Unavailable> {
-        let read = |name: String| async move { self.call_part(&name, RoomCall::Room, &RoomHints::default()).await };
+    async fn any_part_answers(&self, names: BTreeSet<RoomName>) -> Result<bool, Unavailable> {
+        let read = |name: RoomName| async move { self.call_part(&name, RoomCall::Room, &RoomHints::default()).await };
         let answers = stream::iter(names).map(read).buffered(ROOMS_READ_AT_ONCE);
         Ok(answers.try_fold(false, |any, answer| std::future::ready(Ok(any || answer.is_done()))).await?)
     }
 
     /// Reads those of the rooms that exist. Each of them is running when it has answered.
-    pub(crate) async fn read_rooms(&self, names: Vec<String>) -> Result<Vec<lk::Room>, Unavailable> {
+    pub(crate) async fn read_rooms(&self, names: Vec<RoomName>) -> Result<Vec<lk::Room>, Unavailable> {
         let read = stream::iter(names).map(|name| async move { self.call(&name, RoomCall::Room).await });
         read.buffered(ROOMS_READ_AT_ONCE)
             .try_filter_map(|answer| std::future::ready(Ok(answer.message())))
@@ -97,9 +98,9 @@ impl Rooms {
     }
 
     /// Asks all living nodes for one room or for all; `None` if too few answer.
-    pub(crate) async fn survey(&self, name: Option<&str>) -> Option<Survey> {
+    pub(crate) async fn survey(&self, name: Option<&RoomName>) -> Option<Survey> {
         let mut view = Arc::clone(&self.view().borrow());
-        let is_subroom = name.is_some_and(starling_protocol::subroom::is_subroom);
+        let is_subroom = name.is_some_and(|name| starling_protocol::subroom::is_subroom(name));
         if is_subroom {
             // A member without metadata stays, and counts as silent.
             Arc::make_mut(&mut view).members.retain(|_, member| !member.predates_subrooms());
@@ -107,8 +108,8 @@ impl Rooms {
 
         let asked = ids(view.living().filter(|member| !is_subroom || member.runs_subrooms()));
         let ask = async |node: &MemberId| match view.alive(node)?.link {
-            LinkState::Own => self.actors.held_rooms(name.map(str::to_owned)).await,
-            LinkState::Up => relay::held_rooms(&*self.context().cluster, node, name.map(str::to_owned)).await,
+            LinkState::Own => self.actors.held_rooms(name.cloned()).await,
+            LinkState::Up => relay::held_rooms(&*self.context().cluster, node, name.cloned()).await,
             LinkState::Down | LinkState::Closed | LinkState::Silent | LinkState::Unresponsive => None,
         };
         Survey::of(&view, call_all(&asked, &ask).await.answered.into_iter().collect())

@@ -20,6 +20,7 @@ use starling_media::command::MediaEvent;
 use starling_media::worker::{MediaPlane, Relocation};
 use starling_objects::{Objects, RunningRooms};
 use starling_placement::{AttachRefusal, Epoch, Input, LocateError, Located, RoomHints};
+use starling_protocol::RoomName;
 use starling_protocol::id::NodeId;
 use starling_revocation::Revocations;
 use starling_room_logic::{JoinError, RoomSettings, RoomsSnapshot};
@@ -140,7 +141,7 @@ impl Rooms {
     /// Actor of a room that placement has assigned to this node. Waits until the room has started.
     pub(crate) async fn hosted_room(
         &self,
-        name: &str,
+        name: &RoomName,
         epoch: Option<Epoch>,
     ) -> Result<ActorRef<RoomMessage>, RetryReason> {
         let room = name.to_owned();
@@ -220,7 +221,7 @@ impl Rooms {
     ///
     /// # Errors
     /// [`RelocateError`] if the room or worker does not exist, or the worker's queue is full.
-    pub async fn relocate(&self, name: &str, worker: usize) -> Result<Relocation, RelocateError> {
+    pub async fn relocate(&self, name: &RoomName, worker: usize) -> Result<Relocation, RelocateError> {
         if worker >= self.actors.context.media.worker_count() {
             return Err(RelocateError::NoWorker { worker });
         }
@@ -229,7 +230,7 @@ impl Rooms {
     }
 
     /// Makes the actor of a room panic; does nothing without `test_faults`.
-    pub async fn crash_room(&self, name: &str) {
+    pub async fn crash_room(&self, name: &RoomName) {
         if let Some(room) = self.room(name).await {
             // Sending fails only if the actor has ended already.
             let _ = room.cast(RoomMessage::Crash);
@@ -237,7 +238,7 @@ impl Rooms {
     }
 
     /// Actor of a room on this node.
-    pub async fn room(&self, name: &str) -> Option<ActorRef<RoomMessage>> {
+    pub async fn room(&self, name: &RoomName) -> Option<ActorRef<RoomMessage>> {
         let name = name.to_owned();
         ask(&self.actors.supervisor, |reply| SupervisorMessage::Room { name, reply }).await.flatten()
     }
@@ -283,7 +284,7 @@ impl Rooms {
     }
 
     /// Finds the host of a room after `failed_host` did not answer.
-    pub async fn locate_without(&self, room: &str, failed_host: &MemberId) -> Option<Located> {
+    pub async fn locate_without(&self, room: &RoomName, failed_host: &MemberId) -> Option<Located> {
         let room = room.to_owned();
         let hints = RoomHints::default();
         let failed_host = Some(failed_host.clone());
@@ -313,7 +314,7 @@ impl Rooms {
     /// Finds the host of a room. If there is none and `create` is set, placement assigns the room to a node.
     pub(crate) async fn locate_room(
         &self,
-        room: &str,
+        room: &RoomName,
         hints: RoomHints,
         create: bool,
         failed_host: Option<MemberId>,
@@ -367,7 +368,7 @@ async fn maintain_storage(objects: Arc<Objects>, node: NodeId, rooms: Arc<SetOnc
     let started = Arc::clone(&rooms);
     let logs = async {
         let rooms = started.wait().await;
-        let recovery = room_logs::recover(rooms.context(), |name| rooms.list_rooms(vec![name])).await;
+        let recovery = room_logs::recover(rooms.context(), |name| rooms.list_rooms(vec![name.into()])).await;
         let recovery = async {
             recovery.await;
             // The cell is empty: it is set only here.

@@ -5,6 +5,7 @@ use crate::room_calls::CallFailure;
 use crate::rooms::Rooms;
 use starling_placement::{Epoch, RoomHints};
 use starling_protocol::livekit as lk;
+use starling_protocol::{ParticipantIdentity, RoomName};
 use starling_room_logic::{JoinError, RoomCall, RoomSettings};
 use starling_runtime::blob::Blob;
 use starling_runtime::calls::Unavailable;
@@ -25,7 +26,7 @@ impl Rooms {
         let epoch = Epoch { counter: 0, decider: self.context().me.clone() };
         let call = RoomCall::Create { request: Blob::of(&request), epoch };
         let unavailable = |reason: String| JoinError::Unavailable { reason: reason.into() };
-        match self.route_call(&request.name, call, &hints).await {
+        match self.route_call(RoomName::from_ref(&request.name), call, &hints).await {
             Ok(answer) => answer.message().ok_or_else(|| unavailable("the room did not start".into())),
             Err(CallFailure::Placement(error)) => Err(error),
             Err(failure) => Err(unavailable(Unavailable::from(failure).reason)),
@@ -36,7 +37,11 @@ impl Rooms {
     ///
     /// # Errors
     /// [`Unavailable`] if the room does not answer.
-    pub async fn remove_participant(&self, room: &str, identity: &str) -> Result<bool, Unavailable> {
+    pub async fn remove_participant(
+        &self,
+        room: &RoomName,
+        identity: &ParticipantIdentity,
+    ) -> Result<bool, Unavailable> {
         Ok(self.call(room, RoomCall::RemoveParticipant { identity: identity.to_owned() }).await?.is_done())
     }
 
@@ -44,7 +49,7 @@ impl Rooms {
     ///
     /// # Errors
     /// [`Unavailable`] if the room does not answer.
-    pub async fn delete_room(&self, room: &str) -> Result<bool, Unavailable> {
+    pub async fn delete_room(&self, room: &RoomName) -> Result<bool, Unavailable> {
         Ok(self.call(room, RoomCall::Delete).await?.is_done())
     }
 

@@ -4,6 +4,7 @@
 use crate::joins::OpenError;
 use crate::relay::{self, RetryReason};
 use crate::rooms::Rooms;
+use starling_protocol::RoomName;
 use starling_protocol::id::NodeId;
 use starling_rooms::{CheckpointStep, RoomMessage, Session, Successor, SuccessorAnswer};
 use starling_runtime::calls::ask_within;
@@ -56,7 +57,13 @@ impl Rooms {
     }
 
     /// Attaches a WebSocket at `signal_node` to a migrated or detached session of this node.
-    pub async fn attach_websocket(&self, room: &str, sid: &str, ticket: u64, signal_node: NodeId) -> Option<Session> {
+    pub async fn attach_websocket(
+        &self,
+        room: &RoomName,
+        sid: &str,
+        ticket: u64,
+        signal_node: NodeId,
+    ) -> Option<Session> {
         let room = self.context().served.get(room).map(|entry| entry.clone())?;
         let sid = sid.to_owned();
         ask_within(&room, ATTACH_TIMEOUT, |reply| RoomMessage::AttachWebSocket { sid, ticket, signal_node, reply })
@@ -65,7 +72,7 @@ impl Rooms {
     }
 
     /// Finds the session of a client whose host is lost, if it continues at this node.
-    pub async fn find_successor(&self, room: &str, sid: String) -> SuccessorAnswer {
+    pub async fn find_successor(&self, room: &RoomName, sid: String) -> SuccessorAnswer {
         let Some(room) = self.context().served.get(room).map(|entry| entry.clone()) else {
             return SuccessorAnswer::Wait;
         };

@@ -4,6 +4,7 @@ use crate::rooms::Rooms;
 use futures_util::future::join_all;
 use ractor::ActorRef;
 use starling_placement::RoomHints;
+use starling_protocol::RoomName;
 use starling_room_logic::{Attempt, CallRefusal, CallRoute, HostReply, Join, JoinError, RoomAnswer, RoomCall, Ticket};
 use starling_rooms::{Opened, RoomMessage, Session};
 use starling_runtime::calls::ask;
@@ -50,7 +51,7 @@ impl Rooms {
     }
 
     /// Performs a call that the root of this node has delegated.
-    pub(crate) async fn delegate(&self, subroom: &str, call: RoomCall, attempt: &Attempt) -> HostReply {
+    pub(crate) async fn delegate(&self, subroom: &RoomName, call: RoomCall, attempt: &Attempt) -> HostReply {
         match self.call_subroom(subroom, call, attempt).await {
             Some(RoomAnswer::Nothing) => HostReply::Answered(RoomAnswer::Refused(CallRefusal::NoParticipant)),
             Some(answer) => HostReply::Answered(answer),
@@ -85,7 +86,7 @@ impl Rooms {
 
     fn call_subroom<'a>(
         &'a self,
-        subroom: &'a str,
+        subroom: &'a RoomName,
         call: RoomCall,
         attempt: &Attempt,
     ) -> futures_util::future::BoxFuture<'a, Option<RoomAnswer>> {

@@ -29,6 +29,7 @@ use starling_media::worker::MediaPlane;
 use starling_objects::Objects;
 use starling_placement::Input;
 use starling_placement::PlacementSettings;
+use starling_protocol::RoomName;
 use starling_revocation::Revocations;
 use starling_room_logic::{HeldRoom, RoomsConfig};
 use starling_runtime::calls::ask;
@@ -68,7 +69,7 @@ pub struct InspectedRoomActor {
     /// Name of a room, identity of a participant; otherwise the kind.
     pub name: String,
     /// Room of a participant.
-    pub room: Option<String>,
+    pub room: Option<RoomName>,
     /// The actor.
     pub actor: InspectedActor,
 }
@@ -160,7 +161,7 @@ impl RoomActors {
     }
 
     /// The rooms and replicas of this node, sorted by name, or those with this name; `None` if an actor does not answer.
-    pub async fn held_rooms(&self, name: Option<String>) -> Option<Vec<HeldRoom>> {
+    pub async fn held_rooms(&self, name: Option<RoomName>) -> Option<Vec<HeldRoom>> {
         // Replicas first: a room is starting before it takes its replica.
         let replicas =
             ask(&self.replica_store, |reply| ReplicaStoreMessage::Held { name: name.clone(), reply }).await?;
@@ -201,14 +202,14 @@ impl RoomActors {
         let context = &self.context;
         all.extend(context.rooms.iter().map(|room| InspectedRoomActor {
             kind: "room",
-            name: room.name.clone(),
+            name: room.name.to_string(),
             room: None,
             actor: InspectedActor::new(&room.actor, |reply| RoomMessage::Describe { reply }),
         }));
 
         all.extend(context.participants.iter().map(|participant| InspectedRoomActor {
             kind: "participant",
-            name: participant.identity.clone(),
+            name: participant.identity.to_string(),
             room: context.rooms.get(&participant.room).map(|room| room.name.clone()),
             actor: InspectedActor::new(&participant.actor, |reply| ParticipantMessage::Describe { reply }),
         }));

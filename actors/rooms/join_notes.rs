@@ -2,6 +2,7 @@
 
 use parking_lot::Mutex;
 use starling_media::id::RoomKey;
+use starling_protocol::ParticipantIdentity;
 use starling_room_logic::Join;
 use starling_runtime::clock;
 
@@ -15,7 +16,7 @@ pub struct JoinNote {
     /// The room.
     pub room: RoomKey,
     /// The participant.
-    pub identity: String,
+    pub identity: ParticipantIdentity,
     /// SDK, browser and system.
     pub client: String,
     /// Whether the client continues a session.

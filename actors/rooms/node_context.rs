@@ -20,6 +20,7 @@ use starling_meeting::BreakoutEffect;
 use starling_objects::Objects;
 use starling_protocol::livekit as lk;
 use starling_protocol::subroom::public_name;
+use starling_protocol::{ParticipantIdentity, RoomName};
 use starling_revocation::Revocations;
 use starling_room_logic::{AgentCommand, AgentKind, EgressCommand, JoinError, PendingWebhook, RoomInput, RoomsConfig};
 use starling_runtime::blob::Blob;
@@ -72,7 +73,7 @@ pub struct NodeContext {
     /// Rooms that have to move to this node.
     pub wanted_rooms: broadcast::Sender<WantedRoom>,
     /// Room and identity of each session that ends.
-    pub departures: broadcast::Sender<(String, String)>,
+    pub departures: broadcast::Sender<(RoomName, ParticipantIdentity)>,
     /// Actions of meetings in their breakout rooms.
     pub breakout_commands: broadcast::Sender<BreakoutCommand>,
     /// Database, folders and bucket.
@@ -94,7 +95,7 @@ pub struct NodeContext {
     /// Rooms with an actor, also those that have moved away.
     pub rooms: DashMap<RoomKey, RoomEntry>,
     /// Rooms that this node serves, by name. Rooms that moved to another node remain only in `rooms`.
-    pub served: DashMap<String, ActorRef<RoomMessage>>,
+    pub served: DashMap<RoomName, ActorRef<RoomMessage>>,
     /// Messages between roots and subrooms that wait in mailboxes.
     pub subroom_messages: Arc<AtomicUsize>,
     /// Participants of all rooms.
@@ -113,7 +114,7 @@ pub struct NodeContext {
 #[derive(Clone, Debug)]
 pub struct BreakoutCommand {
     /// Name of the main room.
-    pub main: String,
+    pub main: RoomName,
     /// The action.
     pub effect: BreakoutEffect,
 }
@@ -122,7 +123,7 @@ pub struct BreakoutCommand {
 #[derive(Clone, Debug)]
 pub struct WantedRoom {
     /// Name of the room.
-    pub room: String,
+    pub room: RoomName,
     /// The room that forwards participants.
     pub by: RoomKey,
 }
@@ -131,7 +132,7 @@ pub struct WantedRoom {
 #[derive(Clone, Debug)]
 pub struct RoomEntry {
     /// Name.
-    pub name: String,
+    pub name: RoomName,
     /// Actor of the room.
     pub actor: ActorRef<RoomMessage>,
     /// Data messages in its mailbox.
@@ -157,7 +158,7 @@ pub struct ParticipantEntry {
     /// `PA_…`.
     pub sid: String,
     /// Identity.
-    pub identity: String,
+    pub identity: ParticipantIdentity,
     /// Its peers.
     pub peers: BTreeSet<PeerId>,
 }
@@ -264,7 +265,7 @@ impl NodeContext {
 
         if let Some(room) = self.rooms.get(&participant.room) {
             // Sending fails only until the overload monitor has subscribed, and until then the host admits every join.
-            let _ = self.departures.send((public_name(&room.name).to_owned(), participant.identity.clone()));
+            let _ = self.departures.send((public_name(&room.name).into(), participant.identity.as_str().into()));
         }
         Some(participant)
     }

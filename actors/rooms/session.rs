@@ -5,6 +5,7 @@ use ractor::ActorRef;
 use serde::{Deserialize, Serialize};
 use starling_cluster::View;
 use starling_cluster::member::{LinkState, MemberId};
+use starling_protocol::RoomName;
 use starling_protocol::livekit as lk;
 use starling_protocol::response::EncodedResponse;
 use starling_room_logic::{Ticket, refused_resume};
@@ -64,7 +65,7 @@ pub struct Successor {
     /// Host of the session.
     pub host: MemberId,
     /// Name of the room.
-    pub room: String,
+    pub room: RoomName,
     /// Sid of the participant.
     pub sid: String,
     /// Proves to the host that the WebSocket belongs to the session.

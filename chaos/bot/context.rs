@@ -76,8 +76,8 @@ pub fn access_token(identity: &str, room: &str) -> String {
 pub fn join_claims(identity: &str, room: &str) -> Claims {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let exp = i64::try_from(now.as_secs()).unwrap_or(0) + TOKEN_SECONDS;
-    let video = VideoGrants { room_join: true, room: room.to_owned(), ..VideoGrants::default() };
-    Claims { sub: identity.to_owned(), exp, video, ..Claims::default() }
+    let video = VideoGrants { room_join: true, room: room.into(), ..VideoGrants::default() };
+    Claims { sub: identity.into(), exp, video, ..Claims::default() }
 }
 
 /// Signs claims for servers in development mode; empty if signing fails, so that the server refuses the token.

@@ -4,6 +4,7 @@ use crate::disk::Disk;
 use bytes::Bytes;
 use futures_util::stream;
 use starling_objects::{Attendance, Description, EndedRecording, Entry, Objects, Person, Report};
+use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit::EgressInfo;
 use starling_storage::{Database, Store};
 
@@ -61,10 +62,10 @@ impl Promise {
                 objects.add_recordings(vec![EndedRecording { info, ..EndedRecording::default() }]).await.ok()
             }
             Self::Attended(_, identity) => {
-                let participants = vec![Attendance { identity: identity.clone(), ..Attendance::default() }];
+                let participants = vec![Attendance { identity: identity.into(), ..Attendance::default() }];
                 objects.add_report(&id, Report { sid: id.clone(), participants, ..Report::default() }).await.ok()
             }
-            Self::Erased(_, identity) => objects.erase_from(objects.entry(&id)?, &[identity.as_str()]).await.ok(),
+            Self::Erased(_, identity) => objects.erase_from(objects.entry(&id)?, &[identity.into()]).await.ok(),
             Self::Deleted(_) => objects.delete(vec![objects.entry(&id)?]).await.ok(),
         }
     }
@@ -98,7 +99,8 @@ impl Promise {
             }
             Self::File(_) | Self::Attended(..) => self.copies(disks) > 0,
             Self::Row(_) => entries.next().is_some(),
-            Self::Erased(_, identity) => entries.any(|entry| entry.erased.contains(&Person::with_identity(identity))),
+            Self::Erased(_, identity) => entries
+                .any(|entry| entry.erased.contains(&Person::with_identity(ParticipantIdentity::from_ref(identity)))),
             Self::Deleted(_) => entries.any(Entry::is_deleted),
         }
     }

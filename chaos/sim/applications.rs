@@ -9,6 +9,7 @@ use crate::world::World;
 use rand::Rng;
 use starling_cluster_types::member::{LinkState, MemberId};
 use starling_placement::{AttachRefusal, Epoch, Input, LocateError, Located, RoomHints};
+use starling_protocol::RoomName;
 use starling_room_logic::{Attempt, CallEvent, CallRoute, CallStep, HeldRoom, HostReply, RoomAnswer, RoomCall, Survey};
 
 /// Interval at which an application starts a call or checks the pending one, milliseconds.
@@ -23,7 +24,7 @@ pub(crate) const API_REQUESTS: u64 = 1 << 59;
 /// A simulated application.
 #[derive(Debug, Default)]
 pub(crate) struct Application {
-    pub(crate) room: String,
+    pub(crate) room: RoomName,
     pub(crate) call: Option<PendingCall>,
     /// The room's sid in the last answer.
     pub(crate) sid: Option<String>,
@@ -57,7 +58,8 @@ impl World {
     pub(crate) fn start_applications(&mut self, at: u64) {
         if self.plan.applications || matches!(self.plan.bug, Some(Bug::SilenceMeansMissing | Bug::RepeatsChanges)) {
             for application in 0..self.plan.rooms {
-                self.applications.push(Application { room: format!("room-{application}"), ..Application::default() });
+                self.applications
+                    .push(Application { room: format!("room-{application}").into(), ..Application::default() });
                 self.schedule(at, Event::ApplicationTick { application });
             }
         }
@@ -193,17 +195,17 @@ impl World {
     }
 
     /// Asks the linked nodes for a room. They answer at once.
-    pub(crate) fn survey(&self, node: usize, room: &str) -> Option<Survey> {
+    pub(crate) fn survey(&self, node: usize, room: &RoomName) -> Option<Survey> {
         let view = self.view(node);
         let linked = view.living().filter(|member| matches!(member.link, LinkState::Up | LinkState::Own));
         let answers = linked.filter_map(|member| {
             let peer = self.node_of(&member.id).filter(|peer| self.reaches(node, *peer))?;
             let peer = &self.nodes[peer];
             let mut unconfirmed = peer.core.iter().flat_map(|core| core.unconfirmed(self.instant()));
-            let is_starting = peer.starting.contains_key(room) || unconfirmed.any(|it| it == room);
+            let is_starting = peer.starting.contains_key(room) || unconfirmed.any(|it| it == *room);
             let mut held = peer.replica_store.held(room, self.instant());
             if is_starting || peer.rooms.contains_key(room) {
-                held = vec![HeldRoom { name: room.into(), replica_of: None, is_starting }];
+                held = vec![HeldRoom { name: room.clone(), replica_of: None, is_starting }];
             }
             Some((member.id.clone(), held))
         });
@@ -225,7 +227,7 @@ impl World {
     }
 
     /// An attempt arrives at a node, also one that its caller has given up. It enters the room like a session.
-    pub(crate) fn receive_call(&mut self, node: usize, request: u64, room: String, attempt: Attempt, call: RoomCall) {
+    pub(crate) fn receive_call(&mut self, node: usize, request: u64, room: RoomName, attempt: Attempt, call: RoomCall) {
         let epoch = attempt.epoch.clone();
         self.attaching_calls.insert(request, (room.clone(), RoomRequest::Call { attempt, call, number: request }));
         self.input(node, Input::Attach { request, room, epoch });

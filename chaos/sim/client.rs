@@ -2,24 +2,25 @@
 
 use starling_cluster_types::member::MemberId;
 use starling_placement::Epoch;
+use starling_protocol::{ParticipantIdentity, RoomName};
 use starling_room_logic::Routing;
 use std::collections::{BTreeMap, VecDeque};
 
 /// A simulated client.
 #[derive(Debug)]
 pub(crate) struct Client {
-    pub(crate) room: String,
+    pub(crate) room: RoomName,
     /// The root or subroom to which the client is connected, or on its way.
-    pub(crate) part: String,
+    pub(crate) part: RoomName,
     /// The way of the current join or resume through a large room.
     pub(crate) routing: Routing,
     /// The side of a partition that the client reaches; `None` = every node.
     pub(crate) side: Option<u8>,
     pub(crate) stage: Stage,
     /// Greatest epoch that the client has received (rule 5), by part.
-    pub(crate) seen: BTreeMap<String, Epoch>,
+    pub(crate) seen: BTreeMap<RoomName, Epoch>,
     /// The host that did not answer, by part; the next locate request names it.
-    pub(crate) failed_hosts: BTreeMap<String, MemberId>,
+    pub(crate) failed_hosts: BTreeMap<RoomName, MemberId>,
     pub(crate) signal_node: usize,
     /// Requests so far, so that each has a number of its own.
     pub(crate) tries: u64,
@@ -54,7 +55,7 @@ pub(crate) enum Stage {
 }
 
 impl Client {
-    pub(crate) fn new(room: String, comes_at: u64) -> Self {
+    pub(crate) fn new(room: RoomName, comes_at: u64) -> Self {
         Self {
             part: room.clone(),
             room,
@@ -83,7 +84,7 @@ pub(crate) struct ClientSession {
     /// `PA_…`, once received.
     pub(crate) sid: Option<String>,
     /// The root or subroom with the session.
-    pub(crate) part: String,
+    pub(crate) part: RoomName,
     /// Time of the join, or of the resume from which a host rebuilt the session.
     pub(crate) joined_at: u64,
     /// Sids of the tracks that the client has published.
@@ -121,8 +122,8 @@ pub(crate) fn client_of(request: u64) -> usize {
     usize::try_from(request & 0xffff).unwrap_or_default()
 }
 
-pub(crate) fn identity(client: usize) -> String {
-    format!("client-{client}")
+pub(crate) fn identity(client: usize) -> ParticipantIdentity {
+    format!("client-{client}").into()
 }
 
 /// The client with this identity.

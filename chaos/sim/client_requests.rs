@@ -7,6 +7,7 @@ use crate::node::Retired;
 use crate::payload::Payload;
 use crate::world::World;
 use rand::Rng;
+use starling_protocol::RoomName;
 use starling_protocol::subroom::is_subroom;
 use starling_room_logic::{JoinError, Surroundings};
 
@@ -45,7 +46,7 @@ impl World {
     }
 
     /// A client's request arrives at the room's node.
-    pub(crate) fn receive_request(&mut self, node: usize, room: &str, mut request: RoomRequest) {
+    pub(crate) fn receive_request(&mut self, node: usize, room: &RoomName, mut request: RoomRequest) {
         if self.nodes[node].rooms.contains_key(room) {
             self.add_surroundings(node, &mut request);
             if let RoomRequest::Open { sid, has: Some(has), .. } = &request {
@@ -61,7 +62,7 @@ impl World {
             }
             RoomRequest::SendMessage { sid, sequence } => {
                 let of_it =
-                    |(_, retired): &(&u64, &Retired)| retired.room == room && retired.actor.core.has_session(&sid);
+                    |(_, retired): &(&u64, &Retired)| retired.room == *room && retired.actor.core.has_session(&sid);
                 let number = self.nodes[node].retired.iter().find(of_it).map(|(number, _)| *number);
                 if let Some(number) = number {
                     let request = RoomRequest::SendMessage { sid: sid.clone(), sequence };

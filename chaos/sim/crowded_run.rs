@@ -11,6 +11,7 @@ use crate::world::World;
 use starling_cluster_types::View;
 use starling_cluster_types::member::{Capacity, MemberId};
 use starling_placement::{Input, Message};
+use starling_protocol::RoomName;
 
 /// Participants that each client announces for its room.
 pub(crate) const PARTICIPANTS: u32 = 4;
@@ -42,7 +43,7 @@ impl World {
     }
 
     /// A host starts an assigned room: checks that it fits with the rooms and charges there.
-    pub(crate) fn judge_host_capacity(&mut self, node: usize, room: &str) {
+    pub(crate) fn judge_host_capacity(&mut self, node: usize, room: &RoomName) {
         if !self.plan.crowded || !self.placing {
             return;
         }
@@ -72,7 +73,7 @@ impl World {
     }
 
     /// A directory node assigns a room: checks that it fits by the metadata that this node has received.
-    pub(crate) fn judge_view_capacity(&mut self, view: &View, host: &MemberId, room: &str, participants: u32) {
+    pub(crate) fn judge_view_capacity(&mut self, view: &View, host: &MemberId, room: &RoomName, participants: u32) {
         let metadata = view.alive(host).and_then(|member| member.metadata.as_ref());
         let expected = if participants == 0 { DEFAULT_PARTICIPANTS } else { participants };
         let charged = egress_tenths(expected as usize);

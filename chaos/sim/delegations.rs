@@ -6,14 +6,15 @@ use crate::client::identity;
 use crate::event::Event;
 use crate::world::World;
 use rand::Rng;
+use starling_protocol::RoomName;
 use starling_room_logic::{CallRefusal, CallRoute, HostReply, RoomAnswer, RoomCall};
 
 impl World {
     /// A random call of an application to a room that may have subrooms.
-    pub(crate) fn call_for_large_room(&mut self, room: &str, number: u64) -> RoomCall {
+    pub(crate) fn call_for_large_room(&mut self, room: &RoomName, number: u64) -> RoomCall {
         let client = self.random.random_range(0..self.clients.len());
         let identity = identity(client);
-        let is_there = self.clients[client].room == room;
+        let is_there = self.clients[client].room == *room;
         match self.random.random_range(0..40) {
             0 if is_there && self.now < self.plan.faults_ms => {
                 self.clients[client].removals_due += 1;
@@ -26,7 +27,7 @@ impl World {
     }
 
     /// The root's host passes an application's attempt on to a subroom, as a call of its own.
-    pub(crate) fn delegate(&mut self, node: usize, application: usize, request: u64, subroom: String) {
+    pub(crate) fn delegate(&mut self, node: usize, application: usize, request: u64, subroom: RoomName) {
         let Some(outer) = &self.applications[application].call else { return };
         let Some(attempt) = &outer.attempt else { return };
         let call = outer.call.clone();

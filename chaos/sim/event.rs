@@ -4,6 +4,7 @@ use crate::actors::Answer;
 use crate::payload::Payload;
 use starling_cluster_types::member::MemberId;
 use starling_placement::Epoch;
+use starling_protocol::RoomName;
 use std::cmp::Ordering;
 
 /// A scheduled event. Earlier events come first, and simultaneous ones in the order in which they were scheduled.
@@ -61,7 +62,7 @@ pub(crate) enum Event {
     RoomTimer {
         node: usize,
         boot: u64,
-        room: String,
+        room: RoomName,
     },
     /// A timer of a room that moved to another node.
     RetiredRoomTimer {
@@ -126,7 +127,7 @@ pub(crate) enum Event {
     /// A client receives the new host of its room.
     ClientRedirected {
         client: usize,
-        room: String,
+        room: RoomName,
         host: usize,
         winner: MemberId,
         epoch: Epoch,
@@ -159,7 +160,7 @@ pub(crate) enum Event {
     JudgeAborted {
         source: usize,
         boot: u64,
-        room: String,
+        room: RoomName,
         ends: u64,
         since: u64,
     },
@@ -188,7 +189,7 @@ pub(crate) struct Response {
     pub(crate) host: usize,
     pub(crate) boot: u64,
     /// The root or subroom that responds.
-    pub(crate) room: String,
+    pub(crate) room: RoomName,
     /// The number of the client's request.
     pub(crate) number: u64,
     pub(crate) answer: Answer,

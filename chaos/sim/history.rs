@@ -23,7 +23,7 @@ impl World {
         let come = 3_000;
         for client in 0..self.plan.clients {
             let comes_at = come + self.random.random_range(0..1_000);
-            self.clients.push(Client::new(format!("room-{}", client % self.plan.rooms), comes_at));
+            self.clients.push(Client::new(format!("room-{}", client % self.plan.rooms).into(), comes_at));
             self.schedule(come + client as u64, Event::ClientTick { client });
         }
 

@@ -7,6 +7,7 @@ use crate::retired_rooms::MERGE_CALLS;
 use crate::world::World;
 use starling_cluster_types::member::MemberId;
 use starling_placement::Epoch;
+use starling_protocol::RoomName;
 use starling_room_logic::{LATE_REPLICA_SEARCH, LateReplicas, MergeSource};
 use std::collections::BTreeSet;
 
@@ -15,7 +16,7 @@ impl World {
     pub(crate) fn search_late_replicas(
         &mut self,
         node: usize,
-        room: &str,
+        room: &RoomName,
         epoch: Epoch,
         found: Option<&Replica>,
         answered: BTreeSet<MemberId>,
@@ -65,7 +66,7 @@ impl World {
         &mut self,
         node: usize,
         from: usize,
-        room: &str,
+        room: &RoomName,
         epoch: &Epoch,
         theirs: Option<Replica>,
     ) {
@@ -84,14 +85,14 @@ impl World {
             match moved_to {
                 Some(host) if !self.nodes[node].rooms.contains_key(room) => {
                     let Some(peer) = self.nodes.iter().position(|peer| peer.node_id == host.node_id) else { return };
-                    self.relay(node, peer, host.boot_id.number(), Payload::MergeLate { room: room.into(), replica });
+                    self.relay(node, peer, host.boot_id.number(), Payload::MergeLate { room: room.clone(), replica });
                 }
                 _ => self.merge_late(node, room, replica, source),
             }
         }
     }
 
-    pub(crate) fn merge_late(&mut self, node: usize, room: &str, replica: Replica, source: MergeSource) {
+    pub(crate) fn merge_late(&mut self, node: usize, room: &RoomName, replica: Replica, source: MergeSource) {
         self.with_room(node, room, |core, now| {
             core.request(RoomRequest::Merge { source, replica, number: MERGE_CALLS }, now)
         });

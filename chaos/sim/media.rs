@@ -9,6 +9,7 @@ use crate::violation::BrokenInvariant;
 use crate::world::World;
 use rand::Rng;
 use starling_cluster_types::member::MemberId;
+use starling_protocol::RoomName;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
@@ -50,7 +51,7 @@ impl UsedIndices {
 
 impl World {
     /// Calls the connections of a part at a node, and sends their messages.
-    pub(crate) fn with_connections(&mut self, node: usize, part: &str, act: impl FnOnce(&mut Connections)) {
+    pub(crate) fn with_connections(&mut self, node: usize, part: &RoomName, act: impl FnOnce(&mut Connections)) {
         if !self.has_subrooms() {
             return;
         }
@@ -69,7 +70,7 @@ impl World {
         }
     }
 
-    pub(crate) fn receive_fencing(&mut self, node: usize, from: &MemberId, part: &str, message: FencingMessage) {
+    pub(crate) fn receive_fencing(&mut self, node: usize, from: &MemberId, part: &RoomName, message: FencingMessage) {
         let now = self.instant();
         self.with_connections(node, part, |connections| connections.receive(from, message, now));
     }
@@ -98,7 +99,7 @@ impl World {
     }
 
     /// Gives a host new keys if it has no usable connections, and follows its choice of a standby.
-    fn maintain_connections(&mut self, node: usize, part: &str) {
+    fn maintain_connections(&mut self, node: usize, part: &RoomName) {
         let this = &self.nodes[node];
         let now = self.instant();
         let Some((actor, connections)) = this.rooms.get(part).zip(this.connections.get(part)) else { return };
@@ -122,7 +123,7 @@ impl World {
         });
     }
 
-    fn encrypt(&mut self, node: usize, part: &str) {
+    fn encrypt(&mut self, node: usize, part: &RoomName) {
         let count = self.random.random_range(1..PACKETS_MAX);
         let is_lost = self.random.random_ratio(1, 5);
         let now = self.instant();

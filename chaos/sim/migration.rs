@@ -9,6 +9,7 @@ use rand::Rng;
 use starling_cluster_types::member::MemberId;
 use starling_placement::limits::FROZEN_MAX;
 use starling_placement::{Epoch, Input, PrepareRefusal};
+use starling_protocol::RoomName;
 use starling_room_logic::RoomInput;
 
 /// One in this many steps of a migration fails, and as many have no answer.
@@ -75,7 +76,7 @@ impl World {
         self.schedule(at, Event::Local { node, boot, payload: Payload::Input(answer) });
     }
 
-    pub(crate) fn prepare_room(&mut self, node: usize, room: String, epoch: Epoch, from: &MemberId) {
+    pub(crate) fn prepare_room(&mut self, node: usize, room: RoomName, epoch: Epoch, from: &MemberId) {
         self.nodes[node].prepared.insert(room.clone(), epoch.clone());
         let now = self.instant();
         self.nodes[node].replica_store.prepare_migration(&room, &epoch, from, now);
@@ -106,7 +107,7 @@ impl World {
         }
     }
 
-    pub(crate) fn drop_prepared(&mut self, node: usize, room: &str, epoch: &Epoch) {
+    pub(crate) fn drop_prepared(&mut self, node: usize, room: &RoomName, epoch: &Epoch) {
         let copy = self.nodes[node].prepared.remove(room);
         if copy.as_ref() != Some(epoch) {
             let member = self.nodes[node].member();
@@ -118,7 +119,7 @@ impl World {
         self.perform_replica_store(node);
     }
 
-    pub(crate) fn freeze_room(&mut self, node: usize, room: String, to: &MemberId, epoch: Epoch) {
+    pub(crate) fn freeze_room(&mut self, node: usize, room: RoomName, to: &MemberId, epoch: Epoch) {
         if self.nodes[node].frozen.insert(room.clone(), self.now).is_some() {
             self.report_violation(BrokenInvariant::Move(format!("{room} was frozen twice")));
         }
@@ -129,7 +130,7 @@ impl World {
     }
 
     /// A freeze ends because the room thaws or leaves.
-    pub(crate) fn end_frozen(&mut self, node: usize, room: &str, must: bool) {
+    pub(crate) fn end_frozen(&mut self, node: usize, room: &RoomName, must: bool) {
         self.judge_frozen(node);
         if self.nodes[node].frozen.remove(room).is_none() && must {
             self.report_violation(BrokenInvariant::Move(format!("{room} thawed and was not frozen")));
@@ -154,7 +155,7 @@ impl World {
     pub(crate) fn start_room(
         &mut self,
         node: usize,
-        room: String,
+        room: RoomName,
         epoch: Epoch,
         replica_at: Option<&MemberId>,
         from_replica: bool,
@@ -176,7 +177,7 @@ impl World {
 
     /// A migrated room has to start with its complete state. This is not checked if the target was paused so long that
     /// the room was placed again.
-    pub(crate) fn judge_start(&mut self, room: &str, epoch: &Epoch, found: Option<&Replica>) {
+    pub(crate) fn judge_start(&mut self, room: &RoomName, epoch: &Epoch, found: Option<&Replica>) {
         let key = (room.to_owned(), epoch.clone());
         let frozen = self.frozen.remove(&key);
         let is_outdated = || self.serving.keys().any(|(of, served)| of == room && served > epoch);
@@ -264,8 +265,8 @@ pub(crate) enum RoomOrigin {
 
 /// Records the target of a migration's epoch; returns `false` if the epoch already had another target.
 pub(crate) fn record_target(
-    migration_targets: &mut std::collections::BTreeMap<(String, Epoch), MemberId>,
-    room: &str,
+    migration_targets: &mut std::collections::BTreeMap<(RoomName, Epoch), MemberId>,
+    room: &RoomName,
     epoch: &Epoch,
     to: &MemberId,
 ) -> bool {

@@ -8,6 +8,7 @@ use crate::world::World;
 use rand::Rng;
 use starling_cluster_types::member::MemberId;
 use starling_placement::Epoch;
+use starling_protocol::RoomName;
 
 /// Number of phases.
 pub(crate) const PHASES: usize = 7;
@@ -43,14 +44,14 @@ impl World {
     }
 
     /// Records the source and the target of a migration.
-    pub(crate) fn record_migration(&mut self, room: &str, epoch: &Epoch, source: &MemberId, target: &MemberId) {
+    pub(crate) fn record_migration(&mut self, room: &RoomName, epoch: &Epoch, source: &MemberId, target: &MemberId) {
         let key = (room.to_owned(), epoch.clone());
         self.migration_nodes.insert(key, (source.clone(), target.clone()));
         self.last_migrations.insert((epoch.decider.clone(), room.to_owned()), epoch.clone());
     }
 
     /// A migration reaches a phase: triggers a fault that waits for it.
-    pub(crate) fn reach_phase(&mut self, phase: Phase, room: &str, epoch: &Epoch) {
+    pub(crate) fn reach_phase(&mut self, phase: Phase, room: &RoomName, epoch: &Epoch) {
         let now = self.now;
         let Some(found) = self.migration_faults.iter().position(|fault| fault.phase == phase && fault.after <= now)
         else {
@@ -99,7 +100,7 @@ impl World {
 
     /// The directory node cancelled a migration: its epoch must never be used, and the source continues to serve the
     /// room.
-    pub(crate) fn move_aborted(&mut self, directory_node: usize, room: &str, from: &MemberId) {
+    pub(crate) fn move_aborted(&mut self, directory_node: usize, room: &RoomName, from: &MemberId) {
         let key = (self.nodes[directory_node].member(), room.to_owned());
         if let Some(epoch) = self.last_migrations.get(&key) {
             self.cancelled_epochs.insert((room.to_owned(), epoch.clone()));
@@ -114,7 +115,7 @@ impl World {
     }
 
     /// Checks that the room is served and thawed at its source, unless it ended or moved by a decision meanwhile.
-    pub(crate) fn judge_aborted(&mut self, source: usize, boot: u64, room: String, ends: u64, since: u64) {
+    pub(crate) fn judge_aborted(&mut self, source: usize, boot: u64, room: RoomName, ends: u64, since: u64) {
         let node = &self.nodes[source];
         if !node.up || node.boot != boot || node.ends.get(&room).copied().unwrap_or_default() != ends {
             return;
@@ -135,7 +136,7 @@ impl World {
         }
     }
 
-    pub(crate) fn judge_cancelled_epoch(&mut self, node: usize, room: &str, epoch: &Epoch) {
+    pub(crate) fn judge_cancelled_epoch(&mut self, node: usize, room: &RoomName, epoch: &Epoch) {
         if self.cancelled_epochs.contains(&(room.to_owned(), epoch.clone())) {
             let why = format!(
                 "{} serves {room} under {epoch}, the epoch of a cancelled migration",
@@ -145,8 +146,8 @@ impl World {
         }
     }
 
-    fn hosts(&self, node: usize, room: &str) -> bool {
+    fn hosts(&self, node: usize, room: &RoomName) -> bool {
         let core = self.nodes[node].core.as_ref();
-        core.is_some_and(|core| core.snapshot().rooms.iter().any(|hosted| hosted.room == room))
+        core.is_some_and(|core| core.snapshot().rooms.iter().any(|hosted| hosted.room == *room))
     }
 }

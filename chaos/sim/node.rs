@@ -5,6 +5,7 @@ use crate::event::Event;
 use starling_cluster_types::member::{BootId, MemberId, NodeId};
 use starling_heartbeats::{Heartbeats, Message};
 use starling_placement::{Epoch, PlacementCore};
+use starling_protocol::RoomName;
 use starling_room_logic::LateReplicas;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,30 +35,30 @@ pub(crate) struct Node {
     /// Datagrams for the heartbeats, with their senders.
     pub(crate) datagrams: Vec<(MemberId, Message)>,
     pub(crate) core: Option<PlacementCore>,
-    pub(crate) rooms: BTreeMap<String, Box<RoomActor>>,
+    pub(crate) rooms: BTreeMap<RoomName, Box<RoomActor>>,
     /// This node's information about each node, itself included.
     pub(crate) peers: Vec<Seen>,
     pub(crate) generation: u64,
     pub(crate) tick_at: Option<u64>,
     /// Greatest epoch per room that this process has served.
-    pub(crate) served: BTreeMap<String, Epoch>,
+    pub(crate) served: BTreeMap<RoomName, Epoch>,
     /// Epochs of prepared replicas, by room.
-    pub(crate) prepared: BTreeMap<String, Epoch>,
+    pub(crate) prepared: BTreeMap<RoomName, Epoch>,
     /// Start of the freeze, by room.
-    pub(crate) frozen: BTreeMap<String, u64>,
+    pub(crate) frozen: BTreeMap<RoomName, u64>,
     /// Replicas of other nodes' rooms.
     pub(crate) replica_store: ReplicaStore,
     pub(crate) replica_store_timer_at: Option<u64>,
     /// Rooms that look for a replica to start from.
-    pub(crate) starting: BTreeMap<String, Starting>,
+    pub(crate) starting: BTreeMap<RoomName, Starting>,
     /// Rooms that look for later replicas after their start.
-    pub(crate) late_searches: BTreeMap<String, LateSearch>,
+    pub(crate) late_searches: BTreeMap<RoomName, LateSearch>,
     /// Rooms that moved to other nodes, by a number of their own.
     pub(crate) retired: BTreeMap<u64, Retired>,
     /// Connections of roots and subrooms, of which this node is the host, the standby or the witness.
-    pub(crate) connections: BTreeMap<String, Connections>,
+    pub(crate) connections: BTreeMap<RoomName, Connections>,
     /// Number of times that each room ended here or moved away.
-    pub(crate) ends: BTreeMap<String, u64>,
+    pub(crate) ends: BTreeMap<RoomName, u64>,
     /// Moves that this node's operators wait for.
     pub(crate) moves: BTreeSet<u64>,
     /// The node has reported that it is drained.
@@ -95,7 +96,7 @@ pub(crate) struct LateSearch {
 /// A room that moved to another node and serves no clients.
 #[derive(Debug)]
 pub(crate) struct Retired {
-    pub(crate) room: String,
+    pub(crate) room: RoomName,
     pub(crate) actor: Box<RoomActor>,
     /// The room has been transferred completely.
     pub(crate) is_transferred: bool,

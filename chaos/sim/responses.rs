@@ -8,13 +8,14 @@ use crate::event::{Event, Response};
 use crate::retired_rooms::MERGE_CALLS;
 use crate::world::{Acknowledged, World};
 use rand::Rng;
+use starling_protocol::RoomName;
 
 impl World {
     /// Sends a room's response to its client.
     pub(crate) fn send_response(
         &mut self,
         node: usize,
-        room: &str,
+        room: &RoomName,
         number: u64,
         answer: Answer,
         is_acknowledged: bool,
@@ -140,8 +141,8 @@ impl World {
     }
 
     /// Removes a session whose client no longer waits for it: the client's WebSocket has closed.
-    fn abandon(&mut self, client: usize, host: usize, room: &str, sid: &str) {
-        let is_used = self.is_connected_to(client, host) && self.clients[client].part == room;
+    fn abandon(&mut self, client: usize, host: usize, room: &RoomName, sid: &str) {
+        let is_used = self.is_connected_to(client, host) && self.clients[client].part == *room;
         if !is_used || self.clients[client].session.sid.as_deref() != Some(sid) {
             self.report_client_lost(host, room, sid);
         }
@@ -159,11 +160,11 @@ impl World {
         Some(Fact::Track { sid, track })
     }
 
-    fn done(&mut self, client: usize, room: &str, number: u64) -> Option<Fact> {
+    fn done(&mut self, client: usize, room: &RoomName, number: u64) -> Option<Fact> {
         let session = &mut self.clients[client].session;
         match session.pending.remove(&number)? {
             // The session was rebuilt in another part meanwhile.
-            (_, PendingRequest::SetMetadata(_)) if session.part != room => None,
+            (_, PendingRequest::SetMetadata(_)) if session.part != *room => None,
             (_, PendingRequest::SetMetadata(number)) => {
                 Some(Fact::ParticipantMetadata { sid: session.sid.clone()?, number })
             }

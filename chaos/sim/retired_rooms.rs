@@ -9,6 +9,7 @@ use crate::world::World;
 use rand::Rng;
 use starling_cluster_types::member::MemberId;
 use starling_placement::Epoch;
+use starling_protocol::RoomName;
 use starling_room_logic::{DepartedRoom, MergeSource, RoomInput};
 use std::time::Instant;
 
@@ -20,7 +21,7 @@ pub(crate) const MERGE_CALLS: u64 = 1 << 60;
 
 impl World {
     /// Another node serves the room: its actor continues here until the participants have left.
-    pub(crate) fn retire_room(&mut self, node: usize, room: &str, winner: &MemberId, epoch: Epoch) {
+    pub(crate) fn retire_room(&mut self, node: usize, room: &RoomName, winner: &MemberId, epoch: Epoch) {
         if let Some(Starting { found: Some(replica), .. }) = self.nodes[node].starting.remove(room) {
             self.forward_replica(node, room, winner, &epoch, replica);
         }
@@ -55,7 +56,7 @@ impl World {
     pub(crate) fn forward_replica(
         &mut self,
         node: usize,
-        room: &str,
+        room: &RoomName,
         winner: &MemberId,
         epoch: &Epoch,
         replica: Replica,
@@ -64,7 +65,7 @@ impl World {
         let number = self.next_call();
         let epoch = epoch.clone();
         let document = (*replica.document).clone();
-        let departed = DepartedRoom { room: room.into(), winner: winner.clone(), epoch, document, is_migrated: false };
+        let departed = DepartedRoom { room: room.clone(), winner: winner.clone(), epoch, document, is_migrated: false };
         self.nodes[node].replica_store.keep_departed(departed, now);
         self.perform_replica_store(node);
         self.call_merge(node, number, winner, room, replica);
@@ -137,7 +138,14 @@ impl World {
         self.with_retired(node, number, |core, now| core.tick(now));
     }
 
-    pub(crate) fn call_merge(&mut self, node: usize, number: u64, winner: &MemberId, room: &str, replica: Replica) {
+    pub(crate) fn call_merge(
+        &mut self,
+        node: usize,
+        number: u64,
+        winner: &MemberId,
+        room: &RoomName,
+        replica: Replica,
+    ) {
         self.report.merged += 1;
         // The loser served the room until now, a little longer than the conflict lasted.
         self.exempt_contested(room);
@@ -152,7 +160,7 @@ impl World {
     }
 
     /// The winner adds the participants of the loser and answers afterwards.
-    pub(crate) fn merge(&mut self, node: usize, from: MemberId, call: u64, room: &str, replica: Replica) {
+    pub(crate) fn merge(&mut self, node: usize, from: MemberId, call: u64, room: &RoomName, replica: Replica) {
         if !self.nodes[node].rooms.contains_key(room) {
             self.answer_call(node, &from, call);
             return;

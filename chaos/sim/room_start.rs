@@ -8,6 +8,7 @@ use crate::world::World;
 use rand::Rng;
 use starling_cluster_types::member::{LinkState, MemberId};
 use starling_placement::{Epoch, Input};
+use starling_protocol::RoomName;
 use starling_protocol::subroom::is_subroom;
 use starling_room_logic::RoomInput;
 use std::collections::BTreeSet;
@@ -22,7 +23,7 @@ const SLOW_FETCH_MS: u64 = 5_000;
 
 impl World {
     /// Looks for the room's latest replica, unless the room runs.
-    pub(crate) fn find_replica(&mut self, node: usize, room: String, epoch: Epoch, replica_at: Option<&MemberId>) {
+    pub(crate) fn find_replica(&mut self, node: usize, room: RoomName, epoch: Epoch, replica_at: Option<&MemberId>) {
         if self.nodes[node].rooms.contains_key(&room) {
             self.room_started(node, room, epoch);
             return;
@@ -52,7 +53,7 @@ impl World {
     }
 
     /// The host was lost: requests the replicas of all nodes.
-    fn request_replicas(&mut self, node: usize, room: &str, epoch: &Epoch, replica_at: &MemberId) {
+    fn request_replicas(&mut self, node: usize, room: &RoomName, epoch: &Epoch, replica_at: &MemberId) {
         let from = self.nodes[node].member();
         for peer in (0..self.nodes.len()).filter(|peer| *peer != node) {
             let payload = Payload::Fetch { from: from.clone(), room: room.to_owned(), epoch: epoch.clone() };
@@ -67,7 +68,7 @@ impl World {
         }
     }
 
-    pub(crate) fn fetch(&mut self, node: usize, from: &MemberId, room: String, epoch: Epoch) {
+    pub(crate) fn fetch(&mut self, node: usize, from: &MemberId, room: RoomName, epoch: Epoch) {
         let peer = self.nodes.iter().position(|peer| peer.node_id == from.node_id);
         // Only the search after a room's start names its epoch. The one before it takes a replica of any epoch.
         let is_starting = peer.is_some_and(|peer| self.nodes[peer].starting.contains_key(&room));
@@ -87,7 +88,14 @@ impl World {
     }
 
     /// Another node answers, with or without a replica.
-    pub(crate) fn fetched(&mut self, node: usize, from: usize, room: &str, epoch: &Epoch, theirs: Option<Replica>) {
+    pub(crate) fn fetched(
+        &mut self,
+        node: usize,
+        from: usize,
+        room: &RoomName,
+        epoch: &Epoch,
+        theirs: Option<Replica>,
+    ) {
         let peer = self.nodes[from].member();
         let Some(starting) = self.nodes[node].starting.get_mut(room) else {
             return self.fetched_late(node, from, room, epoch, theirs);
@@ -105,7 +113,7 @@ impl World {
     }
 
     /// Schedules the timeout for the answers.
-    fn wait_for_replicas(&mut self, node: usize, room: &str, epoch: &Epoch, is_last: bool) {
+    fn wait_for_replicas(&mut self, node: usize, room: &RoomName, epoch: &Epoch, is_last: bool) {
         let awaits = self.nodes[node].starting.get(room).is_some_and(|starting| !starting.awaited.is_empty());
         let wait = if is_last { FETCH_MS - SEARCH_MS } else { SEARCH_MS };
         let at = self.now + if awaits { wait } else { 0 };
@@ -116,7 +124,7 @@ impl World {
 
     /// Stops waiting for answers, except a little longer for the node with the reported replica, and for linked nodes while no replica
     /// is found.
-    pub(crate) fn fetch_ends(&mut self, node: usize, room: &str, epoch: &Epoch, is_last: bool) {
+    pub(crate) fn fetch_ends(&mut self, node: usize, room: &RoomName, epoch: &Epoch, is_last: bool) {
         let view = self.view(node);
         let is_linked = |peer: &Node| view.alive(&peer.member()).is_some_and(|it| it.link == LinkState::Up);
         let linked: Vec<bool> = self.nodes.iter().map(is_linked).collect();
@@ -136,7 +144,7 @@ impl World {
 
     /// Starts the room from the latest replica found, and reports that for each placement that waits. An empty room
     /// fails to start now and then.
-    fn start_room_actor(&mut self, node: usize, room: &str) {
+    fn start_room_actor(&mut self, node: usize, room: &RoomName) {
         let Some(starting) = self.nodes[node].starting.remove(room) else { return };
         let Starting { epochs, found, answered, is_rescued, .. } = starting;
         let Some(greatest) = epochs.iter().max().cloned() else { return };
@@ -162,14 +170,14 @@ impl World {
         }
     }
 
-    fn room_started(&mut self, node: usize, room: String, epoch: Epoch) {
+    fn room_started(&mut self, node: usize, room: RoomName, epoch: Epoch) {
         let boot = self.nodes[node].boot;
         let at = self.now + self.random.random_range(0..5);
         let payload = Payload::Input(Input::RoomStarted { room, epoch });
         self.schedule(at, Event::Local { node, boot, payload });
     }
 
-    fn create_room(&mut self, node: usize, room: &str, epoch: Epoch, found: Option<Replica>, is_rescued: bool) {
+    fn create_room(&mut self, node: usize, room: &RoomName, epoch: Epoch, found: Option<Replica>, is_rescued: bool) {
         let now = self.instant();
         let me = self.nodes[node].member();
         let seed = self.random.random();

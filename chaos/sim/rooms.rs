@@ -10,6 +10,7 @@ use crate::world::World;
 use rand::Rng;
 use starling_cluster_types::member::MemberId;
 use starling_placement::{Input, PrepareRefusal};
+use starling_protocol::RoomName;
 use starling_protocol::subroom::is_subroom;
 use starling_room_logic::{Failure, RoomInput};
 use std::sync::Arc;
@@ -22,7 +23,7 @@ const ACK_LOST_ONE_IN: u32 = 100;
 
 impl World {
     /// A host detects that a client has disconnected.
-    pub(crate) fn report_client_lost(&mut self, node: usize, room: &str, sid: &str) {
+    pub(crate) fn report_client_lost(&mut self, node: usize, room: &RoomName, sid: &str) {
         if self.plan.bug != Some(crate::bug::Bug::KeepsGhosts) {
             self.with_room(node, room, |core, now| core.client_lost(sid, now));
         }
@@ -33,7 +34,7 @@ impl World {
     }
 
     /// Calls a room's core and performs its outputs.
-    pub(crate) fn with_room(&mut self, node: usize, room: &str, act: impl FnOnce(&mut Room, Instant)) {
+    pub(crate) fn with_room(&mut self, node: usize, room: &RoomName, act: impl FnOnce(&mut Room, Instant)) {
         let Some((name, mut actor)) = self.nodes[node].rooms.remove_entry(room) else { return };
         let links = self.links(node);
         actor.core.set_links(links);
@@ -49,7 +50,7 @@ impl World {
         }
     }
 
-    pub(crate) fn set_room_timer(&mut self, node: usize, room: &str, actor: &mut RoomActor) {
+    pub(crate) fn set_room_timer(&mut self, node: usize, room: &RoomName, actor: &mut RoomActor) {
         let Some(at) = actor.core.next_deadline().map(|at| self.time_of(at)) else { return };
         if actor.timer_at.is_none_or(|known| at < known || known <= self.now) {
             actor.timer_at = Some(at);
@@ -58,7 +59,7 @@ impl World {
         }
     }
 
-    pub(crate) fn room_timer(&mut self, node: usize, boot: u64, room: String) {
+    pub(crate) fn room_timer(&mut self, node: usize, boot: u64, room: RoomName) {
         if !self.nodes[node].up || self.nodes[node].boot != boot {
             return;
         }
@@ -92,7 +93,7 @@ impl World {
         u64::try_from(passed.as_micros().div_ceil(1_000)).unwrap_or(u64::MAX).max(self.now + 1)
     }
 
-    pub(crate) fn room_output(&mut self, node: usize, room: &str, output: Output) {
+    pub(crate) fn room_output(&mut self, node: usize, room: &RoomName, output: Output) {
         let boot = self.nodes[node].boot;
         match output {
             Output::Cast { to, message } => self.cast(node, &to, message),
@@ -236,14 +237,14 @@ impl World {
         self.nodes[node].replica_store.view_changed(view, now);
         self.perform_replica_store(node);
         let shared = Arc::new(view.clone());
-        let rooms: Vec<String> = self.nodes[node].rooms.keys().cloned().collect();
+        let rooms: Vec<RoomName> = self.nodes[node].rooms.keys().cloned().collect();
         for room in rooms {
             self.with_room(node, &room, |core, now| core.input(RoomInput::View(Arc::clone(&shared)), now));
         }
     }
 
     pub(crate) fn link_lost(&mut self, node: usize, member: &MemberId) {
-        let rooms: Vec<String> = self.nodes[node].rooms.keys().cloned().collect();
+        let rooms: Vec<RoomName> = self.nodes[node].rooms.keys().cloned().collect();
         for room in rooms {
             self.with_room(node, &room, |core, now| {
                 core.input(RoomInput::SendFailed { to: member.clone(), failure: Failure::NoLink }, now)
@@ -255,7 +256,7 @@ impl World {
     }
 
     /// A room ended by itself.
-    pub(crate) fn room_closed(&mut self, node: usize, room: &str) {
+    pub(crate) fn room_closed(&mut self, node: usize, room: &RoomName) {
         let Some(actor) = self.nodes[node].rooms.remove(room) else { return };
         self.judge_closed(node, room, &actor);
         self.nodes[node].frozen.remove(room);

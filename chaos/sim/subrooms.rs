@@ -7,6 +7,7 @@ use crate::world::World;
 use rand::Rng;
 use starling_cluster_types::member::MemberId;
 use starling_placement::{Input, RoomHints};
+use starling_protocol::RoomName;
 use starling_protocol::subroom::public_name;
 use starling_room_logic::{RoomInput, SubroomEvent, SubroomMessage};
 
@@ -18,7 +19,7 @@ const CONGESTED_ONE_IN: u32 = 1_000;
 /// A subroom's actor that waits for the host of its root.
 #[derive(Debug)]
 pub(crate) struct RootSearch {
-    subroom: String,
+    subroom: RoomName,
     began: u64,
 }
 
@@ -48,21 +49,27 @@ impl World {
     /// Passes a message to its room, or refuses it.
     pub(crate) fn receive_for_part(&mut self, node: usize, from: MemberId, message: Box<SubroomMessage>) {
         let room = message.receiver().to_owned();
-        if self.nodes[node].rooms.contains_key(&room) {
+        if self.nodes[node].rooms.contains_key(RoomName::from_ref(&room)) {
             let input = RoomInput::Subroom(SubroomEvent::Message { from, message });
-            self.with_room(node, &room, |core, now| core.input(input, now));
+            self.with_room(node, RoomName::from_ref(&room), |core, now| core.input(input, now));
         } else if let Some(refusal) = message.refusal() {
             self.send_to_part(node, from, Box::new(refusal));
         }
     }
 
-    pub(crate) fn locate_root(&mut self, node: usize, subroom: &str, failed_host: Option<MemberId>, create: bool) {
+    pub(crate) fn locate_root(&mut self, node: usize, subroom: &RoomName, failed_host: Option<MemberId>, create: bool) {
         let Some(began) = self.nodes[node].rooms.get(subroom).map(|actor| actor.began) else { return };
         self.numbered += 1;
         let request = ROOT_REQUESTS + self.numbered;
         let room = public_name(subroom).to_owned();
         self.root_searches.insert(request, RootSearch { subroom: subroom.to_owned(), began });
-        let payload = Payload::Input(Input::Locate { request, room, create, hints: RoomHints::default(), failed_host });
+        let payload = Payload::Input(Input::Locate {
+            request,
+            room: room.into(),
+            create,
+            hints: RoomHints::default(),
+            failed_host,
+        });
         self.schedule(self.now, Event::Local { node, boot: self.nodes[node].boot, payload });
     }
 

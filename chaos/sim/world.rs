@@ -15,6 +15,7 @@ use rand::SeedableRng;
 use rand::rngs::SmallRng;
 use starling_cluster_types::member::{MemberId, NodeId};
 use starling_placement::Epoch;
+use starling_protocol::RoomName;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 use std::time::Instant;
 
@@ -27,7 +28,7 @@ pub(crate) const GRACE_S: u32 = 12;
 /// A change that a client received as done.
 #[derive(Clone, Debug)]
 pub(crate) struct Acknowledged {
-    pub(crate) room: String,
+    pub(crate) room: RoomName,
     pub(crate) fact: Fact,
     /// The standby had acknowledged the change before the client received it. Otherwise there was no standby, or the
     /// room had stopped waiting for it.
@@ -57,19 +58,19 @@ pub(crate) struct World {
     pub(crate) clients: Vec<Client>,
     pub(crate) applications: Vec<Application>,
     /// Calls that wait at their hosts for placement, with their rooms, by request.
-    pub(crate) attaching_calls: BTreeMap<u64, (String, RoomRequest)>,
+    pub(crate) attaching_calls: BTreeMap<u64, (RoomName, RoomRequest)>,
     /// The host of each room and epoch, for the whole history.
-    pub(crate) serving: BTreeMap<(String, Epoch), MemberId>,
+    pub(crate) serving: BTreeMap<(RoomName, Epoch), MemberId>,
     /// The hosts that directory nodes have selected, each with room and epoch.
-    pub(crate) selections: BTreeSet<(String, Epoch, MemberId)>,
+    pub(crate) selections: BTreeSet<(RoomName, Epoch, MemberId)>,
     /// The target of each room and epoch of a migration, for the whole history.
-    pub(crate) migration_targets: BTreeMap<(String, Epoch), MemberId>,
+    pub(crate) migration_targets: BTreeMap<(RoomName, Epoch), MemberId>,
     /// Source and target of each migration, for the whole history.
-    pub(crate) migration_nodes: BTreeMap<(String, Epoch), (MemberId, MemberId)>,
+    pub(crate) migration_nodes: BTreeMap<(RoomName, Epoch), (MemberId, MemberId)>,
     /// The last migration of each directory node and room.
-    pub(crate) last_migrations: BTreeMap<(MemberId, String), Epoch>,
+    pub(crate) last_migrations: BTreeMap<(MemberId, RoomName), Epoch>,
     /// Epochs of cancelled migrations.
-    pub(crate) cancelled_epochs: BTreeSet<(String, Epoch)>,
+    pub(crate) cancelled_epochs: BTreeSet<(RoomName, Epoch)>,
     /// Faults that wait for migrations.
     pub(crate) migration_faults: Vec<MigrationFault>,
     /// Changes that clients received as done.
@@ -81,13 +82,13 @@ pub(crate) struct World {
     /// Time at which the last process ended.
     pub(crate) crashed_at: u64,
     /// Contents of the rooms when they were frozen, by migration.
-    pub(crate) frozen: BTreeMap<(String, Epoch), Replica>,
+    pub(crate) frozen: BTreeMap<(RoomName, Epoch), Replica>,
     /// Last time at which the loser of a conflict retired the room or sent its participants to the winner, by room.
-    pub(crate) conflicts_at: BTreeMap<String, u64>,
+    pub(crate) conflicts_at: BTreeMap<RoomName, u64>,
     /// Lines of the story.
     pub(crate) story: Vec<String>,
     /// Last move for balance, by room.
-    pub(crate) moved_at: BTreeMap<String, u64>,
+    pub(crate) moved_at: BTreeMap<RoomName, u64>,
     /// Losers that wait for their participants to be merged, by call.
     pub(crate) merges: BTreeMap<u64, MemberId>,
     /// Calls between nodes so far.
@@ -97,11 +98,11 @@ pub(crate) struct World {
     /// Moves requested by operators so far.
     pub(crate) requested_moves: u64,
     /// Sessions that their host ended.
-    pub(crate) ended: BTreeSet<String>,
+    pub(crate) ended: BTreeSet<RoomName>,
     /// Last time at which a room had two hosts whose conflict may remain undecided, by room.
-    pub(crate) two_hosts_at: BTreeMap<String, u64>,
+    pub(crate) two_hosts_at: BTreeMap<RoomName, u64>,
     /// All rooms and subrooms that have started, each with the last time that it started again without a replica.
-    pub(crate) blank_restarts: BTreeMap<String, Option<u64>>,
+    pub(crate) blank_restarts: BTreeMap<RoomName, Option<u64>>,
     /// Subrooms that wait for the host of their root, by request.
     pub(crate) root_searches: BTreeMap<u64, RootSearch>,
     pub(crate) used_indices: UsedIndices,

@@ -84,7 +84,7 @@ async fn exchange(address: &str, path: &str, body: Option<&Value>) -> std::io::R
         room_record: true,
         room_list: true,
         room_admin: true,
-        room,
+        room: room.into(),
         ..VideoGrants::default()
     };
 

@@ -61,8 +61,9 @@ impl Generator {
         for number in (before..people).filter(|number| *number % self.share.count == self.share.index) {
             let (room, client, behaviour) = self.plan.person(number);
             // Some clusters create no room for a token without `room_create`.
-            let video = VideoGrants { room_join: true, room_create: true, room, ..VideoGrants::default() };
-            let token = self.access.sign(Claims { sub: client.identity.clone(), video, ..Claims::default() }, valid)?;
+            let video = VideoGrants { room_join: true, room_create: true, room: room.into(), ..VideoGrants::default() };
+            let token =
+                self.access.sign(Claims { sub: client.identity.as_str().into(), video, ..Claims::default() }, valid)?;
             let start = now + self.plan.join_time(number - before);
             self.crowd.add(Guest { number, start, token: Secret::new(token), client, behaviour });
         }

@@ -3,9 +3,10 @@
 use super::event::{APPLICATION, AuditAction, AuditEvent};
 use super::trail::AuditTrail;
 use starling_integrations::bigbluebutton::{Auditor, Change};
+use starling_protocol::RoomName;
 
 impl Auditor for AuditTrail {
-    fn record_change(&self, application: &str, room: &str, change: Change<'_>) {
+    fn record_change(&self, application: &str, room: &RoomName, change: Change<'_>) {
         let of_application = |action| AuditEvent::new(format!("{APPLICATION}{application}"), action);
         let event = match change {
             Change::ModeratorJoined(user) => {

@@ -3,6 +3,7 @@
 use super::event::{ADMIN, APPLICATION, AuditEvent, IDENTITY, KEY};
 use serde::{Deserialize, Serialize};
 use starling_meeting::breakouts::main_room;
+use starling_protocol::RoomName;
 use starling_protocol::subroom::public_name;
 
 /// The text in place of an erased name.
@@ -70,7 +71,7 @@ impl AuditEntry {
 
     /// Whether the entry is about this room or one of its breakout rooms.
     pub(super) fn is_of_room(&self, room: &str) -> bool {
-        self.room == clip(room) || main_room(&self.room).is_some_and(|(main, _)| main == room)
+        self.room == clip(room) || main_room(RoomName::from_ref(&self.room)).is_some_and(|(main, _)| main == room)
     }
 
     /// The entry without a person's name and address; `None` if it does not name the person.

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use starling_access::Caller;
+use starling_protocol::RoomName;
 use starling_protocol::token::Claims;
 use std::net::IpAddr;
 use utoipa::ToSchema;
@@ -89,7 +90,7 @@ pub struct AuditEvent {
     /// The kind of the event.
     pub action: AuditAction,
     /// Name of the room; may be empty.
-    pub room: String,
+    pub room: RoomName,
     /// The person, recording or node that the action concerned; may be empty.
     pub object: String,
     /// A few fixed words. Names belong in the other fields, where an erasure finds them.
@@ -104,7 +105,7 @@ impl AuditEvent {
         Self {
             actor: actor.into(),
             action,
-            room: String::new(),
+            room: RoomName::default(),
             object: String::new(),
             detail: String::new(),
             address: None,
@@ -118,7 +119,7 @@ impl AuditEvent {
 
     /// Sets the room.
     #[must_use]
-    pub fn room(self, room: impl Into<String>) -> Self {
+    pub fn room(self, room: &str) -> Self {
         Self { room: room.into(), ..self }
     }
 
@@ -148,10 +149,10 @@ pub fn actor_of(claims: &Claims) -> String {
         return claims.account.clone();
     }
 
-    match claims.identity() {
+    match claims.identity().as_str() {
         "" => format!("{KEY}{}", claims.iss),
         identity if is_account(identity) => format!("{IDENTITY}{identity}"),
-        identity => identity.to_owned(),
+        identity => identity.to_string(),
     }
 }
 

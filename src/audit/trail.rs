@@ -7,6 +7,7 @@ use super::intake::Intake;
 use super::table::AuditTable;
 use parking_lot::Mutex;
 use starling_cluster::messaging::{ClusterHandle, MessageHandler};
+use starling_protocol::RoomName;
 use starling_runtime::calls::Unavailable;
 use starling_runtime::clock;
 use starling_storage::Storage;
@@ -121,7 +122,7 @@ impl AuditTrail {
     ///
     /// # Errors
     /// As [`Self::erase_person`].
-    pub async fn erase_room(&self, room: &str, dry_run: bool) -> Result<usize, Unavailable> {
+    pub async fn erase_room(&self, room: &RoomName, dry_run: bool) -> Result<usize, Unavailable> {
         self.erase(|entry| entry.without_room(room), dry_run).await
     }
 

@@ -164,7 +164,7 @@ impl RequestSigner {
     fn token(&self) -> Result<String, AdminError> {
         let user = std::env::var("USER").unwrap_or_else(|_| "command line".to_owned());
         let exp = (self.now_s)().saturating_add(TOKEN_SECONDS);
-        let claims = Claims { exp, sub: user, admin: self.role.claim().to_owned(), ..Claims::default() };
+        let claims = Claims { exp, sub: user.into(), admin: self.role.claim().to_owned(), ..Claims::default() };
         Ok(sign(&claims, &self.key, &self.secret)?)
     }
 }

@@ -46,7 +46,7 @@ fn claims(arguments: &TokenCreate, now_s: i64) -> Result<Claims, TokenCommandErr
         None => Err(TokenCommandError::Attribute(text.clone())),
     };
     Ok(Claims {
-        sub: arguments.identity.clone(),
+        sub: arguments.identity.as_str().into(),
         name: arguments.name.clone(),
         metadata: arguments.metadata.clone(),
         attributes: arguments.attribute.iter().map(pair).collect::<Result<_, _>>()?,
@@ -67,7 +67,7 @@ fn grants(arguments: &TokenCreate) -> Result<VideoGrants, TokenCommandError> {
     let administers_only = arguments.admin && !arguments.join && arguments.identity.is_empty();
     let grants = VideoGrants {
         room_join: arguments.join || (!arguments.room.is_empty() && !administers_only),
-        room: arguments.room.clone(),
+        room: arguments.room.as_str().into(),
         room_admin: arguments.admin,
         room_create: arguments.create,
         room_list: arguments.list,
@@ -119,7 +119,7 @@ mod tests {
              --can-publish-source camera --grant {\"recorder\":true}",
         )
         .expect("token");
-        assert_eq!((claims.identity(), claims.name.as_str(), claims.exp), ("me", "N", NOW + 3_600));
+        assert_eq!((claims.identity().as_str(), claims.name.as_str(), claims.exp), ("me", "N", NOW + 3_600));
         assert_eq!(claims.attributes.get("k").map(String::as_str), Some("v"));
 
         let video = claims.video;

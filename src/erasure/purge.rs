@@ -77,7 +77,8 @@ impl Stores {
         let mut replacements: Vec<Callback> = Vec::new();
         for callback in events.iter().filter_map(|queued| queued.callback.as_ref()) {
             if !subject.has_room(&callback.room) {
-                replacements.extend(without_attendees(callback, |user| subject.has_participant(&callback.room, user)));
+                replacements
+                    .extend(without_attendees(callback, |user| subject.has_participant(&callback.room, &user.into())));
             }
         }
 

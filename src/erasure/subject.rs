@@ -3,8 +3,9 @@
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use starling_integrations::bigbluebutton::{attendees_in, user_in};
-use starling_meeting::breakouts::main_room;
+use starling_meeting::breakouts::main_room_or_self;
 use starling_protocol::subroom::public_name;
+use starling_protocol::{ParticipantIdentity, RoomName};
 use starling_room_logic::webhook_room_name;
 use starling_runtime::journal::EventFacts;
 use starling_webhooks::QueuedEvent;
@@ -38,9 +39,8 @@ impl Name<'_> {
 }
 
 /// The main room of a breakout room or a subroom; any other room itself.
-pub(crate) fn meeting_of(room: &str) -> &str {
-    let room = public_name(room);
-    main_room(room).map_or(room, |(main, _)| main)
+pub(crate) fn meeting_of(room: &RoomName) -> RoomName {
+    main_room_or_self(&room.public())
 }
 
 /// The meeting or person of an erasure.
@@ -67,12 +67,12 @@ impl Subject {
         self.0.contains(&name.digest())
     }
 
-    pub(crate) fn has_room(&self, room: &str) -> bool {
-        self.has(Name::Room(public_name(room))) || self.has(Name::Room(meeting_of(room)))
+    pub(crate) fn has_room(&self, room: &RoomName) -> bool {
+        self.has(Name::Room(public_name(room))) || self.has(Name::Room(&meeting_of(room)))
     }
 
     /// Whether a participant of this room is the person. Callbacks have a `userID` in place of the identity.
-    pub(crate) fn has_participant(&self, room: &str, identity: &str) -> bool {
+    pub(crate) fn has_participant(&self, room: &RoomName, identity: &ParticipantIdentity) -> bool {
         self.has(Name::Identity(identity))
             || user_in(room, identity).is_some_and(|user| self.has(Name::User(user)) || self.has(Name::User(identity)))
     }
@@ -80,7 +80,11 @@ impl Subject {
     pub(super) fn covers_journal_entry(&self, facts: &EventFacts) -> bool {
         let Some(room) = &facts.room else { return false };
         // The removal of a participant has the identity as its reason.
-        self.has_room(room) || facts.why.as_ref().is_some_and(|identity| self.has_participant(room, identity))
+        self.has_room(room)
+            || facts
+                .why
+                .as_ref()
+                .is_some_and(|identity| self.has_participant(room, ParticipantIdentity::from_ref(identity)))
     }
 
     pub(super) fn covers_event(&self, QueuedEvent { event, callback }: &QueuedEvent) -> bool {
@@ -88,13 +92,14 @@ impl Subject {
         let room = ingress.map_or_else(|| webhook_room_name(event), |ingress| ingress.room_name.as_str());
         let sids = [event.room.as_ref().map(|it| &it.sid), event.egress_info.as_ref().map(|it| &it.room_id)];
 
-        let mut identities: Vec<String> = callback.iter().flat_map(attendees_in).collect();
-        identities.extend(event.participant.as_ref().map(|participant| participant.identity.clone()));
-        identities.extend(ingress.map(|ingress| ingress.participant_identity.clone()));
+        let mut identities: Vec<ParticipantIdentity> =
+            callback.iter().flat_map(attendees_in).map(ParticipantIdentity::from).collect();
+        identities.extend(event.participant.as_ref().map(|participant| participant.identity.as_str().into()));
+        identities.extend(ingress.map(|ingress| ingress.participant_identity.as_str().into()));
 
-        self.has_room(room)
+        self.has_room(&room.into())
             || sids.into_iter().flatten().any(|sid| self.has(Name::Sid(sid)))
-            || identities.iter().any(|identity| self.has_participant(room, identity))
+            || identities.iter().any(|identity| self.has_participant(&room.into(), identity))
     }
 }
 

@@ -10,6 +10,7 @@ use axum::response::Response;
 use serde::Deserialize;
 use starling_media::command::{Impairment, MediaCommand};
 use starling_protocol::token::{self, Claims, VideoGrants};
+use starling_protocol::{ParticipantIdentity, RoomName};
 use starling_rooms::RelocateError;
 use std::sync::Arc;
 
@@ -20,8 +21,8 @@ const TOKEN_SECONDS: i64 = 6 * 3_600;
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 struct TokenRequest {
-    room: String,
-    identity: String,
+    room: RoomName,
+    identity: ParticipantIdentity,
     name: String,
 }
 
@@ -30,7 +31,11 @@ struct TokenRequest {
 pub(super) async fn token_by_query(State(state): State<Arc<HttpState>>, uri: Uri, headers: HeaderMap) -> Response {
     let query = access::query(&uri);
     let text = |name: &str| query.get(name).cloned().unwrap_or_default();
-    answer(&state, &headers, TokenRequest { room: text("room"), identity: text("identity"), name: text("name") })
+    answer(
+        &state,
+        &headers,
+        TokenRequest { room: text("room").into(), identity: text("identity").into(), name: text("name") },
+    )
 }
 
 /// `POST /meet/token` with the same fields as JSON.
@@ -95,7 +100,7 @@ pub(super) async fn impair(State(state): State<Arc<HttpState>>, body: Bytes) -> 
 pub(super) async fn crash(State(state): State<Arc<HttpState>>, uri: Uri) -> Response {
     match (access::query(&uri).get("room"), state.services()) {
         (Some(room), Ok(services)) => {
-            services.rooms.crash_room(room).await;
+            services.rooms.crash_room(RoomName::from_ref(room)).await;
             text(StatusCode::OK, "OK")
         }
         (None, _) => text(StatusCode::BAD_REQUEST, "room is required"),
@@ -106,7 +111,7 @@ pub(super) async fn crash(State(state): State<Arc<HttpState>>, uri: Uri) -> Resp
 /// Body of `/debug/move`.
 #[derive(Debug, Deserialize)]
 struct MoveRequest {
-    room: String,
+    room: RoomName,
     worker: usize,
 }
 

@@ -17,11 +17,12 @@ use futures_util::{StreamExt, TryStreamExt};
 use serde_json::json;
 use starling_access::{Action, Caller, Object};
 use starling_integrations::bigbluebutton::is_meeting_room;
-use starling_meeting::breakouts::{main_room, room_name};
+use starling_meeting::breakouts::{main_room, main_room_or_self, room_name};
 use starling_meeting::method::InternalMethod;
 use starling_meeting::{FileRequest, MeetingError, Reply};
 use starling_node::{RoomAnswer, RoomCall};
 use starling_objects::{ChatFile, FileBody, NewFile};
+use starling_protocol::RoomName;
 use starling_protocol::token::{Claims, VideoGrants};
 use starling_room_logic::permission;
 use starling_runtime::calls::Unavailable;
@@ -140,9 +141,9 @@ async fn find(state: &HttpState, caller: &Caller, id: &str) -> Result<ChatFile, 
     let (main, _) = main_room(room).ok_or(Refusal::Unknown("file"))?;
     // The token's grants are not for the main room, which has to know the participant.
     let guest = VideoGrants { only_room: true, ..VideoGrants::default() };
-    let file = rooms.find_file(main, id).await?.ok_or(Refusal::Unknown("file"))?;
+    let file = rooms.find_file(&main, id).await?.ok_or(Refusal::Unknown("file"))?;
     let claims = Claims { video: guest, ..caller.claims.clone() };
-    check_access(state, &Caller { claims, ..caller.clone() }, main, Some(id)).await?;
+    check_access(state, &Caller { claims, ..caller.clone() }, &main, Some(id)).await?;
     Ok(file)
 }
 
@@ -150,23 +151,23 @@ async fn find(state: &HttpState, caller: &Caller, id: &str) -> Result<ChatFile, 
 async fn find_picture(state: &HttpState, caller: &Caller, id: &str) -> Result<Option<ChatFile>, Refusal> {
     let claims = &caller.claims;
     let rooms = &state.services()?.rooms;
-    let room = claims.video.room.as_str();
-    let main = main_room(room).map_or(room, |(main, _)| main);
-    let is_host = caller.is_host() && room == main;
+    let room = &claims.video.room;
+    let main = main_room_or_self(room);
+    let is_host = caller.is_host() && *room == main;
     let from = starling_meeting::Caller { identity: claims.identity().to_owned(), is_host, ..Default::default() };
     let call = RoomCall::Meeting {
         from,
         method: InternalMethod::FindPicture.into(),
         body: json!(id).to_string().into_bytes().into(),
     };
-    let RoomAnswer::Meeting(Reply { status: 200, body }) = rooms.call_room(main, call).await? else { return Ok(None) };
+    let RoomAnswer::Meeting(Reply { status: 200, body }) = rooms.call_room(&main, call).await? else { return Ok(None) };
     let Ok(number) = serde_json::from_slice(body.as_ref()) else { return Ok(None) };
 
-    Ok(rooms.find_file(&room_name(main, number), id).await?)
+    Ok(rooms.find_file(&room_name(&main, number), id).await?)
 }
 
 /// Asks the room whether the token's holder may download the file with this id or, without one, upload a file.
-async fn check_access(state: &HttpState, caller: &Caller, room: &str, id: Option<&str>) -> Result<(), Refusal> {
+async fn check_access(state: &HttpState, caller: &Caller, room: &RoomName, id: Option<&str>) -> Result<(), Refusal> {
     let claims = &caller.claims;
     let is_page_token = claims.video.only_room;
     let from = starling_meeting::Caller {

@@ -7,6 +7,7 @@ use axum::http::Method;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Redirect, Response};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use starling_protocol::RoomName;
 use std::sync::Arc;
 
 /// Characters of the last part of a link to a meeting, a recording or a stream: 16 bytes in base64url.
@@ -32,8 +33,12 @@ pub(super) async fn redirect(State(state): State<Arc<HttpState>>, request: Reque
 /// Whether a meeting really has this name, which ends with punctuation.
 async fn is_room(state: &HttpState, name: Option<String>) -> bool {
     let (Some(name), Ok(services)) = (name, state.services()) else { return false };
-    state.meetings.stored.get().is_some_and(|stored| stored.get(&name).is_some())
-        || services.rooms.list_rooms(vec![name]).await.is_ok_and(|rooms| rooms.iter().any(|it| it.num_participants > 0))
+    state.meetings.stored.get().is_some_and(|stored| stored.get(RoomName::from_ref(&name)).is_some())
+        || services
+            .rooms
+            .list_rooms(vec![name.into()])
+            .await
+            .is_ok_and(|rooms| rooms.iter().any(|it| it.num_participants > 0))
 }
 
 /// The clean form of an address.

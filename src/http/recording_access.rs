@@ -12,7 +12,8 @@ use super::recording_link::{self, RECORDING_LINKS};
 use super::refusal::Refusal;
 use super::state::HttpState;
 use starling_access::derived_keys::derive_all;
-use starling_meeting::breakouts::main_room;
+use starling_meeting::breakouts::main_room_or_self;
+use starling_protocol::RoomName;
 use starling_revocation::Revocation;
 use starling_stored_meetings::{Share, StoredMeeting};
 
@@ -60,8 +61,8 @@ pub(super) async fn opens(state: &HttpState, link: &str, id: &str) -> Result<boo
 
     node.objects().complete().await?;
     let Some(room) = node.objects().entry(id).map(|entry| entry.about.room) else { return Ok(false) };
-    let room = main_room(&room).map_or(room.as_str(), |(main, _)| main);
-    let Some(meeting) = state.stored_meetings().await?.get(room) else { return Ok(false) };
+    let room = main_room_or_self(&room);
+    let Some(meeting) = state.stored_meetings().await?.get(&room) else { return Ok(false) };
     let mut subjects = meeting.shares().map(|share| for_page(id, share)).chain([for_owner(id, &meeting)]);
     Ok(subjects.any(|subject| is_link(state, link, &subject)))
 }
@@ -70,7 +71,7 @@ pub(super) async fn opens(state: &HttpState, link: &str, id: &str) -> Result<boo
 pub(super) async fn is_unshared(state: &HttpState, id: &str) -> Result<bool, Refusal> {
     let rooms = &state.services()?.rooms;
     rooms.complete_revocations().await?;
-    Ok(rooms.is_link_withdrawn(id, PLAIN_LINKS, i64::MAX))
+    Ok(rooms.is_link_withdrawn(&id.into(), PLAIN_LINKS, i64::MAX))
 }
 
 /// Withdraws the plain links of recordings on all nodes.
@@ -79,7 +80,7 @@ pub(super) async fn unshare(state: &HttpState, ids: Vec<String>) -> Result<(), R
     // The margin is for nodes whose clock is fast.
     let ends_at = clock::now_s() + VALIDITY_MAX_S + SAME_LINK_S;
     for id in ids {
-        rooms.withdraw_links(Revocation::of_link(&id, PLAIN_LINKS, ends_at)).await?;
+        rooms.withdraw_links(Revocation::of_link(RoomName::from_ref(&id), PLAIN_LINKS, ends_at)).await?;
     }
     Ok(rooms.store_withdrawn_links().await?)
 }

@@ -23,6 +23,7 @@ use starling_cluster::messaging::ClusterHandle;
 use starling_integrations::bigbluebutton::{self, BigBlueButton, is_meeting_room};
 use starling_media::worker::MediaPlane;
 use starling_node::{ParticipantKey, PendingRejoins, Rooms, Unavailable, is_rejoin_request};
+use starling_protocol::RoomName;
 use starling_protocol::keys::{KeyRing, Secret};
 use starling_protocol::limits::Limits;
 use starling_protocol::response::EncodedResponse;
@@ -201,7 +202,7 @@ impl HttpState {
     }
 
     /// That service, if the room is one of its meetings.
-    pub(super) fn application_of(&self, room: &str) -> Result<Option<&BigBlueButton>, Unavailable> {
+    pub(super) fn application_of(&self, room: &RoomName) -> Result<Option<&BigBlueButton>, Unavailable> {
         let service = || self.bigbluebutton.get().map(Arc::as_ref).ok_or_else(|| Unavailable::new("node is starting"));
         is_meeting_room(room).then(service).transpose()
     }
@@ -233,7 +234,7 @@ impl HttpState {
     }
 
     /// Ends the application's meeting in a room that is about to be closed, so that no token opens the room again.
-    pub(super) async fn end_meeting_in(&self, room: &str) -> Result<(), Unavailable> {
+    pub(super) async fn end_meeting_in(&self, room: &RoomName) -> Result<(), Unavailable> {
         let Some(service) = self.application_of(room)? else { return Ok(()) };
         service.end_with_room(room).await
     }

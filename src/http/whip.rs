@@ -12,6 +12,7 @@ use axum::middleware::{from_fn, map_response};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, delete, post};
 use starling_ingress::{Answer, Ingress, IngressError};
+use starling_protocol::ParticipantIdentity;
 use starling_protocol::token::Claims;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -85,7 +86,11 @@ async fn watch(
 ) -> Result<Response, Response> {
     let claims = admitted(&state, caller.claims, remote, &uri, &headers).await.map_err(|refusal| refusal.response())?;
     let identity = participant.map(|path| path.0).unwrap_or_default();
-    Ok(created(&state, &headers, service(&state, &headers).await?.whep(claims, &identity, &offer, remote).await))
+    Ok(created(
+        &state,
+        &headers,
+        service(&state, &headers).await?.whep(claims, ParticipantIdentity::from_ref(&identity), &offer, remote).await,
+    ))
 }
 
 /// Ends a WHIP or WHEP session.

@@ -189,7 +189,7 @@ mod tests {
     }
 
     fn person(identity: &str) -> ParticipantKey {
-        ("demo".to_owned(), identity.to_owned())
+        ("demo".into(), identity.into())
     }
 
     /// An observation without differences.
@@ -247,7 +247,7 @@ mod tests {
         assert_eq!(of(&|observation| drop(observation.websockets.pop_first())), Some("sessions"));
         assert_eq!(of(&|observation| drop(observation.expected.participants.pop_first())), Some("sessions"));
         assert_eq!(
-            of(&|observation| observation.expected.duplicate_rooms = BTreeSet::from(["demo".to_owned()])),
+            of(&|observation| observation.expected.duplicate_rooms = BTreeSet::from(["demo".into()])),
             Some("rooms")
         );
         assert_eq!(of(&|observation| observation.metrics = Some(3)), None);

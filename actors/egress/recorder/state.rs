@@ -136,7 +136,7 @@ impl RecorderState {
                 let name = name.clone();
                 let is_agent = *kind == starling_protocol::livekit::participant_info::Kind::Agent as i32;
                 let kind = *kind;
-                changes.events.push(Event::Joined { participant, identity, name, is_agent, kind });
+                changes.events.push(Event::Joined { participant, identity: identity.into(), name, is_agent, kind });
             }
         }
 

@@ -7,6 +7,7 @@ use starling_cluster::member::MemberId;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::ingress_state::Status;
 use starling_protocol::token::{Claims, VideoGrants};
+use starling_protocol::{ParticipantIdentity, RoomName};
 use starling_room_logic::permission::{into_grants, may_publish};
 use starling_runtime::clock;
 use starling_runtime::ids::Ids;
@@ -99,7 +100,14 @@ impl Ingress {
             self.set_state(&info.ingress_id, state.clone()).await;
 
             // The media of WHIP go to the host, and would continue without anybody who could end them.
-            if let Err(error) = self.rooms.remove_participant(&info.room_name, &info.participant_identity).await {
+            if let Err(error) = self
+                .rooms
+                .remove_participant(
+                    RoomName::from_ref(&info.room_name),
+                    ParticipantIdentity::from_ref(&info.participant_identity),
+                )
+                .await
+            {
                 tracing::warn!(ingress = info.ingress_id, %error, "participant of a lost ingress not removed");
             }
             if was_publishing {
@@ -119,7 +127,7 @@ impl Running {
         let info = &self.info;
         let now_s = clock::calendar().unix_ms / 1_000;
         let mut claims = Claims {
-            sub: info.participant_identity.clone(),
+            sub: info.participant_identity.as_str().into(),
             name: info.participant_name.clone(),
             metadata: info.participant_metadata.clone(),
             kind: "ingress".into(),
@@ -128,7 +136,7 @@ impl Running {
             exp: now_s + CLAIMS_S,
             video: VideoGrants {
                 room_join: true,
-                room: info.room_name.clone(),
+                room: info.room_name.as_str().into(),
                 can_subscribe: Some(false),
                 ..VideoGrants::default()
             },

@@ -9,6 +9,7 @@ use crate::table::{Entry, Table};
 use parking_lot::Mutex;
 use starling_cluster::messaging::Unreadable;
 use starling_node::{ParticipantKey, Rooms};
+use starling_protocol::RoomName;
 use starling_protocol::limits::Limits;
 use starling_protocol::livekit as lk;
 use starling_room_logic::PendingWebhook;
@@ -125,13 +126,13 @@ impl Ingress {
     ///
     /// # Errors
     /// [`IngressError::Unknown`] for an id that does not exist.
-    pub async fn list(&self, room: &str, id: &str) -> Result<Vec<lk::IngressInfo>, IngressError> {
+    pub async fn list(&self, room: &RoomName, id: &str) -> Result<Vec<lk::IngressInfo>, IngressError> {
         if !id.is_empty() {
             return Ok(vec![self.find(id).await?]);
         }
         self.complete().await?;
         let table = self.registry.table();
-        Ok(table.entries().filter_map(Entry::whole).filter(|info| room.is_empty() || info.room_name == room).collect())
+        Ok(table.entries().filter_map(Entry::whole).filter(|info| room.is_empty() || info.room_name == *room).collect())
     }
 
     /// One ingress.
@@ -161,7 +162,9 @@ impl Ingress {
         if self.registry.table().settings().count() >= INGRESSES_MAX {
             return Err(IngressError::TooMany { what: "ingresses", limit: INGRESSES_MAX });
         }
-        if !info.room_name.is_empty() && self.list(&info.room_name, "").await?.len() >= OF_ONE_ROOM_MAX {
+        if !info.room_name.is_empty()
+            && self.list(RoomName::from_ref(&info.room_name), "").await?.len() >= OF_ONE_ROOM_MAX
+        {
             return Err(IngressError::TooMany { what: "ingresses of one room", limit: OF_ONE_ROOM_MAX });
         }
 

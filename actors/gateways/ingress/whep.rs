@@ -6,6 +6,7 @@ use crate::signalling::Signalling;
 use crate::whip::Answer;
 use starling_media::codec::Kind;
 use starling_media::sdp::media_of_offer;
+use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::signal_request::Message as Request;
 use starling_protocol::livekit::signal_response::Message as Response;
@@ -27,7 +28,7 @@ impl Ingress {
     pub async fn whep(
         self: &Arc<Self>,
         mut claims: Claims,
-        identity: &str,
+        identity: &ParticipantIdentity,
         offer: &str,
         remote: SocketAddr,
     ) -> Result<Answer, IngressError> {
@@ -39,7 +40,7 @@ impl Ingress {
 
         // Several viewers may share a token, whose revocation goes by `jti`.
         claims.jti = Some(claims.sub.clone());
-        claims.sub = Ids::random().sid(&format!("{}#", claims.sub));
+        claims.sub = Ids::random().sid(&format!("{}#", claims.sub)).into();
         claims.video.can_publish = Some(false);
 
         let mut signalling = Signalling::join_for_peer(self, claims, remote).await?;
@@ -100,9 +101,13 @@ async fn answer_with_tracks(signalling: &mut Signalling, offer: &str, tracks: us
 }
 
 /// The sid of the participant, and one track for each section. A shared screen comes before a camera.
-fn choose(participants: &[lk::ParticipantInfo], identity: &str, kinds: &[Kind]) -> Option<(String, Vec<String>)> {
+fn choose(
+    participants: &[lk::ParticipantInfo],
+    identity: &ParticipantIdentity,
+    kinds: &[Kind],
+) -> Option<(String, Vec<String>)> {
     let candidates =
-        participants.iter().filter(|it| !it.tracks.is_empty() && (identity.is_empty() || it.identity == identity));
+        participants.iter().filter(|it| !it.tracks.is_empty() && (identity.is_empty() || it.identity == *identity));
     let chosen = candidates.min_by_key(|it| (it.kind() != lk::participant_info::Kind::Ingress, it.joined_at_ms))?;
     let mut tracks: Vec<&lk::TrackInfo> = chosen.tracks.iter().collect();
     tracks.sort_by_key(|track| {

@@ -3,6 +3,7 @@
 use crate::{AVATAR_ATTRIBUTE, web_address};
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
+use starling_protocol::RoomName;
 use starling_protocol::token::{Claims, KeyRing, TokenError, check_dates, verify_signature};
 
 /// Longest id of a user. It becomes part of the keys of a meeting's records.
@@ -48,14 +49,14 @@ impl Visitor {
 ///
 /// # Errors
 /// [`TokenError`], also for a token of another room.
-pub fn verify(token: &str, room: &str, applications: &KeyRing, now_s: i64) -> Result<Visitor, TokenError> {
+pub fn verify(token: &str, room: &RoomName, applications: &KeyRing, now_s: i64) -> Result<Visitor, TokenError> {
     let claims = verify_signature(token, applications)?;
     let date = |name: &str| claims[name].as_f64().map(|seconds| seconds as i64);
     check_dates(date("exp").unwrap_or(0), date("nbf"), now_s)?;
 
     let named = claims["room"].as_str().unwrap_or_default();
     let spellings = [named.into(), percent_decode_str(named).decode_utf8_lossy()];
-    if named != "*" && !spellings.iter().any(|name| name.trim().to_lowercase() == room) {
+    if named != "*" && !spellings.iter().any(|name| name.trim().to_lowercase() == *room) {
         return Err(TokenError::Claims("the claim room names another room".into()));
     }
 
@@ -113,7 +114,7 @@ mod tests {
         let mut claims = json!({ "iss": "app", "sub": "*", "aud": ["jitsi"], "exp": 2_000, "room": "Caf%C3%A9" });
         claims.as_object_mut().unwrap().extend(changes.as_object().unwrap().clone());
         let token = sign_claims(&claims, "app", &Secret::new("secret")).unwrap();
-        verify(&token, "café", &KeyRing::single("app", "secret"), 1_000)
+        verify(&token, &"café".into(), &KeyRing::single("app", "secret"), 1_000)
     }
 
     #[test]

@@ -4,6 +4,7 @@ use crate::call::record::Record;
 use serde::{Deserialize, Serialize};
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::Topic;
+use starling_protocol::{ParticipantIdentity, RoomName};
 use starling_sip::Status;
 use starling_tables::{Table, Version, all_but_latest};
 use std::borrow::Cow;
@@ -64,9 +65,9 @@ pub struct CallSummary {
     /// The other party's number, masked.
     pub number: String,
     /// The room; empty before a PIN.
-    pub room: String,
+    pub room: RoomName,
     /// The participant's identity, until the call ends.
-    pub identity: String,
+    pub identity: ParticipantIdentity,
     /// The participant's sid.
     pub sid: String,
     /// Its stage.

@@ -10,6 +10,7 @@ use crate::routing::numbers::{is_number, plain};
 use crate::service::Telephone;
 use crate::settings::Provider;
 use crate::shared::gateways;
+use starling_protocol::RoomName;
 use starling_protocol::livekit as lk;
 use starling_runtime::ids::Ids;
 use starling_sip::Uri;
@@ -56,7 +57,7 @@ impl Telephone {
     ///
     /// # Errors
     /// [`TelephoneError`] for a number that the operator does not allow, beyond the limit, and for a failed call.
-    pub async fn dial_guest(&self, room: &str, number: &str) -> Result<lk::SipParticipantInfo> {
+    pub async fn dial_guest(&self, room: &RoomName, number: &str) -> Result<lk::SipParticipantInfo> {
         let number = plain(number);
         let allows = |provider: &&Provider| {
             is_number(&number) && provider.dial_prefixes.iter().any(|prefix| number.starts_with(prefix))
@@ -68,10 +69,10 @@ impl Telephone {
         })?;
         let mut plan = plan_by_provider(
             provider,
-            lk::CreateSipParticipantRequest { sip_call_to: number, room_name: room.into(), ..Default::default() },
+            lk::CreateSipParticipantRequest { sip_call_to: number, room_name: room.to_string(), ..Default::default() },
         )?;
 
-        plan.claims = plan.party.claims_of_guest(room.into());
+        plan.claims = plan.party.claims_of_guest(room.clone());
         plan.claims.video.invited = true;
         plan.options.has_menu = true;
         plan.page_calls_max = Some(provider.dial_calls_max);
@@ -98,8 +99,8 @@ impl Telephone {
         let call = self.await_call(&id, JOIN_TIME + plan.options.ringing_timeout.unwrap_or_default(), is_done).await?;
         Ok(lk::SipParticipantInfo {
             participant_id: call.sid,
-            participant_identity: plan.claims.sub,
-            room_name: call.room,
+            participant_identity: plan.claims.sub.into(),
+            room_name: call.room.into(),
             sip_call_id: id,
         })
     }

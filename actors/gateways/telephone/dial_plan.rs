@@ -188,9 +188,9 @@ pub(crate) fn plan(trunk: lk::SipOutboundTrunkInfo, request: lk::CreateSipPartic
         attributes: request.participant_attributes.into_iter().collect(),
     };
 
-    let claims = party.claims(request.room_name, request.hide_phone_number);
+    let claims = party.claims(request.room_name.into(), request.hide_phone_number);
     let or = |given: String, default| if given.is_empty() { default } else { given };
-    let sub = or(request.participant_identity, claims.sub);
+    let sub = or(request.participant_identity, claims.sub.into());
     let name = or(request.participant_name, claims.name);
 
     let options = Options {
@@ -206,7 +206,7 @@ pub(crate) fn plan(trunk: lk::SipOutboundTrunkInfo, request: lk::CreateSipPartic
 
     Ok(DialPlan {
         party,
-        claims: Claims { sub, name, metadata: request.participant_metadata, ..claims },
+        claims: Claims { sub: sub.into(), name, metadata: request.participant_metadata, ..claims },
         invitation,
         keys: request.dtmf,
         next_hop,

@@ -12,6 +12,7 @@ use crate::threads::Runtimes;
 use parking_lot::Mutex;
 use starling_cluster::member::{Member, MemberId};
 use starling_node::{ParticipantKey, Rooms};
+use starling_protocol::RoomName;
 use starling_runtime::calls::Unavailable;
 use starling_runtime::node_calls::{Answers, call_all, ids};
 use starling_tables::{Registry, Table as _};
@@ -81,8 +82,8 @@ impl Telephone {
 
     /// Whether any node has a call in this room.
     #[must_use]
-    pub fn has_calls_in(&self, room: &str) -> bool {
-        self.shared.calls.table().running().any(|it| it.summary.room == room)
+    pub fn has_calls_in(&self, room: &RoomName) -> bool {
+        self.shared.calls.table().running().any(|it| it.summary.room == *room)
     }
 
     /// The participants whose signalling ends here without a WebSocket.

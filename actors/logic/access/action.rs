@@ -1,5 +1,7 @@
 //! The actions that holders of tokens request, and their objects.
 
+use starling_protocol::RoomName;
+
 /// Name of the ingress that *Stream from OBS* creates, the only one that a host may manage.
 pub const PAGE_INGRESS_NAME: &str = "OBS";
 /// Identity of that ingress's participant.
@@ -76,7 +78,7 @@ pub enum Object<'a> {
     /// The token's own room, or whichever object the body will name. A caller who is refused here is refused for every object.
     Any,
     /// The room with this name. An empty name stands for all rooms.
-    Room(&'a str),
+    Room(&'a RoomName),
     /// A breakout room of the caller's meeting.
     BreakoutRoom {
         /// Its number, from 1.

@@ -5,6 +5,7 @@ use crate::derived_keys::derive;
 use rand::Rng;
 use serde_json::json;
 use starling_protocol::keys::Secret;
+use starling_protocol::{ParticipantIdentity, RoomName};
 
 /// Letters of a name that its identity has.
 const IDENTITY_LETTERS_MAX: usize = 40;
@@ -26,7 +27,7 @@ pub struct Browser<'a> {
     /// Random text that only this browser has.
     pub secret: &'a str,
     /// Name of the room.
-    pub room: &'a str,
+    pub room: &'a RoomName,
     /// On a shared computer, the next person must not continue as the user who has logged out.
     pub user: Option<&'a str>,
     /// Whether the browser has opened a host link.
@@ -44,16 +45,16 @@ impl Browser<'_> {
     }
 
     /// An identity such as `guest-5f0c…`, which reveals neither the secret nor the browser's identities in other rooms.
-    pub fn identity(&self, role: Role, key: &Secret) -> String {
+    pub fn identity(&self, role: Role, key: &Secret) -> ParticipantIdentity {
         let Self { secret, room, user, has_host_link } = self;
         let purpose = json!(["starling meeting identity", secret, room, user, has_host_link, role]).to_string();
         let digits: String = derive(key.reveal(), &purpose).reveal().chars().take(DERIVED_DIGITS).collect();
-        format!("{}-{digits}", role.name())
+        format!("{}-{digits}", role.name()).into()
     }
 }
 
 /// An identity from the name and random letters: `ana-lopez-x7k2m9q4ab`.
-pub fn random_identity(name: &str) -> String {
+pub fn random_identity(name: &str) -> ParticipantIdentity {
     let mut identity = String::new();
     for letter in name.to_lowercase().chars().take(IDENTITY_LETTERS_MAX) {
         if letter.is_alphanumeric() {
@@ -73,12 +74,13 @@ pub fn random_identity(name: &str) -> String {
     let mut random = rand::rng();
     let letters = (0..RANDOM_LETTERS).map(|_| char::from(random.sample(rand::distr::Alphanumeric)));
     identity.extend(letters.map(|letter| letter.to_ascii_lowercase()));
-    identity
+    identity.into()
 }
 
 #[cfg(test)]
 mod tests {
     use super::random_identity as identity;
+    use starling_protocol::ParticipantIdentity;
 
     #[test]
     fn identity_has_the_name_and_random_letters() {
@@ -88,6 +90,6 @@ mod tests {
             assert!(made.starts_with(start) && made.chars().count() == start.chars().count() + 10, "{made}");
         }
         assert_ne!(identity("a"), identity("a"));
-        assert!(identity(&"x".repeat(999)).len() < 60);
+        assert!(identity(&ParticipantIdentity::from(&"x".repeat(999))).len() < 60);
     }
 }

@@ -12,6 +12,7 @@ use super::role::Role;
 use aws_lc_rs::{constant_time, hmac};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use starling_protocol::RoomName;
 use starling_protocol::keys::{KeyRing, Secret};
 
 /// Longest validity of a link, seconds: 366 days.
@@ -55,7 +56,7 @@ impl MeetingLink {
     }
 
     /// Text of the link for a room, after the room's name in the URL.
-    pub fn encode(&self, room: &str, secret: &Secret) -> String {
+    pub fn encode(&self, room: &RoomName, secret: &Secret) -> String {
         let fields = self.fields();
         URL_SAFE_NO_PAD.encode([fields, authentication_code(&fields, room, secret)].concat())
     }
@@ -64,7 +65,7 @@ impl MeetingLink {
     ///
     /// # Errors
     /// [`LinkError`].
-    pub fn decode(text: &str, room: &str, keys: &KeyRing, now_s: i64) -> Result<Self, LinkError> {
+    pub fn decode(text: &str, room: &RoomName, keys: &KeyRing, now_s: i64) -> Result<Self, LinkError> {
         let bytes = URL_SAFE_NO_PAD.decode(text).map_err(|_| LinkError::Invalid)?;
         let (fields, code) = bytes.split_first_chunk::<FIELDS_BYTES>().ok_or(LinkError::Invalid)?;
         let is_signed = |secret: &Secret| {
@@ -102,7 +103,7 @@ impl MeetingLink {
 }
 
 /// The first bytes of the HMAC. The fields have a fixed length, so that they cannot be mistaken for a part of the name.
-fn authentication_code(fields: &[u8; FIELDS_BYTES], room: &str, secret: &Secret) -> [u8; 8] {
+fn authentication_code(fields: &[u8; FIELDS_BYTES], room: &RoomName, secret: &Secret) -> [u8; 8] {
     let key = hmac::Key::new(hmac::HMAC_SHA256, secret.reveal().as_bytes());
     let tag = hmac::sign(&key, &[fields, room.as_bytes()].concat());
     let mut code = [0; 8];
@@ -134,9 +135,9 @@ mod tests {
         for role in [Role::Guest, Role::Host] {
             for validity_s in [1, 7 * DAY, VALIDITY_MAX_S] {
                 let link = MeetingLink { role, validity_s, ..link() };
-                let text = link.encode("weekly-board", &secret());
+                let text = link.encode(&"weekly-board".into(), &secret());
                 assert_eq!(text.len(), 22);
-                let decode = |now_s| MeetingLink::decode(&text, "weekly-board", &keys(), now_s);
+                let decode = |now_s| MeetingLink::decode(&text, &"weekly-board".into(), &keys(), now_s);
                 assert_eq!([decode(NOW), decode(NOW + validity_s - 1)], [Ok(link); 2]);
                 assert_eq!(decode(NOW + validity_s), Err(LinkError::Expired));
             }
@@ -145,8 +146,8 @@ mod tests {
 
     #[test]
     fn changed_and_foreign_links_are_invalid() {
-        let text = link().encode("room", &secret());
-        let decode = |text: &str, room: &str, keys: &KeyRing| MeetingLink::decode(text, room, keys, NOW);
+        let text = link().encode(&"room".into(), &secret());
+        let decode = |text: &str, room: &str, keys: &KeyRing| MeetingLink::decode(text, &room.into(), keys, NOW);
         for (index, _) in text.char_indices() {
             let other = if text.as_bytes()[index] == b'A' { "B" } else { "A" };
             let mut changed = text.clone();
@@ -172,6 +173,6 @@ mod tests {
     fn id_distinguishes_links_but_is_none() {
         let other = MeetingLink { number: 8, ..link() };
         assert_ne!(link().id(), other.id());
-        assert_eq!(MeetingLink::decode(&link().id(), "room", &keys(), NOW), Err(LinkError::Invalid));
+        assert_eq!(MeetingLink::decode(&link().id(), &"room".into(), &keys(), NOW), Err(LinkError::Invalid));
     }
 }

@@ -44,7 +44,7 @@ fn check_grants(caller: &Caller, grants: &VideoGrants, action: Action, object: O
         Object::Room(room) => room,
         _ => &grants.room,
     };
-    let is_own_room = !room.is_empty() && grants.room == room;
+    let is_own_room = !room.is_empty() && grants.room == *room;
     let has_sip_grant = |name: &str| caller.claims.sip.as_ref().is_some_and(|sip| sip[name] == true);
     let for_room = |grant: &str| match object {
         Object::Room(room) => format!("{grant} for the room {room:?}"),
@@ -72,7 +72,7 @@ fn check_grants(caller: &Caller, grants: &VideoGrants, action: Action, object: O
             require(grants.room_admin && is_own_room, || for_room("roomAdmin"))
         }
         Action::TransferInto => {
-            require(!room.is_empty() && grants.destination_room == room, || for_room("destinationRoom"))
+            require(!room.is_empty() && grants.destination_room == *room, || for_room("destinationRoom"))
         }
         // The next meeting in this room may have other hosts.
         Action::RevokeFutureTokens if grants.room_join => {
@@ -119,7 +119,7 @@ fn require(is_granted: bool, grant: impl FnOnce() -> String) -> Result<(), Denia
 fn check_role(caller: &Caller, grants: &VideoGrants, action: Action, object: Object<'_>) -> Result<(), Denial> {
     let in_meeting = || match object {
         _ if !caller.has_entered() => Err(Denial::NotInMeeting),
-        Object::Room(room) if room != grants.room => Err(Denial::NotInMeeting),
+        Object::Room(room) if *room != grants.room => Err(Denial::NotInMeeting),
         _ => Ok(()),
     };
 
@@ -186,7 +186,7 @@ fn check_recording(
     if is_reading && recording.is_of_integration {
         return Err(Denial::Unauthorized);
     }
-    if recording.room != grants.room {
+    if *recording.room != grants.room {
         return Err(Denial::OtherRecording);
     }
 

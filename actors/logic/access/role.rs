@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use starling_protocol::token::{Claims, VideoGrants};
+use starling_protocol::{ParticipantIdentity, RoomName};
 
 /// Validity of a token, seconds. The room's host sends new ones for as long as the participant is connected.
 const TOKEN_SECONDS: i64 = 600;
@@ -24,7 +25,7 @@ impl Role {
     }
 
     /// Claims of a participant's token.
-    pub fn claims(self, room: &str, identity: String, name: String, now_s: i64) -> Claims {
+    pub fn claims(self, room: &RoomName, identity: ParticipantIdentity, name: String, now_s: i64) -> Claims {
         let video = VideoGrants::of_meeting_page(room.to_owned(), self == Self::Host);
         Claims { sub: identity, name, nbf: Some(now_s), exp: now_s + TOKEN_SECONDS, video, ..Claims::default() }
     }

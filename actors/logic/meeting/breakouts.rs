@@ -89,6 +89,11 @@ pub fn main_room(name: &RoomName) -> Option<(RoomName, usize)> {
     split_name(name).map(|(main, number)| (main.into(), number))
 }
 
+/// Name of the main room of a breakout room; for any other room, its own name.
+pub fn main_room_or_self(name: &RoomName) -> RoomName {
+    main_room(name).map_or_else(|| name.clone(), |(main, _)| main)
+}
+
 /// The parts of a breakout room's name, before and after [`SEPARATOR`].
 pub(crate) fn split_name(name: &RoomName) -> Option<(&str, usize)> {
     let (main, number) = name.rsplit_once(SEPARATOR)?;

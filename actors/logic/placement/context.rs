@@ -6,6 +6,7 @@ use crate::membership::Membership;
 use crate::message::Message;
 use starling_cluster_types::Urgency;
 use starling_cluster_types::member::MemberId;
+use starling_protocol::RoomName;
 use std::collections::VecDeque;
 use std::time::Instant;
 
@@ -38,7 +39,7 @@ impl Context<'_> {
         }
     }
 
-    pub(super) fn send_to_directory(&mut self, room: &str, message: Message) {
+    pub(super) fn send_to_directory(&mut self, room: &RoomName, message: Message) {
         let cluster = self.cluster;
         if let Some(owner) = cluster.directory_node(room) {
             self.send(owner, message);
@@ -59,15 +60,15 @@ impl Context<'_> {
         self.event(PlacementEvent::Full { table });
     }
 
-    pub(super) fn is_directory_of(&self, room: &str) -> bool {
+    pub(super) fn is_directory_of(&self, room: &RoomName) -> bool {
         self.cluster.directory_node(room) == Some(self.me)
     }
 
-    pub(super) fn is_needed(&self, room: &str) -> bool {
+    pub(super) fn is_needed(&self, room: &RoomName) -> bool {
         self.needed.get(room).is_some_and(|until| self.now < *until)
     }
 
-    pub(super) fn floor(&self, room: &str) -> u64 {
+    pub(super) fn floor(&self, room: &RoomName) -> u64 {
         self.floors.get(room).copied().unwrap_or_default()
     }
 }

@@ -2,6 +2,7 @@
 
 use crate::epoch::RoomHints;
 use starling_cluster_types::member::{Capacity, Load};
+use starling_protocol::RoomName;
 use starling_protocol::subroom::is_subroom;
 
 /// Participants that a room is charged for when neither a hint nor a history exists.
@@ -31,7 +32,7 @@ const VIEWER_CPU_MILLICORES: f64 = 1.2;
 const IDLE_SHARE: f64 = 0.4;
 
 /// Participants expected in a room: the hint, else the peak of earlier rooms of this name, else the default.
-pub(super) fn expected_participants(room: &str, hints: &RoomHints, peak: Option<u32>) -> u32 {
+pub(super) fn expected_participants(room: &RoomName, hints: &RoomHints, peak: Option<u32>) -> u32 {
     let given = Some(hints.max_participants).filter(|given| *given > 0);
     if is_subroom(room) {
         return given.or(peak).unwrap_or(SUBROOM_PARTICIPANTS_NEW);
@@ -51,7 +52,7 @@ impl Cost {
     pub(super) const IDLE_ROOM: Self = Self { cpu_millicores: 0.5, egress_mbps: 0.25 };
 
     /// The cost of a room or subroom with this many participants; 0 = unknown.
-    pub(super) fn of_room(room: &str, participants: u32) -> Self {
+    pub(super) fn of_room(room: &RoomName, participants: u32) -> Self {
         if is_subroom(room) {
             Self::of_viewers(if participants == 0 { SUBROOM_PARTICIPANTS_NEW } else { participants })
         } else {
@@ -138,7 +139,7 @@ mod tests {
 
     fn cost(max_participants: u32, peak: Option<u32>) -> Cost {
         let hints = RoomHints { max_participants, region: String::new() };
-        Cost::of_room("standup", expected_participants("standup", &hints, peak))
+        Cost::of_room(&"standup".into(), expected_participants(&"standup".into(), &hints, peak))
     }
 
     #[test]

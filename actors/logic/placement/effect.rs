@@ -5,6 +5,7 @@ use crate::message::Message;
 use serde::{Deserialize, Serialize};
 use starling_cluster_types::Urgency;
 use starling_cluster_types::member::MemberId;
+use starling_protocol::RoomName;
 use std::time::Duration;
 
 /// An action for the caller. The caller performs effects in the order in which the core returns them.
@@ -30,7 +31,7 @@ pub enum Effect {
     /// [`crate::Input::RoomStarted`] or [`crate::Input::RoomRefused`].
     StartRoom {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The room's epoch.
         epoch: Epoch,
         /// Set if the room's host died: the node with a replica, from which the room starts. A later local replica is
@@ -40,14 +41,14 @@ pub enum Effect {
     /// Put the running room under this greater epoch.
     AdoptEpoch {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The room's epoch.
         epoch: Epoch,
     },
     /// Stop serving the room: the winner serves it under `epoch`. Send the room's clients there.
     Retire {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The node that serves the room.
         winner: MemberId,
         /// The room's epoch at the winner.
@@ -64,7 +65,7 @@ pub enum Effect {
     /// with [`crate::Input::Prepared`] or [`crate::Input::PrepareRefused`].
     PrepareRoom {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The room's epoch at this node if the migration is committed.
         epoch: Epoch,
         /// The current host.
@@ -73,14 +74,14 @@ pub enum Effect {
     /// Drop the replica of a migration that was not committed.
     DropPrepared {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The epoch of the migration.
         epoch: Epoch,
     },
     /// Serve the room from its replica. Answer as to [`Effect::StartRoom`].
     ServeRoom {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The room's epoch.
         epoch: Epoch,
     },
@@ -90,7 +91,7 @@ pub enum Effect {
     /// room.
     FreezeRoom {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The node with the replica.
         to: MemberId,
         /// The room's epoch at `to` if the migration is committed.
@@ -99,7 +100,7 @@ pub enum Effect {
     /// Let the frozen room continue at this node.
     ThawRoom {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The epoch of the migration that froze the room.
         epoch: Epoch,
     },
@@ -230,7 +231,7 @@ pub enum PlacementEvent {
     /// This directory node placed a room.
     Placed {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The host of the room.
         host: MemberId,
         /// The room's epoch.
@@ -241,7 +242,7 @@ pub enum PlacementEvent {
     /// This directory node placed a room again after the loss of its host.
     Replaced {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The lost host.
         from: MemberId,
         /// The new host.
@@ -254,7 +255,7 @@ pub enum PlacementEvent {
     /// Two nodes hosted the room, and this directory node selected one of them.
     Conflict {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The node that keeps the room.
         winner: MemberId,
         /// The node that retires the room.
@@ -265,7 +266,7 @@ pub enum PlacementEvent {
     /// This directory node moved a room.
     Moved {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The former host.
         from: MemberId,
         /// The new host.
@@ -282,7 +283,7 @@ pub enum PlacementEvent {
     /// This directory node cancelled a migration; the room stays at its host.
     MoveAborted {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The host.
         from: MemberId,
         /// The intended target.
@@ -293,7 +294,7 @@ pub enum PlacementEvent {
     /// This directory node could not start to move a room away from a draining node.
     NotDrained {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The draining host.
         source: MemberId,
         /// The reason.
@@ -302,7 +303,7 @@ pub enum PlacementEvent {
     /// A room whose host died runs again, from a replica.
     Rescued {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The new host.
         host: MemberId,
         /// The node that had the replica.
@@ -318,21 +319,21 @@ pub enum PlacementEvent {
     /// This node has taken a room from a host that answered again before the membership declared it dead.
     NeedlessTakeover {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The former host.
         from: MemberId,
     },
     /// This directory node found no host for a room.
     NoCapacity {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The obstacle, in words.
         why: String,
     },
     /// This host refused a placement below an epoch that it has recorded.
     EpochTooLow {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The epoch of the placement.
         epoch: Epoch,
         /// The counter that the next placement must exceed.

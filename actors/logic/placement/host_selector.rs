@@ -18,6 +18,7 @@ use rand::rngs::SmallRng;
 use rand::seq::SliceRandom;
 use rand::{Rng, SeedableRng};
 use starling_cluster_types::member::{Member, MemberId, MemberState};
+use starling_protocol::RoomName;
 use starling_protocol::subroom::is_subroom;
 use std::time::Instant;
 
@@ -52,7 +53,7 @@ impl HostSelector {
     }
 
     /// Records the number of participants in a room of this name.
-    pub(super) fn record_participants(&mut self, room: &str, participants: u32) {
+    pub(super) fn record_participants(&mut self, room: &RoomName, participants: u32) {
         if participants > 0 {
             self.peaks.raise(room, &participants);
         }
@@ -64,12 +65,12 @@ impl HostSelector {
     }
 
     /// Participants that a host of this room is charged for.
-    pub(super) fn participants(&self, room: &str, hints: &RoomHints) -> u32 {
+    pub(super) fn participants(&self, room: &RoomName, hints: &RoomHints) -> u32 {
         expected_participants(room, hints, self.peaks.get(room).copied())
     }
 
     /// Returns the charge for a room that the host did not take.
-    pub(super) fn refund(&mut self, host: &MemberId, room: &str, participants: u32, now: Instant) {
+    pub(super) fn refund(&mut self, host: &MemberId, room: &RoomName, participants: u32, now: Instant) {
         self.ledger.refund(host, Cost::of_room(room, participants), now);
     }
 
@@ -79,7 +80,7 @@ impl HostSelector {
     /// The obstacle, in words, when no member can take the room.
     pub(super) fn choose(
         &mut self,
-        room: &str,
+        room: &RoomName,
         hints: &RoomHints,
         excluded: impl Fn(&MemberId) -> bool,
         cluster: &Membership,
@@ -156,7 +157,7 @@ impl HostSelector {
     pub(super) fn try_charge(
         &mut self,
         member: &MemberId,
-        room: &str,
+        room: &RoomName,
         participants: u32,
         cluster: &Membership,
         now: Instant,

@@ -4,6 +4,7 @@ use crate::epoch::{Epoch, RoomHints};
 use crate::message::{Message, PrepareRefusal};
 use starling_cluster_types::View;
 use starling_cluster_types::member::MemberId;
+use starling_protocol::RoomName;
 use std::sync::Arc;
 
 /// An event that the caller reports to the placement core.
@@ -17,7 +18,7 @@ pub enum Input {
         /// the same number.
         request: u64,
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// Whether to place the room if it does not exist.
         create: bool,
         /// Properties for a new placement.
@@ -28,7 +29,7 @@ pub enum Input {
     /// People who are in a meeting already need this room. For [`crate::limits::NEEDED_TIME`], it is placed even if all nodes are full.
     Needed {
         /// The room's name.
-        room: String,
+        room: RoomName,
     },
     /// Whether this node keeps its remaining capacity for the rooms that it has.
     RefusesNewRooms(bool),
@@ -49,21 +50,21 @@ pub enum Input {
     /// The answer to [`crate::Effect::StartRoom`]: the room runs.
     RoomStarted {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The epoch from the request.
         epoch: Epoch,
     },
     /// The answer to [`crate::Effect::StartRoom`]: the room does not run.
     RoomRefused {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The epoch from the request.
         epoch: Epoch,
     },
     /// The participants of a room of this node changed.
     RoomLoad {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The number of connected participants.
         participants: u32,
         /// Whether a move would end a session. Such a room moves for a drain or an operator, but not for balance.
@@ -73,21 +74,21 @@ pub enum Input {
     /// the target of a move. The room repeats this after each start, also at the target of a move.
     RoomSubrooms {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// Whether the room has subrooms.
         has_subrooms: bool,
     },
     /// A room of this node ended by itself.
     RoomEnded {
         /// The room's name.
-        room: String,
+        room: RoomName,
     },
     /// A session enters a room at this node.
     Attach {
         /// The caller's number for the answer, [`crate::Effect::Attached`].
         request: u64,
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The epoch from the directory or from a redirect; `None` if the session has none.
         epoch: Option<Epoch>,
     },
@@ -96,21 +97,21 @@ pub enum Input {
         /// The caller's number for the answer, [`crate::Effect::Moved`].
         request: u64,
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The target; `None` = the node with the most headroom.
         to: Option<MemberId>,
     },
     /// The answer to [`crate::Effect::PrepareRoom`]: the replica exists and receives changes.
     Prepared {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The epoch from the request.
         epoch: Epoch,
     },
     /// The answer to [`crate::Effect::PrepareRoom`]: there is no replica.
     PrepareRefused {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The epoch from the request.
         epoch: Epoch,
         /// The reason.
@@ -119,21 +120,21 @@ pub enum Input {
     /// The answer to [`crate::Effect::FreezeRoom`]: the replica has every change.
     Synced {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The epoch from the request.
         epoch: Epoch,
     },
     /// The answer to [`crate::Effect::FreezeRoom`]: the replica did not receive every change.
     FreezeFailed {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The epoch from the request.
         epoch: Epoch,
     },
     /// This node has a replica of a room whose host is lost: the room needs a new host.
     Orphaned {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The epoch that the replica belongs to.
         epoch: Epoch,
         /// The lost host.

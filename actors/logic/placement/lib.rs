@@ -60,6 +60,7 @@ use crate::orphan_reports::OrphanReports;
 use crate::stall_guard::StallGuard;
 use starling_cluster_types::View;
 use starling_cluster_types::member::MemberId;
+use starling_protocol::RoomName;
 use starling_protocol::subroom::is_subroom;
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -185,7 +186,7 @@ impl PlacementCore {
 
     /// Rooms that have just left this node, and that their new host has not reported to serve. It may never have received the decision.
     #[must_use]
-    pub fn unconfirmed(&self, now: Instant) -> Vec<String> {
+    pub fn unconfirmed(&self, now: Instant) -> Vec<RoomName> {
         // The loss of a target shows in the replicas.
         let pending = self.roles.host.unconfirmed(now).filter(|(_, target)| self.cluster.is_alive(target));
         pending.map(|(room, _)| room.clone()).collect()
@@ -270,7 +271,7 @@ impl Roles {
         if context.cluster.predates_subrooms(&from) {
             if let Message::Register { rooms } = &mut message {
                 rooms.retain(|registration| !is_subroom(&registration.room));
-            } else if message.room().is_some_and(is_subroom) {
+            } else if message.room().is_some_and(|room| is_subroom(room)) {
                 return context.refuse(&from, MessageRefusal::NoSubrooms);
             }
         }

@@ -6,13 +6,14 @@ use crate::epoch::{Located, RoomHints};
 use crate::limits::{LOCATE_RETRY, LOCATE_RETRY_REFUSED, LOCATE_TIMEOUT, LOCATES_MAX};
 use crate::message::{DirectoryRefusal, Locate, Message};
 use starling_cluster_types::member::MemberId;
+use starling_protocol::RoomName;
 use std::collections::BTreeMap;
 use std::time::Instant;
 
 /// The room that a caller needs.
 #[derive(Debug)]
 pub(super) struct LocateQuery {
-    pub(super) room: String,
+    pub(super) room: RoomName,
     pub(super) create: bool,
     pub(super) hints: RoomHints,
     pub(super) failed_host: Option<MemberId>,
@@ -61,10 +62,10 @@ impl Locator {
         context: &mut Context<'_>,
         from: &MemberId,
         request: u64,
-        room: &str,
+        room: &RoomName,
         result: Result<Located, DirectoryRefusal>,
     ) {
-        let Some(pending) = self.pending.get_mut(&request).filter(|pending| pending.query.room == room) else {
+        let Some(pending) = self.pending.get_mut(&request).filter(|pending| pending.query.room == *room) else {
             context.refuse(from, MessageRefusal::Unsolicited);
             return;
         };

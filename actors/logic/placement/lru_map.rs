@@ -1,13 +1,14 @@
 //! A bounded map with one value per room that drops the least recently updated room.
 
+use starling_protocol::RoomName;
 use std::collections::BTreeMap;
 
 /// A bounded map with one value per room.
 #[derive(Debug)]
 pub(super) struct LruMap<V> {
-    values: BTreeMap<String, (V, u64)>,
+    values: BTreeMap<RoomName, (V, u64)>,
     /// Rooms by the number of their last update, oldest first.
-    order: BTreeMap<u64, String>,
+    order: BTreeMap<u64, RoomName>,
     touched: u64,
     limit: usize,
 }
@@ -17,7 +18,7 @@ impl<V: Ord + Clone> LruMap<V> {
         Self { values: BTreeMap::new(), order: BTreeMap::new(), touched: 0, limit }
     }
 
-    pub(super) fn get(&self, room: &str) -> Option<&V> {
+    pub(super) fn get(&self, room: &RoomName) -> Option<&V> {
         self.values.get(room).map(|(value, _)| value)
     }
 
@@ -26,7 +27,7 @@ impl<V: Ord + Clone> LruMap<V> {
     }
 
     /// Keeps the greater of `value` and the stored one.
-    pub(super) fn raise(&mut self, room: &str, value: &V) {
+    pub(super) fn raise(&mut self, room: &RoomName, value: &V) {
         if let Some((current, touched)) = self.values.get_mut(room) {
             if value > current {
                 current.clone_from(value);
@@ -63,11 +64,11 @@ mod tests {
     fn values_only_rise_and_the_least_recent_room_is_dropped_first() {
         let mut recent = LruMap::new(3);
         for (room, value) in [("a", 5), ("b", 1), ("c", 1), ("a", 3), ("b", 2)] {
-            recent.raise(room, &value);
+            recent.raise(&room.into(), &value);
         }
-        assert_eq!((recent.get("a"), recent.get("b")), (Some(&5), Some(&2)));
-        recent.raise("d", &1);
-        assert_eq!((recent.len(), recent.get("c")), (3, None));
-        assert_eq!(recent.get("a"), Some(&5));
+        assert_eq!((recent.get(&"a".into()), recent.get(&"b".into())), (Some(&5), Some(&2)));
+        recent.raise(&"d".into(), &1);
+        assert_eq!((recent.len(), recent.get(&"c".into())), (3, None));
+        assert_eq!(recent.get(&"a".into()), Some(&5));
     }
 }

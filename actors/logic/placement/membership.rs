@@ -4,6 +4,7 @@ use crate::rendezvous::{NodeKey, RoomKey, weight};
 use crate::standby::{first_by_rank, is_draining, needs_subroom_node, standby_among};
 use starling_cluster_types::View;
 use starling_cluster_types::member::{LinkState, Member, MemberId, MemberState, NodeMetadata, Role};
+use starling_protocol::RoomName;
 use starling_protocol::subroom::is_subroom;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -26,12 +27,12 @@ impl DirectoryNodes {
         Self { of_rooms: among(|_| true), of_subrooms: among(Member::runs_subrooms) }
     }
 
-    fn candidates(&self, room: &str) -> &[(NodeKey, MemberId)] {
+    fn candidates(&self, room: &RoomName) -> &[(NodeKey, MemberId)] {
         if is_subroom(room) { &self.of_subrooms } else { &self.of_rooms }
     }
 
     /// The directory node of a room name.
-    pub(super) fn of(&self, room: &str) -> Option<&MemberId> {
+    pub(super) fn of(&self, room: &RoomName) -> Option<&MemberId> {
         first_by_rank(keys(self.candidates(room)), RoomKey::in_directory(room))
     }
 }
@@ -202,24 +203,24 @@ impl Membership {
     }
 
     /// The directory node of a room name; `None` before the first view.
-    pub(super) fn directory_node(&self, room: &str) -> Option<&MemberId> {
+    pub(super) fn directory_node(&self, room: &RoomName) -> Option<&MemberId> {
         self.directory_nodes.of(room)
     }
 
     /// The directory node of the subrooms of `root`. It is also that of the root, unless that one predates subrooms.
-    pub(super) fn directory_node_of_subrooms(&self, root: &str) -> Option<&MemberId> {
+    pub(super) fn directory_node_of_subrooms(&self, root: &RoomName) -> Option<&MemberId> {
         first_by_rank(keys(&self.directory_nodes.of_subrooms), RoomKey::in_directory(root))
     }
 
     /// The standby of a room at `host`, as [`crate::standby_for`] selects it.
-    pub(super) fn standby(&self, room: &str, host: &MemberId, has_subrooms: bool) -> Option<MemberId> {
+    pub(super) fn standby(&self, room: &RoomName, host: &MemberId, has_subrooms: bool) -> Option<MemberId> {
         let is_restricted = needs_subroom_node(room, has_subrooms, keys(&self.able_for_subrooms), host);
         let able = if is_restricted { &self.able_for_subrooms } else { &self.able };
         standby_among(self.view.as_ref()?, keys(able), keys(self.directory_nodes.candidates(room)), room, host)
     }
 
     /// The directory node of a room name, and the member that follows it when it leaves.
-    pub(super) fn directory_and_successor(&self, room: &str) -> [Option<&MemberId>; 2] {
+    pub(super) fn directory_and_successor(&self, room: &RoomName) -> [Option<&MemberId>; 2] {
         let candidates = self.directory_nodes.candidates(room);
         let room = RoomKey::in_directory(room);
         let mut best: [Option<(u64, &MemberId)>; 2] = [None, None];

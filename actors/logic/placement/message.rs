@@ -6,6 +6,7 @@ use crate::epoch::{Epoch, Located, RoomHints};
 use crate::limits::{MESSAGE_BYTES_MAX, REGISTRATIONS_MAX, ROOM_NAME_BYTES_MAX};
 use serde::{Deserialize, Serialize};
 use starling_cluster_types::member::MemberId;
+use starling_protocol::RoomName;
 use starling_protocol::subroom::public_name;
 
 /// Version of the encoding. New variants keep it; a change that an older node would misread raises it.
@@ -21,14 +22,14 @@ pub enum Message {
         /// The number of the request.
         request: u64,
         /// The room. It distinguishes answers when a request number is used again.
-        room: String,
+        room: RoomName,
         /// The host, or a refusal.
         result: Result<Located, DirectoryRefusal>,
     },
     /// From the directory node to a host: serve this room.
     Assign {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The epoch that the sender decided.
         epoch: Epoch,
         /// Expected participants, for the host to check its capacity; 0 = unknown.
@@ -41,14 +42,14 @@ pub enum Message {
     /// From the host: it serves the room, under this epoch or a greater one than requested.
     AssignAck {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The room's epoch at the host.
         epoch: Epoch,
     },
     /// From the host: it cannot serve the room, because it is full or drains, or because the room did not start.
     AssignRefused {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The epoch from [`Message::Assign`].
         epoch: Epoch,
     },
@@ -56,7 +57,7 @@ pub enum Message {
     #[serde(rename = "TooLow")]
     EpochTooLow {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The counter that the next epoch must exceed.
         known: u64,
     },
@@ -69,14 +70,14 @@ pub enum Message {
     /// From the host to the directory node: the host does not serve the room under this epoch or any lower one.
     Unregister {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The greatest epoch that this applies to.
         epoch: Epoch,
     },
     /// From the directory node to a room's hosts: the node that keeps the room.
     Decision {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The node that keeps the room.
         winner: MemberId,
         /// The epoch that the sender decided.
@@ -112,14 +113,14 @@ pub enum Message {
         /// The number of the request.
         request: u64,
         /// The room. It distinguishes answers when a request number is used again.
-        room: String,
+        room: RoomName,
         /// The host, or a refusal.
         result: Result<Located, MoveRefusal>,
     },
     /// From the directory node to the target: create a replica of this room.
     Prepare {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The room's epoch at the target if the migration is committed; the sender decided it.
         epoch: Epoch,
         /// The current host.
@@ -128,14 +129,14 @@ pub enum Message {
     /// From the target: the replica exists and receives changes.
     Prepared {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The epoch from the request.
         epoch: Epoch,
     },
     /// From the target: there is no replica.
     PrepareRefused {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The epoch from the request.
         epoch: Epoch,
         /// The reason.
@@ -144,7 +145,7 @@ pub enum Message {
     /// From the directory node to the source: freeze the room and send the remaining changes to the replica.
     Freeze {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The room's epoch at the target if the migration is committed; the sender decided it.
         epoch: Epoch,
         /// The node with the replica.
@@ -154,7 +155,7 @@ pub enum Message {
     #[serde(rename = "Handed")]
     Synced {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The epoch from the request.
         epoch: Epoch,
     },
@@ -162,7 +163,7 @@ pub enum Message {
     #[serde(rename = "HandFailed")]
     FreezeFailed {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The epoch from the request.
         epoch: Epoch,
         /// The reason.
@@ -171,7 +172,7 @@ pub enum Message {
     /// From the directory node to source and target: the migration is cancelled, and its epoch is never used.
     Abort {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The epoch that the sender decided.
         epoch: Epoch,
     },
@@ -180,14 +181,14 @@ pub enum Message {
     #[serde(rename = "Taken")]
     Migrated {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The room's epoch.
         epoch: Epoch,
     },
     /// From a node with a replica to the directory node: the room's host is lost.
     Orphaned {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The epoch that the replica belongs to.
         epoch: Epoch,
         /// The lost host.
@@ -196,19 +197,19 @@ pub enum Message {
     /// From the directory node to a node with a replica: the room has a host.
     Placed {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The room's epoch.
         epoch: Epoch,
     },
     /// From the host to the directory node: a move would end a session, so the room's rest starts again. Released nodes drop it.
     Pinned {
         /// The room's name.
-        room: String,
+        room: RoomName,
     },
     /// From the directory node, after [`Message::Assign`]: the assignment replaces an unresponsive host.
     Replaces {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The epoch of the assignment.
         epoch: Epoch,
         /// The unresponsive host.
@@ -217,14 +218,14 @@ pub enum Message {
     /// From the new host to the replaced one, once that answers again: retire the room.
     TakenOver {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The epoch of the assignment.
         epoch: Epoch,
     },
     /// Before [`Message::Locate`] and [`Message::Assign`]: the room is for people who are in a meeting already, so a full node takes it.
     Needed {
         /// The room's name.
-        room: String,
+        room: RoomName,
     },
 }
 
@@ -236,7 +237,7 @@ pub struct MoveRequest {
     /// The number of the request.
     pub request: u64,
     /// The room's name.
-    pub room: String,
+    pub room: RoomName,
     /// The target; `None` = the node with the most headroom.
     pub to: Option<MemberId>,
     /// Number of directory nodes that forwarded the request because their views name another one.
@@ -306,7 +307,7 @@ pub struct Locate {
     /// The number of the request.
     pub request: u64,
     /// The room's name.
-    pub room: String,
+    pub room: RoomName,
     /// Whether to place the room if it does not exist.
     pub create: bool,
     /// Properties for a new placement.
@@ -321,7 +322,7 @@ pub struct Locate {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Registration {
     /// The room's name.
-    pub room: String,
+    pub room: RoomName,
     /// The room's epoch.
     pub epoch: Epoch,
     /// The number of participants.
@@ -427,7 +428,7 @@ impl Message {
     }
 
     /// The room that the message is about; `None` for registrations and probes.
-    pub(crate) fn room(&self) -> Option<&str> {
+    pub(crate) fn room(&self) -> Option<&RoomName> {
         match self {
             Self::Locate(Locate { room, .. })
             | Self::LocateAnswer { room, .. }
@@ -468,7 +469,7 @@ impl Message {
     }
 }
 
-fn check_name(room: &str) -> Result<(), MessageError> {
+fn check_name(room: &RoomName) -> Result<(), MessageError> {
     if public_name(room).len() > ROOM_NAME_BYTES_MAX {
         return Err(MessageError::RoomName { bytes: room.len(), limit: ROOM_NAME_BYTES_MAX });
     }

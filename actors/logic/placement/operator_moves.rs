@@ -6,6 +6,7 @@ use crate::epoch::Located;
 use crate::limits::{MOVE_TIMEOUT, MOVES_MAX};
 use crate::message::{Message, MoveRequest};
 use starling_cluster_types::member::MemberId;
+use starling_protocol::RoomName;
 use std::collections::BTreeMap;
 use std::time::Instant;
 
@@ -17,7 +18,7 @@ pub(super) struct OperatorMoves {
 
 #[derive(Debug)]
 struct Pending {
-    room: String,
+    room: RoomName,
     directory_node: MemberId,
     ends_at: Instant,
 }
@@ -27,7 +28,7 @@ impl OperatorMoves {
         !self.pending.is_empty()
     }
 
-    pub(super) fn request(&mut self, context: &mut Context<'_>, request: u64, room: String, to: Option<MemberId>) {
+    pub(super) fn request(&mut self, context: &mut Context<'_>, request: u64, room: RoomName, to: Option<MemberId>) {
         let cluster = context.cluster;
         // Only the directory node of a room's subrooms has a record of them. It refuses such a target, or forwards the request.
         let is_doubtful = to.as_ref().is_some_and(|to| cluster.predates_subrooms(to));
@@ -56,10 +57,10 @@ impl OperatorMoves {
         context: &mut Context<'_>,
         from: &MemberId,
         request: u64,
-        room: &str,
+        room: &RoomName,
         result: Result<Located, MoveRefusal>,
     ) {
-        if self.pending.get(&request).is_none_or(|pending| pending.room != room) {
+        if self.pending.get(&request).is_none_or(|pending| pending.room != *room) {
             context.refuse(from, MessageRefusal::Unsolicited);
             return;
         }

@@ -6,13 +6,14 @@ use crate::epoch::Epoch;
 use crate::limits::{ORPHAN_REPORT_MAX, ORPHAN_RETRY, ORPHANS_MAX};
 use crate::message::Message;
 use starling_cluster_types::member::MemberId;
+use starling_protocol::RoomName;
 use std::collections::BTreeMap;
 use std::time::Instant;
 
 /// Rooms without a host of which this node has a replica.
 #[derive(Debug, Default)]
 pub(super) struct OrphanReports {
-    rooms: BTreeMap<String, Orphan>,
+    rooms: BTreeMap<RoomName, Orphan>,
 }
 
 #[derive(Debug)]
@@ -29,7 +30,7 @@ impl OrphanReports {
     }
 
     /// The host of a replicated room is lost.
-    pub(super) fn add(&mut self, context: &mut Context<'_>, room: String, epoch: Epoch, host: MemberId) {
+    pub(super) fn add(&mut self, context: &mut Context<'_>, room: RoomName, epoch: Epoch, host: MemberId) {
         if self.rooms.len() >= ORPHANS_MAX && !self.rooms.contains_key(&room) {
             context.full(crate::effect::Table::Orphans);
             return;
@@ -41,7 +42,7 @@ impl OrphanReports {
     }
 
     /// The room has a host, under a later epoch than that of the replica.
-    pub(super) fn placed(&mut self, room: &str, epoch: &Epoch) {
+    pub(super) fn placed(&mut self, room: &RoomName, epoch: &Epoch) {
         if self.rooms.get(room).is_some_and(|orphan| orphan.epoch < *epoch) {
             self.rooms.remove(room);
         }
@@ -66,7 +67,7 @@ impl OrphanReports {
     }
 }
 
-fn send_report(context: &mut Context<'_>, room: &str, orphan: &Orphan) {
+fn send_report(context: &mut Context<'_>, room: &RoomName, orphan: &Orphan) {
     let epoch = orphan.epoch.clone();
     let host = orphan.host.clone();
     context.send_to_directory(room, Message::Orphaned { room: room.to_owned(), epoch, host });

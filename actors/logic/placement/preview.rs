@@ -5,6 +5,7 @@ use crate::host_selector::HostSelector;
 use crate::membership::Membership;
 use starling_cluster_types::View;
 use starling_cluster_types::member::MemberId;
+use starling_protocol::RoomName;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -16,7 +17,7 @@ const SEED: u64 = 1;
 pub fn preview<'a>(
     view: &Arc<View>,
     node: &MemberId,
-    rooms: impl Iterator<Item = (&'a str, u32, bool)>,
+    rooms: impl Iterator<Item = (&'a RoomName, u32, bool)>,
     now: Instant,
 ) -> Vec<Result<MemberId, String>> {
     let mut cluster = Membership::default();
@@ -38,7 +39,7 @@ pub fn preview<'a>(
 
 /// The reason why no node would accept this new room now, in words; `None` if one would.
 #[must_use]
-pub fn obstacle(view: &Arc<View>, room: &str, hints: &RoomHints, now: Instant) -> Option<String> {
+pub fn obstacle(view: &Arc<View>, room: &RoomName, hints: &RoomHints, now: Instant) -> Option<String> {
     let mut cluster = Membership::default();
     cluster.update(Arc::clone(view));
     HostSelector::new(SEED).choose(room, hints, |_| false, &cluster, now).err()

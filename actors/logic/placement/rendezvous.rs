@@ -6,6 +6,7 @@
 //! keeps its share of names. The vectors in the tests are part of the protocol.
 
 use starling_cluster_types::member::NodeId;
+use starling_protocol::RoomName;
 use starling_protocol::subroom::public_name;
 
 /// The node's part of the weight.
@@ -29,7 +30,7 @@ impl RoomKey {
 
     /// The key that selects the directory node. Subrooms have that of their root, so that one node places all subrooms of a
     /// room and can spread them before any load is measured.
-    pub(super) fn in_directory(room: &str) -> Self {
+    pub(super) fn in_directory(room: &RoomName) -> Self {
         Self::of(public_name(room))
     }
 }

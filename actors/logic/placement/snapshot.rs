@@ -3,6 +3,7 @@
 use crate::epoch::Epoch;
 use serde::Serialize;
 use starling_cluster_types::member::MemberId;
+use starling_protocol::RoomName;
 
 /// A node's placement state, for operators.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -31,7 +32,7 @@ pub struct PlacementSnapshot {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct MovingRoom {
     /// The room's name.
-    pub room: String,
+    pub room: RoomName,
     /// The source.
     pub from: MemberId,
     /// The target.
@@ -46,7 +47,7 @@ pub struct MovingRoom {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct HostedRoom {
     /// The room's name.
-    pub room: String,
+    pub room: RoomName,
     /// The room's epoch.
     pub epoch: Epoch,
     /// The last reported number of participants.
@@ -62,7 +63,7 @@ pub struct HostedRoom {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct DirectoryEntry {
     /// The room's name.
-    pub room: String,
+    pub room: RoomName,
     /// The room's host.
     pub host: MemberId,
     /// The room's epoch.

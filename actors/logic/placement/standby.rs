@@ -3,6 +3,7 @@
 use crate::rendezvous::{NodeKey, RoomKey, weight};
 use starling_cluster_types::View;
 use starling_cluster_types::member::{LinkState, Member, MemberId, MemberState, NodeId};
+use starling_protocol::RoomName;
 use starling_protocol::subroom::is_subroom;
 
 /// The standby of a room at `host`: the first member by rendezvous rank that accepts rooms, without the host. If the host's region has
@@ -10,13 +11,13 @@ use starling_protocol::subroom::is_subroom;
 /// node is left out if another member counts: the room's directory entry and its replica should not be lost together. `None` when
 /// there is no such member. For a subroom, only members that run subrooms count.
 #[must_use]
-pub fn standby(view: &View, room: &str, host: &MemberId) -> Option<MemberId> {
+pub fn standby(view: &View, room: &RoomName, host: &MemberId) -> Option<MemberId> {
     standby_for(view, room, host, false)
 }
 
 /// Like [`standby`]. A room that has subrooms gets a standby that runs them, unless no such member accepts rooms.
 #[must_use]
-pub fn standby_for(view: &View, room: &str, host: &MemberId, has_subrooms: bool) -> Option<MemberId> {
+pub fn standby_for(view: &View, room: &RoomName, host: &MemberId, has_subrooms: bool) -> Option<MemberId> {
     let able = view.members.values().filter(|member| member.takes_rooms());
     let able_for_subrooms = able.clone().filter(|member| member.runs_subrooms());
     let is_restricted = needs_subroom_node(room, has_subrooms, able_for_subrooms.map(keyed), host);
@@ -27,7 +28,7 @@ pub fn standby_for(view: &View, room: &str, host: &MemberId, has_subrooms: bool)
 
 /// Whether the standby has to run subrooms. For a root, an earlier version is better than no standby.
 pub(super) fn needs_subroom_node<'a>(
-    room: &str,
+    room: &RoomName,
     has_subrooms: bool,
     mut able_for_subrooms: impl Iterator<Item = (NodeKey, &'a MemberId)>,
     host: &MemberId,
@@ -45,7 +46,7 @@ pub(super) fn standby_among<'a>(
     view: &View,
     able: impl Iterator<Item = (NodeKey, &'a MemberId)> + Clone,
     directory_nodes: impl Iterator<Item = (NodeKey, &'a MemberId)>,
-    room: &str,
+    room: &RoomName,
     host: &MemberId,
 ) -> Option<MemberId> {
     let able = nearest(view, able.filter(|(_, id)| *id != host), host);
@@ -99,7 +100,7 @@ pub(super) fn is_draining(member: &Member) -> bool {
 /// The witness, which arbitrates between a room's host and standby: the first member by rendezvous rank that is
 /// neither, in the host's region if possible. `None` when there is no such member.
 #[must_use]
-pub fn witness(view: &View, room: &str, others @ [host, _]: [&MemberId; 2]) -> Option<MemberId> {
+pub fn witness(view: &View, room: &RoomName, others @ [host, _]: [&MemberId; 2]) -> Option<MemberId> {
     let living = view.members.values().filter(|member| member.is_alive() && may_know(member, room));
     let able = living.filter(|member| member.link == LinkState::Up && !is_draining(member));
     let able = able.filter(|member| !others.contains(&&member.id));

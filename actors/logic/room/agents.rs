@@ -3,6 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 use starling_media_types::id::RoomKey;
+use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit as lk;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -110,7 +111,7 @@ pub struct JobAcceptance {
     /// The worker.
     pub worker_id: String,
     /// Identity with which the agent joins.
-    pub identity: String,
+    pub identity: ParticipantIdentity,
 }
 
 /// Report of the node to which a worker is connected.

@@ -1,6 +1,7 @@
 //! A client's request to join, and the abilities of its SDK.
 
 use crate::subrooms::routing::Routing;
+use starling_protocol::RoomName;
 use starling_protocol::id::NodeId;
 use starling_protocol::join::JoinParameters;
 use starling_protocol::livekit::ClientInfo;
@@ -26,7 +27,7 @@ pub struct Join {
 impl Join {
     /// Name of the room or subroom that the join is on its way to.
     #[must_use]
-    pub fn destination(&self) -> &str {
+    pub fn destination(&self) -> &RoomName {
         self.routing.ticket.as_ref().map_or(&self.claims.video.room, |ticket| &ticket.subroom)
     }
 }

@@ -19,6 +19,7 @@ use starling_media_types::codec::Channel;
 use starling_media_types::id::{PeerId, RoomKey, TrackKey};
 use starling_meeting::{BreakoutEffect, EndedTokens};
 use starling_placement::Epoch;
+use starling_protocol::RoomName;
 use starling_protocol::livekit as lk;
 use starling_protocol::response::EncodedResponse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -60,7 +61,7 @@ pub enum RoomEffect {
     /// Send the current speakers to the recorders, loudest first.
     Speaking(Arc<Vec<String>>),
     /// Send a participant to another room, which moves to this node if it is elsewhere.
-    Forward { room: String, participant: Box<ForwardedParticipant> },
+    Forward { room: RoomName, participant: Box<ForwardedParticipant> },
     /// Send a message to the room that forwards a participant here.
     ToForwardingRoom { source: RoomKey, message: ForwardMessage },
     /// Send a message to the root or to a subroom. If that fails, pass its refusal back as a message from `to`.

@@ -4,6 +4,7 @@
 #![expect(deprecated, reason = "clients of many ages read and write LiveKit's deprecated fields")]
 
 use starling_media_types::codec::Channel;
+use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::AudioTrackFeature::{TfNoDtx, TfStereo};
 
@@ -73,9 +74,9 @@ pub(crate) fn is_recorder(permission: &lk::ParticipantPermission) -> bool {
 }
 
 /// Sets the sender of a user packet.
-pub(crate) fn stamp(user: &mut lk::UserPacket, sid: &str, identity: &str) {
+pub(crate) fn stamp(user: &mut lk::UserPacket, sid: &str, identity: &ParticipantIdentity) {
     user.participant_sid = sid.into();
-    user.participant_identity = identity.into();
+    user.participant_identity = identity.to_string();
 }
 
 #[cfg(test)]

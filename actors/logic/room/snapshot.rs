@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use starling_protocol::id::NodeId;
+use starling_protocol::{ParticipantIdentity, RoomName};
 
 /// Rooms of one node or of a cluster, by name.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -16,7 +17,7 @@ pub struct RoomsSnapshot {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RoomSnapshot {
     /// Name.
-    pub name: String,
+    pub name: RoomName,
     /// `RM_…`.
     pub sid: String,
     /// Host of the room.
@@ -43,7 +44,7 @@ pub struct ParticipantSnapshot {
     /// `PA_…`.
     pub sid: String,
     /// Identity.
-    pub identity: String,
+    pub identity: ParticipantIdentity,
     /// Display name.
     pub name: String,
     /// `JOINING`, `JOINED`, `ACTIVE` or `DISCONNECTED`.

@@ -1,6 +1,7 @@
 //! The course of a participant's connection on one host, for the report of its room.
 
 use serde::{Deserialize, Serialize};
+use starling_protocol::ParticipantIdentity;
 
 /// Events in one log; later ones are left out.
 const EVENTS_MAX: usize = 50;
@@ -10,7 +11,7 @@ const EVENTS_MAX: usize = 50;
 #[serde(default)]
 pub struct ConnectionLog {
     /// The participant.
-    pub identity: String,
+    pub identity: ParticipantIdentity,
     /// `PA_…`. A session that has moved has a log of each host.
     pub sid: String,
     /// The host.

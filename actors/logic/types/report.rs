@@ -3,6 +3,7 @@
 use crate::connection_log::ConnectionLog;
 use crate::shared_content::SharedContent;
 use serde::{Deserialize, Serialize};
+use starling_protocol::{ParticipantIdentity, RoomName};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Report of an ended room. Times are Unix milliseconds, durations are milliseconds.
@@ -12,7 +13,7 @@ pub struct Report {
     /// `RM_…`; each room has one report.
     pub sid: String,
     /// The room's name.
-    pub room: String,
+    pub room: RoomName,
     /// Creation of the room.
     pub started_ms: i64,
     /// Time at which the last participant left.
@@ -32,7 +33,7 @@ pub struct Report {
 #[serde(default)]
 pub struct Attendance {
     /// Identity.
-    pub identity: String,
+    pub identity: ParticipantIdentity,
     /// The login or the application's user that this device belongs to, such as `password:ada`. Empty for guests, and for tokens that
     /// applications sign.
     #[serde(skip_serializing_if = "String::is_empty")]
@@ -117,7 +118,7 @@ impl Report {
     /// order and repetition of merges do not matter.
     #[must_use]
     pub fn join(self, other: Self) -> Self {
-        let mut attendances: BTreeMap<String, Attendance> = by_identity(self.participants);
+        let mut attendances: BTreeMap<ParticipantIdentity, Attendance> = by_identity(self.participants);
         merge_attendances(&mut attendances, by_identity(other.participants));
         let mut connections = [self.connections, other.connections].concat();
         connections.sort_by(|one, other| (&one.sid, other.ended_ms()).cmp(&(&other.sid, one.ended_ms())));
@@ -135,12 +136,15 @@ impl Report {
     }
 }
 
-fn by_identity(attendances: Vec<Attendance>) -> BTreeMap<String, Attendance> {
+fn by_identity(attendances: Vec<Attendance>) -> BTreeMap<ParticipantIdentity, Attendance> {
     attendances.into_iter().map(|person| (person.identity.clone(), person)).collect()
 }
 
 /// Merges the attendances of `others` into `attendances`.
-pub fn merge_attendances(attendances: &mut BTreeMap<String, Attendance>, others: BTreeMap<String, Attendance>) {
+pub fn merge_attendances(
+    attendances: &mut BTreeMap<ParticipantIdentity, Attendance>,
+    others: BTreeMap<ParticipantIdentity, Attendance>,
+) {
     for (identity, other) in others {
         match attendances.remove(&identity) {
             Some(ours) => attendances.insert(identity, ours.join(other)),
@@ -213,7 +217,7 @@ mod tests {
         let identity = identity.to_owned();
         let sid = sid.to_owned();
         Attendance {
-            identity,
+            identity: identity.into(),
             sid,
             left_ms,
             spoke_ms,

@@ -1,6 +1,7 @@
 //! The public chat, notes, polls and questions of a room, as they were at its end.
 
 use serde::{Deserialize, Serialize};
+use starling_protocol::ParticipantIdentity;
 
 /// The content of one room. It has no private messages, and names no voters.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -25,7 +26,7 @@ pub struct Post {
     /// Unix time, milliseconds.
     pub at_ms: i64,
     /// Identity of the author; empty for the server.
-    pub identity: String,
+    pub identity: ParticipantIdentity,
     /// Name of the author.
     pub name: String,
     /// Plain text.
@@ -46,12 +47,12 @@ pub struct PollResult {
 
 impl SharedContent {
     /// Identities of the authors of messages and questions.
-    pub fn authors(&self) -> impl Iterator<Item = &str> {
-        self.chat.iter().chain(&self.questions).map(|post| post.identity.as_str())
+    pub fn authors(&self) -> impl Iterator<Item = &ParticipantIdentity> {
+        self.chat.iter().chain(&self.questions).map(|post| &post.identity)
     }
 
     /// Removes the messages and questions of some authors.
-    pub fn erase(&mut self, is_erased: impl Fn(&str) -> bool) {
+    pub fn erase(&mut self, is_erased: impl Fn(&ParticipantIdentity) -> bool) {
         self.chat.retain(|post| !is_erased(&post.identity));
         self.questions.retain(|post| !is_erased(&post.identity));
     }

@@ -1,6 +1,7 @@
 //! A person's place in a running meeting. The meeting's main room reports it, and the access policy decides by it.
 
 use serde::{Deserialize, Serialize};
+use starling_protocol::ParticipantIdentity;
 use starling_protocol::token::Claims;
 
 /// The holder of a token that Starling has issued for a meeting.
@@ -8,7 +9,7 @@ use starling_protocol::token::Claims;
 #[serde(default)]
 pub struct TokenHolder {
     /// Identity of the device.
-    pub identity: String,
+    pub identity: ParticipantIdentity,
     /// See [`Claims::person`]. If it is empty, the room uses the person that it has for the identity.
     pub person: String,
     /// See [`Claims::issue_time_ms`].
@@ -56,7 +57,7 @@ pub struct Standing {
     /// See [`Claims::person`].
     pub person: String,
     /// Identities of the person's devices in the room that answers, also those in its waiting room.
-    pub devices: Vec<String>,
+    pub devices: Vec<ParticipantIdentity>,
     /// Number of the breakout room to which the person belongs; 0 = the main room.
     pub breakout_room: usize,
     /// Id of the main room, which differs for each meeting of the same name.

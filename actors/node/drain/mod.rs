@@ -11,6 +11,7 @@ pub use data::DataLeft;
 pub use state::DrainStage;
 
 use serde::{Deserialize, Serialize};
+use starling_protocol::RoomName;
 use starling_protocol::id::NodeId;
 use std::time::Duration;
 
@@ -58,7 +59,7 @@ pub struct DrainProgress {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RemainingRoom {
     /// Name of the room.
-    pub room: String,
+    pub room: RoomName,
     /// Number of participants.
     pub participants: u32,
     /// Reason why the room cannot move; `None` if it is only waiting for its turn.
@@ -69,7 +70,7 @@ pub struct RemainingRoom {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlannedMove {
     /// Name of the room.
-    pub room: String,
+    pub room: RoomName,
     /// Number of participants.
     pub participants: u32,
     /// Node that the room would move to, or the reason why there is none.

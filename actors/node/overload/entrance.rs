@@ -6,6 +6,7 @@ use crate::pending_rejoins::PENDING_TIMEOUT;
 use crate::rooms::Rooms;
 use starling_cluster::member::NodeMetadata;
 use starling_placement::Input;
+use starling_protocol::{ParticipantIdentity, RoomName};
 use starling_room_logic::{Join, JoinError};
 use starling_runtime::clock;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
@@ -69,7 +70,7 @@ impl Rooms {
     }
 
     /// Admits this person within the next minute, however full the node is.
-    pub(crate) fn expect_join(&self, room: &str, identity: &str) {
+    pub(crate) fn expect_join(&self, room: &RoomName, identity: &ParticipantIdentity) {
         self.overload.expected().add((room.to_owned(), identity.to_owned()), clock::now());
     }
 
@@ -89,7 +90,7 @@ impl Rooms {
     /// Runs a request that may create a room. If people who are in a meeting already need that room, a full node takes it.
     pub(crate) async fn place_if_needed<T, F: Future<Output = Result<T, JoinError>>>(
         &self,
-        room: &str,
+        room: &RoomName,
         mut is_needed: bool,
         request: impl Fn() -> F,
     ) -> Result<T, JoinError> {
@@ -161,7 +162,7 @@ impl Rooms {
 
         let same = context.participants.iter().filter(|entry| entry.identity == join.claims.sub);
         let rooms: Vec<_> = same.map(|entry| entry.room).collect();
-        rooms.iter().any(|key| context.rooms.get(key).is_some_and(|room| room.name == join.destination()))
+        rooms.iter().any(|key| context.rooms.get(key).is_some_and(|room| room.name == *join.destination()))
     }
 }
 

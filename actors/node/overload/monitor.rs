@@ -200,6 +200,6 @@ async fn pass_on(rooms: Rooms, Move { room, to, .. }: Move) {
 
     match rooms.move_room(&room, Some(to.node_id.as_str())).await {
         Ok(_) => metrics::counter!("starling_node_overload_moves_total").increment(1),
-        Err(error) => tracing::info!(room, %to, %error, "room stays on this overloaded node"),
+        Err(error) => tracing::info!(room = room.as_str(), %to, %error, "room stays on this overloaded node"),
     }
 }

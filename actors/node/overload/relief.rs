@@ -4,6 +4,7 @@
 use super::admission::{PARTICIPANTS_MIN, share};
 use starling_cluster::View;
 use starling_cluster::member::{Load, MemberId, NodeMetadata};
+use starling_protocol::RoomName;
 use std::cmp::Reverse;
 use std::time::{Duration, Instant};
 
@@ -24,7 +25,7 @@ const REST_TIME: Duration = Duration::from_secs(30);
 /// A room of this node that may move.
 #[derive(Clone, Debug)]
 pub(super) struct MovableRoom {
-    pub(super) name: String,
+    pub(super) name: RoomName,
     pub(super) participants: usize,
     /// Whether a client would have to resume.
     pub(super) is_noticed: bool,
@@ -33,7 +34,7 @@ pub(super) struct MovableRoom {
 /// A requested move.
 #[derive(Clone, Debug)]
 pub(super) struct Move {
-    pub(super) room: String,
+    pub(super) room: RoomName,
     pub(super) to: MemberId,
     /// The room's share of this node's participants.
     share: f64,

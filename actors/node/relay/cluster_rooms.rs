@@ -4,6 +4,7 @@ use crate::relay::wire;
 use crate::relay::wire::{Call, HeldQuery, RoomsPage};
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::ClusterHandle;
+use starling_protocol::RoomName;
 use starling_room_logic::{HeldRoom, RoomSnapshot, RoomsSnapshot};
 use starling_runtime::encoding;
 use starling_runtime::node_calls::{call_all, other_nodes};
@@ -22,10 +23,10 @@ pub(crate) const PAGE_NAMES_MAX: usize = 1_000;
 pub(crate) const PAGES_MAX: usize = 256;
 
 /// One page: the rooms whose names follow `after`. `rooms` must be sorted by name.
-pub(crate) fn page(rooms: Vec<RoomSnapshot>, after: Option<&str>) -> RoomsPage {
+pub(crate) fn page(rooms: Vec<RoomSnapshot>, after: Option<&RoomName>) -> RoomsPage {
     let mut page = RoomsPage::default();
     let mut participants = 0;
-    for room in rooms.into_iter().filter(|room| after.is_none_or(|after| room.name.as_str() > after)) {
+    for room in rooms.into_iter().filter(|room| after.is_none_or(|after| room.name > *after)) {
         if page.rooms.len() >= PAGE_ROOMS_MAX || participants >= PAGE_PARTICIPANTS_MAX {
             page.next = page.rooms.last().map(|last| last.name.clone());
             break;
@@ -38,8 +39,8 @@ pub(crate) fn page(rooms: Vec<RoomSnapshot>, after: Option<&str>) -> RoomsPage {
 }
 
 /// One page of the rooms and replicas whose names follow `after`. `held` must be sorted by name.
-pub(crate) fn page_of_names(mut held: Vec<HeldRoom>, after: Option<&str>) -> RoomsPage {
-    held.retain(|room| after.is_none_or(|after| room.name.as_str() > after));
+pub(crate) fn page_of_names(mut held: Vec<HeldRoom>, after: Option<&RoomName>) -> RoomsPage {
+    held.retain(|room| after.is_none_or(|after| room.name > *after));
     let is_last = held.len() <= PAGE_NAMES_MAX;
     held.truncate(PAGE_NAMES_MAX);
     let next = if is_last { None } else { held.last().map(|last| last.name.clone()) };
@@ -60,7 +61,7 @@ pub(crate) async fn cluster_rooms(cluster: Arc<dyn ClusterHandle>, mut all: Room
 pub(crate) async fn held_rooms(
     cluster: &dyn ClusterHandle,
     member: &MemberId,
-    name: Option<String>,
+    name: Option<RoomName>,
 ) -> Option<Vec<HeldRoom>> {
     let RoomsPage { rooms, held, .. } = all_pages(cluster, member, Some(HeldQuery { name })).await?;
     // Nodes of earlier versions list their running rooms.
@@ -95,7 +96,7 @@ mod tests {
     fn room(name: String) -> RoomSnapshot {
         let host = crate::tests::node_metadata("ND_a").member.node_id;
         RoomSnapshot {
-            name,
+            name: name.into(),
             sid: "RM_".into(),
             host,
             epoch: 1,
@@ -114,7 +115,7 @@ mod tests {
         let mut after = None;
         let mut pages = 0;
         loop {
-            let page = page(rooms.clone(), after.as_deref());
+            let page = page(rooms.clone(), after.as_ref());
             assert!(page.rooms.len() <= PAGE_ROOMS_MAX);
             collected.extend(page.rooms);
             pages += 1;

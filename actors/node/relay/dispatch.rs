@@ -135,12 +135,12 @@ async fn serve(rooms: &Rooms, from: MemberId, call: Call, reply: Reply) {
         }
         Call::Rooms { after, held: None } => {
             let listed = rooms.listed_for(&from.node_id, rooms.snapshot().await.rooms, |room| &room.name);
-            respond(reply, &cluster_rooms::page(listed, after.as_deref()));
+            respond(reply, &cluster_rooms::page(listed, after.as_ref()));
         }
         Call::Rooms { after, held: Some(query) } => match rooms.actors.held_rooms(query.name).await {
             Some(held) => {
                 let listed = rooms.listed_for(&from.node_id, held, |room| &room.name);
-                respond(reply, &cluster_rooms::page_of_names(listed, after.as_deref()));
+                respond(reply, &cluster_rooms::page_of_names(listed, after.as_ref()));
             }
             None => answer(Some(reply), Err(Unreadable { why: "the node's rooms do not answer".into() })),
         },

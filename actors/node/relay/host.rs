@@ -10,6 +10,7 @@ use crate::relay::{HostKey, Relay, Served};
 use crate::rooms::Rooms;
 use starling_cluster::member::MemberId;
 use starling_placement::{Epoch, Located};
+use starling_protocol::RoomName;
 use starling_protocol::livekit as lk;
 use starling_room_logic::{JoinError, Routing};
 use starling_rooms::{Opened, Session, SessionOutput};
@@ -75,7 +76,7 @@ pub(crate) async fn attach(
     rooms: &Rooms,
     entry: MemberId,
     session: u64,
-    room: &str,
+    room: &RoomName,
     sid: &str,
     ticket: u64,
 ) -> OpenAnswer {

@@ -6,6 +6,7 @@ use crate::relay::wire::Call;
 use crate::relay::{Client, ResumeReason};
 use crate::rooms::Rooms;
 use starling_cluster::member::MemberId;
+use starling_protocol::RoomName;
 use starling_rooms::{SessionOutput, SuccessorAnswer};
 use starling_runtime::clock;
 use std::collections::BTreeMap;
@@ -18,7 +19,7 @@ pub(crate) const SUCCESSOR_RETRY_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Attaches each client to its session at the room's new host, or makes it resume.
 pub(super) fn fail_over(rooms: &Rooms, lost: &MemberId, clients: Vec<Client>, reason: ResumeReason) {
-    let mut by_room = BTreeMap::<String, Vec<Client>>::new();
+    let mut by_room = BTreeMap::<RoomName, Vec<Client>>::new();
     for client in clients {
         by_room.entry(client.room.clone()).or_default().push(client);
     }

@@ -36,6 +36,7 @@ use retry_queue::RetryQueue;
 use session_table::SessionTable;
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{CastError, ClusterHandle, Urgency};
+use starling_protocol::RoomName;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
 use starling_room_logic::signal;
@@ -82,7 +83,7 @@ struct Tables {
 /// Client with a WebSocket at this node and a room on another one.
 #[derive(Debug)]
 struct Client {
-    room: String,
+    room: RoomName,
     sid: String,
     /// The client's WebRTC connections can continue at another host, because the client accepts a new server address.
     supports_migration: bool,
@@ -238,7 +239,7 @@ impl Relay {
     }
 
     /// Names of the rooms at a host that have clients at this signal node.
-    fn rooms_at_host(&self, host: &MemberId) -> BTreeSet<String> {
+    fn rooms_at_host(&self, host: &MemberId) -> BTreeSet<RoomName> {
         let tables = self.tables();
         tables
             .signal_sessions
@@ -249,12 +250,12 @@ impl Relay {
 
     /// Closes the sessions of a room that has moved away from a silent host, which is not informed because the link is blocked.
     /// Returns the clients whose sessions may continue at the new host; the others resume.
-    fn room_moved(&self, room: &str, host: &MemberId) -> Vec<Client> {
+    fn room_moved(&self, room: &RoomName, host: &MemberId) -> Vec<Client> {
         let mut tables = self.tables();
         let mut gone = Vec::new();
         let at_host: Vec<u64> = tables.signal_sessions.of_member(host).copied().collect();
         for session in at_host {
-            if tables.clients.get(&session).is_some_and(|client| client.room == room) {
+            if tables.clients.get(&session).is_some_and(|client| client.room == *room) {
                 tables.signal_sessions.close(&session);
                 gone.extend(tables.clients.remove(&session));
             }

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use starling_backhaul::BackhaulReport;
 use starling_cluster::member::Role;
 use starling_placement::MoveRefusal;
+use starling_protocol::RoomName;
 use starling_protocol::id::NodeId;
 use starling_runtime::journal::JournalEntry;
 use std::collections::BTreeSet;
@@ -30,7 +31,7 @@ pub enum NodeCall {
         after: u64,
         /// Only events of this room.
         #[serde(default)]
-        room: Option<String>,
+        room: Option<RoomName>,
     },
     /// List the node's actors.
     Actors {

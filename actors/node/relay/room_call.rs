@@ -7,6 +7,7 @@ use starling_cluster::View;
 use starling_cluster::member::{LinkState, MemberId};
 use starling_cluster::messaging::{CallError, CastError};
 use starling_meeting::{MeetingError, Reply};
+use starling_protocol::RoomName;
 use starling_room_logic::{Attempt, CallEvent, RoomAnswer, RoomCall};
 use starling_rooms::OVERLOADED;
 use starling_runtime::calls::REQUEST_WAIT_MAX;
@@ -24,7 +25,7 @@ const WITHOUT_MEETINGS: &str = "unknown variant `Meeting`";
 pub(crate) async fn send_attempt(
     relay: &Relay,
     host: &MemberId,
-    room: &str,
+    room: &RoomName,
     call: RoomCall,
     attempt: Attempt,
 ) -> Result<CallEvent, String> {

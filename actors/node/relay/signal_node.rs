@@ -11,6 +11,7 @@ use serde::de::DeserializeOwned;
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{CallError, CastError};
 use starling_placement::Located;
+use starling_protocol::RoomName;
 use starling_protocol::livekit as lk;
 use starling_protocol::response::EncodedResponse;
 use starling_protocol::subroom::is_subroom;
@@ -38,7 +39,7 @@ pub(crate) async fn join_remote(
     mobile_handover: bool,
 ) -> Result<Opened, OpenError> {
     let client = |output| Client {
-        room: join.destination().into(),
+        room: join.destination().clone(),
         sid: join.parameters.participant_sid.clone(),
         supports_migration: supports_migration(&join.parameters.client, mobile_handover),
         is_redirected: false,
@@ -161,7 +162,7 @@ impl OpenedSession {
     }
 
     /// Starts forwarding the client's requests to the host.
-    fn forward_requests(self, host: MemberId, room: &str) -> SessionInput {
+    fn forward_requests(self, host: MemberId, room: &RoomName) -> SessionInput {
         let (requests, mut queue) = mpsc::channel::<Box<lk::SignalRequest>>(SESSION_REQUESTS_MAX);
         let subroom_host = is_subroom(room).then(|| (host.clone(), self.relay.cluster.view()));
         let mut opened = self;

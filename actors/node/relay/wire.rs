@@ -12,6 +12,7 @@ use starling_cluster::member::MemberId;
 use starling_egress::EgressCall;
 use starling_objects::StorageCall;
 use starling_placement::Epoch;
+use starling_protocol::RoomName;
 use starling_room_logic::{Attempt, HeldRoom, JoinError, RoomCall, RoomSnapshot, Routing, Ticket};
 use starling_rooms::Successor;
 use starling_runtime::blob::Blob;
@@ -65,25 +66,25 @@ pub(crate) enum Call {
     /// Lists the host's rooms whose names follow `after`; answered by [`RoomsPage`]. With `held`, the answer has only names,
     /// also of replicas; nodes of earlier versions skip that field.
     Rooms {
-        after: Option<String>,
+        after: Option<RoomName>,
         #[serde(default)]
         held: Option<HeldQuery>,
     },
     /// Call of the server API for a room; answered by [`HostReply`](starling_room_logic::HostReply). Nodes of earlier versions
     /// neither send nor read `attempt`; without it, the answer is a [`RoomAnswer`](starling_room_logic::RoomAnswer).
     Room {
-        room: String,
+        room: RoomName,
         call: RoomCall,
         #[serde(default)]
         attempt: Option<Attempt>,
     },
     /// Like `Room`, for a call that may have been applied. Nodes of earlier versions would apply it again, and refuse this variant.
-    RepeatRoom { room: String, call: RoomCall, attempt: Attempt },
+    RepeatRoom { room: RoomName, call: RoomCall, attempt: Attempt },
     /// Attaches a WebSocket to a migrated or detached session; answered by [`OpenAnswer`], whose `first` is empty.
-    Attach { session: u64, room: String, sid: String, ticket: u64 },
+    Attach { session: u64, room: RoomName, sid: String, ticket: u64 },
     /// Asks where a session continues whose host is lost; answered by
     /// [`SuccessorAnswer`](starling_rooms::SuccessorAnswer).
-    Successor { room: String, sid: String },
+    Successor { room: RoomName, sid: String },
     /// Call of another node's recording service; answered by [`EgressAnswer`](starling_egress::EgressAnswer).
     Archive { call: EgressCall },
     /// Call of another node's agent service; answered by [`AgentAnswer`](starling_agents::AgentAnswer).
@@ -116,7 +117,7 @@ pub(crate) enum OpenAnswer {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct HeldQuery {
     /// Only this room; `None` for all.
-    pub name: Option<String>,
+    pub name: Option<RoomName>,
 }
 
 /// Part of a node's rooms, sorted by name.
@@ -128,7 +129,7 @@ pub(crate) struct RoomsPage {
     #[serde(default)]
     pub held: Vec<HeldRoom>,
     /// Name to continue after; `None` on the last page.
-    pub next: Option<String>,
+    pub next: Option<RoomName>,
 }
 
 #[cfg(test)]

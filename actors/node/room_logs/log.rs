@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use starling_cluster::member::MemberId;
 use starling_media::command::LinkSample;
 use starling_objects::{ConnectionEvent, ConnectionLog, Report, Sample};
+use starling_protocol::ParticipantIdentity;
 use starling_rooms::JoinNote;
 use starling_runtime::blob::Blob;
 use std::collections::BTreeMap;
@@ -47,7 +48,7 @@ pub(super) struct RoomLog {
 pub(super) struct Observed<'a> {
     pub node: &'a str,
     pub sid: &'a str,
-    pub identity: &'a str,
+    pub identity: &'a ParticipantIdentity,
     /// Of each of its connections.
     pub links: Vec<LinkSample>,
     pub transport: Option<&'static str>,
@@ -63,7 +64,7 @@ impl RoomLog {
         if !self.sessions.contains_key(seen.sid) && self.sessions.len() < SESSIONS_MAX {
             let arrived_ms = seen.notes.first().map_or(now_ms - STEP_MS / 2, |note| note.at_ms);
             let log = ConnectionLog {
-                identity: seen.identity.into(),
+                identity: seen.identity.clone(),
                 sid: seen.sid.into(),
                 node: seen.node.into(),
                 started_ms: now_ms - STEP_MS * 3 / 2,

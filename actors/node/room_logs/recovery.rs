@@ -38,7 +38,7 @@ where
         let find = &find;
         let ends = logs.into_iter().map(|log| async move {
             await_others(context, &log).await;
-            while end_if_lost(context, &log, find(log.report.room.clone()).await).await.is_err() {
+            while end_if_lost(context, &log, find(log.report.room.to_string()).await).await.is_err() {
                 sleep(RETRY_PAUSE).await;
             }
             while !close(context, &log).await {

@@ -10,6 +10,7 @@ mod websocket_reattach;
 
 use super::fake_cluster::Cluster;
 use super::*;
+use starling_protocol::RoomName;
 use starling_room_logic::{ParticipantSnapshot, RoomSnapshot};
 use std::collections::BTreeSet;
 
@@ -254,12 +255,13 @@ async fn server_api_reaches_a_room_of_another_node() {
     let rooms = &cluster.nodes[0].rooms;
     let request = lk::UpdateParticipantRequest { identity: "keeper".into(), name: "New".into(), ..Default::default() };
     let change = crate::RoomCall::UpdateParticipant(request);
-    let info: lk::ParticipantInfo = rooms.call(&name, change).await.unwrap().message().expect("a participant");
+    let info: lk::ParticipantInfo =
+        rooms.call(RoomName::from_ref(&name), change).await.unwrap().message().expect("a participant");
     assert_eq!((info.identity.as_str(), info.name.as_str()), ("keeper", "New"));
 
     let room = rooms
         .call(
-            &name,
+            RoomName::from_ref(&name),
             crate::RoomCall::UpdateMetadata(lk::UpdateRoomMetadataRequest {
                 room: String::new(),
                 metadata: "m".into(),
@@ -268,13 +270,13 @@ async fn server_api_reaches_a_room_of_another_node() {
         .await
         .unwrap();
     assert_eq!(room.message::<lk::Room>().expect("a room").metadata, "m");
-    assert!(!rooms.remove_participant(&name, "nobody").await.unwrap());
-    assert!(rooms.remove_participant(&name, "keeper").await.unwrap());
+    assert!(!rooms.remove_participant(RoomName::from_ref(&name), &"nobody".into()).await.unwrap());
+    assert!(rooms.remove_participant(RoomName::from_ref(&name), &"keeper".into()).await.unwrap());
     assert_eq!(expect_leave(&mut keeper).await, (DisconnectReason::ParticipantRemoved, Action::Disconnect));
-    assert!(rooms.delete_room(&name).await.unwrap());
+    assert!(rooms.delete_room(RoomName::from_ref(&name)).await.unwrap());
 
     settle().await;
-    assert!(!rooms.delete_room("nowhere").await.unwrap());
+    assert!(!rooms.delete_room(&"nowhere".into()).await.unwrap());
     assert!(cluster.nodes[1].rooms.snapshot().await.rooms.iter().all(|room| room.name != name));
 }
 

@@ -162,7 +162,7 @@ async fn panic_of_a_room_actor_ends_only_that_room() {
     let mut bob = node.join("whole", "bob").await;
     settle().await;
     node.commands();
-    node.rooms.crash_room("broken").await;
+    node.rooms.crash_room(&"broken".into()).await;
     assert_eq!(expect_leave(&mut alice).await, (DisconnectReason::StateMismatch, Action::Reconnect));
 
     settle().await;
@@ -345,10 +345,10 @@ async fn refused_join_returns_status_and_reason() {
     let cases: [(Change, u16, &str); 10] = [
         (|_| {}, 404, "requested room does not exist"),
         (|join| join.claims.video.room_join = false, 401, "permissions denied"),
-        (|join| join.claims.sub.clear(), 400, "identity cannot be empty"),
-        (|join| join.claims.video.room.clear(), 400, "room name cannot be empty"),
-        (|join| join.claims.video.room = "r".repeat(257), 400, "room name of 257 bytes"),
-        (|join| join.claims.sub = "i".repeat(257), 400, "participant identity of 257 bytes"),
+        (|join| join.claims.sub = "".into(), 400, "identity cannot be empty"),
+        (|join| join.claims.video.room = "".into(), 400, "room name cannot be empty"),
+        (|join| join.claims.video.room = "r".repeat(257).into(), 400, "room name of 257 bytes"),
+        (|join| join.claims.sub = "i".repeat(257).into(), 400, "participant identity of 257 bytes"),
         (|join| join.claims.metadata = "m".repeat(512 * 1024 + 1), 400, "participant metadata of 524289 bytes"),
         (|join| join.claims.name = "n".repeat(257), 400, "participant name of 257 bytes exceeds the limit of 256"),
         (

@@ -151,7 +151,7 @@ async fn node_at_its_track_limit_accepts_only_resumes() {
     assert_eq!((error.status(), error.to_string().as_str()), (503, "node limits reached: 1 tracks"));
     assert!(!is_refused(&node.rooms.join(resuming_join("alice", &alice_sid)).await.unwrap()));
 
-    node.rooms.crash_room("room").await;
+    node.rooms.crash_room(&"room".into()).await;
     settle().await;
     assert!(node.rooms.join(join("elsewhere", "bob")).await.is_ok(), "a crash leaves nothing counted");
     node.commands();

@@ -16,7 +16,8 @@ async fn recording_events_sent_while_the_room_closes_are_all_delivered() {
 
     // Each poll of the call is followed by an event, before the room's actor can run.
     let mut ids = Vec::new();
-    let mut closing = pin!(node.rooms.delete_room("room"));
+    let name = "room".into();
+    let mut closing = pin!(node.rooms.delete_room(&name));
     let closed = poll_fn(|task| {
         let closed = closing.as_mut().poll(task);
         ids.push(format!("EV_{}", ids.len()));

@@ -12,6 +12,7 @@ use ractor::{Actor, ActorProcessingErr, ActorRef};
 use starling_media::command::{MediaCommand, MediaEvent};
 use starling_media::id::{PeerId, RoomKey};
 use starling_media::transport::Certificate;
+use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
 use starling_room_logic::signal::Message;
@@ -88,14 +89,20 @@ impl Actor for ParticipantActor {
         let identity = start.info.identity.clone();
         let is_joining = matches!(start.origin, SessionOrigin::Joined { .. });
         let room_name = context.rooms.get(&room_key).map(|room| room.name.clone()).unwrap_or_default();
-        let span = span::participant(&room_name, &identity);
+        let span = span::participant(&room_name, ParticipantIdentity::from_ref(&identity));
         span.record("pid", &sid);
         span.in_scope(|| match is_joining {
             true => tracing::info!("participant joined"),
             false => tracing::debug!("participant restored from its record"),
         });
 
-        let entry = ParticipantEntry { actor: myself.clone(), room: room_key, sid, identity, peers: BTreeSet::new() };
+        let entry = ParticipantEntry {
+            actor: myself.clone(),
+            room: room_key,
+            sid,
+            identity: identity.into(),
+            peers: BTreeSet::new(),
+        };
         context.participants.insert(myself.get_id(), entry);
 
         // Without a room nothing is replicated, and the supervisor ends this session.

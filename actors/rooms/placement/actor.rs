@@ -13,6 +13,7 @@ use starling_placement::{
     AttachRefusal, Effect, Epoch, Input, LocateError, Located, Message, MoveRefusal, PlacementCore, PlacementEvent,
     PlacementSettings,
 };
+use starling_protocol::RoomName;
 use starling_room_logic::RoomInput;
 use starling_runtime::alarm::Alarm;
 use starling_runtime::calls::forward_changes;
@@ -229,7 +230,7 @@ impl Placement {
         }
     }
 
-    fn send_to_room(&self, name: String, message: RoomMessage) {
+    fn send_to_room(&self, name: RoomName, message: RoomMessage) {
         self.send_to_supervisor(SupervisorMessage::Forward { name, message: Box::new(message) });
     }
 

@@ -79,7 +79,7 @@ mod tests {
             boot_id: BootId::after(None, 1),
         };
         let moved = PlacementEvent::Moved {
-            room: "r".to_owned(),
+            room: "r".into(),
             from: member("a"),
             host: member("b"),
             epoch: Epoch { counter: 3, decider: member("a") },

@@ -8,6 +8,7 @@ use starling_cluster::member::MemberId;
 use starling_placement::{
     AttachRefusal, Epoch, Input, LocateError, Located, Message, MoveRefusal, PlacementSnapshot, RoomHints,
 };
+use starling_protocol::RoomName;
 
 /// Messages of the placement actor.
 #[derive(Debug)]
@@ -17,22 +18,22 @@ pub enum PlacementMessage {
     Input(Input),
     /// Finds the host of a room, or assigns one if `create` is set.
     Locate {
-        room: String,
+        room: RoomName,
         create: bool,
         hints: RoomHints,
         failed_host: Option<MemberId>,
         reply: RpcReplyPort<Result<Located, LocateError>>,
     },
     /// Asks whether a session may enter a room of this node.
-    Attach { room: String, epoch: Option<Epoch>, reply: RpcReplyPort<Result<Epoch, AttachRefusal>> },
+    Attach { room: RoomName, epoch: Option<Epoch>, reply: RpcReplyPort<Result<Epoch, AttachRefusal>> },
     /// An operator moves a room.
-    Move { room: String, to: Option<MemberId>, reply: RpcReplyPort<Result<Located, MoveRefusal>> },
+    Move { room: RoomName, to: Option<MemberId>, reply: RpcReplyPort<Result<Located, MoveRefusal>> },
     /// Sets the actors that run rooms and store replicas.
     Bind { supervisor: ActorRef<SupervisorMessage>, replica_store: ActorRef<ReplicaStoreMessage> },
     /// A placement message from another node.
     Received { from: MemberId, message: Box<Message>, admission: Admission },
     /// Lists the rooms that have left this node and may have no host.
-    Unconfirmed { reply: RpcReplyPort<Vec<String>> },
+    Unconfirmed { reply: RpcReplyPort<Vec<RoomName>> },
     /// Returns the state of the placement core.
     Inspect { reply: RpcReplyPort<PlacementSnapshot> },
     /// A deadline of the core may have passed.

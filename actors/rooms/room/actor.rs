@@ -12,6 +12,7 @@ use crate::session::{SESSION_RESPONSES_MAX, SessionInput};
 use ractor::{Actor, ActorCell, ActorProcessingErr, ActorRef};
 use starling_media::id::RoomKey;
 use starling_placement::Epoch;
+use starling_protocol::RoomName;
 use starling_room_logic::{AgentEvent, Document, HostedRoom, RequestId, RoomInput, RoomState, WebSocket};
 use starling_runtime::alarm::Alarm;
 use starling_runtime::calls::respond;
@@ -34,7 +35,7 @@ pub(crate) struct RoomActor;
 pub(crate) struct RoomArguments {
     pub context: Arc<NodeContext>,
     pub key: RoomKey,
-    pub name: String,
+    pub name: RoomName,
     pub worker: usize,
     /// Parent of the participant actors. They outlive a failed room and can still send `Leave` to their clients.
     pub supervisor: ActorCell,
@@ -214,7 +215,7 @@ impl RunningRoom {
                 self.request(Caller::Done(reply), |request| RoomInput::Merge { request, document, source });
             }
             RoomMessage::Validate { join, reply } => respond(reply, self.core.room().validate(&join)),
-            RoomMessage::Tokens { identity, reply } => respond(reply, self.core.room().tokens(identity.as_deref())),
+            RoomMessage::Tokens { identity, reply } => respond(reply, self.core.room().tokens(identity.as_ref())),
             RoomMessage::Subrooms { reply } => respond(reply, self.core.room().subrooms()),
             RoomMessage::Relocate { worker, reply } => respond(reply, self.relocate(worker).await),
             RoomMessage::View(view) => {

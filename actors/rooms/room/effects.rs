@@ -15,6 +15,7 @@ use starling_meeting::EndedTokens;
 use starling_objects::Report;
 use starling_placement::Epoch;
 use starling_placement::Input;
+use starling_protocol::RoomName;
 use starling_protocol::subroom::public_name;
 use starling_revocation::Revocation;
 use starling_room_logic::{
@@ -162,7 +163,7 @@ impl RunningRoom {
     }
 
     /// Sends a participant to another room of this node. A room on another node is requested from there.
-    fn forward(&self, room: String, participant: Box<ForwardedParticipant>) {
+    fn forward(&self, room: RoomName, participant: Box<ForwardedParticipant>) {
         let actor = self.context.served.get(&room).map(|actor| actor.clone());
         match actor {
             Some(actor) => {

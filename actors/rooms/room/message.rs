@@ -13,6 +13,7 @@ use starling_objects::Report;
 use starling_placement::Epoch;
 use starling_protocol::id::NodeId;
 use starling_protocol::token::Claims;
+use starling_protocol::{ParticipantIdentity, RoomName};
 use starling_room_logic::{
     Attempt, Document, FromEndpoint, HostReply, JobAcceptance, Join, JoinError, MergeSource, RevokeOutcome, RoomAnswer,
     RoomCall, RoomInput, RoomSnapshot,
@@ -41,9 +42,9 @@ pub enum RoomMessage {
     /// Checks whether a join would be refused.
     Validate { join: Box<Join>, reply: RpcReplyPort<Result<(), JoinError>> },
     /// Lists identity and token of one participant, or of all.
-    Tokens { identity: Option<String>, reply: RpcReplyPort<Vec<(String, Claims)>> },
+    Tokens { identity: Option<ParticipantIdentity>, reply: RpcReplyPort<Vec<(String, Claims)>> },
     /// Lists the names of the room's subrooms.
-    Subrooms { reply: RpcReplyPort<Vec<String>> },
+    Subrooms { reply: RpcReplyPort<Vec<RoomName>> },
     /// Moves the room's media to another worker.
     Relocate { worker: usize, reply: RpcReplyPort<Result<Relocation, RelocateError>> },
     /// The living nodes, or their ability to take rooms, changed.

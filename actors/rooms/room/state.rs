@@ -11,6 +11,7 @@ use crate::room::message::RoomMessage;
 use crate::session::{Opened, SessionInput, SessionOutput};
 use ractor::{ActorCell, ActorRef, RpcReplyPort};
 use starling_media::id::RoomKey;
+use starling_protocol::RoomName;
 use starling_room_logic::{HostReply, HostedRoom, JoinError, RequestId, RoomInput};
 use starling_runtime::alarm::Alarm;
 use starling_runtime::clock;
@@ -65,7 +66,7 @@ impl RunningRoom {
         self.core.handle(input, clock::now());
     }
 
-    pub(crate) fn name(&self) -> String {
+    pub(crate) fn name(&self) -> RoomName {
         self.entry.name.clone()
     }
 

@@ -76,7 +76,7 @@ impl RunningRoom {
         tokio::spawn(async move {
             let room = root.clone();
             let hints = RoomHints { max_participants: 0, region: context.config.node.region.clone() };
-            let locate = |reply| PlacementMessage::Locate { room, create, hints, failed_host, reply };
+            let locate = |reply| PlacementMessage::Locate { room: room.into(), create, hints, failed_host, reply };
             let located = ask_within(&placement, PLACEMENT_TIMEOUT, locate).await.and_then(Result::ok);
             let mut host = located.map(|located| located.host);
 
@@ -84,7 +84,7 @@ impl RunningRoom {
 
             if host.take_if(|host| view.alive(host).is_some_and(Member::predates_subrooms)).is_some() {
                 // Only a failure can have put the root there.
-                drop(context.wanted_rooms.send(WantedRoom { room: root, by }));
+                drop(context.wanted_rooms.send(WantedRoom { room: root.into(), by }));
             }
 
             // A subroom that has ended needs no root.

@@ -17,6 +17,7 @@ use starling_cluster::member::{MemberId, MemberState};
 use starling_media::id::RoomKey;
 use starling_placement::Epoch;
 use starling_placement::Input;
+use starling_protocol::RoomName;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
 use starling_room_logic::{DepartedRoom, Document, EgressCommand, Failure, FromEndpoint, MergeSource, RoomInput};
@@ -85,7 +86,7 @@ impl Actor for SupervisorActor {
                 let rooms = supervisor.state.rooms.iter().map(|(name, slot)| (name.clone(), slot.actor.clone()));
                 let _ = reply.send(rooms.collect());
             }
-            SupervisorMessage::Held { name, reply } => respond(reply, supervisor.state.held(name.as_deref())),
+            SupervisorMessage::Held { name, reply } => respond(reply, supervisor.state.held(name.as_ref())),
             SupervisorMessage::Describe { reply } => respond(reply, supervisor.state.describe()),
             SupervisorMessage::Shutdown { reply } => {
                 supervisor.shut_down();
@@ -116,7 +117,7 @@ impl Actor for SupervisorActor {
 
 impl Supervisor {
     /// The actor of a running room. One that has just ended is cleaned up first, so that placement is informed.
-    fn running(&mut self, name: &str) -> Option<ActorRef<RoomMessage>> {
+    fn running(&mut self, name: &RoomName) -> Option<ActorRef<RoomMessage>> {
         let slot = self.state.rooms.get(name)?;
         if matches!(slot.actor.get_status(), ActorStatus::Running | ActorStatus::Upgrading | ActorStatus::Starting) {
             return Some(slot.actor.clone());
@@ -133,7 +134,7 @@ impl Supervisor {
     }
 
     /// Searches the document that a room continues from, unless the room is running.
-    fn find_document(&mut self, name: String, epoch: Epoch, source: Source, myself: &ActorRef<SupervisorMessage>) {
+    fn find_document(&mut self, name: RoomName, epoch: Epoch, source: Source, myself: &ActorRef<SupervisorMessage>) {
         if self.running(&name).is_some() {
             self.report_start(&name, epoch, true);
             return;
@@ -158,7 +159,7 @@ impl Supervisor {
     /// Starts a room after the search for its document. `epoch` is the placement that began the search.
     async fn document_found(
         &mut self,
-        name: String,
+        name: RoomName,
         epoch: Epoch,
         FoundDocument { document, is_rescued, late }: FoundDocument,
         myself: &ActorRef<SupervisorMessage>,
@@ -171,18 +172,13 @@ impl Supervisor {
             return;
         }
 
-        let name = sought.0.as_str();
+        let name = &sought.0;
         let Some(epochs) = self.state.starting.remove(name) else { return };
         let Some(greatest) = epochs.iter().max().cloned() else { return };
 
         let runs = self.start(name, greatest, document, is_rescued, myself).await;
         if let Some((late, slot)) = late.zip(self.state.rooms.get(name)) {
-            tokio::spawn(merge_late_replicas(
-                Arc::clone(&self.context),
-                name.to_owned(),
-                late,
-                slot.moved_to.subscribe(),
-            ));
+            tokio::spawn(merge_late_replicas(Arc::clone(&self.context), name.clone(), late, slot.moved_to.subscribe()));
         }
 
         for epoch in epochs {
@@ -192,7 +188,7 @@ impl Supervisor {
 
     /// Sends the document to `winner`, because the room moved there during the search. This replica may be the only
     /// complete one.
-    fn forward_document(&mut self, name: String, (winner, epoch): (MemberId, Epoch), document: Box<Document>) {
+    fn forward_document(&mut self, name: RoomName, (winner, epoch): (MemberId, Epoch), document: Box<Document>) {
         let running = self.running(&name);
         if running.is_none() {
             let room = name.clone();
@@ -216,7 +212,7 @@ impl Supervisor {
         });
     }
 
-    fn report_start(&self, name: &str, epoch: Epoch, runs: bool) {
+    fn report_start(&self, name: &RoomName, epoch: Epoch, runs: bool) {
         let room = name.to_owned();
         // Placement lives as long as the supervisor.
         let _ = self.placement.cast(match runs {
@@ -228,7 +224,7 @@ impl Supervisor {
     /// Starts a room unless it is running. Returns whether it is running.
     async fn start(
         &mut self,
-        name: &str,
+        name: &RoomName,
         epoch: Epoch,
         document: Option<Box<Document>>,
         is_rescued: bool,
@@ -248,7 +244,7 @@ impl Supervisor {
         let arguments = RoomArguments {
             context: Arc::clone(&self.context),
             key,
-            name: name.into(),
+            name: name.clone(),
             worker,
             supervisor: myself.get_cell(),
             placement: self.placement.clone(),
@@ -259,16 +255,17 @@ impl Supervisor {
         };
 
         let spawned = Actor::spawn_linked(None, RoomActor, arguments, myself.get_cell()).await;
-        let Ok((actor, _)) = spawned.inspect_err(|error| tracing::error!(%error, room = name, "room cannot start"))
+        let Ok((actor, _)) =
+            spawned.inspect_err(|error| tracing::error!(%error, room = name.as_str(), "room cannot start"))
         else {
             return false;
         };
 
-        self.context.served.insert(name.into(), actor.clone());
-        self.state.rooms.insert(name.into(), RoomSlot { key, actor, moved_to: watch::Sender::default() });
+        self.context.served.insert(name.clone(), actor.clone());
+        self.state.rooms.insert(name.clone(), RoomSlot { key, actor, moved_to: watch::Sender::default() });
 
         // Delivers messages that arrived before the room. The replica store lives as long as the rooms.
-        let _ = self.replica_store.cast(ReplicaStoreMessage::RoomStarted { room: name.into() });
+        let _ = self.replica_store.cast(ReplicaStoreMessage::RoomStarted { room: name.clone() });
         true
     }
 
@@ -288,9 +285,9 @@ impl Supervisor {
 
     /// Sends the participants of a room to its new host. The room is removed from the table at once, so that its end is
     /// not mistaken for that of a room that returns here. It still forwards media until its clients have left.
-    fn retire(&mut self, name: &str, winner: MemberId, epoch: Epoch) {
+    fn retire(&mut self, name: &RoomName, winner: MemberId, epoch: Epoch) {
         if let Some(first) = self.state.starting.remove(name).and_then(|epochs| epochs.into_iter().next()) {
-            self.state.moved_while_starting.insert((name.into(), first), (winner.clone(), epoch.clone()));
+            self.state.moved_while_starting.insert((name.clone(), first), (winner.clone(), epoch.clone()));
         }
 
         if let Some(slot) = self.state.rooms.remove(name) {
@@ -342,7 +339,7 @@ impl Supervisor {
         };
         count.fetch_add(1, Ordering::Relaxed);
         metrics::counter!("starling_actors_failures_total", "kind" => kind).increment(1);
-        tracing::error!(kind, room, %failure, "actor failed");
+        tracing::error!(kind, room = room.as_deref(), %failure, "actor failed");
 
         let to = Some(context.me.node_id.clone());
         let why = Some(failure.to_owned());

@@ -7,6 +7,7 @@ use crate::supervisor::message::FoundDocument;
 use ractor::ActorRef;
 use starling_cluster::member::MemberId;
 use starling_placement::Epoch;
+use starling_protocol::RoomName;
 use starling_room_logic::LateReplicas;
 use starling_runtime::calls::ask;
 
@@ -23,7 +24,7 @@ pub(super) enum Source {
 pub(super) async fn find_document(
     context: &NodeContext,
     replica_store: &ActorRef<ReplicaStoreMessage>,
-    room: &str,
+    room: &RoomName,
     epoch: &Epoch,
     source: Source,
 ) -> FoundDocument {

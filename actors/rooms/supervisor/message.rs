@@ -5,6 +5,7 @@ use ractor::{ActorRef, RpcReplyPort};
 use starling_cluster::View;
 use starling_cluster::member::MemberId;
 use starling_placement::Epoch;
+use starling_protocol::RoomName;
 use starling_room_logic::{Document, HeldRoom, LateReplicas};
 use std::sync::Arc;
 
@@ -14,25 +15,25 @@ use std::sync::Arc;
 pub enum SupervisorMessage {
     /// Starts a room unless it is running; placement receives the result. The room continues from this node's replica
     /// or from the one at `replica_at`.
-    Start { name: String, epoch: Epoch, replica_at: Option<MemberId> },
+    Start { name: RoomName, epoch: Epoch, replica_at: Option<MemberId> },
     /// Like `Start`, for a room that migrates here. This node has the replica, and the source transfers the sessions.
-    Arrive { name: String, epoch: Epoch },
+    Arrive { name: RoomName, epoch: Epoch },
     /// The search for a room's document has ended.
-    DocumentFound { name: String, epoch: Epoch, found: FoundDocument },
+    DocumentFound { name: RoomName, epoch: Epoch, found: FoundDocument },
     /// The room continues at another node. Its participants are sent there.
-    Retire { name: String, winner: MemberId, epoch: Epoch },
+    Retire { name: RoomName, winner: MemberId, epoch: Epoch },
     /// Forwards a message to a room, if it is running.
-    Forward { name: String, message: Box<RoomMessage> },
+    Forward { name: RoomName, message: Box<RoomMessage> },
     /// The living nodes, or their ability to take rooms, changed.
     View(Arc<View>),
     /// The link to this process of a node was closed.
     Lost(MemberId),
     /// Finds a room.
-    Room { name: String, reply: RpcReplyPort<Option<ActorRef<RoomMessage>>> },
+    Room { name: RoomName, reply: RpcReplyPort<Option<ActorRef<RoomMessage>>> },
     /// Lists all rooms by name.
-    Rooms { reply: RpcReplyPort<Vec<(String, ActorRef<RoomMessage>)>> },
+    Rooms { reply: RpcReplyPort<Vec<(RoomName, ActorRef<RoomMessage>)>> },
     /// Lists one room, or all, including those that are starting.
-    Held { name: Option<String>, reply: RpcReplyPort<Vec<HeldRoom>> },
+    Held { name: Option<RoomName>, reply: RpcReplyPort<Vec<HeldRoom>> },
     /// Returns the state for operators.
     Describe { reply: RpcReplyPort<serde_json::Value> },
     /// Ends all rooms and refuses new ones.

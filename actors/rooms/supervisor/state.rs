@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use starling_cluster::member::MemberId;
 use starling_media::id::RoomKey;
 use starling_placement::Epoch;
+use starling_protocol::RoomName;
 use starling_room_logic::HeldRoom;
 use std::collections::BTreeMap;
 use tokio::sync::watch;
@@ -21,11 +22,11 @@ pub(crate) struct RoomSlot {
 
 #[derive(Debug, Default)]
 pub(crate) struct SupervisorState {
-    pub rooms: BTreeMap<String, RoomSlot>,
+    pub rooms: BTreeMap<RoomName, RoomSlot>,
     /// Rooms whose document is being searched, with the placements that wait for them.
-    pub starting: BTreeMap<String, Vec<Epoch>>,
+    pub starting: BTreeMap<RoomName, Vec<Epoch>>,
     /// Rooms that moved to another node during the search, by name and first placement, with their new host and epoch.
-    pub moved_while_starting: BTreeMap<(String, Epoch), (MemberId, Epoch)>,
+    pub moved_while_starting: BTreeMap<(RoomName, Epoch), (MemberId, Epoch)>,
     /// Rooms that moved to another node and still forward media to clients that have not followed.
     pub retired: BTreeMap<ActorId, RoomKey>,
     pub is_closing: bool,
@@ -48,7 +49,7 @@ impl SupervisorState {
     }
 
     /// The running or starting room with this name, or all of them.
-    pub(crate) fn held(&self, name: Option<&str>) -> Vec<HeldRoom> {
+    pub(crate) fn held(&self, name: Option<&RoomName>) -> Vec<HeldRoom> {
         let rooms = self.rooms.keys().map(|room| (room, false)).chain(self.starting.keys().map(|room| (room, true)));
         let wanted = rooms.filter(|(room, _)| name.is_none_or(|name| name == *room));
         wanted.map(|(room, is_starting)| HeldRoom { name: room.clone(), replica_of: None, is_starting }).collect()
@@ -65,7 +66,7 @@ impl SupervisorState {
     }
 
     /// Removes the room of an actor that ended.
-    pub(crate) fn remove(&mut self, id: ActorId) -> Option<(String, RoomSlot)> {
+    pub(crate) fn remove(&mut self, id: ActorId) -> Option<(RoomName, RoomSlot)> {
         let name = self.rooms.iter().find(|(_, slot)| slot.actor.get_id() == id)?.0.clone();
         let slot = self.rooms.remove(&name)?;
         Some((name, slot))

@@ -3,6 +3,7 @@
 use crate::entry::{Entry, TranscriptState};
 use crate::keys::{Kind, room_tag};
 use starling_cluster::messaging::Topic;
+use starling_protocol::RoomName;
 use starling_tables::Table;
 use std::borrow::Cow;
 use std::cell::RefCell;
@@ -48,7 +49,7 @@ impl Catalog {
     }
 
     /// The objects of all rooms that have had this name.
-    pub fn of_room(&self, room: &str) -> impl Iterator<Item = &Entry> + use<'_> {
+    pub fn of_room(&self, room: &RoomName) -> impl Iterator<Item = &Entry> + use<'_> {
         let tag = room_tag(room);
         self.by_room.range((tag, "".into())..).take_while(move |it| it.0 == tag).filter_map(|(_, id)| self.entry(id))
     }

@@ -7,6 +7,7 @@ use crate::service::{CHUNK, Objects, now_ms};
 use crate::wire::{NodeCall, StorageAnswer, StorageCall, to_json};
 use futures_util::future::try_join_all;
 use futures_util::{StreamExt, TryStreamExt, stream};
+use starling_protocol::ParticipantIdentity;
 use starling_runtime::calls::Unavailable;
 use starling_runtime::node_calls::{call_living_node, other_nodes};
 use starling_storage::{ObjectError, Store, failure};
@@ -54,14 +55,14 @@ impl Objects {
     ///
     /// # Errors
     /// If the report cannot be read, or the bucket or a living node cannot write it.
-    pub async fn erase_from(&self, mut entry: Entry, identities: &[&str]) -> Result<(), Unavailable> {
+    pub async fn erase_from(&self, mut entry: Entry, identities: &[ParticipantIdentity]) -> Result<(), Unavailable> {
         let report = self.read_report(&entry).await?.0;
         let (own, others): (Vec<_>, Vec<_>) =
-            report.participants.iter().partition(|it| identities.contains(&it.identity.as_str()));
+            report.participants.iter().partition(|it| identities.contains(&it.identity));
         // Another participant may have the same name.
         let kept: BTreeSet<Person> = others.into_iter().flat_map(Person::all_of).collect();
         entry.erased.extend(own.into_iter().flat_map(Person::all_of).filter(|person| !kept.contains(person)));
-        entry.erased.extend(identities.iter().copied().map(Person::with_identity));
+        entry.erased.extend(identities.iter().map(Person::with_identity));
         self.apply_erasures(entry).await
     }
 

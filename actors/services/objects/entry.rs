@@ -4,6 +4,7 @@ use crate::keys::{Kind, id_of, parent, room_tag};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use starling_actor_types::report::Attendance;
+use starling_protocol::{ParticipantIdentity, RoomName};
 
 /// The bucket's name among the holders of an object. No node has an empty id.
 pub(crate) const BUCKET: &str = "";
@@ -52,7 +53,7 @@ pub struct Description {
     /// The time from which the retention runs.
     pub kept_since_ms: i64,
     /// Empty for a chat file of an older version.
-    pub room: String,
+    pub room: RoomName,
     /// Start of a room.
     #[serde(skip_serializing_if = "is_default")]
     pub started_ms: i64,
@@ -118,7 +119,7 @@ pub struct Person(u64);
 impl Person {
     /// The person with exactly this identity.
     #[must_use]
-    pub fn with_identity(identity: &str) -> Self {
+    pub fn with_identity(identity: &ParticipantIdentity) -> Self {
         Self::of("identity ", identity)
     }
 

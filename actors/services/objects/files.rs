@@ -9,6 +9,7 @@ use crate::writes::PutError;
 use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::stream::{self, BoxStream};
+use starling_protocol::{ParticipantIdentity, RoomName};
 use starling_runtime::calls::Unavailable;
 use starling_runtime::clock;
 use starling_runtime::ids::{Ids, is_sid};
@@ -51,9 +52,9 @@ pub type FileBody = BoxStream<'static, io::Result<Bytes>>;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NewFile {
     /// The room's name.
-    pub room: String,
+    pub room: RoomName,
     /// Identity of the sender.
-    pub identity: String,
+    pub identity: ParticipantIdentity,
     /// The sender's person, whose devices have one share of the meeting's space.
     pub person: String,
     /// Whether the sender may use all of that space: a host or an application.
@@ -153,7 +154,7 @@ impl Objects {
         self.complete().await?;
 
         let id = new_file_id();
-        let person = Person::with_identity(&new.person);
+        let person = Person::with_identity(ParticipantIdentity::from_ref(&new.person));
         let meeting_start_ms = new.meeting_start_ms.unwrap_or_default();
         let reservation = Reservation {
             id: id.clone(),
@@ -178,7 +179,7 @@ impl Objects {
             time_ms,
             kept_since_ms: time_ms,
             room: new.room,
-            sender: new.identity,
+            sender: new.identity.into(),
             ..Description::default()
         };
 
@@ -198,7 +199,7 @@ impl Objects {
     ///
     /// # Errors
     /// [`Unavailable`] if the file may be in a store or on a node that does not answer.
-    pub async fn find_file(&self, room: &str, id: &str) -> Result<Option<ChatFile>, Unavailable> {
+    pub async fn find_file(&self, room: &RoomName, id: &str) -> Result<Option<ChatFile>, Unavailable> {
         if !is_sid(id, ID_PREFIX) {
             return Ok(None);
         }
@@ -318,7 +319,7 @@ mod tests {
 
     #[test]
     fn key_of_a_file_contains_its_upload_time() {
-        let key = format!("{}/{}/a.txt", room_folder("Besprechung"), new_file_id());
+        let key = format!("{}/{}/a.txt", room_folder(&"Besprechung".into()), new_file_id());
         let age_ms = clock::calendar().unix_ms - uploaded_ms(&key).unwrap();
         assert!((0..2_000).contains(&age_ms), "{key}");
         assert_eq!(uploaded_ms("uploads/a/b/c"), None);

@@ -1,6 +1,7 @@
 //! Ids and keys of objects. A key is the object's path in a store.
 
 use sha2::{Digest, Sha256};
+use starling_protocol::RoomName;
 use starling_runtime::ids::is_sid;
 
 pub(crate) const UPLOADS: &str = "uploads";
@@ -84,11 +85,11 @@ pub(crate) fn parent(key: &str) -> &str {
 
 /// A hash of a room's name. Chat files of older versions have nothing else.
 #[must_use]
-pub fn room_tag(room: &str) -> u128 {
-    Sha256::digest(room).first_chunk().copied().map_or(0, u128::from_be_bytes)
+pub fn room_tag(room: &RoomName) -> u128 {
+    Sha256::digest(room.as_str()).first_chunk().copied().map_or(0, u128::from_be_bytes)
 }
 
 /// The folder of a room's chat files.
-pub(crate) fn room_folder(room: &str) -> String {
+pub(crate) fn room_folder(room: &RoomName) -> String {
     format!("{UPLOADS}/{:032x}", room_tag(room))
 }

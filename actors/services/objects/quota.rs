@@ -3,6 +3,7 @@
 use crate::entry::{Entry, Person};
 use crate::keys::Kind;
 use serde::{Deserialize, Serialize};
+use starling_protocol::RoomName;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
@@ -23,7 +24,7 @@ const LEASE: Duration = Duration::from_secs(180);
 pub struct Reservation {
     /// The file's id.
     pub(crate) id: String,
-    pub(crate) room: String,
+    pub(crate) room: RoomName,
     /// Files before this time belong to earlier meetings.
     pub(crate) meeting_start_ms: i64,
     pub(crate) person: Person,
@@ -144,7 +145,7 @@ mod tests {
             id: id.into(),
             room: "room".into(),
             meeting_start_ms: START_MS,
-            person: Person::with_identity(person),
+            person: Person::with_identity(&person.into()),
             is_host: person == "host",
             bytes,
         };
@@ -155,7 +156,7 @@ mod tests {
         Entry {
             about: Description { time_ms, ..Description::default() },
             content: Some(Content { bytes, ..Content::default() }),
-            people: vec![Person::with_identity("ada")],
+            people: vec![Person::with_identity(&"ada".into())],
             ..Entry::default()
         }
     }

@@ -42,7 +42,7 @@ impl Entry {
                 + if info.status() == EgressStatus::EgressComplete { COMPLETE_VERSIONS } else { 0 },
             time_ms: info.started_at / 1_000_000,
             kept_since_ms: updated_ms,
-            room: info.room_name.clone(),
+            room: info.room_name.as_str().into(),
             egress: BASE64_STANDARD.encode(Blob::of(info).bytes()),
             ..Description::default()
         };

@@ -6,6 +6,7 @@ use crate::own_copies::Depth;
 use crate::plan::{Shortage, Work};
 use crate::service::{Objects, now_ms};
 use futures_util::future::BoxFuture;
+use starling_protocol::RoomName;
 use starling_runtime::clock::{self, millis};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -23,7 +24,7 @@ const SCRUB_AGE: Duration = Duration::from_secs(7 * 24 * 3_600);
 const ENTRIES_PER_SECOND_OF_DELAY: usize = 20_000;
 
 /// Reads the names of all rooms of the cluster; `None` if a node does not answer.
-pub type RunningRooms = Box<dyn Fn() -> BoxFuture<'static, Option<Vec<String>>> + Send + Sync>;
+pub type RunningRooms = Box<dyn Fn() -> BoxFuture<'static, Option<Vec<RoomName>>> + Send + Sync>;
 
 /// The objects of the cluster that have content.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -196,8 +197,7 @@ impl Objects {
     async fn apply_retention(&self, mut expired: Vec<(Work, Entry)>, running_rooms: &RunningRooms) {
         if expired.iter().any(|(_, entry)| entry.kind() == Kind::File) {
             // Files stay while their room runs. If a node does not answer, its rooms are unknown, so all files stay.
-            let running: Option<BTreeSet<u128>> =
-                running_rooms().await.map(|all| all.iter().map(|it| room_tag(it)).collect());
+            let running: Option<BTreeSet<u128>> = running_rooms().await.map(|all| all.iter().map(room_tag).collect());
             expired.retain(|(_, it)| {
                 it.kind() != Kind::File || running.as_ref().is_some_and(|all| !all.contains(&it.room_tag()))
             });

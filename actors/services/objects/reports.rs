@@ -14,6 +14,7 @@ use starling_actor_types::connection_log::ConnectionLog;
 use starling_actor_types::report::Report;
 use starling_actor_types::shared_content::SharedContent;
 use starling_cluster::member::MemberId;
+use starling_protocol::ParticipantIdentity;
 use starling_runtime::calls::Unavailable;
 use starling_runtime::node_calls::other_nodes;
 use starling_storage::{Store, failure, log_failure};
@@ -64,14 +65,18 @@ impl Objects {
     ///
     /// # Errors
     /// If a part of them cannot be reached.
-    pub async fn connections(&self, sid: &str, identity: &str) -> Result<Vec<ConnectionLog>, Unavailable> {
+    pub async fn connections(
+        &self,
+        sid: &str,
+        identity: &ParticipantIdentity,
+    ) -> Result<Vec<ConnectionLog>, Unavailable> {
         self.complete().await?;
         let person = Person::with_identity(identity);
         let mut logs = Vec::new();
         let parts: Vec<Entry> = self.catalog().parts_of(sid).filter(|part| part.has(person)).cloned().collect();
         for part in parts {
             let report = self.without_erased(&part.id, self.read_report(&part).await?.0);
-            logs.extend(report.connections.into_iter().filter(|log| log.identity == identity));
+            logs.extend(report.connections.into_iter().filter(|log| log.identity == *identity));
         }
 
         logs.sort_by_key(|log| log.started_ms);

@@ -71,7 +71,7 @@ fn only_keys_of_objects_have_an_id() {
     for key in ["tables.redb", "recordings/../result", "uploads/../FI_000000000000/a", "reports/EG_000000000000.json"] {
         assert_eq!(id_of(key), None, "{key}");
     }
-    let tombstone = held(format!("{}/FI_000000000000/salaries.pdf", room_folder("board")), &["a"]).deleted(1);
+    let tombstone = held(format!("{}/FI_000000000000/salaries.pdf", room_folder(&"board".into())), &["a"]).deleted(1);
     assert!(tombstone.is_valid() && !format!("{tombstone:?}").contains("salaries"));
 }
 

@@ -11,6 +11,7 @@ pub use state::{MeetingDates, Revocation, TooManyLinks};
 
 use crate::state::RevocationState;
 use starling_cluster::messaging::{ClusterHandle, IncomingMessage, Topic};
+use starling_protocol::RoomName;
 use starling_protocol::token::Claims;
 use starling_runtime::calls::Unavailable;
 use starling_runtime::clock;
@@ -80,22 +81,22 @@ impl Revocations {
     }
 
     /// Whether the revocations of this room refuse the token, which may be for one of its breakout rooms.
-    pub fn refuses_in(&self, room: &str, claims: &Claims) -> bool {
+    pub fn refuses_in(&self, room: &RoomName, claims: &Claims) -> bool {
         self.registry.table().refuses_in(room, claims)
     }
 
     /// The issue times up to which a room's tokens of the meeting page have ended.
-    pub fn meeting_dates(&self, room: &str) -> MeetingDates {
+    pub fn meeting_dates(&self, room: &RoomName) -> MeetingDates {
         self.registry.table().meeting_dates(room)
     }
 
     /// Whether this meeting link was withdrawn.
-    pub fn withdraws(&self, room: &str, link: &str, created_at: i64) -> bool {
+    pub fn withdraws(&self, room: &RoomName, link: &str, created_at: i64) -> bool {
         self.registry.table().withdraws(room, link, created_at)
     }
 
     /// Unix time up to which the links of a room are withdrawn; 0 = none.
-    pub fn links_until(&self, room: &str) -> i64 {
+    pub fn links_until(&self, room: &RoomName) -> i64 {
         self.registry.table().links_until(room)
     }
 

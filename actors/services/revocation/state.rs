@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use starling_cluster::messaging::Topic;
 use starling_protocol::limits::TOKEN_LEEWAY_SECONDS;
 use starling_protocol::token::Claims;
+use starling_protocol::{ParticipantIdentity, RoomName};
 use starling_runtime::encoding::{decode, encode};
 use starling_tables::Table;
 use std::borrow::Cow;
@@ -29,9 +30,9 @@ const PARTICIPANT_REVOCATION_KEPT_S: i64 = 366 * 24 * 3_600;
 #[serde(default)]
 pub struct Revocation {
     /// Name of the room.
-    pub room: String,
+    pub room: RoomName,
     /// Identity whose tokens are refused; empty: all identities.
-    pub identity: String,
+    pub identity: ParticipantIdentity,
     /// Refuses tokens issued up to this Unix time in seconds.
     pub issued_until: i64,
     /// Refuses tokens without an issue date that expire up to this Unix time. An application that issues such tokens
@@ -89,9 +90,9 @@ fn is_zero(number: &i64) -> bool {
 impl Revocation {
     /// Refuses the tokens of all participants that may have been in the room before `now_s`. Tokens that seem slightly
     /// older than the revocation are accepted, because the application's clock may be slow.
-    pub fn of_all(room: &str, now_s: i64) -> Self {
+    pub fn of_all(room: &RoomName, now_s: i64) -> Self {
         Self {
-            room: room.into(),
+            room: room.clone(),
             issued_until: now_s - TOKEN_LEEWAY_SECONDS,
             ends_at: now_s + REVOCATION_KEPT_MIN_S,
             ..Self::default()
@@ -99,10 +100,10 @@ impl Revocation {
     }
 
     /// Refuses the token of one session and older tokens of the same participant.
-    pub fn of_session(room: &str, identity: &str, claims: &Claims, now_s: i64) -> Self {
+    pub fn of_session(room: &RoomName, identity: &ParticipantIdentity, claims: &Claims, now_s: i64) -> Self {
         let all = Self::of_all(room, now_s);
         Self {
-            identity: identity.into(),
+            identity: identity.clone(),
             issued_until: claims.issued_at().unwrap_or_default().max(all.issued_until),
             expires_until: claims.original_exp(),
             ends_at: claims.exp.saturating_add(TOKEN_LEEWAY_SECONDS).max(all.ends_at),
@@ -112,23 +113,23 @@ impl Revocation {
 
     /// Refuses all tokens of a participant whose `nbf` is before `valid_from`. Their lifetimes are unknown, so the revocation
     /// does not expire.
-    pub fn of_tokens_before(room: &str, identity: &str, valid_from: i64) -> Self {
-        let room = room.into();
-        let identity = identity.into();
+    pub fn of_tokens_before(room: &RoomName, identity: &ParticipantIdentity, valid_from: i64) -> Self {
+        let room = room.clone();
+        let identity = identity.clone();
         let issued_until = valid_from.saturating_sub(1);
         Self { room, identity, issued_until, valid_from, ends_at: i64::MAX, ..Self::default() }
     }
 
     /// Like [`Self::of_tokens_before`], at the request of another participant. It expires, and never displaces the revocations of
     /// operators and applications.
-    pub fn by_participant(room: &str, identity: &str, valid_from: i64, now_s: i64) -> Self {
+    pub fn by_participant(room: &RoomName, identity: &ParticipantIdentity, valid_from: i64, now_s: i64) -> Self {
         Self { ends_at: now_s + PARTICIPANT_REVOCATION_KEPT_S, ..Self::of_tokens_before(room, identity, valid_from) }
     }
 
     /// Ends the roles of a meeting: refuses the meeting page's tokens that were issued up to `ended_ms`.
-    pub fn of_meeting(room: &str, ended_ms: i64) -> Self {
+    pub fn of_meeting(room: &RoomName, ended_ms: i64) -> Self {
         let ends_at = ended_ms / 1_000 + REVOCATION_KEPT_MIN_S;
-        Self { room: room.into(), meeting_ended_ms: ended_ms, ends_at, ..Self::default() }
+        Self { room: room.clone(), meeting_ended_ms: ended_ms, ends_at, ..Self::default() }
     }
 
     /// Keeps the revocation for its minimum lifetime from this time on.
@@ -138,26 +139,26 @@ impl Revocation {
     }
 
     /// Ends the hosts' tokens that were issued up to `until_ms` and have not been used.
-    pub fn of_unused_hosts(room: &str, until_ms: i64) -> Self {
+    pub fn of_unused_hosts(room: &RoomName, until_ms: i64) -> Self {
         let ends_at = until_ms / 1_000 + REVOCATION_KEPT_MIN_S;
-        Self { room: room.into(), unused_hosts_ms: until_ms, ends_at, ..Self::default() }
+        Self { room: room.clone(), unused_hosts_ms: until_ms, ends_at, ..Self::default() }
     }
 
     /// Withdraws one meeting link, which expires at `ends_at`.
-    pub fn of_link(room: &str, link: &str, ends_at: i64) -> Self {
-        Self { room: room.into(), link: link.into(), ends_at, ..Self::default() }
+    pub fn of_link(room: &RoomName, link: &str, ends_at: i64) -> Self {
+        Self { room: room.clone(), link: link.into(), ends_at, ..Self::default() }
     }
 
     /// Withdraws the meeting links of a room that exist at `now_s`, also those from nodes whose clock is fast. All have
     /// expired at `ends_at`.
-    pub fn of_all_links(room: &str, now_s: i64, ends_at: i64) -> Self {
-        Self { room: room.into(), links_until: now_s + TOKEN_LEEWAY_SECONDS, ends_at, ..Self::default() }
+    pub fn of_all_links(room: &RoomName, now_s: i64, ends_at: i64) -> Self {
+        Self { room: room.clone(), links_until: now_s + TOKEN_LEEWAY_SECONDS, ends_at, ..Self::default() }
     }
 
     /// Notes the date of a new meeting link for a day, so that a node whose clock is behind can withdraw it.
-    pub fn noting_link(room: &str, created_at: i64) -> Self {
+    pub fn noting_link(room: &RoomName, created_at: i64) -> Self {
         Self {
-            room: room.into(),
+            room: room.clone(),
             newest_link: created_at,
             ends_at: created_at + REVOCATION_KEPT_MIN_S,
             ..Self::default()
@@ -233,7 +234,7 @@ pub enum TooManyLinks {
 }
 
 /// The lengths keep the parts apart, whatever characters they have.
-fn key(room: &str, identity: &str, link: &str) -> String {
+fn key(room: &RoomName, identity: &ParticipantIdentity, link: &str) -> String {
     format!("{}:{room}{}:{identity}{link}", room.len(), identity.len())
 }
 
@@ -258,30 +259,30 @@ impl RevocationState {
     }
 
     /// Whether the revocations of this room refuse the token.
-    pub(crate) fn refuses_in(&self, room: &str, claims: &Claims) -> bool {
+    pub(crate) fn refuses_in(&self, room: &RoomName, claims: &Claims) -> bool {
         // The token of a publish-only session contains the identity of its participant in `jti`.
-        let identities = ["", &claims.sub, claims.jti.as_deref().unwrap_or_default()];
-        let refuses = |identity: &str| {
+        let identities = [Some(&ParticipantIdentity::default()), Some(&claims.sub), claims.jti.as_ref()];
+        let refuses = |identity: &ParticipantIdentity| {
             let found = self.revocations.get(&key(room, identity, ""));
             found.is_some_and(|revocation| revocation.refuses(claims))
         };
-        !self.revocations.is_empty() && identities.into_iter().any(refuses)
+        !self.revocations.is_empty() && identities.into_iter().flatten().any(refuses)
     }
 
     /// Whether this meeting link was withdrawn, alone or with all links of its room.
-    pub(crate) fn withdraws(&self, room: &str, link: &str, created_at: i64) -> bool {
-        self.revocations.contains_key(&key(room, "", link)) || created_at <= self.links_until(room)
+    pub(crate) fn withdraws(&self, room: &RoomName, link: &str, created_at: i64) -> bool {
+        self.revocations.contains_key(&key(room, &"".into(), link)) || created_at <= self.links_until(room)
     }
 
     /// Unix time up to which the links of a room are withdrawn; 0 = none.
-    pub(crate) fn links_until(&self, room: &str) -> i64 {
-        self.revocations.get(&key(room, "", "")).map_or(0, |it| it.links_until)
+    pub(crate) fn links_until(&self, room: &RoomName) -> i64 {
+        self.revocations.get(&key(room, &"".into(), "")).map_or(0, |it| it.links_until)
     }
 
-    pub(crate) fn meeting_dates(&self, room: &str) -> MeetingDates {
+    pub(crate) fn meeting_dates(&self, room: &RoomName) -> MeetingDates {
         let dates =
             |it: &Revocation| MeetingDates { ended_ms: it.meeting_ended_ms, unused_hosts_ms: it.unused_hosts_ms };
-        self.revocations.get(&key(room, "", "")).map(dates).unwrap_or_default()
+        self.revocations.get(&key(room, &"".into(), "")).map(dates).unwrap_or_default()
     }
 
     /// Checks whether further links can be withdrawn without displacing others.
@@ -290,7 +291,7 @@ impl RevocationState {
             return Ok(());
         }
 
-        let prefix = key(&links.room, "", "");
+        let prefix = key(&links.room, &"".into(), "");
         let of_room = self.revocations.range(prefix.clone()..).take_while(|(key, _)| key.starts_with(&prefix));
         let single = of_room.filter(|(_, it)| !it.link.is_empty() && it.ends_at > now_s);
         if !links.link.is_empty() && single.count() >= WITHDRAWN_LINKS_MAX {

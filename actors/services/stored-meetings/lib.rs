@@ -17,6 +17,7 @@ pub use table::TooManyMeetings;
 
 use starling_access::{Alias, User};
 use starling_cluster::messaging::{ClusterHandle, MessageHandler};
+use starling_protocol::RoomName;
 use starling_runtime::calls::Unavailable;
 use starling_runtime::clock;
 use starling_storage::Storage;
@@ -65,7 +66,7 @@ impl StoredMeetings {
     }
 
     /// The meeting of a room.
-    pub fn get(&self, room: &str) -> Option<StoredMeeting> {
+    pub fn get(&self, room: &RoomName) -> Option<StoredMeeting> {
         self.0.table().get(room).cloned()
     }
 
@@ -75,7 +76,7 @@ impl StoredMeetings {
     }
 
     /// The title of a room's meeting, unless that was created after this time.
-    pub fn title_at(&self, room: &str, time_ms: i64) -> Option<String> {
+    pub fn title_at(&self, room: &RoomName, time_ms: i64) -> Option<String> {
         self.0.table().get(room).filter(|meeting| meeting.created_ms() <= time_ms)?.title().map(str::to_owned)
     }
 
@@ -126,7 +127,7 @@ impl StoredMeetings {
     }
 
     /// Records that a co-owner gets a token, so that the account's rooms belong to the meeting, and its role ends with its removal.
-    pub async fn record_co_owner(&self, room: &str, user: &User) {
+    pub async fn record_co_owner(&self, room: &RoomName, user: &User) {
         if let Some(mut meeting) = self.get(room)
             && meeting.record_co_owner(user, clock::calendar().unix_ms)
         {
@@ -140,20 +141,25 @@ impl StoredMeetings {
     }
 
     /// Changes a meeting on every node. If the room has none, it gets one with this origin.
-    pub async fn change(&self, room: &str, origin: Origin, change: &Change) -> Result<StoredMeeting, TooManyMeetings> {
+    pub async fn change(
+        &self,
+        room: &RoomName,
+        origin: Origin,
+        change: &Change,
+    ) -> Result<StoredMeeting, TooManyMeetings> {
         let meeting = self.0.table().changed(room, origin, change, next_version((0, 0)))?;
         self.0.publish(meeting.clone()).await;
         Ok(meeting)
     }
 
     /// Deletes a meeting on every node.
-    pub async fn delete(&self, room: &str) {
+    pub async fn delete(&self, room: &RoomName) {
         let deletion = self.0.table().deletion(room, clock::calendar().unix_ms);
         self.0.publish(deletion).await;
     }
 
     /// Keeps the meeting of a room from expiring.
-    pub async fn record_use(&self, room: &str) {
+    pub async fn record_use(&self, room: &RoomName) {
         let now_ms = clock::calendar().unix_ms;
         if let Some(mut meeting) = self.get(room).filter(|meeting| meeting.used_ms < now_ms - USE_INTERVAL_MS) {
             meeting.used_ms = now_ms;
@@ -162,7 +168,7 @@ impl StoredMeetings {
     }
 
     /// Records whose a running room is, so that only the meeting's own reports and recordings are found later.
-    pub async fn record_room(&self, name: &str, room: &SeenRoom, usage: RoomUse) {
+    pub async fn record_room(&self, name: &RoomName, room: &SeenRoom, usage: RoomUse) {
         if let Some(mut meeting) = self.get(name)
             && meeting.record_room(room, usage)
         {
@@ -171,7 +177,7 @@ impl StoredMeetings {
     }
 
     /// Records that all links up to this time are withdrawn. Unlike the table of withdrawals, the meeting never forgets that.
-    pub async fn record_withdrawal(&self, room: &str, until_s: i64) {
+    pub async fn record_withdrawal(&self, room: &RoomName, until_s: i64) {
         if let Some(mut meeting) = self.get(room) {
             meeting.links_withdrawn_s = until_s;
             self.0.publish(meeting).await;
@@ -179,7 +185,7 @@ impl StoredMeetings {
     }
 
     /// Shares the page of a past meeting, or with `None` stops that.
-    pub async fn set_share(&self, room: &str, sid: &str, share: Option<Share>) -> Result<(), TooManyMeetings> {
+    pub async fn set_share(&self, room: &RoomName, sid: &str, share: Option<Share>) -> Result<(), TooManyMeetings> {
         let Some(mut meeting) = self.get(room) else { return Ok(()) };
         if !meeting.set_share(sid, share, next_version((0, 0))) {
             return Err(TooManyMeetings::Shared);

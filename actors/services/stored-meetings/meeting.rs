@@ -7,6 +7,7 @@ use super::settings::{Change, Settings};
 use serde::{Deserialize, Serialize};
 use starling_access::{Relation, User};
 use starling_meeting::Lock;
+use starling_protocol::RoomName;
 use starling_protocol::limits::TOKEN_LEEWAY_SECONDS;
 use starling_tables::{Version, all_but_latest, version_after};
 use std::collections::{BTreeMap, BTreeSet};
@@ -50,7 +51,7 @@ pub struct Share {
 #[serde(default)]
 pub struct StoredMeeting {
     /// Name of the room.
-    pub room: String,
+    pub room: RoomName,
     /// Last deletion of a meeting in this room, milliseconds since the epoch. It wins over all changes that were made without it.
     pub(super) deleted_ms: i64,
     /// `None` once the meeting is deleted.
@@ -103,7 +104,7 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 
 impl StoredMeeting {
     /// A meeting with the default settings, or without `origin` a deletion.
-    pub(super) fn new(room: &str, deleted_ms: i64, origin: Option<Origin>) -> Self {
+    pub(super) fn new(room: &RoomName, deleted_ms: i64, origin: Option<Origin>) -> Self {
         Self { room: room.to_owned(), deleted_ms, origin, ..Self::default() }
     }
 

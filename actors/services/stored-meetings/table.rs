@@ -4,6 +4,7 @@ use super::meeting::{Origin, SHARES_MAX, StoredMeeting};
 use super::settings::Change;
 use starling_access::Alias;
 use starling_cluster::messaging::Topic;
+use starling_protocol::RoomName;
 use starling_tables::{Table, Version, all_but_latest};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -44,17 +45,17 @@ pub enum TooManyMeetings {
 /// Meetings and deletions by room.
 #[derive(Debug, Default, PartialEq)]
 pub(crate) struct StoredMeetingTable {
-    entries: BTreeMap<String, Box<StoredMeeting>>,
+    entries: BTreeMap<RoomName, Box<StoredMeeting>>,
     /// The rooms of each owner's meetings.
-    by_owner: BTreeMap<Option<String>, BTreeSet<String>>,
+    by_owner: BTreeMap<Option<String>, BTreeSet<RoomName>>,
     /// The rooms of the meetings that name a co-owner.
-    by_co_owner: BTreeMap<Alias, BTreeSet<String>>,
+    by_co_owner: BTreeMap<Alias, BTreeSet<RoomName>>,
     /// Meetings, without the deletions.
     count: usize,
 }
 
 impl StoredMeetingTable {
-    pub(super) fn get(&self, room: &str) -> Option<&StoredMeeting> {
+    pub(super) fn get(&self, room: &RoomName) -> Option<&StoredMeeting> {
         self.entry(room).filter(|meeting| meeting.origin.is_some())
     }
 
@@ -72,7 +73,7 @@ impl StoredMeetingTable {
         self.by_co_owner.get(&alias).into_iter().flatten().filter_map(|room| self.get(room))
     }
 
-    fn take(&mut self, room: &str) -> Option<Box<StoredMeeting>> {
+    fn take(&mut self, room: &RoomName) -> Option<Box<StoredMeeting>> {
         let meeting = self.entries.remove(room)?;
         for alias in meeting.co_owners().iter().map(|name| Alias::of(name)) {
             if self.by_co_owner.get_mut(&alias).is_some_and(|rooms| rooms.remove(room) && rooms.is_empty()) {
@@ -93,7 +94,7 @@ impl StoredMeetingTable {
     /// The meeting after a change. If the room has none, a new one with this origin.
     pub(super) fn changed(
         &self,
-        room: &str,
+        room: &RoomName,
         origin: Origin,
         change: &Change,
         now: Version,
@@ -110,7 +111,7 @@ impl StoredMeetingTable {
     }
 
     /// The entry that deletes the meeting of a room.
-    pub(super) fn deletion(&self, room: &str, now_ms: i64) -> StoredMeeting {
+    pub(super) fn deletion(&self, room: &RoomName, now_ms: i64) -> StoredMeeting {
         StoredMeeting::new(room, self.entry(room).map_or(now_ms, |known| now_ms.max(known.deleted_ms + 1)), None)
     }
 
@@ -134,7 +135,7 @@ impl Table for StoredMeetingTable {
     const LEGACY_FILE: &str = "meetings/meetings.json";
 
     fn id(meeting: &StoredMeeting) -> Cow<'_, str> {
-        Cow::from(&meeting.room)
+        Cow::from(meeting.room.as_str())
     }
 
     fn versions(meeting: &StoredMeeting) -> impl Hash {
@@ -171,7 +172,7 @@ impl Table for StoredMeetingTable {
     }
 
     fn remove(&mut self, room: &str) {
-        self.take(room);
+        self.take(&room.into());
     }
 
     fn excess(&self) -> Vec<String> {
@@ -200,7 +201,7 @@ mod tests {
     }
 
     fn created(room: &str, owner: Option<&str>, at_ms: i64, change: &Change) -> StoredMeeting {
-        StoredMeetingTable::default().changed(room, origin(owner, at_ms), change, (at_ms, 0)).unwrap()
+        StoredMeetingTable::default().changed(&room.into(), origin(owner, at_ms), change, (at_ms, 0)).unwrap()
     }
 
     #[test]
@@ -220,7 +221,7 @@ mod tests {
             let merged = table(changes.clone());
             assert_eq!(merged, table(changes.iter().chain(&changes).cloned()));
             assert_eq!((merged.count, merged.of_owner("ada").count(), merged.by_owner.len()), (1, 1, 1));
-            let meeting = merged.get("a").unwrap();
+            let meeting = merged.get(&"a".into()).unwrap();
             assert_eq!((meeting.owner(), &meeting.settings()), (Some("ada"), &expected));
         }
     }
@@ -228,12 +229,15 @@ mod tests {
     #[test]
     fn deletion_wins_and_the_next_meeting_inherits_nothing() {
         let old = created("a", Some("ada"), 9, &Change { waits_for_host: Some(true), ..Change::default() });
-        let deletion = table([old.clone()]).deletion("a", 5);
+        let deletion = table([old.clone()]).deletion(&"a".into(), 5);
         let deleted = table([deletion.clone(), old.clone()]);
-        assert_eq!((deleted.get("a"), deleted.count, deleted.by_owner.len()), (None, 0, 0));
-        let new = deleted.changed("a", origin(Some("bob"), 6), &Change::default(), (6, 0)).unwrap();
+        assert_eq!((deleted.get(&"a".into()), deleted.count, deleted.by_owner.len()), (None, 0, 0));
+        let new = deleted.changed(&"a".into(), origin(Some("bob"), 6), &Change::default(), (6, 0)).unwrap();
         let merged = table([old.clone(), new, deletion, old]);
-        assert_eq!(merged.get("a").map(|it| (it.owner(), it.settings())), Some((Some("bob"), Settings::default())));
+        assert_eq!(
+            merged.get(&"a".into()).map(|it| (it.owner(), it.settings())),
+            Some((Some("bob"), Settings::default()))
+        );
     }
 
     #[test]
@@ -251,9 +255,11 @@ mod tests {
             (filled(MEETINGS_MAX, |at| Some(at.to_string())), [Some(TooManyMeetings::OfCluster); 2]),
         ];
 
+        let new = RoomName::from("new");
+        let first = RoomName::from("0");
         for (table, expected) in cases {
-            assert_eq!([refusal(&table, "new", Some("ada")), refusal(&table, "new", None)], expected);
-            assert_eq!(refusal(&table, "0", Some("ada")), None);
+            assert_eq!([refusal(&table, &new, Some("ada")), refusal(&table, &new, None)], expected);
+            assert_eq!(refusal(&table, &first, Some("ada")), None);
         }
     }
 
@@ -264,9 +270,9 @@ mod tests {
         let [unused, used] =
             [("unused", 1), ("used", UNUSED_MS)].map(|(room, at)| created(room, None, at, &Change::default()));
         let table = table([owned, unused, used]);
-        let kept = table.after("").filter(|meeting| !StoredMeetingTable::has_expired(meeting, UNUSED_MS + 1));
+        let kept = table.after(&"".clone()).filter(|meeting| !StoredMeetingTable::has_expired(meeting, UNUSED_MS + 1));
         assert_eq!(kept.map(|it| it.room.as_str()).collect::<Vec<_>>(), ["owned", "used"]);
-        let rooms = &table.get("owned").unwrap().rooms;
+        let rooms = &table.get(&"owned".into()).unwrap().rooms;
         assert!(rooms.len() == ROOMS_MAX && !rooms.contains_key("RM_0"));
     }
 
@@ -288,7 +294,7 @@ mod tests {
         let mut withdrawn = shared.clone();
         withdrawn.set_share("RM_a", None, (2, 0));
         withdrawn.links_withdrawn_s = 5;
-        assert_eq!(table([withdrawn.clone(), shared, released]).get("a"), Some(&withdrawn));
+        assert_eq!(table([withdrawn.clone(), shared, released]).get(&"a".into()), Some(&withdrawn));
     }
 
     #[test]
@@ -330,7 +336,8 @@ mod tests {
 
         let merged = table(copies.clone());
         assert_eq!(merged, table(copies.into_iter().rev()));
-        let is_own = uses.map(|(sid, created_s, ..)| merged.get("a").unwrap().took_place_in(sid, created_s * 1_000));
+        let is_own =
+            uses.map(|(sid, created_s, ..)| merged.get(&"a".into()).unwrap().took_place_in(sid, created_s * 1_000));
         assert_eq!(is_own, [true, true, true, false, false, false, false]);
     }
 

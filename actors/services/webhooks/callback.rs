@@ -4,6 +4,7 @@ use crate::service::Webhooks;
 use crate::state::{EVENT_BYTES_MAX, TABLE_BYTES_MAX};
 use crate::table::{Entry, State, Waiting};
 use serde::{Deserialize, Serialize};
+use starling_protocol::RoomName;
 use starling_protocol::livekit as lk;
 use starling_room_logic::PendingWebhook;
 use starling_runtime::blob::Blob;
@@ -21,7 +22,7 @@ pub struct Callback {
     /// `EV_…`. A callback whose id the table has is not sent again.
     pub id: String,
     /// The callbacks of one room reach a URL in their order.
-    pub room: String,
+    pub room: RoomName,
     /// The receiver.
     pub url: String,
     /// Encoded parameters that follow the URL's own.
@@ -41,8 +42,11 @@ impl Callback {
     }
 
     fn waiting(self, now_ms: i64) -> Waiting {
-        let room =
-            lk::Room { name: self.room.clone(), metadata: serde_json::json!(self).to_string(), ..Default::default() };
+        let room = lk::Room {
+            name: self.room.to_string(),
+            metadata: serde_json::json!(self).to_string(),
+            ..Default::default()
+        };
         let event = lk::WebhookEvent {
             event: EVENT.into(),
             room: Some(room),

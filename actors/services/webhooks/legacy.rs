@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use starling_cluster::member::MemberId;
+use starling_protocol::RoomName;
 use starling_room_logic::{PendingWebhook, webhook_room_name};
 use std::collections::BTreeMap;
 
@@ -45,7 +46,7 @@ impl Copies {
     }
 
     /// Nodes for which this one keeps events of a room with this name that was created before `created_ms`.
-    pub(crate) fn senders(&self, room_name: &str, created_ms: i64) -> impl Iterator<Item = &MemberId> {
+    pub(crate) fn senders(&self, room_name: &RoomName, created_ms: i64) -> impl Iterator<Item = &MemberId> {
         let found = self.0.iter().filter(move |(_, (name, events))| {
             name == room_name && events.first().is_some_and(|first| first.room_created_ms < created_ms)
         });

@@ -3,6 +3,7 @@
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use starling_media_types::id::RoomKey;
+use starling_protocol::RoomName;
 use starling_room_logic::PendingWebhook;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -36,7 +37,7 @@ impl RoomStage {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OrderQuery {
     /// Name of the rooms.
-    pub room_name: String,
+    pub room_name: RoomName,
     /// The receiver.
     pub url: String,
     /// Creation of the asking room, milliseconds since the epoch.
@@ -76,7 +77,7 @@ pub enum WebhookMessage {
     /// Do not send these events: another node does, such as the room's next host.
     Stop {
         /// Name of the room.
-        room_name: String,
+        room_name: RoomName,
         /// Ids of the events that the room has kept.
         ids: BTreeSet<String>,
     },

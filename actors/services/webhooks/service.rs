@@ -141,7 +141,9 @@ impl Webhooks {
             self.send(adopted);
         }
 
-        yielded.into_iter().for_each(|(room_name, ids)| self.queue.push(WebhookMessage::Stop { room_name, ids }));
+        yielded
+            .into_iter()
+            .for_each(|(room_name, ids)| self.queue.push(WebhookMessage::Stop { room_name: room_name.into(), ids }));
         for (to, message) in casts {
             if !matches!(
                 encode(&message).map(|body| self.cluster.cast(&to, WEBHOOK, Urgency::Needed, body)),

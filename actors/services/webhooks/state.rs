@@ -4,6 +4,7 @@ use crate::legacy::{BackupMessage, COPIES_MAX, Copies};
 use crate::table::{Entry, EventTable, State, Waiting};
 use starling_cluster::member::MemberId;
 use starling_media_types::id::RoomKey;
+use starling_protocol::RoomName;
 use starling_room_logic::PendingWebhook;
 use starling_tables::Table;
 use std::collections::{BTreeMap, BTreeSet};
@@ -117,7 +118,7 @@ impl Outbox {
     pub(crate) fn add(
         &mut self,
         room: RoomKey,
-        room_name: String,
+        room_name: RoomName,
         event: PendingWebhook,
         urls: BTreeSet<String>,
         now: Instant,
@@ -215,7 +216,7 @@ impl Outbox {
         };
         let taken = self.own.extract_if(.., |id, own| !own.waiting.is_in_room && table.entry(id).is_some_and(is_taken));
         for (id, own) in taken {
-            effects.yielded.entry(own.waiting.room_name).or_default().insert(id);
+            effects.yielded.entry(own.waiting.room_name.into()).or_default().insert(id);
         }
     }
 

@@ -5,6 +5,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::Topic;
+use starling_protocol::RoomName;
 use starling_room_logic::PendingWebhook;
 use starling_runtime::encoding::{decode, encode};
 use starling_tables::{Table, all_but_latest};
@@ -45,7 +46,7 @@ pub(crate) enum State {
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Waiting {
-    pub(crate) room_name: String,
+    pub(crate) room_name: RoomName,
     /// Whether a running room has the event too, and brings it to its next host.
     pub(crate) is_in_room: bool,
     /// The released node that sends the event if the sender is lost.

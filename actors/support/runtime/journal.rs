@@ -4,6 +4,7 @@
 use crate::clock;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use starling_protocol::RoomName;
 use starling_protocol::id::NodeId;
 use starling_protocol::subroom::root_of;
 use std::collections::VecDeque;
@@ -67,7 +68,7 @@ pub enum EventKind {
 #[serde(default)]
 pub struct EventFacts {
     /// Name of the room.
-    pub room: Option<String>,
+    pub room: Option<RoomName>,
     /// Previous node of the room.
     pub from: Option<NodeId>,
     /// New node of the room, or the node that the event is about.
@@ -87,7 +88,7 @@ pub struct EventFacts {
 impl EventFacts {
     /// Whether the event is about this room or one of its subrooms.
     #[must_use]
-    pub fn is_about(&self, room: &str) -> bool {
+    pub fn is_about(&self, room: &RoomName) -> bool {
         self.room.as_deref().is_some_and(|name| name == room || root_of(name) == Some(room))
     }
 }
@@ -147,7 +148,7 @@ impl Journal {
     /// One page of entries after the number `after`, oldest first, optionally of one room. For `after` = 0, the newest
     /// page.
     #[must_use]
-    pub fn after(&self, after: u64, room: Option<&str>) -> Vec<JournalEntry> {
+    pub fn after(&self, after: u64, room: Option<&RoomName>) -> Vec<JournalEntry> {
         let kept = self.kept.lock();
         let is_meant =
             |entry: &&JournalEntry| entry.number > after && room.is_none_or(|room| entry.facts.is_about(room));
@@ -217,13 +218,14 @@ mod tests {
     #[test]
     fn room_filter_finds_entries_across_pages() {
         let journal = journal(1);
-        let of = |room: &str| EventFacts { room: Some(room.to_owned()), ..EventFacts::default() };
+        let of = |room: &str| EventFacts { room: Some(room.into()), ..EventFacts::default() };
         journal.record(EventKind::Placed, of("r"));
         for _ in 0..JOURNAL_PAGE_ENTRIES {
             journal.record(EventKind::Placed, of("s"));
         }
         journal.record(EventKind::Moved, of("r"));
-        let kinds: Vec<_> = journal.after(0, Some("r")).into_iter().map(|entry| (entry.number, entry.kind)).collect();
+        let kinds: Vec<_> =
+            journal.after(0, Some(&"r".into())).into_iter().map(|entry| (entry.number, entry.kind)).collect();
         assert_eq!(kinds, [(2, EventKind::Placed), (JOURNAL_PAGE_ENTRIES as u64 + 3, EventKind::Moved)]);
     }
 

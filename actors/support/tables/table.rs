@@ -65,10 +65,10 @@ pub trait Table: Default + Send + 'static {
 }
 
 /// The keys of all entries except the `limit` with the latest times.
-pub fn all_but_latest<'a>(entries: impl Iterator<Item = (i64, &'a String)>, limit: usize) -> Vec<String> {
+pub fn all_but_latest<Id: Ord + ToString>(entries: impl Iterator<Item = (i64, Id)>, limit: usize) -> Vec<String> {
     let mut entries: Vec<_> = entries.collect();
     entries.sort_unstable();
-    entries.into_iter().rev().skip(limit).map(|(_, id)| id.clone()).collect()
+    entries.into_iter().rev().skip(limit).map(|(_, id)| id.to_string()).collect()
 }
 
 /// A version after `before`, also if this node's clock is slow.

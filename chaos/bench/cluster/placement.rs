@@ -50,7 +50,7 @@ pub(super) fn measure(join: &Join) -> Result<Column, String> {
             let at = start + SETTLE_WINDOW / 2 * number / ROOMS;
             let room = format!("room-{request}");
             let hints = RoomHints::default();
-            queue.push(at, asker, Input::Locate { request, room, create: true, hints, failed_host: None });
+            queue.push(at, asker, Input::Locate { request, room: room.into(), create: true, hints, failed_host: None });
             began.push(at);
         }
     }

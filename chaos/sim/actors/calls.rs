@@ -2,6 +2,7 @@
 
 use super::{Replica, ReplicaStore};
 use starling_actor_types::blob::Blob;
+use starling_protocol::RoomName;
 use starling_protocol::livekit as lk;
 use starling_room_logic::{HeldRoom, RoomAnswer, RoomCall};
 use std::collections::BTreeSet;
@@ -65,7 +66,7 @@ impl Replica {
 impl ReplicaStore {
     /// This store's part of the answer to a survey.
     #[must_use]
-    pub(crate) fn held(&self, room: &str, now: Instant) -> Vec<HeldRoom> {
+    pub(crate) fn held(&self, room: &RoomName, now: Instant) -> Vec<HeldRoom> {
         self.replicas.held(Some(room), now)
     }
 }

@@ -3,6 +3,7 @@
 use super::{Replica, ReplicaStore, Room};
 use starling_cluster_types::member::MemberId;
 use starling_placement::Epoch;
+use starling_protocol::RoomName;
 use starling_protocol::livekit as lk;
 use starling_room_logic::Document;
 
@@ -132,14 +133,14 @@ impl Room {
 impl ReplicaStore {
     /// The stored replica of a room.
     #[must_use]
-    pub(crate) fn copy(&self, room: &str) -> Option<Replica> {
+    pub(crate) fn copy(&self, room: &RoomName) -> Option<Replica> {
         let (epoch, document) = self.replicas.fetch(room)?;
         Some(Replica { epoch, document: Box::new(document) })
     }
 
     /// The latest replica from before the placement `started`.
     #[must_use]
-    pub(crate) fn copy_before(&self, room: &str, started: &Epoch, host: &MemberId) -> Option<Replica> {
+    pub(crate) fn copy_before(&self, room: &RoomName, started: &Epoch, host: &MemberId) -> Option<Replica> {
         let (epoch, document) = self.replicas.fetch_before(room, started, host)?;
         Some(Replica { epoch, document: Box::new(document) })
     }

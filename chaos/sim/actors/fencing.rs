@@ -187,7 +187,7 @@ impl Connections {
         if self.hosting.is_some() || self.takeover.is_some() {
             return;
         }
-        let Some(claimed) = self.store.claim("room", |_| true, now) else { return };
+        let Some(claimed) = self.store.claim(&"room".into(), |_| true, now) else { return };
         let Some((first_index, _)) = claimed.sessions.first().copied() else { return };
         if self.bug == Some(FencingBug::SkipsWitness) {
             self.host(first_index);
@@ -243,7 +243,7 @@ impl Connections {
                     .keep(
                         from,
                         term,
-                        "room",
+                        &"room".into(),
                         NewCheckpoint { sid: "one".into(), serial: order, checkpoint: first_index, bytes: 1 },
                         now,
                     )
@@ -262,7 +262,7 @@ impl Connections {
                 }
             }
             Content::Discard { term } => {
-                let is_discarded = self.store.discard_term(from, "room", term, now);
+                let is_discarded = self.store.discard_term(from, &"room".into(), term, now);
                 self.send(from.clone(), Content::Discarded { term, is_discarded });
             }
             Content::Discarded { term, is_discarded: true } => self.settled(term, RevokeOutcome::Revoked),

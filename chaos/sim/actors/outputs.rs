@@ -3,6 +3,7 @@
 use super::{Replica, ReplicationMessage};
 use starling_cluster_types::member::MemberId;
 use starling_placement::Epoch;
+use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
 use starling_room_logic::{HostReply, SubroomMessage, Ticket};
@@ -58,7 +59,7 @@ pub(crate) enum Output {
         /// `PA_…` of the session.
         sid: String,
         /// The participant's identity.
-        identity: String,
+        identity: ParticipantIdentity,
     },
     /// A session ended.
     Ended {

@@ -4,6 +4,7 @@ use super::{Replica, ReplicationMessage};
 use starling_cluster_types::View;
 use starling_cluster_types::member::MemberId;
 use starling_placement::Epoch;
+use starling_protocol::RoomName;
 use starling_room_logic::{DepartedRoom, ReplicaEffect, Replicas};
 use std::time::Instant;
 
@@ -20,7 +21,7 @@ pub(crate) enum ReplicaStoreOutput {
     /// The host of a replicated room is lost.
     Orphaned {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The epoch of the replica.
         epoch: Epoch,
         /// The lost host.
@@ -29,14 +30,14 @@ pub(crate) enum ReplicaStoreOutput {
     /// The replica for a migration exists.
     Prepared {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The epoch of the migration.
         epoch: Epoch,
     },
     /// The replica for a migration could not be created.
     PrepareFailed {
         /// The room's name.
-        room: String,
+        room: RoomName,
         /// The epoch of the migration.
         epoch: Epoch,
     },
@@ -56,7 +57,7 @@ impl ReplicaStore {
     }
 
     /// Requests a replica of a room at `from`, for a migration.
-    pub(crate) fn prepare_migration(&mut self, room: &str, epoch: &Epoch, from: &MemberId, now: Instant) {
+    pub(crate) fn prepare_migration(&mut self, room: &RoomName, epoch: &Epoch, from: &MemberId, now: Instant) {
         self.replicas.prepare_migration(room, epoch, from, now);
     }
 
@@ -66,7 +67,7 @@ impl ReplicaStore {
     }
 
     /// Ends the migration of a room to this node.
-    pub(crate) fn end_migration(&mut self, room: &str, epoch: &Epoch) {
+    pub(crate) fn end_migration(&mut self, room: &RoomName, epoch: &Epoch) {
         self.replicas.end_migration(room, epoch, false);
     }
 
@@ -78,13 +79,13 @@ impl ReplicaStore {
     }
 
     /// Takes the replica of a room that starts here; `is_rescued` = its host was lost.
-    pub(crate) fn take(&mut self, room: &str, is_rescued: bool) -> Option<Replica> {
+    pub(crate) fn take(&mut self, room: &RoomName, is_rescued: bool) -> Option<Replica> {
         let (epoch, document) = self.replicas.take(room, is_rescued)?;
         Some(Replica { epoch, document: Box::new(document) })
     }
 
     /// The replica of `former` that one of another host has replaced. That other host may have dropped its own since.
-    pub(crate) fn superseded(&self, room: &str, former: &MemberId, now: Instant) -> Option<Replica> {
+    pub(crate) fn superseded(&self, room: &RoomName, former: &MemberId, now: Instant) -> Option<Replica> {
         if self.replicas.fetch(room).is_none() {
             return self.copy_before(room, &Epoch { counter: u64::MAX, decider: former.clone() }, former);
         }

@@ -10,6 +10,7 @@ use starling_protocol::join::{Dialect, JoinParameters};
 use starling_protocol::livekit as lk;
 use starling_protocol::subroom::public_name;
 use starling_protocol::token::{Claims, VideoGrants};
+use starling_protocol::{ParticipantIdentity, RoomName};
 use starling_room_logic::{
     Attempt, FromEndpoint, Join, MergeSource, RoomCall, RoomInput, Routing, TrackFacts, TrackRecord, WebSocket,
 };
@@ -21,7 +22,7 @@ pub(crate) enum RoomRequest {
     /// A client joins.
     Join {
         /// The participant's unique identity.
-        identity: String,
+        identity: ParticipantIdentity,
         /// The way through a large room.
         routing: Box<Routing>,
         /// Number for the answer.
@@ -30,7 +31,7 @@ pub(crate) enum RoomRequest {
     /// A client resumes its session.
     Resume {
         /// The participant's unique identity.
-        identity: String,
+        identity: ParticipantIdentity,
         /// `PA_…` of the session.
         sid: String,
         /// `TR_…` of its tracks.
@@ -61,7 +62,7 @@ pub(crate) enum RoomRequest {
     /// The server API changes a participant's metadata.
     SetMetadata {
         /// The participant's identity.
-        identity: String,
+        identity: ParticipantIdentity,
         /// The new metadata.
         metadata: u64,
         /// Number for the answer.
@@ -120,8 +121,11 @@ impl Room {
             RoomRequest::Open { sid, has, is_new } => self.open(&sid, has, is_new, now),
             RoomRequest::Publish { sid, track, number } => self.publish(&sid, track, number, now),
             RoomRequest::SetMetadata { identity, metadata, number } => {
-                let request =
-                    lk::UpdateParticipantRequest { identity, metadata: metadata.to_string(), ..Default::default() };
+                let request = lk::UpdateParticipantRequest {
+                    identity: identity.into(),
+                    metadata: metadata.to_string(),
+                    ..Default::default()
+                };
                 self.change(RoomCall::UpdateParticipant(request), number, now);
             }
             RoomRequest::SetRoomMetadata { metadata, number } => self.change(
@@ -176,7 +180,7 @@ impl Room {
     }
 
     fn join(&mut self, identity: &str, resumes: Option<&str>, routing: Routing, caller: Caller, now: Instant) {
-        let join = Box::new(join(public_name(self.core.room().name()), identity, resumes, routing));
+        let join = Box::new(join(&public_name(self.core.room().name()).into(), identity, resumes, routing));
         let number = self.register(caller);
         self.core.handle(RoomInput::Join { join, websocket: self.websocket(number) }, now);
     }
@@ -277,8 +281,8 @@ fn reliable_message(sequence: u32) -> Vec<u8> {
     lk::DataPacket { sequence, value, ..Default::default() }.encode_to_vec()
 }
 
-fn join(room: &str, identity: &str, resumes: Option<&str>, routing: Routing) -> Join {
-    let video = VideoGrants { room_join: true, room: room.into(), ..Default::default() };
+fn join(room: &RoomName, identity: &str, resumes: Option<&str>, routing: Routing) -> Join {
+    let video = VideoGrants { room_join: true, room: room.clone(), ..Default::default() };
     Join {
         claims: Claims { sub: identity.into(), name: identity.into(), video, ..Default::default() },
         parameters: JoinParameters {

@@ -131,7 +131,8 @@ impl Room {
         let numbers = Numbers::with_track_base(seed);
         let calendar = Calendar { at: now, unix_ms: START_UNIX_MS + millis(now.saturating_duration_since(kind.start)) };
 
-        let mut state = RoomState::new(Arc::clone(&kind.config), RoomKey(1), name, numbers.clone(), calendar, seed);
+        let mut state =
+            RoomState::new(Arc::clone(&kind.config), RoomKey(1), &name.into(), numbers.clone(), calendar, seed);
         if let Some(replica) = replica {
             state = if is_rescued { state.restore(*replica.document) } else { state.arrive(*replica.document) };
         }
@@ -302,7 +303,8 @@ impl Room {
         let peer = self.numbers.peer();
         if lost_at.is_none() {
             // Before the end of the session that this one replaces.
-            self.outputs.insert(0, Output::Started { sid: start.info.sid.clone(), identity: start.info.identity });
+            self.outputs
+                .insert(0, Output::Started { sid: start.info.sid.clone(), identity: start.info.identity.into() });
         }
 
         let session = SimulatedSession {

@@ -6,6 +6,7 @@
 use crate::actors::{Fact, Replica};
 use crate::violation::BrokenInvariant;
 use crate::world::{Acknowledged, World};
+use starling_protocol::RoomName;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Time within which a new replica exists after a fault, milliseconds: a crash is detected after 5.2 s at the latest,
@@ -35,7 +36,7 @@ impl World {
     }
 
     /// Whether the room runs without a session that has ended and was not rebuilt.
-    fn has_ended_in(&self, room: &str, sid: &str) -> bool {
+    fn has_ended_in(&self, room: &RoomName, sid: &str) -> bool {
         let hosts = || self.nodes.iter().filter(|node| node.up).filter_map(|node| node.rooms.get(room));
         self.ended.contains(sid)
             && hosts().next().is_some()
@@ -43,28 +44,28 @@ impl World {
     }
 
     /// A session ended normally: its changes need not survive.
-    pub(crate) fn drop_session_facts(&mut self, room: &str, sid: &str) {
-        self.acknowledged.retain(|change| change.room != room || change.fact.sid() != Some(sid));
+    pub(crate) fn drop_session_facts(&mut self, room: &RoomName, sid: &str) {
+        self.acknowledged.retain(|change| change.room != *room || change.fact.sid() != Some(sid));
     }
 
     /// A room ended normally: its changes need not survive. If a partition has given it a second host, that one keeps its own metadata.
-    pub(crate) fn drop_room_facts(&mut self, room: &str) {
+    pub(crate) fn drop_room_facts(&mut self, room: &RoomName) {
         let hosts = self.nodes.iter().filter(|node| node.up).filter_map(|node| node.rooms.get(room));
         let others: Vec<Replica> = hosts.map(|actor| actor.core.document()).collect();
         let stays = |fact: &Fact| others.iter().any(|other| fact.sid().is_some() || other.has(fact));
-        self.acknowledged.retain(|change| change.room != room || stays(&change.fact));
+        self.acknowledged.retain(|change| change.room != *room || stays(&change.fact));
     }
 
     /// One of two hosts retires the room. Its sessions continue, but the winner's room metadata and its state of shared
     /// sessions prevail.
-    pub(crate) fn exempt_contested(&mut self, room: &str) {
+    pub(crate) fn exempt_contested(&mut self, room: &RoomName) {
         let goes_on = |fact: &Fact| matches!(fact, Fact::Session { .. } | Fact::Received { .. });
-        self.acknowledged.retain(|change| change.room != room || goes_on(&change.fact));
+        self.acknowledged.retain(|change| change.room != *room || goes_on(&change.fact));
         self.conflicts_at.insert(room.to_owned(), self.now);
     }
 
     /// Whether responses of a retired host may still be in transit.
-    pub(crate) fn was_contested(&self, room: &str) -> bool {
+    pub(crate) fn was_contested(&self, room: &RoomName) -> bool {
         self.conflicts_at.get(room).is_some_and(|at| self.now < at + ANSWERED_MS)
     }
 
@@ -73,7 +74,7 @@ impl World {
         let now = self.now;
         let member = self.nodes[node].member();
         let is_split = self.was_split_since(self.now);
-        let rooms: BTreeSet<String> = self.acknowledged.iter().map(|change| change.room.clone()).collect();
+        let rooms: BTreeSet<RoomName> = self.acknowledged.iter().map(|change| change.room.clone()).collect();
 
         let mut lost = None;
         for room in rooms {
@@ -137,29 +138,29 @@ impl World {
     fn exempt_unserved(&mut self) {
         let served =
             self.nodes.iter().filter(|node| node.up).flat_map(|node| node.rooms.keys().chain(node.starting.keys()));
-        let served: BTreeSet<&String> = served.collect();
+        let served: BTreeSet<&RoomName> = served.collect();
         for change in self.acknowledged.iter_mut().filter(|change| !served.contains(&change.room)) {
             change.is_exempt = true;
         }
     }
 
-    fn documents_elsewhere(&self, node: usize, room: &str) -> Vec<Replica> {
+    fn documents_elsewhere(&self, node: usize, room: &RoomName) -> Vec<Replica> {
         let others = (0..self.nodes.len()).filter(|other| *other != node && self.nodes[*other].up);
         others.flat_map(|other| self.documents_at(other, room)).collect()
     }
 
     /// Every replica of a room at this node.
-    pub(crate) fn documents_at(&self, node: usize, room: &str) -> Vec<Replica> {
+    pub(crate) fn documents_at(&self, node: usize, room: &RoomName) -> Vec<Replica> {
         let one = &self.nodes[node];
         let served = one.rooms.get(room).map(|actor| actor.core.document());
         let found = one.starting.get(room).and_then(|starting| starting.found.clone());
-        let leaving = one.retired.values().filter(|retired| retired.room == room && !retired.is_transferred);
+        let leaving = one.retired.values().filter(|retired| retired.room == *room && !retired.is_transferred);
         let leaving = leaving.map(|retired| retired.actor.core.document());
         served.into_iter().chain(found).chain(one.replica_store.copy(room)).chain(leaving).collect()
     }
 
     /// A migrated room starts: its replica has to contain every change of the frozen room.
-    pub(crate) fn judge_migrated(&mut self, room: &str, frozen: &Replica, found: Option<&Replica>) {
+    pub(crate) fn judge_migrated(&mut self, room: &RoomName, frozen: &Replica, found: Option<&Replica>) {
         let Some(found) = found else {
             self.report_violation(BrokenInvariant::AcknowledgedLost(format!(
                 "{room} moved and started without its replica"
@@ -167,7 +168,7 @@ impl World {
             return;
         };
 
-        let of_it = self.acknowledged.iter().filter(|change| change.room == room && frozen.has(&change.fact));
+        let of_it = self.acknowledged.iter().filter(|change| change.room == *room && frozen.has(&change.fact));
         let mut missing = None;
         let mut judged = 0;
         for change in of_it {

@@ -6,6 +6,7 @@ use crate::client::client_named;
 use crate::violation::BrokenInvariant;
 use crate::world::World;
 use starling_cluster_types::member::LinkState;
+use starling_protocol::RoomName;
 use starling_room_logic::{CallRefusal, HeldRoom, RoomAnswer, RoomCall};
 
 /// Time after the start of a node in which an acknowledgement of its former process may still count, milliseconds.
@@ -52,7 +53,7 @@ impl World {
     }
 
     /// Whether at most one node is out of the caller's reach, and another one has the room or its replica.
-    fn could_find(&self, caller: usize, room: &str) -> bool {
+    fn could_find(&self, caller: usize, room: &RoomName) -> bool {
         let view = self.view(caller);
         let is_near = |peer: &usize| {
             let is_linked = view.alive(&self.nodes[*peer].member()).is_some_and(|it| it.link == LinkState::Up);

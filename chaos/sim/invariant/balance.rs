@@ -3,10 +3,11 @@
 use crate::violation::BrokenInvariant;
 use crate::world::World;
 use starling_placement::limits::REBALANCE_COOLDOWN;
+use starling_protocol::RoomName;
 
 impl World {
     /// A room moved. In a balanced plan there are no drains and no operators, so balance is the reason.
-    pub(crate) fn judge_balanced(&mut self, room: &str) {
+    pub(crate) fn judge_balanced(&mut self, room: &RoomName) {
         if !self.plan.balanced {
             return;
         }

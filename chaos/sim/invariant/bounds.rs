@@ -3,6 +3,7 @@
 use crate::node::RoomActor;
 use crate::violation::BrokenInvariant;
 use crate::world::World;
+use starling_protocol::RoomName;
 use starling_protocol::subroom::public_name;
 
 /// Responses that may wait per client: a join, a resume, and one request of each kind.
@@ -11,7 +12,7 @@ const WAITING_PER_CLIENT: usize = 5;
 const WAITING_MORE: usize = 32;
 
 impl World {
-    pub(crate) fn judge_bounds(&mut self, node: usize, room: &str, actor: &RoomActor) {
+    pub(crate) fn judge_bounds(&mut self, node: usize, room: &RoomName, actor: &RoomActor) {
         let waiting = actor.core.waiting() + actor.core.hosted().queued_inputs();
         self.report.waiting = self.report.waiting.max(waiting as u64);
         if waiting <= WAITING_MORE {

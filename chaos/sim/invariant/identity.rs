@@ -4,6 +4,7 @@ use crate::client_connection::REST_MS;
 use crate::violation::BrokenInvariant;
 use crate::world::World;
 use starling_cluster_types::member::MemberId;
+use starling_protocol::RoomName;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
 
@@ -27,7 +28,7 @@ impl World {
         let within_reach = |node: &usize| *node == host || self.reaches(host, *node);
 
         // The room had two hosts that have not merged yet, or the client was away for longer than the grace period.
-        if self.had_two_hosts(&room) || self.ended.contains(&sid) {
+        if self.had_two_hosts(&room) || self.ended.contains(RoomName::from_ref(&sid)) {
             return;
         }
 
@@ -52,11 +53,11 @@ impl World {
     }
 
     /// Whether the room has two hosts, or had them a moment ago.
-    pub(super) fn had_two_hosts(&self, room: &str) -> bool {
+    pub(super) fn had_two_hosts(&self, room: &RoomName) -> bool {
         let is_here = |node: &&crate::node::Node| {
             node.up
                 && (node.rooms.contains_key(room)
-                    || node.retired.values().any(|it| it.room == room && !it.is_transferred))
+                    || node.retired.values().any(|it| it.room == *room && !it.is_transferred))
         };
         let is_late = |at: &u64| self.now <= at + CONFLICT_MS;
         let known = [self.conflicts_at.get(room), self.two_hosts_at.get(room)];
@@ -65,21 +66,21 @@ impl World {
 
     /// A node crashes: records the time for its rooms with two hosts, whose conflicts remain undecided.
     pub(crate) fn note_two_hosts(&mut self, node: usize) {
-        let rooms: Vec<String> =
+        let rooms: Vec<RoomName> =
             self.nodes[node].rooms.keys().filter(|room| self.had_two_hosts(room)).cloned().collect();
         let now = self.now;
         self.two_hosts_at.extend(rooms.into_iter().map(|room| (room, now)));
     }
 
     /// A host retires a room: records the time if a third node serves it too. That conflict remains undecided if the winner crashes.
-    pub(crate) fn note_rival(&mut self, room: &str, winner: &MemberId) {
+    pub(crate) fn note_rival(&mut self, room: &RoomName, winner: &MemberId) {
         if self.nodes.iter().any(|node| node.up && node.rooms.contains_key(room) && node.member() != *winner) {
             self.two_hosts_at.insert(room.to_owned(), self.now);
         }
     }
 
     /// Whether a root started without its document so recently that its subrooms may not have attached at that time.
-    pub(crate) fn was_root_lost(&self, room: &str, at: u64) -> bool {
+    pub(crate) fn was_root_lost(&self, room: &RoomName, at: u64) -> bool {
         self.blank_restarts.get(room).copied().flatten().is_some_and(|started| at < started + CONFLICT_MS)
     }
 
@@ -100,7 +101,7 @@ impl World {
     pub(crate) fn session_ended(
         &mut self,
         node: usize,
-        room: &str,
+        room: &RoomName,
         sid: &str,
         leave: Option<(DisconnectReason, Action)>,
     ) {
@@ -109,7 +110,7 @@ impl World {
         let client = actor.participants.iter().find(|(_, of)| *of == sid).map(|(client, _)| *client);
         if let Some(client) = client {
             let one = &self.clients[client];
-            let is_current = self.is_connected_to(client, node) && one.part == room && one.latest_sid == sid;
+            let is_current = self.is_connected_to(client, node) && one.part == *room && one.latest_sid == sid;
             self.nodes[node].rooms.get_mut(room).map(|actor| actor.participants.remove(&client));
 
             if matches!(leave, Some((DisconnectReason::ParticipantRemoved, _))) {
@@ -123,7 +124,7 @@ impl World {
             }
         }
 
-        self.ended.insert(sid.to_owned());
+        self.ended.insert(sid.into());
         self.drop_session_facts(room, sid);
     }
 }

@@ -5,6 +5,7 @@ use super::identity::CONFLICT_MS;
 use crate::bug::Bug;
 use crate::violation::BrokenInvariant;
 use crate::world::World;
+use starling_protocol::RoomName;
 use starling_protocol::subroom::public_name;
 
 /// Time within which a message arrives in a healthy cluster, milliseconds.
@@ -31,7 +32,7 @@ impl World {
     }
 
     /// A host sends a message to a client.
-    pub(crate) fn receive_data(&mut self, node: usize, room: &str, to: &str, sender: &str, sequence: u32) {
+    pub(crate) fn receive_data(&mut self, node: usize, room: &RoomName, to: &str, sender: &str, sequence: u32) {
         let copies = match self.plan.bug {
             Some(Bug::SwallowsMessages) if sequence.is_multiple_of(5) => 0,
             Some(Bug::SwallowsFirstMessage) if sequence == 1 => 0,
@@ -42,11 +43,11 @@ impl World {
         (0..copies).for_each(|_| self.transmit_message(node, room, to, sender, sequence));
     }
 
-    fn transmit_message(&mut self, node: usize, room: &str, to: &str, sender: &str, sequence: u32) {
+    fn transmit_message(&mut self, node: usize, room: &RoomName, to: &str, sender: &str, sequence: u32) {
         let member = self.nodes[node].member();
         let is_receiver = |one: &crate::client::Client| {
             one.session.sid.as_deref() == Some(to)
-                && one.session.part == room
+                && one.session.part == *room
                 && one.session.channels.as_ref() == Some(&member)
         };
         let Some(client) = self.clients.iter().position(is_receiver) else { return };

@@ -6,6 +6,7 @@ use crate::client::{Client, identity};
 use crate::violation::BrokenInvariant;
 use crate::world::World;
 use starling_cluster_types::member::MemberId;
+use starling_protocol::RoomName;
 use starling_protocol::livekit as lk;
 use starling_protocol::subroom::root_of;
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,7 +29,7 @@ fn summary(info: lk::ParticipantInfo) -> (String, Summary) {
 
 impl World {
     pub(crate) fn judge_one_room(&mut self) {
-        let rooms: BTreeSet<String> = self.clients.iter().map(|client| client.room.clone()).collect();
+        let rooms: BTreeSet<RoomName> = self.clients.iter().map(|client| client.room.clone()).collect();
         for room in rooms {
             match self.compare_parts(&room) {
                 Ok(remote_tracks) => self.report.subrooms.remote_tracks += remote_tracks,
@@ -38,7 +39,7 @@ impl World {
     }
 
     /// Returns the number of subscriptions across parts.
-    fn compare_parts(&self, room: &str) -> Result<u64, BrokenInvariant> {
+    fn compare_parts(&self, room: &RoomName) -> Result<u64, BrokenInvariant> {
         if let Some(why) = self.room_with_two_hosts() {
             return Err(BrokenInvariant::TwoHosts(why));
         }
@@ -72,13 +73,13 @@ impl World {
         Ok(remote_tracks)
     }
 
-    fn people(&self, room: &str) -> Vec<Person<'_>> {
-        let clients = self.clients.iter().enumerate().filter(|(_, client)| client.room == room);
+    fn people(&self, room: &RoomName) -> Vec<Person<'_>> {
+        let clients = self.clients.iter().enumerate().filter(|(_, client)| client.room == *room);
         let people = clients.filter_map(|(number, client)| {
             let node = &self.nodes[self.connected_node(number)?];
             let sid = client.session.sid.as_deref()?;
             let part = &node.rooms.get(&client.part)?.core;
-            Some(Person { identity: identity(number), sid, client, host: node.member(), part })
+            Some(Person { identity: identity(number).into(), sid, client, host: node.member(), part })
         });
         people.collect()
     }

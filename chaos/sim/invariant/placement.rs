@@ -8,11 +8,12 @@ use crate::world::World;
 use starling_cluster_types::View;
 use starling_cluster_types::member::{MemberId, MemberState};
 use starling_placement::{Epoch, Input, Message};
+use starling_protocol::RoomName;
 use std::collections::{BTreeMap, BTreeSet};
 
 impl World {
     /// A host serves the room under this epoch from now on.
-    pub(crate) fn judge_serving(&mut self, node: usize, room: &str, epoch: &Epoch, origin: RoomOrigin) {
+    pub(crate) fn judge_serving(&mut self, node: usize, room: &RoomName, epoch: &Epoch, origin: RoomOrigin) {
         let member = self.nodes[node].member();
         let key = (room.to_owned(), epoch.clone());
         let first = self.serving.entry(key).or_insert_with(|| member.clone()).clone();
@@ -51,7 +52,7 @@ impl World {
     }
 
     /// A directory node assigns a room: checks that its own view permitted the host. A room that has lost its host may exceed a capacity.
-    pub(crate) fn judge_assigning(&mut self, view: &View, host: &MemberId, room: &str, is_rescue: bool) {
+    pub(crate) fn judge_assigning(&mut self, view: &View, host: &MemberId, room: &RoomName, is_rescue: bool) {
         let member = view.alive(host).filter(|member| member.takes_rooms() && member.state == MemberState::Serving);
         let fits = member.and_then(|member| member.metadata.as_ref()).is_some_and(|metadata| {
             is_rescue
@@ -65,7 +66,7 @@ impl World {
 
     /// The first client or directory entry that does not match the hosts; `None` if all of them match.
     pub(crate) fn inconsistency(&self) -> Option<String> {
-        let mut hosts: BTreeMap<String, BTreeSet<usize>> = BTreeMap::new();
+        let mut hosts: BTreeMap<RoomName, BTreeSet<usize>> = BTreeMap::new();
         for (index, node) in self.nodes.iter().enumerate() {
             for hosted in node.core.iter().flat_map(|core| core.snapshot().rooms) {
                 hosts.entry(hosted.room).or_default().insert(index);
@@ -91,7 +92,7 @@ impl World {
 
     /// A room with more than one host.
     pub(crate) fn room_with_two_hosts(&self) -> Option<String> {
-        let mut hosts: BTreeMap<&String, Vec<MemberId>> = BTreeMap::new();
+        let mut hosts: BTreeMap<&RoomName, Vec<MemberId>> = BTreeMap::new();
         for node in self.nodes.iter().filter(|node| node.up) {
             for room in node.rooms.keys() {
                 hosts.entry(room).or_default().push(node.member());
@@ -102,7 +103,7 @@ impl World {
 
     /// A directory entry that does not name the room's host.
     pub(crate) fn wrong_directory_entry(&self) -> Option<String> {
-        let mut entries: BTreeMap<String, BTreeSet<MemberId>> = BTreeMap::new();
+        let mut entries: BTreeMap<RoomName, BTreeSet<MemberId>> = BTreeMap::new();
         for core in self.nodes.iter().filter_map(|node| node.core.as_ref()) {
             for entry in core.snapshot().entries {
                 entries.entry(entry.room).or_default().insert(entry.host);

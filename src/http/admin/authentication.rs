@@ -76,7 +76,7 @@ impl Administrator {
     /// Token for a cookie or a ticket.
     pub(super) fn token(&self, state: &HttpState, expires: i64) -> Option<String> {
         let mut claims = Claims {
-            sub: self.name.clone(),
+            sub: self.name.as_str().into(),
             exp: expires.min(self.until),
             admin: self.role.claim().to_owned(),
             attributes: BTreeMap::from([(EXPIRY_ATTRIBUTE.to_owned(), self.until.to_string())]),
@@ -222,9 +222,9 @@ pub(super) fn read_claims(claims: &Claims) -> Result<Administrator, Refusal> {
     let login_until = claims.attributes.get(EXPIRY_ATTRIBUTE).and_then(|until| until.parse::<i64>().ok());
     let stamp = login_until.map(|until| LoginStamp::of(claims, until));
     let password = claims.attributes.contains_key(PASSWORD_ATTRIBUTE).then(|| PasswordFingerprint::read(claims));
-    let name = match claims.identity() {
+    let name = match claims.identity().as_str() {
         "" => format!("key {}", claims.iss),
-        name => name.to_owned(),
+        name => name.to_string(),
     };
     Ok(Administrator { name, role, until: login_until.unwrap_or(claims.exp), password, stamp })
 }

@@ -61,7 +61,7 @@ impl<Body, Names> ChangeRequest<Body, Names> {
     /// Records that the request succeeded.
     pub(super) fn record(&self, action: &str, facts: EventFacts) {
         let who = &self.administrator.name;
-        tracing::info!(who, action, room = facts.room, node = ?facts.to, "operator action completed");
+        tracing::info!(who, action, room = facts.room.as_deref(), node = ?facts.to, "operator action completed");
         metrics::counter!("starling_admin_orders_total").increment(1);
         self.state.audit(self.audit_event(action, &facts));
         if let Ok(services) = self.state.services() {
@@ -90,7 +90,7 @@ impl<Body, Names> ChangeRequest<Body, Names> {
             return event.object("");
         }
 
-        let event = event.room(facts.room.clone().unwrap_or_default());
+        let event = event.room(facts.room.as_deref().unwrap_or_default());
         match &facts.to {
             Some(node) => event.object(node.to_string()),
             None => event,

@@ -16,6 +16,7 @@ use starling_egress::EgressFilter;
 use starling_node::{DrainPlan, ForgetOutcome, NodeAnswer, NodeCall, OperatorError};
 use starling_protocol::id::NodeId;
 use starling_protocol::livekit as lk;
+use starling_protocol::{ParticipantIdentity, RoomName};
 use starling_room_logic::RecordingControl;
 use starling_runtime::journal::EventFacts;
 use starling_runtime::node_calls::ids;
@@ -106,9 +107,9 @@ async fn forget_everywhere(state: &HttpState, name: &str) -> Result<Vec<String>,
     responses((status = 200, body = MovedBody), (status = "default", description = COMMON)))]
 pub(super) async fn move_room(change: ChangeRequest<MoveRequest>) -> Answer {
     let room = change.target.clone();
-    let moved = change.state.services()?.rooms.move_room(&room, change.body.to.as_deref()).await?;
+    let moved = change.state.services()?.rooms.move_room(RoomName::from_ref(&room), change.body.to.as_deref()).await?;
     let host = moved.host.to_string();
-    change.record("move", EventFacts { room: Some(room.clone()), ..node_facts(&host) });
+    change.record("move", EventFacts { room: Some(room.as_str().into()), ..node_facts(&host) });
     answer(MovedBody { room, host, epoch: moved.epoch })
 }
 
@@ -117,11 +118,11 @@ pub(super) async fn move_room(change: ChangeRequest<MoveRequest>) -> Answer {
     params(("room" = String, Path, description = "Room name")),
     responses((status = 200, body = Done), (status = "default", description = COMMON)))]
 pub(super) async fn close_room(change: ChangeRequest<Empty>) -> Answer {
-    change.state.end_meeting_in(&change.target).await?;
-    if !change.state.services()?.rooms.close_room(&change.target).await? {
+    change.state.end_meeting_in(RoomName::from_ref(&change.target)).await?;
+    if !change.state.services()?.rooms.close_room(RoomName::from_ref(&change.target)).await? {
         return Err(Refusal::Unknown("room"));
     }
-    change.record("close room", EventFacts { room: Some(change.target.clone()), ..EventFacts::default() });
+    change.record("close room", EventFacts { room: Some(change.target.as_str().into()), ..EventFacts::default() });
     answer(Done { done: "closed".into() })
 }
 
@@ -131,10 +132,16 @@ pub(super) async fn close_room(change: ChangeRequest<Empty>) -> Answer {
     responses((status = 200, body = Done), (status = "default", description = COMMON)))]
 pub(super) async fn remove_participant(change: ChangeRequest<Empty, (String, String)>) -> Answer {
     let (room, identity) = change.target.clone();
-    if !change.state.services()?.rooms.remove_participant(&room, &identity).await? {
+    if !change
+        .state
+        .services()?
+        .rooms
+        .remove_participant(RoomName::from_ref(&room), ParticipantIdentity::from_ref(&identity))
+        .await?
+    {
         return Err(Refusal::Unknown("participant"));
     }
-    let facts = EventFacts { room: Some(room), why: Some(identity), ..EventFacts::default() };
+    let facts = EventFacts { room: Some(room.into()), why: Some(identity), ..EventFacts::default() };
     change.record("remove participant", facts);
     answer(Done { done: "removed".into() })
 }
@@ -148,7 +155,7 @@ pub(super) async fn record(change: ChangeRequest<Empty>) -> Answer {
     let request = lk::RoomCompositeEgressRequest { room_name: change.target.clone(), ..Default::default() };
     let request = lk::egress_info::Request::RoomComposite(request);
     let rooms = &change.state.services()?.rooms;
-    let of_room = EgressFilter { room: change.target.clone(), active: true, ..EgressFilter::default() };
+    let of_room = EgressFilter { room: change.target.as_str().into(), active: true, ..EgressFilter::default() };
 
     // Stopped recordings are listed as active until their file is composed.
     let is_same = |info: &lk::EgressInfo| {
@@ -159,7 +166,7 @@ pub(super) async fn record(change: ChangeRequest<Empty>) -> Answer {
     }
 
     let info = rooms.record_once(request).await?;
-    change.record("record", EventFacts { room: Some(change.target.clone()), ..EventFacts::default() });
+    change.record("record", EventFacts { room: Some(change.target.as_str().into()), ..EventFacts::default() });
     answer(RecordingBody::of(info))
 }
 
@@ -193,7 +200,7 @@ async fn control(
     action: &str,
 ) -> Result<RecordingBody, Refusal> {
     let info = change.state.services()?.rooms.control_recording(&change.target, order).await?;
-    change.record(action, EventFacts { room: Some(info.room_name.clone()), ..EventFacts::default() });
+    change.record(action, EventFacts { room: Some(info.room_name.as_str().into()), ..EventFacts::default() });
     Ok(RecordingBody::of(info))
 }
 
@@ -225,6 +232,9 @@ pub(super) async fn delete_recording(change: ChangeRequest<Empty>) -> Answer {
     let rooms = &change.state.services()?.rooms;
     let room = find(&**rooms, &change.target).await?.map(|info| info.room_name);
     rooms.delete_recording(&change.target).await?;
-    change.record("delete recording", EventFacts { room, why: Some(change.target.clone()), ..EventFacts::default() });
+    change.record(
+        "delete recording",
+        EventFacts { room: room.map(RoomName::from), why: Some(change.target.clone()), ..EventFacts::default() },
+    );
     answer(Done { done: "deleted".into() })
 }

@@ -61,7 +61,7 @@ pub(super) async fn storage(monitor: Monitor, State(state): State<Arc<HttpState>
                 .filter(|node| shortage == Shortage::NoCopy || view.living().any(|it| it.id.node_id.as_str() == *node))
                 .map(str::to_owned)
                 .collect(),
-            room: entry.about.room,
+            room: entry.about.room.into(),
         })
     });
     answer(StorageBody { objects: status.objects, bytes: status.bytes, no_copy, one_copy, at_risk: at_risk.collect() })

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use starling_cluster::member::{Member, MemberState};
 use starling_node::Rooms;
 use starling_objects::Entry;
+use starling_protocol::RoomName;
 use starling_runtime::clock;
 use starling_runtime::journal::EventFacts;
 use std::collections::BTreeMap;
@@ -55,13 +56,13 @@ struct Erasure {
 pub(super) async fn erase_meeting(change: ChangeRequest<ErasureRequest>) -> Answer {
     let state = &change.state;
     let eraser = state.eraser()?;
-    let data = RoomData::find(state, &change.target).await?;
+    let data = RoomData::find(state, RoomName::from_ref(&change.target)).await?;
     let erasure = Erasure {
         stored_meeting: data.has_stored_meeting,
         application_meeting: data.has_application_meeting,
         erased: [ids(&data.objects), data.ingresses.clone(), data.dispatch_rules.clone()].concat(),
         webhooks: eraser.stores.events(&data.subject, i64::MAX).await?.len(),
-        audit_entries: state.audit_trail.erase_room(&change.target, true).await?,
+        audit_entries: state.audit_trail.erase_room(RoomName::from_ref(&change.target), true).await?,
         remaining: data.remaining.clone(),
         ..Erasure::default()
     };
@@ -93,7 +94,7 @@ pub(super) async fn erase_person(change: ChangeRequest<ErasureRequest>) -> Answe
     let subject = data.subject();
     let erasure = Erasure {
         erased: ids(&data.objects),
-        identities: data.identities().into_iter().map(str::to_owned).collect(),
+        identities: data.identities().into_iter().map(ToString::to_string).collect(),
         webhooks: eraser.stores.events(&subject, i64::MAX).await?.len(),
         audit_entries: data.erase_from_audit_trail(state, true).await?,
         remaining: data.remaining.clone(),

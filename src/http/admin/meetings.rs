@@ -11,6 +11,7 @@ use crate::http::state::HttpState;
 use axum::extract::{Query, State};
 use axum::http::Uri;
 use serde::{Deserialize, Serialize};
+use starling_protocol::RoomName;
 use starling_runtime::journal::EventFacts;
 use starling_stored_meetings::StoredMeeting;
 use std::sync::Arc;
@@ -60,7 +61,14 @@ impl MeetingBody {
         let [title, owner] = [meeting.title(), meeting.owner()].map(|text| text.map(str::to_owned));
         let created_ms = meeting.created_ms();
         let co_owners = meeting.co_owners().iter().cloned().collect();
-        Self { room: meeting.room, title, owner, co_owners, created_ms, room_sids: meeting.rooms.into_keys().collect() }
+        Self {
+            room: meeting.room.into(),
+            title,
+            owner,
+            co_owners,
+            created_ms,
+            room_sids: meeting.rooms.into_keys().collect(),
+        }
     }
 }
 
@@ -79,7 +87,10 @@ pub(super) async fn meetings(_: Viewer, State(state): State<Arc<HttpState>>, uri
     let found = state.stored_meetings().await?.page(&query.after.unwrap_or_default(), limit + 1, is_wanted);
     let next = (found.len() > limit).then(|| found[limit - 1].room.clone());
 
-    answer(MeetingsBody { meetings: found.into_iter().take(limit).map(MeetingBody::of).collect(), next })
+    answer(MeetingsBody {
+        meetings: found.into_iter().take(limit).map(MeetingBody::of).collect(),
+        next: next.map(String::from),
+    })
 }
 
 /// Withdraws the links of a stored meeting and deletes it. Its participants, reports and recordings stay.
@@ -87,7 +98,7 @@ pub(super) async fn meetings(_: Viewer, State(state): State<Arc<HttpState>>, uri
     params(("room" = String, Path, description = "Room name")),
     responses((status = 200, body = Done), (status = "default", description = COMMON)))]
 pub(super) async fn delete_meeting(change: ChangeRequest<Empty>) -> Answer {
-    delete_stored(&change.state, &change.target, |_| true).await?;
-    change.record("delete meeting", EventFacts { room: Some(change.target.clone()), ..EventFacts::default() });
+    delete_stored(&change.state, RoomName::from_ref(&change.target), |_| true).await?;
+    change.record("delete meeting", EventFacts { room: Some(change.target.as_str().into()), ..EventFacts::default() });
     answer(Done { done: "deleted".into() })
 }

@@ -5,8 +5,9 @@ use crate::http::state::HttpState;
 use axum::extract::Query;
 use axum::http::Uri;
 use serde::Deserialize;
-use starling_meeting::breakouts::main_room;
+use starling_meeting::breakouts::main_room_or_self;
 use starling_objects::{Catalog, Entry, Kind, Objects, Person, Position};
+use starling_protocol::RoomName;
 use starling_stored_meetings::StoredMeetings;
 use std::collections::BTreeSet;
 use utoipa::IntoParams;
@@ -65,8 +66,8 @@ impl<'a> Search<'a> {
 
     /// The title of the stored meeting to which an object belongs.
     pub(super) fn title(&self, entry: &Entry) -> Option<String> {
-        let room = main_room(&entry.about.room).map_or(entry.about.room.as_str(), |(main, _)| main);
-        self.meetings.title_at(room, entry.about.time_ms)
+        let room = main_room_or_self(&entry.about.room);
+        self.meetings.title_at(&room, entry.about.time_ms)
     }
 
     /// The matching objects, the newest first, and `after` for the next page. `recent` replace or complete those of the catalog.
@@ -80,8 +81,9 @@ impl<'a> Search<'a> {
         let limit = limit.unwrap_or(default_limit);
         let since_ms = since_ms.unwrap_or(i64::MIN);
         let text = search.as_deref().unwrap_or_default().trim().to_lowercase();
-        let people =
-            identity.as_deref().map(|it| [Person::with_identity(it), Person::with_account(it), Person::named(it)]);
+        let people = identity
+            .as_deref()
+            .map(|it| [Person::with_identity(&it.into()), Person::with_account(it), Person::named(it)]);
         let catalog = self.objects.catalog();
 
         let is_wanted = |entry: &Entry| {
@@ -99,7 +101,7 @@ impl<'a> Search<'a> {
         recent.retain(|entry| room.as_ref().is_none_or(|room| *room == entry.about.room) && is_wanted(entry));
         let is_listed = |entry: &&Entry| entry.kind() == kind && !replaced.contains(&entry.id) && is_wanted(entry);
         let mut found: Vec<&Entry> = match room {
-            Some(room) => catalog.of_room(room).filter(is_listed).collect(),
+            Some(room) => catalog.of_room(RoomName::from_ref(room)).filter(is_listed).collect(),
             None => catalog
                 .newest(kind, &self.before)
                 .take_while(|it| it.about.time_ms >= since_ms)

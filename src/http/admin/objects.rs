@@ -14,6 +14,7 @@ use axum::extract::{Path, State};
 use axum::http::Uri;
 use starling_egress::EgressFilter;
 use starling_objects::{Entry, Kind};
+use starling_protocol::ParticipantIdentity;
 use starling_runtime::journal::EventFacts;
 use std::sync::Arc;
 
@@ -78,7 +79,9 @@ pub(super) async fn connections(
 ) -> Answer {
     let whole = state.services()?.rooms.report(&sid).await?.ok_or(Refusal::Unknown("report"))?;
     whole.participants.iter().find(|it| it.identity == identity).ok_or(Refusal::Unknown("participant"))?;
-    answer(ConnectionsBody::of(&state.node()?.objects().connections(&sid, &identity).await?))
+    answer(ConnectionsBody::of(
+        &state.node()?.objects().connections(&sid, ParticipantIdentity::from_ref(&identity)).await?,
+    ))
 }
 
 /// Deletes the report of a past meeting from every copy.

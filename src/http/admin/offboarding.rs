@@ -9,6 +9,7 @@ use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
 use serde::{Deserialize, Serialize};
 use starling_access::email_name;
+use starling_protocol::RoomName;
 use starling_runtime::journal::EventFacts;
 use starling_stored_meetings::{StoredMeeting, StoredMeetings};
 use std::collections::BTreeSet;
@@ -105,10 +106,17 @@ pub(super) async fn offboard(change: ChangeRequest<OffboardingRequest>) -> Answe
         }
     }
 
-    answer(Offboarding { account, to, transferred, co_owner_removed, disconnected, remaining })
+    answer(Offboarding {
+        account,
+        to,
+        transferred: transferred.into_iter().map(String::from).collect(),
+        co_owner_removed: co_owner_removed.into_iter().map(String::from).collect(),
+        disconnected,
+        remaining,
+    })
 }
 
-fn rooms_where(stored: &StoredMeetings, is_wanted: impl Fn(&StoredMeeting) -> bool) -> Vec<String> {
+fn rooms_where(stored: &StoredMeetings, is_wanted: impl Fn(&StoredMeeting) -> bool) -> Vec<RoomName> {
     stored.page("", usize::MAX, is_wanted).into_iter().map(|meeting| meeting.room).collect()
 }
 
@@ -203,7 +211,7 @@ async fn disconnect(
     for visit in visits {
         let removal = if is_dry_run { Ok(()) } else { visit.end(state).await };
         match removal {
-            Ok(()) if visit.is_connected() => drop(rooms.insert(visit.room)),
+            Ok(()) if visit.is_connected() => drop(rooms.insert(visit.room.into())),
             Ok(()) => {}
             Err(error) => remaining.push(format!("the running meeting {} ({error}): repeat the request", visit.room)),
         }

@@ -14,6 +14,7 @@ use starling_meeting::method::AttendanceMethod;
 use starling_node::{RoomAnswer, RoomCall, Rooms, Unavailable};
 use starling_objects::{Attendance, Catalog, Entry, Kind, Objects, Person, Report, user_of};
 use starling_protocol::subroom::public_name;
+use starling_protocol::{ParticipantIdentity, RoomName};
 use starling_revocation::Revocation;
 use starling_room_logic::RoomSnapshot;
 use starling_stored_meetings::StoredMeeting;
@@ -34,7 +35,7 @@ pub(super) struct PersonData<'a> {
     /// An identity, a user id or an account.
     name: &'a str,
     /// The identities of the person's devices, by main room. In another meeting, an application may give them to somebody else.
-    devices: BTreeMap<String, BTreeSet<String>>,
+    devices: BTreeMap<RoomName, BTreeSet<ParticipantIdentity>>,
     /// Chat files, reports and their parts.
     pub(super) objects: Vec<Entry>,
     /// The reason why the data cannot be erased now.
@@ -54,7 +55,7 @@ impl<'a> PersonData<'a> {
         data.objects = rooms.objects().select(|entry| data.is_erased(entry).then(|| entry.clone())).await;
 
         for info in unfinished {
-            if data.devices.contains_key(meeting_of(&info.room_name)) {
+            if data.devices.contains_key(&meeting_of(RoomName::from_ref(&info.room_name))) {
                 data.remaining.push(format!("recording {} of {}: it has not ended", info.egress_id, info.room_name));
             }
         }
@@ -65,7 +66,7 @@ impl<'a> PersonData<'a> {
     }
 
     pub(super) fn identities(&self) -> BTreeSet<&str> {
-        self.devices.values().flatten().map(String::as_str).collect()
+        self.devices.values().flatten().map(ParticipantIdentity::as_str).collect()
     }
 
     pub(super) fn subject(&self) -> Subject {
@@ -111,33 +112,33 @@ impl<'a> PersonData<'a> {
     }
 
     /// Older versions store no account, but BigBlueButton's identities begin with the `userID`.
-    fn has_identity(&self, room: &str, identity: &str) -> bool {
+    fn has_identity(&self, room: &RoomName, identity: &ParticipantIdentity) -> bool {
         identity == self.name
             || user_in(room, identity) == Some(self.application_user())
-            || self.devices.get(meeting_of(room)).is_some_and(|devices| devices.contains(identity))
+            || self.devices.get(&meeting_of(room)).is_some_and(|devices| devices.contains(identity))
     }
 
-    fn identities_in(&self, room: &str) -> Vec<&str> {
-        let devices = self.devices.get(meeting_of(room)).into_iter().flatten();
-        devices.map(String::as_str).chain([self.name]).collect()
+    fn identities_in(&self, room: &RoomName) -> Vec<ParticipantIdentity> {
+        let devices = self.devices.get(&meeting_of(room)).into_iter().flatten();
+        devices.cloned().chain([self.name.into()]).collect()
     }
 
     fn has(&self, entry: &Entry) -> bool {
-        self.identities_in(&entry.about.room).into_iter().any(|identity| entry.has(Person::with_identity(identity)))
+        self.identities_in(&entry.about.room).iter().any(|identity| entry.has(Person::with_identity(identity)))
     }
 
     fn is_erased(&self, entry: &Entry) -> bool {
         // An earlier erasure may have failed before it had changed the content.
         let is_pending = || {
             entry.content.is_some_and(|content| content.erasures < entry.erased.len())
-                && [Person::with_identity, Person::with_account]
+                && [Person::with_identity(&self.name.into()), Person::with_account(self.name)]
                     .iter()
-                    .any(|hash| entry.erased.contains(&hash(self.name)))
+                    .any(|person| entry.erased.contains(person))
         };
 
         match entry.kind() {
             Kind::Recording | Kind::Transcript => false,
-            Kind::File => self.has_identity(&entry.about.room, &entry.about.sender),
+            Kind::File => self.has_identity(&entry.about.room, ParticipantIdentity::from_ref(&entry.about.sender)),
             Kind::Report | Kind::Connections => self.has(entry) || is_pending(),
         }
     }
@@ -147,7 +148,7 @@ impl<'a> PersonData<'a> {
         let is_person = |it: &&Attendance| self.is_named(&it.account) || self.has_identity(&report.room, &it.identity);
         let own: Vec<&Attendance> = report.participants.iter().filter(is_person).collect();
         for participant in &own {
-            self.devices.entry(meeting_of(&report.room).into()).or_default().insert(participant.identity.clone());
+            self.devices.entry(meeting_of(&report.room)).or_default().insert(participant.identity.clone());
             if !participant.account.is_empty() && !self.is_named(&participant.account) {
                 self.remaining.push(format!("other devices of {}: erase that account too", participant.account));
             }
@@ -161,7 +162,7 @@ impl<'a> PersonData<'a> {
             .extend(running.missing.iter().map(|node| format!("the rooms on node {node}: it does not answer")));
 
         let names: BTreeSet<String> = running.rooms.iter().map(|room| public_name(&room.name).to_owned()).collect();
-        let read = |name: String| async move { (attendance(rooms, &name).await, name) };
+        let read = |name: String| async move { (attendance(rooms, RoomName::from_ref(&name)).await, name) };
         let attendances: Vec<_> = stream::iter(names).map(read).buffered(PARALLEL_READS).collect().await;
         for (report, name) in attendances {
             let reason = match report {
@@ -173,7 +174,7 @@ impl<'a> PersonData<'a> {
         }
 
         let has_person = |room: &&RoomSnapshot| {
-            room.participants.iter().any(|it| self.has_identity(public_name(&room.name), &it.identity))
+            room.participants.iter().any(|it| self.has_identity(&room.name.public(), &it.identity))
         };
         self.obstacle = running.rooms.iter().find(has_person).map(|room| {
             format!("{} is in room {}, whose report is written when it ends", self.name, public_name(&room.name))
@@ -183,7 +184,7 @@ impl<'a> PersonData<'a> {
     }
 
     async fn search_reports(&mut self, objects: &Objects) -> Result<(), Unavailable> {
-        let hashes = [Person::with_identity(self.name), Person::with_account(self.name)];
+        let hashes = [Person::with_identity(&self.name.into()), Person::with_account(self.name)];
         let has_person = |entry: &Entry| hashes.iter().any(|hash| entry.has(*hash));
         let may_have =
             |entry: &Entry| entry.kind() == Kind::Report && (has_person(entry) || is_meeting_room(&entry.about.room));
@@ -249,7 +250,7 @@ impl<'a> PersonData<'a> {
 
     /// Whether the person is in an object; `None` if that is unknown.
     fn is_in(&self, catalog: &Catalog, entry: &Entry) -> Option<bool> {
-        let has_identity = involves(catalog, entry, Person::with_identity(self.name))? || self.has(entry);
+        let has_identity = involves(catalog, entry, Person::with_identity(&self.name.into()))? || self.has(entry);
         let report = entry.egress().and_then(|info| catalog.get(&info.room_id));
         let was_in_room = |report: &Entry| {
             // An earlier erasure has removed the identities.
@@ -269,7 +270,7 @@ impl<'a> PersonData<'a> {
         let shared = state.stored_meetings().await?.page("", usize::MAX, is_shared);
         self.remaining.extend(shared.iter().map(|it| format!("stored meeting {}: this person is a co-owner", it.room)));
 
-        for ingress in stores.ingress.list("", "").await.map_err(of_ingress)? {
+        for ingress in stores.ingress.list(&"".into(), "").await.map_err(of_ingress)? {
             if ingress.participant_identity == self.name {
                 self.remaining.push(format!("ingress {}: its sender has this identity", ingress.ingress_id));
             }
@@ -277,14 +278,15 @@ impl<'a> PersonData<'a> {
 
         let is_own = |it: &Revocation| self.has_identity(&it.room, &it.identity) || self.is_named(&it.identity);
         let revoked = stores.rooms.revocations().of_identities(is_own);
-        let identities: BTreeSet<&str> = revoked.iter().map(|revocation| revocation.identity.as_str()).collect();
+        let identities: BTreeSet<&ParticipantIdentity> =
+            revoked.iter().map(|revocation| &revocation.identity).collect();
         self.remaining.extend(identities.into_iter().map(revoked_tokens));
         Ok(())
     }
 }
 
 /// The report of a running room so far; `None` if the room does not give it.
-async fn attendance(rooms: &Rooms, room: &str) -> Option<Report> {
+async fn attendance(rooms: &Rooms, room: &RoomName) -> Option<Report> {
     let from = Caller { is_host: true, ..Caller::default() };
     let call = RoomCall::Meeting { from, method: AttendanceMethod::Recorded.into(), body: b"{}".to_vec().into() };
     let RoomAnswer::Meeting(reply) = rooms.call(room, call).await.ok()? else { return None };

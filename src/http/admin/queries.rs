@@ -16,6 +16,7 @@ use axum::http::Uri;
 use serde_json::Value;
 use starling_cluster::View;
 use starling_node::{NodeAnswer, NodeCall, RoomCall, Unavailable};
+use starling_protocol::RoomName;
 use starling_protocol::subroom::public_name;
 use starling_runtime::journal::{EventKind, JournalEntry};
 use starling_runtime::node_calls::ids;
@@ -60,7 +61,12 @@ pub(super) async fn rooms(_: Viewer, State(state): State<Arc<HttpState>>) -> Ans
         ("search" = Option<String>, Query, description = "Only participants with this text in their identity or name"),
         ("limit" = Option<usize>, Query, description = "Most participants; publishers come first")),
     responses((status = 200, body = RoomBody), (status = "default", description = COMMON)))]
-pub(super) async fn room(_: Viewer, State(state): State<Arc<HttpState>>, Path(room): Path<String>, uri: Uri) -> Answer {
+pub(super) async fn room(
+    _: Viewer,
+    State(state): State<Arc<HttpState>>,
+    Path(room): Path<RoomName>,
+    uri: Uri,
+) -> Answer {
     let query = access::query(&uri);
     let Ok(limit) = query.get("limit").map(|text| text.parse::<usize>()).transpose() else {
         return Err(Refusal::Body("limit must be a number".into()));
@@ -100,7 +106,7 @@ pub(super) async fn room(_: Viewer, State(state): State<Arc<HttpState>>, Path(ro
 pub(super) async fn quality(
     _: Viewer,
     State(state): State<Arc<HttpState>>,
-    Path(room): Path<String>,
+    Path(room): Path<RoomName>,
     uri: Uri,
 ) -> Answer {
     let sids = access::query(&uri).remove("sids");
@@ -109,7 +115,7 @@ pub(super) async fn quality(
         let sids: BTreeSet<&str> = sids.split(',').collect();
         qualities.retain(|person| sids.contains(person.sid.as_str()));
     }
-    answer(QualityBody { room, participants: qualities.into_iter().map(PersonQuality::of).collect() })
+    answer(QualityBody { room: room.into(), participants: qualities.into_iter().map(PersonQuality::of).collect() })
 }
 
 /// Trunks between all living members, with their traffic and loss. All rooms of two nodes share their trunks.
@@ -146,7 +152,9 @@ pub(super) async fn events(_: Viewer, State(state): State<Arc<HttpState>>, uri: 
     let view = Arc::clone(&services.view.borrow());
     let (entries, missing) = journal(&*services.rooms, &view, &mut BTreeMap::new(), query.get("room")).await;
     let is = |name: &str, value: Option<&String>| query.get(name).is_none_or(|wanted| value == Some(wanted));
-    let of_room = entries.iter().filter(|entry| query.get("room").is_none_or(|room| entry.facts.is_about(room)));
+    let of_room = entries
+        .iter()
+        .filter(|entry| query.get("room").is_none_or(|room| entry.facts.is_about(RoomName::from_ref(room))));
     let mut events: Vec<EventBody> = of_room.map(EventBody::of).collect();
     events.retain(|event| {
         let of_node = is("node", event.from.as_ref()) || is("node", event.to.as_ref());
@@ -167,7 +175,9 @@ pub(super) async fn journal(
 ) -> (Vec<JournalEntry>, Vec<String>) {
     known.retain(|member, _| view.alive(member).is_some());
     let read = |answer| if let NodeAnswer::Events(it) = answer { Some(it) } else { None };
-    let call = |node: &_| Some(NodeCall::Events { after: known.get(node).copied().unwrap_or(0), room: room.cloned() });
+    let call = |node: &_| {
+        Some(NodeCall::Events { after: known.get(node).copied().unwrap_or(0), room: room.cloned().map(RoomName::from) })
+    };
     let answers = ask_all(rooms, ids(view.living()), call, read).await;
     let mut entries = Vec::new();
     let missing = answers.missing();

@@ -9,13 +9,14 @@ use starling_meeting::breakouts::{ROOMS_MAX, room_name};
 use starling_node::{Rooms, Unavailable};
 use starling_objects::Entry;
 use starling_protocol::livekit::{self as lk, EgressInfo};
+use starling_protocol::{ParticipantIdentity, RoomName};
 use starling_telephone::TelephoneError;
 use std::collections::BTreeSet;
 
 /// The data of a room.
 #[derive(Debug)]
 pub(super) struct RoomData<'a> {
-    room: &'a str,
+    room: &'a RoomName,
     pub(super) subject: Subject,
     pub(super) has_stored_meeting: bool,
     pub(super) has_application_meeting: bool,
@@ -29,7 +30,7 @@ pub(super) struct RoomData<'a> {
 }
 
 impl<'a> RoomData<'a> {
-    pub(super) async fn find(state: &HttpState, room: &'a str) -> Result<Self, Refusal> {
+    pub(super) async fn find(state: &HttpState, room: &'a RoomName) -> Result<Self, Refusal> {
         let stores = &state.eraser()?.stores;
         let rooms = state.node()?;
         let subject = Subject::from_iter([Name::Room(room)]);
@@ -40,16 +41,17 @@ impl<'a> RoomData<'a> {
             objects.extend(rooms.objects().catalog().of_room(&room_name(room, number)).cloned());
         }
 
-        let mut ingresses = stores.ingress.list("", "").await.map_err(of_ingress)?;
-        ingresses.retain(|ingress| subject.has_room(&ingress.room_name));
+        let mut ingresses = stores.ingress.list(&"".into(), "").await.map_err(of_ingress)?;
+        ingresses.retain(|ingress| subject.has_room(RoomName::from_ref(&ingress.room_name)));
         let rules = stores.telephone.routing().list_rules(lk::ListSipDispatchRuleRequest::default()).await;
         let mut rules = rules.map_err(of_telephone)?.items;
-        rules.retain(|rule| direct_room(rule).is_some_and(|room| subject.has_room(room)));
+        rules.retain(|rule| direct_room(rule).is_some_and(|room| subject.has_room(&room.into())));
 
         let mut remaining: Vec<String> =
             objects.iter().filter_map(Entry::egress).flat_map(|info| sent_away(&info)).collect();
         let revoked = rooms.revocations().of_identities(|revocation| subject.has_room(&revocation.room));
-        let identities: BTreeSet<&str> = revoked.iter().map(|revocation| revocation.identity.as_str()).collect();
+        let identities: BTreeSet<&ParticipantIdentity> =
+            revoked.iter().map(|revocation| &revocation.identity).collect();
         remaining.extend(identities.into_iter().map(revoked_tokens));
         remaining
             .push(format!("the name {room}, in the records of deletions, withdrawn links, tokens and recent calls"));
@@ -102,7 +104,7 @@ async fn obstacle(rooms: &Rooms, subject: &Subject) -> Result<Option<String>, Re
         return Ok(Some(format!("room {} is running: close it first", room.name)));
     }
 
-    let recording = unfinished.iter().find(|info| subject.has_room(&info.room_name));
+    let recording = unfinished.iter().find(|info| subject.has_room(RoomName::from_ref(&info.room_name)));
     Ok(recording.map(|info| format!("recording {} has not finished yet", info.egress_id)))
 }
 
@@ -113,7 +115,7 @@ pub(super) async fn unfinished_recordings(rooms: &Rooms) -> Result<Vec<EgressInf
 }
 
 /// Without its revocation, a token would be valid again.
-pub(super) fn revoked_tokens(identity: &str) -> String {
+pub(super) fn revoked_tokens(identity: &ParticipantIdentity) -> String {
     format!("the identity {identity}, in the list of revoked tokens until they expire")
 }
 

@@ -9,6 +9,7 @@ use crate::http::recording_link::{self, RECORDING_LINKS};
 use crate::http::refusal::Refusal;
 use crate::http::watch::{find, is_served};
 use serde::{Deserialize, Serialize};
+use starling_protocol::RoomName;
 use starling_protocol::livekit as lk;
 use starling_runtime::journal::EventFacts;
 use utoipa::ToSchema;
@@ -45,14 +46,14 @@ struct LinkBody {
 }
 
 impl StreamRequest {
-    fn egress_request(&self, room: &str) -> Result<lk::egress_info::Request, Refusal> {
+    fn egress_request(&self, room: &RoomName) -> Result<lk::egress_info::Request, Refusal> {
         if self.urls.is_empty() && !self.hls {
             return Err(Refusal::Body("a stream needs urls or hls".into()));
         }
 
         let to_servers = lk::StreamOutput { urls: self.urls.clone(), ..Default::default() };
         Ok(lk::egress_info::Request::RoomComposite(lk::RoomCompositeEgressRequest {
-            room_name: room.to_owned(),
+            room_name: room.to_string(),
             layout: self.layout.clone(),
             stream_outputs: (!self.urls.is_empty()).then_some(to_servers).into_iter().collect(),
             segment_outputs: self.hls.then(lk::SegmentedFileOutput::default).into_iter().collect(),
@@ -67,9 +68,9 @@ impl StreamRequest {
     params(("room" = String, Path, description = "Room name")),
     responses((status = 200, body = StreamBody), (status = "default", description = COMMON)))]
 pub(super) async fn stream(change: ChangeRequest<StreamRequest>) -> Answer {
-    let request = change.body.egress_request(&change.target)?;
+    let request = change.body.egress_request(RoomName::from_ref(&change.target))?;
     let info = change.state.services()?.rooms.record_once(request).await?;
-    change.record("stream", EventFacts { room: Some(change.target.clone()), ..EventFacts::default() });
+    change.record("stream", EventFacts { room: Some(change.target.as_str().into()), ..EventFacts::default() });
     let watch_path = change.body.hls.then(|| watch_path(&change, &info)).flatten();
     answer(StreamBody { stream: RecordingBody::of(info), watch_path })
 }

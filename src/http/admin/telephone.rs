@@ -75,7 +75,7 @@ pub(super) async fn telephone(_: Viewer, State(state): State<Arc<HttpState>>) ->
         direction: if call.is_outgoing { "out" } else { "in" },
         trunk: call.trunk,
         number: call.number,
-        room: call.room,
+        room: call.room.into(),
         state: call.stage.name(),
         media: call.media,
         started_ms: call.started_ms,

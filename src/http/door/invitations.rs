@@ -10,6 +10,7 @@ use crate::http::state::HttpState;
 use axum::extract::{ConnectInfo, FromRequestParts};
 use axum::http::request::Parts;
 use starling_access::{Action, Caller, Object};
+use starling_protocol::RoomName;
 use starling_protocol::token::Claims;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -48,7 +49,7 @@ impl Inviter {
     ///
     /// # Errors
     /// [`Refusal`] with the policy's reason.
-    pub(crate) fn may(&self, action: Action, room: &str) -> Result<(), Refusal> {
+    pub(crate) fn may(&self, action: Action, room: &RoomName) -> Result<(), Refusal> {
         match self {
             _ if room.is_empty() => Err(Refusal::NoRoom),
             Self::Token(caller) => Ok(caller.may(action, Object::Room(room))?),

@@ -66,7 +66,7 @@ async fn check_group(state: &HttpState, join: &mut Join) -> Result<(), Refusal> 
 
     let standing = standing_of(state, &join.claims).await?;
     let is_own = standing.as_ref().is_some_and(|standing| standing.breakout_room == number);
-    let is_open = is_own || breakouts::are_open(state, main).await?;
+    let is_open = is_own || breakouts::are_open(state, &main).await?;
     let caller = Caller { claims: join.claims.clone(), standing, ..Caller::default() };
     let decision = caller.may(Action::Join, Object::BreakoutRoom { number, is_open });
     decision.map_err(|denial| refusal(&caller, Action::Join, denial))?;

@@ -19,7 +19,7 @@ use axum::http::{HeaderMap, Uri, header};
 use standing::standing_of;
 use starling_access::{Action, Caller, Denial, Object};
 use starling_integrations::bigbluebutton::is_meeting_room;
-use starling_meeting::breakouts::main_room;
+use starling_meeting::breakouts::{main_room, main_room_or_self};
 use starling_protocol::token::{self, Claims};
 use starling_room_logic::JoinError;
 use starling_runtime::clock;
@@ -100,9 +100,9 @@ async fn identify(state: &HttpState, claims: Claims, action: Action) -> Result<C
     let rooms = &state.services_after_start().await?.rooms;
     // An application's meeting reports its end itself: in the lobby, and with 404 to a join.
     let room = &caller.claims.video.room;
-    let main = main_room(room).map_or(room.as_str(), |(main, _)| main);
-    let dates = rooms.meeting_dates(main);
-    if matches!(action, Action::Join | Action::ReadLobby) && is_meeting_room(main) && dates.ended_ms > 0 {
+    let main = main_room_or_self(room);
+    let dates = rooms.meeting_dates(&main);
+    if matches!(action, Action::Join | Action::ReadLobby) && is_meeting_room(&main) && dates.ended_ms > 0 {
         return Ok(caller);
     }
 
@@ -125,7 +125,7 @@ async fn identify(state: &HttpState, claims: Claims, action: Action) -> Result<C
 fn is_revoked(state: &HttpState, claims: &Claims) -> Result<bool, Refusal> {
     let rooms = &state.services()?.rooms;
     let room = &claims.video.room;
-    let in_main_room = main_room(room).is_some_and(|(main, _)| rooms.is_token_revoked(main, claims));
+    let in_main_room = main_room(room).is_some_and(|(main, _)| rooms.is_token_revoked(&main, claims));
     let is_offboarded = claims.video.meeting_page && state.is_login_ended(&claims.account, claims.issue_time_ms());
     Ok(is_offboarded || in_main_room || rooms.is_token_revoked(room, claims))
 }

@@ -5,7 +5,8 @@ use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
 use starling_access::{Action, Caller, Object, Recording};
 use starling_integrations::bigbluebutton::is_meeting_room;
-use starling_meeting::breakouts::main_room;
+use starling_meeting::breakouts::{main_room, main_room_or_self};
+use starling_protocol::RoomName;
 use starling_protocol::livekit::EgressInfo;
 
 /// The facts that the recording itself has.
@@ -16,8 +17,8 @@ pub(crate) fn recording_facts(recording: &EgressInfo) -> Recording<'_> {
         room: &recording.room_name,
         room_sid: &recording.room_id,
         started_ms: started_ns / 1_000_000,
-        is_of_breakout_room: main_room(&recording.room_name).is_some(),
-        is_of_integration: is_meeting_room(&recording.room_name),
+        is_of_breakout_room: main_room(RoomName::from_ref(&recording.room_name)).is_some(),
+        is_of_integration: is_meeting_room(RoomName::from_ref(&recording.room_name)),
         ..Recording::default()
     }
 }
@@ -35,8 +36,8 @@ pub(crate) async fn check_recording(
     let mut caller = caller.clone();
     let mut facts = Recording { is_unshared, ..recording_facts(recording) };
     if caller.claims.video.only_room {
-        let main = main_room(facts.room).map_or(facts.room, |(main, _)| main);
-        facts.has_owner = state.stored_meetings().await?.get(main).is_some_and(|meeting| meeting.owner().is_some());
+        let main = main_room_or_self(&facts.room.into());
+        facts.has_owner = state.stored_meetings().await?.get(&main).is_some_and(|meeting| meeting.owner().is_some());
     }
 
     if facts.has_owner && !caller.has_meeting_role() {

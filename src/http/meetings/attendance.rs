@@ -15,6 +15,7 @@ use serde_json::json;
 use starling_access::OwnerAction;
 use starling_meeting::breakouts::{main_room, room_name};
 use starling_objects::{Attendance, Report};
+use starling_protocol::{ParticipantIdentity, RoomName};
 use starling_stored_meetings::StoredMeeting;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -32,7 +33,7 @@ pub(super) struct Session {
 
 #[derive(Debug, PartialEq, Serialize)]
 pub(super) struct Person {
-    identity: String,
+    identity: ParticipantIdentity,
     name: String,
     /// Other names that the person had in this session.
     earlier_names: BTreeSet<String>,
@@ -44,7 +45,7 @@ pub(super) struct Person {
 /// Lists the sessions, the newest first.
 pub(super) async fn list(
     State(state): State<Arc<HttpState>>,
-    Path(room): Path<String>,
+    Path(room): Path<RoomName>,
     LoggedIn(user): LoggedIn,
 ) -> Result<Response, MeetingRefusal> {
     let meeting = own_meeting(&state, &user, &room, OwnerAction::Read).await?;
@@ -87,7 +88,8 @@ pub(super) fn session(rooms: &[(Report, BTreeSet<String>)]) -> Session {
     let people = stays.into_values().filter_map(|mut stays| {
         stays.sort_by_key(|stay| stay.joined_ms);
         let last = stays.iter().max_by_key(|stay| stay.left_ms)?;
-        let is_present = rooms.iter().any(|(_, present)| stays.iter().any(|stay| present.contains(&stay.identity)));
+        let is_present =
+            rooms.iter().any(|(_, present)| stays.iter().any(|stay| present.contains(stay.identity.as_str())));
         let names = stays.iter().flat_map(|stay| stay.earlier_names.iter().chain([&stay.name]));
         Some(Person {
             identity: stays.first()?.identity.clone(),

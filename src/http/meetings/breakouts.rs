@@ -7,10 +7,11 @@ use serde_json::json;
 use starling_meeting::method::{BreakoutsMethod, Method};
 use starling_meeting::{Caller, Reply};
 use starling_node::{RoomAnswer, RoomCall, Transfer, TransferError};
+use starling_protocol::{ParticipantIdentity, RoomName};
 use starling_runtime::blob::Blob;
 
 /// Whether participants of a main room may be in breakout rooms.
-pub(crate) async fn are_open(state: &HttpState, main: &str) -> Result<bool, Refusal> {
+pub(crate) async fn are_open(state: &HttpState, main: &RoomName) -> Result<bool, Refusal> {
     let Some(reply) = ask_room(state, main, BreakoutsMethod::State.into(), &json!({})).await? else { return Ok(false) };
     let plan: serde_json::Value = serde_json::from_slice(&reply.body.bytes()).unwrap_or_default();
     Ok(plan["open"] == true)
@@ -20,15 +21,15 @@ pub(crate) async fn are_open(state: &HttpState, main: &str) -> Result<bool, Refu
 /// moves to the main room.
 pub(super) async fn forward(
     state: &HttpState,
-    main: &str,
-    room: &str,
-    identity: &str,
+    main: &RoomName,
+    room: &RoomName,
+    identity: &ParticipantIdentity,
     method: Method,
     body: Blob,
 ) -> Result<Reply, Refusal> {
     let rooms = &state.services()?.rooms;
     // The main room knows whether the participant is a host there.
-    let from = Caller { identity: identity.into(), ..Caller::default() };
+    let from = Caller { identity: identity.clone(), ..Caller::default() };
     if let RoomAnswer::Meeting(reply) = rooms.call_room(main, RoomCall::Meeting { from, method, body }).await? {
         return Ok(reply);
     }

@@ -9,6 +9,7 @@ use serde_json::json;
 use starling_meeting::method::AttendanceMethod;
 use starling_node::RoomCall;
 use starling_objects::Report;
+use starling_protocol::RoomName;
 use starling_protocol::livekit as lk;
 use starling_stored_meetings::{Change, SeenRoom, StoredMeeting};
 
@@ -21,7 +22,7 @@ struct Recorded {
 /// Changes the meeting of a room. If the room has none, it gets one that belongs to `owner`, without a running room of other people.
 pub(super) async fn change_or_claim(
     state: &HttpState,
-    room: &str,
+    room: &RoomName,
     owner: Option<String>,
     change: Change,
 ) -> Result<StoredMeeting, MeetingRefusal> {
@@ -34,7 +35,7 @@ pub(super) async fn change_or_claim(
 }
 
 /// The running room with this name, unless nobody but this account has been in it.
-async fn room_of_others(state: &HttpState, name: &str, account: &str) -> Result<Option<SeenRoom>, Refusal> {
+async fn room_of_others(state: &HttpState, name: &RoomName, account: &str) -> Result<Option<SeenRoom>, Refusal> {
     let answer = state.services()?.rooms.call_room(name, RoomCall::Room).await?;
     let Some(room) = answer.message::<lk::Room>() else { return Ok(None) };
 

@@ -79,7 +79,7 @@ pub(super) async fn end_roles_of_former(
     let hosts = report.into_iter().flat_map(|report| report.participants).filter(|stay| stay.was_host);
     let accounts: BTreeSet<String> = hosts.map(|stay| stay.account).collect();
     for account in accounts.iter().filter(|account| meeting.is_former_co_owner(account)) {
-        for visit in visits_of(state, account, |room| meeting_of(room) == meeting.room).await? {
+        for visit in visits_of(state, account, |room| meeting_of(&room.into()) == meeting.room).await? {
             visit.end(state).await?;
             if visit.is_connected() {
                 audit.record_with(AuditAction::Removed, &visit.room, account, "no longer a co-owner");
@@ -101,7 +101,7 @@ pub(crate) fn is_token_of_former(state: &HttpState, claims: &Claims, unused_host
 
     // A withdrawal of all links sets that date too.
     let is_before_change = |it: &StoredMeeting| issued_ms <= it.co_owners_changed_ms() + TOKEN_LEEWAY_SECONDS * 1_000;
-    let meeting = state.meetings.stored.get().and_then(|stored| stored.get(meeting_of(&grants.room)));
+    let meeting = state.meetings.stored.get().and_then(|stored| stored.get(&meeting_of(&grants.room)));
     meeting.is_some_and(|meeting| is_before_change(&meeting) && meeting.is_former_co_owner(&claims.account))
 }
 

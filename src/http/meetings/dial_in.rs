@@ -10,6 +10,7 @@ use aws_lc_rs::hmac;
 use serde::Serialize;
 use starling_access::derived_keys::derive_all;
 use starling_node::{LocalSession, Rooms, Unavailable};
+use starling_protocol::RoomName;
 use starling_protocol::keys::Secret;
 use starling_room_logic::{Join, JoinError};
 use starling_stored_meetings::StoredMeeting;
@@ -51,7 +52,7 @@ pub(super) fn is_offered(state: &HttpState) -> bool {
 }
 
 /// The first three digits, which narrow the search among all meetings.
-fn group(room: &str) -> u32 {
+fn group(room: &RoomName) -> u32 {
     100 + crc32fast::hash(room.as_bytes()) % 900
 }
 
@@ -91,7 +92,7 @@ impl DialIn {
             .into());
         }
 
-        Ok(rooms.pop())
+        Ok(rooms.pop().map(String::from))
     }
 }
 

@@ -15,6 +15,7 @@ use axum::http::{HeaderMap, Uri, header};
 use axum::response::{IntoResponse, Response};
 use starling_access::Role;
 use starling_access::link::{MeetingLink, VALIDITY_MAX_S, VALIDITY_OF_SERIES};
+use starling_protocol::RoomName;
 use starling_stored_meetings::{StoredMeeting, calendar_file};
 use std::sync::Arc;
 
@@ -53,7 +54,7 @@ pub(super) fn guest_path(state: &HttpState, meeting: &StoredMeeting) -> Result<S
 /// The calendar file of a scheduled meeting, for everybody who may join its whole series.
 pub(super) async fn calendar(
     State(state): State<Arc<HttpState>>,
-    Path(room): Path<String>,
+    Path(room): Path<RoomName>,
     uri: Uri,
     headers: HeaderMap,
 ) -> Result<Response, MeetingRefusal> {

@@ -31,6 +31,7 @@ use starling_meeting::Caller;
 use starling_meeting::breakouts::main_room;
 use starling_meeting::method::AttendanceMethod;
 use starling_node::RoomCall;
+use starling_protocol::{ParticipantIdentity, RoomName};
 use starling_protocol::{livekit as lk, token};
 use starling_stored_meetings::{Change, StoredMeeting};
 use std::net::SocketAddr;
@@ -40,7 +41,7 @@ use std::sync::Arc;
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 pub(super) struct JoinRequest {
-    room: String,
+    room: RoomName,
     /// Display name.
     name: String,
     /// Last part of the link, if the participant has one.
@@ -91,7 +92,7 @@ pub(super) async fn join(
     let stored = state.stored_meetings().await?;
     let meeting = stored.get(&request.room);
     let as_host = browser.map(|browser| browser.identity(Role::Host, secret));
-    let role = role(&state, &request.room, &entitlement, as_host).await?;
+    let role = role(&state, &request.room, &entitlement, as_host.map(String::from)).await?;
 
     if let Some(user) = &entitlement.user
         && matches!(entitlement.applicant, Applicant::Browser { login: Some(Relation::CoOwner), .. })
@@ -136,13 +137,17 @@ pub(super) async fn join(
 }
 
 /// Gives a meeting its title, and returns it if the meeting keeps it. Neither a limit nor a slow storage keeps the host out.
-async fn store_title(state: &HttpState, room: &str, owner: Option<String>, title: String) -> Option<String> {
+async fn store_title(state: &HttpState, room: &RoomName, owner: Option<String>, title: String) -> Option<String> {
     // A breakout room belongs to the meeting of its main room.
-    if owner.is_none() && title == room || main_room(room).is_some() {
+    if owner.is_none() && title == *room || main_room(room).is_some() {
         return Some(title);
     }
     let changed = change_or_claim(state, room, owner, Change { title: Some(title), ..Change::default() }).await;
-    changed.inspect_err(|error| tracing::warn!(room, %error, "title of a meeting not stored")).ok()?.settings().title
+    changed
+        .inspect_err(|error| tracing::warn!(room = room.as_str(), %error, "title of a meeting not stored"))
+        .ok()?
+        .settings()
+        .title
 }
 
 /// The credentials of a request that the policy has admitted.
@@ -165,14 +170,14 @@ impl Entitlement {
 }
 
 /// The stored meeting that decides about a room, and the facts of both for the policy.
-async fn venue(state: &HttpState, room: &str) -> Result<(Venue, Option<StoredMeeting>), Refusal> {
+async fn venue(state: &HttpState, room: &RoomName) -> Result<(Venue, Option<StoredMeeting>), Refusal> {
     let config = &state.meetings.config;
     let main = main_room(room).map(|(main, _)| main);
     let meeting = if room.is_empty() {
         None
     } else {
         let stored = state.stored_meetings().await?;
-        let of_main_room = main.and_then(|main| stored.get(main));
+        let of_main_room = main.as_ref().and_then(|main| stored.get(main));
         of_main_room.filter(|meeting| config.private && meeting.owner().is_some()).or_else(|| stored.get(room))
     };
 
@@ -195,7 +200,12 @@ async fn venue(state: &HttpState, room: &str) -> Result<(Venue, Option<StoredMee
 }
 
 /// Checks a token of Jitsi. A login counts for nothing then, because any site may control the page.
-async fn entitlement_by_jwt(state: &HttpState, room: &str, jwt: &str, now: i64) -> Result<Entitlement, MeetingRefusal> {
+async fn entitlement_by_jwt(
+    state: &HttpState,
+    room: &RoomName,
+    jwt: &str,
+    now: i64,
+) -> Result<Entitlement, MeetingRefusal> {
     let visitor = jitsi::verify(jwt, room, &state.integrations.jitsi, now).map_err(MeetingRefusal::Jwt)?;
     let (venue, _) = venue(state, room).await?;
     let applicant = Applicant::Visitor { is_host: visitor.is_host };
@@ -210,7 +220,7 @@ async fn entitlement_by_jwt(state: &HttpState, room: &str, jwt: &str, now: i64) 
 pub(super) async fn entitlement(
     state: &HttpState,
     headers: &HeaderMap,
-    room: &str,
+    room: &RoomName,
     link: Option<&str>,
     now: i64,
 ) -> Result<Entitlement, MeetingRefusal> {
@@ -246,7 +256,7 @@ pub(super) async fn entitlement(
 /// The role that the policy gives. `as_host` is the identity that the browser has as a host.
 async fn role(
     state: &HttpState,
-    room: &str,
+    room: &RoomName,
     entitlement: &Entitlement,
     as_host: Option<String>,
 ) -> Result<Role, MeetingRefusal> {
@@ -255,8 +265,8 @@ async fn role(
         RoleDecision::Host => true,
         RoleDecision::Guest => false,
         RoleDecision::HostIfFirstOrReturning if !has_begun(state, room).await? => true,
-        _ if entitlement.visitor.is_some() => has_attended(state, room, as_host).await?,
-        _ => is_present(state, room, as_host).await?,
+        _ if entitlement.visitor.is_some() => has_attended(state, room, as_host.map(ParticipantIdentity::from)).await?,
+        _ => is_present(state, room, as_host.map(ParticipantIdentity::from)).await?,
     };
     Ok(if is_host { Role::Host } else { Role::Guest })
 }
@@ -264,7 +274,7 @@ async fn role(
 /// Whether a join would make the user a viewer of a webinar.
 pub(super) async fn joins_as_viewer(
     state: &HttpState,
-    room: &str,
+    room: &RoomName,
     entitlement: &Entitlement,
     meeting: Option<&StoredMeeting>,
 ) -> bool {
@@ -274,14 +284,14 @@ pub(super) async fn joins_as_viewer(
 }
 
 /// The first participant of a meeting is its host. A meeting whose participants are in breakout rooms has begun before.
-async fn has_begun(state: &HttpState, room: &str) -> Result<bool, Refusal> {
+async fn has_begun(state: &HttpState, room: &RoomName) -> Result<bool, Refusal> {
     let rooms = state.services()?.rooms.list_rooms(vec![room.to_owned()]).await?;
     Ok(rooms.iter().any(|room| room.num_participants > 0) && !has_only_callers(state, room).await?
         || (!rooms.is_empty() && breakouts::are_open(state, room).await?))
 }
 
 /// A telephone cannot host, and callers often come early.
-async fn has_only_callers(state: &HttpState, room: &str) -> Result<bool, Refusal> {
+async fn has_only_callers(state: &HttpState, room: &RoomName) -> Result<bool, Refusal> {
     if !state.telephone.get().is_some_and(|telephone| telephone.has_calls_in(room)) {
         return Ok(false);
     }
@@ -295,13 +305,21 @@ async fn has_only_callers(state: &HttpState, room: &str) -> Result<bool, Refusal
     Ok(list.is_some_and(|list| list.participants.iter().all(|it| it.kind() != lk::participant_info::Kind::Standard)))
 }
 
-async fn is_present(state: &HttpState, room: &str, identity: Option<String>) -> Result<bool, Refusal> {
+async fn is_present(
+    state: &HttpState,
+    room: &RoomName,
+    identity: Option<ParticipantIdentity>,
+) -> Result<bool, Refusal> {
     let Some(identity) = identity else { return Ok(false) };
     Ok(state.services()?.rooms.call_room(room, RoomCall::Participant { identity }).await?.is_done())
 }
 
 /// An application loads its frame anew, so its user has left before joining again.
-async fn has_attended(state: &HttpState, room: &str, identity: Option<String>) -> Result<bool, Refusal> {
+async fn has_attended(
+    state: &HttpState,
+    room: &RoomName,
+    identity: Option<ParticipantIdentity>,
+) -> Result<bool, Refusal> {
     let Some(reply) = ask_room(state, room, AttendanceMethod::Recorded.into(), &json!({})).await? else {
         return Ok(false);
     };
@@ -311,11 +329,16 @@ async fn has_attended(state: &HttpState, room: &str, identity: Option<String>) -
     }
     let attendance: serde_json::Value = serde_json::from_slice(reply.body.as_ref()).unwrap_or_default();
     let mut people = attendance["report"]["participants"].as_array().into_iter().flatten();
-    Ok(identity.is_some_and(|identity| people.any(|person| person["identity"] == identity)))
+    Ok(identity.is_some_and(|identity| people.any(|person| person["identity"] == *identity)))
 }
 
 /// Checks a link, also whether it was withdrawn.
-pub(super) fn check_link(state: &HttpState, room: &str, link: &str, now: i64) -> Result<MeetingLink, MeetingRefusal> {
+pub(super) fn check_link(
+    state: &HttpState,
+    room: &RoomName,
+    link: &str,
+    now: i64,
+) -> Result<MeetingLink, MeetingRefusal> {
     let link =
         MeetingLink::decode(link, room, &derive_all(&state.keys.get(), LINKS), now).map_err(|error| match error {
             LinkError::Invalid => MeetingRefusal::LinkInvalid,
@@ -328,7 +351,12 @@ pub(super) fn check_link(state: &HttpState, room: &str, link: &str, now: i64) ->
 }
 
 /// The link of a series has no expiry of its own, and outlasts the table of withdrawals: its meeting decides.
-fn check_series(state: &HttpState, room: &str, link: MeetingLink, now: i64) -> Result<MeetingLink, MeetingRefusal> {
+fn check_series(
+    state: &HttpState,
+    room: &RoomName,
+    link: MeetingLink,
+    now: i64,
+) -> Result<MeetingLink, MeetingRefusal> {
     // Callers check again once the table is complete.
     let Some(stored) = state.meetings.stored.get().filter(|it| link.is_of_series() && it.is_complete()) else {
         return Ok(link);

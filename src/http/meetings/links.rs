@@ -25,6 +25,7 @@ use starling_access::Action;
 use starling_access::Role;
 use starling_access::link::{MeetingLink, VALIDITY_MAX_S};
 use starling_meeting::Lock;
+use starling_protocol::RoomName;
 use starling_revocation::Revocation;
 use starling_stored_meetings::Change;
 use std::sync::atomic::{AtomicU8, Ordering};
@@ -40,7 +41,7 @@ const VALIDITY_S: i64 = 7 * 24 * 3_600;
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(super) struct LinkRequest {
-    room: String,
+    room: RoomName,
     role: Role,
     /// Validity, seconds.
     expires_s: Option<i64>,
@@ -55,7 +56,7 @@ pub(super) struct LinkRequest {
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(super) struct WithdrawRequest {
-    room: String,
+    room: RoomName,
     /// The link, as URL or only its last part.
     link: Option<String>,
 }
@@ -94,7 +95,7 @@ pub(super) async fn create(
 
     let detail = format!("{} link for {validity_s} s", role.name());
     state.audit(inviter.event(AuditAction::LinkCreated).room(&room).detail(detail));
-    tracing::info!(who, room, ?role, validity_s, "meeting link created");
+    tracing::info!(who, room = room.as_str(), ?role, validity_s, "meeting link created");
 
     let url = format!("{}{path}", public_url(&state, &headers));
     let answer = json!({ "url": url, "path": path, "role": role, "expires_at": link.expires_at() });
@@ -102,14 +103,14 @@ pub(super) async fn create(
 }
 
 /// `/m/ROOM`.
-pub(super) fn room_path(room: &str) -> String {
+pub(super) fn room_path(room: &RoomName) -> String {
     format!("/m/{}", pasted_links::encode(room))
 }
 
 /// `/m/ROOM/LINK`.
 pub(super) fn link_path(
     state: &HttpState,
-    room: &str,
+    room: &RoomName,
     link: &MeetingLink,
     request_key: Option<&str>,
 ) -> Result<String, Refusal> {
@@ -134,11 +135,11 @@ pub(super) async fn withdraw(
 
     let detail = if link.is_some() { "one link" } else { "all links" };
     state.audit(inviter.event(AuditAction::LinkWithdrawn).room(&room).detail(detail));
-    tracing::info!(who, room, all = link.is_none(), "meeting links withdrawn");
+    tracing::info!(who, room = room.as_str(), all = link.is_none(), "meeting links withdrawn");
     Ok(json(StatusCode::OK, &json!({ "done": "withdrawn" })))
 }
 
-async fn withdraw_one(state: &HttpState, room: &str, link: &str) -> Result<(), MeetingRefusal> {
+async fn withdraw_one(state: &HttpState, room: &RoomName, link: &str) -> Result<(), MeetingRefusal> {
     let rooms = &state.services()?.rooms;
     match check_link(state, room, link, clock::now_s()) {
         Ok(link) => {

@@ -15,6 +15,7 @@ use axum::response::Response;
 use serde::{Deserialize, Serialize};
 use starling_integrations::jitsi;
 use starling_meeting::method::LiveMethod;
+use starling_protocol::RoomName;
 use starling_runtime::calls::Unavailable;
 use std::sync::Arc;
 
@@ -26,7 +27,7 @@ pub(super) struct LivePreview {
 
 #[derive(Default, Deserialize)]
 struct PreviewRequest {
-    room: String,
+    room: RoomName,
     link: Option<String>,
     jwt: Option<String>,
 }
@@ -53,7 +54,7 @@ pub(super) async fn before_join(
 }
 
 /// A room that does not exist is neither recorded nor streamed.
-pub(super) async fn of_room(state: &HttpState, room: &str) -> Result<LivePreview, Refusal> {
+pub(super) async fn of_room(state: &HttpState, room: &RoomName) -> Result<LivePreview, Refusal> {
     let Some(reply) = ask_room(state, room, LiveMethod::State.into(), &serde_json::json!({})).await? else {
         return Ok(LivePreview::default());
     };

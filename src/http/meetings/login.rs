@@ -116,7 +116,7 @@ fn read_cookie(state: &HttpState, headers: &HeaderMap, now: i64) -> Option<Cooki
     let until_s = claims.exp;
     let stamp = LoginStamp::of(&claims, until_s);
     let aliases = aliases::read(&claims);
-    let user = MeetingUser { id: claims.sub, name: claims.name, by_password, aliases };
+    let user = MeetingUser { id: claims.sub.into(), name: claims.name, by_password, aliases };
     Some(CookieLogin { user, stamp, until_s })
 }
 
@@ -217,7 +217,7 @@ pub(super) async fn set_cookie(
     let stamp = state.logins().await?.begin(&user.as_owner());
     let age = i64::from(state.meetings.config.session);
     let mut claims = Claims {
-        sub: user.id.clone(),
+        sub: user.id.as_str().into(),
         name: user.name.clone(),
         exp: clock::now_s() + age,
         metadata: if user.by_password { PASSWORD } else { OPENID }.to_owned(),

@@ -26,6 +26,7 @@ use rand::Rng;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use starling_access::{OwnerAction, Relation, User};
+use starling_protocol::RoomName;
 use starling_stored_meetings::{Change, Origin, StoredMeeting};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -78,7 +79,7 @@ pub(super) async fn create(
         return Err(Refusal::from(error).into());
     }
 
-    tracing::info!(owner, room, "meeting created");
+    tracing::info!(owner, room = room.as_str(), "meeting created");
     audit.record(AuditAction::LinkCreated, &room, "");
     record_co_owners(&audit, &room, &BTreeSet::new(), meeting.co_owners());
     Ok(json(StatusCode::OK, &body(&state, &headers, &user, &meeting)?))
@@ -88,7 +89,7 @@ pub(super) async fn create(
 /// `PATCH /meet/meetings/{room}`.
 pub(super) async fn change(
     State(state): State<Arc<HttpState>>,
-    Path(room): Path<String>,
+    Path(room): Path<RoomName>,
     audit: UserAudit,
     LoggedIn(user): LoggedIn,
     headers: HeaderMap,
@@ -114,7 +115,7 @@ pub(super) async fn change(
 /// `DELETE /meet/meetings/{room}`: withdraws all links of a meeting and deletes it; with `?erase=true`, also its past meetings.
 pub(super) async fn delete(
     State(state): State<Arc<HttpState>>,
-    Path(room): Path<String>,
+    Path(room): Path<RoomName>,
     audit: UserAudit,
     uri: Uri,
     LoggedIn(user): LoggedIn,
@@ -144,7 +145,7 @@ pub(super) async fn delete(
         purge(&state, &subject).await?;
     }
 
-    tracing::info!(owner, room, "meeting deleted");
+    tracing::info!(owner, room = room.as_str(), "meeting deleted");
     audit.record(AuditAction::MeetingDeleted, &room, "");
     Ok(json(StatusCode::OK, &json!({ "done": "deleted" })))
 }
@@ -156,12 +157,12 @@ pub(super) async fn exists(
     _: LoggedIn,
 ) -> Result<Response, MeetingRefusal> {
     let room = query(&uri).remove("room").ok_or(Refusal::NoRoom)?;
-    let exists = state.stored_meetings().await?.get(&room).is_some()
-        || !state.services()?.rooms.list_rooms(vec![room]).await.map_err(Refusal::from)?.is_empty();
+    let exists = state.stored_meetings().await?.get(RoomName::from_ref(&room)).is_some()
+        || !state.services()?.rooms.list_rooms(vec![room.into()]).await.map_err(Refusal::from)?.is_empty();
     Ok(json(StatusCode::OK, &json!({ "exists": exists })))
 }
 
-fn record_co_owners(audit: &UserAudit, room: &str, before: &BTreeSet<String>, after: &BTreeSet<String>) {
+fn record_co_owners(audit: &UserAudit, room: &RoomName, before: &BTreeSet<String>, after: &BTreeSet<String>) {
     for name in after.symmetric_difference(before) {
         let detail = if after.contains(name) { "co-owner added" } else { "co-owner removed" };
         audit.record_with(AuditAction::OwnersChanged, room, name, detail);
@@ -169,11 +170,11 @@ fn record_co_owners(audit: &UserAudit, room: &str, before: &BTreeSet<String>, af
 }
 
 /// A name such as `kqzt-mwpa-xrbd`. Its 52 random bits make it unique, and hard to guess where guests need no link.
-fn random_room() -> String {
+fn random_room() -> RoomName {
     // Without vowels, the letters form no words.
     const LETTERS: &[u8; 20] = b"bcdfghjkmnpqrstvwxyz";
     let letter = |_| char::from(LETTERS[rand::rng().random_range(0..LETTERS.len())]);
-    [(); 3].map(|()| (0..4).map(letter).collect::<String>()).join("-")
+    [(); 3].map(|()| (0..4).map(letter).collect::<String>()).join("-").into()
 }
 
 fn body(state: &HttpState, headers: &HeaderMap, user: &User, meeting: &StoredMeeting) -> Result<Value, Refusal> {
@@ -182,7 +183,7 @@ fn body(state: &HttpState, headers: &HeaderMap, user: &User, meeting: &StoredMee
     let schedule = meeting.schedule();
     Ok(json!({
         "room": meeting.room,
-        "title": settings.title.as_ref().unwrap_or(&meeting.room),
+        "title": settings.title.as_deref().unwrap_or(&meeting.room),
         "url": format!("{}{path}", public_url(state, headers)),
         "path": path,
         "dial_in": DialInBody::of(state, meeting)?,

@@ -15,7 +15,8 @@ use axum::response::Response;
 use serde_json::{Value, json};
 use starling_access::{OwnerAction, User};
 use starling_egress::EgressFilter;
-use starling_meeting::breakouts::main_room;
+use starling_meeting::breakouts::main_room_or_self;
+use starling_protocol::RoomName;
 use starling_protocol::livekit::EgressInfo;
 use starling_stored_meetings::StoredMeeting;
 use std::sync::Arc;
@@ -67,7 +68,7 @@ pub(super) async fn own_recording(
 
 /// The meeting to which a recording belongs. Other rooms with the same name are those of other people.
 fn meeting_of<'a>(info: &EgressInfo, meetings: &'a [StoredMeeting]) -> Option<&'a StoredMeeting> {
-    let room = main_room(&info.room_name).map_or(info.room_name.as_str(), |(main, _)| main);
+    let room = main_room_or_self(RoomName::from_ref(&info.room_name));
     meetings.iter().find(|it| it.room == room && it.took_place_in(&info.room_id, started_ns(info) / 1_000_000))
 }
 
@@ -83,7 +84,7 @@ async fn body(state: &HttpState, info: &EgressInfo, meeting: &StoredMeeting) -> 
     Ok(json!({
         "id": info.egress_id,
         "room": meeting.room,
-        "title": meeting.settings().title.unwrap_or_else(|| meeting.room.clone()),
+        "title": meeting.settings().title.unwrap_or_else(|| meeting.room.to_string()),
         "started_at": started_ns(info) / NS_PER_S,
         "duration_s": duration_s(info),
         "status": status,

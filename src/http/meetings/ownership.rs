@@ -7,6 +7,7 @@ use crate::http::state::HttpState;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use starling_access::{OwnerAction, OwnerRefusal, User};
+use starling_protocol::RoomName;
 use starling_stored_meetings::StoredMeeting;
 use std::sync::Arc;
 
@@ -26,7 +27,7 @@ impl FromRequestParts<Arc<HttpState>> for LoggedIn {
 pub(super) async fn own_meeting(
     state: &HttpState,
     user: &User,
-    room: &str,
+    room: &RoomName,
     action: OwnerAction,
 ) -> Result<StoredMeeting, MeetingRefusal> {
     let meeting = state.stored_meetings().await?.get(room).ok_or(Refusal::Unknown("meeting"))?;

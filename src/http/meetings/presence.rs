@@ -11,6 +11,7 @@ use starling_meeting::method::{AttendanceMethod, InternalMethod};
 use starling_meeting::{Caller, TokenFacts};
 use starling_node::RoomCall;
 use starling_objects::Report;
+use starling_protocol::{ParticipantIdentity, RoomName};
 use starling_runtime::clock;
 use std::collections::BTreeSet;
 
@@ -29,12 +30,12 @@ pub(super) struct RoomAttendance {
 /// An account's part in a running room.
 #[derive(Debug)]
 pub(crate) struct Visit {
-    pub(crate) room: String,
+    pub(crate) room: RoomName,
     account: String,
     /// Identities of the devices in the room and its waiting room.
-    connected: Vec<String>,
+    connected: Vec<ParticipantIdentity>,
     /// Identities of the devices that have entered and gone. The room would admit them again.
-    gone: Vec<String>,
+    gone: Vec<ParticipantIdentity>,
 }
 
 impl Visit {
@@ -66,7 +67,7 @@ impl Visit {
     }
 }
 
-pub(super) async fn running_room(state: &HttpState, room: String) -> Result<RoomAttendance, Refusal> {
+pub(super) async fn running_room(state: &HttpState, room: RoomName) -> Result<RoomAttendance, Refusal> {
     let Some(reply) = ask_room(state, &room, AttendanceMethod::State.into(), &json!({})).await? else {
         return Ok(RoomAttendance::default());
     };
@@ -82,16 +83,17 @@ pub(crate) async fn visits_of(
     let rooms = state.services()?.rooms.list_rooms(Vec::new()).await?;
     let names: Vec<String> = rooms.into_iter().map(|room| room.name).filter(|name| is_wanted(name)).collect();
 
-    let calls = stream::iter(names).map(|room| visit_to(state, room, account));
+    let calls = stream::iter(names).map(|room| visit_to(state, room.into(), account));
     let visits: Vec<Option<Visit>> = calls.buffer_unordered(PARALLEL_CALLS).try_collect().await?;
     Ok(visits.into_iter().flatten().collect())
 }
 
-async fn visit_to(state: &HttpState, room: String, account: &str) -> Result<Option<Visit>, Refusal> {
+async fn visit_to(state: &HttpState, room: RoomName, account: &str) -> Result<Option<Visit>, Refusal> {
     let connected = devices_in(state, &room, account).await?;
     let report = running_room(state, room.clone()).await?.report;
     let stays = report.into_iter().flat_map(|report| report.participants).filter(|stay| stay.account == account);
-    let gone: Vec<String> = stays.map(|stay| stay.identity).filter(|identity| !connected.contains(identity)).collect();
+    let gone: Vec<ParticipantIdentity> =
+        stays.map(|stay| stay.identity).filter(|identity| !connected.contains(identity)).collect();
 
     let has_devices = !connected.is_empty() || !gone.is_empty();
     Ok(has_devices.then(|| Visit { room, account: account.into(), connected, gone }))

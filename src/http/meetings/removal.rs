@@ -5,11 +5,12 @@ use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
 use crate::http::{clock, recording_access};
 use starling_access::link::VALIDITY_MAX_S;
+use starling_protocol::RoomName;
 use starling_protocol::limits::TOKEN_LEEWAY_SECONDS;
 use starling_revocation::Revocation;
 use starling_stored_meetings::StoredMeeting;
 
-pub(super) async fn withdraw_all(state: &HttpState, room: &str) -> Result<(), Refusal> {
+pub(super) async fn withdraw_all(state: &HttpState, room: &RoomName) -> Result<(), Refusal> {
     let rooms = &state.services()?.rooms;
     // Links that were created in the second of the previous withdrawal are dated one second later.
     let until = clock::now_s().max(rooms.links_withdrawn_until(room) + 1);
@@ -35,7 +36,7 @@ pub(super) async fn is_private_and_running(state: &HttpState, meeting: &StoredMe
 }
 
 /// Ends the hosts' tokens for a room that have not been used to enter it. Their holders could create new links with them.
-pub(super) async fn end_unused_host_tokens(state: &HttpState, room: &str) -> Result<(), Refusal> {
+pub(super) async fn end_unused_host_tokens(state: &HttpState, room: &RoomName) -> Result<(), Refusal> {
     let rooms = &state.services()?.rooms;
     // Newer tokens are dated after the previous end, whatever the clocks say.
     let until_ms = starling_runtime::clock::calendar().unix_ms.max(rooms.meeting_dates(room).latest_ms() + 1);
@@ -46,7 +47,7 @@ pub(super) async fn end_unused_host_tokens(state: &HttpState, room: &str) -> Res
 /// Deletes a meeting with its links, and those to its recordings. One that the caller may not delete counts as unknown.
 pub(crate) async fn delete_stored(
     state: &HttpState,
-    room: &str,
+    room: &RoomName,
     may_delete: impl Fn(&StoredMeeting) -> bool,
 ) -> Result<(), Refusal> {
     let stored = state.stored_meetings().await?;

@@ -19,10 +19,11 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::post;
 use serde::Deserialize;
 use starling_access::Denial;
-use starling_meeting::breakouts::main_room;
+use starling_meeting::breakouts::{main_room, main_room_or_self};
 use starling_meeting::method::{EntryMethod, LiveMethod, Method, WebinarMethod};
 use starling_meeting::{Caller, Reply};
 use starling_node::{RoomAnswer, RoomCall};
+use starling_protocol::{ParticipantIdentity, RoomName};
 use std::sync::Arc;
 
 /// Largest body of a request, bytes: a long whiteboard drawing.
@@ -31,7 +32,7 @@ const BODY_BYTES_MAX: usize = 1024 * 1024;
 /// The participant whom a request concerns.
 #[derive(Debug, Deserialize)]
 struct Target {
-    identity: String,
+    identity: ParticipantIdentity,
 }
 
 /// The route, also for pages that continue here and have another origin.
@@ -88,12 +89,12 @@ async fn forward(
 
     // People in a breakout room are about to return to the main room.
     if *method == LiveMethod::Preview {
-        return Ok(Reply::json(&live_preview::of_room(state, main_room(room).map_or(room, |(main, _)| main)).await?));
+        return Ok(Reply::json(&live_preview::of_room(state, &main_room_or_self(room)).await?));
     }
     if matches!(method, Method::Breakouts(_))
         && let Some((main, _)) = main_room(room)
     {
-        return breakouts::forward(state, main, room, identity, method.clone(), body.into()).await;
+        return breakouts::forward(state, &main, room, identity, method.clone(), body.into()).await;
     }
 
     // The main room has the locks, roles and bans of all rooms of its meeting.
@@ -102,7 +103,7 @@ async fn forward(
     {
         let from = Caller { identity: identity.to_owned(), ..Caller::default() };
         let call = RoomCall::Meeting { from, method: method.clone(), body: body.clone().into() };
-        if let RoomAnswer::Meeting(reply) = state.services()?.rooms.call_room(main, call).await? {
+        if let RoomAnswer::Meeting(reply) = state.services()?.rooms.call_room(&main, call).await? {
             return Ok(reply);
         }
     }
@@ -147,9 +148,9 @@ async fn audit_event(
 }
 
 /// A ban would keep the owner from ending the meeting, and from removing the host who has banned them.
-async fn check_ban(state: &HttpState, room: &str, person: &str) -> Result<(), Refusal> {
-    let main = main_room(room).map_or(room, |(main, _)| main);
-    let meeting = state.stored_meetings().await?.get(main);
+async fn check_ban(state: &HttpState, room: &RoomName, person: &str) -> Result<(), Refusal> {
+    let main = main_room_or_self(room);
+    let meeting = state.stored_meetings().await?.get(&main);
     if meeting.is_some_and(|meeting| meeting.owner() == Some(person)) {
         return Err(Denial::Role("the owner of a meeting cannot be removed for the rest of it").into());
     }

@@ -10,13 +10,14 @@ use axum::http::HeaderMap;
 use serde::Deserialize;
 use starling_access::PAGE_INGRESS_IDENTITY;
 use starling_integrations::bigbluebutton::is_meeting_room;
-use starling_meeting::breakouts::main_room;
+use starling_meeting::breakouts::{main_room, main_room_or_self};
 use starling_meeting::method::{EntryMethod, LocksMethod, Method};
 use starling_meeting::{EntryMode, Lock};
 use starling_node::RoomCall;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::participant_info::Kind;
 use starling_protocol::token::{Claims, VideoGrants};
+use starling_protocol::{ParticipantIdentity, RoomName};
 use starling_room_logic::Join;
 use starling_stored_meetings::{Change, RoomUse, SeenRoom, StoredMeeting};
 use std::collections::BTreeMap;
@@ -29,7 +30,7 @@ struct HostRequest {
     mode: Option<EntryMode>,
     wait_for_host: Option<bool>,
     locks: BTreeMap<Lock, bool>,
-    identity: Option<String>,
+    identity: Option<ParticipantIdentity>,
 }
 
 /// The stored meeting that applies to a token. Tokens that released nodes have issued or refreshed lack `meeting_page`.
@@ -38,8 +39,8 @@ fn meeting_of(state: &HttpState, grants: &VideoGrants) -> Option<StoredMeeting> 
         return None;
     }
 
-    let room = main_room(&grants.room).map_or(grants.room.as_str(), |(main, _)| main);
-    state.meetings.stored.get()?.get(room)
+    let room = main_room_or_self(&grants.room);
+    state.meetings.stored.get()?.get(&room)
 }
 
 /// Replaces the settings in a token of the meeting page, which may be older than the last change of its meeting.
@@ -69,8 +70,7 @@ pub(crate) async fn update_token(state: &HttpState, join: &mut Join) -> Result<(
 pub(crate) fn record_join(state: &Arc<HttpState>, claims: &Claims) {
     let Some(stored) = state.meetings.stored.get() else { return };
     let name = claims.video.room.clone();
-    let (main, breakout) = main_room(&name).unwrap_or((name.as_str(), 0));
-    let main = main.to_owned();
+    let (main, breakout) = main_room(&name).unwrap_or((name.clone(), 0));
 
     // A node that has just started may get the meeting in a moment.
     if stored.is_complete() && stored.get(&main).is_none() {
@@ -105,13 +105,13 @@ pub(crate) fn record_join(state: &Arc<HttpState>, claims: &Claims) {
         };
 
         if let Err(error) = recorded.await {
-            tracing::warn!(room = name, %error, "a room may be missing from the attendance of its meeting");
+            tracing::warn!(room = name.as_str(), %error, "a room may be missing from the attendance of its meeting");
         }
     });
 }
 
 /// Whether a room has an ingress or a caller that an application has sent there. These do not pass the door.
-async fn has_source_of_application(state: &HttpState, room: &str) -> Result<bool, Refusal> {
+async fn has_source_of_application(state: &HttpState, room: &RoomName) -> Result<bool, Refusal> {
     let answer = state.services()?.rooms.call_room(room, RoomCall::Participants).await?;
     let list = answer.message::<lk::ListParticipantsResponse>().unwrap_or_default();
     Ok(list.participants.iter().any(|participant| match participant.kind() {

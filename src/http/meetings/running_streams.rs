@@ -3,6 +3,7 @@
 use crate::http::egress_facts::is_served;
 use starling_egress::EgressFilter;
 use starling_node::{Rooms, Unavailable};
+use starling_protocol::RoomName;
 use starling_protocol::livekit::{EgressInfo, EgressStatus};
 use starling_runtime::clock::now;
 use std::collections::BTreeMap;
@@ -20,7 +21,7 @@ type Streams = Result<BTreeMap<String, EgressInfo>, Unavailable>;
 pub(super) struct RunningStreams(Mutex<Option<(Instant, Streams)>>);
 
 impl RunningStreams {
-    pub(super) async fn of_room(&self, node: &Rooms, room: &str) -> Result<Option<EgressInfo>, Unavailable> {
+    pub(super) async fn of_room(&self, node: &Rooms, room: &RoomName) -> Result<Option<EgressInfo>, Unavailable> {
         let mut known = self.0.lock().await;
         let fresh = match known.take().filter(|(at, _)| now() < *at + LIST_AGE_MAX) {
             Some(fresh) => fresh,
@@ -33,6 +34,6 @@ impl RunningStreams {
                 (now(), streams)
             }
         };
-        Ok(known.insert(fresh).1.as_ref().map_err(Clone::clone)?.get(room).cloned())
+        Ok(known.insert(fresh).1.as_ref().map_err(Clone::clone)?.get(room.as_str()).cloned())
     }
 }

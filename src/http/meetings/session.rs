@@ -10,6 +10,7 @@ use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode, Uri};
 use axum::response::Response;
 use serde_json::json;
+use starling_protocol::RoomName;
 use std::sync::Arc;
 
 /// Access mode, ways to log in, name of the user who has logged in, and the reason why the user cannot join with the link
@@ -18,18 +19,18 @@ pub(super) async fn session(State(state): State<Arc<HttpState>>, uri: Uri, heade
     let config = &state.meetings.config;
     let now = clock::now_s();
     let query = access::query(&uri);
-    let room = query.get("room").map_or("", String::as_str);
+    let room = query.get("room").map(RoomName::from).unwrap_or_default();
     let link = query.get("link").map(String::as_str);
     let is_on = config.access != MeetingAccess::Off;
-    let entitlement = entitlement(&state, &headers, room, link, now).await;
+    let entitlement = entitlement(&state, &headers, &room, link, now).await;
     let problem = entitlement.as_ref().err().and_then(|refusal| refusal.code());
 
     // The page shows the room's name while the title is unknown, and the join reports why.
     let stored = if entitlement.is_ok() && !room.is_empty() { state.stored_meetings().await.ok() } else { None };
-    let meeting = stored.and_then(|stored| stored.get(room));
+    let meeting = stored.and_then(|stored| stored.get(&room));
     let title = meeting.as_ref().and_then(|meeting| meeting.settings().title);
     let is_viewer = match &entitlement {
-        Ok(entitlement) if !room.is_empty() => joins_as_viewer(&state, room, entitlement, meeting.as_ref()).await,
+        Ok(entitlement) if !room.is_empty() => joins_as_viewer(&state, &room, entitlement, meeting.as_ref()).await,
         _ => false,
     };
     let schedule = meeting.as_ref().and_then(|meeting| meeting.schedule());

@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use starling_meeting::method::{ContentMethod, EntryMethod, LocksMethod, Method, WebinarMethod};
 use starling_meeting::{Caller, Lock, Reply};
 use starling_node::{RoomAnswer, RoomCall, Unavailable};
+use starling_protocol::RoomName;
 use starling_runtime::clock;
 use starling_stored_meetings::{Change, Origin, Schedule, ScheduleFields, Settings, StoredMeeting, TITLE_CHARS_MAX};
 use std::collections::BTreeMap;
@@ -93,7 +94,7 @@ pub(super) fn room_config(settings: &Settings) -> Option<Value> {
 /// Changes a meeting on all nodes, in its room if that is running, and in the storage.
 pub(super) async fn change(
     state: &HttpState,
-    room: &str,
+    room: &RoomName,
     owner: Option<String>,
     change: &Change,
 ) -> Result<StoredMeeting, MeetingRefusal> {
@@ -147,7 +148,7 @@ pub(super) fn enforceable(state: &HttpState, locks: &BTreeMap<Lock, bool>) -> Re
     Ok(locks)
 }
 
-async fn apply_to_room(state: &HttpState, room: &str, change: &Change) -> Result<(), Refusal> {
+async fn apply_to_room(state: &HttpState, room: &RoomName, change: &Change) -> Result<(), Refusal> {
     let mut entry = serde_json::Map::new();
     entry.extend(change.has_waiting_room.map(|has_one| ("mode".to_owned(), json!(Entry::of(has_one)))));
     entry.extend(change.waits_for_host.map(|waits| ("wait_for_host".to_owned(), json!(waits))));
@@ -173,7 +174,7 @@ async fn apply_to_room(state: &HttpState, room: &str, change: &Change) -> Result
 /// Sends a request to a room with the rights of a host; `None` if the room is not running.
 pub(super) async fn ask_room(
     state: &HttpState,
-    room: &str,
+    room: &RoomName,
     method: Method,
     body: &Value,
 ) -> Result<Option<Reply>, Refusal> {

@@ -20,6 +20,7 @@ use serde_json::json;
 use starling_access::Action;
 use starling_integrations::bigbluebutton::is_meeting_room;
 use starling_meeting::breakouts::main_room;
+use starling_protocol::RoomName;
 use starling_stored_meetings::Change;
 use std::sync::Arc;
 
@@ -27,14 +28,14 @@ use std::sync::Arc;
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct TelephoneRequest {
-    room: String,
+    room: RoomName,
 }
 
 /// Request to call a guest.
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct CallRequest {
-    room: String,
+    room: RoomName,
     /// Must begin with one of a provider's `dial_prefixes`.
     number: String,
 }
@@ -84,7 +85,7 @@ pub(super) async fn call(
         return Err(Refusal::Permission.into());
     }
 
-    tracing::info!(who, room, "call to a guest requested");
+    tracing::info!(who, room = room.as_str(), "call to a guest requested");
     Ok(match state.telephone().map_err(Refusal::from)?.dial_guest(&room, &number).await {
         Ok(guest) => json(StatusCode::OK, &json!({ "identity": guest.participant_identity })),
         Err(error) => TwirpError::from(error).into_response(),

@@ -6,6 +6,7 @@ use crate::http::clock;
 use crate::http::state::HttpState;
 use axum::extract::{ConnectInfo, FromRequestParts};
 use axum::http::request::Parts;
+use starling_protocol::RoomName;
 use std::convert::Infallible;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -30,12 +31,12 @@ impl FromRequestParts<Arc<HttpState>> for UserAudit {
 
 impl UserAudit {
     /// Records an act in a room. `object` is the id of a past meeting or a recording, or empty.
-    pub(super) fn record(&self, action: AuditAction, room: &str, object: &str) {
+    pub(super) fn record(&self, action: AuditAction, room: &RoomName, object: &str) {
         self.record_with(action, room, object, "");
     }
 
     /// Like [`Self::record`], with a few fixed words.
-    pub(super) fn record_with(&self, action: AuditAction, room: &str, object: &str, detail: &str) {
+    pub(super) fn record_with(&self, action: AuditAction, room: &RoomName, object: &str, detail: &str) {
         let event = AuditEvent::new(&self.account, action).room(room).object(object);
         self.state.audit(event.detail(detail).address(self.address));
     }

@@ -13,6 +13,7 @@ use axum::extract::{Path, State};
 use axum::http::{StatusCode, Uri};
 use axum::response::Response;
 use serde_json::json;
+use starling_protocol::RoomName;
 use starling_stored_meetings::StoredMeeting;
 use std::sync::Arc;
 
@@ -25,7 +26,7 @@ pub(crate) fn watch_path(state: &HttpState, meeting: &StoredMeeting) -> Result<O
 /// Title, next start and running stream of a webinar, with its watch link.
 pub(super) async fn stream(
     State(state): State<Arc<HttpState>>,
-    Path(room): Path<String>,
+    Path(room): Path<RoomName>,
     uri: Uri,
 ) -> Result<Response, Refusal> {
     let meeting = webinar(&state, &room, &uri).await?;
@@ -48,14 +49,14 @@ pub(super) async fn stream(
 /// The nodes at which a webinar's watch page continues when its own has died.
 pub(super) async fn nodes(
     State(state): State<Arc<HttpState>>,
-    Path(room): Path<String>,
+    Path(room): Path<RoomName>,
     uri: Uri,
 ) -> Result<Response, Refusal> {
     webinar(&state, &room, &uri).await?;
     other_nodes(&state)
 }
 
-async fn webinar(state: &HttpState, room: &str, uri: &Uri) -> Result<StoredMeeting, Refusal> {
+async fn webinar(state: &HttpState, room: &RoomName, uri: &Uri) -> Result<StoredMeeting, Refusal> {
     let link = query(uri).remove("link").unwrap_or_default();
     let meeting = state.stored_meetings().await?.get(room);
     meeting

@@ -5,13 +5,14 @@ use serde_json::Value;
 use starling_meeting::Caller;
 use starling_meeting::method::WebinarMethod;
 use starling_node::{RoomAnswer, RoomCall};
+use starling_protocol::RoomName;
 use std::time::Duration;
 
 /// Time for the room's answer. The page waits for it, and the room applies its rules at the join in any case.
 const PREVIEW_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// `None` if the room does not exist or does not answer.
-pub(super) async fn will_be_viewer(state: &HttpState, room: &str, from: Caller) -> Option<bool> {
+pub(super) async fn will_be_viewer(state: &HttpState, room: &RoomName, from: Caller) -> Option<bool> {
     let services = state.services().ok()?;
     let call = RoomCall::Meeting { from, method: WebinarMethod::Preview.into(), body: b"{}".to_vec().into() };
     let answer = tokio::time::timeout(PREVIEW_TIMEOUT, services.rooms.call_room(room, call)).await;

@@ -52,12 +52,13 @@ impl Drop for Registration {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use starling_protocol::{ParticipantIdentity, RoomName};
 
     #[test]
     fn participant_is_listed_until_the_last_websocket_closes() {
         let (guard, mut all_gone) = mpsc::channel(1);
         let connected = ConnectedParticipants::default();
-        let ada = ("demo".to_owned(), "ada".to_owned());
+        let ada = (RoomName::from("demo"), ParticipantIdentity::from("ada"));
         let first = connected.register(ada.clone(), guard.clone());
         let second = connected.register(ada.clone(), guard);
         drop(first);

@@ -134,7 +134,7 @@ fn publish_only(claims: &mut Claims, suffix: &str) -> Result<(), Refusal> {
     claims.video.can_subscribe = Some(false);
     // Revocations of the participant's tokens apply to this id.
     claims.jti = Some(claims.sub.clone());
-    claims.sub = format!("{}#{suffix}", claims.sub);
+    claims.sub = format!("{}#{suffix}", claims.sub).into();
     Ok(())
 }
 

@@ -19,6 +19,7 @@ use starling_placement::MoveRefusal;
 use starling_protocol::id::NodeId;
 use starling_protocol::livekit as lk;
 use starling_protocol::token::Claims;
+use starling_protocol::{ParticipantIdentity, RoomName};
 use starling_revocation::{MeetingDates, Revocation, TooManyLinks};
 use starling_room_logic::{Join, JoinError, ParticipantSnapshot, Plan, RecordingControl, RoomSnapshot, RoomsSnapshot};
 use starling_rooms::{RelocateError, SessionError, SessionOutput, Successor};
@@ -95,7 +96,7 @@ fn check_join(join: &Join) -> Result<(), JoinError> {
 }
 
 /// The host of the room `silent` does not answer.
-fn answers(room: &str) -> Result<(), Unavailable> {
+fn answers(room: &RoomName) -> Result<(), Unavailable> {
     if room == "silent" { Err(Unavailable::new("the node does not answer")) } else { Ok(()) }
 }
 
@@ -166,7 +167,7 @@ impl RoomBackend for FakeRooms {
         })
     }
 
-    fn crash_room<'a>(&'a self, _: &'a str) -> BoxFuture<'a, ()> {
+    fn crash_room<'a>(&'a self, _: &'a RoomName) -> BoxFuture<'a, ()> {
         Box::pin(async {})
     }
 
@@ -205,9 +206,13 @@ impl RoomBackend for FakeRooms {
         })
     }
 
-    fn move_room<'a>(&'a self, room: &'a str, to: Option<&'a str>) -> BoxFuture<'a, Result<MovedRoom, OperatorError>> {
+    fn move_room<'a>(
+        &'a self,
+        room: &'a RoomName,
+        to: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<MovedRoom, OperatorError>> {
         Box::pin(async move {
-            match room {
+            match room.as_str() {
                 "a b" => Ok(MovedRoom {
                     host: NodeId::try_from(to.unwrap_or("best").to_owned()).expect("node id"),
                     epoch: 7,
@@ -219,16 +224,20 @@ impl RoomBackend for FakeRooms {
 
     fn room_quality<'a>(
         &'a self,
-        room: &'a str,
+        room: &'a RoomName,
     ) -> BoxFuture<'a, Result<Option<Vec<ParticipantQuality>>, Unavailable>> {
         Box::pin(async move { Ok((room == "r").then(Vec::new)) })
     }
 
-    fn close_room<'a>(&'a self, room: &'a str) -> BoxFuture<'a, Result<bool, Unavailable>> {
+    fn close_room<'a>(&'a self, room: &'a RoomName) -> BoxFuture<'a, Result<bool, Unavailable>> {
         Box::pin(async move { answers(room).map(|()| room == "a b") })
     }
 
-    fn remove_participant<'a>(&'a self, _: &'a str, identity: &'a str) -> BoxFuture<'a, Result<bool, Unavailable>> {
+    fn remove_participant<'a>(
+        &'a self,
+        _: &'a RoomName,
+        identity: &'a ParticipantIdentity,
+    ) -> BoxFuture<'a, Result<bool, Unavailable>> {
         Box::pin(async move { Ok(identity == "ada") })
     }
 
@@ -242,16 +251,16 @@ impl RoomBackend for FakeRooms {
         })
     }
 
-    fn list_rooms(&self, names: Vec<String>) -> BoxFuture<'_, Result<Vec<lk::Room>, Unavailable>> {
+    fn list_rooms(&self, names: Vec<RoomName>) -> BoxFuture<'_, Result<Vec<lk::Room>, Unavailable>> {
         let room = |name: String| lk::Room { num_participants: u32::from(name == "busy"), name, ..Default::default() };
-        Box::pin(async move { names.into_iter().map(|name| answers(&name).map(|()| room(name))).collect() })
+        Box::pin(async move { names.into_iter().map(|name| answers(&name).map(|()| room(name.into()))).collect() })
     }
 
     fn transfer<'a>(
         &'a self,
-        from: &'a str,
-        _: &'a str,
-        _: &'a str,
+        from: &'a RoomName,
+        _: &'a ParticipantIdentity,
+        _: &'a RoomName,
         _: Transfer,
     ) -> BoxFuture<'a, Result<(), TransferError>> {
         Box::pin(async move { Ok(answers(from)?) })
@@ -270,11 +279,11 @@ impl RoomBackend for FakeRooms {
         None
     }
 
-    fn call_room<'a>(&'a self, room: &'a str, call: RoomCall) -> BoxFuture<'a, Result<RoomAnswer, Unavailable>> {
+    fn call_room<'a>(&'a self, room: &'a RoomName, call: RoomCall) -> BoxFuture<'a, Result<RoomAnswer, Unavailable>> {
         Box::pin(async move {
             self.room_calls.lock().expect("calls").push(call.clone());
             answers(room)?;
-            Ok(match (room, call) {
+            Ok(match (room.as_str(), call) {
                 ("r", RoomCall::MuteTrack(request)) if request.track_sid == "TR_x" => RoomAnswer::Nothing,
                 ("r", RoomCall::Participant { identity }) if identity != "ada" => RoomAnswer::Nothing,
                 ("class", RoomCall::Meeting { method, .. }) if method == InternalMethod::Standing => {
@@ -353,20 +362,21 @@ impl RoomBackend for FakeRooms {
         let room_name = if filter.room.is_empty() && !filter.id.is_empty() { "r".into() } else { filter.room };
         let status = if room_name == "ended" { lk::EgressStatus::EgressEnding } else { lk::EgressStatus::EgressActive };
         let request = matches!(room_name.as_str(), "recorded" | "ended").then(|| {
-            let request = lk::RoomCompositeEgressRequest { room_name: room_name.clone(), ..Default::default() };
+            let request = lk::RoomCompositeEgressRequest { room_name: room_name.to_string(), ..Default::default() };
             lk::egress_info::Request::RoomComposite(request)
         });
 
         let info = lk::EgressInfo {
             egress_id: "EG_old".into(),
-            room_name,
+            room_name: room_name.into(),
             request,
             status: status.into(),
             ..Default::default()
         };
 
         Box::pin(async move {
-            answers(&info.room_name).map(|()| if filter.id == "EG_unknown" { vec![] } else { vec![info] })
+            answers(RoomName::from_ref(&info.room_name))
+                .map(|()| if filter.id == "EG_unknown" { vec![] } else { vec![info] })
         })
     }
 
@@ -395,7 +405,11 @@ impl RoomBackend for FakeRooms {
         })
     }
 
-    fn find_file<'a>(&'a self, room: &'a str, id: &'a str) -> BoxFuture<'a, Result<Option<ChatFile>, Unavailable>> {
+    fn find_file<'a>(
+        &'a self,
+        room: &'a RoomName,
+        id: &'a str,
+    ) -> BoxFuture<'a, Result<Option<ChatFile>, Unavailable>> {
         Box::pin(async move { Ok((room == "r" && id == "FI_a").then(|| chat_file("Übung.html", FILE.len() as u64))) })
     }
 
@@ -411,25 +425,25 @@ impl RoomBackend for FakeRooms {
         Box::pin(async move { Ok((sid == "RM_a").then(Report::default)) })
     }
 
-    fn is_link_withdrawn(&self, room: &str, link: &str, created_at: i64) -> bool {
+    fn is_link_withdrawn(&self, room: &RoomName, link: &str, created_at: i64) -> bool {
         let withdrawn = self.withdrawn.lock().expect("links");
         let matches =
-            |it: &Revocation| it.room == room && (it.link == link && !link.is_empty() || created_at <= it.links_until);
+            |it: &Revocation| it.room == *room && (it.link == link && !link.is_empty() || created_at <= it.links_until);
         withdrawn.iter().any(matches)
     }
 
-    fn is_token_revoked(&self, room: &str, claims: &Claims) -> bool {
+    fn is_token_revoked(&self, room: &RoomName, claims: &Claims) -> bool {
         let withdrawn = self.withdrawn.lock().expect("revocations");
-        withdrawn.iter().any(|it| it.room == room && it.identity == claims.sub && it.refuses(claims))
+        withdrawn.iter().any(|it| it.room == *room && it.identity == claims.sub && it.refuses(claims))
     }
 
-    fn meeting_dates(&self, _: &str) -> MeetingDates {
+    fn meeting_dates(&self, _: &RoomName) -> MeetingDates {
         MeetingDates::default()
     }
 
-    fn links_withdrawn_until(&self, room: &str) -> i64 {
+    fn links_withdrawn_until(&self, room: &RoomName) -> i64 {
         let withdrawn = self.withdrawn.lock().expect("links");
-        withdrawn.iter().filter(|it| it.room == room).map(|it| it.links_until).max().unwrap_or_default()
+        withdrawn.iter().filter(|it| it.room == *room).map(|it| it.links_until).max().unwrap_or_default()
     }
 
     fn withdraw_links(&self, links: Revocation) -> BoxFuture<'_, Result<(), TooManyLinks>> {
@@ -441,7 +455,7 @@ impl RoomBackend for FakeRooms {
         Box::pin(async { Ok(()) })
     }
 
-    fn note_link<'a>(&'a self, _: &'a str, _: i64) -> BoxFuture<'a, ()> {
+    fn note_link<'a>(&'a self, _: &'a RoomName, _: i64) -> BoxFuture<'a, ()> {
         Box::pin(async {})
     }
 
@@ -453,9 +467,9 @@ impl RoomBackend for FakeRooms {
         self.events.lock().expect("notes").push(facts);
     }
 
-    fn relocate<'a>(&'a self, room: &'a str, worker: usize) -> BoxFuture<'a, Result<Relocation, RelocateError>> {
+    fn relocate<'a>(&'a self, room: &'a RoomName, worker: usize) -> BoxFuture<'a, Result<Relocation, RelocateError>> {
         Box::pin(async move {
-            match (room, worker) {
+            match (room.as_str(), worker) {
                 ("r", 0) => Ok(Relocation { moved: vec![PeerId(1)], lost: Vec::new() }),
                 ("r", worker) => Err(RelocateError::NoWorker { worker }),
                 _ => Err(RelocateError::NoRoom),
@@ -474,6 +488,6 @@ fn found(search: &str) -> Vec<ActorEntry> {
     let id = "0.7".to_owned();
     let kind = "room".to_owned();
     let name = "r".to_owned();
-    let room = ActorEntry { id, kind, name, room: None, waiting: 3 };
+    let room = ActorEntry { id, kind, name: name.into(), room: None, waiting: 3 };
     [room].into_iter().filter(|room| room.name.contains(search)).collect()
 }

@@ -12,7 +12,13 @@ fn authorization(video: VideoGrants) -> String {
 /// Token of an application that administers the room `r`.
 fn administrator() -> String {
     let room = "r".to_owned();
-    authorization(VideoGrants { room_admin: true, room_create: true, room_list: true, room, ..VideoGrants::default() })
+    authorization(VideoGrants {
+        room_admin: true,
+        room_create: true,
+        room_list: true,
+        room: room.into(),
+        ..VideoGrants::default()
+    })
 }
 
 async fn call(server: &Server, method: &str, headers: &str, body: &Value) -> (u16, Value) {
@@ -150,7 +156,10 @@ async fn room_that_does_not_answer_is_unavailable_on_every_route() {
         ..VideoGrants::default()
     };
 
-    let headers = format!("{}{JSON}", authorization(VideoGrants { room, destination_room, ..all }));
+    let headers = format!(
+        "{}{JSON}",
+        authorization(VideoGrants { room: room.into(), destination_room: destination_room.into(), ..all })
+    );
     let body = json!({"room": "silent", "room_name": "silent", "names": ["silent"], "identity": "ada", "muted": true,
         "destination_identity": "ada", "destination_room": "other"});
     let room_service = "ListRooms DeleteRoom ListParticipants GetParticipant RemoveParticipant MoveParticipant ForwardParticipant \

@@ -1,6 +1,7 @@
 //! WebSockets of clients: encodings, invalid messages, and parameters of a join.
 
 use super::*;
+use starling_protocol::ParticipantIdentity;
 
 #[tokio::test]
 async fn responses_have_the_encoding_of_the_last_request() {
@@ -51,7 +52,7 @@ async fn invalid_large_and_too_many_messages_close_the_websocket() {
 async fn join_has_the_claims_and_parameters_of_the_request() {
     let server = server(|_| {}).await;
     let token = changed(|claims| {
-        claims.sub = String::new();
+        claims.sub = ParticipantIdentity::default();
         claims.jti = Some("old".into());
     });
     let path = format!("/rtc?access_token={token}&sdk=js&protocol=17&publish=cam&auto_subscribe=0");

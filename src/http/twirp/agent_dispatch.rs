@@ -8,6 +8,7 @@ use crate::room_backend::RoomBackend;
 use axum::response::Response;
 use starling_access::{Action, Caller, Object};
 use starling_node::RoomCall;
+use starling_protocol::RoomName;
 use starling_protocol::limits::Limits;
 use starling_protocol::livekit as lk;
 use starling_room_logic::{CallRefusal, check_deployment};
@@ -25,19 +26,25 @@ pub(super) async fn serve(
     match method {
         "CreateDispatch" => {
             let request: lk::CreateAgentDispatchRequest = call.read()?;
-            caller.may(Action::Administer, Object::Room(&request.room))?;
+            caller.may(Action::Administer, Object::Room(RoomName::from_ref(&request.room)))?;
             check_agent(&request.metadata, &request.attributes, &request.deployment, &state.limits.get())?;
             Ok(call.answer(&create(rooms, request, state.auto_create).await?))
         }
         "DeleteDispatch" => {
             let lk::DeleteAgentDispatchRequest { dispatch_id: id, room } = call.read()?;
-            caller.may(Action::Administer, Object::Room(&room))?;
-            Ok(call.answer(&ask_room::<lk::AgentDispatch>(rooms, &room, RoomCall::DeleteDispatch { id }).await?))
+            caller.may(Action::Administer, Object::Room(RoomName::from_ref(&room)))?;
+            Ok(call.answer(
+                &ask_room::<lk::AgentDispatch>(rooms, RoomName::from_ref(&room), RoomCall::DeleteDispatch { id })
+                    .await?,
+            ))
         }
         "ListDispatch" => {
             let lk::ListAgentDispatchRequest { dispatch_id: id, room } = call.read()?;
-            caller.may(Action::Administer, Object::Room(&room))?;
-            Ok(call.answer(&list::<lk::ListAgentDispatchResponse>(rooms, &room, RoomCall::Dispatches { id }).await?))
+            caller.may(Action::Administer, Object::Room(RoomName::from_ref(&room)))?;
+            Ok(call.answer(
+                &list::<lk::ListAgentDispatchResponse>(rooms, RoomName::from_ref(&room), RoomCall::Dispatches { id })
+                    .await?,
+            ))
         }
         _ => Err(TwirpError::new(Code::Unimplemented, format!("{method} is not supported"))),
     }
@@ -68,12 +75,14 @@ async fn create(
     let name = request.room.clone();
     let call = RoomCall::CreateDispatch { request: Blob::of(&request) };
     let no_room = TwirpError::from(CallRefusal::NoRoom);
-    match ask_room(rooms, &name, call.clone()).await {
+    match ask_room(rooms, RoomName::from_ref(&name), call.clone()).await {
         Err(error) if auto_create && error == no_room => {}
         answer => return answer,
     }
 
     rooms.create_room(lk::CreateRoomRequest { name: name.clone(), ..Default::default() }).await?;
     let ended = || TwirpError::new(Code::Unavailable, "the room has just ended, try again");
-    ask_room(rooms, &name, call).await.map_err(|error| if error == no_room { ended() } else { error })
+    ask_room(rooms, RoomName::from_ref(&name), call)
+        .await
+        .map_err(|error| if error == no_room { ended() } else { error })
 }

@@ -9,6 +9,7 @@ use crate::room_backend::RoomBackend;
 use axum::response::Response;
 use starling_access::{Action, Caller, Object};
 use starling_egress::{EgressFilter, reported, requested_webhooks};
+use starling_protocol::RoomName;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::egress_info::Request;
 use starling_room_logic::{Plan, RecordingControl, StreamChange};
@@ -78,20 +79,20 @@ async fn start(
     if grants.only_room
         && let Some(application) = state.application_of(&grants.room)?
     {
-        let plain = lk::RoomCompositeEgressRequest { room_name: grants.room.clone(), ..Default::default() };
+        let plain = lk::RoomCompositeEgressRequest { room_name: grants.room.to_string(), ..Default::default() };
         if request != Request::RoomComposite(plain) {
             let text = "this meeting allows only StartRoomCompositeEgress without options";
             return Err(TwirpError::new(Code::InvalidArgument, text));
         }
-        return Ok(started(state, caller, application.record(room).await?));
+        return Ok(started(state, caller, application.record(&room.into()).await?));
     }
 
     let plan = Plan::of_request(Some(&request));
     let buckets = plan.as_ref().map(Plan::buckets).unwrap_or_default();
     let is_plain = buckets.is_empty() && is_offered_by_page(&request);
-    caller.may(if is_plain { Action::Record } else { Action::RecordWithOptions }, Object::Room(room))?;
+    caller.may(if is_plain { Action::Record } else { Action::RecordWithOptions }, Object::Room(&room.into()))?;
 
-    if caller.may(Action::RecordAsApplication, Object::Room(room)).is_err() {
+    if caller.may(Action::RecordAsApplication, Object::Room(&room.into())).is_err() {
         // The node would send requests to any URL that the host of a meeting names.
         if !requested_webhooks(&request).is_empty() {
             return Err(TwirpError::new(Code::InvalidArgument, "a token for one room cannot name webhooks"));
@@ -141,7 +142,7 @@ async fn control(
     order: RecordingControl,
 ) -> Result<lk::EgressInfo, TwirpError> {
     // A token for all rooms needs no search for the recording.
-    if caller.may(Action::Record, Object::Room("")).is_err() {
+    if caller.may(Action::Record, Object::Room(&"".into())).is_err() {
         let found = rooms.recordings(EgressFilter { id: id.to_owned(), ..EgressFilter::default() }).await?;
         let recording = found.into_iter().next().unwrap_or_default();
         caller.may(Action::Record, Object::Recording(recording_facts(&recording)))?;
@@ -155,9 +156,9 @@ async fn list(
     request: lk::ListEgressRequest,
 ) -> Result<lk::ListEgressResponse, TwirpError> {
     let lk::ListEgressRequest { room_name: room, egress_id: id, active, .. } = request;
-    caller.may(Action::Record, Object::Room(&room))?;
+    caller.may(Action::Record, Object::Room(RoomName::from_ref(&room)))?;
 
-    let mut items = rooms.recordings(EgressFilter { room, id, active, skips_archive: false }).await?;
+    let mut items = rooms.recordings(EgressFilter { room: room.into(), id, active, skips_archive: false }).await?;
     items.retain(|info| caller.may(Action::Record, Object::Recording(recording_facts(info))).is_ok());
     Ok(lk::ListEgressResponse { items: items.into_iter().map(reported).collect(), next_page_token: None })
 }

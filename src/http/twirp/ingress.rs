@@ -10,6 +10,7 @@ use axum::response::Response;
 use starling_access::{Action, Caller, Denial, Object, PAGE_INGRESS_IDENTITY, PAGE_INGRESS_NAME};
 use starling_ingress::IngressError;
 use starling_protocol::livekit as lk;
+use starling_protocol::{ParticipantIdentity, RoomName};
 
 /// Carries out a call.
 pub(super) async fn serve(
@@ -29,8 +30,9 @@ pub(super) async fn serve(
     let info = match method {
         "CreateIngress" => {
             let request: lk::CreateIngressRequest = call.read()?;
-            let action = action_for(&request.name, &request.participant_identity, &request.url);
-            caller.may(action, Object::Room(&request.room_name))?;
+            let action =
+                action_for(&request.name, ParticipantIdentity::from_ref(&request.participant_identity), &request.url);
+            caller.may(action, Object::Room(RoomName::from_ref(&request.room_name)))?;
 
             if request.url.is_empty() && url(state, headers, request.input_type()).is_none() {
                 return Err(TwirpError::new(
@@ -47,7 +49,7 @@ pub(super) async fn serve(
             let request: lk::UpdateIngressRequest = call.read()?;
             may_manage(caller, &ingress.find(&request.ingress_id).await?)?;
             if !request.room_name.is_empty() {
-                caller.may(Action::ManageIngress, Object::Room(&request.room_name))?;
+                caller.may(Action::ManageIngress, Object::Room(RoomName::from_ref(&request.room_name)))?;
             }
             ingress.update(request, &limits).await?
         }
@@ -60,12 +62,12 @@ pub(super) async fn serve(
         }
         "ListIngress" => {
             let lk::ListIngressRequest { room_name, ingress_id, .. } = call.read()?;
-            let mut items = ingress.list(&room_name, &ingress_id).await?;
+            let mut items = ingress.list(RoomName::from_ref(&room_name), &ingress_id).await?;
             let room = match items.first() {
                 Some(found) if !ingress_id.is_empty() => &found.room_name,
                 _ => &room_name,
             };
-            caller.may(Action::ManageStreamKey, Object::Room(room))?;
+            caller.may(Action::ManageStreamKey, Object::Room(RoomName::from_ref(room)))?;
             items.retain(|info| may_manage(caller, info).is_ok());
             return Ok(call.answer(&lk::ListIngressResponse {
                 items: items.into_iter().map(with_url).collect(),
@@ -83,11 +85,14 @@ fn audit(state: &HttpState, caller: &Caller, action: AuditAction, info: &lk::Ing
 }
 
 fn may_manage(caller: &Caller, info: &lk::IngressInfo) -> Result<(), Denial> {
-    caller.may(action_for(&info.name, &info.participant_identity, ""), Object::Room(&info.room_name))
+    caller.may(
+        action_for(&info.name, ParticipantIdentity::from_ref(&info.participant_identity), ""),
+        Object::Room(RoomName::from_ref(&info.room_name)),
+    )
 }
 
 /// With another identity, a stream key could replace a participant.
-fn action_for(name: &str, identity: &str, source_url: &str) -> Action {
+fn action_for(name: &str, identity: &ParticipantIdentity, source_url: &str) -> Action {
     let is_of_page = name == PAGE_INGRESS_NAME && identity == PAGE_INGRESS_IDENTITY && source_url.is_empty();
     if is_of_page { Action::ManageStreamKey } else { Action::ManageIngress }
 }

@@ -14,6 +14,7 @@ use starling_node::{RoomAnswer, RoomCall, Transfer};
 use starling_protocol::limits::{Limits, TOKEN_LEEWAY_SECONDS};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::rpc_response;
+use starling_protocol::{ParticipantIdentity, RoomName};
 use starling_revocation::Revocation;
 use starling_room_logic::{CallRefusal, attributes_bytes};
 use starling_runtime::blob::Blob;
@@ -77,7 +78,11 @@ pub(super) fn check_length(what: &str, bytes: usize, limit: u32) -> Result<(), T
 }
 
 /// Has the room perform a call, and returns its answer or its error.
-pub(super) async fn call_room(rooms: &dyn RoomBackend, room: &str, call: RoomCall) -> Result<RoomAnswer, TwirpError> {
+pub(super) async fn call_room(
+    rooms: &dyn RoomBackend,
+    room: &RoomName,
+    call: RoomCall,
+) -> Result<RoomAnswer, TwirpError> {
     let not_found = call.not_found();
     match rooms.call_room(room, call).await? {
         RoomAnswer::Refused(refusal) => Err(refusal.into()),
@@ -89,7 +94,7 @@ pub(super) async fn call_room(rooms: &dyn RoomBackend, room: &str, call: RoomCal
 /// The same for a call whose answer is a message.
 pub(super) async fn ask_room<M: Message + Default>(
     rooms: &dyn RoomBackend,
-    room: &str,
+    room: &RoomName,
     call: RoomCall,
 ) -> Result<M, TwirpError> {
     call_room(rooms, room, call)
@@ -101,7 +106,7 @@ pub(super) async fn ask_room<M: Message + Default>(
 /// The same for a list, which is empty if the room does not exist.
 pub(super) async fn list<M: Message + Default>(
     rooms: &dyn RoomBackend,
-    room: &str,
+    room: &RoomName,
     call: RoomCall,
 ) -> Result<M, TwirpError> {
     match ask_room(rooms, room, call).await {
@@ -130,18 +135,20 @@ impl RoomService<'_> {
     }
 
     async fn list_rooms(&self, request: lk::ListRoomsRequest) -> Result<lk::ListRoomsResponse, TwirpError> {
-        Ok(lk::ListRoomsResponse { rooms: self.rooms.list_rooms(request.names).await? })
+        Ok(lk::ListRoomsResponse {
+            rooms: self.rooms.list_rooms(request.names.into_iter().map(RoomName::from).collect()).await?,
+        })
     }
 
     async fn delete_room(&self, request: &lk::DeleteRoomRequest) -> Result<lk::DeleteRoomResponse, TwirpError> {
-        self.caller.may(Action::EndMeeting, Object::Room(&request.room))?;
-        self.state.end_meeting_in(&request.room).await?;
-        let closed = call_room(self.rooms, &request.room, RoomCall::Close).await;
+        self.caller.may(Action::EndMeeting, Object::Room(RoomName::from_ref(&request.room)))?;
+        self.state.end_meeting_in(RoomName::from_ref(&request.room)).await?;
+        let closed = call_room(self.rooms, RoomName::from_ref(&request.room), RoomCall::Close).await;
         // The coordinator of an application's meeting may have been quicker.
-        if self.state.application_of(&request.room)?.is_none() {
+        if self.state.application_of(RoomName::from_ref(&request.room))?.is_none() {
             closed?;
         }
-        self.audit(AuditAction::MeetingEnded, &request.room, "");
+        self.audit(AuditAction::MeetingEnded, RoomName::from_ref(&request.room), "");
         Ok(lk::DeleteRoomResponse {})
     }
 
@@ -149,37 +156,43 @@ impl RoomService<'_> {
         &self,
         request: &lk::ListParticipantsRequest,
     ) -> Result<lk::ListParticipantsResponse, TwirpError> {
-        self.caller.may(Action::Moderate, Object::Room(&request.room))?;
-        list(self.rooms, &request.room, RoomCall::Participants).await
+        self.caller.may(Action::Moderate, Object::Room(RoomName::from_ref(&request.room)))?;
+        list(self.rooms, RoomName::from_ref(&request.room), RoomCall::Participants).await
     }
 
     async fn get_participant(&self, request: lk::RoomParticipantIdentity) -> Result<lk::ParticipantInfo, TwirpError> {
-        self.caller.may(Action::Moderate, Object::Room(&request.room))?;
-        ask_room(self.rooms, &request.room, RoomCall::Participant { identity: request.identity }).await
+        self.caller.may(Action::Moderate, Object::Room(RoomName::from_ref(&request.room)))?;
+        ask_room(
+            self.rooms,
+            RoomName::from_ref(&request.room),
+            RoomCall::Participant { identity: request.identity.into() },
+        )
+        .await
     }
 
     async fn remove_participant(
         &self,
         request: lk::RoomParticipantIdentity,
     ) -> Result<lk::RemoveParticipantResponse, TwirpError> {
-        self.caller.may(Action::Moderate, Object::Room(&request.room))?;
+        self.caller.may(Action::Moderate, Object::Room(RoomName::from_ref(&request.room)))?;
         let lk::RoomParticipantIdentity { room, identity, revoke_token_ts } = request;
-        let person = self.check_target(&room, &identity).await?;
+        let person = self.check_target(RoomName::from_ref(&room), ParticipantIdentity::from_ref(&identity)).await?;
 
         // Without a time, an application's participant may join again with the same token, as with LiveKit's server.
         if revoke_token_ts != 0 {
-            self.revoke_tokens(&room, &identity, revoke_token_ts).await?;
+            self.revoke_tokens(RoomName::from_ref(&room), ParticipantIdentity::from_ref(&identity), revoke_token_ts)
+                .await?;
         }
 
-        call_room(self.rooms, &room, RoomCall::Disconnect { identity }).await?;
-        self.audit(AuditAction::Removed, &room, &person);
+        call_room(self.rooms, RoomName::from_ref(&room), RoomCall::Disconnect { identity: identity.into() }).await?;
+        self.audit(AuditAction::Removed, RoomName::from_ref(&room), &person);
         Ok(lk::RemoveParticipantResponse {})
     }
 
     /// Asks the policy again if the participant is a host, and returns the person. An application's call costs no second call to the room.
-    async fn check_target(&self, room: &str, identity: &str) -> Result<String, TwirpError> {
+    async fn check_target(&self, room: &RoomName, identity: &ParticipantIdentity) -> Result<String, TwirpError> {
         if !self.caller.has_meeting_role() {
-            return Ok(identity.to_owned());
+            return Ok(identity.to_string());
         }
         let target = standing_of_target(self.state, room, identity).await;
         let target = target.map_err(|refusal| TwirpError::new(Code::Unavailable, refusal.to_string()))?;
@@ -189,11 +202,16 @@ impl RoomService<'_> {
         Ok(target.person)
     }
 
-    fn audit(&self, action: AuditAction, room: &str, object: &str) {
+    fn audit(&self, action: AuditAction, room: &RoomName, object: &str) {
         self.state.audit(AuditEvent::by(self.caller, action).room(room).object(object));
     }
 
-    async fn revoke_tokens(&self, room: &str, identity: &str, valid_from: i64) -> Result<(), TwirpError> {
+    async fn revoke_tokens(
+        &self,
+        room: &RoomName,
+        identity: &ParticipantIdentity,
+        valid_from: i64,
+    ) -> Result<(), TwirpError> {
         if !(0..REVOKE_TOKEN_TS_MAX).contains(&valid_from) {
             let text = format!("revoke_token_ts is {valid_from}, but must be a Unix time in seconds");
             return Err(TwirpError::new(Code::InvalidArgument, text));
@@ -226,7 +244,13 @@ impl RoomService<'_> {
         request: lk::ForwardParticipantRequest,
     ) -> Result<lk::ForwardParticipantResponse, TwirpError> {
         let lk::ForwardParticipantRequest { room, identity, destination_room } = request;
-        self.transfer(&room, &identity, &destination_room, Transfer::Forward).await?;
+        self.transfer(
+            RoomName::from_ref(&room),
+            ParticipantIdentity::from_ref(&identity),
+            RoomName::from_ref(&destination_room),
+            Transfer::Forward,
+        )
+        .await?;
         Ok(lk::ForwardParticipantResponse {})
     }
 
@@ -235,11 +259,23 @@ impl RoomService<'_> {
         request: lk::MoveParticipantRequest,
     ) -> Result<lk::MoveParticipantResponse, TwirpError> {
         let lk::MoveParticipantRequest { room, identity, destination_room } = request;
-        self.transfer(&room, &identity, &destination_room, Transfer::Move).await?;
+        self.transfer(
+            RoomName::from_ref(&room),
+            ParticipantIdentity::from_ref(&identity),
+            RoomName::from_ref(&destination_room),
+            Transfer::Move,
+        )
+        .await?;
         Ok(lk::MoveParticipantResponse {})
     }
 
-    async fn transfer(&self, room: &str, identity: &str, destination: &str, how: Transfer) -> Result<(), TwirpError> {
+    async fn transfer(
+        &self,
+        room: &RoomName,
+        identity: &ParticipantIdentity,
+        destination: &RoomName,
+        how: Transfer,
+    ) -> Result<(), TwirpError> {
         self.caller.may(Action::Administer, Object::Room(room))?;
         self.caller.may(Action::TransferInto, Object::Room(destination))?;
         if room == destination {
@@ -253,11 +289,11 @@ impl RoomService<'_> {
         &self,
         request: lk::MuteRoomTrackRequest,
     ) -> Result<lk::MuteRoomTrackResponse, TwirpError> {
-        self.caller.may(Action::Moderate, Object::Room(&request.room))?;
+        self.caller.may(Action::Moderate, Object::Room(RoomName::from_ref(&request.room)))?;
         if !request.muted && !self.may_unmute {
             return Err(CallRefusal::UnmuteDisabled.into());
         }
-        let track = ask_room(self.rooms, &request.room.clone(), RoomCall::MuteTrack(request)).await?;
+        let track = ask_room(self.rooms, &RoomName::from(&request.room), RoomCall::MuteTrack(request)).await?;
         Ok(lk::MuteRoomTrackResponse { track: Some(track) })
     }
 
@@ -265,27 +301,28 @@ impl RoomService<'_> {
         &self,
         request: lk::UpdateParticipantRequest,
     ) -> Result<lk::ParticipantInfo, TwirpError> {
-        self.caller.may(update_action(&request), Object::Room(&request.room))?;
+        self.caller.may(update_action(&request), Object::Room(RoomName::from_ref(&request.room)))?;
         if request.permission.is_some() {
-            self.check_target(&request.room, &request.identity).await?;
+            self.check_target(RoomName::from_ref(&request.room), ParticipantIdentity::from_ref(&request.identity))
+                .await?;
         }
         check_length("name length", request.name.len(), self.limits.max_participant_name_length)?;
         check_length("metadata size", request.metadata.len(), self.limits.max_metadata_size)?;
         check_length("attribute size", attributes_bytes(&request.attributes), self.limits.max_attributes_size)?;
-        ask_room(self.rooms, &request.room.clone(), RoomCall::UpdateParticipant(request)).await
+        ask_room(self.rooms, &RoomName::from(&request.room), RoomCall::UpdateParticipant(request)).await
     }
 
     async fn update_subscriptions(
         &self,
         request: lk::UpdateSubscriptionsRequest,
     ) -> Result<lk::UpdateSubscriptionsResponse, TwirpError> {
-        self.caller.may(Action::Administer, Object::Room(&request.room))?;
-        call_room(self.rooms, &request.room.clone(), RoomCall::UpdateSubscriptions(request)).await?;
+        self.caller.may(Action::Administer, Object::Room(RoomName::from_ref(&request.room)))?;
+        call_room(self.rooms, &RoomName::from(&request.room), RoomCall::UpdateSubscriptions(request)).await?;
         Ok(lk::UpdateSubscriptionsResponse {})
     }
 
     async fn send_data(&self, request: lk::SendDataRequest) -> Result<lk::SendDataResponse, TwirpError> {
-        self.caller.may(Action::Administer, Object::Room(&request.room))?;
+        self.caller.may(Action::Administer, Object::Room(RoomName::from_ref(&request.room)))?;
         if ![0, NONCE_BYTES].contains(&request.nonce.len()) {
             let text = format!("nonce should be 16-bytes or not present, got: {} bytes", request.nonce.len());
             return Err(TwirpError::new(Code::InvalidArgument, text));
@@ -295,12 +332,12 @@ impl RoomService<'_> {
         // The index in `starling_room_logic::CHANNELS`.
         let channel = u8::from(request.kind() == lk::data_packet::Kind::Lossy);
         let call = RoomCall::SendData { packet: Blob::of(&data_packet(request)), channel };
-        call_room(self.rooms, &room, call).await?;
+        call_room(self.rooms, RoomName::from_ref(&room), call).await?;
         Ok(lk::SendDataResponse {})
     }
 
     async fn perform_rpc(&self, mut request: lk::PerformRpcRequest) -> Result<lk::PerformRpcResponse, TwirpError> {
-        self.caller.may(Action::Administer, Object::Room(&request.room))?;
+        self.caller.may(Action::Administer, Object::Room(RoomName::from_ref(&request.room)))?;
         if request.destination_identity.is_empty() {
             return Err(TwirpError::new(Code::InvalidArgument, "destination identity is required"));
         }
@@ -321,7 +358,7 @@ impl RoomService<'_> {
         let room = request.room.clone();
         let timeout_ms = request.response_timeout_ms;
         let call = RoomCall::PerformRpc { request: Blob::of(&request), timeout_ms };
-        let response: lk::RpcResponse = ask_room(self.rooms, &room, call).await?;
+        let response: lk::RpcResponse = ask_room(self.rooms, RoomName::from_ref(&room), call).await?;
         match response.value {
             Some(rpc_response::Value::Payload(payload)) => Ok(lk::PerformRpcResponse { payload }),
             Some(rpc_response::Value::Error(error)) => Err(rpc_error(&error)),
@@ -330,9 +367,9 @@ impl RoomService<'_> {
     }
 
     async fn update_room_metadata(&self, request: lk::UpdateRoomMetadataRequest) -> Result<lk::Room, TwirpError> {
-        self.caller.may(Action::Administer, Object::Room(&request.room))?;
+        self.caller.may(Action::Administer, Object::Room(RoomName::from_ref(&request.room)))?;
         check_length("metadata size", request.metadata.len(), self.limits.max_metadata_size)?;
-        ask_room(self.rooms, &request.room.clone(), RoomCall::UpdateMetadata(request)).await
+        ask_room(self.rooms, &RoomName::from(&request.room), RoomCall::UpdateMetadata(request)).await
     }
 }
 

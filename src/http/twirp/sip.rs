@@ -5,6 +5,7 @@ use super::error::{Code, TwirpError};
 use crate::http::state::HttpState;
 use axum::response::Response;
 use starling_access::{Action, Caller, Object};
+use starling_protocol::RoomName;
 use starling_protocol::livekit as lk;
 use starling_telephone::TelephoneError;
 
@@ -46,7 +47,7 @@ pub(super) async fn serve(
         "CreateSIPParticipant" => call.answer(&telephone.dial(call.read()?).await?),
         "TransferSIPParticipant" => {
             let request: lk::TransferSipParticipantRequest = call.read()?;
-            caller.may(Action::Administer, Object::Room(&request.room_name))?;
+            caller.may(Action::Administer, Object::Room(RoomName::from_ref(&request.room_name)))?;
             call.answer(&telephone.transfer(request).await?)
         }
         _ => return Err(TwirpError::new(Code::Unimplemented, format!("{method} is not supported"))),

@@ -30,6 +30,7 @@ use serde::Deserialize;
 use serde_json::json;
 use starling_egress::{EgressFilter, RecordingWork};
 use starling_integrations::bigbluebutton::Playback;
+use starling_protocol::RoomName;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
 use std::sync::Arc;
@@ -122,7 +123,9 @@ async fn create(
     let mut answer = json!({ "url": format!("{base}{path}"), "path": path, "expires_at": expires_at });
     if is_live {
         answer["playlist"] = format!("{base}/hls/{id}/{link}/{}", hls::PLAYLIST).into();
-        if let Some(meeting) = state.meetings.stored.get().and_then(|stored| stored.get(&recording.room_name)) {
+        if let Some(meeting) =
+            state.meetings.stored.get().and_then(|stored| stored.get(RoomName::from_ref(&recording.room_name)))
+        {
             answer["watch_path"] = watch_path(&state, &meeting)?.into();
         }
     }
@@ -151,7 +154,7 @@ async fn status(State(state): State<Arc<HttpState>>, Path(id): Path<String>, uri
     let file = info.file_results.first().filter(|file| !file.location.is_empty());
 
     // The player works without the title.
-    let meeting = state.stored_meetings().await.ok().and_then(|stored| stored.get(&info.room_name));
+    let meeting = state.stored_meetings().await.ok().and_then(|stored| stored.get(RoomName::from_ref(&info.room_name)));
     let answer = json!({
         "room": info.room_name,
         "title": title.or_else(|| meeting?.title_when(info.started_at / 1_000_000).map(str::to_owned)),

@@ -3,6 +3,7 @@
 use super::meeting::Meeting;
 use super::request::Request;
 use super::service::BigBlueButton;
+use starling_protocol::RoomName;
 use std::fmt::Debug;
 
 /// The effect of a call.
@@ -23,7 +24,7 @@ pub enum Change<'a> {
 /// The receiver of these changes.
 pub trait Auditor: Debug + Send + Sync {
     /// Records an application's change in a room, without blocking.
-    fn record_change(&self, application: &str, room: &str, change: Change<'_>);
+    fn record_change(&self, application: &str, room: &RoomName, change: Change<'_>);
 }
 
 impl BigBlueButton {

@@ -5,6 +5,7 @@ use super::meeting::{Meeting, Stage};
 use super::request::Request;
 use super::restrictions::GuestPolicy;
 use super::service::BigBlueButton;
+use starling_protocol::RoomName;
 use starling_runtime::calls::Unavailable;
 
 impl BigBlueButton {
@@ -47,7 +48,7 @@ impl BigBlueButton {
     ///
     /// # Errors
     /// [`Unavailable`] if this node has not read the meetings yet.
-    pub async fn rooms_with_pin(&self, pin: &str) -> Result<Vec<String>, Unavailable> {
+    pub async fn rooms_with_pin(&self, pin: &str) -> Result<Vec<RoomName>, Unavailable> {
         self.registry.complete().await?;
         Ok(self
             .with_pin(pin)

@@ -86,7 +86,7 @@ impl BigBlueButton {
     async fn store_file(&self, meeting: &Meeting, name: &str, mut body: FileBody) -> Result<Content, FileError> {
         let new = NewFile {
             room: meeting.room(),
-            identity: meeting.origin.application.clone(),
+            identity: meeting.origin.application.as_str().into(),
             person: meeting.origin.application.clone(),
             is_host: true,
             meeting_start_ms: Some(0),
@@ -118,7 +118,12 @@ impl BigBlueButton {
             match self.download(&meeting, &name, &url).await {
                 Ok(content) => break content,
                 Err(problem) if failures + 1 == FETCH_ATTEMPTS => {
-                    tracing::warn!(room = meeting.room(), name, problem, "slides of an application not fetched");
+                    tracing::warn!(
+                        room = meeting.room().as_str(),
+                        name,
+                        problem,
+                        "slides of an application not fetched"
+                    );
                     break Content::Problem(problem.chars().take(NAME_CHARS_MAX).collect());
                 }
                 Err(_) => tokio::time::sleep(BACKOFF.pause(failures)).await,

@@ -9,13 +9,14 @@ use super::table::{HOOKS, Hook, Row};
 use aws_lc_rs::digest::SHA256;
 use serde_json::Value;
 use starling_meeting::application_rooms::id_of_room;
+use starling_protocol::{ParticipantIdentity, RoomName};
 use starling_runtime::calls::Unavailable;
 use starling_tables::next_version;
 use starling_webhooks::Callback;
 
 /// The `userID` of a participant; `None` in a room that no application has created.
 #[must_use]
-pub fn user_in<'a>(room: &str, identity: &'a str) -> Option<&'a str> {
+pub fn user_in<'a>(room: &RoomName, identity: &'a ParticipantIdentity) -> Option<&'a str> {
     is_meeting_room(room).then(|| user_id(identity))
 }
 
@@ -53,7 +54,7 @@ impl BigBlueButton {
     ///
     /// # Errors
     /// [`Unavailable`] until this node has read the meetings.
-    pub async fn has_meeting(&self, room: &str) -> Result<bool, Unavailable> {
+    pub async fn has_meeting(&self, room: &RoomName) -> Result<bool, Unavailable> {
         Ok(!self.tombstones(room).await?.is_empty())
     }
 
@@ -61,16 +62,16 @@ impl BigBlueButton {
     ///
     /// # Errors
     /// [`Unavailable`] until this node has read the meetings, and if the storage fails.
-    pub async fn erase_meeting(&self, room: &str) -> Result<(), Unavailable> {
+    pub async fn erase_meeting(&self, room: &RoomName) -> Result<(), Unavailable> {
         let rows = self.tombstones(room).await?;
         if rows.is_empty() { Ok(()) } else { self.store(&rows).await }
     }
 
     /// A meeting without a recording is deleted after its end, but its hooks stay.
-    async fn tombstones(&self, room: &str) -> Result<Vec<Row>, Unavailable> {
+    async fn tombstones(&self, room: &RoomName) -> Result<Vec<Row>, Unavailable> {
         self.registry.complete().await?;
         let table = self.registry.table();
-        let Some(meeting) = id_of_room(room).and_then(|id| table.get(id)).filter(|it| it.room() == room) else {
+        let Some(meeting) = id_of_room(room).and_then(|id| table.get(id)).filter(|it| it.room() == *room) else {
             return Ok(Vec::new());
         };
 

@@ -108,8 +108,8 @@ impl Visits {
     pub(super) fn update(&mut self, report: &Report, present: &BTreeSet<String>) -> Vec<Event> {
         let mut events = Vec::new();
         for stay in &report.participants {
-            let due = stay.sessions.saturating_mul(2).saturating_sub(present.contains(&stay.identity).into());
-            let reported = self.reported.entry((report.sid.clone(), stay.identity.clone())).or_default();
+            let due = stay.sessions.saturating_mul(2).saturating_sub(present.contains(stay.identity.as_str()).into());
+            let reported = self.reported.entry((report.sid.clone(), stay.identity.to_string())).or_default();
             for number in *reported..due {
                 let user = json!({
                     "internal-user-id": stay.identity,

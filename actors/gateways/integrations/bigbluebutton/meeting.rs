@@ -7,6 +7,7 @@ use super::xml::Xml;
 use aws_lc_rs::digest::SHA256;
 use serde::{Deserialize, Serialize};
 use starling_meeting::application_rooms::{KEY_DIGITS, ROOM_PREFIX, id_of_room};
+use starling_protocol::RoomName;
 use starling_tables::Version;
 use std::collections::BTreeMap;
 
@@ -96,7 +97,7 @@ pub(super) fn key(application: &str, external_id: &str) -> String {
 
 /// Whether a room has the name of one that `create` makes.
 #[must_use]
-pub fn is_meeting_room(room: &str) -> bool {
+pub fn is_meeting_room(room: &RoomName) -> bool {
     id_of_room(room).is_some()
 }
 
@@ -132,8 +133,8 @@ impl Meeting {
     }
 
     /// Each meeting has a room of its own, so no token leads into a later meeting with the same `meetingID`.
-    pub(super) fn room(&self) -> String {
-        format!("{ROOM_PREFIX}{}", self.id)
+    pub(super) fn room(&self) -> RoomName {
+        format!("{ROOM_PREFIX}{}", self.id).into()
     }
 
     pub(super) fn settings(&self) -> &Settings {

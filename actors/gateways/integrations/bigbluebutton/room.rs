@@ -14,6 +14,7 @@ use starling_meeting::method::{BreakoutsMethod, Method};
 use starling_node::{RoomAnswer, RoomCall};
 use starling_protocol::livekit as lk;
 use starling_protocol::token::VideoGrants;
+use starling_protocol::{ParticipantIdentity, RoomName};
 use starling_room_logic::{Join, JoinError, RecordingControl};
 use starling_runtime::calls::Unavailable;
 
@@ -23,7 +24,7 @@ const LAYOUT: &str = "speaker";
 /// Interval at which visits to the lobby are recorded.
 const USE_INTERVAL_MS: i64 = 15_000;
 
-pub(super) fn user_id(identity: &str) -> &str {
+pub(super) fn user_id(identity: &ParticipantIdentity) -> &str {
     identity.rsplit_once(DEVICE_SEPARATOR).map_or(identity, |(user, _)| user)
 }
 
@@ -36,7 +37,7 @@ pub(super) fn is_moderator(person: &lk::ParticipantInfo) -> bool {
 }
 
 impl BigBlueButton {
-    async fn open_meeting(&self, room: &str) -> Result<Option<Meeting>, Unavailable> {
+    async fn open_meeting(&self, room: &RoomName) -> Result<Option<Meeting>, Unavailable> {
         self.registry.complete().await?;
         Ok(id_of_room(room).and_then(|id| self.get(id)).filter(|meeting| meeting.stage == Stage::Open))
     }
@@ -60,7 +61,7 @@ impl BigBlueButton {
         }
 
         if !self.options.auto_create && !join.parameters.reconnect {
-            self.rooms.create_room(lk::CreateRoomRequest { name: room.clone(), ..Default::default() }).await?;
+            self.rooms.create_room(lk::CreateRoomRequest { name: room.to_string(), ..Default::default() }).await?;
         }
 
         let settings = meeting.settings();
@@ -108,15 +109,20 @@ impl BigBlueButton {
     ///
     /// # Errors
     /// [`Unavailable`] until this node has read the meetings.
-    pub async fn end_with_room(&self, room: &str) -> Result<(), Unavailable> {
-        if let Some(meeting) = self.open_meeting(room).await?.filter(|meeting| meeting.room() == room) {
+    pub async fn end_with_room(&self, room: &RoomName) -> Result<(), Unavailable> {
+        if let Some(meeting) = self.open_meeting(room).await?.filter(|meeting| meeting.room() == *room) {
             self.mark_ended(meeting, "its room was closed").await;
         }
         Ok(())
     }
 
     pub(super) async fn mark_ended(&self, meeting: Meeting, reason: &str) {
-        tracing::info!(room = meeting.room(), application = meeting.origin.application, reason, "meeting ended");
+        tracing::info!(
+            room = meeting.room().as_str(),
+            application = meeting.origin.application,
+            reason,
+            "meeting ended"
+        );
         self.save(Meeting { stage: Stage::Ended, ended_ms: Some(now_ms()), ..meeting }).await;
     }
 
@@ -124,10 +130,10 @@ impl BigBlueButton {
     ///
     /// # Errors
     /// [`EgressError::NoRoom`] for a breakout room, and after the end.
-    pub async fn record(&self, room: &str) -> Result<lk::EgressInfo, EgressError> {
-        self.open_meeting(room).await?.filter(|meeting| meeting.room() == room).ok_or(EgressError::NoRoom)?;
+    pub async fn record(&self, room: &RoomName) -> Result<lk::EgressInfo, EgressError> {
+        self.open_meeting(room).await?.filter(|meeting| meeting.room() == *room).ok_or(EgressError::NoRoom)?;
         let request =
-            lk::RoomCompositeEgressRequest { room_name: room.into(), layout: LAYOUT.into(), ..Default::default() };
+            lk::RoomCompositeEgressRequest { room_name: room.to_string(), layout: LAYOUT.into(), ..Default::default() };
         let info = self.rooms.record_once(lk::egress_info::Request::RoomComposite(request)).await?;
         self.rooms
             .call(room, RoomCall::OrderRecording { id: info.egress_id.clone(), order: RecordingControl::Resume })

@@ -118,7 +118,7 @@ impl CallActor {
     fn finish(mut self) -> Option<(Arc<Gateway>, Dialog, RoomLink)> {
         let CallSummary { id, trunk, room, reason, is_outgoing, was_answered, .. } = self.call.summary;
         (self.call.custody != Custody::Gone).then(|| {
-            tracing::info!(call = id, trunk, room, reason, "telephone call ended");
+            tracing::info!(call = id, trunk, room = room.as_str(), reason, "telephone call ended");
             let direction = if is_outgoing { "out" } else { "in" };
             let result = if was_answered { "answered" } else { "unanswered" };
             metrics::counter!("starling_telephone_calls_total", "direction" => direction, "result" => result)

@@ -316,7 +316,13 @@ fn microphone(muted: bool) -> Publication {
 fn session(record: &SeatRecord, certificate: &Arc<Certificate>, now: Instant) -> Session {
     let identity = record.claims.sub.clone();
     let tracks = record.cid.iter().map(|_| microphone(record.is_muted)).collect();
-    let options = ClientOptions { identity, tracks, subscribes: false, feedback: Feedback::Nack, is_migratable: true };
+    let options = ClientOptions {
+        identity: identity.into(),
+        tracks,
+        subscribes: false,
+        feedback: Feedback::Nack,
+        is_migratable: true,
+    };
 
     let mut session = Session::new(options, Arc::clone(certificate), now);
     if !record.sid.is_empty() {

@@ -11,6 +11,7 @@ use super::seat::Seat;
 use crate::call_table::{CallStage, CallSummary};
 use crate::routing::dispatch::Party;
 use starling_client::Certificate;
+use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit::DisconnectReason as Reason;
 use starling_protocol::token::Claims;
 use starling_runtime::clock::Calendar;
@@ -298,7 +299,7 @@ impl Call {
             self.set_stage(CallStage::Hangup);
             self.seat.iter_mut().for_each(|seat| seat.leave(for_room));
             self.summary.reason = self.farewell.take().unwrap_or(reason);
-            self.summary.identity = String::new();
+            self.summary.identity = ParticipantIdentity::default();
         }
     }
 

@@ -208,9 +208,12 @@ impl Gateway {
         let rule = self.shared.routing.registry.table().rule_for(party, Some(pin));
         let claims = match &rule {
             Some(rule) => Some(party.claims_by_rule(rule)),
-            None if party.may_enter_meetings => {
-                self.meetings.room_of(pin).await.map_err(|it| it.to_string())?.map(|room| party.claims_of_guest(room))
-            }
+            None if party.may_enter_meetings => self
+                .meetings
+                .room_of(pin)
+                .await
+                .map_err(|it| it.to_string())?
+                .map(|room| party.claims_of_guest(room.into())),
             None => None,
         };
         self.wrong_pins.lock().attempt(&party.trunk_id, &party.number, claims.is_none(), clock::now())?;

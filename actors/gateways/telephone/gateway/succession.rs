@@ -10,6 +10,7 @@ use crate::call_table::{CallEntry, CallStage, CallSummary};
 use crate::shared::gateways;
 use starling_cluster::View;
 use starling_cluster::member::{LinkState, Member, MemberId, MemberState};
+use starling_protocol::ParticipantIdentity;
 use starling_runtime::clock;
 use starling_sip::Dialog;
 use starling_tables::{Table as _, next_version};
@@ -161,7 +162,12 @@ impl Gateway {
     async fn claim(self: Arc<Self>, entry: CallEntry, cause: Cause) {
         if let (Err(reason), Cause::Death) = (self.continue_call(entry.clone(), cause).await, cause) {
             let reason = format!("its node was lost, and {reason}");
-            let summary = CallSummary { stage: CallStage::Hangup, reason, identity: String::new(), ..entry.summary };
+            let summary = CallSummary {
+                stage: CallStage::Hangup,
+                reason,
+                identity: ParticipantIdentity::default(),
+                ..entry.summary
+            };
             self.shared.publish(CallEntry { version: next_version(entry.version), summary, record: None, ..entry });
         }
     }

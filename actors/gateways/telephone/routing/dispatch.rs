@@ -4,6 +4,7 @@ use super::numbers::{allows, covers, last_digits, lists, masked};
 use super::table::RoutingTable;
 use aws_lc_rs::digest;
 use serde::{Deserialize, Serialize};
+use starling_protocol::RoomName;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::sip_dispatch_rule::Rule;
 use starling_protocol::token::{Claims, VideoGrants};
@@ -97,7 +98,7 @@ pub(crate) fn room_and_pin(rule: &lk::SipDispatchRuleInfo) -> (&str, &str) {
 
 impl Party {
     /// The participant as LiveKit names it.
-    pub(crate) fn claims(&self, room: String, hides_number: bool) -> Claims {
+    pub(crate) fn claims(&self, room: RoomName, hides_number: bool) -> Claims {
         let mut attributes = self.attributes.clone();
         let now_s = clock::calendar().unix_ms / 1_000;
         let known = [
@@ -120,7 +121,7 @@ impl Party {
         };
 
         Claims {
-            sub: format!("sip_{identity}"),
+            sub: format!("sip_{identity}").into(),
             name: format!("Phone {}", self.shown_number(hides_number)).trim_end().into(),
             kind: "sip".into(),
             attributes,
@@ -150,7 +151,7 @@ impl Party {
         parts.retain(|part| !part.is_empty());
         parts.extend(is_random.then(|| Ids::random().sid("")));
 
-        let claims = self.claims(parts.join("_"), rule.hide_phone_number);
+        let claims = self.claims(parts.join("_").into(), rule.hide_phone_number);
         let rule_id = ("sip.ruleID".into(), rule.sip_dispatch_rule_id.clone());
         Claims {
             attributes: rule.attributes.clone().into_iter().chain(claims.attributes).chain([rule_id]).collect(),
@@ -162,10 +163,10 @@ impl Party {
     }
 
     /// A guest of the meeting page. Its identity is that of the call: numbers can be forged, and a hash would reveal them.
-    pub(crate) fn claims_of_guest(&self, room: String) -> Claims {
-        let claims = Self { attributes: BTreeMap::new(), ..self.clone() }.claims(String::new(), true);
+    pub(crate) fn claims_of_guest(&self, room: RoomName) -> Claims {
+        let claims = Self { attributes: BTreeMap::new(), ..self.clone() }.claims(RoomName::default(), true);
         Claims {
-            sub: format!("sip_{}", self.call_id),
+            sub: format!("sip_{}", self.call_id).into(),
             name: self.masked_number(),
             video: VideoGrants::of_meeting_page(room, false),
             ..claims

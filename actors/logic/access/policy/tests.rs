@@ -38,37 +38,37 @@ fn allowed(caller: &Caller, object: Object<'_>) -> Vec<Action> {
 
 #[test]
 fn host_controls_only_the_meeting_that_it_has_entered() {
-    assert_eq!(allowed(&host(Participation::Present), Object::Room("maths")), CONTROLS);
-    assert_eq!(allowed(&host(Participation::Left), Object::Room("maths")), CONTROLS);
-    assert_eq!(allowed(&host(Participation::Present), Object::Room("history")), []);
-    assert_eq!(allowed(&host(Participation::Present), Object::Room("")), []);
-    assert_eq!(allowed(&host(Participation::Removed), Object::Room("maths")), []);
+    assert_eq!(allowed(&host(Participation::Present), Object::Room(&"maths".into())), CONTROLS);
+    assert_eq!(allowed(&host(Participation::Left), Object::Room(&"maths".into())), CONTROLS);
+    assert_eq!(allowed(&host(Participation::Present), Object::Room(&"history".into())), []);
+    assert_eq!(allowed(&host(Participation::Present), Object::Room(&"".into())), []);
+    assert_eq!(allowed(&host(Participation::Removed), Object::Room(&"maths".into())), []);
     assert_eq!(allowed(&Caller::default(), Object::Any), []);
 }
 
 #[test]
 fn host_who_has_not_entered_invites_only_with_a_new_token() {
     let mut caller = host(Participation::Absent);
-    assert_eq!(allowed(&caller, Object::Room("maths")), [Action::Invite]);
+    assert_eq!(allowed(&caller, Object::Room(&"maths".into())), [Action::Invite]);
     assert!(!caller.is_host() && caller.may_prepare());
 
     caller.now_ms += 600_001;
     assert!(!caller.may_prepare());
-    assert_eq!(caller.may(Action::Invite, Object::Room("maths")), Err(Denial::NotInMeeting));
+    assert_eq!(caller.may(Action::Invite, Object::Room(&"maths".into())), Err(Denial::NotInMeeting));
 }
 
 #[test]
 fn withdrawal_of_all_links_ends_only_unused_tokens_of_hosts() {
     let withdrawn = |participation| Caller { unused_hosts_ms: NOW_MS, ..host(participation) };
     assert_eq!(withdrawn(Participation::Absent).may(Action::Join, Object::Any), Err(Denial::Revoked));
-    assert_eq!(allowed(&withdrawn(Participation::Present), Object::Room("maths")), CONTROLS);
+    assert_eq!(allowed(&withdrawn(Participation::Present), Object::Room(&"maths".into())), CONTROLS);
 }
 
 #[test]
 fn cohost_has_its_grants_only_while_the_meeting_confirms_them() {
-    assert_eq!(cohost(true).may(Action::Moderate, Object::Room("maths")), Ok(()));
-    assert!(matches!(cohost(true).may(Action::InviteHost, Object::Room("maths")), Err(Denial::Role(_))));
-    assert_eq!(allowed(&cohost(false), Object::Room("maths")), []);
+    assert_eq!(cohost(true).may(Action::Moderate, Object::Room(&"maths".into())), Ok(()));
+    assert!(matches!(cohost(true).may(Action::InviteHost, Object::Room(&"maths".into())), Err(Denial::Role(_))));
+    assert_eq!(allowed(&cohost(false), Object::Room(&"maths".into())), []);
     assert_eq!(cohost(false).may(Action::UseRoom, Object::Any), Ok(()));
 }
 
@@ -78,7 +78,7 @@ fn application_keeps_its_grants_without_a_meeting() {
     let caller = Caller { standing: None, ..holder(grants, Participation::Absent) };
     let earlier = Recording { room: "history", has_owner: true, ..Recording::default() };
 
-    assert_eq!(caller.may(Action::Administer, Object::Room("maths")), Ok(()));
+    assert_eq!(caller.may(Action::Administer, Object::Room(&"maths".into())), Ok(()));
     assert_eq!(caller.may(Action::ReadRecording, Object::Recording(earlier)), Ok(()));
     assert_eq!(host(Participation::Present).may(Action::Administer, Object::Any), Err(ONLY_APPLICATIONS));
 }

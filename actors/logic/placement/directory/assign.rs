@@ -9,13 +9,20 @@ use crate::limits::{ASSIGN_TIMEOUT, ASSIGN_TRIES_MAX, ENTRIES_MAX, TOO_LOW_MAX};
 use crate::message::{DirectoryRefusal, Message, Registration};
 use crate::standby::may_know;
 use starling_cluster_types::member::MemberId;
+use starling_protocol::RoomName;
 use starling_protocol::subroom::is_subroom;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 impl Directory {
     /// Rule 1: starts the assignment.
-    pub(super) fn assign(&mut self, context: &mut Context<'_>, room: &str, mut hints: RoomHints, waiters: Waiters) {
+    pub(super) fn assign(
+        &mut self,
+        context: &mut Context<'_>,
+        room: &RoomName,
+        mut hints: RoomHints,
+        waiters: Waiters,
+    ) {
         if is_subroom(room) {
             // A request has the limit of the whole room.
             hints.max_participants = self.entries.get(room).map_or(0, |entry| entry.participants);
@@ -45,7 +52,7 @@ impl Directory {
     }
 
     /// Sends the assignment to the next host, or fails it when no host is left.
-    fn try_next_host(&mut self, context: &mut Context<'_>, room: String, mut assignment: Assignment) {
+    fn try_next_host(&mut self, context: &mut Context<'_>, room: RoomName, mut assignment: Assignment) {
         assignment.participants = self.selector.participants(&room, &assignment.hints);
         // For a room with subrooms, a host that cannot run them is better than none.
         let preferred = self.has_subrooms(&room).then(|| self.select_host(context, &room, &assignment, true).ok());
@@ -71,7 +78,7 @@ impl Directory {
     fn select_host(
         &mut self,
         context: &Context<'_>,
-        room: &str,
+        room: &RoomName,
         assignment: &Assignment,
         needs_subrooms: bool,
     ) -> Result<MemberId, String> {
@@ -104,7 +111,11 @@ impl Directory {
     }
 
     /// Tries further hosts for the assignments that `failed` selects.
-    pub(super) fn reassign_where(&mut self, context: &mut Context<'_>, failed: impl Fn(&str, &Assignment) -> bool) {
+    pub(super) fn reassign_where(
+        &mut self,
+        context: &mut Context<'_>,
+        failed: impl Fn(&RoomName, &Assignment) -> bool,
+    ) {
         let again: Vec<_> = self.assignments.extract_if(.., |room, assignment| failed(room, assignment)).collect();
         for (room, mut assignment) in again {
             assignment.tried.insert(assignment.host.clone());
@@ -127,7 +138,7 @@ impl Directory {
         &mut self,
         context: &mut Context<'_>,
         from: &MemberId,
-        room: String,
+        room: RoomName,
         epoch: Epoch,
     ) {
         let asked = self.assignments.get(&room).filter(|asked| asked.host == *from && epoch >= asked.epoch);
@@ -163,7 +174,7 @@ impl Directory {
     }
 
     /// Rule 2: the host has recorded a higher epoch.
-    pub(crate) fn epoch_too_low(&mut self, context: &mut Context<'_>, from: &MemberId, room: &str, known: u64) {
+    pub(crate) fn epoch_too_low(&mut self, context: &mut Context<'_>, from: &MemberId, room: &RoomName, known: u64) {
         context.floors.raise(room, &known);
         let Some(assignment) = self.assignments.get_mut(room).filter(|assignment| assignment.host == *from) else {
             context.refuse(from, MessageRefusal::Unsolicited);
@@ -189,7 +200,13 @@ impl Directory {
     }
 
     /// The host cannot take the room.
-    pub(crate) fn assign_refused(&mut self, context: &mut Context<'_>, from: &MemberId, room: &str, epoch: &Epoch) {
+    pub(crate) fn assign_refused(
+        &mut self,
+        context: &mut Context<'_>,
+        from: &MemberId,
+        room: &RoomName,
+        epoch: &Epoch,
+    ) {
         let asked = |assignment: &Assignment| assignment.host == *from && assignment.epoch == *epoch;
         let Some(assignment) = self.assignments.get_mut(room).filter(|assignment| asked(assignment)) else {
             context.refuse(from, MessageRefusal::Unsolicited);
@@ -226,7 +243,7 @@ impl Directory {
     }
 
     /// Answers the locate requests that wait for this room's assignment.
-    pub(super) fn answer_waiters(&mut self, context: &mut Context<'_>, room: &str) {
+    pub(super) fn answer_waiters(&mut self, context: &mut Context<'_>, room: &RoomName) {
         let Some(entry) = self.entries.get(room) else { return };
         let located = Located { host: entry.host.clone(), epoch: entry.epoch.clone() };
         if let Some(assignment) = self.assignments.remove(room) {
@@ -234,19 +251,19 @@ impl Directory {
         }
     }
 
-    fn has_other_host(&self, context: &Context<'_>, room: &str, host: &MemberId) -> bool {
+    fn has_other_host(&self, context: &Context<'_>, room: &RoomName, host: &MemberId) -> bool {
         self.entries.get(room).is_some_and(|entry| entry.host != *host && self.is_active(context, &entry.host))
     }
 }
 
 /// An epoch above every recorded one.
-pub(super) fn next_epoch(context: &mut Context<'_>, room: &str) -> Epoch {
+pub(super) fn next_epoch(context: &mut Context<'_>, room: &RoomName) -> Epoch {
     let counter = context.floor(room).saturating_add(1);
     context.floors.raise(room, &counter);
     Epoch { counter, decider: context.me.clone() }
 }
 
-fn send_assign(context: &mut Context<'_>, room: &str, assignment: &mut Assignment) {
+fn send_assign(context: &mut Context<'_>, room: &RoomName, assignment: &mut Assignment) {
     // A host that continues a room asks other nodes for their replicas, in up to two rounds.
     let search = assignment.replica_at.as_ref().map_or(Duration::ZERO, |_| 2 * context.cluster.longest_round_trip());
     assignment.ends_at = context.now + ASSIGN_TIMEOUT + context.cluster.round_trip(&assignment.host) + search;
@@ -254,7 +271,7 @@ fn send_assign(context: &mut Context<'_>, room: &str, assignment: &mut Assignmen
     send_messages(context, room, assignment);
 }
 
-fn send_messages(context: &mut Context<'_>, room: &str, assignment: &Assignment) {
+fn send_messages(context: &mut Context<'_>, room: &RoomName, assignment: &Assignment) {
     let Assignment { epoch, participants, replica_at, .. } = assignment;
     let room = room.to_owned();
     let epoch = epoch.clone();
@@ -269,7 +286,7 @@ fn send_messages(context: &mut Context<'_>, room: &str, assignment: &Assignment)
 }
 
 /// Answers the waiting requests. If no host refused and some did not answer, the clients may retry.
-fn fail_assignment(context: &mut Context<'_>, room: String, assignment: Assignment, why: String) {
+fn fail_assignment(context: &mut Context<'_>, room: RoomName, assignment: Assignment, why: String) {
     let silent = !assignment.tried.is_empty() && !assignment.was_refused;
     let error = if silent { LocateError::Unavailable { why } } else { LocateError::NoCapacity { why } };
     if let LocateError::NoCapacity { why } = &error {
@@ -280,7 +297,7 @@ fn fail_assignment(context: &mut Context<'_>, room: String, assignment: Assignme
 
 fn report_placed(
     context: &mut Context<'_>,
-    room: &str,
+    room: &RoomName,
     before: Option<MemberId>,
     host: &MemberId,
     epoch: &Epoch,

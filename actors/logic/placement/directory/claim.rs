@@ -9,6 +9,7 @@ use crate::epoch::Epoch;
 use crate::limits::{DECISION_REPEAT, ENTRY_OVERDUE};
 use crate::message::{Message, Registration};
 use starling_cluster_types::member::MemberId;
+use starling_protocol::RoomName;
 use std::cmp::Reverse;
 
 impl Directory {
@@ -133,14 +134,14 @@ impl Directory {
         context.event(PlacementEvent::Conflict { room, winner, loser, epoch });
     }
 
-    fn abort_contested_migration(&mut self, context: &mut Context<'_>, room: &str) {
+    fn abort_contested_migration(&mut self, context: &mut Context<'_>, room: &RoomName) {
         let why = MoveRefusal::Aborted { why: "two nodes hosted the room".to_owned() };
         self.abort_migrations(context, &why, |of, _| of == room);
     }
 }
 
 /// Sends the decision that the entry represents.
-pub(super) fn send_decision(context: &mut Context<'_>, to: &MemberId, room: &str, entry: &Entry) {
+pub(super) fn send_decision(context: &mut Context<'_>, to: &MemberId, room: &RoomName, entry: &Entry) {
     let winner: MemberId = entry.host.clone();
     let epoch: Epoch = entry.epoch.clone();
     context.send(to, Message::Decision { room: room.to_owned(), winner, epoch });

@@ -11,6 +11,7 @@ use crate::epoch::{Epoch, Located, RoomHints};
 use crate::limits::{COMMIT_TIMEOUT, HOPS_MAX, MOVES_MAX, MOVES_PER_SOURCE, PREPARE_TIMEOUT, TOO_LOW_MAX};
 use crate::message::{FreezeRefusal, Message, MoveRequest, PrepareRefusal};
 use starling_cluster_types::member::MemberId;
+use starling_protocol::RoomName;
 use starling_protocol::subroom::is_subroom;
 use std::collections::BTreeMap;
 
@@ -67,7 +68,7 @@ impl Directory {
     pub(super) fn start_migration(
         &mut self,
         context: &mut Context<'_>,
-        room: &str,
+        room: &RoomName,
         wanted: Option<&MemberId>,
         cause: MoveCause,
         asker: Option<(MemberId, u64)>,
@@ -144,7 +145,7 @@ impl Directory {
     }
 
     /// The target has its replica: the source has to freeze the room.
-    pub(crate) fn prepared(&mut self, context: &mut Context<'_>, from: &MemberId, room: String, epoch: Epoch) {
+    pub(crate) fn prepared(&mut self, context: &mut Context<'_>, from: &MemberId, room: RoomName, epoch: Epoch) {
         let is_due = |migration: &&mut Migration| {
             migration.to == *from
                 && migration.epoch == epoch
@@ -177,7 +178,7 @@ impl Directory {
         &mut self,
         context: &mut Context<'_>,
         from: &MemberId,
-        room: &str,
+        room: &RoomName,
         epoch: &Epoch,
         why: PrepareRefusal,
     ) {
@@ -212,7 +213,7 @@ impl Directory {
     }
 
     /// The target has every change. This is the only point at which a room moves.
-    pub(crate) fn synced(&mut self, context: &mut Context<'_>, from: &MemberId, room: &str, epoch: &Epoch) {
+    pub(crate) fn synced(&mut self, context: &mut Context<'_>, from: &MemberId, room: &RoomName, epoch: &Epoch) {
         let is_due = |migration: &&Migration| {
             migration.from == *from && migration.epoch == *epoch && migration.stage == Stage::Freezing
         };
@@ -271,7 +272,7 @@ impl Directory {
         &mut self,
         context: &mut Context<'_>,
         from: &MemberId,
-        room: &str,
+        room: &RoomName,
         epoch: &Epoch,
         why: FreezeRefusal,
     ) {
@@ -289,7 +290,7 @@ impl Directory {
         &mut self,
         context: &mut Context<'_>,
         why: &MoveRefusal,
-        fails: impl Fn(&str, &Migration) -> bool,
+        fails: impl Fn(&RoomName, &Migration) -> bool,
     ) {
         let ended: Vec<_> = self.migrations.extract_if(.., |room, migration| fails(room, migration)).collect();
         for (room, Migration { from, to, epoch, asker, .. }) in ended {
@@ -379,7 +380,7 @@ impl Directory {
     }
 }
 
-fn send_prepare(context: &mut Context<'_>, room: &str, migration: &Migration) {
+fn send_prepare(context: &mut Context<'_>, room: &RoomName, migration: &Migration) {
     let epoch = migration.epoch.clone();
     let from = migration.from.clone();
     context.send(&migration.to, Message::Prepare { room: room.to_owned(), epoch, from });
@@ -389,7 +390,7 @@ fn aborted(why: &str) -> MoveRefusal {
     MoveRefusal::Aborted { why: why.to_owned() }
 }
 
-fn answer(context: &mut Context<'_>, room: &str, asker: (MemberId, u64), result: Result<Located, MoveRefusal>) {
+fn answer(context: &mut Context<'_>, room: &RoomName, asker: (MemberId, u64), result: Result<Located, MoveRefusal>) {
     let (asker, request) = asker;
     context.send(&asker, Message::MoveAnswer { request, room: room.to_owned(), result });
 }

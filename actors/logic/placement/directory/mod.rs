@@ -25,6 +25,7 @@ use crate::membership::Change;
 use crate::message::{DirectoryRefusal, Locate, Message};
 use crate::snapshot::{DirectoryEntry, MovingRoom};
 use starling_cluster_types::member::MemberId;
+use starling_protocol::RoomName;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
@@ -34,16 +35,16 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 /// This node's part of the directory. It is soft state, rebuilt from the registrations of hosts.
 #[derive(Debug)]
 pub(super) struct Directory {
-    entries: BTreeMap<String, Entry>,
-    assignments: BTreeMap<String, Assignment>,
+    entries: BTreeMap<RoomName, Entry>,
+    assignments: BTreeMap<RoomName, Assignment>,
     settling: Settling,
     /// Requests that wait for the end of the settle window, or of the recovery after a stall.
     waiting_for_settle: Waiters,
     probes: BTreeMap<MemberId, PendingProbe>,
     /// Hosts that did not answer a probe, and the time until which they count as failed.
     failed: BTreeMap<MemberId, Instant>,
-    migrations: BTreeMap<String, Migration>,
-    orphans: BTreeMap<String, Orphan>,
+    migrations: BTreeMap<RoomName, Migration>,
+    orphans: BTreeMap<RoomName, Orphan>,
     /// The last epoch under which a new subroom found no host. Such epochs do not show that it has run.
     unplaced: LruMap<u64>,
     rebalance: Rebalance,
@@ -92,7 +93,7 @@ impl Directory {
     }
 
     pub(super) fn snapshot(&self) -> Vec<DirectoryEntry> {
-        let entry = |(room, entry): (&String, &Entry)| DirectoryEntry {
+        let entry = |(room, entry): (&RoomName, &Entry)| DirectoryEntry {
             room: room.clone(),
             host: entry.host.clone(),
             epoch: entry.epoch.clone(),
@@ -103,7 +104,7 @@ impl Directory {
     }
 
     pub(super) fn migrations(&self) -> Vec<MovingRoom> {
-        let migration = |(room, migration): (&String, &Migration)| MovingRoom {
+        let migration = |(room, migration): (&RoomName, &Migration)| MovingRoom {
             room: room.clone(),
             from: migration.from.clone(),
             to: migration.to.clone(),
@@ -126,7 +127,7 @@ impl Directory {
         self.failed.retain(|member, _| context.cluster.is_alive(member));
         self.selector.cluster_changed(context.cluster);
 
-        let gone = |room: &String| !context.is_directory_of(room);
+        let gone = |room: &RoomName| !context.is_directory_of(room);
         // Requests for names that moved to other directory nodes, or that waited for the probe of a lost host. Each is
         // handled again like a new one.
         let mut homeless = Waiters::new();
@@ -176,7 +177,13 @@ impl Directory {
     }
 
     /// Rule 6: the host does not serve the room under this epoch or any lower one.
-    pub(super) fn unregister_room(&mut self, context: &mut Context<'_>, from: &MemberId, room: &str, epoch: &Epoch) {
+    pub(super) fn unregister_room(
+        &mut self,
+        context: &mut Context<'_>,
+        from: &MemberId,
+        room: &RoomName,
+        epoch: &Epoch,
+    ) {
         context.floors.raise(room, &epoch.counter);
         if self.entries.get(room).is_some_and(|entry| entry.host == *from && entry.epoch <= *epoch) {
             self.entries.remove(room);

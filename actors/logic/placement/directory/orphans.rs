@@ -10,6 +10,7 @@ use crate::epoch::{Epoch, RoomHints};
 use crate::limits::{ORPHAN_BACKOFF, ORPHAN_EXPIRY, ORPHANS_MAX};
 use crate::message::Message;
 use starling_cluster_types::member::MemberId;
+use starling_protocol::RoomName;
 use starling_protocol::subroom::is_subroom;
 
 impl Directory {
@@ -19,7 +20,7 @@ impl Directory {
         &mut self,
         context: &mut Context<'_>,
         from: &MemberId,
-        room: String,
+        room: RoomName,
         epoch: Epoch,
         host: MemberId,
     ) {
@@ -69,7 +70,7 @@ impl Directory {
         &mut self,
         context: &mut Context<'_>,
         replica_node: &MemberId,
-        room: &str,
+        room: &RoomName,
         orphan: &Epoch,
         host: &MemberId,
     ) -> bool {
@@ -92,7 +93,12 @@ impl Directory {
     /// the host. It then computes the lost host's standby, which may detect the loss only seconds later. Without that
     /// node the room would start empty. If a room has run before and no such node lives, the result is this node: a host that is
     /// given any node asks all of them for replicas.
-    pub(super) fn find_replica_node(&self, context: &Context<'_>, room: &str, waiters: &Waiters) -> Option<MemberId> {
+    pub(super) fn find_replica_node(
+        &self,
+        context: &Context<'_>,
+        room: &RoomName,
+        waiters: &Waiters,
+    ) -> Option<MemberId> {
         let reported = self.orphans.get(room).map(|orphan| &orphan.replica_node);
         let entry = self.entries.get(room);
         let registered = entry
@@ -112,7 +118,7 @@ impl Directory {
         replica_node.or_else(|| has_run.then(|| context.me.clone()))
     }
 
-    pub(super) fn is_orphan(&self, room: &str) -> bool {
+    pub(super) fn is_orphan(&self, room: &RoomName) -> bool {
         self.orphans.contains_key(room)
     }
 
@@ -121,14 +127,14 @@ impl Directory {
         let now = context.now;
         self.orphans.retain(|room, orphan| now < orphan.until && may_place(context, room, &orphan.host));
         let due = self.orphans.iter().filter(|(_, orphan)| orphan.retry_at <= now);
-        let rooms: Vec<String> = due.map(|(room, _)| room.clone()).collect();
+        let rooms: Vec<RoomName> = due.map(|(room, _)| room.clone()).collect();
         for room in rooms {
             self.place_orphan(context, &room);
         }
     }
 
     /// Places the room unless its host is alive. A living host registers within the settle window.
-    fn place_orphan(&mut self, context: &mut Context<'_>, room: &str) {
+    fn place_orphan(&mut self, context: &mut Context<'_>, room: &RoomName) {
         let Some(orphan) = self.orphans.get(room) else { return };
         if !context.is_directory_of(room) {
             return;
@@ -157,13 +163,13 @@ impl Directory {
             orphan.retry_at = context.now + ORPHAN_BACKOFF;
         }
 
-        let waiters: Waiters = self.waiting_for_settle.extract_if(.., |_, locate| locate.room == room).collect();
+        let waiters: Waiters = self.waiting_for_settle.extract_if(.., |_, locate| locate.room == *room).collect();
         let hints = waiters.values().next().map_or(RoomHints::default(), |locate| locate.hints.clone());
         self.assign(context, room, hints, waiters);
     }
 }
 
 /// Whether this node is the room's directory node, or becomes it once it has detected the loss of the host too.
-fn may_place(context: &Context<'_>, room: &str, lost: &MemberId) -> bool {
+fn may_place(context: &Context<'_>, room: &RoomName, lost: &MemberId) -> bool {
     context.is_directory_of(room) || context.cluster.directory_and_successor(room) == [Some(lost), Some(context.me)]
 }

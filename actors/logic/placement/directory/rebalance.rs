@@ -11,6 +11,7 @@ use crate::effect::MoveCause;
 use crate::host_selector::HostSelector;
 use crate::limits::{REBALANCE_AFTER, REBALANCE_COOLDOWN, REBALANCE_INTERVAL, SMALL_SUBROOM};
 use starling_cluster_types::member::{Member, MemberId};
+use starling_protocol::RoomName;
 use starling_protocol::subroom::is_subroom;
 use std::collections::BTreeMap;
 use std::time::Instant;
@@ -79,7 +80,7 @@ impl Directory {
     }
 
     /// Starts a migration. If that fails, the room rests again.
-    pub(super) fn move_for_balance(&mut self, context: &mut Context<'_>, room: &str, target: &MemberId) {
+    pub(super) fn move_for_balance(&mut self, context: &mut Context<'_>, room: &RoomName, target: &MemberId) {
         self.rebalance.retry_at = Some(context.now + REBALANCE_INTERVAL);
         if self.start_migration(context, room, Some(target), MoveCause::Balance, None).is_err()
             && let Some(entry) = self.entries.get_mut(room)
@@ -89,7 +90,7 @@ impl Directory {
     }
 
     /// Starts the rest of a pinned room again. A new entry rests anyway, so a new directory node needs no earlier message.
-    pub(crate) fn postpone_rebalance(&mut self, context: &Context<'_>, from: &MemberId, room: &str) {
+    pub(crate) fn postpone_rebalance(&mut self, context: &Context<'_>, from: &MemberId, room: &RoomName) {
         if let Some(entry) = self.entries.get_mut(room).filter(|entry| entry.host == *from) {
             entry.since = context.now;
         }
@@ -98,7 +99,7 @@ impl Directory {
     /// Selects the largest rested room of the source that closes at most half of the difference: several directory
     /// nodes may start a move at the same time. A subroom may close all of it: subrooms are large, and those of a room have
     /// one directory node.
-    fn select_room(&self, context: &Context<'_>, extremes: &Extremes) -> Option<String> {
+    fn select_room(&self, context: &Context<'_>, extremes: &Extremes) -> Option<RoomName> {
         if self
             .migrations
             .values()
@@ -121,7 +122,7 @@ impl Directory {
         });
 
         // The amount by which the move of such a room reduces the difference.
-        let step = |room: &str, participants: u32| {
+        let step = |room: &RoomName, participants: u32| {
             let cost = Cost::of_room(room, participants.max(1)).plus(Cost::IDLE_ROOM);
             cost.utilisation(&from) + cost.utilisation(&to)
         };

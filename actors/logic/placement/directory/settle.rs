@@ -6,6 +6,7 @@ use crate::limits::{SETTLE_CHANGES_MAX, SETTLE_WINDOW};
 use crate::membership::Change;
 use crate::message::Locate;
 use starling_cluster_types::member::MemberId;
+use starling_protocol::RoomName;
 use starling_protocol::subroom::is_subroom;
 use std::time::Instant;
 
@@ -46,7 +47,7 @@ impl Settling {
     }
 
     /// Like [`Self::is_open`], with the window for subrooms if the name is that of one.
-    pub(super) fn is_open_for(&self, room: &str, now: Instant) -> bool {
+    pub(super) fn is_open_for(&self, room: &RoomName, now: Instant) -> bool {
         self.is_open(now) || self.is_for_subroom(room, now)
     }
 
@@ -62,7 +63,7 @@ impl Settling {
             || self.earlier.iter().any(|(change, until)| now < *until && is_concerned(change))
     }
 
-    fn is_for_subroom(&self, room: &str, now: Instant) -> bool {
+    fn is_for_subroom(&self, room: &RoomName, now: Instant) -> bool {
         self.subrooms_until.is_some_and(|until| now < until) && is_subroom(room)
     }
 

@@ -6,17 +6,19 @@ use crate::directory::Directory;
 use crate::directory::records::Entry;
 use crate::limits::{REBALANCE_COOLDOWN, SMALL_SUBROOM};
 use starling_cluster_types::member::{Member, MemberId};
+use starling_protocol::RoomName;
 use starling_protocol::subroom::{self, ID_PREFIX, root_of};
 
 impl Directory {
     /// Whether this node has an entry of a subroom of the room.
-    pub(super) fn has_subrooms(&self, root: &str) -> bool {
+    pub(super) fn has_subrooms(&self, root: &RoomName) -> bool {
         self.subrooms(root).next().is_some()
     }
 
-    fn subrooms<'a>(&'a self, root: &'a str) -> impl Iterator<Item = (&'a String, &'a Entry)> {
+    fn subrooms<'a>(&'a self, root: &'a RoomName) -> impl Iterator<Item = (&'a RoomName, &'a Entry)> {
         let prefix = subroom::name(root, ID_PREFIX);
-        let similar = self.entries.range(prefix.clone()..).take_while(move |(name, _)| name.starts_with(&prefix));
+        let similar =
+            self.entries.range(prefix.clone()..).take_while(move |(name, _)| name.starts_with(prefix.as_str()));
         similar.filter(move |(name, _)| root_of(name) == Some(root))
     }
 
@@ -33,12 +35,12 @@ impl Directory {
     }
 
     /// The least loaded member in the subroom's region that hosts another part of the room; `None` if the subroom's host does.
-    fn gathering_node(&self, context: &Context<'_>, room: &str, entry: &Entry) -> Option<MemberId> {
-        let root = root_of(room)?;
-        let parts = || self.subrooms(root).chain(self.entries.get_key_value(root));
+    fn gathering_node(&self, context: &Context<'_>, room: &RoomName, entry: &Entry) -> Option<MemberId> {
+        let root = room.root()?;
+        let parts = || self.subrooms(&root).chain(self.entries.get_key_value(&root));
 
         // Without the root's entry, the subroom could move away from the root.
-        if !self.entries.contains_key(root) || parts().any(|(name, _)| self.migrations.contains_key(name)) {
+        if !self.entries.contains_key(&root) || parts().any(|(name, _)| self.migrations.contains_key(name)) {
             return None;
         }
 

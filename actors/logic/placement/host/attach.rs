@@ -6,20 +6,21 @@ use crate::epoch::Epoch;
 use crate::host::{Host, Hosted, Phase, StartOptions};
 use crate::limits::{ATTACHES_MAX, OUT_OF_SERVICE_WAIT};
 use crate::message::Message;
+use starling_protocol::RoomName;
 use std::time::Instant;
 
 /// A session that waits for the end of the recovery, and until `until`.
 #[derive(Debug)]
 pub(super) struct DelayedAttach {
     request: u64,
-    room: String,
+    room: RoomName,
     epoch: Option<Epoch>,
     until: Instant,
 }
 
 impl Host {
     /// Rules 5 and 6: a session enters a room, possibly with a later epoch than this host has recorded.
-    pub(crate) fn attach(&mut self, context: &mut Context<'_>, request: u64, room: String, epoch: Option<Epoch>) {
+    pub(crate) fn attach(&mut self, context: &mut Context<'_>, request: u64, room: RoomName, epoch: Option<Epoch>) {
         let is_out_of_service = context.cluster.own_metadata().is_some_and(|own| own.health.is_out_of_service);
         if (is_out_of_service || self.is_link_in_doubt) && self.rooms.contains_key(&room) {
             let until = context.now + OUT_OF_SERVICE_WAIT;
@@ -28,7 +29,7 @@ impl Host {
         self.attach_now(context, request, room, epoch);
     }
 
-    fn attach_now(&mut self, context: &mut Context<'_>, request: u64, room: String, epoch: Option<Epoch>) {
+    fn attach_now(&mut self, context: &mut Context<'_>, request: u64, room: RoomName, epoch: Option<Epoch>) {
         if self.delay_if_frozen(context, &room, request) {
             return;
         }

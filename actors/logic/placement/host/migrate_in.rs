@@ -8,6 +8,7 @@ use crate::host::Host;
 use crate::limits::{OFFER_EXPIRY, PREPARED_MAX};
 use crate::message::{Message, PrepareRefusal};
 use starling_cluster_types::member::MemberId;
+use starling_protocol::RoomName;
 use std::time::Instant;
 
 /// A replica of a room that runs at another node.
@@ -34,7 +35,7 @@ impl Host {
         &mut self,
         context: &mut Context<'_>,
         from: &MemberId,
-        room: String,
+        room: RoomName,
         epoch: Epoch,
         source: MemberId,
     ) {
@@ -67,7 +68,7 @@ impl Host {
     fn why_not_prepare(
         &self,
         context: &mut Context<'_>,
-        room: &str,
+        room: &RoomName,
         epoch: &Epoch,
         source: &MemberId,
     ) -> Option<PrepareRefusal> {
@@ -89,7 +90,7 @@ impl Host {
     }
 
     /// The replica exists and receives changes from the source.
-    pub(crate) fn prepared(&mut self, context: &mut Context<'_>, room: String, epoch: Epoch) {
+    pub(crate) fn prepared(&mut self, context: &mut Context<'_>, room: RoomName, epoch: Epoch) {
         let Some(prepared) = self.prepared.get_mut(&room).filter(|prepared| prepared.epoch == epoch) else { return };
         prepared.is_ready = true;
         let directory_node = epoch.decider.clone();
@@ -100,7 +101,7 @@ impl Host {
     pub(crate) fn prepare_refused(
         &mut self,
         context: &mut Context<'_>,
-        room: String,
+        room: RoomName,
         epoch: Epoch,
         why: PrepareRefusal,
     ) {
@@ -111,12 +112,12 @@ impl Host {
         }
     }
 
-    pub(super) fn is_prepared(&self, room: &str, epoch: &Epoch) -> bool {
+    pub(super) fn is_prepared(&self, room: &RoomName, epoch: &Epoch) -> bool {
         self.prepared.get(room).is_some_and(|prepared| prepared.is_ready && prepared.epoch == *epoch)
     }
 
     /// Whether this node has prepared a migration from `node`.
-    pub(super) fn is_source(&self, node: &MemberId, room: &str, epoch: &Epoch) -> bool {
+    pub(super) fn is_source(&self, node: &MemberId, room: &RoomName, epoch: &Epoch) -> bool {
         self.is_prepared(room, epoch) && self.prepared.get(room).is_some_and(|prepared| prepared.source == *node)
     }
 
@@ -124,7 +125,7 @@ impl Host {
     pub(super) fn start_or_serve(
         &mut self,
         context: &mut Context<'_>,
-        room: String,
+        room: RoomName,
         epoch: Epoch,
         replica_at: Option<MemberId>,
     ) {
@@ -155,7 +156,7 @@ impl Host {
     pub(super) fn drop_prepared_if(
         &mut self,
         context: &mut Context<'_>,
-        room: &str,
+        room: &RoomName,
         is_meant: impl Fn(&Epoch) -> bool,
     ) {
         if self.prepared.get(room).is_some_and(|prepared| is_meant(&prepared.epoch))

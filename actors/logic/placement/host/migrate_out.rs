@@ -9,6 +9,7 @@ use crate::host_selector::HostSelector;
 use crate::limits::{ATTACHES_MAX, FROZEN_MAX, FROZEN_ROOMS_MAX, OFFER_EXPIRY};
 use crate::message::{FreezeRefusal, Message, MoveRequest};
 use starling_cluster_types::member::MemberId;
+use starling_protocol::RoomName;
 use std::time::Instant;
 
 /// The request number of a move that a draining host requests by itself. Operators' numbers count up from 1.
@@ -45,7 +46,7 @@ impl Host {
         &mut self,
         context: &mut Context<'_>,
         from: &MemberId,
-        room: String,
+        room: RoomName,
         epoch: Epoch,
         to: MemberId,
     ) {
@@ -81,7 +82,7 @@ impl Host {
 
     /// Keeps a room with subrooms from a target that cannot run them. A draining host then names a target itself, because a
     /// directory node of an earlier version could select the wrong ones for ever.
-    fn refuse_target(&self, context: &mut Context<'_>, directory_node: &MemberId, room: String, epoch: Epoch) {
+    fn refuse_target(&self, context: &mut Context<'_>, directory_node: &MemberId, room: RoomName, epoch: Epoch) {
         let cluster = context.cluster;
         let me = context.me;
         let is_readable = cluster.runs_subrooms(directory_node);
@@ -103,7 +104,13 @@ impl Host {
         }
     }
 
-    fn why_not_freeze(&self, context: &Context<'_>, room: &str, epoch: &Epoch, to: &MemberId) -> Option<FreezeRefusal> {
+    fn why_not_freeze(
+        &self,
+        context: &Context<'_>,
+        room: &RoomName,
+        epoch: &Epoch,
+        to: &MemberId,
+    ) -> Option<FreezeRefusal> {
         let runs = self.rooms.get(room).is_some_and(|hosted| matches!(hosted.phase, Phase::Running));
         if !runs || to == context.me {
             return Some(FreezeRefusal::NotRunning);
@@ -124,7 +131,7 @@ impl Host {
     }
 
     /// The target has every change. The directory node may commit as long as the room stays frozen.
-    pub(crate) fn synced(&mut self, context: &mut Context<'_>, room: String, epoch: Epoch) {
+    pub(crate) fn synced(&mut self, context: &mut Context<'_>, room: RoomName, epoch: Epoch) {
         let Some(hand) = self.outgoing.get_mut(&room).filter(|hand| hand.epoch == epoch) else { return };
         let Some(frozen) = hand.frozen.as_mut() else { return };
         if context.now >= hand.until {
@@ -136,14 +143,14 @@ impl Host {
     }
 
     /// The room's actor could not send the remaining changes.
-    pub(crate) fn freeze_failed(&mut self, context: &mut Context<'_>, room: &str, epoch: &Epoch) {
+    pub(crate) fn freeze_failed(&mut self, context: &mut Context<'_>, room: &RoomName, epoch: &Epoch) {
         if self.outgoing.get(room).is_some_and(|hand| hand.epoch == *epoch) {
             self.cancel_migration(context, room, FreezeRefusal::Failed);
         }
     }
 
     /// The room stays here, and the directory node is informed.
-    pub(super) fn cancel_migration(&mut self, context: &mut Context<'_>, room: &str, why: FreezeRefusal) {
+    pub(super) fn cancel_migration(&mut self, context: &mut Context<'_>, room: &RoomName, why: FreezeRefusal) {
         let Some(hand) = self.outgoing.get(room).filter(|hand| hand.frozen.is_some()) else { return };
         let epoch = hand.epoch.clone();
         self.thaw(context, room);
@@ -152,7 +159,7 @@ impl Host {
     }
 
     /// The directory node cancelled the migration. Source and target continue as before.
-    pub(crate) fn aborted(&mut self, context: &mut Context<'_>, from: &MemberId, room: &str, epoch: &Epoch) {
+    pub(crate) fn aborted(&mut self, context: &mut Context<'_>, from: &MemberId, room: &RoomName, epoch: &Epoch) {
         if !self.is_valid_decider(context, from, epoch) {
             return;
         }
@@ -165,7 +172,7 @@ impl Host {
     }
 
     /// The target serves the room. This replaces the directory node's decision if that is lost.
-    pub(crate) fn migrated(&mut self, context: &mut Context<'_>, from: &MemberId, room: String, epoch: Epoch) {
+    pub(crate) fn migrated(&mut self, context: &mut Context<'_>, from: &MemberId, room: RoomName, epoch: Epoch) {
         self.redirects.set_unconfirmed(&room, from, &epoch, false);
         let offered = self.outgoing.get(&room).is_some_and(|hand| hand.to == *from && hand.epoch == epoch);
         let is_greater = self.served.get(&room).is_none_or(|served| epoch > *served);
@@ -181,7 +188,7 @@ impl Host {
         let now = context.now;
         self.outgoing.retain(|_, hand| hand.frozen.is_some() || now < hand.until);
         let overdue = self.outgoing.iter().filter(|(_, hand)| hand.until <= now);
-        let overdue: Vec<String> = overdue.map(|(room, _)| room.clone()).collect();
+        let overdue: Vec<RoomName> = overdue.map(|(room, _)| room.clone()).collect();
         for room in overdue {
             self.cancel_migration(context, &room, FreezeRefusal::TooLate);
         }
@@ -192,7 +199,7 @@ impl Host {
     }
 
     /// Queues a session at a frozen room until the outcome; returns whether it did.
-    pub(super) fn delay_if_frozen(&mut self, context: &mut Context<'_>, room: &str, request: u64) -> bool {
+    pub(super) fn delay_if_frozen(&mut self, context: &mut Context<'_>, room: &RoomName, request: u64) -> bool {
         let Some(frozen) = self.outgoing.get_mut(room).and_then(|hand| hand.frozen.as_mut()) else { return false };
         if frozen.attaches.len() < ATTACHES_MAX {
             frozen.attaches.push(request);
@@ -204,7 +211,7 @@ impl Host {
     }
 
     /// The room has left this node: ends its migration and answers the waiting sessions.
-    pub(super) fn end_outgoing(&mut self, context: &mut Context<'_>, room: &str, why: &AttachRefusal) {
+    pub(super) fn end_outgoing(&mut self, context: &mut Context<'_>, room: &RoomName, why: &AttachRefusal) {
         let frozen = self.outgoing.remove(room).and_then(|hand| hand.frozen).unwrap_or_default();
         for request in frozen.attaches {
             context.effects.push(Effect::Attached { request, result: Err(why.clone()) });
@@ -212,7 +219,7 @@ impl Host {
     }
 
     /// Thaws the room. The migration stays recorded, because the target's [`Message::Migrated`] may be on its way.
-    fn thaw(&mut self, context: &mut Context<'_>, room: &str) {
+    fn thaw(&mut self, context: &mut Context<'_>, room: &RoomName) {
         let Some(hand) = self.outgoing.get_mut(room) else { return };
         let Some(frozen) = hand.frozen.take() else { return };
         hand.until = context.now + OFFER_EXPIRY;

@@ -21,22 +21,23 @@ use crate::message::{FreezeRefusal, Message, Registration};
 use crate::redirects::Redirects;
 use crate::snapshot::HostedRoom;
 use starling_cluster_types::member::MemberId;
+use starling_protocol::RoomName;
 use std::collections::BTreeMap;
 use std::time::Instant;
 
 /// The rooms of this node.
 #[derive(Debug)]
 pub(super) struct Host {
-    rooms: BTreeMap<String, Hosted>,
+    rooms: BTreeMap<RoomName, Hosted>,
     redirects: Redirects,
     /// Rooms that migrate to another node, or that recently failed to.
-    outgoing: BTreeMap<String, Outgoing>,
+    outgoing: BTreeMap<RoomName, Outgoing>,
     /// Sessions that wait for the end of the recovery after a stall.
     delayed_attaches: Vec<DelayedAttach>,
     /// Replicas for migrations to this node.
-    prepared: BTreeMap<String, Prepared>,
+    prepared: BTreeMap<RoomName, Prepared>,
     /// Rooms that recently migrated to this node.
-    arrivals: BTreeMap<String, Arrival>,
+    arrivals: BTreeMap<RoomName, Arrival>,
     /// Greatest epoch per room that this host served, or under which it lost the room to another host. It never
     /// decreases (rule 2), even if the room ended meanwhile: state with the key (room, epoch) must not be created
     /// twice.
@@ -115,7 +116,7 @@ impl Host {
     }
 
     pub(super) fn snapshot(&self) -> Vec<HostedRoom> {
-        let hosted = |(room, hosted): (&String, &Hosted)| HostedRoom {
+        let hosted = |(room, hosted): (&RoomName, &Hosted)| HostedRoom {
             room: room.clone(),
             epoch: hosted.epoch.clone(),
             participants: hosted.participants,
@@ -148,7 +149,7 @@ impl Host {
         &mut self,
         context: &mut Context<'_>,
         from: &MemberId,
-        room: String,
+        room: RoomName,
         epoch: Epoch,
         participants: u32,
         replica_at: Option<MemberId>,
@@ -206,7 +207,7 @@ impl Host {
         &mut self,
         context: &mut Context<'_>,
         from: &MemberId,
-        room: String,
+        room: RoomName,
         winner: MemberId,
         epoch: Epoch,
     ) {
@@ -258,12 +259,12 @@ impl Host {
         }
     }
 
-    pub(super) fn unconfirmed(&self, now: Instant) -> impl Iterator<Item = (&String, &MemberId)> {
+    pub(super) fn unconfirmed(&self, now: Instant) -> impl Iterator<Item = (&RoomName, &MemberId)> {
         self.redirects.unconfirmed(now)
     }
 
     /// The room continues at another node.
-    fn retire(&mut self, context: &mut Context<'_>, room: String, winner: MemberId, epoch: Epoch) {
+    fn retire(&mut self, context: &mut Context<'_>, room: RoomName, winner: MemberId, epoch: Epoch) {
         self.served.raise(&room, &epoch);
         context.floors.raise(&room, &epoch.counter);
         self.redirects.insert(&room, winner.clone(), epoch.clone(), context.now);
@@ -283,7 +284,7 @@ impl Host {
         self.answer_delayed_attaches(context);
     }
 
-    pub(super) fn room_started(&mut self, context: &mut Context<'_>, room: &str) {
+    pub(super) fn room_started(&mut self, context: &mut Context<'_>, room: &RoomName) {
         let Some(hosted) = self.rooms.get_mut(room) else { return };
         let Phase::Starting { assigned, attaches } = std::mem::replace(&mut hosted.phase, Phase::Running) else {
             return;
@@ -298,7 +299,7 @@ impl Host {
     }
 
     /// The room's actor did not start. Its directory node assigns the room to another host.
-    pub(super) fn room_refused(&mut self, context: &mut Context<'_>, room: &str) {
+    pub(super) fn room_refused(&mut self, context: &mut Context<'_>, room: &RoomName) {
         if !self.rooms.get(room).is_some_and(|hosted| matches!(hosted.phase, Phase::Starting { .. })) {
             return;
         }
@@ -316,14 +317,14 @@ impl Host {
         context.send_to_directory(room, Message::Unregister { room: room.to_owned(), epoch: hosted.epoch });
     }
 
-    pub(super) fn set_load(&mut self, context: &Context<'_>, room: &str, participants: u32, is_pinned: bool) {
+    pub(super) fn set_load(&mut self, context: &Context<'_>, room: &RoomName, participants: u32, is_pinned: bool) {
         if let Some(hosted) = self.rooms.get_mut(room) {
             hosted.participants = participants;
             hosted.pin_at = is_pinned.then(|| hosted.pin_at.unwrap_or(context.now));
         }
     }
 
-    pub(super) fn set_has_subrooms(&mut self, context: &Context<'_>, room: &str, has_subrooms: bool) {
+    pub(super) fn set_has_subrooms(&mut self, context: &Context<'_>, room: &RoomName, has_subrooms: bool) {
         if let Some(hosted) = self.rooms.get_mut(room) {
             hosted.has_subrooms = has_subrooms;
             hosted.standby = context.cluster.standby(room, context.me, has_subrooms);
@@ -331,7 +332,7 @@ impl Host {
     }
 
     /// Unregisters a room that has ended. A room that is starting stays: the end is that of its former actor.
-    pub(super) fn room_ended(&mut self, context: &mut Context<'_>, room: &str) {
+    pub(super) fn room_ended(&mut self, context: &mut Context<'_>, room: &RoomName) {
         if !self.rooms.get(room).is_some_and(|hosted| matches!(hosted.phase, Phase::Running)) {
             return;
         }
@@ -383,7 +384,7 @@ impl Host {
         self.notify_sources(context);
     }
 
-    fn start(&mut self, context: &mut Context<'_>, room: String, epoch: Epoch, options: StartOptions) {
+    fn start(&mut self, context: &mut Context<'_>, room: RoomName, epoch: Epoch, options: StartOptions) {
         let StartOptions { assigned, attaches, replica_at } = options;
         self.redirects.remove(&room);
         self.served.raise(&room, &epoch);
@@ -412,7 +413,7 @@ impl Host {
     }
 
     /// Cancels the migration of a room that has received a greater epoch.
-    fn cancel_if_overtaken(&mut self, context: &mut Context<'_>, room: &str) {
+    fn cancel_if_overtaken(&mut self, context: &mut Context<'_>, room: &RoomName) {
         let overtaken = self.outgoing.get(room).is_some_and(|hand| self.served.get(room) > Some(hand.epoch()));
         if overtaken {
             self.cancel_migration(context, room, FreezeRefusal::TooLate);
@@ -452,19 +453,19 @@ impl Host {
     }
 
     /// Rule 2: the epoch must be above every epoch served here, and not below any recorded one.
-    fn accepts_epoch(&self, context: &Context<'_>, room: &str, epoch: &Epoch) -> bool {
+    fn accepts_epoch(&self, context: &Context<'_>, room: &RoomName, epoch: &Epoch) -> bool {
         self.served.get(room).is_none_or(|served| epoch > served) && epoch.counter >= context.floor(room)
     }
 
     /// The greatest recorded epoch of the room. Of epochs that were not served here only the counter is recorded, so
     /// this node stands in as the decider.
-    fn highest_epoch(&self, context: &Context<'_>, room: &str) -> Epoch {
+    fn highest_epoch(&self, context: &Context<'_>, room: &RoomName) -> Epoch {
         let floor = Epoch { counter: context.floor(room), decider: context.me.clone() };
         self.served.get(room).map_or(floor.clone(), |served| floor.max(served.clone()))
     }
 
     /// Rule 6: sends the current state to a directory node with an outdated entry, which corrects or drops it.
-    fn correct_directory(&self, context: &mut Context<'_>, directory_node: &MemberId, room: String) {
+    fn correct_directory(&self, context: &mut Context<'_>, directory_node: &MemberId, room: RoomName) {
         let message = match self.rooms.get(&room) {
             Some(hosted) => Message::Register { rooms: vec![registration(context, &room, hosted)] },
             None => Message::Unregister { epoch: self.highest_epoch(context, &room), room },
@@ -473,7 +474,13 @@ impl Host {
     }
 }
 
-fn raise_epoch(context: &mut Context<'_>, served: &mut LruMap<Epoch>, room: &str, hosted: &mut Hosted, epoch: Epoch) {
+fn raise_epoch(
+    context: &mut Context<'_>,
+    served: &mut LruMap<Epoch>,
+    room: &RoomName,
+    hosted: &mut Hosted,
+    epoch: Epoch,
+) {
     debug_assert!(epoch > hosted.epoch, "hosts never lower an epoch");
     served.raise(room, &epoch);
     context.floors.raise(room, &epoch.counter);
@@ -481,7 +488,7 @@ fn raise_epoch(context: &mut Context<'_>, served: &mut LruMap<Epoch>, room: &str
     context.effects.push(Effect::AdoptEpoch { room: room.to_owned(), epoch });
 }
 
-fn registration(context: &Context<'_>, room: &str, hosted: &Hosted) -> Registration {
+fn registration(context: &Context<'_>, room: &RoomName, hosted: &Hosted) -> Registration {
     let Hosted { epoch, participants, standby, .. } = hosted;
     // After a stall the counted participants may have resumed at another host.
     let participants = if context.is_recovering { 0 } else { *participants };

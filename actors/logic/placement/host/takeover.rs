@@ -8,6 +8,7 @@ use crate::host::Host;
 use crate::limits::TAKEOVER_NOTICE_PERIOD;
 use crate::message::Message;
 use starling_cluster_types::member::MemberId;
+use starling_protocol::RoomName;
 use std::time::Instant;
 
 /// The former host of a room, which may still serve it.
@@ -22,7 +23,7 @@ pub(super) struct Takeover {
 
 impl Host {
     /// The assignment of this epoch has replaced an unresponsive host.
-    pub(crate) fn replaces(&mut self, room: &str, epoch: Epoch, from: MemberId) {
+    pub(crate) fn replaces(&mut self, room: &RoomName, epoch: Epoch, from: MemberId) {
         if let Some(hosted) = self.rooms.get_mut(room).filter(|hosted| hosted.epoch == epoch) {
             // A repeated assignment changes nothing.
             hosted.takeover.take_if(|known| known.epoch != epoch);
@@ -52,7 +53,7 @@ impl Host {
     }
 
     /// Another node has taken the room while this one was unresponsive.
-    pub(crate) fn taken_over(&mut self, context: &mut Context<'_>, by: &MemberId, room: String, epoch: Epoch) {
+    pub(crate) fn taken_over(&mut self, context: &mut Context<'_>, by: &MemberId, room: RoomName, epoch: Epoch) {
         let lost = self.rooms.get(&room).filter(|hosted| hosted.epoch < epoch && context.cluster.is_alive(by));
         let Some(lost) = lost else { return };
         context.send_to_directory(&room, Message::Unregister { room: room.clone(), epoch: lost.epoch.clone() });

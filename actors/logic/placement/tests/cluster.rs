@@ -7,6 +7,7 @@ use crate::{
 };
 use starling_cluster_types::View;
 use starling_cluster_types::member::{LinkState, Load, Member, MemberId, MemberState, NodeMetadata};
+use starling_protocol::RoomName;
 use starling_protocol::subroom::{self, is_subroom};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -14,8 +15,8 @@ use std::sync::Arc;
 const STEP_MS: u64 = 100;
 
 /// The name of a room's subroom with this number.
-pub(super) fn subroom_of(root: &str, number: usize) -> String {
-    subroom::name(root, &format!("SR_{number:012}"))
+pub(super) fn subroom_of(root: &str, number: usize) -> RoomName {
+    subroom::name(&root.into(), &format!("SR_{number:012}")).into()
 }
 
 /// Nodes by number. Every delivery checks that a released node receives nothing about subrooms.
@@ -24,9 +25,9 @@ pub(super) struct Cluster {
     pub(super) members: Vec<Member>,
     released: Vec<bool>,
     /// Participants that rooms report after a start.
-    participants: BTreeMap<String, u32>,
+    participants: BTreeMap<RoomName, u32>,
     /// Rooms that report subrooms after a start.
-    roots: BTreeSet<String>,
+    roots: BTreeSet<RoomName>,
     pub(super) events: Vec<PlacementEvent>,
     requests: u64,
     located: BTreeMap<u64, Result<Located, LocateError>>,
@@ -203,8 +204,8 @@ impl Cluster {
     }
 
     /// A room name with this directory node.
-    pub(super) fn room_of(&self, directory_node: usize) -> String {
+    pub(super) fn room_of(&self, directory_node: usize) -> RoomName {
         let all: Vec<_> = self.members.iter().map(|member| &member.id).collect();
-        crate::tests::room_of(all[directory_node], &all)
+        crate::tests::room_of(all[directory_node], &all).into()
     }
 }

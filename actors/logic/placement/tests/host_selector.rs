@@ -42,7 +42,8 @@ fn place(seed: u64, rooms: u32, over: Duration, late: Duration) -> [u32; 3] {
         let seen = |node| placed.iter().filter(|(at, place)| *place == node && *at + late <= now).count() as u32;
         let cluster = gossip([seen(0), seen(1), seen(2)]);
         let directory = &mut owners[(number % 3) as usize];
-        let host = directory.choose(&format!("r{number}"), &RoomHints::default(), |_| false, &cluster, now).unwrap();
+        let host =
+            directory.choose(&format!("r{number}").into(), &RoomHints::default(), |_| false, &cluster, now).unwrap();
         placed.push((now, nodes.iter().position(|(id, _)| *id == host).unwrap()));
     }
 
@@ -93,7 +94,8 @@ fn place_on_busy(seed: u64, idle: u32, wavers: u32, per_join: u32) -> [u32; 3] {
         cluster.update(view_of(&me, members.collect()));
 
         let directory = &mut owners[(number % 3) as usize];
-        let host = directory.choose(&format!("r{number}"), &RoomHints::default(), |_| false, &cluster, now).unwrap();
+        let host =
+            directory.choose(&format!("r{number}").into(), &RoomHints::default(), |_| false, &cluster, now).unwrap();
         placed.push((now, nodes.iter().position(|(id, _)| *id == host).unwrap()));
     }
 
@@ -135,13 +137,13 @@ fn rooms_above_the_declared_capacity_are_refused_with_the_reason() {
 
     // Each room costs 540 Mbit/s: three fit on each small node, seven on the large one.
     for number in 0..13 {
-        assert!(selector.choose(&format!("r{number}"), &hints, |_| false, &cluster, now).is_ok(), "{number}");
+        assert!(selector.choose(&format!("r{number}").into(), &hints, |_| false, &cluster, now).is_ok(), "{number}");
     }
 
-    let why = selector.choose("one more", &hints, |_| false, &cluster, now).unwrap_err();
+    let why = selector.choose(&"one more".into(), &hints, |_| false, &cluster, now).unwrap_err();
     assert!(why.contains("none of 3 nodes has 540 Mbit/s"), "{why}");
     let later = now + Duration::from_secs(20);
-    assert!(selector.choose("one more", &hints, |_| false, &cluster, later).is_ok(), "charges decay");
+    assert!(selector.choose(&"one more".into(), &hints, |_| false, &cluster, later).is_ok(), "charges decay");
 }
 
 #[test]
@@ -165,7 +167,7 @@ fn only_a_serving_ready_node_of_the_region_is_preferred() {
 
         let hints = RoomHints { max_participants: 0, region: "eu".to_owned() };
         for seed in 0..50 {
-            let host = HostSelector::new(seed).choose("r", &hints, |_| false, &cluster, start()).unwrap();
+            let host = HostSelector::new(seed).choose(&"r".into(), &hints, |_| false, &cluster, start()).unwrap();
             assert_eq!(host == member("ND_b", 1), able, "{state:?} ready {ready}");
         }
     }

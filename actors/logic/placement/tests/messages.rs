@@ -4,10 +4,11 @@ use crate::limits::{MESSAGE_BYTES_MAX, ROOM_NAME_BYTES_MAX};
 use crate::tests::member;
 use crate::{BODY_VERSION, Epoch, Message, MessageError};
 use proptest::prelude::*;
+use starling_protocol::RoomName;
 
 fn assign(room: &str) -> Message {
     Message::Assign {
-        room: room.to_owned(),
+        room: room.into(),
         epoch: Epoch { counter: 7, decider: member("ND_a", 1) },
         participants: 0,
         replica_at: None,
@@ -38,7 +39,8 @@ fn long_names_large_messages_and_corrupt_bytes_are_refused() {
 
 #[test]
 fn the_longest_room_name_may_have_subrooms() {
-    let message = assign(&starling_protocol::subroom::name(&"x".repeat(ROOM_NAME_BYTES_MAX), "SR_000000000001"));
+    let message =
+        assign(&starling_protocol::subroom::name(&RoomName::from(&"x".repeat(ROOM_NAME_BYTES_MAX)), "SR_000000000001"));
     assert_eq!(Message::decode(&message.encode().unwrap()).unwrap(), message);
 }
 

@@ -6,6 +6,7 @@ use crate::{
     PrepareRefusal, Registration, RoomHints,
 };
 use starling_cluster_types::member::MemberId;
+use starling_protocol::RoomName;
 
 pub(super) fn three_nodes() -> [MemberId; 3] {
     [member("ND_a", 1), member("ND_b", 1), member("ND_c", 1)]
@@ -17,7 +18,7 @@ pub(super) fn epoch(counter: u64, decider: &MemberId) -> Epoch {
 
 fn register(room: &str, epoch: &Epoch, participants: u32) -> Message {
     Message::Register {
-        rooms: vec![Registration { room: room.to_owned(), epoch: epoch.clone(), participants, standby: None }],
+        rooms: vec![Registration { room: room.into(), epoch: epoch.clone(), participants, standby: None }],
     }
 }
 
@@ -42,7 +43,7 @@ fn directory() -> (TestNode, [MemberId; 3], String) {
 }
 
 fn ask(directory: &mut TestNode, request: u64, room: &str, to: Option<&MemberId>) -> Vec<Effect> {
-    directory.input(Input::Move { request, room: room.to_owned(), to: to.cloned() })
+    directory.input(Input::Move { request, room: room.into(), to: to.cloned() })
 }
 
 fn outcome(effects: &[Effect]) -> Option<Result<(MemberId, Epoch), MoveRefusal>> {
@@ -76,7 +77,8 @@ fn host_named(directory: &mut TestNode, asker: &MemberId, room: &str) -> Option<
     let asker = asker.clone();
     let room = room.to_owned();
     let hints = RoomHints::default();
-    let locate = Locate { asker: asker.clone(), request: 9, room, create: true, hints, failed_host: None, hops: 0 };
+    let locate =
+        Locate { asker: asker.clone(), request: 9, room: room.into(), create: true, hints, failed_host: None, hops: 0 };
     let effects = directory.receive(&asker, Message::Locate(locate));
     sent(&effects).into_iter().find_map(|(_, message)| match message {
         Message::LocateAnswer { result: Ok(located), .. } => Some(located.host.clone()),
@@ -92,11 +94,11 @@ fn rule_11_the_entry_changes_only_at_the_commit() {
 
     assert_eq!((target, new), (&c, &epoch(4, &a)));
     assert_eq!(host_named(&mut directory, &c, &room), Some(b.clone()));
-    let effects = directory.receive(&c, Message::Prepared { room: room.clone(), epoch: new.clone() });
+    let effects = directory.receive(&c, Message::Prepared { room: room.clone().into(), epoch: new.clone() });
     assert!(matches!(sent(&effects)[..], [(to, Message::Freeze { to: target, .. })] if *to == b && *target == c));
     assert_eq!(host_named(&mut directory, &c, &room), Some(b.clone()));
 
-    let effects = directory.receive(&b, Message::Synced { room: room.clone(), epoch: new.clone() });
+    let effects = directory.receive(&b, Message::Synced { room: room.clone().into(), epoch: new.clone() });
     assert_eq!(decisions(&effects), [c.clone(), b], "the target receives the decision first");
     assert_eq!(outcome(&effects), Some(Ok((c.clone(), epoch(4, &a)))));
     assert_eq!(host_named(&mut directory, &a, &room).or_else(|| directory.entry_host(&room)), Some(c));
@@ -106,8 +108,8 @@ fn rule_11_the_entry_changes_only_at_the_commit() {
 fn rule_11_duplicate_messages_have_no_effect() {
     let (mut directory, [a, b, c], room) = directory();
     ask(&mut directory, 1, &room, Some(&c));
-    let prepared = Message::Prepared { room: room.clone(), epoch: epoch(4, &a) };
-    let handed = Message::Synced { room: room.clone(), epoch: epoch(4, &a) };
+    let prepared = Message::Prepared { room: room.clone().into(), epoch: epoch(4, &a) };
+    let handed = Message::Synced { room: room.clone().into(), epoch: epoch(4, &a) };
     assert!(decisions(&directory.receive(&b, handed.clone())).is_empty(), "no commit before the target is prepared");
     assert_eq!(sent(&directory.receive(&c, prepared.clone())).len(), 1);
     assert!(sent(&directory.receive(&c, prepared.clone())).is_empty());
@@ -124,7 +126,7 @@ fn rule_11_the_epoch_of_a_timed_out_migration_is_never_used() {
     let effects = directory.advance(2_100);
     assert_eq!((aborts(&effects), outcome(&effects)), (vec![b.clone(), c.clone()], Some(Err(MoveRefusal::TimedOut))));
     assert_eq!(directory.entry_host(&room), Some(b));
-    let late = directory.receive(&c, Message::Prepared { room: room.clone(), epoch: epoch(4, &a) });
+    let late = directory.receive(&c, Message::Prepared { room: room.clone().into(), epoch: epoch(4, &a) });
     assert_eq!(aborts(&late), std::slice::from_ref(&c), "the cancellation is repeated and no room freezes");
     assert_eq!(sent(&late).len(), 1);
     assert_eq!(prepares(&ask(&mut directory, 2, &room, Some(&c))), [(c, epoch(5, &a))]);
@@ -134,9 +136,9 @@ fn rule_11_the_epoch_of_a_timed_out_migration_is_never_used() {
 fn rule_11_a_late_source_causes_no_commit_even_without_a_tick() {
     let (mut directory, [a, b, c], room) = directory();
     ask(&mut directory, 1, &room, Some(&c));
-    directory.receive(&c, Message::Prepared { room: room.clone(), epoch: epoch(4, &a) });
+    directory.receive(&c, Message::Prepared { room: room.clone().into(), epoch: epoch(4, &a) });
     directory.stall(5_000);
-    let effects = directory.receive(&b, Message::Synced { room: room.clone(), epoch: epoch(4, &a) });
+    let effects = directory.receive(&b, Message::Synced { room: room.clone().into(), epoch: epoch(4, &a) });
     assert!(decisions(&effects).is_empty());
     assert_eq!((aborts(&effects), directory.entry_host(&room)), (vec![b.clone(), c], Some(b)));
 }
@@ -157,7 +159,7 @@ fn rule_11_an_impossible_move_is_refused_with_the_reason() {
     assert_eq!(outcome(&ask(&mut alone, 1, "r", None)), Some(Err(MoveRefusal::NoSuchRoom)));
 
     alone.locate(1, "r", None);
-    alone.input(Input::RoomStarted { room: "r".to_owned(), epoch: epoch(1, &a) });
+    alone.input(Input::RoomStarted { room: "r".into(), epoch: epoch(1, &a) });
     assert!(matches!(outcome(&ask(&mut alone, 2, "r", None)), Some(Err(MoveRefusal::NoCapacity { .. }))));
 }
 
@@ -166,17 +168,19 @@ fn rule_11_a_refusal_by_source_or_target_cancels_the_migration() {
     let (mut directory, [a, b, c], room) = directory();
     ask(&mut directory, 1, &room, Some(&c));
     let why = PrepareRefusal::Failed;
-    let effects = directory.receive(&c, Message::PrepareRefused { room: room.clone(), epoch: epoch(4, &a), why });
+    let effects =
+        directory.receive(&c, Message::PrepareRefused { room: room.clone().into(), epoch: epoch(4, &a), why });
     assert!(matches!(outcome(&effects), Some(Err(MoveRefusal::TargetNotAble { .. }))));
     assert_eq!(prepares(&ask(&mut directory, 2, &room, Some(&c))), [(c.clone(), epoch(5, &a))]);
 
     let why = PrepareRefusal::EpochTooLow { known: 7 };
-    let effects = directory.receive(&c, Message::PrepareRefused { room: room.clone(), epoch: epoch(5, &a), why });
+    let effects =
+        directory.receive(&c, Message::PrepareRefused { room: room.clone().into(), epoch: epoch(5, &a), why });
     assert_eq!(prepares(&effects), [(c.clone(), epoch(8, &a))], "above the epoch that the target has recorded");
 
-    directory.receive(&c, Message::Prepared { room: room.clone(), epoch: epoch(8, &a) });
+    directory.receive(&c, Message::Prepared { room: room.clone().into(), epoch: epoch(8, &a) });
     let why = FreezeRefusal::Failed;
-    let effects = directory.receive(&b, Message::FreezeFailed { room: room.clone(), epoch: epoch(8, &a), why });
+    let effects = directory.receive(&b, Message::FreezeFailed { room: room.clone().into(), epoch: epoch(8, &a), why });
     assert!(matches!(outcome(&effects), Some(Err(MoveRefusal::Aborted { .. }))));
     assert_eq!((aborts(&effects), directory.entry_host(&room)), (vec![b.clone(), c], Some(b)));
 }
@@ -186,7 +190,7 @@ fn rule_11_a_process_without_migration_support_is_asked_once() {
     let (mut directory, [a, b, c], room) = directory();
     ask(&mut directory, 1, &room, Some(&c));
     let why = PrepareRefusal::Unsupported;
-    directory.receive(&c, Message::PrepareRefused { room: room.clone(), epoch: epoch(4, &a), why });
+    directory.receive(&c, Message::PrepareRefused { room: room.clone().into(), epoch: epoch(4, &a), why });
 
     let effects = ask(&mut directory, 2, &room, Some(&c));
     assert!(matches!(outcome(&effects), Some(Err(MoveRefusal::TargetNotAble { .. }))) && prepares(&effects).is_empty());
@@ -209,7 +213,9 @@ fn rule_11_loss_of_a_node_or_of_the_name_cancels_the_migration() {
         let survivor = if dies == 1 { &c } else { &b };
         let effects = directory.set_members(&[survivor]);
         assert!(matches!(outcome(&effects), Some(Err(MoveRefusal::Aborted { .. }))), "{effects:?}");
-        assert!(decisions(&directory.receive(&b, Message::Synced { room, epoch: epoch(4, &a) })).is_empty());
+        assert!(
+            decisions(&directory.receive(&b, Message::Synced { room: room.into(), epoch: epoch(4, &a) })).is_empty()
+        );
     }
 
     let (mut link, [_, b, c], room) = directory();
@@ -227,9 +233,9 @@ fn rule_11_loss_of_a_node_or_of_the_name_cancels_the_migration() {
 fn rule_11_a_target_that_starts_to_drain_receives_no_commit() {
     let (mut directory, [a, b, c], room) = directory();
     ask(&mut directory, 1, &room, Some(&c));
-    directory.receive(&c, Message::Prepared { room: room.clone(), epoch: epoch(4, &a) });
+    directory.receive(&c, Message::Prepared { room: room.clone().into(), epoch: epoch(4, &a) });
     set_draining(&mut directory, &[&a, &b, &c], &[&c]);
-    let effects = directory.receive(&b, Message::Synced { room: room.clone(), epoch: epoch(4, &a) });
+    let effects = directory.receive(&b, Message::Synced { room: room.clone().into(), epoch: epoch(4, &a) });
     assert!(decisions(&effects).is_empty());
     assert_eq!(directory.entry_host(&room), Some(b));
 }
@@ -238,10 +244,13 @@ fn rule_11_a_target_that_starts_to_drain_receives_no_commit() {
 fn rule_11_a_decided_conflict_cancels_the_migration() {
     let (mut directory, [a, b, c], room) = directory();
     ask(&mut directory, 1, &room, Some(&c));
-    directory.receive(&c, Message::Prepared { room: room.clone(), epoch: epoch(4, &a) });
+    directory.receive(&c, Message::Prepared { room: room.clone().into(), epoch: epoch(4, &a) });
     let effects = directory.receive(&c, register(&room, &epoch(2, &c), 1));
     assert_eq!((aborts(&effects), decisions(&effects)), (vec![b.clone(), c.clone()], vec![c, b.clone()]));
-    assert!(decisions(&directory.receive(&b, Message::Synced { room: room.clone(), epoch: epoch(4, &a) })).is_empty());
+    assert!(
+        decisions(&directory.receive(&b, Message::Synced { room: room.clone().into(), epoch: epoch(4, &a) }))
+            .is_empty()
+    );
     assert_eq!(directory.entry_host(&room), Some(b));
 }
 
@@ -249,17 +258,17 @@ fn rule_11_a_decided_conflict_cancels_the_migration() {
 fn rule_11_a_room_that_ends_during_its_migration_is_not_moved() {
     let (mut directory, [a, b, c], room) = directory();
     ask(&mut directory, 1, &room, Some(&c));
-    let effects = directory.receive(&b, Message::Unregister { room: room.clone(), epoch: epoch(3, &b) });
+    let effects = directory.receive(&b, Message::Unregister { room: room.clone().into(), epoch: epoch(3, &b) });
     assert_eq!(outcome(&effects), Some(Err(MoveRefusal::NoSuchRoom)));
-    assert!(decisions(&directory.receive(&b, Message::Synced { room, epoch: epoch(4, &a) })).is_empty());
+    assert!(decisions(&directory.receive(&b, Message::Synced { room: room.into(), epoch: epoch(4, &a) })).is_empty());
 }
 
 #[test]
 fn rule_11_the_commit_is_repeated_to_a_source_that_missed_it() {
     let (mut directory, [a, b, c], room) = directory();
     ask(&mut directory, 1, &room, Some(&c));
-    directory.receive(&c, Message::Prepared { room: room.clone(), epoch: epoch(4, &a) });
-    directory.receive(&b, Message::Synced { room: room.clone(), epoch: epoch(4, &a) });
+    directory.receive(&c, Message::Prepared { room: room.clone().into(), epoch: epoch(4, &a) });
+    directory.receive(&b, Message::Synced { room: room.clone().into(), epoch: epoch(4, &a) });
 
     for second in 0..5 {
         directory.advance(1_000);
@@ -290,7 +299,7 @@ fn rule_11_any_node_forwards_an_operators_move() {
 
     let effects = node.receive(&c, Message::Move(far));
     assert!(matches!(sent(&effects)[..], [(_, Message::MoveAnswer { result: Err(MoveRefusal::Aborted { .. }), .. })]));
-    let answer = Message::MoveAnswer { request: 1, room: room.clone(), result: Err(MoveRefusal::NoSuchRoom) };
+    let answer = Message::MoveAnswer { request: 1, room: room.clone().into(), result: Err(MoveRefusal::NoSuchRoom) };
     assert_eq!(outcome(&node.receive(&b, answer.clone())), Some(Err(MoveRefusal::NoSuchRoom)));
     assert_eq!(outcome(&node.receive(&b, answer)), None, "answered once");
 
@@ -309,7 +318,7 @@ fn rule_11_a_drain_moves_five_rooms_at_a_time() {
     directory.advance(1_000);
 
     let rooms: Vec<Registration> = (0..40)
-        .map(|n| Registration { room: format!("room-{n}"), epoch: epoch(1, &b), participants: 1, standby: None })
+        .map(|n| Registration { room: format!("room-{n}").into(), epoch: epoch(1, &b), participants: 1, standby: None })
         .collect();
     directory.receive(&b, Message::Register { rooms });
 
@@ -332,7 +341,7 @@ fn rule_11_a_drain_moves_five_rooms_at_a_time() {
     );
 
     directory.advance(100);
-    let rooms: Vec<String> = directory.moving().into_iter().map(|moving| moving.room).collect();
+    let rooms: Vec<RoomName> = directory.moving().into_iter().map(|moving| moving.room).collect();
     assert!(rooms.len() == 5 && !rooms.contains(&done.room), "another migration starts: {rooms:?}");
 }
 

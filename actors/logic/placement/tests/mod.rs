@@ -25,6 +25,7 @@ use starling_cluster_types::View;
 use starling_cluster_types::member::{
     BootId, Capacity, LinkState, Load, Member, MemberId, MemberState, NodeId, NodeMetadata,
 };
+use starling_protocol::RoomName;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -108,7 +109,7 @@ impl TestNode {
         let room = room.to_owned();
         let hints = RoomHints::default();
         let failed_host = failed_host.cloned();
-        self.input(Input::Locate { request, room, create: true, hints, failed_host })
+        self.input(Input::Locate { request, room: room.into(), create: true, hints, failed_host })
     }
 
     /// Advances the clock, with every tick that the core requests.
@@ -173,6 +174,6 @@ pub(super) fn rooms_of<const N: usize>(directory: &MemberId, all: &[&MemberId]) 
     membership.update(view_of(directory, members));
     let mut names = (0..10_000)
         .map(|number| format!("room-{number}"))
-        .filter(|name| membership.directory_node(name) == Some(directory));
+        .filter(|name| membership.directory_node(&RoomName::from(name)) == Some(directory));
     std::array::from_fn(|_| names.next().expect("every member has a share of the names"))
 }

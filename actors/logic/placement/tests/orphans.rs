@@ -4,6 +4,7 @@ use crate::tests::cluster::subroom_of;
 use crate::tests::{TestNode, member, room_of, sent, serving, view_of};
 use crate::{Effect, Epoch, Input, Locate, Message, PlacementEvent, Registration, RoomHints, standby};
 use starling_cluster_types::member::{LinkState, Load, Member, MemberId};
+use starling_protocol::RoomName;
 
 fn four_nodes() -> [MemberId; 4] {
     [member("ND_a", 1), member("ND_b", 1), member("ND_c", 1), member("ND_d", 1)]
@@ -17,18 +18,18 @@ fn registered(room: &str, epoch: &Epoch, standby: &MemberId) -> Message {
     let room = room.to_owned();
     let epoch = epoch.clone();
     let standby = Some(standby.clone());
-    Message::Register { rooms: vec![Registration { room, epoch, participants: 2, standby }] }
+    Message::Register { rooms: vec![Registration { room: room.into(), epoch, participants: 2, standby }] }
 }
 
 fn orphaned(room: &str, epoch: &Epoch, host: &MemberId) -> Message {
-    Message::Orphaned { room: room.to_owned(), epoch: epoch.clone(), host: host.clone() }
+    Message::Orphaned { room: room.into(), epoch: epoch.clone(), host: host.clone() }
 }
 
 fn asked(asker: &MemberId, room: &str, create: bool) -> Message {
     let asker = asker.clone();
     let room = room.to_owned();
     let hints = RoomHints::default();
-    Message::Locate(Locate { asker, request: 1, room, create, hints, failed_host: None, hops: 0 })
+    Message::Locate(Locate { asker, request: 1, room: room.into(), create, hints, failed_host: None, hops: 0 })
 }
 
 /// The hosts that a room is assigned to, each with the node that has the replica.
@@ -46,20 +47,24 @@ fn the_standby_is_a_third_node_if_there_is_one() {
     let [a, b, c, _] = four_nodes();
     let room = room_of(&a, &[&a, &b, &c]);
     let view = |ids: &[&MemberId]| view_of(&a, ids.iter().map(|id| serving(&a, id, 1_000, Load::default())).collect());
-    assert_eq!(standby(&view(&[&a, &b, &c]), &room, &b), Some(c.clone()));
-    assert_eq!(standby(&view(&[&a, &b, &c]), &room, &c), Some(b.clone()));
+    assert_eq!(standby(&view(&[&a, &b, &c]), &RoomName::from(&room), &b), Some(c.clone()));
+    assert_eq!(standby(&view(&[&a, &b, &c]), &RoomName::from(&room), &c), Some(b.clone()));
 
     assert_eq!(
-        standby(&view(&[&a, &b]), &room, &b),
+        standby(&view(&[&a, &b]), &RoomName::from(&room), &b),
         Some(a.clone()),
         "the directory node, if there is no third member"
     );
-    assert_eq!(standby(&view(&[&a]), &room, &a), None);
+    assert_eq!(standby(&view(&[&a]), &RoomName::from(&room), &a), None);
 
     let mut drains = serving(&a, &c, 1_000, Load::default());
     drains.metadata.as_mut().unwrap().draining = true;
     let others = [serving(&a, &a, 1_000, Load::default()), serving(&a, &b, 1_000, Load::default()), drains];
-    assert_eq!(standby(&view_of(&a, others.to_vec()), &room, &b), Some(a.clone()), "no draining member");
+    assert_eq!(
+        standby(&view_of(&a, others.to_vec()), &RoomName::from(&room), &b),
+        Some(a.clone()),
+        "no draining member"
+    );
 }
 
 #[test]
@@ -71,7 +76,7 @@ fn the_directory_stores_the_registered_standby() {
     assert_eq!(directory.snapshot().entries[0].standby, Some(c.clone()));
 
     let mut host = TestNode::settled(&b, &[&a, &c, &d]);
-    host.receive(&a, Message::Assign { room, epoch: epoch(3, &a), participants: 0, replica_at: None });
+    host.receive(&a, Message::Assign { room: room.into(), epoch: epoch(3, &a), participants: 0, replica_at: None });
     let effects = host.advance(1_100);
     let receivers = sent(&effects).into_iter().find_map(|(to, message)| match message {
         Message::Register { rooms } if *to == a => rooms[0].standby.clone(),
@@ -98,7 +103,7 @@ fn a_room_without_a_host_is_placed_at_its_replica_at_once() {
 
     let again = directory.receive(&c, orphaned(&room, &epoch(3, &a), &b));
     assert!(assigned(&a, &again).is_empty(), "it is placed once");
-    directory.receive(&c, Message::AssignAck { room: room.clone(), epoch: epoch(4, &a) });
+    directory.receive(&c, Message::AssignAck { room: room.clone().into(), epoch: epoch(4, &a) });
     let effects = directory.receive(&c, orphaned(&room, &epoch(3, &a), &b));
     assert!(matches!(sent(&effects)[..], [(to, Message::Placed { epoch, .. })] if *to == c && epoch.counter == 4));
 }
@@ -112,8 +117,8 @@ fn a_room_that_ends_right_after_its_failover_is_not_placed_again() {
     directory.set_members(&[&c, &d]);
     assert_eq!(assigned(&a, &directory.receive(&c, orphaned(&room, &epoch(3, &a), &b))).len(), 1);
 
-    directory.receive(&c, Message::AssignAck { room: room.clone(), epoch: epoch(4, &a) });
-    directory.receive(&c, Message::Unregister { room: room.clone(), epoch: epoch(4, &a) });
+    directory.receive(&c, Message::AssignAck { room: room.clone().into(), epoch: epoch(4, &a) });
+    directory.receive(&c, Message::Unregister { room: room.clone().into(), epoch: epoch(4, &a) });
     assert!(assigned(&a, &directory.receive(&d, asked(&d, &room, false))).is_empty());
     assert!(assigned(&a, &directory.advance(1_500)).is_empty());
 }
@@ -129,7 +134,7 @@ fn a_new_directory_node_waits_only_if_a_later_epoch_is_recorded() {
     assert_eq!(assigned(&a, &effects), [(c.clone(), Some(c.clone()))]);
 
     let mut directory = TestNode::settled(&a, &[&b, &c, &d]);
-    directory.receive(&d, Message::Unregister { room: room.clone(), epoch: epoch(5, &b) });
+    directory.receive(&d, Message::Unregister { room: room.clone().into(), epoch: epoch(5, &b) });
     directory.set_members(&[&c, &d]);
     assert!(assigned(&a, &directory.receive(&c, orphaned(&room, &epoch(3, &b), &b))).is_empty());
     assert_eq!(assigned(&a, &directory.advance(700)), [(c.clone(), Some(c.clone()))]);
@@ -175,7 +180,7 @@ fn a_join_without_create_permission_waits_for_an_orphaned_room() {
     assert!(sent(&directory.receive(&d, asked(&d, &room, false))).is_empty(), "it waits for the settle window");
 
     directory.receive(&c, orphaned(&room, &epoch(3, &b), &b));
-    let effects = directory.receive(&c, Message::AssignAck { room, epoch: epoch(4, &a) });
+    let effects = directory.receive(&c, Message::AssignAck { room: room.into(), epoch: epoch(4, &a) });
     assert!(
         sent(&effects).iter().any(|(to, message)| **to == d
             && matches!(message, Message::LocateAnswer { result: Ok(at), .. } if at.host == c)),
@@ -201,11 +206,11 @@ fn an_orphaned_room_is_reported_each_second_until_it_is_placed() {
     let receivers = |effects: &[Effect]| {
         sent(effects).iter().filter(|(to, message)| **to == a && matches!(message, Message::Orphaned { .. })).count()
     };
-    let found = Input::Orphaned { room: room.clone(), epoch: epoch(3, &a), host: b.clone() };
+    let found = Input::Orphaned { room: room.clone().into(), epoch: epoch(3, &a), host: b.clone() };
     assert_eq!(receivers(&replica_node.input(found.clone())), 1);
     assert_eq!(receivers(&replica_node.advance(3_100)), 3);
 
-    replica_node.receive(&a, Message::Placed { room, epoch: epoch(4, &a) });
+    replica_node.receive(&a, Message::Placed { room: room.into(), epoch: epoch(4, &a) });
     assert_eq!(receivers(&replica_node.advance(5_000)), 0);
     replica_node.input(found.clone());
     replica_node.set_members(&[&a, &b, &d]);
@@ -224,7 +229,7 @@ fn a_lost_host_that_returns_does_not_regain_its_room() {
     directory.receive(&b, registered(&room, &epoch(3, &a), &c));
     directory.set_members(&[&c, &d]);
     directory.receive(&c, orphaned(&room, &epoch(3, &a), &b));
-    directory.receive(&c, Message::AssignAck { room: room.clone(), epoch: epoch(4, &a) });
+    directory.receive(&c, Message::AssignAck { room: room.clone().into(), epoch: epoch(4, &a) });
     directory.set_members(&[&b, &c, &d]);
 
     let effects = directory.receive(&b, registered(&room, &epoch(3, &a), &c));
@@ -252,7 +257,7 @@ fn a_served_room_rises_above_the_epoch_of_a_later_replica() {
     });
     assert_eq!(decided, Some(epoch(8, &a)));
 
-    let placed = Message::Placed { room: room.clone(), epoch: epoch(8, &a) };
+    let placed = Message::Placed { room: room.clone().into(), epoch: epoch(8, &a) };
     assert!(
         sent(&effects).contains(&(&c, &placed)),
         "the node with the replica learns that the room has a host: {effects:?}"
@@ -271,7 +276,7 @@ fn a_new_directory_node_selects_the_standby_of_a_lost_host() {
     let room = room_of(&a, &[&a, &b, &c, &d]);
     let mut directory = TestNode::settled(&a, &[&c, &d]);
     let members = [&a, &b, &c, &d].map(|id| serving(&a, id, 1_000, Load::default()));
-    let standby = standby(&view_of(&a, members.to_vec()), &room, &b).unwrap();
+    let standby = standby(&view_of(&a, members.to_vec()), &RoomName::from(&room), &b).unwrap();
     let effects = directory.locate(1, &room, Some(&b));
     assert_eq!(assigned(&a, &effects), [(standby.clone(), Some(standby))]);
 }
@@ -285,9 +290,9 @@ fn a_moved_room_that_loses_its_host_returns_to_its_source() {
 
     let rooms = rooms.into_iter().map(|of| Registration { standby: None, ..of }).collect();
     directory.receive(&b, Message::Register { rooms });
-    directory.input(Input::Move { request: 1, room: room.clone(), to: Some(c.clone()) });
-    directory.receive(&c, Message::Prepared { room: room.clone(), epoch: epoch(4, &a) });
-    directory.receive(&b, Message::Synced { room: room.clone(), epoch: epoch(4, &a) });
+    directory.input(Input::Move { request: 1, room: room.clone().into(), to: Some(c.clone()) });
+    directory.receive(&c, Message::Prepared { room: room.clone().into(), epoch: epoch(4, &a) });
+    directory.receive(&b, Message::Synced { room: room.clone().into(), epoch: epoch(4, &a) });
     assert_eq!(directory.entry_host(&room), Some(c));
 
     let effects = directory.set_members(&[&b, &d]);
@@ -307,8 +312,8 @@ fn retries_for_an_orphaned_room_are_rate_limited() {
     for _ in 0..40 {
         while let Some((host, _)) = assigned(&a, &effects).pop() {
             tries += 1;
-            effects =
-                directory.receive(&host, Message::AssignRefused { room: room.clone(), epoch: epoch(3 + tries, &a) });
+            effects = directory
+                .receive(&host, Message::AssignRefused { room: room.clone().into(), epoch: epoch(3 + tries, &a) });
         }
         effects = directory.advance(50);
     }
@@ -330,12 +335,12 @@ fn replicas_are_searched_after_the_loss_of_host_and_standby() {
 fn replicas_are_searched_for_parts_of_a_large_room_that_have_run() {
     let [a, b, c, d] = four_nodes();
     let root = room_of(&a, &[&a, &b, &c, &d]);
-    let [new, earlier, running] = [1, 2, 3].map(|number| subroom_of(&root, number));
+    let [new, earlier, running] = [1, 2, 3].map(|number| subroom_of(&RoomName::from(&root), number));
     let mut directory = TestNode::settled(&a, &[&b, &c, &d]);
-    directory.receive(&b, Message::Unregister { room: earlier.clone(), epoch: epoch(3, &b) });
+    directory.receive(&b, Message::Unregister { room: earlier.clone().into(), epoch: epoch(3, &b) });
     directory.receive(&b, registered(&running, &epoch(3, &a), &c));
 
-    for (request, (room, is_searched)) in (1..).zip([(new, false), (earlier, true), (root, true)]) {
+    for (request, (room, is_searched)) in (1..).zip([(new, false), (earlier, true), (root.into(), true)]) {
         let assigned = assigned(&a, &directory.locate(request, &room, None));
         assert_eq!(assigned[0].1.is_some(), is_searched, "{room}");
     }
@@ -367,7 +372,8 @@ fn an_unresponsive_host_loses_its_room_even_if_it_returns_at_once() {
     let effects = see(&mut directory, unresponsive(&b));
     assert_eq!(assigned(&a, &effects), [(c.clone(), Some(c.clone()))]);
     assert!(
-        sent(&effects).contains(&(&c, &Message::Replaces { room: room.clone(), epoch: epoch(4, &a), host: b.clone() }))
+        sent(&effects)
+            .contains(&(&c, &Message::Replaces { room: room.clone().into(), epoch: epoch(4, &a), host: b.clone() }))
     );
 
     see(&mut directory, |_| {});
@@ -378,7 +384,7 @@ fn an_unresponsive_host_loses_its_room_even_if_it_returns_at_once() {
         "a slow standby keeps the assignment"
     );
 
-    directory.receive(&c, Message::AssignAck { room: room.clone(), epoch: epoch(4, &a) });
+    directory.receive(&c, Message::AssignAck { room: room.clone().into(), epoch: epoch(4, &a) });
     directory.receive(&b, registered(&room, &epoch(3, &a), &c));
     assert_eq!(directory.entry_host(&room), Some(c));
 }
@@ -394,7 +400,7 @@ fn a_takeover_ends_when_the_host_returns_with_a_later_epoch() {
 
     see(&mut directory, |_| {});
     directory.receive(&b, registered(&room, &epoch(5, &d), &c));
-    let mut effects = directory.receive(&c, Message::EpochTooLow { room: room.clone(), known: 5 });
+    let mut effects = directory.receive(&c, Message::EpochTooLow { room: room.clone().into(), known: 5 });
     effects.extend(directory.advance(3_000));
     assert_eq!((assigned(&a, &effects), directory.entry_host(&room)), (vec![], Some(b)));
 }
@@ -403,17 +409,21 @@ fn a_takeover_ends_when_the_host_returns_with_a_later_epoch() {
 fn a_returning_host_retires_and_the_takeover_counts_as_needless() {
     let [a, b, c, d] = four_nodes();
     let room = room_of(&b, &[&a, &b, &c, &d]);
-    let assign =
-        |counter| Message::Assign { room: room.clone(), epoch: epoch(counter, &a), participants: 2, replica_at: None };
+    let assign = |counter| Message::Assign {
+        room: room.clone().into(),
+        epoch: epoch(counter, &a),
+        participants: 2,
+        replica_at: None,
+    };
     let mut former = TestNode::settled(&b, &[&a, &c, &d]);
     let mut standby = TestNode::settled(&c, &[&a, &b, &d]);
 
     former.receive(&a, assign(3));
-    former.input(Input::RoomLoad { room: room.clone(), participants: 9, is_pinned: false });
+    former.input(Input::RoomLoad { room: room.clone().into(), participants: 9, is_pinned: false });
     former.advance(1_100);
     see(&mut standby, unresponsive(&b));
     standby.receive(&a, assign(4));
-    standby.receive(&a, Message::Replaces { room: room.clone(), epoch: epoch(4, &a), host: b.clone() });
+    standby.receive(&a, Message::Replaces { room: room.clone().into(), epoch: epoch(4, &a), host: b.clone() });
 
     let mut effects = see(&mut standby, |_| {});
     effects.extend(standby.advance(2_000));
@@ -451,8 +461,11 @@ fn sessions_wait_for_their_room_to_leave_a_node_that_is_out_of_service() {
     let [a, b, c, d] = four_nodes();
     let room = room_of(&a, &[&a, &b, &c, &d]);
     let mut host = TestNode::settled(&b, &[&a, &c, &d]);
-    host.receive(&a, Message::Assign { room: room.clone(), epoch: epoch(3, &a), participants: 2, replica_at: None });
-    host.input(Input::RoomStarted { room: room.clone(), epoch: epoch(3, &a) });
+    host.receive(
+        &a,
+        Message::Assign { room: room.clone().into(), epoch: epoch(3, &a), participants: 2, replica_at: None },
+    );
+    host.input(Input::RoomStarted { room: room.clone().into(), epoch: epoch(3, &a) });
     host.input(Input::LinkInDoubt(true));
 
     let answer = |effects: Vec<Effect>| {
@@ -461,7 +474,7 @@ fn sessions_wait_for_their_room_to_leave_a_node_that_is_out_of_service() {
             .find_map(|effect| if let Effect::Attached { result, .. } = effect { Some(result) } else { None })
     };
 
-    let attach = |request| Input::Attach { request, room: room.clone(), epoch: Some(epoch(3, &a)) };
+    let attach = |request| Input::Attach { request, room: room.clone().into(), epoch: Some(epoch(3, &a)) };
     assert_eq!(answer(host.input(attach(1))), None);
     assert_eq!(answer(host.advance(2_100)), Some(Ok(epoch(3, &a))), "the room cannot leave");
 
@@ -469,7 +482,8 @@ fn sessions_wait_for_their_room_to_leave_a_node_that_is_out_of_service() {
     see(&mut host, |member| member.metadata.as_mut().unwrap().health.is_out_of_service = member.id == b);
     assert_eq!(answer(host.input(attach(2))), None);
 
-    let moved = host.receive(&a, Message::Decision { room: room.clone(), winner: c.clone(), epoch: epoch(4, &a) });
+    let moved =
+        host.receive(&a, Message::Decision { room: room.clone().into(), winner: c.clone(), epoch: epoch(4, &a) });
     assert_eq!(answer(moved), Some(Err(crate::AttachRefusal::Moved { winner: c, epoch: epoch(4, &a) })));
 }
 
@@ -484,7 +498,7 @@ fn a_full_node_takes_a_new_room_only_while_people_need_it() {
         host.input(Input::RefusesNewRooms(true));
 
         if let Some(ms) = needed_ms_ago {
-            directory.input(Input::Needed { room: room.clone() });
+            directory.input(Input::Needed { room: room.clone().into() });
             directory.advance(ms);
         }
 

@@ -6,6 +6,7 @@ use crate::{Effect, Epoch, Input, Message, PlacementEvent, PlacementSettings, Re
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use starling_cluster_types::member::{Load, MemberId};
+use starling_protocol::RoomName;
 use std::collections::BTreeMap;
 
 /// Capacity of each node, megabits per second and thousandths of a core.
@@ -19,9 +20,9 @@ struct Floor {
     ids: [MemberId; 3],
     regions: [&'static str; 3],
     /// Host, epoch and participants of each room.
-    rooms: BTreeMap<String, (usize, Epoch, u32)>,
+    rooms: BTreeMap<RoomName, (usize, Epoch, u32)>,
     /// Times of each room's moves, milliseconds.
-    moved: BTreeMap<String, Vec<u64>>,
+    moved: BTreeMap<RoomName, Vec<u64>>,
     now_ms: u64,
 }
 
@@ -38,9 +39,12 @@ impl Floor {
         let mut names = (0..).map(|number| format!("room-{number}"));
         let membership = membership(&self.ids[0], &all);
         for _ in 0..count {
-            let free = names
-                .find(|name| membership.directory_node(name) == Some(&self.ids[0]) && !self.rooms.contains_key(name));
-            self.rooms.insert(free.unwrap(), (at, Epoch { counter: 1, decider: self.ids[0].clone() }, participants));
+            let free = names.find(|name| {
+                membership.directory_node(&RoomName::from(name)) == Some(&self.ids[0])
+                    && !self.rooms.contains_key(name.as_str())
+            });
+            self.rooms
+                .insert(free.unwrap().into(), (at, Epoch { counter: 1, decider: self.ids[0].clone() }, participants));
         }
     }
 
@@ -81,8 +85,8 @@ impl Floor {
         let mut effects = self.directory.input(Input::View(view.clone()));
         for node in 0..3 {
             let here = self.rooms.iter().filter(|(_, (at, ..))| *at == node);
-            let register = |(room, (_, epoch, participants)): (&String, &(usize, Epoch, u32))| Registration {
-                room: room.clone(),
+            let register = |(room, (_, epoch, participants)): (&RoomName, &(usize, Epoch, u32))| Registration {
+                room: room.clone().into(),
                 epoch: epoch.clone(),
                 participants: *participants,
                 standby: standby(&view, room, &self.ids[node]),
@@ -115,7 +119,7 @@ impl Floor {
                 let entry = self.rooms.get_mut(&room).unwrap();
                 entry.0 = at;
                 entry.1 = epoch;
-                self.moved.entry(room).or_default().push(self.now_ms);
+                self.moved.entry(room.into()).or_default().push(self.now_ms);
                 Vec::new()
             }
             _ => Vec::new(),
@@ -156,7 +160,7 @@ fn other_rooms_move_instead_of_a_pinned_one() {
     for step in 0..200 {
         floor.step();
         if step % 6 == 0 {
-            floor.directory.receive(&floor.ids[1], Message::Pinned { room: largest.clone() });
+            floor.directory.receive(&floor.ids[1], Message::Pinned { room: largest.clone().into() });
         }
     }
 
@@ -170,10 +174,10 @@ fn host_pins_a_room_each_minute_while_a_move_would_end_a_session() {
     let room = room_of(&directory, &[&directory, &me]);
     let epoch = Epoch { counter: 1, decider: directory.clone() };
     let mut host = TestNode::settled(&me, &[&directory]);
-    host.receive(&directory, Message::Assign { room: room.clone(), epoch, participants: 1, replica_at: None });
+    host.receive(&directory, Message::Assign { room: room.clone().into(), epoch, participants: 1, replica_at: None });
 
     let pins = [false, true, false].map(|is_pinned| {
-        host.input(Input::RoomLoad { room: room.clone(), participants: 1, is_pinned });
+        host.input(Input::RoomLoad { room: room.clone().into(), participants: 1, is_pinned });
         let effects = (0..1_500).flat_map(|_| host.advance(100));
         effects.filter(|it| matches!(it, Effect::Send { message: Message::Pinned { .. }, .. })).count()
     });
@@ -211,7 +215,8 @@ fn random_loads_never_move_a_room_twice_within_its_rest() {
             }
         }
 
-        let before: BTreeMap<String, usize> = floor.rooms.iter().map(|(room, (at, ..))| (room.clone(), *at)).collect();
+        let before: BTreeMap<RoomName, usize> =
+            floor.rooms.iter().map(|(room, (at, ..))| (room.clone(), *at)).collect();
         let spread = floor.spread();
         (0..6).for_each(|_| floor.step());
 

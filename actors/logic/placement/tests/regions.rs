@@ -6,6 +6,7 @@ use crate::tests::{TestNode, member, room_of, sent, serving, view_of};
 use crate::{Effect, Input, Message, PlacementEvent, Registration, preview, standby, witness};
 use starling_cluster_types::View;
 use starling_cluster_types::member::{Load, Member, MemberId};
+use starling_protocol::RoomName;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -29,8 +30,8 @@ fn standbys(nodes: &[&str]) -> Vec<String> {
 
     let chosen = (0..200).map(|number| {
         let room = format!("room-{number}");
-        let chosen = standby(&view, &room, &view.me);
-        assert_eq!(chosen, membership.standby(&room, &view.me, false));
+        let chosen = standby(&view, &RoomName::from(&room), &view.me);
+        assert_eq!(chosen, membership.standby(&RoomName::from(&room), &view.me, false));
         chosen.unwrap().node_id.to_string()
     });
     chosen.collect::<BTreeSet<_>>().into_iter().collect()
@@ -52,7 +53,7 @@ fn directory(round_trip_ms: u64) -> (TestNode, [MemberId; 3], String) {
     let room = room_of(a, &[a, b, c]);
     let mut directory = TestNode::settled(a, &[b, c]);
     set_round_trip(&mut directory, all, round_trip_ms);
-    let registration = Registration { room: room.clone(), epoch: epoch(3, b), participants: 5, standby: None };
+    let registration = Registration { room: room.clone().into(), epoch: epoch(3, b), participants: 5, standby: None };
     directory.receive(b, Message::Register { rooms: vec![registration] });
     (directory, all.clone(), room)
 }
@@ -74,7 +75,7 @@ fn the_witness_is_in_the_region_of_the_host_if_that_has_a_third_node() {
     for (nodes, expected) in [(&["eu1", "eu2", "eu3", "us1"][..], "eu3"), (&["eu1", "eu2", "us1"], "us1")] {
         let view = regions(nodes);
         for number in 0..50 {
-            let chosen = witness(&view, &format!("room-{number}"), [&view.me, &member("eu2", 1)]);
+            let chosen = witness(&view, &format!("room-{number}").into(), [&view.me, &member("eu2", 1)]);
             assert_eq!(chosen, Some(member(expected, 1)));
         }
     }
@@ -84,8 +85,12 @@ fn the_witness_is_in_the_region_of_the_host_if_that_has_a_third_node() {
 #[expect(clippy::disallowed_methods, reason = "an instant cannot be made from nothing")]
 fn the_preview_of_a_drain_keeps_rooms_in_their_region() {
     let view = regions(&["eu1", "eu2", "us1", "us2"]);
-    let planned =
-        preview(&view, &view.me, ["a", "b", "c", "d", "e"].into_iter().map(|room| (room, 2, false)), Instant::now());
+    let planned = preview(
+        &view,
+        &view.me,
+        ["a", "b", "c", "d", "e"].map(RoomName::from).iter().map(|room| (room, 2, false)),
+        Instant::now(),
+    );
     assert_eq!(planned, vec![Ok(member("eu2", 1)); 5]);
 }
 
@@ -95,10 +100,10 @@ fn a_move_has_time_for_the_round_trips_to_its_source_and_target() {
         [(0, 350, false), (150, 700, true), (150, 800, false), (9_000, 1_250, false)]
     {
         let (mut directory, [a, b, c], room) = directory(round_trip_ms);
-        directory.input(Input::Move { request: 1, room: room.clone(), to: Some(c.clone()) });
-        directory.receive(&c, Message::Prepared { room: room.clone(), epoch: epoch(4, &a) });
+        directory.input(Input::Move { request: 1, room: room.clone().into(), to: Some(c.clone()) });
+        directory.receive(&c, Message::Prepared { room: room.clone().into(), epoch: epoch(4, &a) });
         directory.advance(takes_ms);
-        directory.receive(&b, Message::Synced { room: room.clone(), epoch: epoch(4, &a) });
+        directory.receive(&b, Message::Synced { room: room.clone().into(), epoch: epoch(4, &a) });
         assert_eq!(directory.entry_host(&room), Some(if moves { c } else { b }), "{round_trip_ms} ms, {takes_ms} ms");
     }
 }
@@ -109,9 +114,9 @@ fn a_source_stays_frozen_until_a_distant_commit_can_have_arrived() {
     let room = || "r".to_owned();
     let mut source = TestNode::settled(a, &[b, c]);
     set_round_trip(&mut source, all, 150);
-    source.receive(b, Message::Assign { room: room(), epoch: epoch(1, b), participants: 0, replica_at: None });
-    source.input(Input::RoomStarted { room: room(), epoch: epoch(1, b) });
-    source.receive(b, Message::Freeze { room: room(), epoch: epoch(2, b), to: c.clone() });
+    source.receive(b, Message::Assign { room: room().into(), epoch: epoch(1, b), participants: 0, replica_at: None });
+    source.input(Input::RoomStarted { room: room().into(), epoch: epoch(1, b) });
+    source.receive(b, Message::Freeze { room: room().into(), epoch: epoch(2, b), to: c.clone() });
 
     let thaws = |effects: Vec<Effect>| effects.iter().any(|effect| matches!(effect, Effect::ThawRoom { .. }));
     assert!(!thaws(source.advance(990)));

@@ -4,10 +4,11 @@ use crate::tests::migration_directory::{epoch, set_draining, three_nodes};
 use crate::tests::{TestNode, member, room_of, sent, serving, view_of};
 use crate::{Effect, Epoch, FreezeRefusal, Input, Message, PrepareRefusal, Registration};
 use starling_cluster_types::member::{Load, MemberId};
+use starling_protocol::RoomName;
 
 fn register(room: &str, epoch: &Epoch, participants: u32) -> Message {
     Message::Register {
-        rooms: vec![Registration { room: room.to_owned(), epoch: epoch.clone(), participants, standby: None }],
+        rooms: vec![Registration { room: room.into(), epoch: epoch.clone(), participants, standby: None }],
     }
 }
 
@@ -25,9 +26,9 @@ fn a_moved_room_under_a_foreign_epoch_is_decided_again() {
     let room = room_of(&a, &[&a, &b, &c]);
     let mut directory = TestNode::settled(&a, &[&b, &c]);
     directory.receive(&b, register(&room, &epoch(3, &b), 5));
-    directory.input(Input::Move { request: 1, room: room.clone(), to: Some(c.clone()) });
-    directory.receive(&c, Message::Prepared { room: room.clone(), epoch: epoch(4, &a) });
-    directory.receive(&b, Message::Synced { room: room.clone(), epoch: epoch(4, &a) });
+    directory.input(Input::Move { request: 1, room: room.clone().into(), to: Some(c.clone()) });
+    directory.receive(&c, Message::Prepared { room: room.clone().into(), epoch: epoch(4, &a) });
+    directory.receive(&b, Message::Synced { room: room.clone().into(), epoch: epoch(4, &a) });
     assert_eq!(directory.entry_host(&room), Some(c.clone()));
 
     // While `a` was unreachable, `c` took part in another node's decision, which the source never received.
@@ -74,8 +75,9 @@ fn tries(within_ms: u64) -> Vec<u64> {
             begun.push(at);
             let to = moving.to.clone();
             let epoch = moving.epoch.clone();
-            directory.receive(&to, Message::Prepared { room: room.clone(), epoch: epoch.clone() });
-            directory.receive(&b, Message::FreezeFailed { room: room.clone(), epoch, why: FreezeRefusal::Failed });
+            directory.receive(&to, Message::Prepared { room: room.clone().into(), epoch: epoch.clone() });
+            directory
+                .receive(&b, Message::FreezeFailed { room: room.clone().into(), epoch, why: FreezeRefusal::Failed });
         }
     }
 
@@ -99,11 +101,11 @@ fn a_target_that_starts_to_drain_gets_no_second_prepare() {
     let room = room_of(&a, &all);
     let mut directory = TestNode::settled(&a, &[&b, &c]);
     directory.receive(&b, register(&room, &epoch(3, &b), 5));
-    directory.input(Input::Move { request: 1, room: room.clone(), to: Some(c.clone()) });
+    directory.input(Input::Move { request: 1, room: room.clone().into(), to: Some(c.clone()) });
     set_draining(&mut directory, &all, &[&c]);
 
     let why = PrepareRefusal::EpochTooLow { known: 8 };
-    let effects = directory.receive(&c, Message::PrepareRefused { room, epoch: epoch(4, &a), why });
+    let effects = directory.receive(&c, Message::PrepareRefused { room: room.into(), epoch: epoch(4, &a), why });
     assert!(!sent(&effects).iter().any(|(_, message)| matches!(message, Message::Prepare { .. })), "{effects:?}");
     assert!(directory.moving().is_empty());
 }
@@ -128,10 +130,11 @@ fn a_target_that_filled_up_gets_no_second_prepare() {
     for (egress_mbps, is_retried) in [(980, true), (995, false)] {
         let mut directory = TestNode::settled(&a, &[&b, &c]);
         directory.receive(&b, register(&room, &epoch(3, &b), 5));
-        directory.input(Input::Move { request: 1, room: room.clone(), to: Some(c.clone()) });
+        directory.input(Input::Move { request: 1, room: room.clone().into(), to: Some(c.clone()) });
         set_load(&mut directory, &all, &c, egress_mbps);
         let why = PrepareRefusal::EpochTooLow { known: 8 };
-        let effects = directory.receive(&c, Message::PrepareRefused { room: room.clone(), epoch: epoch(4, &a), why });
+        let effects =
+            directory.receive(&c, Message::PrepareRefused { room: room.clone().into(), epoch: epoch(4, &a), why });
         let asks = |(_, message): &(&MemberId, &Message)| matches!(message, Message::Prepare { .. });
         assert_eq!(sent(&effects).iter().any(asks), is_retried, "{egress_mbps} Mbit/s: {effects:?}");
         assert_eq!(directory.moving().len(), usize::from(is_retried));
@@ -139,7 +142,7 @@ fn a_target_that_filled_up_gets_no_second_prepare() {
 }
 
 /// The hosts that rooms are assigned to, and their epochs.
-fn assigned(effects: &[Effect]) -> Vec<(MemberId, String, Epoch)> {
+fn assigned(effects: &[Effect]) -> Vec<(MemberId, RoomName, Epoch)> {
     let assign = |(to, message): (&MemberId, &Message)| match message {
         Message::Assign { room, epoch, .. } => Some((to.clone(), room.clone(), epoch.clone())),
         _ => None,
@@ -157,8 +160,12 @@ fn a_host_that_filled_up_gets_no_second_assignment() {
         let first = assigned(&directory.locate(1, &room, None));
         let host = &first[0].0;
         set_load(&mut directory, &all, host, egress_mbps);
-        let again = assigned(&directory.receive(host, Message::EpochTooLow { room: room.clone(), known: 8 }));
-        assert_eq!(again.contains(&(host.clone(), room.clone(), epoch(9, &a))), is_retried, "{egress_mbps}: {again:?}");
+        let again = assigned(&directory.receive(host, Message::EpochTooLow { room: room.clone().into(), known: 8 }));
+        assert_eq!(
+            again.contains(&(host.clone(), room.clone().into(), epoch(9, &a))),
+            is_retried,
+            "{egress_mbps}: {again:?}"
+        );
         assert!(is_retried || again.iter().all(|(to, _, _)| to != host), "{again:?}");
     }
 }
@@ -177,7 +184,7 @@ fn a_refusal_does_not_affect_other_rooms_under_an_equal_epoch() {
     let [(_, one, epoch), (_, other, same)] = at_b[..] else { panic!("{asked:?}") };
 
     assert_eq!(epoch, same);
-    let effects = directory.receive(&b, Message::AssignRefused { room: one.clone(), epoch: epoch.clone() });
+    let effects = directory.receive(&b, Message::AssignRefused { room: one.clone().into(), epoch: epoch.clone() });
     let started = effects.iter().filter_map(|effect| match effect {
         Effect::StartRoom { room, .. } => Some(room),
         _ => None,
@@ -195,7 +202,7 @@ fn a_host_refuses_rooms_above_its_capacity_from_any_node() {
         let room = format!("room-{number}");
         let effects = host.receive(
             directory,
-            Message::Assign { room, epoch: epoch(1, directory), participants: 15, replica_at: None },
+            Message::Assign { room: room.into(), epoch: epoch(1, directory), participants: 15, replica_at: None },
         );
         host.advance(1);
         effects.iter().any(|effect| matches!(effect, Effect::StartRoom { .. }))
@@ -205,9 +212,7 @@ fn a_host_refuses_rooms_above_its_capacity_from_any_node() {
     assert_eq!(taken, 12, "81 Mbit/s each");
     host.advance(20_000);
 
-    let effects = host.receive(
-        &b,
-        Message::Assign { room: "late".to_owned(), epoch: epoch(1, &b), participants: 15, replica_at: None },
-    );
+    let effects = host
+        .receive(&b, Message::Assign { room: "late".into(), epoch: epoch(1, &b), participants: 15, replica_at: None });
     assert!(effects.iter().any(|effect| matches!(effect, Effect::StartRoom { .. })), "the measured load is nothing");
 }

@@ -16,7 +16,7 @@ fn epoch(counter: u64, decider: &MemberId) -> Epoch {
 
 fn register(room: &str, epoch: &Epoch, participants: u32) -> Message {
     Message::Register {
-        rooms: vec![Registration { room: room.to_owned(), epoch: epoch.clone(), participants, standby: None }],
+        rooms: vec![Registration { room: room.into(), epoch: epoch.clone(), participants, standby: None }],
     }
 }
 
@@ -24,7 +24,7 @@ fn asked(asker: &MemberId, request: u64, room: &str, hops: u8) -> Locate {
     let asker = asker.clone();
     let room = room.to_owned();
     let hints = RoomHints::default();
-    Locate { asker, request, room, create: true, hints, failed_host: None, hops }
+    Locate { asker, request, room: room.into(), create: true, hints, failed_host: None, hops }
 }
 
 /// The epochs of assignments, to other nodes or to this one.
@@ -94,20 +94,26 @@ fn rule_2_a_host_refuses_lower_epochs_even_after_the_room_ended() {
     let [a, b, _] = three_nodes();
     let mut host = TestNode::settled(&a, &[&b]);
     let room = "r".to_owned();
-    host.receive(&b, Message::Assign { room: room.clone(), epoch: epoch(5, &b), participants: 0, replica_at: None });
-    host.input(Input::RoomStarted { room: room.clone(), epoch: epoch(5, &b) });
-    host.input(Input::RoomEnded { room: room.clone() });
+    host.receive(
+        &b,
+        Message::Assign { room: room.clone().into(), epoch: epoch(5, &b), participants: 0, replica_at: None },
+    );
+    host.input(Input::RoomStarted { room: room.clone().into(), epoch: epoch(5, &b) });
+    host.input(Input::RoomEnded { room: room.clone().into() });
 
     for counter in [4, 5] {
         let effects = host.receive(
             &b,
-            Message::Assign { room: room.clone(), epoch: epoch(counter, &b), participants: 0, replica_at: None },
+            Message::Assign { room: room.clone().into(), epoch: epoch(counter, &b), participants: 0, replica_at: None },
         );
         assert!(matches!(sent(&effects)[..], [(_, Message::EpochTooLow { known: 5, .. })]), "{effects:?}");
     }
 
     assert_eq!(
-        assigned(&host.receive(&b, Message::Assign { room, epoch: epoch(6, &b), participants: 0, replica_at: None })),
+        assigned(&host.receive(
+            &b,
+            Message::Assign { room: room.into(), epoch: epoch(6, &b), participants: 0, replica_at: None }
+        )),
         [epoch(6, &b)]
     );
 }
@@ -117,7 +123,7 @@ fn rule_2_an_assignment_is_above_every_recorded_epoch() {
     let [a, b, c] = three_nodes();
     let room = room_of(&a, &[&a, &b, &c]);
     let mut directory = TestNode::settled(&a, &[&b, &c]);
-    directory.receive(&b, Message::Unregister { room: room.clone(), epoch: epoch(9, &c) });
+    directory.receive(&b, Message::Unregister { room: room.clone().into(), epoch: epoch(9, &c) });
     assert_eq!(assigned(&directory.locate(1, &room, None)), [epoch(10, &a)]);
 }
 
@@ -126,7 +132,7 @@ fn rule_3_a_host_registers_each_second_and_on_each_change() {
     let [a, b, c] = three_nodes();
     let room = room_of(&b, &[&a, &b, &c]);
     let mut host = TestNode::settled(&a, &[&b, &c]);
-    host.receive(&b, Message::Assign { room, epoch: epoch(1, &b), participants: 0, replica_at: None });
+    host.receive(&b, Message::Assign { room: room.into(), epoch: epoch(1, &b), participants: 0, replica_at: None });
 
     let registers = |effects: &[Effect]| {
         sent(effects).into_iter().filter(|(_, message)| matches!(message, Message::Register { .. })).count()
@@ -141,7 +147,7 @@ fn rule_3_a_host_registers_more_often_after_a_change() {
     let [a, b, c] = three_nodes();
     let room = room_of(&b, &[&a, &b, &c]);
     let mut host = TestNode::settled(&a, &[&b, &c]);
-    host.receive(&b, Message::Assign { room, epoch: epoch(1, &b), participants: 0, replica_at: None });
+    host.receive(&b, Message::Assign { room: room.into(), epoch: epoch(1, &b), participants: 0, replica_at: None });
     host.advance(10_000);
     host.set_members(&[&b]);
 
@@ -203,15 +209,19 @@ fn rule_4_a_host_follows_only_the_greatest_decision() {
     let [a, b, c] = three_nodes();
     let mut host = TestNode::settled(&a, &[&b, &c]);
     let room = "r".to_owned();
-    host.receive(&b, Message::Assign { room: room.clone(), epoch: epoch(1, &b), participants: 0, replica_at: None });
+    host.receive(
+        &b,
+        Message::Assign { room: room.clone().into(), epoch: epoch(1, &b), participants: 0, replica_at: None },
+    );
 
-    let stays = host.receive(&b, Message::Decision { room: room.clone(), winner: a, epoch: epoch(4, &b) });
+    let stays = host.receive(&b, Message::Decision { room: room.clone().into(), winner: a, epoch: epoch(4, &b) });
     assert!(stays.iter().any(|effect| matches!(effect, Effect::AdoptEpoch { epoch, .. } if epoch.counter == 4)));
-    let old = host.receive(&c, Message::Decision { room: room.clone(), winner: c.clone(), epoch: epoch(3, &c) });
+    let old = host.receive(&c, Message::Decision { room: room.clone().into(), winner: c.clone(), epoch: epoch(3, &c) });
     assert!(!old.iter().any(|effect| matches!(effect, Effect::Retire { .. })));
     assert!(matches!(sent(&old)[..], [(_, Message::Register { .. })]), "the host sends the current epoch");
 
-    let lost = host.receive(&c, Message::Decision { room: room.clone(), winner: c.clone(), epoch: epoch(4, &c) });
+    let lost =
+        host.receive(&c, Message::Decision { room: room.clone().into(), winner: c.clone(), epoch: epoch(4, &c) });
     assert!(lost.iter().any(|effect| matches!(effect, Effect::Retire { winner, .. } if *winner == c)));
     assert_eq!(host.hosted_epoch(&room), None);
 }
@@ -219,8 +229,8 @@ fn rule_4_a_host_follows_only_the_greatest_decision() {
 #[test]
 fn rule_5_a_former_host_redirects_for_ten_minutes() {
     let [a, b, c] = three_nodes();
-    let attach = || Input::Attach { request: 1, room: "r".to_owned(), epoch: None };
-    let decision = Message::Decision { room: "r".to_owned(), winner: c.clone(), epoch: epoch(2, &b) };
+    let attach = || Input::Attach { request: 1, room: "r".into(), epoch: None };
+    let decision = Message::Decision { room: "r".into(), winner: c.clone(), epoch: epoch(2, &b) };
     let mut host = TestNode::settled(&a, &[&b, &c]);
     host.receive(&b, decision);
 
@@ -238,9 +248,9 @@ fn rule_6_an_attach_with_a_later_epoch_starts_the_room() {
     let [a, b, c] = three_nodes();
     let room = room_of(&b, &[&a, &b, &c]);
     let mut host = TestNode::settled(&a, &[&b, &c]);
-    host.receive(&b, Message::Decision { room: room.clone(), winner: c, epoch: epoch(5, &b) });
+    host.receive(&b, Message::Decision { room: room.clone().into(), winner: c, epoch: epoch(5, &b) });
 
-    let attach = |counter| Input::Attach { request: 1, room: room.clone(), epoch: Some(epoch(counter, &b)) };
+    let attach = |counter| Input::Attach { request: 1, room: room.clone().into(), epoch: Some(epoch(counter, &b)) };
     let effects = host.input(attach(4));
     assert!(matches!(sent(&effects)[..], [(to, Message::Unregister { epoch, .. })] if *to == b && epoch.counter == 5));
 
@@ -251,7 +261,7 @@ fn rule_6_an_attach_with_a_later_epoch_starts_the_room() {
         "it has run before"
     );
 
-    let effects = host.input(Input::RoomStarted { room: room.clone(), epoch: epoch(6, &b) });
+    let effects = host.input(Input::RoomStarted { room: room.clone().into(), epoch: epoch(6, &b) });
     assert_eq!(effects, [Effect::Attached { request: 1, result: Ok(epoch(6, &b)) }]);
 }
 
@@ -321,7 +331,10 @@ fn rule_9_messages_of_a_former_process_are_ignored() {
     let mut node = TestNode::settled(&a, &[&member("ND_b", 2)]);
     node.receive(&b, register(&room, &epoch(3, &b), 1));
     assert_eq!(node.entry_host(&room), None);
-    node.receive(&b, Message::Assign { room: room.clone(), epoch: epoch(3, &b), participants: 0, replica_at: None });
+    node.receive(
+        &b,
+        Message::Assign { room: room.clone().into(), epoch: epoch(3, &b), participants: 0, replica_at: None },
+    );
     assert_eq!(node.hosted_epoch(&room), None);
 }
 
@@ -331,7 +344,7 @@ fn rule_10_one_host_remains_after_a_partition() {
     let room = room_of(&a, &[&a, &b]);
     let mut node = TestNode::settled(&a, &[]);
     node.locate(1, &room, None);
-    node.input(Input::RoomStarted { room: room.clone(), epoch: epoch(1, &a) });
+    node.input(Input::RoomStarted { room: room.clone().into(), epoch: epoch(1, &a) });
     node.set_members(&[&b]);
     let effects = node.receive(&b, register(&room, &epoch(7, &b), 3));
     assert!(effects.iter().any(|effect| matches!(effect, Effect::Retire { winner, .. } if *winner == b)));
@@ -347,8 +360,8 @@ fn rule_11_a_draining_node_has_no_names_and_accepts_no_rooms() {
 
     let other = crate::tests::serving(&a, &b, 1_000, Default::default());
     node.input(Input::View(crate::tests::view_of(&a, vec![mine, other])));
-    let effects = node
-        .receive(&b, Message::Assign { room: "r".to_owned(), epoch: epoch(1, &b), participants: 0, replica_at: None });
+    let effects =
+        node.receive(&b, Message::Assign { room: "r".into(), epoch: epoch(1, &b), participants: 0, replica_at: None });
     assert!(matches!(sent(&effects)[..], [(_, Message::AssignRefused { .. })]));
     assert!(matches!(sent(&node.locate(1, "r", None))[..], [(to, Message::Locate(_))] if *to == b));
 }

@@ -30,7 +30,8 @@ fn a_new_or_lost_member_does_not_delay_the_names_that_stay() {
         assert!(node.locate(2, &room, Some(&c)).is_empty(), "a room that has lost its host waits");
         let name = room.clone();
         let hints = crate::RoomHints::default();
-        let looked_up = node.input(Input::Locate { request: 3, room: name, create: false, hints, failed_host: None });
+        let looked_up =
+            node.input(Input::Locate { request: 3, room: name.into(), create: false, hints, failed_host: None });
         assert_eq!(looked_up.is_empty(), !members.contains(&&c), "a look-up waits only after a loss");
         assert!(!waits(&mut node, &room));
     }

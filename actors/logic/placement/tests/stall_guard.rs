@@ -20,10 +20,10 @@ fn host_of(room: &str, directory: &MemberId) -> TestNode {
     let epoch = epoch(1, directory);
     host.receive(
         directory,
-        Message::Assign { room: room.clone(), epoch: epoch.clone(), participants: 0, replica_at: None },
+        Message::Assign { room: room.clone().into(), epoch: epoch.clone(), participants: 0, replica_at: None },
     );
-    host.input(Input::RoomStarted { room: room.clone(), epoch });
-    host.input(Input::RoomLoad { room, participants: 4, is_pinned: false });
+    host.input(Input::RoomStarted { room: room.clone().into(), epoch });
+    host.input(Input::RoomLoad { room: room.into(), participants: 4, is_pinned: false });
     host.advance(3_000);
 
     host
@@ -55,13 +55,14 @@ fn a_session_at_a_stalled_host_is_redirected_to_the_new_host() {
     let mut host = host_of(&room, &b);
     host.stall(3_000);
 
-    let effects = host.input(Input::Attach { request: 7, room: room.clone(), epoch: Some(epoch(1, &b)) });
+    let effects = host.input(Input::Attach { request: 7, room: room.clone().into(), epoch: Some(epoch(1, &b)) });
     assert!(attached(&effects).is_empty(), "the session waits");
     assert_eq!(counted(&effects), [0, 0], "participants may have resumed elsewhere: {effects:?}");
 
     let winner = c;
     let epoch = epoch(2, &b);
-    let effects = host.receive(&b, Message::Decision { room, winner: winner.clone(), epoch: epoch.clone() });
+    let effects =
+        host.receive(&b, Message::Decision { room: room.into(), winner: winner.clone(), epoch: epoch.clone() });
     assert_eq!(attached(&effects), [&Err(AttachRefusal::Moved { winner, epoch })]);
 }
 
@@ -72,13 +73,13 @@ fn a_room_without_a_new_host_continues_after_the_recovery() {
     let mut host = host_of(&room, &b);
     host.stall(3_000);
 
-    let effects = host.input(Input::Attach { request: 7, room: room.clone(), epoch: None });
+    let effects = host.input(Input::Attach { request: 7, room: room.clone().into(), epoch: None });
     assert!(attached(&effects).is_empty());
     let effects = host.advance(700);
     assert_eq!(attached(&effects), [&Ok(epoch(1, &b))]);
     assert_eq!(counted(&host.advance(1_000)).last(), Some(&4));
 
-    let effects = host.input(Input::Attach { request: 8, room, epoch: None });
+    let effects = host.input(Input::Attach { request: 8, room: room.into(), epoch: None });
     assert_eq!(attached(&effects).len(), 1, "the recovery is over");
 }
 
@@ -102,7 +103,7 @@ fn a_stalled_directory_node_waits_for_registrations() {
 
     // One of the four participants has resumed at `c`. The other room was created during the stall.
     let registered =
-        |room: &String| Registration { room: room.clone(), epoch: epoch(2, &b), participants: 1, standby: None };
+        |room: &String| Registration { room: room.clone().into(), epoch: epoch(2, &b), participants: 1, standby: None };
     directory.receive(&c, Message::Register { rooms: vec![registered(&room), registered(&new)] });
     assert_eq!(located(&directory.advance(700)), [c.clone(), c]);
 }
@@ -113,7 +114,7 @@ fn an_entry_from_before_the_stall_wins_only_when_its_host_confirms_it() {
     let room = room_of(&a, &[&a, &b, &c]);
     let mut directory = TestNode::settled(&a, &[&b, &c]);
     let register = |decider, participants| Message::Register {
-        rooms: vec![Registration { room: room.clone(), epoch: epoch(1, decider), participants, standby: None }],
+        rooms: vec![Registration { room: room.clone().into(), epoch: epoch(1, decider), participants, standby: None }],
     };
     directory.receive(&b, register(&a, 4));
     directory.stall(10_000);

@@ -10,6 +10,7 @@ use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
 use starling_cluster_types::member::MemberState;
+use starling_protocol::RoomName;
 use std::time::Instant;
 
 const CAPACITY: u32 = 10_000;
@@ -72,21 +73,21 @@ fn replicas_of_a_subroom_stay_on_nodes_that_run_subrooms() {
 
     for number in 0..50 {
         let root = format!("hall-{number}");
-        let room = subroom_of(&root, number);
+        let room = subroom_of(&RoomName::from(&root), number);
         let chosen = standby(&view, &room, &host).unwrap();
         let mut pair = [&chosen, &witness(&view, &room, [&host, &chosen]).unwrap()].map(|id| cluster.number(id));
         pair.sort_unstable();
         assert_eq!((pair, ranked(&view, &room, |_| true).len()), ([1, 2], 3));
         assert_eq!(membership.standby(&room, &host, false), Some(chosen));
 
-        let of_root = standby_for(&view, &root, &host, true);
+        let of_root = standby_for(&view, &RoomName::from(&root), &host, true);
         assert!(cluster.number(of_root.as_ref().unwrap()) < 3);
-        assert_eq!(membership.standby(&root, &host, true), of_root);
+        assert_eq!(membership.standby(&RoomName::from(&root), &host, true), of_root);
     }
 
     let alone = Cluster::new("nr", CAPACITY).view(0);
     assert_eq!(standby(&alone, &subroom_of("hall", 1), &host), None);
-    assert_eq!(standby_for(&alone, "hall", &host, true), Some(cluster.id(1)), "better than no standby");
+    assert_eq!(standby_for(&alone, &"hall".into(), &host, true), Some(cluster.id(1)), "better than no standby");
 }
 
 #[test]
@@ -103,7 +104,7 @@ fn arriving_metadata_delays_subrooms_but_no_other_rooms() {
 
     let room = subroom_of(&root, 1);
     let epoch = Epoch { counter: 4, decider: cluster.id(1) };
-    let rooms = vec![Registration { room: room.clone(), epoch, participants: 9, standby: None }];
+    let rooms = vec![Registration { room: room.clone().into(), epoch, participants: 9, standby: None }];
     let other = cluster.id(1);
     cluster.nodes[0].receive(&other, Message::Register { rooms });
     assert_eq!(cluster.locate(0, &room, RoomHints::default()), Ok(1));
@@ -121,9 +122,9 @@ fn a_released_nodes_room_cannot_replace_a_subroom() {
     cluster.put(0, &room, 1, false);
 
     let epoch = Epoch { counter: 9, decider: released.clone() };
-    let rooms = vec![Registration { room: room.clone(), epoch: epoch.clone(), participants: 50, standby: None }];
+    let rooms = vec![Registration { room: room.clone().into(), epoch: epoch.clone(), participants: 50, standby: None }];
     for message in
-        [Message::Register { rooms }, Message::Decision { room: room.clone(), winner: released.clone(), epoch }]
+        [Message::Register { rooms }, Message::Decision { room: room.clone().into(), winner: released.clone(), epoch }]
     {
         cluster.input(0, Input::Received { from: released.clone(), message });
     }
@@ -198,7 +199,7 @@ fn a_root_fails_over_past_a_released_node_with_a_replica() {
     cluster.put(1, &subroom_of(&root, 1), 5, false);
     let epoch = cluster.nodes[0].hosted_epoch(&root).unwrap();
     cluster.set_state(0, MemberState::Dead);
-    cluster.input(2, Input::Orphaned { room: root.clone(), epoch, host: cluster.id(0) });
+    cluster.input(2, Input::Orphaned { room: root.clone().into(), epoch, host: cluster.id(0) });
     assert_eq!(cluster.hosts(&root), [1]);
 }
 
@@ -209,7 +210,7 @@ fn a_root_with_subrooms_wins_a_conflict_with_a_released_node() {
     cluster.put(0, &root, 1, true);
     cluster.put(0, &subroom_of(&root, 1), 250, false);
     let epoch = Epoch { counter: 9, decider: cluster.id(1) };
-    let rooms = vec![Registration { room: root.clone(), epoch, participants: 50, standby: None }];
+    let rooms = vec![Registration { room: root.clone().into(), epoch, participants: 50, standby: None }];
     cluster.input(0, Input::Received { from: cluster.id(1), message: Message::Register { rooms } });
     assert_eq!(cluster.hosts(&root), [0]);
 }
@@ -220,7 +221,7 @@ fn the_preview_of_a_drain_names_nodes_that_run_subrooms() {
     let mut cluster = Cluster::new("nnrrr", CAPACITY);
     cluster.metadata(1).load.egress_mbps = CAPACITY / 2;
     let subroom = subroom_of("hall", 1);
-    let rooms = [("hall", 250, true), (subroom.as_str(), 250, false)];
+    let rooms = [(&"hall".into(), 250, true), (&subroom, 250, false)];
     assert_eq!(
         preview(&cluster.view(0), &cluster.id(0), rooms.into_iter(), Instant::now()),
         vec![Ok(cluster.id(1)); 2]

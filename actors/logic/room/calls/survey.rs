@@ -4,6 +4,7 @@
 use serde::{Deserialize, Serialize};
 use starling_cluster_types::View;
 use starling_cluster_types::member::{Member, MemberId};
+use starling_protocol::RoomName;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A room, or its replica, on one node.
@@ -11,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 #[serde(default)]
 pub struct HeldRoom {
     /// Name of the room.
-    pub name: String,
+    pub name: RoomName,
     /// The room's host, if this node only has a replica.
     pub replica_of: Option<MemberId>,
     /// This node is the host, and still searches for the room's document; or it was, and the new host has not confirmed its start.
@@ -39,28 +40,28 @@ impl Survey {
 
     /// Names of all rooms that may exist.
     #[must_use]
-    pub fn names(&self) -> BTreeSet<String> {
+    pub fn names(&self) -> BTreeSet<RoomName> {
         self.rooms().map(|room| room.name.clone()).collect()
     }
 
     /// Names of rooms that are starting, or whose host has not answered.
     #[must_use]
-    pub fn unsettled(&self) -> BTreeSet<String> {
+    pub fn unsettled(&self) -> BTreeSet<RoomName> {
         let unsettled = self.rooms().filter(|room| room.is_starting || self.lacks_host(room));
         unsettled.map(|room| room.name.clone()).collect()
     }
 
     /// Whether the room does not exist. A replica whose host has answered without the room is a leftover.
     #[must_use]
-    pub fn is_absent(&self, name: &str) -> bool {
-        !self.rooms().any(|room| room.name == name && (room.replica_of.is_none() || self.lacks_host(room)))
+    pub fn is_absent(&self, name: &RoomName) -> bool {
+        !self.rooms().any(|room| room.name == *name && (room.replica_of.is_none() || self.lacks_host(room)))
     }
 
     /// Whether every living node has answered, and none but `host` runs or starts the room.
     #[must_use]
-    pub fn has_no_other_host(&self, name: &str, host: &MemberId) -> bool {
+    pub fn has_no_other_host(&self, name: &RoomName, host: &MemberId) -> bool {
         let mut others = self.answers.iter().filter(|(node, _)| *node != host).flat_map(|(_, rooms)| rooms);
-        self.is_unanimous && !others.any(|room| room.name == name && room.replica_of.is_none())
+        self.is_unanimous && !others.any(|room| room.name == *name && room.replica_of.is_none())
     }
 
     fn rooms(&self) -> impl Iterator<Item = &HeldRoom> {

@@ -11,6 +11,7 @@ use starling_meeting::method::{InternalMethod, Method};
 use starling_meeting::{Caller, Reply};
 use starling_placement::Epoch;
 use starling_protocol::livekit as lk;
+use starling_protocol::{ParticipantIdentity, RoomName};
 use std::time::Duration;
 
 /// Call for a room. It reaches the room as its caller has made it.
@@ -22,7 +23,7 @@ pub enum RoomCall {
     /// Mutes or unmutes a track; answered with `lk::TrackInfo`.
     MuteTrack(#[serde(with = "released::MuteTrack")] lk::MuteRoomTrackRequest),
     /// Removes a participant and revokes its tokens.
-    RemoveParticipant { identity: String },
+    RemoveParticipant { identity: ParticipantIdentity },
     /// Changes the room's metadata; answered with `lk::Room`.
     UpdateMetadata(#[serde(with = "released::UpdateMetadata")] lk::UpdateRoomMetadataRequest),
     /// Subscribes a participant to tracks, or unsubscribes it.
@@ -40,7 +41,7 @@ pub enum RoomCall {
     /// Controls a running recording.
     OrderRecording { id: String, order: RecordingControl },
     /// Checks whether a participant may upload a chat file.
-    MayWrite { identity: String },
+    MayWrite { identity: ParticipantIdentity },
     /// Closes the room and revokes its participants' tokens.
     Delete,
     /// Reads the media quality of the room's participants.
@@ -53,15 +54,15 @@ pub enum RoomCall {
     /// Reads all participants: `lk::ListParticipantsResponse`.
     Participants,
     /// Reads a participant: `lk::ParticipantInfo`.
-    Participant { identity: String },
+    Participant { identity: ParticipantIdentity },
     /// Calls a method of a participant's client: `lk::PerformRpcRequest`. Answered with `lk::RpcResponse`.
     PerformRpc { request: Blob, timeout_ms: u32 },
     /// Removes a participant, who may join again with the same token.
-    Disconnect { identity: String },
+    Disconnect { identity: ParticipantIdentity },
     /// Sends a participant to another room: `lk::Room`.
-    MoveParticipant { identity: String, room: Blob },
+    MoveParticipant { identity: ParticipantIdentity, room: Blob },
     /// Forwards a participant to another room.
-    ForwardParticipant { identity: String, room: String },
+    ForwardParticipant { identity: ParticipantIdentity, room: RoomName },
     /// Performs a request of a meeting page. Answered with [`RoomAnswer::Meeting`].
     Meeting {
         from: Caller,
@@ -81,13 +82,13 @@ pub enum RoomCall {
     /// the room's places. The room keeps the metadata and attributes of a moved `participant` (`lk::ParticipantInfo`) that
     /// are too large for its token.
     Reserve {
-        identity: String,
+        identity: ParticipantIdentity,
         takes_place: bool,
         #[serde(default)]
         participant: Option<Blob>,
     },
     /// Ends a reservation whose participant does not come.
-    CancelReservation { identity: String },
+    CancelReservation { identity: ParticipantIdentity },
 }
 
 /// Answer to a [`RoomCall`].
@@ -106,7 +107,7 @@ pub enum RoomAnswer {
     /// The room refused the call.
     Refused(CallRefusal),
     /// The subroom with this name performs the call. The root's host passes it on, so no other node receives this answer.
-    Delegated(String),
+    Delegated(RoomName),
 }
 
 /// Reason why a room refuses a call.

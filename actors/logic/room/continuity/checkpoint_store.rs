@@ -6,6 +6,7 @@ use crate::continuity::witness::VERDICT_KEPT;
 use starling_actor_types::blob::Blob;
 use starling_cluster_types::View;
 use starling_cluster_types::member::MemberId;
+use starling_protocol::RoomName;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
@@ -96,7 +97,7 @@ pub struct NewCheckpoint<T = Blob> {
 /// All checkpoints that this node stores, by room.
 #[derive(Debug)]
 pub struct CheckpointStore<T = Blob> {
-    rooms: BTreeMap<String, Held<T>>,
+    rooms: BTreeMap<RoomName, Held<T>>,
     /// Terms whose checkpoints were deleted. Later arrivals are refused.
     discarded: BTreeMap<(MemberId, u64), Instant>,
     /// Terms whose checkpoints this node has claimed.
@@ -120,7 +121,7 @@ impl<T> CheckpointStore<T> {
         &mut self,
         host: &MemberId,
         term: FencingTerm,
-        room: &str,
+        room: &RoomName,
         new: NewCheckpoint<T>,
         now: Instant,
     ) -> Result<(), CheckpointRefusal> {
@@ -171,7 +172,7 @@ impl<T> CheckpointStore<T> {
     }
 
     /// The session has ended.
-    pub fn forget(&mut self, host: &MemberId, room: &str, term: u64, sid: &str) {
+    pub fn forget(&mut self, host: &MemberId, room: &RoomName, term: u64, sid: &str) {
         let held = self.rooms.get_mut(room).filter(|held| held.host == *host && held.term.number == term);
         if let Some(held) = held
             && let Some((sid, kept)) = held.sessions.remove_entry(sid)
@@ -182,7 +183,7 @@ impl<T> CheckpointStore<T> {
     }
 
     /// Deletes the checkpoints of a term, so that the host may use all indices. Returns `false` if they are claimed already.
-    pub fn discard_term(&mut self, host: &MemberId, room: &str, term: u64, now: Instant) -> bool {
+    pub fn discard_term(&mut self, host: &MemberId, room: &RoomName, term: u64, now: Instant) -> bool {
         let name = (host.clone(), term);
         if self.claimed.contains_key(&name) {
             return false;
@@ -200,7 +201,12 @@ impl<T> CheckpointStore<T> {
     ///
     /// `None` unless the host `has_ended`. Then the checkpoints stay until a [`CheckpointStore::sweep`] after
     /// [`SILENT_HOST_CHECKPOINTS_KEPT`], and the host may still replace or discard them.
-    pub fn claim(&mut self, room: &str, has_ended: impl Fn(&MemberId) -> bool, now: Instant) -> Option<Claimed<T>> {
+    pub fn claim(
+        &mut self,
+        room: &RoomName,
+        has_ended: impl Fn(&MemberId) -> bool,
+        now: Instant,
+    ) -> Option<Claimed<T>> {
         let held = self.rooms.get_mut(room)?;
         if !has_ended(&held.host) {
             held.passed_over_at = Some(now);
@@ -232,7 +238,7 @@ impl<T> CheckpointStore<T> {
             Some(at) => now.saturating_duration_since(at) >= SILENT_HOST_CHECKPOINTS_KEPT,
             None => held.orphaned_at.is_some_and(|at| now.saturating_duration_since(at) >= ORPHANED_CHECKPOINTS_KEPT),
         };
-        let old: Vec<String> =
+        let old: Vec<RoomName> =
             self.rooms.iter().filter(|(_, held)| is_old(held)).map(|(room, _)| room.clone()).collect();
         old.iter().for_each(|room| self.forget_room(room));
     }
@@ -242,7 +248,7 @@ impl<T> CheckpointStore<T> {
         self.rooms.values().map(|held| held.sessions.len()).sum()
     }
 
-    fn forget_room(&mut self, room: &str) {
+    fn forget_room(&mut self, room: &RoomName) {
         if let Some(held) = self.rooms.remove(room) {
             self.bytes -= held.sessions.values().map(|kept| kept.bytes).sum::<usize>();
         }
@@ -269,7 +275,7 @@ mod tests {
         now: Instant,
     ) -> Result<(), CheckpointRefusal> {
         let new = NewCheckpoint { sid: sid.into(), serial: checkpoint.into(), checkpoint, bytes: 10 };
-        store.keep(&member("ND_h"), term(number), "room", new, now)
+        store.keep(&member("ND_h"), term(number), &"room".into(), new, now)
     }
 
     #[test]
@@ -280,12 +286,12 @@ mod tests {
             keep(&mut store, 1, sid, checkpoint, now).unwrap();
         }
 
-        store.forget(&member("ND_h"), "room", 1, "c");
+        store.forget(&member("ND_h"), &"room".into(), 1, "c");
         assert_eq!((store.sessions(), store.bytes), (2, 20));
-        let claimed = store.claim("room", |_| true, now + Duration::from_secs(3)).unwrap();
+        let claimed = store.claim(&"room".into(), |_| true, now + Duration::from_secs(3)).unwrap();
         assert_eq!(claimed.sessions, [(3, Duration::from_secs(3)), (2, Duration::from_secs(3))]);
-        assert!(store.claim("room", |_| true, now).is_none());
-        assert!(!store.discard_term(&member("ND_h"), "room", 1, now), "claimed checkpoints are not discarded");
+        assert!(store.claim(&"room".into(), |_| true, now).is_none());
+        assert!(!store.discard_term(&member("ND_h"), &"room".into(), 1, now), "claimed checkpoints are not discarded");
         assert_eq!(keep(&mut store, 1, "a", 5, now), Err(CheckpointRefusal::Over(1)));
         assert_eq!((store.sessions(), store.bytes), (0, 0));
     }
@@ -296,14 +302,14 @@ mod tests {
         let now = crate::tests::now();
         keep(&mut store, 1, "a", 2, now).unwrap();
         keep(&mut store, 1, "b", 2, now).unwrap();
-        store.forget(&member("ND_h"), "room", 1, "b");
+        store.forget(&member("ND_h"), &"room".into(), 1, "b");
         keep(&mut store, 1, "a", 1, now).unwrap();
         keep(&mut store, 1, "b", 1, now).unwrap();
 
         let later = now + DISCARDED_TERMS_KEPT;
         keep(&mut store, 1, "a", 1, later).unwrap();
         assert!(store.rooms["room"].deleted.is_empty());
-        assert_eq!(store.claim("room", |_| true, now).unwrap().sessions, [(2, Duration::ZERO)]);
+        assert_eq!(store.claim(&"room".into(), |_| true, now).unwrap().sessions, [(2, Duration::ZERO)]);
     }
 
     #[test]
@@ -312,7 +318,7 @@ mod tests {
         let passed_over = || {
             let mut store = CheckpointStore::default();
             keep(&mut store, 1, "a", 1, now).unwrap();
-            assert!(store.claim("room", |_| false, now).is_none());
+            assert!(store.claim(&"room".into(), |_| false, now).is_none());
             store
         };
 
@@ -320,11 +326,11 @@ mod tests {
         keep(&mut store, 1, "a", 2, now).unwrap();
         store.sweep(now + ORPHANED_CHECKPOINTS_KEPT);
 
-        let claimed = store.claim("room", |_| true, now).unwrap();
+        let claimed = store.claim(&"room".into(), |_| true, now).unwrap();
         assert_eq!(claimed.sessions, [(2, Duration::ZERO)], "the host has used the indices of the first checkpoint");
         let mut store = passed_over();
-        assert!(store.discard_term(&member("ND_h"), "room", 1, now));
-        assert!(store.claim("room", |_| true, now).is_none(), "the host uses all indices");
+        assert!(store.discard_term(&member("ND_h"), &"room".into(), 1, now));
+        assert!(store.claim(&"room".into(), |_| true, now).is_none(), "the host uses all indices");
 
         let mut store = passed_over();
         store.sweep(now + SILENT_HOST_CHECKPOINTS_KEPT);
@@ -336,11 +342,11 @@ mod tests {
         let mut store = CheckpointStore::default();
         let now = crate::tests::now();
         keep(&mut store, 1, "a", 1, now).unwrap();
-        assert!(store.discard_term(&member("ND_h"), "room", 1, now));
+        assert!(store.discard_term(&member("ND_h"), &"room".into(), 1, now));
         assert_eq!(keep(&mut store, 1, "a", 1, now), Err(CheckpointRefusal::Over(1)));
         keep(&mut store, 3, "a", 3, now).unwrap();
         assert_eq!(keep(&mut store, 2, "b", 2, now), Err(CheckpointRefusal::Over(2)));
-        assert_eq!(store.claim("room", |_| true, now).unwrap().sessions, [(3, Duration::ZERO)]);
+        assert_eq!(store.claim(&"room".into(), |_| true, now).unwrap().sessions, [(3, Duration::ZERO)]);
     }
 
     #[test]
@@ -353,13 +359,13 @@ mod tests {
         let large = store.keep(
             &member("ND_h"),
             term(1),
-            "room",
+            &"room".into(),
             NewCheckpoint { sid: "b".into(), serial: 4, checkpoint: 4, bytes: CHECKPOINTS_BYTES_MAX },
             now,
         );
         assert_eq!(large, Err(CheckpointRefusal::TooMuch));
 
         keep(&mut store, 1, "b", 3, now).unwrap();
-        assert_eq!(store.claim("room", |_| true, now).unwrap().sessions, [(1, Duration::ZERO)]);
+        assert_eq!(store.claim(&"room".into(), |_| true, now).unwrap().sessions, [(1, Duration::ZERO)]);
     }
 }

@@ -16,6 +16,7 @@ use starling_media_types::id::TrackKey;
 use starling_meeting::Record;
 use starling_protocol::id::NodeId;
 use starling_protocol::token::Claims;
+use starling_protocol::{ParticipantIdentity, RoomName};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
@@ -45,7 +46,7 @@ pub struct Document {
     #[serde(rename = "said")]
     pub reliable_messages: VecDeque<ReliableMessage>,
     /// All participants since the room began, by identity, for the room's report.
-    pub attendances: BTreeMap<String, Attendance>,
+    pub attendances: BTreeMap<ParticipantIdentity, Attendance>,
     /// Records of the meeting page's features, by key.
     pub meeting: BTreeMap<String, Record>,
     /// Recent changes of the server API.
@@ -79,13 +80,13 @@ pub struct RoomRecord {
     pub webhooks: Vec<PendingWebhook>,
     pub media: MediaSettings,
     /// Rooms to which participants are forwarded, by identity.
-    pub forwards: BTreeMap<String, BTreeSet<String>>,
+    pub forwards: BTreeMap<ParticipantIdentity, BTreeSet<RoomName>>,
     /// Dispatches of agents with their jobs: `lk::AgentDispatch` by `AD_…`.
     pub dispatches: BTreeMap<String, Blob>,
     /// Sids of agents that have to leave, because their dispatch was deleted.
     pub dismissed_agents: BTreeSet<String>,
     /// Identities that are being moved or forwarded here, and whether each takes one of the room's places.
-    pub reservations: BTreeMap<String, bool>,
+    pub reservations: BTreeMap<ParticipantIdentity, bool>,
     /// Whether the document's `calls` are complete. Nodes of earlier versions drop both fields.
     pub logs_calls: bool,
     /// Values of participants who have left with a token that lacks them, oldest first.
@@ -106,7 +107,7 @@ pub struct RoomRecord {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct OmittedValues {
-    pub identity: String,
+    pub identity: ParticipantIdentity,
     pub metadata: String,
     pub attributes: BTreeMap<String, String>,
     /// Unix time at which they are dropped.

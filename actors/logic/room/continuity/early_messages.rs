@@ -1,5 +1,6 @@
 //! Messages that arrive for a room before the room starts here: its former host may be faster than placement.
 
+use starling_protocol::RoomName;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
@@ -12,7 +13,7 @@ pub(crate) const EARLY_WAIT: Duration = Duration::from_secs(1);
 /// Waiting messages, by room.
 #[derive(Debug)]
 pub struct EarlyMessages<T> {
-    rooms: BTreeMap<String, Waiting<T>>,
+    rooms: BTreeMap<RoomName, Waiting<T>>,
     kept: usize,
 }
 
@@ -30,18 +31,18 @@ impl<T> Default for EarlyMessages<T> {
 
 impl<T> EarlyMessages<T> {
     /// Queues a message. Returns it if the limit is reached.
-    pub fn keep(&mut self, room: &str, message: T, now: Instant) -> Result<(), T> {
+    pub fn keep(&mut self, room: &RoomName, message: T, now: Instant) -> Result<(), T> {
         if self.kept >= EARLY_KEPT_MAX {
             return Err(message);
         }
         self.kept += 1;
         let begin = || Waiting { until: now + EARLY_WAIT, messages: Vec::new() };
-        self.rooms.entry(room.into()).or_insert_with(begin).messages.push(message);
+        self.rooms.entry(room.clone()).or_insert_with(begin).messages.push(message);
         Ok(())
     }
 
     /// The room has started: returns its messages, oldest first.
-    pub fn take(&mut self, room: &str) -> Vec<T> {
+    pub fn take(&mut self, room: &RoomName) -> Vec<T> {
         let messages = self.rooms.remove(room).map(|waiting| waiting.messages).unwrap_or_default();
         self.kept -= messages.len();
         messages
@@ -74,10 +75,13 @@ mod tests {
         let mut early = EarlyMessages::default();
         let now = crate::tests::now();
         for (room, message) in [("a", 1), ("b", 2), ("a", 3)] {
-            early.keep(room, message, now).unwrap();
+            early.keep(&room.into(), message, now).unwrap();
         }
-        assert_eq!((early.take("a"), early.take("a"), early.take("c")), (vec![1, 3], vec![], vec![]));
-        assert_eq!(early.take("b"), [2]);
+        assert_eq!(
+            (early.take(&"a".into()), early.take(&"a".into()), early.take(&"c".into())),
+            (vec![1, 3], vec![], vec![])
+        );
+        assert_eq!(early.take(&"b".into()), [2]);
         assert_eq!(early.next_deadline(), None);
     }
 
@@ -85,12 +89,12 @@ mod tests {
     fn early_messages_of_a_room_that_never_starts_are_dropped() {
         let mut early = EarlyMessages::default();
         let now = crate::tests::now();
-        early.keep("a", 1, now).unwrap();
-        early.keep("a", 2, now + EARLY_WAIT - Duration::from_millis(1)).unwrap();
+        early.keep(&"a".into(), 1, now).unwrap();
+        early.keep(&"a".into(), 2, now + EARLY_WAIT - Duration::from_millis(1)).unwrap();
         assert_eq!(early.tick(now + EARLY_WAIT - Duration::from_millis(1)), 0);
         assert_eq!(early.next_deadline(), Some(now + EARLY_WAIT));
         assert_eq!(early.tick(now + EARLY_WAIT), 2);
-        assert!(early.take("a").is_empty());
+        assert!(early.take(&"a".into()).is_empty());
     }
 
     #[test]
@@ -98,10 +102,10 @@ mod tests {
         let mut early = EarlyMessages::default();
         let now = crate::tests::now();
         for number in 0..EARLY_KEPT_MAX {
-            early.keep(if number % 2 == 0 { "a" } else { "b" }, number, now).unwrap();
+            early.keep(&if number % 2 == 0 { "a" } else { "b" }.into(), number, now).unwrap();
         }
-        assert_eq!(early.keep("c", 7, now), Err(7));
-        assert_eq!(early.take("b").len(), EARLY_KEPT_MAX / 2);
-        assert_eq!(early.keep("c", 7, now), Ok(()));
+        assert_eq!(early.keep(&"c".into(), 7, now), Err(7));
+        assert_eq!(early.take(&"b".into()).len(), EARLY_KEPT_MAX / 2);
+        assert_eq!(early.keep(&"c".into(), 7, now), Ok(()));
     }
 }

@@ -4,6 +4,7 @@ use crate::continuity::position::{Cursor, Position};
 use prost::Message;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use starling_actor_types::blob::Blob;
+use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit as lk;
 use std::borrow::Cow;
 use std::ops::Deref;
@@ -26,7 +27,7 @@ pub struct ReliableMessageBody {
     pub nonce: Blob,
     /// Recipients by identity and by sid. If both are empty, all participants.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub identities: Vec<String>,
+    pub identities: Vec<ParticipantIdentity>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub sids: Vec<String>,
     /// The encoded `lk::DataPacket` as it is sent to recipients.
@@ -120,7 +121,7 @@ impl ReliableMessageBody {
     }
 
     /// Whether the message is for this participant.
-    pub fn is_for(&self, sid: &str, identity: &str) -> bool {
+    pub fn is_for(&self, sid: &str, identity: &ParticipantIdentity) -> bool {
         (self.identities.is_empty() && self.sids.is_empty())
             || self.identities.iter().any(|wanted| wanted == identity)
             || self.sids.iter().any(|wanted| wanted == sid)

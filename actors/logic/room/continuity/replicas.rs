@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 use starling_cluster_types::View;
 use starling_cluster_types::member::{LinkState, MemberId};
 use starling_placement::Epoch;
+use starling_protocol::RoomName;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
@@ -50,11 +51,11 @@ pub enum ReplicaEffect {
     /// Send a message to a host.
     Send { to: MemberId, message: Message },
     /// The host of a replica is gone. Reported once for each replica.
-    Orphaned { room: String, epoch: Epoch, host: MemberId },
+    Orphaned { room: RoomName, epoch: Epoch, host: MemberId },
     /// The replica for a migration is complete and receives changes.
-    Prepared { room: String, epoch: Epoch },
+    Prepared { room: RoomName, epoch: Epoch },
     /// The replica for a migration did not arrive.
-    PrepareFailed { room: String, epoch: Epoch },
+    PrepareFailed { room: RoomName, epoch: Epoch },
 }
 
 /// Why a replica is not stored.
@@ -91,7 +92,7 @@ struct Delta {
 #[derive(Clone, Debug, PartialEq)]
 pub struct DepartedRoom {
     /// The room's name.
-    pub room: String,
+    pub room: RoomName,
     /// The new host.
     pub winner: MemberId,
     /// The room's epoch there.
@@ -131,11 +132,11 @@ struct Wanted {
 /// All replicas of this node.
 #[derive(Debug, Default)]
 pub struct Replicas {
-    replicas: BTreeMap<String, Copy>,
+    replicas: BTreeMap<RoomName, Copy>,
     /// Replicas that the replica of another host has replaced, until the given time. The new host may have started from an earlier one,
     /// and asks for later ones only after it has sent its snapshot.
-    superseded: BTreeMap<String, (Copy, Instant)>,
-    wanted: BTreeMap<String, Wanted>,
+    superseded: BTreeMap<RoomName, (Copy, Instant)>,
+    wanted: BTreeMap<RoomName, Wanted>,
     bytes: usize,
     /// When to search for expired replicas.
     sweep_at: Option<Instant>,
@@ -154,7 +155,7 @@ impl Replicas {
     }
 
     /// The replica of one room or of all, except those whose host was lost so long ago that placement will not use them.
-    pub fn held(&self, name: Option<&str>, now: Instant) -> Vec<HeldRoom> {
+    pub fn held(&self, name: Option<&RoomName>, now: Instant) -> Vec<HeldRoom> {
         let usable = self.replicas.iter().filter(|(room, copy)| {
             name.is_none_or(|name| name == *room)
                 && copy.orphaned_at.is_none_or(|at| now < at + ORPHANED_REPLICA_YIELDS)
@@ -180,7 +181,7 @@ impl Replicas {
                 "heard_s_ago": now.saturating_duration_since(copy.heard_at).as_secs(),
                 "host_is_gone": copy.orphaned_at.is_some(),
             });
-            (room.clone(), told)
+            (room.to_string(), told)
         });
         let replicas: serde_json::Map<_, _> = replicas.collect();
 
@@ -227,7 +228,7 @@ impl Replicas {
     fn snapshot(
         &mut self,
         from: &MemberId,
-        room: &str,
+        room: &RoomName,
         epoch: &Epoch,
         version: u64,
         document: Document,
@@ -307,7 +308,7 @@ impl Replicas {
     fn changes(
         &mut self,
         from: &MemberId,
-        room: &str,
+        room: &RoomName,
         epoch: &Epoch,
         delta: Delta,
         now: Instant,
@@ -359,7 +360,7 @@ impl Replicas {
         Ok(())
     }
 
-    fn drop_copy(&mut self, from: &MemberId, room: &str, epoch: &Epoch) {
+    fn drop_copy(&mut self, from: &MemberId, room: &RoomName, epoch: &Epoch) {
         // Only a node without the room answers with the migration's epoch.
         if self.wanted.get(room).is_some_and(|wanted| !wanted.is_there && wanted.from == *from) {
             self.end_migration(room, epoch, true);
@@ -378,7 +379,7 @@ impl Replicas {
 
     /// Requests a replica of the room at `from` for a migration. [`ReplicaEffect::Prepared`] or
     /// [`ReplicaEffect::PrepareFailed`] follows.
-    pub fn prepare_migration(&mut self, room: &str, epoch: &Epoch, from: &MemberId, now: Instant) {
+    pub fn prepare_migration(&mut self, room: &RoomName, epoch: &Epoch, from: &MemberId, now: Instant) {
         if self.wanted.len() >= MIGRATION_REPLICAS_MAX && !self.wanted.contains_key(room) {
             self.effects.push(ReplicaEffect::PrepareFailed { room: room.to_owned(), epoch: epoch.clone() });
             return;
@@ -421,7 +422,7 @@ impl Replicas {
     }
 
     /// The migration is over, or the host could not be asked (`failed`).
-    pub fn end_migration(&mut self, room: &str, epoch: &Epoch, failed: bool) {
+    pub fn end_migration(&mut self, room: &RoomName, epoch: &Epoch, failed: bool) {
         if self.wanted.get(room).is_none_or(|wanted| wanted.epoch != *epoch) {
             return;
         }
@@ -443,7 +444,7 @@ impl Replicas {
     /// Removes and returns the replica of a room that starts here, with its epoch. The document of a departed room counts only
     /// if its new host was lost; otherwise the room has ended, and this is a new room of the same name. `is_rescued` is not
     /// enough to decide that: placement does not know of the loss if the directory node was lost as well.
-    pub fn take(&mut self, room: &str, is_rescued: bool) -> Option<(Epoch, Document)> {
+    pub fn take(&mut self, room: &RoomName, is_rescued: bool) -> Option<(Epoch, Document)> {
         self.wanted.remove(room);
         let copy = self.replicas.remove(room)?;
         self.bytes -= copy.bytes;
@@ -454,7 +455,7 @@ impl Replicas {
     /// Returns a clone of the latest replica that `host`, which started the room under `started`, may lack. The original stays until it
     /// expires. Another host's replica counts whatever its epoch: a new directory node may not have known it, and this node may not know
     /// yet that its host is lost. The document of a departed room counts so only once its new host is lost.
-    pub fn fetch_before(&self, room: &str, started: &Epoch, host: &MemberId) -> Option<(Epoch, Document)> {
+    pub fn fetch_before(&self, room: &RoomName, started: &Epoch, host: &MemberId) -> Option<(Epoch, Document)> {
         let superseded = self.superseded.get(room).map(|(copy, _)| copy);
         let copies = self.replicas.get(room).into_iter().chain(superseded);
         let is_former = |copy: &&Copy| {
@@ -465,7 +466,7 @@ impl Replicas {
     }
 
     /// Returns a clone of a replica for a room that starts elsewhere. The original stays until it expires.
-    pub fn fetch(&self, room: &str) -> Option<(Epoch, Document)> {
+    pub fn fetch(&self, room: &RoomName) -> Option<(Epoch, Document)> {
         self.replicas.get(room).map(|copy| (copy.epoch.clone(), copy.document.clone()))
     }
 
@@ -498,7 +499,7 @@ impl Replicas {
     pub fn tick(&mut self, now: Instant) {
         if self.sweep_at.is_some_and(|at| at <= now) {
             let ended = self.replicas.iter().filter(|(_, copy)| copy.ends_at() <= now);
-            let ended: Vec<String> = ended.map(|(room, _)| room.clone()).collect();
+            let ended: Vec<RoomName> = ended.map(|(room, _)| room.clone()).collect();
             ended.iter().for_each(|room| self.forget(room));
             for (_, (copy, _)) in self.superseded.extract_if(.., |_, (_, until)| *until <= now) {
                 self.bytes -= copy.bytes;
@@ -513,7 +514,7 @@ impl Replicas {
     }
 
     /// Keeps a replaced replica for its room's new host, if there is space. Of several, the latest stays.
-    fn supersede(&mut self, room: &str, old: Copy, now: Instant) {
+    fn supersede(&mut self, room: &RoomName, old: Copy, now: Instant) {
         let is_later = |(other, _): &(Copy, Instant)| other.age() >= old.age();
         if self.bytes + old.bytes > REPLICAS_BYTES_MAX || self.superseded.get(room).is_some_and(is_later) {
             return;
@@ -524,7 +525,7 @@ impl Replicas {
         }
     }
 
-    fn forget(&mut self, room: &str) {
+    fn forget(&mut self, room: &RoomName) {
         if let Some(copy) = self.replicas.remove(room) {
             self.bytes -= copy.bytes;
         }

@@ -7,6 +7,7 @@ use crate::input::MergeSource;
 use serde::{Deserialize, Serialize};
 use starling_media_types::codec::Channel;
 use starling_placement::Epoch;
+use starling_protocol::RoomName;
 
 /// Data channels; messages between nodes carry the index in this list.
 pub const CHANNELS: [Channel; 3] = [Channel::Reliable, Channel::Lossy, Channel::DataTrack];
@@ -15,26 +16,26 @@ pub const CHANNELS: [Channel; 3] = [Channel::Reliable, Channel::Lossy, Channel::
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Message {
     /// Host to replica store: the whole document. It replaces the replica.
-    Snapshot { room: String, epoch: Epoch, version: u64, document: Box<Document> },
+    Snapshot { room: RoomName, epoch: Epoch, version: u64, document: Box<Document> },
     /// Host to replica store: the changes that turn version `after` into `version`.
-    Changes { room: String, epoch: Epoch, after: u64, version: u64, changes: Vec<Change> },
+    Changes { room: RoomName, epoch: Epoch, after: u64, version: u64, changes: Vec<Change> },
     /// Host to replica store: delete the replica. The room has ended, or other nodes have its replicas.
-    Drop { room: String, epoch: Epoch },
+    Drop { room: RoomName, epoch: Epoch },
     /// Replica store to host: all versions up to `version` are applied.
     #[serde(rename = "Have")]
-    Ack { room: String, epoch: Epoch, version: u64 },
+    Ack { room: RoomName, epoch: Epoch, version: u64 },
     /// Replica store to host: send a snapshot. A migration's target begins with this message; its epoch is the migration's.
     #[serde(rename = "Want")]
-    NeedSnapshot { room: String, epoch: Epoch },
+    NeedSnapshot { room: RoomName, epoch: Epoch },
     /// Replica store to host: the migration to this node is cancelled, or this node's replica blocks another host's. The host
     /// continues to replicate if this node is its standby, and otherwise replies with `Drop`.
     #[serde(rename = "Enough")]
-    KeepOnlyAsStandby { room: String, epoch: Epoch },
+    KeepOnlyAsStandby { room: RoomName, epoch: Epoch },
     /// Replica store to host: no replica is kept, because the room has a later placement (`known`) or a limit is reached.
-    Refused { room: String, epoch: Epoch, known: Option<Epoch> },
+    Refused { room: RoomName, epoch: Epoch, known: Option<Epoch> },
     /// Former host to new host: reliable messages that arrived after the last version of the document.
     #[serde(rename = "Late")]
-    LateData { room: String, epoch: Epoch, messages: Vec<LateMessage> },
+    LateData { room: RoomName, epoch: Epoch, messages: Vec<LateMessage> },
 }
 
 /// A data message that reached a host which no longer serves the room.
@@ -54,13 +55,13 @@ pub enum Call {
     /// New host to replica store: send the replica. The reply is an `Option<(Epoch, Document)>`. If the room has started, the latest
     /// replica from before that placement is wanted; nodes of earlier releases send the one that they have.
     Fetch {
-        room: String,
+        room: RoomName,
         #[serde(default)]
         started: Option<Epoch>,
     },
     /// To a room's host: add the participants that only this document has. The reply is a `bool`.
     Merge {
-        room: String,
+        room: RoomName,
         epoch: Epoch,
         document: Box<Document>,
         #[serde(default)]
@@ -71,7 +72,7 @@ pub enum Call {
 impl Message {
     /// Name of the room.
     #[must_use]
-    pub fn room(&self) -> &str {
+    pub fn room(&self) -> &RoomName {
         match self {
             Self::Snapshot { room, .. }
             | Self::Changes { room, .. }

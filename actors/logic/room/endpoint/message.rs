@@ -12,6 +12,7 @@ use starling_protocol::livekit as lk;
 use starling_protocol::livekit::leave_request::Action;
 use starling_protocol::response::EncodedResponse;
 use starling_protocol::token::Claims;
+use starling_protocol::{ParticipantIdentity, RoomName};
 use std::collections::BTreeMap;
 
 /// Messages of a room to the endpoint of a member. An endpoint ignores those that do not concern its kind.
@@ -167,20 +168,20 @@ pub enum ForwardMessage {
     /// To the participant's room: the other room needs these qualities of a video track.
     Quality {
         /// Name of the other room.
-        room: String,
+        room: RoomName,
         /// The qualities.
         update: Box<lk::SubscribedQualityUpdate>,
     },
     /// To the participant's room: the other room has removed the participant.
     Removed {
         /// Name of the other room.
-        room: String,
+        room: RoomName,
         /// The participant.
-        identity: String,
+        identity: ParticipantIdentity,
     },
     /// To the participant's room: the other room has moved to this node or away from it, and needs the participant again.
     Resend {
         /// Name of the other room.
-        room: String,
+        room: RoomName,
     },
 }

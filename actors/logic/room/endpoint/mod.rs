@@ -17,6 +17,7 @@ use starling_cluster_types::member::MemberId;
 use starling_media_types::codec::{Channel, Kind};
 use starling_media_types::id::{PeerId, RoomKey};
 use starling_meeting::TokenFacts;
+use starling_protocol::RoomName;
 use starling_protocol::id::NodeId;
 use std::collections::BTreeMap;
 
@@ -88,13 +89,13 @@ pub(crate) enum Delivery {
 
 impl Endpoint {
     /// Delivers a message of the room with this name to its member `sid`.
-    pub(crate) fn deliver(&mut self, room: &str, sid: &str, message: ToEndpoint) -> Option<Delivery> {
+    pub(crate) fn deliver(&mut self, room: &RoomName, sid: &str, message: ToEndpoint) -> Option<Delivery> {
         match (&mut *self, message) {
             (Self::Session(_), message) => {
                 Some(Delivery::Effect(RoomEffect::To { sid: sid.into(), message: Box::new(message) }))
             }
             (Self::Forwarded { source, .. }, ToEndpoint::Signal(Message::SubscribedQualityUpdate(update))) => {
-                let message = ForwardMessage::Quality { room: room.into(), update: Box::new(update) };
+                let message = ForwardMessage::Quality { room: room.clone(), update: Box::new(update) };
                 Some(Delivery::Effect(RoomEffect::ToForwardingRoom { source: *source, message }))
             }
             (Self::Recorder(recorder), ToEndpoint::Subscribe(track) | ToEndpoint::TrackChanged(track)) => {

@@ -306,7 +306,7 @@ impl HostedRoom {
         let epoch = epoch.clone();
         for messages in late.chunks(LATE_MESSAGES_MAX) {
             let message =
-                Message::LateData { room: self.room.name().into(), epoch: epoch.clone(), messages: messages.to_vec() };
+                Message::LateData { room: self.room.name().clone(), epoch: epoch.clone(), messages: messages.to_vec() };
             self.emit(RoomEffect::Replicate { to: to.clone(), message: Box::new(message) });
         }
     }

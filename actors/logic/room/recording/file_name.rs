@@ -50,7 +50,7 @@ pub(crate) fn planned(egress: &lk::EgressInfo, roster: &[RosterParticipant]) -> 
         };
 
         let track = found.map(|(publisher, track)| NamedTrack {
-            publisher: publisher.identity.clone(),
+            publisher: publisher.identity.to_string(),
             is_video: track.kind == Kind::Video,
             source: track.info.source().as_str_name().to_ascii_lowercase(),
         });
@@ -152,7 +152,9 @@ fn placeholders(egress: &lk::EgressInfo, track: Option<NamedTrack>) -> Vec<Place
 
     let identity = match (&egress.request, unified_selection(egress)) {
         (Some(Request::Participant(request)), _) => Some(request.identity.clone()),
-        (_, Some(Selection::Media { video: Some(VideoSource::Participant { identity, .. }), .. })) => Some(identity),
+        (_, Some(Selection::Media { video: Some(VideoSource::Participant { identity, .. }), .. })) => {
+            Some(identity.into())
+        }
         (Some(Request::TrackComposite(_)), _) | (_, Some(Selection::Media { video: Some(_), .. })) => {
             track.map(|track| track.publisher)
         }

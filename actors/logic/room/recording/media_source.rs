@@ -46,7 +46,7 @@ fn video_source(video: &Video) -> Result<VideoSource, PlanError> {
     Ok(match video {
         Video::VideoTrackId(sid) => VideoSource::Track(filled(sid, "video_track_id")?),
         Video::ParticipantVideo(video) => VideoSource::Participant {
-            identity: filled(&video.identity, "participant_video.identity")?,
+            identity: filled(&video.identity, "participant_video.identity")?.into(),
             screen: video.prefer_screen_share,
         },
     })

@@ -14,6 +14,7 @@ pub mod streams;
 use crate::track::TrackFacts;
 use serde::{Deserialize, Serialize};
 use starling_media_types::id::RoomKey;
+use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit as lk;
 use std::sync::Arc;
 
@@ -141,7 +142,7 @@ pub struct RosterParticipant {
     /// `PA_…`.
     pub sid: String,
     /// Identity.
-    pub identity: String,
+    pub identity: ParticipantIdentity,
     /// Display name.
     pub name: String,
     /// Number of LiveKit's `ParticipantInfo.Kind`.

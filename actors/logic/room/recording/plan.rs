@@ -10,6 +10,7 @@ use crate::recording::selection::{Selection, VideoSource};
 use crate::recording::streams;
 use starling_actor_types::bucket::Bucket;
 use starling_actor_types::stream_url::StreamUrl;
+use starling_protocol::RoomName;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::egress_info::Request;
 use starling_protocol::livekit::start_egress_request::Source;
@@ -19,7 +20,7 @@ use starling_recording::compose::{AudioMixing, Composition, FileType, Layout};
 #[derive(Clone, Debug, PartialEq)]
 pub struct Plan {
     /// The room's name.
-    pub room: String,
+    pub room: RoomName,
     /// Tracks of the recording.
     pub selection: Selection,
     /// How the first file is composed; `None`: the file of a single track, without composition.
@@ -179,7 +180,7 @@ impl Plan {
 
     /// A plan with composition.
     fn composed(
-        room: &str,
+        room: &RoomName,
         selection: Selection,
         layout: Layout,
         audio_mixing: AudioMixing,
@@ -217,7 +218,7 @@ impl Plan {
     }
 
     /// A plan for the copy of one track.
-    fn copied(room: &str, track: String, outputs: Outputs) -> Result<Self, PlanError> {
+    fn copied(room: &RoomName, track: String, outputs: Outputs) -> Result<Self, PlanError> {
         if !outputs.segments.is_empty() || !outputs.images.is_empty() {
             return Err(PlanError::Unsupported("a segment or image output with PASSTHROUGH"));
         }
@@ -265,7 +266,7 @@ fn room_plan(request: &lk::RoomCompositeEgressRequest) -> Result<Plan, PlanError
     let outputs = outputs_of!(request, room_composite_egress_request);
     let format = format_of!(&request.options, room_composite_egress_request)?;
     Plan::composed(
-        &request.room_name,
+        RoomName::from_ref(&request.room_name),
         selection,
         layout,
         encoding::audio_mixing(request.audio_mixing()),
@@ -284,7 +285,11 @@ fn unified_plan(request: &lk::StartEgressRequest) -> Result<Plan, PlanError> {
             room_source(template).map(|(selection, layout)| (selection, layout, AudioMixing::Both))?
         }
         Source::Media(media) if is_passthrough => {
-            return Plan::copied(&request.room_name, media_source::single_track(media)?, Outputs::of_unified(request)?);
+            return Plan::copied(
+                RoomName::from_ref(&request.room_name),
+                media_source::single_track(media)?,
+                Outputs::of_unified(request)?,
+            );
         }
         Source::Media(media) => {
             let (selection, routes) = media_source::read(media)?;
@@ -301,7 +306,14 @@ fn unified_plan(request: &lk::StartEgressRequest) -> Result<Plan, PlanError> {
         Some(Encoding::Advanced(options)) => encoding::of_options(options),
         None => encoding::of_preset(0),
     }?;
-    Plan::composed(&request.room_name, selection, layout, mixing, format, Outputs::of_unified(request)?)
+    Plan::composed(
+        RoomName::from_ref(&request.room_name),
+        selection,
+        layout,
+        mixing,
+        format,
+        Outputs::of_unified(request)?,
+    )
 }
 
 fn participant_plan(request: &lk::ParticipantEgressRequest) -> Result<Plan, PlanError> {
@@ -317,9 +329,9 @@ fn participant_plan(request: &lk::ParticipantEgressRequest) -> Result<Plan, Plan
         is_unified: false,
     };
 
-    let selection = Selection::Participant { identity: request.identity.clone(), screen: request.screen_share };
+    let selection = Selection::Participant { identity: request.identity.as_str().into(), screen: request.screen_share };
     let format = format_of!(&request.options, participant_egress_request)?;
-    Plan::composed(&request.room_name, selection, Layout::Grid, AudioMixing::Both, format, outputs)
+    Plan::composed(RoomName::from_ref(&request.room_name), selection, Layout::Grid, AudioMixing::Both, format, outputs)
 }
 
 #[expect(deprecated, reason = "older clients name the output there")]
@@ -332,7 +344,14 @@ fn track_composite_plan(request: &lk::TrackCompositeEgressRequest) -> Result<Pla
     let outputs = outputs_of!(request, track_composite_egress_request);
     let layout = if request.video_track_id.is_empty() { Layout::AudioOnly } else { Layout::Grid };
     let format = format_of!(&request.options, track_composite_egress_request)?;
-    Plan::composed(&request.room_name, Selection::Tracks(sids), layout, AudioMixing::Both, format, outputs)
+    Plan::composed(
+        RoomName::from_ref(&request.room_name),
+        Selection::Tracks(sids),
+        layout,
+        AudioMixing::Both,
+        format,
+        outputs,
+    )
 }
 
 fn track_plan(request: &lk::TrackEgressRequest) -> Result<Plan, PlanError> {
@@ -347,7 +366,11 @@ fn track_plan(request: &lk::TrackEgressRequest) -> Result<Plan, PlanError> {
         Some(Output::WebsocketUrl(_)) => return Err(PlanError::Unsupported("a WebSocket output")),
         None => Vec::new(),
     };
-    Plan::copied(&request.room_name, request.track_id.clone(), Outputs { files, ..Outputs::default() })
+    Plan::copied(
+        RoomName::from_ref(&request.room_name),
+        request.track_id.clone(),
+        Outputs { files, ..Outputs::default() },
+    )
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 use crate::recording::RosterParticipant;
 use crate::track::TrackFacts;
 use starling_media_types::codec::Kind;
+use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit::TrackSource;
 use starling_recording::compose::AudioSource;
 
@@ -19,7 +20,7 @@ pub enum Selection {
     /// One participant: either the shared screen, or camera and microphone.
     Participant {
         /// Identity of the participant.
-        identity: String,
+        identity: ParticipantIdentity,
         /// Record the shared screen.
         screen: bool,
     },
@@ -42,7 +43,7 @@ pub enum VideoSource {
     /// The camera of a participant, or the shared screen.
     Participant {
         /// Identity of the participant.
-        identity: String,
+        identity: ParticipantIdentity,
         /// Record the shared screen.
         screen: bool,
     },
@@ -87,7 +88,7 @@ impl Selection {
     /// Whether the participant or a track is in the room, with whom the recording ends; `None` if it ends only with the room.
     pub(crate) fn is_present(
         &self,
-        has_identity: impl Fn(&str) -> bool,
+        has_identity: impl Fn(&ParticipantIdentity) -> bool,
         has_track: impl Fn(&str) -> bool,
     ) -> Option<bool> {
         match self {
@@ -101,7 +102,9 @@ impl Selection {
             Self::Media { video: None, audio: Some(sources) } => {
                 sources.iter().try_fold(false, |any, source| match source {
                     AudioSource::Track(sid) => Some(any || has_track(sid)),
-                    AudioSource::Identity(identity) => Some(any || has_identity(identity)),
+                    AudioSource::Identity(identity) => {
+                        Some(any || has_identity(ParticipantIdentity::from_ref(identity)))
+                    }
                     AudioSource::Kind(_) => None,
                 })
             }

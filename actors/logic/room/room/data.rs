@@ -15,6 +15,7 @@ use starling_actor_types::blob::Blob;
 use starling_media_types::codec::Channel;
 use starling_media_types::credit::Credit;
 use starling_media_types::id::PeerId;
+use starling_protocol::ParticipantIdentity;
 use starling_protocol::complexity::check_protobuf;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::data_packet::Value;
@@ -38,7 +39,7 @@ struct Origin<'a> {
 /// Destinations of a message; both lists empty = all participants.
 #[derive(Clone, Debug, Default)]
 struct Destinations {
-    identities: Vec<String>,
+    identities: Vec<ParticipantIdentity>,
     sids: Vec<String>,
 }
 
@@ -148,7 +149,7 @@ impl RoomState {
         let kind = member.other_streams.classify(&packet);
 
         // As in LiveKit, messages of a hidden participant do not reveal who it is.
-        let identity = if member.visible() { member.info.identity.as_str() } else { "" };
+        let identity = if member.visible() { member.identity() } else { &ParticipantIdentity::default() };
         set_sender(&mut packet, sid, identity, is_agent);
         legacy::complete_packet(&mut packet, channel);
 
@@ -164,8 +165,15 @@ impl RoomState {
         });
         let destinations = destinations.and_then(|to| {
             let author = &packet.participant_identity;
-            let is_allowed =
-                rules::allows_message(&self.members, &self.meeting, sid, &kind, author, &to.identities, &to.sids);
+            let is_allowed = rules::allows_message(
+                &self.members,
+                &self.meeting,
+                sid,
+                &kind,
+                ParticipantIdentity::from_ref(author),
+                &to.identities,
+                &to.sids,
+            );
             if is_allowed { Ok(to) } else { Err(DropReason::Locked) }
         });
 
@@ -359,7 +367,7 @@ fn refusal(packet: &lk::DataPacket, is_agent: bool) -> Option<DropReason> {
 }
 
 /// Sets the true sender. An agent may name another participant in chat, text streams and transcriptions.
-fn set_sender(packet: &mut lk::DataPacket, sid: &str, identity: &str, is_agent: bool) {
+fn set_sender(packet: &mut lk::DataPacket, sid: &str, identity: &ParticipantIdentity, is_agent: bool) {
     let may_speak_for_others = is_agent
         && matches!(
             packet.value,
@@ -373,11 +381,11 @@ fn set_sender(packet: &mut lk::DataPacket, sid: &str, identity: &str, is_agent: 
         );
 
     if !may_speak_for_others || packet.participant_identity.is_empty() {
-        packet.participant_identity = identity.into();
+        packet.participant_identity = identity.to_string();
     }
 
     packet.participant_sid = sid.into();
-    let speaks_for_other = packet.participant_identity != identity;
+    let speaks_for_other = packet.participant_identity != *identity;
     match &mut packet.value {
         // SDKs look the sender of a user packet up by this sid.
         Some(Value::User(user)) => legacy::stamp(user, if identity.is_empty() { "" } else { sid }, identity),
@@ -392,7 +400,7 @@ fn set_sender(packet: &mut lk::DataPacket, sid: &str, identity: &str, is_agent: 
 }
 
 fn destinations(packet: &lk::DataPacket) -> Result<Destinations, DropReason> {
-    let identities = packet.destination_identities.clone();
+    let identities: Vec<_> = packet.destination_identities.iter().map(ParticipantIdentity::from).collect();
     let sids = match &packet.value {
         Some(Value::User(user)) => legacy::destination_sids(user).to_vec(),
         _ => Vec::new(),

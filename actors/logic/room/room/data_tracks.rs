@@ -21,6 +21,7 @@ use bytes::{Bytes, BytesMut};
 use prost::Message as _;
 use starling_actor_types::blob::Blob;
 use starling_media_types::codec::Channel;
+use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::data_track_subscriber_handles::PublishedDataTrack;
 use starling_protocol::livekit::request_response::{Reason, Request};
@@ -286,7 +287,7 @@ impl RoomState {
     /// Sends a client a participant's data blob.
     pub(crate) fn get_blob(&mut self, sid: &str, request: lk::GetDataBlobRequest) {
         let lk::GetDataBlobRequest { request_id, participant_identity, key } = request;
-        let owner = self.members.by_identity(&participant_identity);
+        let owner = self.members.by_identity(ParticipantIdentity::from_ref(&participant_identity));
         let blob = owner.and_then(|owner| owner.data.blobs.iter().find(|blob| key_of(blob) == key));
         let response = match blob.and_then(|blob| blob.read().ok()) {
             Some(blob) => Message::GetDataBlobResponse(lk::GetDataBlobResponse { request_id, blob: Some(blob) }),

@@ -7,6 +7,7 @@ use crate::permission;
 use crate::room::RoomState;
 use crate::state::member::Member;
 use starling_meeting::{Caller, People, TagSource, TokenFacts};
+use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::participant_info::State;
 use starling_protocol::token::Claims;
@@ -100,16 +101,16 @@ impl RoomState {
     /// Some participants as the meeting needs them.
     pub(super) fn people_among(&self, members: &[&Member]) -> People {
         let entered = members.iter().filter(|member| member.takes_place());
-        let present: BTreeMap<String, Caller> =
-            entered.map(|member| (member.info.identity.clone(), member.caller())).collect();
+        let present: BTreeMap<ParticipantIdentity, Caller> =
+            entered.map(|member| (member.identity().clone(), member.caller())).collect();
         let max = self.room.settings.max_participants as usize;
         let free_places = (max > 0).then(|| (max.saturating_sub(self.members.counts().places), max));
         let connecting = members.iter().filter(|member| member.info.state() != State::Active);
-        People { present, connecting: connecting.map(|member| member.info.identity.clone()).collect(), free_places }
+        People { present, connecting: connecting.map(|member| member.identity().clone()).collect(), free_places }
     }
 
     /// Gives a participant who waits the permissions of its token.
-    pub(crate) fn admit(&mut self, identity: &str, now: Instant) {
+    pub(crate) fn admit(&mut self, identity: &ParticipantIdentity, now: Instant) {
         let Some(member) = self.members.by_identity(identity) else { return };
         if member.remote().is_some() {
             return self.admit_remote(&member.info.sid.clone());
@@ -127,7 +128,7 @@ impl RoomState {
             session.inbox.admitted_ms = Some(self.calendar.unix_ms(now));
         }
 
-        let identity = member.info.identity.clone();
+        let identity = member.identity().clone();
         if self.meeting.is_waiting(&identity) {
             self.meeting.admit_by_api(&identity, self.calendar.unix_ms(now));
             self.apply_meeting_effects(now);
@@ -162,7 +163,7 @@ impl RoomState {
         self.evict_excluded(now);
         for sid in self.members.sids() {
             let Some(member) = self.members.get(&sid) else { continue };
-            let identity = member.info.identity.clone();
+            let identity = member.identity().clone();
             let has_attribute = member.info.attributes.contains_key(ENTRY_ATTRIBUTE);
             match (self.meeting.is_waiting(&identity), member.waits || has_attribute) {
                 (false, true) => {

@@ -15,6 +15,7 @@ use starling_media_types::id::RoomKey;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::participant_info::KindDetail;
+use starling_protocol::{ParticipantIdentity, RoomName};
 use std::collections::BTreeSet;
 use std::time::Instant;
 
@@ -23,12 +24,16 @@ const FORWARDS_MAX: usize = 1_000;
 
 impl RoomState {
     /// Starts to forward a participant to another room.
-    pub(crate) fn forward_participant(&mut self, identity: &str, room: String) -> Result<(), CallRefusal> {
+    pub(crate) fn forward_participant(
+        &mut self,
+        identity: &ParticipantIdentity,
+        room: RoomName,
+    ) -> Result<(), CallRefusal> {
         let sid = self.sid(identity)?;
         if self.room.forwards.values().map(BTreeSet::len).sum::<usize>() >= FORWARDS_MAX {
             return Err(CallRefusal::TooMany);
         }
-        self.room.forwards.entry(identity.into()).or_default().insert(room);
+        self.room.forwards.entry(identity.clone()).or_default().insert(room);
         self.update_forwards(&sid);
         Ok(())
     }
@@ -36,33 +41,33 @@ impl RoomState {
     /// Sends the current state of a participant to the rooms to which it is forwarded.
     pub(crate) fn update_forwards(&mut self, sid: &str) {
         let Some(member) = self.members.get(sid) else { return };
-        let Some(rooms) = self.room.forwards.get(&member.info.identity) else { return };
+        let Some(rooms) = self.room.forwards.get(member.identity()) else { return };
         let info = forwarded_info(&member.info);
         let tracks: Vec<TrackFacts> = member.tracks().values().map(|track| track.facts.clone()).collect();
         let node = member.remote().and_then(|remote| remote.node.clone());
         let participant = ForwardedParticipant { source: self.key, node, info, tracks };
         let send =
-            |room: &String| RoomEffect::Forward { room: room.clone(), participant: Box::new(participant.clone()) };
+            |room: &RoomName| RoomEffect::Forward { room: room.clone(), participant: Box::new(participant.clone()) };
         self.effects.extend(rooms.iter().map(send).collect::<Vec<_>>());
     }
 
     /// Removes a participant from the rooms to which it is forwarded.
     fn end_forwards(&mut self, info: &lk::ParticipantInfo, reason: DisconnectReason) {
-        let Some(rooms) = self.room.forwards.get(&info.identity) else { return };
+        let Some(rooms) = self.room.forwards.get(ParticipantIdentity::from_ref(&info.identity)) else { return };
         let state = lk::participant_info::State::Disconnected as i32;
         let info = lk::ParticipantInfo { state, disconnect_reason: reason as i32, ..forwarded_info(info) };
         let participant = ForwardedParticipant { source: self.key, node: None, info, tracks: Vec::new() };
         let send =
-            |room: &String| RoomEffect::Forward { room: room.clone(), participant: Box::new(participant.clone()) };
+            |room: &RoomName| RoomEffect::Forward { room: room.clone(), participant: Box::new(participant.clone()) };
         self.effects.extend(rooms.iter().map(send).collect::<Vec<_>>());
     }
 
     /// Stops the forwarding of a participant that has left, and that of one which this room has removed.
     pub(crate) fn forwarding_ended(&mut self, member: &Member, reason: DisconnectReason) {
-        let identity = member.info.identity.clone();
+        let identity = member.identity().clone();
         match member.endpoint {
             Endpoint::Forwarded { source, .. } if reason == DisconnectReason::ParticipantRemoved => {
-                let message = ForwardMessage::Removed { room: self.room.name.clone(), identity };
+                let message = ForwardMessage::Removed { room: self.room.name.clone(), identity: identity.into() };
                 self.effects.push_back(RoomEffect::ToForwardingRoom { source, message });
             }
             // The same participant has joined again.
@@ -119,7 +124,7 @@ impl RoomState {
     fn receive_forwarded(&mut self, participant: ForwardedParticipant, now: Instant) {
         let ForwardedParticipant { source, node, info, tracks } = participant;
         let sid = info.sid.clone();
-        let known = self.members.by_identity(&info.identity);
+        let known = self.members.by_identity(ParticipantIdentity::from_ref(&info.identity));
         let is_ended = info.state == lk::participant_info::State::Disconnected as i32;
         match known {
             // The participant has joined this room itself.
@@ -139,7 +144,7 @@ impl RoomState {
         let was_active = self.members.get(&sid).is_some_and(|member| is_active(&member.info));
 
         if is_new {
-            self.end_reservation(&info.identity);
+            self.end_reservation(ParticipantIdentity::from_ref(&info.identity));
             let mut member = Member::new(info, Endpoint::Forwarded { source, node });
             member.dependent = true;
             member.auto_subscribe = false;

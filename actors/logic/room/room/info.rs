@@ -12,6 +12,7 @@ use crate::room::entry::ENTRY_ATTRIBUTE;
 use crate::subjects::rules;
 use crate::{legacy, permission, signal};
 use starling_actor_types::blob::Blob;
+use starling_protocol::ParticipantIdentity;
 use starling_protocol::join::{Dialect, JoinParameters};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::client_info::Sdk;
@@ -103,7 +104,7 @@ pub(crate) fn participant(
     let (metadata, attributes) = initial_metadata(join);
     lk::ParticipantInfo {
         sid: sid.into(),
-        identity: claims.sub.clone(),
+        identity: claims.sub.to_string(),
         name: claims.name.clone(),
         state: State::Joined as i32,
         metadata,
@@ -273,7 +274,7 @@ impl RoomState {
         now: Instant,
     ) -> Result<lk::ParticipantInfo, CallRefusal> {
         let lk::UpdateParticipantRequest { identity, metadata, permission, name, attributes, room: _ } = request;
-        let sid = self.sid(&identity)?;
+        let sid = self.sid(ParticipantIdentity::from_ref(&identity))?;
         self.check_attribute_update(&sid, &attributes)?;
 
         let enters = permission.is_some() && self.end_waiting(&sid, now);
@@ -347,9 +348,14 @@ impl RoomState {
     }
 
     /// Gives a participant another permission, if it is in the room.
-    pub(super) fn grant(&mut self, identity: &str, permission: lk::ParticipantPermission, now: Instant) {
+    pub(super) fn grant(
+        &mut self,
+        identity: &ParticipantIdentity,
+        permission: lk::ParticipantPermission,
+        now: Instant,
+    ) {
         let request = lk::UpdateParticipantRequest {
-            identity: identity.into(),
+            identity: identity.to_string(),
             permission: Some(permission),
             ..Default::default()
         };

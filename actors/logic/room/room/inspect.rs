@@ -9,13 +9,14 @@ use serde_json::{Value, json};
 use starling_media_types::id::{RoomKey, TrackKey};
 use starling_protocol::id::NodeId;
 use starling_protocol::token::Claims;
+use starling_protocol::{ParticipantIdentity, RoomName};
 use std::collections::BTreeMap;
 use std::time::Instant;
 
 impl RoomState {
     /// The room's name.
     #[must_use]
-    pub fn name(&self) -> &str {
+    pub fn name(&self) -> &RoomName {
         &self.room.name
     }
 
@@ -72,7 +73,7 @@ impl RoomState {
 
     /// Whether this participant's session was restored here, and cannot be resumed until its connections are imported.
     #[must_use]
-    pub fn awaits_connections(&self, identity: &str, sid: &str) -> bool {
+    pub fn awaits_connections(&self, identity: &ParticipantIdentity, sid: &str) -> bool {
         self.members.by_identity(identity).is_some_and(|member| member.info.sid == sid && member.awaits_connections())
     }
 
@@ -97,7 +98,7 @@ impl RoomState {
 
     /// Identity and token of one participant, or of all.
     #[must_use]
-    pub fn tokens(&self, identity: Option<&str>) -> Vec<(String, Claims)> {
+    pub fn tokens(&self, identity: Option<&ParticipantIdentity>) -> Vec<(String, Claims)> {
         let token = |member: &Member| (member.info.identity.clone(), member.claims().clone());
         match identity {
             Some(identity) => self
@@ -114,7 +115,7 @@ impl RoomState {
     pub(crate) fn snapshot(&self, host: &NodeId, standby: Option<NodeId>, worker: usize) -> RoomSnapshot {
         let participants = self.members.participants().map(|member| ParticipantSnapshot {
             sid: member.info.sid.clone(),
-            identity: member.info.identity.clone(),
+            identity: member.identity().clone(),
             name: member.info.name.clone(),
             state: member.info.state().as_str_name().into(),
             signal_node: signal_node(member).unwrap_or(host).clone(),

@@ -6,6 +6,7 @@ use crate::room::RoomState;
 use crate::state::updates::Update;
 use starling_meeting::application_rooms::id_of_room;
 use starling_meeting::breakouts::main_room;
+use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
@@ -110,7 +111,7 @@ impl RoomState {
             if !member.waits && !self.closed {
                 self.meeting.note_departure(&member.caller(), reason == DisconnectReason::ClientInitiated, now_ms);
             }
-            self.meeting.leave(&info.identity, now_ms);
+            self.meeting.leave(ParticipantIdentity::from_ref(&info.identity), now_ms);
             self.apply_meeting_effects(now);
         }
 

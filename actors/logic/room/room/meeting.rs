@@ -13,6 +13,7 @@ use crate::subjects::rules;
 use starling_media_types::codec::Channel;
 use starling_meeting::method::{InternalMethod, LiveMethod, Method, PeopleMethod, WebinarMethod};
 use starling_meeting::{Caller, Lock, MeetingEffect, Reply, TOPIC};
+use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::data_packet::Value;
@@ -122,7 +123,8 @@ impl RoomState {
             match effect {
                 MeetingEffect::Send { to, payload } => self.send_event(to, payload, now),
                 MeetingEffect::SendToHosts { payload } => {
-                    let hosts: Vec<String> = self.members.hosts().map(|host| host.info.identity.clone()).collect();
+                    let hosts: Vec<ParticipantIdentity> =
+                        self.members.hosts().map(|host| host.identity().clone()).collect();
                     // Without destinations, the message would be for everybody.
                     if !hosts.is_empty() {
                         self.send_event(hosts, payload, now);
@@ -144,10 +146,13 @@ impl RoomState {
         }
     }
 
-    fn send_event(&mut self, to: Vec<String>, payload: Vec<u8>, now: Instant) {
+    fn send_event(&mut self, to: Vec<ParticipantIdentity>, payload: Vec<u8>, now: Instant) {
         let user = lk::UserPacket { payload, topic: Some(TOPIC.into()), ..Default::default() };
-        let packet =
-            lk::DataPacket { destination_identities: to, value: Some(Value::User(user)), ..Default::default() };
+        let packet = lk::DataPacket {
+            destination_identities: to.into_iter().map(String::from).collect(),
+            value: Some(Value::User(user)),
+            ..Default::default()
+        };
         self.send_data(&packet, Channel::Reliable, now);
     }
 

@@ -11,6 +11,7 @@ use crate::room::entry::is_waiting;
 use crate::track::TrackFacts;
 use starling_actor_types::blob::Blob;
 use starling_media_types::codec::Channel;
+use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
@@ -89,7 +90,7 @@ impl RoomState {
     /// waited outside, or received them in an earlier session.
     fn merge_cursor(&mut self, theirs: &SessionRecord, end: &Cursor) {
         let Ok(info) = theirs.info.read::<lk::ParticipantInfo>() else { return };
-        let Some(sid) = self.members.sid_of(&info.identity).cloned() else { return };
+        let Some(sid) = self.members.sid_of(ParticipantIdentity::from_ref(&info.identity)).cloned() else { return };
         let cursor = if is_waiting(&info, &theirs.permission.read().unwrap_or_default()) {
             end
         } else if sid == info.sid {
@@ -105,7 +106,7 @@ impl RoomState {
     /// not be refused because of its own older session.
     fn yields_identity(&mut self, record: &SessionRecord, now: Instant) -> bool {
         let Ok(info) = record.info.read::<lk::ParticipantInfo>() else { return false };
-        let Some(ours) = self.members.by_identity(&info.identity) else { return true };
+        let Some(ours) = self.members.by_identity(ParticipantIdentity::from_ref(&info.identity)) else { return true };
         if !ours.is_disconnected() || ours.info.joined_at_ms >= info.joined_at_ms {
             return false;
         }
@@ -134,7 +135,7 @@ impl RoomState {
 
         if permission != ours.permission {
             let identity = ours.info.identity.clone();
-            self.grant(&identity, permission, now);
+            self.grant(ParticipantIdentity::from_ref(&identity), permission, now);
         }
 
         if is_lost {

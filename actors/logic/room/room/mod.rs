@@ -62,6 +62,7 @@ use starling_actor_types::calendar::Calendar;
 use starling_actor_types::ids::{Ids, Numbers};
 use starling_media_types::id::RoomKey;
 use starling_meeting::Meeting;
+use starling_protocol::RoomName;
 use starling_protocol::livekit as lk;
 use starling_protocol::response::EncodedResponse;
 use std::collections::{BTreeMap, VecDeque};
@@ -131,7 +132,7 @@ impl RoomState {
     pub fn new(
         config: Arc<RoomsConfig>,
         key: RoomKey,
-        name: &str,
+        name: &RoomName,
         numbers: Numbers,
         calendar: Calendar,
         seed: u64,
@@ -140,7 +141,7 @@ impl RoomState {
         let mut ids = Ids::from_seed(seed);
         let room = RoomData {
             sid: ids.sid("RM_"),
-            name: name.into(),
+            name: name.clone(),
             creation_time_ms: calendar.unix_ms,
             codecs: enabled_codecs(&config.codecs),
             settings: config.room.defaults.clone(),

@@ -14,9 +14,9 @@ use std::collections::BTreeSet;
 impl RoomState {
     /// Notes that a client which has just been locked lists everybody.
     pub(super) fn begin_private_list(&mut self, sid: &str) {
-        let listed = self.members.listed().map(|it| (it.info.sid.clone(), it.info.identity.clone()));
+        let listed = self.members.listed().map(|it| (it.info.sid.clone(), it.identity().clone()));
         let batched = self.updates.waiting.iter().map(|it| (it.sid.clone(), it.identity.clone()));
-        let own = self.members.get(sid).map(|it| &it.info.identity);
+        let own = self.members.get(sid).map(|it| it.identity());
         let others = listed.chain(batched).filter(|(_, identity)| Some(identity) != own);
         self.private_lists.insert(sid.into(), others.collect());
     }
@@ -71,13 +71,13 @@ impl RoomState {
         let list = self.private_lists.get_mut(sid)?;
         let member = self.members.get(person);
         if let Some(shown) = member.filter(|it| it.is_listed() && shows_person(locks, it)) {
-            let is_new = list.insert(person.into(), shown.info.identity.clone()).is_none();
+            let is_new = list.insert(person.into(), shown.identity().clone()).is_none();
             return Some((shown.encoded_info().clone(), is_new));
         }
 
         let gone = lk::ParticipantInfo {
             sid: person.into(),
-            identity: list.remove(person)?,
+            identity: list.remove(person)?.into(),
             state: State::Disconnected as i32,
             version: member.map_or(u32::MAX, |it| it.info.version),
             ..Default::default()

@@ -79,7 +79,7 @@ impl RoomState {
 
         let is_ready = !session.inbox.awaits_report();
         if is_ready {
-            let addressed = self.log.messages().iter().filter(|message| message.is_for(sid, &member.info.identity));
+            let addressed = self.log.messages().iter().filter(|message| message.is_for(sid, member.identity()));
             let missing = addressed
                 .filter(|message| member.is_owed(message) && session.inbox.may_lack(message, session.protocol, now_ms));
             let missing: Vec<ReliableMessage> = missing.cloned().collect();

@@ -109,7 +109,7 @@ impl RoomState {
 
         let tracks = tracks.collect();
         let Some(mut member) = Member::restore(record) else { return false };
-        let identity = &member.info.identity;
+        let identity = member.identity();
         if self.members.contains(sid)
             || self.members.has_identity(identity)
             || member.info.sid != sid

@@ -13,6 +13,7 @@ use starling_actor_types::blob::Blob;
 use starling_actor_types::encoding::decode;
 use starling_media_types::codec::Channel;
 use starling_meeting::method::InternalMethod;
+use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
@@ -68,7 +69,7 @@ impl RoomState {
         let awaited = match &call {
             RoomCall::MuteTrack(lk::MuteRoomTrackRequest { identity, .. })
             | RoomCall::UpdateParticipant(lk::UpdateParticipantRequest { identity, .. }) => {
-                self.members.sid_of(identity).cloned()
+                self.members.sid_of(ParticipantIdentity::from_ref(identity)).cloned()
             }
             _ => None,
         };
@@ -132,8 +133,8 @@ impl RoomState {
         request: lk::PerformRpcRequest,
         now: Instant,
     ) -> Result<(), CallRefusal> {
-        let sid = self.sid(&request.destination_identity)?;
-        self.require_sdk(&request.destination_identity)?;
+        let sid = self.sid(ParticipantIdentity::from_ref(&request.destination_identity))?;
+        self.require_sdk(ParticipantIdentity::from_ref(&request.destination_identity))?;
         if let Some(packet) = self.server_calls.start(&mut self.log, call, sid, request, now) {
             // Like other reliable messages, it reaches a client whose connection arrives here a moment after the room.
             self.send_data_once(&packet.participant_identity, &packet, Channel::Reliable, now);
@@ -164,19 +165,23 @@ impl RoomState {
 
     /// Applies the change of the call with this id.
     fn change(&mut self, id: &str, call: RoomCall, now: Instant) -> Result<RoomAnswer, CallRefusal> {
-        if let RoomCall::MuteTrack(lk::MuteRoomTrackRequest { identity, .. })
-        | RoomCall::UpdateParticipant(lk::UpdateParticipantRequest { identity, .. })
-        | RoomCall::UpdateSubscriptions(lk::UpdateSubscriptionsRequest { identity, .. })
-        | RoomCall::MoveParticipant { identity, .. } = &call
-            && matches!(self.participant(identity)?.endpoint, Endpoint::Forwarded { .. })
-        {
-            return Err(CallRefusal::Forwarded);
-        }
+        let changed = match &call {
+            RoomCall::MuteTrack(lk::MuteRoomTrackRequest { identity, .. })
+            | RoomCall::UpdateParticipant(lk::UpdateParticipantRequest { identity, .. })
+            | RoomCall::UpdateSubscriptions(lk::UpdateSubscriptionsRequest { identity, .. }) => {
+                Some(ParticipantIdentity::from_ref(identity))
+            }
+            RoomCall::MoveParticipant { identity, .. } => Some(identity),
+            _ => None,
+        };
 
-        if let RoomCall::UpdateSubscriptions(lk::UpdateSubscriptionsRequest { identity, .. })
-        | RoomCall::MoveParticipant { identity, .. } = &call
-        {
-            self.require_sdk(identity)?;
+        if let Some(identity) = changed {
+            if matches!(self.participant(identity)?.endpoint, Endpoint::Forwarded { .. }) {
+                return Err(CallRefusal::Forwarded);
+            }
+            if matches!(call, RoomCall::UpdateSubscriptions(_) | RoomCall::MoveParticipant { .. }) {
+                self.require_sdk(identity)?;
+            }
         }
 
         match call {
@@ -229,7 +234,7 @@ impl RoomState {
                 ..
             }) => {
                 self.update_subscription(
-                    &self.sid(&identity)?,
+                    &self.sid(ParticipantIdentity::from_ref(&identity))?,
                     &lk::UpdateSubscription { track_sids, subscribe, participant_tracks },
                     now,
                 );
@@ -256,7 +261,7 @@ impl RoomState {
     /// Has a participant's endpoint mute or unmute a track. Returns the track as it will be.
     pub(super) fn mute_track(&mut self, request: lk::MuteRoomTrackRequest) -> Result<lk::TrackInfo, CallRefusal> {
         let lk::MuteRoomTrackRequest { identity, track_sid, muted, .. } = request;
-        let member = self.participant(&identity)?;
+        let member = self.participant(ParticipantIdentity::from_ref(&identity))?;
         let mut info = member.tracks().get(&track_sid).ok_or(CallRefusal::NoTrack)?.facts.info.clone();
 
         // An encoder cannot unmute itself.
@@ -271,11 +276,11 @@ impl RoomState {
         Ok(info)
     }
 
-    fn participant(&self, identity: &str) -> Result<&Member, CallRefusal> {
+    fn participant(&self, identity: &ParticipantIdentity) -> Result<&Member, CallRefusal> {
         self.members.by_identity(identity).ok_or(CallRefusal::NoParticipant)
     }
 
-    pub(super) fn require_sdk(&self, identity: &str) -> Result<(), CallRefusal> {
+    pub(super) fn require_sdk(&self, identity: &ParticipantIdentity) -> Result<(), CallRefusal> {
         let member = self.participant(identity)?;
         let is_stream = member.info.kind() == lk::participant_info::Kind::Ingress
             && member.info.attributes.contains_key("ingress.ingressID");
@@ -286,7 +291,7 @@ impl RoomState {
         }
     }
 
-    pub(super) fn sid(&self, identity: &str) -> Result<String, CallRefusal> {
+    pub(super) fn sid(&self, identity: &ParticipantIdentity) -> Result<String, CallRefusal> {
         Ok(self.participant(identity)?.info.sid.clone())
     }
 }

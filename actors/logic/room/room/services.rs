@@ -71,7 +71,7 @@ impl RoomState {
     pub(crate) fn entered(&mut self, sid: &str, now: Instant) {
         if let Some(request) = self.room.settings.egress.room.clone() {
             self.room.settings.egress.room = None;
-            let request = lk::RoomCompositeEgressRequest { room_name: self.room.name.clone(), ..request };
+            let request = lk::RoomCompositeEgressRequest { room_name: self.room.name.to_string(), ..request };
             self.with_recordings(now, |it, cx| it.start_auto(Request::RoomComposite(request), cx));
         }
         self.create_jobs(sid, now);

@@ -4,6 +4,7 @@ use crate::room::RoomState;
 use crate::state::member::Member;
 use starling_actor_types::standing::{Participation, Standing, TokenHolder};
 use starling_meeting::{Caller, MeetingError, Reply, TokenFacts};
+use starling_protocol::ParticipantIdentity;
 
 impl RoomState {
     /// Answers [`starling_meeting::method::InternalMethod::Standing`].
@@ -22,7 +23,7 @@ impl RoomState {
             is_cohost: !is_removed && self.meeting.is_cohost(&who),
             is_host_by_token: devices.any(|device| device.is_host_by_token()),
             person: who.person().to_owned(),
-            devices: self.members.devices(who.person()).map(|member| member.info.identity.clone()).collect(),
+            devices: self.members.devices(who.person()).map(|member| member.identity().clone()).collect(),
             breakout_room: if is_removed { 0 } else { self.meeting.breakout_room_of(&who) },
             room_sid: self.room.sid.clone(),
             started_ms: self.room.creation_time_ms,
@@ -30,7 +31,7 @@ impl RoomState {
     }
 
     /// The identity in a request for a standing, unless the answer is the same wherever its device is.
-    pub(super) fn undecided_holder(&self, body: &[u8]) -> Option<String> {
+    pub(super) fn undecided_holder(&self, body: &[u8]) -> Option<ParticipantIdentity> {
         let who = self.holder(body).ok()?;
         let is_decided = matches!(self.participation(&who), Participation::Removed | Participation::Present);
         (!is_decided).then_some(who.identity)
@@ -47,7 +48,7 @@ impl RoomState {
     }
 
     /// The account of a device that is or was in the meeting; empty without one.
-    pub(super) fn account_of(&self, identity: &str) -> String {
+    pub(super) fn account_of(&self, identity: &ParticipantIdentity) -> String {
         match self.members.by_identity(identity) {
             Some(member) => member.endpoint.token().account,
             None => self.attendances.account_of(identity).into(),

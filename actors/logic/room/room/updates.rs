@@ -8,6 +8,7 @@ use crate::signal;
 use crate::state::member::Member;
 use crate::state::updates::Update;
 use crate::subjects::privacy::has_whole_list;
+use starling_protocol::ParticipantIdentity;
 use starling_protocol::response::EncodedResponse;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -33,7 +34,7 @@ impl RoomState {
         }
 
         member.list_tracks();
-        let identity = member.info.identity.clone();
+        let identity = member.identity().clone();
         let info = member.encoded_info().clone();
         let was_listed = member.is_listed();
         let is_urgent = had_tracks || member.info.is_publisher;
@@ -45,7 +46,11 @@ impl RoomState {
         }
 
         if self.members.get(sid).is_some_and(Member::is_listed) {
-            self.broadcast_participant(Update { sid: sid.into(), identity, info }, is_urgent || takes_role, now);
+            self.broadcast_participant(
+                Update { sid: sid.into(), identity: identity.into(), info },
+                is_urgent || takes_role,
+                now,
+            );
             if takes_role {
                 self.delay_messages(sid, now);
             }
@@ -137,13 +142,14 @@ impl RoomState {
         self.updates.due = None;
         self.updates.sent_at = Some(now);
         let batch = std::mem::take(&mut self.updates.waiting);
-        let except =
-            |identity: &str| signal::updates(batch.iter().filter(|it| it.identity != identity).map(|it| &it.info));
-        let shared = except("");
+        let except = |identity: &ParticipantIdentity| {
+            signal::updates(batch.iter().filter(|it| it.identity != *identity).map(|it| &it.info))
+        };
+        let shared = except(&ParticipantIdentity::default());
         let identities = batch.iter().map(|update| &update.identity).collect::<BTreeSet<_>>();
 
         for sid in self.members.select(has_whole_list) {
-            let own = self.members.get(&sid).map(|member| &member.info.identity).filter(|own| identities.contains(own));
+            let own = self.members.get(&sid).map(Member::identity).filter(|own| identities.contains(own));
             for message in own.map_or_else(|| shared.clone(), |own| except(own)) {
                 self.to(&sid, ToEndpoint::Encoded(message));
             }

@@ -6,6 +6,7 @@ use crate::state::members::Members;
 use crate::subjects::speakers::Speakers;
 use starling_actor_types::report::{Act, Attendance, merge_attendances};
 use starling_media_types::measurement::Quality;
+use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit::TrackSource;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -23,9 +24,9 @@ const SESSIONS_PER_INTERVAL: usize = 2_000;
 #[derive(Debug, Default)]
 pub(crate) struct Attendances {
     /// Recorded attendance by identity.
-    participants: BTreeMap<String, Attendance>,
+    participants: BTreeMap<ParticipantIdentity, Attendance>,
     /// Identities whose attendance is not replicated yet.
-    unreplicated: BTreeSet<String>,
+    unreplicated: BTreeSet<ParticipantIdentity>,
     /// Current sessions by sid.
     live: BTreeMap<String, LiveSession>,
     /// Time at which durations are recorded next.
@@ -37,7 +38,7 @@ pub(crate) struct Attendances {
 /// Durations of a session that are not recorded yet.
 #[derive(Debug)]
 struct LiveSession {
-    identity: String,
+    identity: ParticipantIdentity,
     /// Unix time in milliseconds up to which durations are counted.
     at_ms: i64,
     now: Activity,
@@ -63,12 +64,12 @@ pub(crate) struct Activity {
 }
 
 impl Attendances {
-    pub(crate) fn participants(&self) -> &BTreeMap<String, Attendance> {
+    pub(crate) fn participants(&self) -> &BTreeMap<ParticipantIdentity, Attendance> {
         &self.participants
     }
 
     /// The account of a device that has entered; empty without one.
-    pub(crate) fn account_of(&self, identity: &str) -> &str {
+    pub(crate) fn account_of(&self, identity: &ParticipantIdentity) -> &str {
         self.participants.get(identity).map_or("", |attendance| &attendance.account)
     }
 
@@ -86,13 +87,13 @@ impl Attendances {
     }
 
     /// Adds the attendance that another host of this room has recorded.
-    pub(crate) fn merge(&mut self, others: BTreeMap<String, Attendance>) {
+    pub(crate) fn merge(&mut self, others: BTreeMap<ParticipantIdentity, Attendance>) {
         self.unreplicated.extend(others.keys().cloned());
         merge_attendances(&mut self.participants, others);
     }
 
     /// Counts a contribution of a participant.
-    pub(crate) fn count(&mut self, identity: String, act: Act) {
+    pub(crate) fn count(&mut self, identity: ParticipantIdentity, act: Act) {
         if let Some(attendance) = self.participants.get_mut(&identity) {
             add_acts(attendance, act, 1);
             self.unreplicated.insert(identity);
@@ -148,7 +149,7 @@ impl Attendances {
 
     /// Starts to count a session. Returns false if the report has too many participants.
     fn begin_session(&mut self, sid: &str, member: &Member, activity: &Activity, now_ms: i64) -> bool {
-        let identity = &member.info.identity;
+        let identity = member.identity();
         if !self.participants.contains_key(identity) && self.participants.len() >= ATTENDANCES_MAX {
             return false;
         }

@@ -15,6 +15,7 @@ use starling_media_types::codec::{Channel, Kind};
 use starling_media_types::id::PeerId;
 use starling_media_types::measurement::Quality;
 use starling_meeting::{Caller, OtherStreams};
+use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::participant_info::Kind as ParticipantKind;
 use starling_protocol::token::Claims;
@@ -271,7 +272,7 @@ impl Member {
     /// The member as the meeting sees it.
     pub(crate) fn caller(&self) -> Caller {
         Caller {
-            identity: self.info.identity.clone(),
+            identity: self.identity().clone(),
             name: self.info.name.clone(),
             is_host: self.is_host(),
             may_write: self.permission.can_publish_data,
@@ -353,6 +354,10 @@ impl Member {
     /// Whether the member records the room, as LiveKit's own egress does.
     pub(crate) fn records(&self) -> bool {
         legacy::is_recorder(&self.permission) || self.info.kind == ParticipantKind::Egress as i32
+    }
+
+    pub(crate) fn identity(&self) -> &ParticipantIdentity {
+        ParticipantIdentity::from_ref(&self.info.identity)
     }
 
     pub(crate) fn tracks(&self) -> &BTreeMap<String, RoomTrack> {

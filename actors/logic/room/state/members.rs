@@ -11,6 +11,7 @@ use crate::state::member::{Member, RoomTrack, Sent};
 use crate::state::replicated_record::ReplicatedRecord;
 use starling_actor_types::blob::Blob;
 use starling_media_types::id::TrackKey;
+use starling_protocol::{ParticipantIdentity, RoomName};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
@@ -141,7 +142,7 @@ pub(crate) struct Members {
     /// Whether records have the keys of their tracks.
     keeps_track_keys: bool,
     /// Sids of the participants by identity.
-    identities: BTreeMap<String, String>,
+    identities: BTreeMap<ParticipantIdentity, String>,
     /// Sids of the participants with an account, by account.
     accounts: BTreeMap<String, BTreeSet<String>>,
     /// Sid of the publisher by that of the track.
@@ -185,15 +186,15 @@ impl Members {
         self.get(sid).is_some()
     }
 
-    pub(crate) fn sid_of(&self, identity: &str) -> Option<&String> {
+    pub(crate) fn sid_of(&self, identity: &ParticipantIdentity) -> Option<&String> {
         self.identities.get(identity)
     }
 
-    pub(crate) fn has_identity(&self, identity: &str) -> bool {
+    pub(crate) fn has_identity(&self, identity: &ParticipantIdentity) -> bool {
         self.identities.contains_key(identity)
     }
 
-    pub(crate) fn by_identity(&self, identity: &str) -> Option<&Member> {
+    pub(crate) fn by_identity(&self, identity: &ParticipantIdentity) -> Option<&Member> {
         self.get(self.identities.get(identity)?)
     }
 
@@ -247,9 +248,9 @@ impl Members {
     /// Adds a member whose sid and identity are free.
     pub(crate) fn insert(&mut self, member: Member) {
         let sid = member.info.sid.clone();
-        debug_assert!(!self.contains(&sid) && !self.has_identity(&member.info.identity), "one member per identity");
+        debug_assert!(!self.contains(&sid) && !self.has_identity(member.identity()), "one member per identity");
         if member.endpoint.is_participant() {
-            self.identities.insert(member.info.identity.clone(), sid.clone());
+            self.identities.insert(member.identity().clone(), sid.clone());
         }
         if !member.account.is_empty() {
             self.accounts.entry(member.account.clone()).or_default().insert(sid.clone());
@@ -273,7 +274,7 @@ impl Members {
         let member = self.members.remove(sid).or_else(|| self.remote.remove(sid))?;
         self.track_changes += member.tracks.len() as u64;
         self.index.remove(&member);
-        self.identities.remove(&member.info.identity);
+        self.identities.remove(member.identity());
 
         if let Some(sids) = self.accounts.get_mut(&member.account) {
             sids.remove(sid);
@@ -378,7 +379,7 @@ impl Members {
     }
 
     /// Delivers a message to the endpoint of a member, which changes nothing that is replicated or indexed.
-    pub(crate) fn deliver(&mut self, room: &str, sid: &str, message: ToEndpoint) -> Option<Delivery> {
+    pub(crate) fn deliver(&mut self, room: &RoomName, sid: &str, message: ToEndpoint) -> Option<Delivery> {
         self.members.get_mut(sid).or_else(|| self.remote.get_mut(sid))?.endpoint.deliver(room, sid, message)
     }
 

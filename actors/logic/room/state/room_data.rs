@@ -11,6 +11,7 @@ use crate::webhook::PendingWebhook;
 use starling_actor_types::blob::Blob;
 use starling_protocol::livekit as lk;
 use starling_protocol::subroom::public_name;
+use starling_protocol::{ParticipantIdentity, RoomName};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::{Deref, DerefMut};
 use std::time::Instant;
@@ -56,7 +57,7 @@ impl<T> DerefMut for Tracked<T> {
 #[derive(Debug, Default)]
 pub(crate) struct RoomData {
     pub sid: String,
-    pub name: String,
+    pub name: RoomName,
     pub creation_time_ms: i64,
     pub codecs: Vec<lk::Codec>,
     pub settings: RoomSettings,
@@ -71,7 +72,7 @@ pub(crate) struct RoomData {
     pub webhooks: Vec<PendingWebhook>,
     pub omitted_values: KeptValues,
     /// Rooms to which participants are forwarded, by identity.
-    pub forwards: BTreeMap<String, BTreeSet<String>>,
+    pub forwards: BTreeMap<ParticipantIdentity, BTreeSet<RoomName>>,
     /// Track sids of the microphones that automatic subscription leaves out.
     pub idle_microphones: BTreeSet<String>,
     pub removed: VecDeque<String>,
@@ -128,14 +129,14 @@ impl RoomData {
     }
 
     /// The data of a record; `None` if it describes no room. Timers start again.
-    pub(crate) fn restore(name: &str, record: RoomRecord, now: Instant) -> Option<Self> {
+    pub(crate) fn restore(name: &RoomName, record: RoomRecord, now: Instant) -> Option<Self> {
         let info = record.room.read::<lk::Room>().ok().filter(|info| !info.sid.is_empty())?;
         Some(Self {
             agents: Agents::restore(&record, now),
             recordings: Recordings::restore(&record),
             settings: RoomSettings::of_room(&info, record.media, record.egress.read().unwrap_or_default()),
             sid: info.sid,
-            name: name.into(),
+            name: name.clone(),
             creation_time_ms: info.creation_time_ms,
             codecs: info.enabled_codecs,
             is_configured: record.is_settled,

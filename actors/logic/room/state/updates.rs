@@ -1,6 +1,7 @@
 //! Batched changes of participants.
 
 use starling_actor_types::blob::Blob;
+use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit as lk;
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -28,14 +29,14 @@ pub(crate) struct Updates {
 #[derive(Debug)]
 pub(crate) struct Update {
     pub sid: String,
-    pub identity: String,
+    pub identity: ParticipantIdentity,
     /// `lk::ParticipantInfo`.
     pub info: Blob,
 }
 
 impl Update {
     pub(crate) fn of(info: &lk::ParticipantInfo) -> Self {
-        Self { sid: info.sid.clone(), identity: info.identity.clone(), info: Blob::of(info) }
+        Self { sid: info.sid.clone(), identity: info.identity.as_str().into(), info: Blob::of(info) }
     }
 }
 

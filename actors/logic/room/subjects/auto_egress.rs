@@ -11,6 +11,7 @@ use starling_protocol::livekit::egress_info::Request;
 use starling_protocol::livekit::{
     auto_participant_egress, auto_track_egress, direct_file_output, participant_egress_request,
 };
+use starling_protocol::{ParticipantIdentity, RoomName};
 use std::collections::BTreeSet;
 
 /// State of automatic egress.
@@ -27,7 +28,7 @@ impl AutoEgress {
     pub(crate) fn requests(
         &mut self,
         egress: &lk::RoomEgress,
-        room: &str,
+        room: &RoomName,
         member: &Member,
         track_sid: &str,
         is_first: bool,
@@ -38,12 +39,12 @@ impl AutoEgress {
 
         let participant = match &egress.participant {
             Some(template) if is_first && self.started.insert(member.info.sid.clone()) => {
-                Some(participant_request(template.clone(), room.into(), member.info.identity.clone()))
+                Some(participant_request(template.clone(), room.clone(), member.identity().clone()))
             }
             _ => None,
         };
 
-        let track = egress.tracks.clone().map(|template| track_request(template, room.into(), track_sid.into()));
+        let track = egress.tracks.clone().map(|template| track_request(template, room.clone(), track_sid.into()));
         participant.into_iter().chain(track).collect()
     }
 
@@ -57,11 +58,13 @@ impl AutoEgress {
         let mut ended = Vec::new();
         for (id, info) in recordings.running() {
             let is_there = match &info.request {
-                Some(Request::Participant(request)) => members.has_identity(&request.identity),
+                Some(Request::Participant(request)) => {
+                    members.has_identity(ParticipantIdentity::from_ref(&request.identity))
+                }
                 Some(Request::TrackComposite(request)) => has(&request.audio_track_id) || has(&request.video_track_id),
                 Some(Request::Track(request)) => has(&request.track_id),
                 Some(request @ Request::Egress(_)) => {
-                    let has_identity = |identity: &str| members.has_identity(identity);
+                    let has_identity = |identity: &ParticipantIdentity| members.has_identity(identity);
                     let plan = Plan::of_request(Some(request)).ok();
                     let Some(is_there) = plan.and_then(|plan| plan.selection.is_present(has_identity, has)) else {
                         continue;
@@ -92,13 +95,17 @@ pub fn check_auto_egress(egress: &lk::RoomEgress) -> Result<Vec<Plan>, PlanError
     let lk::RoomEgress { room, participant, tracks } = egress.clone();
     let requests = [
         room.map(|request| Request::RoomComposite(lk::RoomCompositeEgressRequest { room_name: any(), ..request })),
-        participant.map(|template| participant_request(template, any(), any())),
-        tracks.map(|template| track_request(template, any(), any())),
+        participant.map(|template| participant_request(template, any().into(), any().into())),
+        tracks.map(|template| track_request(template, any().into(), any())),
     ];
     requests.iter().flatten().map(|request| Plan::of_request(Some(request))).collect()
 }
 
-fn participant_request(template: lk::AutoParticipantEgress, room_name: String, identity: String) -> Request {
+fn participant_request(
+    template: lk::AutoParticipantEgress,
+    room_name: RoomName,
+    identity: ParticipantIdentity,
+) -> Request {
     use auto_participant_egress::Options as Template;
 
     let options = template.options.map(|options| match options {
@@ -106,8 +113,8 @@ fn participant_request(template: lk::AutoParticipantEgress, room_name: String, i
         Template::Advanced(options) => participant_egress_request::Options::Advanced(options),
     });
     Request::Participant(lk::ParticipantEgressRequest {
-        room_name,
-        identity,
+        room_name: room_name.into(),
+        identity: identity.into(),
         options,
         file_outputs: template.file_outputs,
         segment_outputs: template.segment_outputs,
@@ -115,7 +122,7 @@ fn participant_request(template: lk::AutoParticipantEgress, room_name: String, i
     })
 }
 
-fn track_request(template: lk::AutoTrackEgress, room_name: String, track_id: String) -> Request {
+fn track_request(template: lk::AutoTrackEgress, room_name: RoomName, track_id: String) -> Request {
     use auto_track_egress::Output as Template;
 
     let output = template.output.map(|output| match output {
@@ -128,7 +135,7 @@ fn track_request(template: lk::AutoTrackEgress, room_name: String, track_id: Str
     let filepath = track_filepath(template.filepath);
     let file = lk::DirectFileOutput { filepath, disable_manifest: template.disable_manifest, output };
     let output = Some(lk::track_egress_request::Output::File(file));
-    Request::Track(lk::TrackEgressRequest { room_name, track_id, output, ..Default::default() })
+    Request::Track(lk::TrackEgressRequest { room_name: room_name.into(), track_id, output, ..Default::default() })
 }
 
 /// As in LiveKit, every track gets a name of its own: files of the same name would replace each other in a bucket.

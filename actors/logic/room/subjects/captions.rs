@@ -8,6 +8,7 @@ use crate::track::TrackFacts;
 use serde::Serialize;
 use starling_media_types::codec::Kind;
 use starling_meeting::Meeting;
+use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::data_packet::Value;
 use starling_protocol::livekit::data_stream::header::ContentHeader;
@@ -59,7 +60,9 @@ impl Captions {
             Some(Value::Transcription(it)) => &it.transcribed_participant_identity,
             _ => return false,
         };
-        members.sid_of(speaker).is_some_and(|sid| self.left_to_others.insert(sid.clone(), now).is_none())
+        members
+            .sid_of(ParticipantIdentity::from_ref(speaker))
+            .is_some_and(|sid| self.left_to_others.insert(sid.clone(), now).is_none())
     }
 
     /// Returns whether a speaker is no longer left to others.

@@ -4,6 +4,7 @@ use crate::calls::wire::CallRefusal;
 use crate::state::attendances::Attendances;
 use crate::state::members::Members;
 use starling_meeting::{Caller, FileRequest, Meeting, Presence, Reply};
+use starling_protocol::ParticipantIdentity;
 
 /// The parts of a room that show who is or was in it.
 pub(crate) struct Files<'a> {
@@ -21,8 +22,8 @@ impl Files<'_> {
 
     /// Whether a participant may upload a file. In a meeting, this includes participants who are reconnecting: the node that receives
     /// the file has checked the grants of their tokens.
-    pub(crate) fn may_upload(&self, identity: &str) -> Result<bool, CallRefusal> {
-        let from = Caller { identity: identity.into(), may_write: true, ..Caller::default() };
+    pub(crate) fn may_upload(&self, identity: &ParticipantIdentity) -> Result<bool, CallRefusal> {
+        let from = Caller { identity: identity.clone(), may_write: true, ..Caller::default() };
         let (who, presence) = self.presence(&from);
         if !self.members.has_identity(identity) && (presence == Presence::Never || !self.meeting.has_page()) {
             return Err(CallRefusal::NoParticipant);

@@ -4,6 +4,7 @@
 use crate::continuity::document::OmittedValues;
 use crate::token_values::TokenValues;
 use starling_actor_types::calendar::Calendar;
+use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit as lk;
 use starling_protocol::token::Claims;
 use std::collections::BTreeMap;
@@ -40,7 +41,7 @@ impl KeptValues {
         let kept = &mut self.0;
         kept.retain(|values| values.identity != info.identity);
         kept.push(OmittedValues {
-            identity: info.identity.clone(),
+            identity: info.identity.as_str().into(),
             metadata: info.metadata.clone(),
             attributes: info.attributes.clone().into_iter().collect(),
             until_ms: now_ms + KEEP_MS,
@@ -52,8 +53,8 @@ impl KeptValues {
     }
 
     /// The attributes that are kept for a participant.
-    pub(crate) fn attributes_of(&self, identity: &str) -> Option<&BTreeMap<String, String>> {
-        self.0.iter().find(|values| values.identity == identity).map(|values| &values.attributes)
+    pub(crate) fn attributes_of(&self, identity: &ParticipantIdentity) -> Option<&BTreeMap<String, String>> {
+        self.0.iter().find(|values| values.identity == *identity).map(|values| &values.attributes)
     }
 
     /// Adds the values that the token of a joining participant lacks. A token of the application starts afresh.

@@ -6,11 +6,12 @@
 use crate::permission::locks;
 use crate::state::member::Member;
 use starling_meeting::{Lock, Locks};
+use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit as lk;
 use std::collections::BTreeMap;
 
 /// The participants that one client with the lock `people` lists: their identities by sid.
-pub(crate) type PrivateList = BTreeMap<String, String>;
+pub(crate) type PrivateList = BTreeMap<String, ParticipantIdentity>;
 
 /// Whether the member receives updates only about those that [`shows_person`] allows.
 pub(crate) fn has_private_list(member: &Member) -> bool {

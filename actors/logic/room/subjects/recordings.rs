@@ -223,7 +223,7 @@ pub(crate) fn roster(members: &Members, locks: Locks) -> Vec<RosterParticipant> 
     listed.sort_by_key(|member| member.info.joined_at_ms);
     let describe = |member: &Member| RosterParticipant {
         sid: member.info.sid.clone(),
-        identity: member.info.identity.clone(),
+        identity: member.identity().clone(),
         name: member.info.name.clone(),
         kind: member.info.kind,
         tracks: member

@@ -6,6 +6,7 @@ use crate::permission::{COHOST_ATTRIBUTE, HOST_ATTRIBUTE, LOCKS_ATTRIBUTE, MUTED
 use crate::state::member::Member;
 use crate::state::members::Members;
 use starling_meeting::{Meeting, MessageKind};
+use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit as lk;
 
 /// Sets or removes all attributes of the rules, which a token may have brought from another room. Returns whether one has changed.
@@ -47,8 +48,8 @@ pub(crate) fn allows_message(
     meeting: &Meeting,
     sid: &str,
     kind: &MessageKind,
-    author: &str,
-    identities: &[String],
+    author: &ParticipantIdentity,
+    identities: &[ParticipantIdentity],
     sids: &[String],
 ) -> bool {
     if *kind == MessageKind::Other {

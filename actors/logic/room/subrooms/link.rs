@@ -5,6 +5,7 @@ use crate::subrooms::wire::{Item, Origin, SubroomMessage};
 use starling_actor_types::blob::Blob;
 use starling_cluster_types::member::MemberId;
 use starling_media_types::credit::{Credit, SenderWindow};
+use starling_protocol::RoomName;
 use std::collections::{BTreeSet, VecDeque};
 use std::time::{Duration, Instant};
 
@@ -44,7 +45,13 @@ pub(crate) struct Link {
 
 impl Link {
     /// The end of the subroom with this name has an `origin`, that of its root has none.
-    pub(crate) fn new(node: MemberId, subroom: String, attachment: u64, origin: Option<Origin>, now: Instant) -> Self {
+    pub(crate) fn new(
+        node: MemberId,
+        subroom: RoomName,
+        attachment: u64,
+        origin: Option<Origin>,
+        now: Instant,
+    ) -> Self {
         let header =
             SubroomMessage { subroom, is_for_root: origin.is_some(), attachment, origin, ..Default::default() };
         Self {

@@ -5,6 +5,7 @@ use crate::error::JoinError;
 use serde::{Deserialize, Serialize};
 use starling_cluster_types::View;
 use starling_cluster_types::member::{Member, MemberId, NodeId};
+use starling_protocol::RoomName;
 use std::time::Duration;
 
 /// Round trip to a signal node in another region from which its clients get a subroom there. Nearer regions, such as the zones of
@@ -22,7 +23,7 @@ pub struct Routing {
     /// The root's decision, on the way to a subroom.
     pub ticket: Option<Ticket>,
     /// Names of the subrooms that had no place for this join, on the way back to the root.
-    pub refused_by: Vec<String>,
+    pub refused_by: Vec<RoomName>,
     /// Set by the host.
     #[serde(skip)]
     pub surroundings: Surroundings,
@@ -33,7 +34,7 @@ pub struct Routing {
 #[serde(default)]
 pub struct Ticket {
     /// Name of the subroom.
-    pub subroom: String,
+    pub subroom: RoomName,
     /// The region in which placement should start it.
     pub region: String,
     /// Whether the participant waits until a host admits it.

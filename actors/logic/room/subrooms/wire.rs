@@ -14,6 +14,7 @@ use starling_cluster_types::member::MemberId;
 use starling_media_types::id::TrackKey;
 use starling_meeting::Record;
 use starling_placement::Epoch;
+use starling_protocol::RoomName;
 use starling_protocol::{livekit as lk, subroom};
 use std::collections::BTreeMap;
 
@@ -25,7 +26,7 @@ pub(crate) const ANY_ATTACHMENT: u64 = 0;
 #[serde(default)]
 pub struct SubroomMessage {
     /// Name of the subroom.
-    pub(crate) subroom: String,
+    pub(crate) subroom: RoomName,
     pub(crate) is_for_root: bool,
     pub(crate) attachment: u64,
     /// Position in its direction of the attachment, from 0.
@@ -51,7 +52,7 @@ impl SubroomMessage {
         (!self.detaches).then(|| Self::detach(self.subroom.clone(), !self.is_for_root, self.attachment))
     }
 
-    pub(crate) fn detach(subroom: String, is_for_root: bool, attachment: u64) -> Self {
+    pub(crate) fn detach(subroom: RoomName, is_for_root: bool, attachment: u64) -> Self {
         Self { subroom, is_for_root, attachment, detaches: true, ..Self::default() }
     }
 }

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::{CallRefusal, RoomAnswer, RoomCall, Transfer, TransferError};
+use starling_protocol::RoomName;
 use starling_room_logic::JoinError;
 use tokio::time::timeout;
 
@@ -26,13 +27,13 @@ async fn calls_wait_for_a_room_whose_host_has_died() {
     let rooms = &cluster.nodes[0].rooms;
     let (all, named, keeper) = tokio::join!(
         rooms.list_rooms(Vec::new()),
-        rooms.list_rooms(vec![name.clone()]),
-        rooms.call(&name, RoomCall::Participant { identity: "keeper".into() })
+        rooms.list_rooms(vec![name.as_str().into()]),
+        rooms.call(RoomName::from_ref(&name), RoomCall::Participant { identity: "keeper".into() })
     );
     assert!(all.unwrap().iter().any(|room| room.name == name));
     assert_eq!(named.unwrap().len(), 1);
     assert!(keeper.unwrap().is_done());
-    assert_eq!(rooms.call("nowhere", RoomCall::Room).await, Ok(RoomAnswer::Nothing));
+    assert_eq!(rooms.call(&"nowhere".into(), RoomCall::Room).await, Ok(RoomAnswer::Nothing));
 }
 
 #[tokio::test(start_paused = true)]
@@ -41,7 +42,7 @@ async fn unreachable_host_is_unavailable_and_not_missing() {
     let (name, _keeper) = cluster.room_at(1).await;
     cluster.set_full(0, 1, true);
     let rooms = &cluster.nodes[0].rooms;
-    assert!(rooms.call(&name, RoomCall::Participants).await.is_err());
+    assert!(rooms.call(RoomName::from_ref(&name), RoomCall::Participants).await.is_err());
     assert!(rooms.list_rooms(Vec::new()).await.is_err());
     assert!(rooms.recordings(&starling_egress::EgressFilter::default()).await.is_err());
     assert!(matches!(rooms.validate(&v1_join(&name, "bob")).await, Err(JoinError::Unavailable { .. })));
@@ -54,20 +55,20 @@ async fn change_is_acknowledged_only_when_the_standby_has_it() {
     let standby = cluster.standby_of(&name).await;
     cluster.set_full(1, standby, true);
 
-    let mut change = std::pin::pin!(cluster.nodes[1].rooms.call(&name, set_metadata()));
+    let mut change = std::pin::pin!(cluster.nodes[1].rooms.call(RoomName::from_ref(&name), set_metadata()));
     assert!(timeout(Duration::from_secs(3), &mut change).await.is_err());
     cluster.set_full(1, standby, false);
     assert!(change.await.unwrap().is_done());
 
     cluster.kill(1);
-    assert_eq!(cluster.nodes[0].rooms.list_rooms(vec![name.clone()]).await.unwrap()[0].metadata, "new");
+    assert_eq!(cluster.nodes[0].rooms.list_rooms(vec![name.as_str().into()]).await.unwrap()[0].metadata, "new");
 }
 
 #[tokio::test(start_paused = true)]
 async fn data_reach_clients_only_when_the_standby_has_logged_the_call() {
     let mut cluster = Cluster::start(|_| {}).await;
     let (name, keeper) = cluster.room_at(1).await;
-    let room = cluster.nodes[1].rooms.room(&name).await.unwrap();
+    let room = cluster.nodes[1].rooms.room(RoomName::from_ref(&name)).await.unwrap();
     let channel = starling_media::codec::Channel::Reliable;
     room.cast(starling_rooms::RoomMessage::from_endpoint(
         sid(&keeper),
@@ -89,11 +90,11 @@ async fn data_reach_clients_only_when_the_standby_has_logged_the_call() {
     let message = RoomCall::SendData { packet: starling_runtime::blob::Blob::of(&packet), channel: 0 };
 
     cluster.set_full(1, standby, true);
-    assert!(rooms.call(&name, message.clone()).await.is_err());
+    assert!(rooms.call(RoomName::from_ref(&name), message.clone()).await.is_err());
     assert_eq!(sent(), 0);
 
     cluster.set_full(1, standby, false);
-    assert_eq!(rooms.call(&name, message).await, Ok(RoomAnswer::Done));
+    assert_eq!(rooms.call(RoomName::from_ref(&name), message).await, Ok(RoomAnswer::Done));
     assert_eq!(sent(), 1, "the nonce makes the second call a repetition");
 }
 
@@ -118,8 +119,9 @@ async fn only_one_of_two_moves_gets_the_last_place() {
     let request = lk::CreateRoomRequest { name: "booth".into(), max_participants: 1, ..Default::default() };
     cluster.nodes[2].rooms.create_room(request).await.unwrap();
 
-    let transfer =
-        |node: usize, identity| cluster.nodes[node].rooms.transfer("lobby", identity, "booth", Transfer::Move);
+    let transfer = async |node: usize, identity: &str| {
+        cluster.nodes[node].rooms.transfer(&"lobby".into(), &identity.into(), &"booth".into(), Transfer::Move).await
+    };
     let results: [_; 2] = tokio::join!(transfer(0, "ada"), transfer(1, "bob")).into();
     assert!(results.contains(&Ok(())) && results.contains(&Err(CallRefusal::Full.into())), "{results:?}");
     assert_eq!(cluster.room("lobby").await.participants.len(), 1);
@@ -130,7 +132,9 @@ async fn only_one_of_two_forwards_gets_an_identity() {
     let cluster = Cluster::start(|_| {}).await;
     let _one = cluster.join(0, "one", "ada").await;
     let _other = cluster.join(1, "other", "ada").await;
-    let transfer = |node: usize, from| cluster.nodes[node].rooms.transfer(from, "ada", "stage", Transfer::Forward);
+    let transfer = async |node: usize, from: &str| {
+        cluster.nodes[node].rooms.transfer(&from.into(), &"ada".into(), &"stage".into(), Transfer::Forward).await
+    };
     let results: [_; 2] = tokio::join!(transfer(0, "one"), transfer(1, "other")).into();
     assert!(results.contains(&Ok(())) && results.contains(&Err(CallRefusal::IdentityTaken.into())), "{results:?}");
 }
@@ -140,9 +144,12 @@ async fn participant_whose_token_the_destination_refuses_stays() {
     let cluster = Cluster::start(|_| {}).await;
     let _ada = cluster.join(0, "lobby", "ada").await;
     let rooms = &cluster.nodes[0].rooms;
-    rooms.revocations().revoke(vec![starling_revocation::Revocation::of_tokens_before("booth", "ada", 1)]).await;
+    rooms
+        .revocations()
+        .revoke(vec![starling_revocation::Revocation::of_tokens_before(&"booth".into(), &"ada".into(), 1)])
+        .await;
     for _ in 0..2 {
-        let result = rooms.transfer("lobby", "ada", "booth", Transfer::Move).await;
+        let result = rooms.transfer(&"lobby".into(), &"ada".into(), &"booth".into(), Transfer::Move).await;
         assert_eq!(result, Err(TransferError::Refused(CallRefusal::TokenRevoked)), "the reservation was cancelled");
     }
     assert_eq!(cluster.room("lobby").await.participants.len(), 1);
@@ -153,7 +160,7 @@ async fn forwarded_participant_is_audited_in_its_own_room_only() {
     let cluster = Cluster::start(|_| {}).await;
     let _ada = cluster.join(0, "lobby", "ada").await;
     let rooms = &cluster.nodes[0].rooms;
-    rooms.transfer("lobby", "ada", "stage", Transfer::Forward).await.unwrap();
+    rooms.transfer(&"lobby".into(), &"ada".into(), &"stage".into(), Transfer::Forward).await.unwrap();
     tokio::time::sleep(std::time::Duration::from_secs(5)).await;
     assert_eq!(cluster.room("stage").await.participants.len(), 1);
     assert_eq!(Vec::from_iter(rooms.cluster_census().await.participants), [("lobby".into(), "ada".into())]);

@@ -5,6 +5,7 @@ use crate::drain::controller::DRAIN_CHECK_INTERVAL;
 use crate::drain::{DrainPlan, DrainStage};
 use crate::relay::operator_call::{NodeAnswer, NodeCall, OperatorError};
 use starling_placement::MoveRefusal;
+use starling_protocol::RoomName;
 use starling_rooms::PlacementMessage;
 use starling_runtime::calls::ask;
 
@@ -89,11 +90,15 @@ async fn operator_errors_name_the_unknown_node_or_room() {
     let rooms = &cluster.nodes[0].rooms;
     let unknown = Err(OperatorError::UnknownNode { node: "ND_9".into() });
     assert_eq!(rooms.call_node("ND_9", NodeCall::Progress).await, unknown.clone());
-    assert_eq!(rooms.move_room("r", Some("ND_9")).await.map(|_| NodeAnswer::Preview(Vec::new())), unknown);
-    assert_eq!(rooms.move_room("r", None).await, Err(OperatorError::Move(MoveRefusal::NoSuchRoom)));
+    assert_eq!(rooms.move_room(&"r".into(), Some("ND_9")).await.map(|_| NodeAnswer::Preview(Vec::new())), unknown);
+    assert_eq!(rooms.move_room(&"r".into(), None).await, Err(OperatorError::Move(MoveRefusal::NoSuchRoom)));
 
     let (name, _keeper) = cluster.room_at(1).await;
-    assert_eq!(rooms.move_room(&name, Some("ND_2")).await.unwrap().host.as_str(), "ND_2", "where it is, it stays");
+    assert_eq!(
+        rooms.move_room(RoomName::from_ref(&name), Some("ND_2")).await.unwrap().host.as_str(),
+        "ND_2",
+        "where it is, it stays"
+    );
     let preview = rooms.call_node("ND_2", NodeCall::Preview).await.unwrap();
     let NodeAnswer::Preview(planned) = &preview else { panic!("no preview") };
     let planned_room = planned.iter().find(|planned| planned.room == name).unwrap();

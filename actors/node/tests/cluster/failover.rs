@@ -3,6 +3,7 @@
 
 use super::*;
 use starling_placement::Epoch;
+use starling_protocol::RoomName;
 use starling_room_logic::{REPLICA_LAG_MAX, RoomInput};
 use starling_rooms::{RoomMessage, SupervisorMessage};
 
@@ -27,7 +28,7 @@ impl Cluster {
 }
 
 fn sids(room: &RoomSnapshot) -> BTreeSet<(String, String)> {
-    room.participants.iter().map(|it| (it.identity.clone(), it.sid.clone())).collect()
+    room.participants.iter().map(|it| (it.identity.to_string(), it.sid.clone())).collect()
 }
 
 #[tokio::test(start_paused = true)]
@@ -129,7 +130,7 @@ async fn participants_keep_their_sids_when_a_room_moves_repeatedly() {
 
     let before = cluster.room_from(0, &name).await;
     for host in ["ND_3", "ND_2", "ND_1", "ND_3"] {
-        cluster.nodes[0].rooms.move_room(&name, Some(host)).await.unwrap();
+        cluster.nodes[0].rooms.move_room(RoomName::from_ref(&name), Some(host)).await.unwrap();
         for session in [&mut keeper, &mut alice] {
             assert_eq!(expect_leave(session).await, (DisconnectReason::Migration, Action::Resume));
         }
@@ -158,8 +159,8 @@ async fn late_message_at_the_old_host_is_forwarded_to_the_new_host() {
     let keeper_sid = sid(&keeper);
     settle().await;
 
-    let old = cluster.nodes[1].rooms.room(&name).await.unwrap();
-    cluster.nodes[0].rooms.move_room(&name, Some("ND_3")).await.unwrap();
+    let old = cluster.nodes[1].rooms.room(RoomName::from_ref(&name)).await.unwrap();
+    cluster.nodes[0].rooms.move_room(RoomName::from_ref(&name), Some("ND_3")).await.unwrap();
     settle().await;
 
     let value = Some(lk::data_packet::Value::User(lk::UserPacket { payload: vec![1], ..Default::default() }));
@@ -208,7 +209,7 @@ async fn room_stays_when_the_target_receives_no_replica() {
     let before = cluster.room_from(0, &name).await;
     let target = if before.standby.as_ref().unwrap().as_str() == "ND_1" { "ND_3" } else { "ND_1" };
     cluster.set_full(1, cluster.node_index(target), true);
-    cluster.nodes[1].rooms.move_room(&name, Some(target)).await.unwrap_err();
+    cluster.nodes[1].rooms.move_room(RoomName::from_ref(&name), Some(target)).await.unwrap_err();
     cluster.set_full(1, cluster.node_index(target), false);
     expect_pong(&mut keeper).await;
     let after = cluster.room_from(0, &name).await;
@@ -224,7 +225,7 @@ async fn frozen_room_handles_joins_after_it_thaws() {
 
     let standby = cluster.room_from(0, &name).await.standby.unwrap();
     let to = cluster.nodes[cluster.node_index(standby.as_str())].id.clone();
-    let room = cluster.nodes[1].rooms.room(&name).await.unwrap();
+    let room = cluster.nodes[1].rooms.room(RoomName::from_ref(&name)).await.unwrap();
     let epoch = Epoch { counter: 99, decider: to.clone() };
     room.cast(RoomMessage::Freeze { to, epoch: epoch.clone() }).unwrap();
 
@@ -328,12 +329,15 @@ async fn retiring_room_forwards_its_replica_to_the_winner() {
     let loser = cluster.node_index(cluster.room(&name).await.standby.expect("a standby").as_str());
     let [loser, winner] = [loser, 2 - loser].map(|node| &cluster.nodes[node]);
     let epoch = |counter| Epoch { counter, decider: cluster.nodes[1].id.clone() };
-    let start =
-        |counter, replica_at| SupervisorMessage::Start { name: name.clone(), epoch: epoch(counter), replica_at };
+    let start = |counter, replica_at| SupervisorMessage::Start {
+        name: name.as_str().into(),
+        epoch: epoch(counter),
+        replica_at,
+    };
     loser.rooms.actors.supervisor.cast(start(97, Some(loser.id.clone()))).unwrap();
     winner.rooms.actors.supervisor.cast(start(98, None)).unwrap();
 
-    let retire = SupervisorMessage::Retire { name: name.clone(), winner: winner.id.clone(), epoch: epoch(98) };
+    let retire = SupervisorMessage::Retire { name: name.as_str().into(), winner: winner.id.clone(), epoch: epoch(98) };
     loser.rooms.actors.supervisor.cast(retire).unwrap();
     tokio::time::sleep(Duration::from_secs(1)).await;
 

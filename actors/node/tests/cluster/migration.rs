@@ -2,6 +2,7 @@
 
 use super::drain::STOPS;
 use super::*;
+use starling_protocol::RoomName;
 use starling_protocol::livekit::client_info::Sdk;
 use starling_rooms::Successor;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -92,7 +93,7 @@ async fn migrated_session_loses_no_requests_at_any_signal_node() {
 
         let rooms = cluster.nodes[0].rooms.clone();
         let room = name.clone();
-        let moving = tokio::spawn(async move { rooms.move_room(&room, Some("ND_3")).await });
+        let moving = tokio::spawn(async move { rooms.move_room(RoomName::from_ref(&room), Some("ND_3")).await });
 
         let mut sent = 0;
         while !moving.is_finished() {
@@ -163,7 +164,7 @@ async fn clients_that_cannot_migrate_resume() {
         let mut alice = cluster.nodes[0].rooms.join(join).await.unwrap();
         let alice_sid = sid(&alice);
         settle().await;
-        cluster.nodes[0].rooms.move_room(&name, Some("ND_3")).await.unwrap();
+        cluster.nodes[0].rooms.move_room(RoomName::from_ref(&name), Some("ND_3")).await.unwrap();
         assert_eq!(expect_leave(&mut alice).await, (DisconnectReason::Migration, Action::Resume), "case {case}");
 
         let mut again = cluster.nodes[0].rooms.join(resuming_join(&name, "alice", &alice_sid)).await.unwrap();
@@ -180,7 +181,7 @@ async fn client_can_resume_instead_of_attaching_to_its_session() {
     let mut alice = cluster.nodes[0].rooms.join(migratable_join(&name, "alice")).await.unwrap();
     let alice_sid = sid(&alice);
     settle().await;
-    cluster.nodes[0].rooms.move_room(&name, Some("ND_3")).await.unwrap();
+    cluster.nodes[0].rooms.move_room(RoomName::from_ref(&name), Some("ND_3")).await.unwrap();
 
     let successor = pongs(&mut alice, &mut Vec::new()).await.expect("a successor of the session");
     drop(alice);

@@ -1,6 +1,7 @@
 //! Revoked tokens of removed participants and closed rooms: every node refuses them, also after the host is lost.
 
 use super::*;
+use starling_protocol::RoomName;
 use starling_runtime::clock;
 
 /// Makes the token of a join `age` seconds old.
@@ -33,7 +34,7 @@ async fn participant_removed_while_disconnected_needs_a_new_token() {
     let old = issued(v1_join(&name, "alice"), 600);
     drop(cluster.nodes[0].rooms.join(old.clone()).await.unwrap());
     settle().await;
-    assert!(cluster.nodes[2].rooms.remove_participant(&name, "alice").await.unwrap());
+    assert!(cluster.nodes[2].rooms.remove_participant(RoomName::from_ref(&name), &"alice".into()).await.unwrap());
 
     cluster.refuses(&[0, 1, 2], &old).await;
     cluster.nodes[0].rooms.join(issued(v1_join(&name, "bob"), 600)).await.unwrap();
@@ -49,7 +50,7 @@ async fn closed_room_reopens_only_with_a_new_token() {
     // Carol has just joined; Alice left long ago.
     let [alice, carol] = [("alice", 600), ("carol", 1)].map(|(who, age)| issued(v1_join(&name, who), age));
     drop(cluster.nodes[0].rooms.join(carol.clone()).await.unwrap());
-    assert!(cluster.nodes[0].rooms.delete_room(&name).await.unwrap());
+    assert!(cluster.nodes[0].rooms.delete_room(RoomName::from_ref(&name)).await.unwrap());
 
     settle().await;
     for join in [&alice, &carol] {
@@ -76,7 +77,9 @@ async fn disconnected_node_receives_revocations_later() {
         tokio::time::sleep(Duration::from_secs(3)).await;
         cluster.restore(1, 2);
     };
-    let (removed, ()) = tokio::join!(cluster.nodes[0].rooms.remove_participant(&name, "alice"), restore);
+    let alice = "alice".into();
+    let (removed, ()) =
+        tokio::join!(cluster.nodes[0].rooms.remove_participant(RoomName::from_ref(&name), &alice), restore);
     assert!(removed.unwrap());
 
     tokio::time::sleep(Duration::from_secs(2)).await;

@@ -9,6 +9,7 @@ use serde::de::DeserializeOwned;
 use starling_cluster::member::{LinkState, MemberId};
 use starling_cluster::messaging::{Unreadable, Urgency};
 use starling_cluster::{View, heartbeats};
+use starling_protocol::RoomName;
 use starling_room_logic::{
     CheckpointRefusal, FencingTerm, NewCheckpoint, RevokeOutcome, SILENT_HOST_CHECKPOINTS_KEPT, Side,
 };
@@ -53,7 +54,7 @@ pub(crate) fn receive(context: &NodeContext, from: &MemberId, body: &[u8]) {
                 );
 
                 if let Err(refusal) = &kept {
-                    tracing::debug!(%from, room, %refusal, "session checkpoint not stored");
+                    tracing::debug!(%from, room = room.as_str(), %refusal, "session checkpoint not stored");
                 }
 
                 // The acknowledgement raises the limit of the indices that the host may use. It is also sent after `TooMuch`,
@@ -106,7 +107,7 @@ pub(crate) fn send(context: &NodeContext, to: &MemberId, cast: &Cast) -> Result<
 }
 
 /// Ends a fencing term of this host: the standby deletes its checkpoints, or else the witness decides.
-pub(crate) async fn revoke(context: &NodeContext, room: String, term: &FencingTerm) -> RevokeOutcome {
+pub(crate) async fn revoke(context: &NodeContext, room: RoomName, term: &FencingTerm) -> RevokeOutcome {
     let host = context.me.clone();
     let number = term.number;
     if ask(context, &term.standby, &Call::DiscardTerm { room, term: number }).await == Some(true) {
@@ -131,7 +132,11 @@ pub(crate) enum Claim {
 }
 
 /// Returns the connections of a room's previous host, if this node has checkpoints and the witness agrees.
-pub(crate) async fn claim(context: &Arc<NodeContext>, room: &str, claim: Claim) -> Option<(MemberId, TransferBatch)> {
+pub(crate) async fn claim(
+    context: &Arc<NodeContext>,
+    room: &RoomName,
+    claim: Claim,
+) -> Option<(MemberId, TransferBatch)> {
     let view = Arc::clone(&context.cluster.view().borrow());
     let has_ended = |host: &MemberId| {
         let host = view.members.get(&host.node_id).filter(|member| member.id == *host);
@@ -146,7 +151,7 @@ pub(crate) async fn claim(context: &Arc<NodeContext>, room: &str, claim: Claim) 
 
     let claimed = context.checkpoints.change(|store| store.claim(room, has_ended, clock::now()));
     let Some(claimed) = claimed else {
-        tracing::info!(room, "no checkpoints of an ended host: clients will resume");
+        tracing::info!(room = room.as_str(), "no checkpoints of an ended host: clients will resume");
         sweep_after(context, SILENT_HOST_CHECKPOINTS_KEPT);
         return None;
     };
@@ -156,7 +161,7 @@ pub(crate) async fn claim(context: &Arc<NodeContext>, room: &str, claim: Claim) 
     let decide = Call::Decide { host: host.clone(), term: term.number, side: Side::Standby };
     let verdict = ask::<Option<Side>>(context, &term.witness, &decide).await;
     if verdict != Some(Some(Side::Standby)) {
-        tracing::info!(room, %host, witness = %term.witness, ?verdict, "witness does not let this node continue the connections");
+        tracing::info!(room = room.as_str(), %host, witness = %term.witness, ?verdict, "witness does not let this node continue the connections");
         return None;
     }
 
@@ -168,7 +173,7 @@ pub(crate) async fn claim(context: &Arc<NodeContext>, room: &str, claim: Claim) 
                 handed.tracks.extend(tracks);
                 handed.sessions.push(session);
             }
-            Err(error) => tracing::warn!(room, %host, %error, "session checkpoint not readable"),
+            Err(error) => tracing::warn!(room = room.as_str(), %host, %error, "session checkpoint not readable"),
         }
     }
 

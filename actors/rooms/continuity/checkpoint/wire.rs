@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::Topic;
 use starling_media::id::TrackKey;
+use starling_protocol::RoomName;
 use starling_room_logic::{FencingTerm, Side};
 use starling_runtime::blob::Blob;
 use std::collections::BTreeMap;
@@ -27,7 +28,7 @@ pub(crate) enum Cast {
     /// Host to standby: store this encoded [`SessionCheckpoint`] in place of the session's one with a lower `serial`.
     #[serde(rename = "Keep")]
     Store {
-        room: String,
+        room: RoomName,
         #[serde(rename = "pact")]
         term: FencingTerm,
         sid: String,
@@ -37,7 +38,7 @@ pub(crate) enum Cast {
     },
     /// Host to standby: the session has ended; delete its checkpoint and the keys in it.
     Forget {
-        room: String,
+        room: RoomName,
         #[serde(rename = "pact")]
         term: u64,
         sid: String,
@@ -46,14 +47,14 @@ pub(crate) enum Cast {
     /// limit for all checkpoints.
     #[serde(rename = "Kept")]
     Stored {
-        room: String,
+        room: RoomName,
         #[serde(rename = "pact")]
         term: u64,
         sid: String,
         serial: u64,
     },
     /// Standby to host: the term has ended here, so its checkpoints are neither stored nor acknowledged.
-    Refused { room: String, term: u64 },
+    Refused { room: RoomName, term: u64 },
 }
 
 /// Messages with a reply.
@@ -63,7 +64,7 @@ pub(crate) enum Call {
     /// use them.
     #[serde(rename = "GiveUp")]
     DiscardTerm {
-        room: String,
+        room: RoomName,
         #[serde(rename = "pact")]
         term: u64,
     },

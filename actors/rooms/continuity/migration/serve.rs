@@ -6,6 +6,7 @@ use crate::room::message::RoomMessage;
 use bytes::Bytes;
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::Unreadable;
+use starling_protocol::RoomName;
 use starling_runtime::calls::ask_within;
 use starling_runtime::encoding::{decode, encode};
 use std::sync::Arc;
@@ -43,7 +44,7 @@ pub(crate) async fn serve(context: &Arc<NodeContext>, from: MemberId, body: &[u8
 }
 
 /// Step 5: waits up to `AWAIT_ROOM_TIMEOUT` for the room to start here. Returns whether it runs.
-async fn await_room(context: &Arc<NodeContext>, room: &str) -> bool {
+async fn await_room(context: &Arc<NodeContext>, room: &RoomName) -> bool {
     if !context.config.handover {
         return false;
     }

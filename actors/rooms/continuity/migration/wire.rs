@@ -7,6 +7,7 @@ use starling_media::codec::{Codec, ExtensionIds, SendSection};
 use starling_media::id::{PeerId, TrackKey};
 use starling_media::sdp::{Answerer, LocalTransport, Offerer, PublishedTrack};
 use starling_placement::Epoch;
+use starling_protocol::RoomName;
 use starling_room_logic::continuity::wire::LateMessage;
 use starling_runtime::blob::Blob;
 use std::collections::{BTreeMap, VecDeque};
@@ -21,12 +22,12 @@ pub(crate) const MIGRATION: Topic = Topic(0x0400);
 pub(crate) enum Call {
     /// Source to target: does the room run there? The reply is a `bool`; the target waits a moment for the room to start.
     #[serde(rename = "Expect")]
-    AwaitRoom { room: String, epoch: Epoch },
+    AwaitRoom { room: RoomName, epoch: Epoch },
     /// Source to target: continue these sessions. The reply lists the sids of the sessions that the target continues, or is
     /// nil if the room has not taken the batch.
     #[serde(rename = "Hand")]
     ImportSessions {
-        room: String,
+        room: RoomName,
         epoch: Epoch,
         #[serde(rename = "handed")]
         batch: Box<TransferBatch>,

@@ -7,6 +7,7 @@ use starling_cluster::View;
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::Unreadable;
 use starling_placement::Epoch;
+use starling_protocol::RoomName;
 use starling_room_logic::{DepartedRoom, Document, HeldRoom};
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,17 +25,17 @@ pub enum ReplicaStoreMessage {
     /// A request from another node.
     Request { from: MemberId, body: Bytes, reply: oneshot::Sender<Result<Bytes, Unreadable>>, admission: Admission },
     /// The room at `from` may migrate to this node: request a replica.
-    PrepareMigration { room: String, epoch: Epoch, from: MemberId },
+    PrepareMigration { room: RoomName, epoch: Epoch, from: MemberId },
     /// The migration is cancelled.
-    CancelMigration { room: String, epoch: Epoch },
+    CancelMigration { room: RoomName, epoch: Epoch },
     /// The room has left this node: keep its last document for a while.
     KeepDeparted(Box<DepartedRoom>),
     /// A room starts on this node: remove and return its replica. `is_rescued`: the room's host was lost.
-    TakeReplica { room: String, is_rescued: bool, reply: RpcReplyPort<Option<(Epoch, Document)>> },
+    TakeReplica { room: RoomName, is_rescued: bool, reply: RpcReplyPort<Option<(Epoch, Document)>> },
     /// The room runs on this node: deliver the messages that arrived early.
-    RoomStarted { room: String },
+    RoomStarted { room: RoomName },
     /// Lists the replica of one room, or of all.
-    Held { name: Option<String>, reply: RpcReplyPort<Vec<HeldRoom>> },
+    Held { name: Option<RoomName>, reply: RpcReplyPort<Vec<HeldRoom>> },
     /// Returns the replicas for operators.
     Describe { reply: RpcReplyPort<serde_json::Value> },
     /// The cluster changed.

@@ -8,6 +8,7 @@ use futures_util::future::join_all;
 use starling_cluster::View;
 use starling_cluster::member::{LinkState, MemberId};
 use starling_placement::{Epoch, ranked};
+use starling_protocol::RoomName;
 use starling_room_logic::continuity::wire::Call;
 use starling_room_logic::{Document, LATE_REPLICA_SEARCH, LateReplicas, MergeSource};
 use starling_runtime::calls::ask_within;
@@ -48,7 +49,7 @@ pub(crate) struct SearchResult {
 /// `copy_at`, and the others only if none of these has a replica.
 pub(crate) async fn search(
     context: &NodeContext,
-    room: &str,
+    room: &RoomName,
     copy_at: &MemberId,
     own: Option<Replica>,
 ) -> SearchResult {
@@ -95,7 +96,7 @@ pub(crate) async fn search(
 /// [`LATE_REPLICA_SEARCH`], or with the room: `moved_to` then closes without a value.
 pub(crate) async fn merge_late_replicas(
     context: Arc<NodeContext>,
-    room: String,
+    room: RoomName,
     mut late: LateReplicas,
     moved_to: watch::Receiver<Option<MemberId>>,
 ) {
@@ -127,7 +128,7 @@ pub(crate) async fn merge_late_replicas(
     let _ = timeout(LATE_REPLICA_SEARCH, search).await;
 }
 
-async fn merge_late(context: &NodeContext, room: &str, (epoch, document): Replica, moved_to: Option<&MemberId>) {
+async fn merge_late(context: &NodeContext, room: &RoomName, (epoch, document): Replica, moved_to: Option<&MemberId>) {
     tracing::info!(%room, %epoch, sessions = document.sessions.len(), "later replica found");
     let document = Box::new(document);
     let source = moved_to.map_or(MergeSource::FormerHost, |_| MergeSource::BeforeMove);
@@ -140,7 +141,7 @@ async fn merge_late(context: &NodeContext, room: &str, (epoch, document): Replic
 }
 
 /// The nodes with a link to this one, first those that are most likely the room's standby.
-fn linked_nodes(view: &View, room: &str) -> Vec<MemberId> {
+fn linked_nodes(view: &View, room: &RoomName) -> Vec<MemberId> {
     ranked(view, room, |member| member.link == LinkState::Up)
 }
 
@@ -151,7 +152,7 @@ pub(crate) fn age((epoch, document): &Replica) -> (Epoch, u64) {
 
 /// Waits until a node has handled the request to drop its replica: the link keeps the order. A node that does not answer in time
 /// handles the request when it continues.
-pub(crate) async fn await_drop(context: &NodeContext, node: &MemberId, room: &str) {
+pub(crate) async fn await_drop(context: &NodeContext, node: &MemberId, room: &RoomName) {
     fetch(context, node, room, None, FETCH_TIMEOUT).await;
 }
 
@@ -159,7 +160,7 @@ pub(crate) async fn await_drop(context: &NodeContext, node: &MemberId, room: &st
 async fn fetch(
     context: &NodeContext,
     from: &MemberId,
-    room: &str,
+    room: &RoomName,
     started: Option<&Epoch>,
     within: Duration,
 ) -> Option<Option<Replica>> {

@@ -13,6 +13,7 @@ use starling_cluster::messaging::{CastError, Unreadable, Urgency};
 use starling_placement::Epoch;
 use starling_placement::Input;
 use starling_placement::PrepareRefusal;
+use starling_protocol::RoomName;
 use starling_room_logic::continuity::wire::{Call, Message};
 use starling_room_logic::{Document, EarlyMessages, ReplicaEffect, Replicas, RoomInput};
 use starling_runtime::alarm::Alarm;
@@ -105,7 +106,7 @@ impl Actor for ReplicaStoreActor {
                 }
             }
             ReplicaStoreMessage::Held { name, reply } => {
-                respond(reply, replica_store.replicas.held(name.as_deref(), now))
+                respond(reply, replica_store.replicas.held(name.as_ref(), now))
             }
             ReplicaStoreMessage::Describe { reply } => respond(reply, replica_store.replicas.describe(now)),
             ReplicaStoreMessage::View(view) => replica_store.replicas.view_changed(&view, now),
@@ -146,7 +147,7 @@ impl RunningReplicaStore {
 
     /// Forwards a message to its room. If the room does not run here, replicas of it are dropped, and late data waits for the
     /// room to start.
-    fn pass_on(&mut self, room: &str, from: MemberId, message: Message) {
+    fn pass_on(&mut self, room: &RoomName, from: MemberId, message: Message) {
         let Some(actor) = self.context.served.get(room).map(|entry| entry.clone()) else {
             if let Some(answer) = message.not_here() {
                 // A replica whose store does not receive this is dropped there by its age.

@@ -8,6 +8,7 @@ use starling_cluster::limits::BODY_BYTES_MAX;
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{CastError, Topic, Urgency};
 use starling_placement::Epoch;
+use starling_protocol::RoomName;
 use starling_room_logic::continuity::wire::{Call, Message};
 use starling_room_logic::{Document, Failure, MergeSource};
 use starling_runtime::encoding::{WireError, encode};
@@ -60,7 +61,7 @@ fn encode_within_limit<M: Serialize>(message: &mut M, document: fn(&mut M) -> Op
 pub(crate) async fn merge_into(
     context: &NodeContext,
     winner: &MemberId,
-    room: String,
+    room: RoomName,
     epoch: Epoch,
     document: Box<Document>,
     source: MergeSource,

@@ -16,6 +16,7 @@ use starling_media::sdp::{
     Answerer, FIRST_LOCAL_PREFERENCE, LocalTransport, Offerer, PublishedTrack, next_local_preference,
 };
 use starling_media::transport::Certificate;
+use starling_protocol::RoomName;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
@@ -470,7 +471,7 @@ impl ParticipantState {
     /// Has the client join another room. It keeps its devices, and publishes its tracks there.
     fn move_to_room(&mut self, room: lk::Room, now: Instant) {
         let mut claims = self.current_claims(now);
-        claims.video.room.clone_from(&room.name);
+        claims.video.room.clone_from(RoomName::from_ref(&room.name));
         claims.room_config = None;
         let participant = Some(self.info.clone());
         let moved = Box::new(lk::RoomMovedResponse { room: Some(room), participant, ..Default::default() });

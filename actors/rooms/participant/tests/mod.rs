@@ -159,7 +159,7 @@ impl Client {
             ParticipantEffect::Room(message) => Some(Seen::Room(*message)),
             ParticipantEffect::Media(command) => Some(Seen::Media(name(&command))),
             ParticipantEffect::SendRoomMoved { claims, moved } => {
-                Some(Seen::Moved(moved.room.unwrap().name, claims.video.room))
+                Some(Seen::Moved(moved.room.unwrap().name, claims.video.room.into()))
             }
             ParticipantEffect::CloseWebSocket => Some(Seen::Close),
             ParticipantEffect::End => Some(Seen::End),

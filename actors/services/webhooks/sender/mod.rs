@@ -19,6 +19,7 @@ use parking_lot::Mutex;
 use queue::{Entry, Event, Queue};
 use receiver::Receiver;
 use starling_media_types::id::RoomKey;
+use starling_protocol::RoomName;
 use starling_protocol::keys::KeyRing;
 use starling_protocol::{json, livekit as lk};
 use starling_room_logic::{PendingWebhook, webhook_room_name};
@@ -35,7 +36,7 @@ const FLUSH_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct QueueKey {
-    room_name: String,
+    room_name: RoomName,
     receiver: Receiver,
     /// The queue has the events that were set aside, which delay no others.
     is_aside: bool,
@@ -228,10 +229,10 @@ impl WebhookSender {
         let urls = receivers.iter().map(|receiver| receiver.url.clone()).collect();
         let now = clock::now();
         let now_ms = clock::calendar().unix_ms;
-        self.webhooks.outbox().add(room, room_name.clone(), pending.clone(), urls, now, now_ms);
+        self.webhooks.outbox().add(room, room_name.as_str().into(), pending.clone(), urls, now, now_ms);
 
         for receiver in receivers {
-            self.add(&QueueKey { room_name: room_name.clone(), receiver, is_aside: false }, entry.clone());
+            self.add(&QueueKey { room_name: room_name.as_str().into(), receiver, is_aside: false }, entry.clone());
         }
     }
 
@@ -245,7 +246,12 @@ impl WebhookSender {
         for entry in dropped {
             let url = loggable(&key.receiver.url);
             let room = &key.room_name;
-            tracing::warn!(url, room, id = entry.event.id, "a webhook is dropped: too many wait for the receiver");
+            tracing::warn!(
+                url,
+                room = room.as_str(),
+                id = entry.event.id,
+                "a webhook is dropped: too many wait for the receiver"
+            );
             metrics::counter!("starling_webhooks_dropped_total").increment(1);
             self.report_done(&entry, &key.receiver.url);
         }

@@ -25,7 +25,7 @@ impl WebhookSender {
                     if self.is_in_order(&key, &entry, &mut awaited_nodes).await {
                         let event = &entry.event.name;
                         let id = &entry.event.id;
-                        let span = tracing::warn_span!("webhook", url, room = key.room_name, event, id);
+                        let span = tracing::warn_span!("webhook", url, room = key.room_name.as_str(), event, id);
                         self.send(&key, &entry).instrument(span).await;
                     }
                 }

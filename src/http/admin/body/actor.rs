@@ -68,8 +68,8 @@ impl ActorsBody {
         let actors = found.into_iter().map(|ActorEntry { id, kind, name, room, waiting }| ActorBody {
             id,
             kind,
-            name,
-            room,
+            name: name.into(),
+            room: room.map(String::from),
             waiting,
         });
         Self { node_id, kinds: kinds.collect(), actors: actors.collect() }

@@ -47,7 +47,7 @@ impl EventBody {
             number: entry.number,
             at_ms: entry.at_ms,
             kind: name_of(&entry.kind),
-            room: facts.room.clone(),
+            room: facts.room.clone().map(String::from),
             from: facts.from.as_ref().map(ToString::to_string),
             to: facts.to.as_ref().map(ToString::to_string),
             epoch: facts.epoch,

@@ -32,6 +32,14 @@ impl FileBody {
         let name = entry.file_name().to_owned();
         let bytes = entry.bytes();
         let about = entry.about;
-        Self { id: entry.id, name, bytes, room: about.room, title, sender: about.sender, uploaded_ms: about.time_ms }
+        Self {
+            id: entry.id,
+            name,
+            bytes,
+            room: about.room.into(),
+            title,
+            sender: about.sender,
+            uploaded_ms: about.time_ms,
+        }
     }
 }

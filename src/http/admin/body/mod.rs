@@ -115,7 +115,7 @@ pub(super) struct LeftBody {
 impl DrainBody {
     pub(super) fn of(progress: &DrainProgress) -> Self {
         let left = progress.rooms.iter().map(|left| LeftBody {
-            room: left.room.clone(),
+            room: left.room.to_string(),
             participants: left.participants,
             why: left.why.clone(),
         });
@@ -162,7 +162,7 @@ pub(super) struct PlannedBody {
 impl PreviewBody {
     pub(super) fn of(node: &str, planned: &[PlannedMove]) -> Self {
         let rooms = planned.iter().map(|planned| PlannedBody {
-            room: planned.room.clone(),
+            room: planned.room.to_string(),
             participants: planned.participants,
             to: planned.to.as_ref().ok().map(ToString::to_string),
             why: planned.to.as_ref().err().cloned(),

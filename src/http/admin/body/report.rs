@@ -71,7 +71,7 @@ impl ReportSummary {
     pub(crate) fn of(title: Option<String>, Entry { id, about, .. }: Entry) -> Self {
         Self {
             sid: id,
-            room: about.room,
+            room: about.room.into(),
             started_ms: about.started_ms,
             ended_ms: about.time_ms,
             people: about.participants,
@@ -84,7 +84,7 @@ impl ReportBody {
     pub(crate) fn of(report: Report) -> Self {
         let Report { sid, room, started_ms, ended_ms, participants, .. } = report;
         let participants = participants.into_iter().map(AttendanceBody::of).collect();
-        Self { sid, room, started_ms, ended_ms, participants }
+        Self { sid, room: room.into(), started_ms, ended_ms, participants }
     }
 }
 
@@ -92,7 +92,7 @@ impl AttendanceBody {
     fn of(participant: Attendance) -> Self {
         let tracks = participant.tracks.into_iter();
         Self {
-            identity: participant.identity,
+            identity: participant.identity.into(),
             name: participant.name,
             sessions: participant.sessions,
             joined_ms: participant.joined_ms,

@@ -129,7 +129,7 @@ impl PartBody {
     fn of(part: &RoomSnapshot, view: &View) -> Self {
         let metadata = view.members.get(&part.host).and_then(|member| member.metadata.as_ref());
         Self {
-            name: part.name.clone(),
+            name: part.name.to_string(),
             id: root_of(&part.name).and(part.name.rsplit('~').next()).map(str::to_owned),
             host: part.host.to_string(),
             epoch: part.epoch,
@@ -143,7 +143,7 @@ impl PartBody {
 impl ParticipantBody {
     fn of(participant: &ParticipantSnapshot, host: Option<String>) -> Self {
         Self {
-            identity: participant.identity.clone(),
+            identity: participant.identity.to_string(),
             sid: participant.sid.clone(),
             name: participant.name.clone(),
             state: participant.state.clone(),
@@ -254,7 +254,7 @@ pub(crate) struct RoomCounts {
 impl RoomCounts {
     pub(crate) fn of(room: &RoomSnapshot) -> Self {
         Self {
-            name: room.name.clone(),
+            name: room.name.to_string(),
             host: room.host.to_string(),
             epoch: room.epoch,
             standby: room.standby.as_ref().map(ToString::to_string),

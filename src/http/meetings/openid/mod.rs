@@ -93,7 +93,8 @@ impl PendingLogin {
     fn cookie(&self, state: &HttpState, now: i64) -> Option<String> {
         let attributes = [("nonce", &self.nonce), ("verifier", &self.verifier), ("to", &self.to)];
         let attributes = attributes.map(|(name, value)| (name.to_owned(), value.clone())).into();
-        let claims = Claims { sub: self.state.clone(), exp: now + LOGIN_SECONDS, attributes, ..Claims::default() };
+        let claims =
+            Claims { sub: self.state.as_str().into(), exp: now + LOGIN_SECONDS, attributes, ..Claims::default() };
         let keys = derive_all(&state.keys.get(), OPENID_LOGINS);
         let (key, secret) = keys.first()?;
         token::sign(&claims, key, secret).ok()
@@ -103,7 +104,7 @@ impl PendingLogin {
         let claims = token::verify(COOKIE.read(headers)?, &derive_all(&state.keys.get(), OPENID_LOGINS), now).ok()?;
         let mut attributes = claims.attributes;
         let mut take = |name: &str| attributes.remove(name).unwrap_or_default();
-        Some(Self { state: claims.sub, nonce: take("nonce"), verifier: take("verifier"), to: take("to") })
+        Some(Self { state: claims.sub.into(), nonce: take("nonce"), verifier: take("verifier"), to: take("to") })
     }
 }
 

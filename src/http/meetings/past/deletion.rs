@@ -19,6 +19,7 @@ use starling_access::OwnerAction;
 use starling_egress::EgressError;
 use starling_meeting::breakouts::room_name;
 use starling_objects::{Entry, Kind};
+use starling_protocol::RoomName;
 use starling_protocol::livekit::{EgressInfo, EgressStatus};
 use starling_stored_meetings::StoredMeeting;
 use std::collections::BTreeSet;
@@ -27,7 +28,7 @@ use std::sync::Arc;
 /// Deletes a past meeting with its recordings, transcripts, chat, files, notes, polls and attendance.
 pub(super) async fn delete_session(
     State(state): State<Arc<HttpState>>,
-    Path((room, id)): Path<(String, String)>,
+    Path((room, id)): Path<(RoomName, String)>,
     audit: UserAudit,
     LoggedIn(user): LoggedIn,
 ) -> Result<Response, MeetingRefusal> {
@@ -38,7 +39,7 @@ pub(super) async fn delete_session(
     if meeting.share(&id).is_some() {
         stored.set_share(&room, &id, None).await?;
     }
-    tracing::info!(room, sid = id, "past meeting deleted");
+    tracing::info!(room = room.as_str(), sid = id, "past meeting deleted");
     Ok(json(StatusCode::OK, &json!({ "done": "deleted" })))
 }
 
@@ -53,7 +54,7 @@ pub(super) async fn delete_recording(
     require_finished(&info)?;
     state.services()?.rooms.delete_recording(&id).await.map_err(Refusal::from)?;
     tracing::info!(recording = id, room = info.room_name, "recording deleted by its owner");
-    audit.record(AuditAction::RecordingDeleted, &info.room_name, &id);
+    audit.record(AuditAction::RecordingDeleted, RoomName::from_ref(&info.room_name), &id);
     Ok(json(StatusCode::OK, &json!({ "done": "deleted" })))
 }
 
@@ -73,7 +74,9 @@ pub(crate) async fn erase(
     for session in sessions {
         for info in &session.egresses {
             match rooms.delete_recording(&info.egress_id).await {
-                Ok(()) => audit.record(AuditAction::RecordingDeleted, &info.room_name, &info.egress_id),
+                Ok(()) => {
+                    audit.record(AuditAction::RecordingDeleted, RoomName::from_ref(&info.room_name), &info.egress_id)
+                }
                 Err(EgressError::Unknown) => {}
                 Err(error) => return Err(Refusal::from(error).into()),
             }
@@ -91,7 +94,7 @@ pub(crate) async fn erase(
 
     // Otherwise the next participant would find the chat.
     for room in empty_rooms {
-        rooms.close_room(&room).await.map_err(Refusal::from)?;
+        rooms.close_room(RoomName::from_ref(&room)).await.map_err(Refusal::from)?;
     }
     Ok(subject)
 }

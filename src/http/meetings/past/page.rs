@@ -19,6 +19,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use starling_access::OwnerAction;
 use starling_objects::{Objects, Post, SharedContent};
+use starling_protocol::RoomName;
 use starling_stored_meetings::{Share, StoredMeeting};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -71,7 +72,7 @@ pub(super) async fn list(
 /// Recordings, chat, notes, polls and attendance of a past meeting, for its owner or with its link.
 pub(super) async fn read(
     State(state): State<Arc<HttpState>>,
-    Path((room, id)): Path<(String, String)>,
+    Path((room, id)): Path<(RoomName, String)>,
     uri: Uri,
     login: Result<LoggedIn, MeetingRefusal>,
 ) -> Result<Response, MeetingRefusal> {
@@ -143,7 +144,7 @@ async fn recordings(
     let mut bodies = Vec::new();
     for info in session.recordings() {
         let id = &info.egress_id;
-        let breakout = number_of(&info.room_name);
+        let breakout = number_of(RoomName::from_ref(&info.room_name));
         let link = match share {
             Some(share) if breakout > 0 && !share.is_complete => continue,
             Some(share) => lasting_link(state, &for_page(id, share))?,
@@ -169,7 +170,7 @@ async fn recordings(
 
 fn content_body(breakout: usize, content: &SharedContent, expires_ms: Option<i64>) -> Value {
     let posts = |posts: &[Post]| {
-        let name = |post: &Post| if post.name.is_empty() { post.identity.clone() } else { post.name.clone() };
+        let name = |post: &Post| if post.name.is_empty() { post.identity.clone() } else { post.name.as_str().into() };
         Value::from_iter(posts.iter().map(|it| json!({ "at": it.at_ms / 1_000, "name": name(it), "text": it.text })))
     };
     json!({
@@ -183,7 +184,7 @@ fn content_body(breakout: usize, content: &SharedContent, expires_ms: Option<i64
 }
 
 /// `null` once the report has expired.
-async fn people(state: &HttpState, objects: &Objects, room: &str, session: &Session) -> Result<Value, Refusal> {
+async fn people(state: &HttpState, objects: &Objects, room: &RoomName, session: &Session) -> Result<Value, Refusal> {
     let mut reports = Vec::new();
     if session.object(&session.id).is_none() {
         let RoomAttendance { report, present } = running_room(state, room.to_owned()).await?;

@@ -7,6 +7,7 @@ use crate::http::state::HttpState;
 use starling_egress::EgressFilter;
 use starling_meeting::breakouts::{ROOMS_MAX, main_room, room_name};
 use starling_objects::{Entry, Kind, Objects};
+use starling_protocol::RoomName;
 use starling_protocol::livekit::EgressInfo;
 use starling_stored_meetings::StoredMeeting;
 use std::collections::BTreeMap;
@@ -55,11 +56,13 @@ impl<'a> Archive<'a> {
 
     /// The sessions of a meeting, oldest first.
     pub(crate) fn sessions(&self, meeting: &StoredMeeting) -> Vec<Session> {
-        let names: Vec<String> = (0..=ROOMS_MAX).map(|number| room_name(&meeting.room, number)).collect();
+        let names: Vec<RoomName> = (0..=ROOMS_MAX).map(|number| room_name(&meeting.room, number)).collect();
         let catalog = self.objects.catalog();
         let objects: Vec<Entry> = names.iter().flat_map(|name| catalog.of_room(name)).cloned().collect();
-        let recent =
-            self.recent.iter().filter(|it| names.contains(&it.room_name) && catalog.get(&it.egress_id).is_none());
+        let recent = self
+            .recent
+            .iter()
+            .filter(|it| names.contains(RoomName::from_ref(&it.room_name)) && catalog.get(&it.egress_id).is_none());
         let recent: Vec<EgressInfo> = recent.cloned().collect();
 
         drop(catalog);
@@ -74,7 +77,7 @@ impl<'a> Archive<'a> {
 }
 
 /// The number of a breakout room, or 0 for a main room.
-pub(super) fn number_of(room: &str) -> usize {
+pub(super) fn number_of(room: &RoomName) -> usize {
     main_room(room).map_or(0, |(_, number)| number)
 }
 
@@ -84,8 +87,10 @@ fn group(meeting: &StoredMeeting, objects: Vec<Entry>, mut egresses: Vec<EgressI
     egresses.sort_by_key(started_ns);
 
     // A later source has the more exact start.
-    let recorded =
-        egresses.iter().rev().map(|it| (&it.room_id, (started_ns(it) / 1_000_000, number_of(&it.room_name))));
+    let recorded = egresses
+        .iter()
+        .rev()
+        .map(|it| (&it.room_id, (started_ns(it) / 1_000_000, number_of(RoomName::from_ref(&it.room_name)))));
     let joined = meeting.rooms.iter().map(|(sid, (created_s, number))| (sid, (created_s * 1_000 + 999, *number)));
 
     // Without these, the files and breakout rooms of other people would count for the session before theirs.

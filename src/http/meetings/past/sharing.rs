@@ -19,6 +19,7 @@ use axum::response::Response;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use starling_access::OwnerAction;
+use starling_protocol::RoomName;
 use starling_stored_meetings::{Share, StoredMeeting};
 use std::sync::Arc;
 
@@ -32,7 +33,7 @@ struct ShareRequest {
 /// Shares the page of a past meeting by a link.
 pub(super) async fn share(
     State(state): State<Arc<HttpState>>,
-    Path((room, id)): Path<(String, String)>,
+    Path((room, id)): Path<(RoomName, String)>,
     audit: UserAudit,
     LoggedIn(user): LoggedIn,
     headers: HeaderMap,
@@ -46,7 +47,7 @@ pub(super) async fn share(
     let stored = state.stored_meetings().await?;
     stored.set_share(&room, &id, Some(share)).await?;
     stored.store().await.map_err(Refusal::from)?;
-    tracing::info!(room, sid = id, "past meeting shared");
+    tracing::info!(room = room.as_str(), sid = id, "past meeting shared");
     audit.record(AuditAction::LinkCreated, &room, &id);
 
     Ok(json(StatusCode::OK, &shared_path(&state, &meeting, &id, share)?))
@@ -55,7 +56,7 @@ pub(super) async fn share(
 /// Withdraws the link to a past meeting, and all links to its recordings.
 pub(super) async fn unshare(
     State(state): State<Arc<HttpState>>,
-    Path((room, id)): Path<(String, String)>,
+    Path((room, id)): Path<(RoomName, String)>,
     audit: UserAudit,
     LoggedIn(user): LoggedIn,
 ) -> Result<Response, MeetingRefusal> {
@@ -70,7 +71,7 @@ pub(super) async fn unshare(
     if session.recordings().next().is_some() {
         require_upgraded(&state, "refusing the links to this recording")?;
     }
-    tracing::info!(room, sid = id, "past meeting no longer shared");
+    tracing::info!(room = room.as_str(), sid = id, "past meeting no longer shared");
     Ok(json(StatusCode::OK, &json!({ "done": "withdrawn" })))
 }
 
@@ -91,7 +92,7 @@ pub(super) fn shared_path(
 
 pub(super) async fn share_of_link(
     state: &HttpState,
-    room: &str,
+    room: &RoomName,
     id: &str,
     link: &str,
 ) -> Result<(StoredMeeting, Share), Refusal> {

@@ -108,7 +108,8 @@ fn claims(meeting: &Meeting, request: &Request, now_ms: i64) -> Result<(Claims, 
     let claims = Claims {
         sub: request
             .get("userID")
-            .map_or_else(|| format!("w_{device}"), |id| format!("{id}{DEVICE_SEPARATOR}{device}")),
+            .map_or_else(|| format!("w_{device}"), |id| format!("{id}{DEVICE_SEPARATOR}{device}"))
+            .into(),
         account: request.get("userID").map(|id| format!("bigbluebutton:{id}")).unwrap_or_default(),
         issued_ms: now_ms,
         name: request.required("fullName")?.into(),

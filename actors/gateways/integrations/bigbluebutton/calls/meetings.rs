@@ -12,6 +12,7 @@ use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use serde_json::json;
 use starling_node::RoomCall;
+use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit::{self as lk, TrackSource};
 use starling_runtime::blob::Blob;
 
@@ -33,7 +34,7 @@ impl BigBlueButton {
 
         if meeting.origin == origin {
             tracing::info!(
-                room = meeting.room(),
+                room = meeting.room().as_str(),
                 application = origin.application,
                 id = origin.external_id,
                 "meeting created"
@@ -206,7 +207,7 @@ fn details(meeting: &Meeting, people: &[lk::ParticipantInfo]) -> Xml {
         |person: &lk::ParticipantInfo| person.tracks.iter().any(|it| it.source() == TrackSource::Microphone);
     let attendee = |person: &lk::ParticipantInfo| {
         Xml::default()
-            .text("userID", user_id(&person.identity))
+            .text("userID", user_id(ParticipantIdentity::from_ref(&person.identity)))
             .text("fullName", &person.name)
             .text("role", role_name(is_moderator(person)))
             .text("isPresenter", shows(person, TrackSource::ScreenShare))

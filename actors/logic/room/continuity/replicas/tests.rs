@@ -3,6 +3,7 @@
 use super::*;
 use crate::continuity::document::{RoomRecord, SessionRecord};
 use crate::tests::view;
+use starling_protocol::RoomName;
 use std::time::Duration;
 
 fn member(node: &str) -> MemberId {
@@ -56,9 +57,9 @@ fn a_replica_is_stored_updated_and_returned() {
     replicas.receive(&member("ND_a"), snapshot(1, 4), now).unwrap();
     replicas.receive(&member("ND_a"), changes(1, 4, 5), now).unwrap();
     assert_eq!(replicas.take_effects(), [to("ND_a", have(1, 4)), to("ND_a", have(1, 5))]);
-    assert_eq!(replicas.fetch("r"), Some((epoch(1), document(5))));
-    assert_eq!(replicas.take("r", false), Some((epoch(1), document(5))));
-    assert_eq!((replicas.take("r", false), replicas.size()), (None, (0, 0)));
+    assert_eq!(replicas.fetch(&"r".into()), Some((epoch(1), document(5))));
+    assert_eq!(replicas.take(&"r".into(), false), Some((epoch(1), document(5))));
+    assert_eq!((replicas.take(&"r".into(), false), replicas.size()), (None, (0, 0)));
 }
 
 #[test]
@@ -73,11 +74,11 @@ fn missing_changes_cause_one_request_for_a_snapshot() {
     replicas.receive(&member("ND_a"), changes(1, 6, 7), now).unwrap();
     replicas.receive(&member("ND_a"), changes(1, 7, 8), now).unwrap();
     assert_eq!(replicas.take_effects(), [to("ND_a", want(1))]);
-    assert_eq!(replicas.fetch("r"), Some((epoch(1), document(5))), "the replica is unchanged");
+    assert_eq!(replicas.fetch(&"r".into()), Some((epoch(1), document(5))), "the replica is unchanged");
 
     replicas.receive(&member("ND_a"), snapshot(1, 8), now).unwrap();
     replicas.receive(&member("ND_a"), changes(1, 8, 9), now).unwrap();
-    assert_eq!(replicas.fetch("r"), Some((epoch(1), document(9))));
+    assert_eq!(replicas.fetch(&"r".into()), Some((epoch(1), document(9))));
 }
 
 #[test]
@@ -98,11 +99,15 @@ fn a_replica_is_never_replaced_by_one_of_an_earlier_epoch() {
     assert!(replicas.receive(&member("ND_a"), changes(2, 1, 2), now).is_err());
     assert_eq!(replicas.take_effects(), [to("ND_a", refused(2))]);
     replicas.receive(&member("ND_a"), Message::Drop { room: "r".into(), epoch: epoch(9) }, now).unwrap();
-    assert_eq!(replicas.fetch("r"), Some((epoch(3), document(1))), "only the host can drop its replica");
+    assert_eq!(replicas.fetch(&"r".into()), Some((epoch(3), document(1))), "only the host can drop its replica");
 
     replicas.receive(&member("ND_a"), snapshot(4, 9), now).unwrap();
     replicas.receive(&member("ND_b"), Message::Drop { room: "r".into(), epoch: epoch(3) }, now).unwrap();
-    assert_eq!(replicas.fetch("r"), Some((epoch(4), document(9))), "the former host cannot drop the new replica");
+    assert_eq!(
+        replicas.fetch(&"r".into()),
+        Some((epoch(4), document(9))),
+        "the former host cannot drop the new replica"
+    );
 }
 
 #[test]
@@ -119,7 +124,7 @@ fn a_replica_follows_its_room_to_a_new_epoch() {
 fn replicas_are_limited_in_number_and_bytes() {
     let mut replicas = Replicas::default();
     let now = crate::tests::now();
-    let named = |room: String, document: Document| Message::Snapshot {
+    let named = |room: RoomName, document: Document| Message::Snapshot {
         room,
         epoch: epoch(1),
         version: 1,
@@ -132,7 +137,7 @@ fn replicas_are_limited_in_number_and_bytes() {
     assert_eq!(error, ReplicaRefusal::TooLarge { bytes: REPLICA_BYTES_MAX + 1 });
 
     for room in 0..REPLICAS_MAX {
-        replicas.receive(&member("ND_a"), named(format!("{room}"), Document::default()), now).unwrap();
+        replicas.receive(&member("ND_a"), named(format!("{room}").into(), Document::default()), now).unwrap();
     }
 
     let error = replicas.receive(&member("ND_a"), named("one more".into(), Document::default()), now).unwrap_err();
@@ -143,7 +148,7 @@ fn replicas_are_limited_in_number_and_bytes() {
     let change = Change::Room(Box::new(large.room));
     let grown = Message::Changes { room: "7".into(), epoch: epoch(1), after: 1, version: 2, changes: vec![change] };
     assert!(matches!(replicas.receive(&member("ND_a"), grown, now), Err(ReplicaRefusal::TooLarge { .. })));
-    assert_eq!(replicas.fetch("7"), None);
+    assert_eq!(replicas.fetch(&"7".into()), None);
 }
 
 #[test]
@@ -173,10 +178,10 @@ fn a_lost_host_is_reported_once_and_its_replica_kept_for_a_while() {
     assert_eq!(replicas.take_effects(), [orphaned]);
 
     replicas.tick(start + ORPHANED_REPLICA_KEPT - Duration::from_millis(1));
-    assert!(replicas.fetch("r").is_some());
+    assert!(replicas.fetch(&"r".into()).is_some());
     let end = replicas.next_deadline().unwrap();
     replicas.tick(end.max(start + ORPHANED_REPLICA_KEPT + REPLICA_SWEEP_INTERVAL));
-    assert!(replicas.fetch("r").is_none());
+    assert!(replicas.fetch(&"r".into()).is_none());
     assert_eq!(replicas.next_deadline(), None);
 }
 
@@ -190,26 +195,26 @@ fn a_replica_expires_without_changes_and_empty_ones_keep_it() {
     let later = start + QUIET_REPLICA_KEPT - Duration::from_secs(1);
     replicas.receive(&member("ND_a"), mention, later).unwrap();
     replicas.tick(later + Duration::from_secs(2));
-    assert!(replicas.fetch("r").is_some());
+    assert!(replicas.fetch(&"r".into()).is_some());
 
     replicas.tick(later + QUIET_REPLICA_KEPT + REPLICA_SWEEP_INTERVAL);
-    assert!(replicas.fetch("r").is_none());
+    assert!(replicas.fetch(&"r".into()).is_none());
 }
 
 #[test]
 fn a_migration_gets_its_replica_or_fails() {
     let mut replicas = Replicas::default();
     let now = crate::tests::now();
-    replicas.prepare_migration("r", &epoch(7), &member("ND_a"), now);
+    replicas.prepare_migration(&"r".into(), &epoch(7), &member("ND_a"), now);
     assert_eq!(replicas.take_effects(), [to("ND_a", want(7))]);
 
     replicas.receive(&member("ND_a"), snapshot(1, 1), now).unwrap();
     let prepared = ReplicaEffect::Prepared { room: "r".into(), epoch: epoch(7) };
     assert_eq!(replicas.take_effects(), [to("ND_a", have(1, 1)), prepared]);
 
-    replicas.end_migration("r", &epoch(7), false);
+    replicas.end_migration(&"r".into(), &epoch(7), false);
     assert_eq!(replicas.take_effects(), [to("ND_a", Message::KeepOnlyAsStandby { room: "r".into(), epoch: epoch(7) })]);
-    replicas.prepare_migration("other", &epoch(8), &member("ND_a"), now);
+    replicas.prepare_migration(&"other".into(), &epoch(8), &member("ND_a"), now);
     replicas.take_effects();
     replicas.tick(now + MIGRATION_REPLICA_TIMEOUT);
     assert_eq!(replicas.take_effects(), [ReplicaEffect::PrepareFailed { room: "other".into(), epoch: epoch(8) }]);
@@ -222,7 +227,7 @@ fn a_migration_gets_its_replica_or_fails() {
 fn a_migration_fails_at_once_if_its_source_lacks_the_room() {
     let mut replicas = Replicas::default();
     let now = crate::tests::now();
-    replicas.prepare_migration("r", &epoch(7), &member("ND_a"), now);
+    replicas.prepare_migration(&"r".into(), &epoch(7), &member("ND_a"), now);
     replicas.take_effects();
     replicas.receive(&member("ND_a"), Message::Drop { room: "r".into(), epoch: epoch(1) }, now).unwrap();
     assert_eq!(replicas.take_effects(), [], "the source has only changed its standby");
@@ -234,7 +239,7 @@ fn a_migration_fails_at_once_if_its_source_lacks_the_room() {
 fn another_host_cannot_replace_the_replica_of_a_migration() {
     let mut replicas = Replicas::default();
     let now = crate::tests::now();
-    replicas.prepare_migration("r", &epoch(7), &member("ND_a"), now);
+    replicas.prepare_migration(&"r".into(), &epoch(7), &member("ND_a"), now);
     replicas.receive(&member("ND_a"), snapshot(1, 1), now).unwrap();
     replicas.take_effects();
 
@@ -244,9 +249,9 @@ fn another_host_cannot_replace_the_replica_of_a_migration() {
     }
 
     replicas.receive(&member("ND_a"), changes(1, 1, 2), now).unwrap();
-    assert_eq!(replicas.take("r", false), Some((epoch(1), document(2))));
+    assert_eq!(replicas.take(&"r".into(), false), Some((epoch(1), document(2))));
     replicas.receive(&member("ND_b"), snapshot(2, 9), now).unwrap();
-    assert_eq!(replicas.fetch("r"), Some((epoch(2), document(9))), "the migration is over");
+    assert_eq!(replicas.fetch(&"r".into()), Some((epoch(2), document(9))), "the migration is over");
 }
 
 #[test]
@@ -255,13 +260,13 @@ fn a_migration_keeps_the_replica_that_its_source_drops() {
     let now = crate::tests::now();
     let dropped = || Message::Drop { room: "r".into(), epoch: epoch(1) };
     for is_committed in [true, false] {
-        replicas.prepare_migration("r", &epoch(7), &member("ND_a"), now);
+        replicas.prepare_migration(&"r".into(), &epoch(7), &member("ND_a"), now);
         replicas.receive(&member("ND_a"), snapshot(1, 1), now).unwrap();
         replicas.receive(&member("ND_a"), dropped(), now).unwrap();
         if is_committed {
-            assert_eq!(replicas.take("r", false), Some((epoch(1), document(1))));
+            assert_eq!(replicas.take(&"r".into(), false), Some((epoch(1), document(1))));
         } else {
-            replicas.end_migration("r", &epoch(7), false);
+            replicas.end_migration(&"r".into(), &epoch(7), false);
             assert_eq!(replicas.size(), (0, 0), "neither host nor migration needs the replica");
         }
     }
@@ -281,7 +286,7 @@ fn the_replica_of_a_lost_host_yields_to_a_living_earlier_epoch() {
     replicas.take_effects();
     replicas.receive(&member("ND_b"), snapshot(1, 2), start + ORPHANED_REPLICA_YIELDS).unwrap();
     assert_eq!(replicas.take_effects(), [to("ND_b", have(1, 2))]);
-    assert_eq!(replicas.fetch("r").map(|(epoch, _)| epoch), Some(epoch(1)));
+    assert_eq!(replicas.fetch(&"r".into()).map(|(epoch, _)| epoch), Some(epoch(1)));
 }
 
 #[test]
@@ -291,23 +296,27 @@ fn a_departed_rooms_document_is_kept_for_a_while() {
     replicas.keep_departed(departed(2, 7), now);
     replicas.view_changed(&view(&["ND_me"]), now);
     assert!(replicas.take_effects().is_empty(), "the standby reports the loss");
-    assert_eq!(replicas.fetch("r"), Some((epoch(2), document(7))));
+    assert_eq!(replicas.fetch(&"r".into()), Some((epoch(2), document(7))));
 
     replicas.receive(&member("ND_b"), snapshot(1, 3), now).unwrap();
-    assert_eq!(replicas.fetch("r"), Some((epoch(1), document(3))), "the departed document yields to a living host");
+    assert_eq!(
+        replicas.fetch(&"r".into()),
+        Some((epoch(1), document(3))),
+        "the departed document yields to a living host"
+    );
     replicas.keep_departed(departed(3, 8), now);
-    assert_eq!(replicas.fetch("r"), Some((epoch(3), document(8))));
-    assert_eq!(replicas.take("r", false), None, "the room has ended, and this is a new one");
+    assert_eq!(replicas.fetch(&"r".into()), Some((epoch(3), document(8))));
+    assert_eq!(replicas.take(&"r".into(), false), None, "the room has ended, and this is a new one");
 
     replicas.keep_departed(departed(3, 8), now);
-    assert_eq!(replicas.take("r", true), Some((epoch(3), document(8))));
+    assert_eq!(replicas.take(&"r".into(), true), Some((epoch(3), document(8))));
     replicas.keep_departed(departed(3, 8), now);
     replicas.view_changed(&view(&["ND_me", "ND_a"]), now);
-    assert_eq!(replicas.take("r", false), None, "the new host is alive");
+    assert_eq!(replicas.take(&"r".into(), false), None, "the new host is alive");
 
     replicas.keep_departed(departed(3, 8), now);
     replicas.view_changed(&view(&["ND_me"]), now);
-    assert_eq!(replicas.take("r", false), Some((epoch(3), document(8))), "the new host is lost");
+    assert_eq!(replicas.take(&"r".into(), false), Some((epoch(3), document(8))), "the new host is lost");
 
     replicas.keep_departed(departed(3, 8), now);
     replicas.tick(now + DEPARTED_DOCUMENT_KEPT);
@@ -323,11 +332,15 @@ fn replaced_replica_stays_for_the_new_host() {
     let now = crate::tests::now();
     replicas.receive(&member("ND_a"), snapshot(1, 5), now).unwrap();
     replicas.receive(&member("ND_b"), snapshot(2, 1), now).unwrap();
-    assert_eq!(replicas.fetch("r"), Some((epoch(2), document(1))));
-    assert_eq!(replicas.fetch_before("r", &epoch(2), &member("ND_b")), Some((epoch(1), document(5))));
-    assert_eq!(replicas.fetch_before("r", &epoch(1), &member("ND_a")), Some((epoch(2), document(1))), "another host's");
+    assert_eq!(replicas.fetch(&"r".into()), Some((epoch(2), document(1))));
+    assert_eq!(replicas.fetch_before(&"r".into(), &epoch(2), &member("ND_b")), Some((epoch(1), document(5))));
+    assert_eq!(
+        replicas.fetch_before(&"r".into(), &epoch(1), &member("ND_a")),
+        Some((epoch(2), document(1))),
+        "another host's"
+    );
     replicas.tick(now + LATE_REPLICA_SEARCH + REPLICA_SWEEP_INTERVAL);
-    assert_eq!(replicas.fetch_before("r", &epoch(2), &member("ND_b")), None, "the search is over");
+    assert_eq!(replicas.fetch_before(&"r".into(), &epoch(2), &member("ND_b")), None, "the search is over");
 }
 
 #[test]
@@ -336,9 +349,13 @@ fn the_loser_of_a_conflict_keeps_the_winners_replica() {
     let now = crate::tests::now();
     replicas.receive(&member("ND_a"), snapshot(1, 5), now).unwrap();
     replicas.keep_departed(DepartedRoom { is_migrated: false, ..departed(4, 8) }, now);
-    assert_eq!(replicas.fetch("r"), Some((epoch(1), document(5))));
+    assert_eq!(replicas.fetch(&"r".into()), Some((epoch(1), document(5))));
     replicas.keep_departed(departed(4, 8), now);
-    assert_eq!(replicas.fetch("r"), Some((epoch(4), document(8))), "the target of a migration has no later changes");
+    assert_eq!(
+        replicas.fetch(&"r".into()),
+        Some((epoch(4), document(8))),
+        "the target of a migration has no later changes"
+    );
 }
 
 #[test]
@@ -346,10 +363,10 @@ fn a_lost_hosts_document_reaches_a_new_host_with_an_earlier_epoch() {
     let mut replicas = Replicas::default();
     let now = crate::tests::now();
     replicas.keep_departed(departed(4, 8), now);
-    assert_eq!(replicas.fetch_before("r", &epoch(1), &member("ND_b")), None, "its host is alive");
+    assert_eq!(replicas.fetch_before(&"r".into(), &epoch(1), &member("ND_b")), None, "its host is alive");
     replicas.view_changed(&view(&["ND_me", "ND_b"]), now);
     replicas.receive(&member("ND_b"), snapshot(1, 2), now).unwrap();
-    assert_eq!(replicas.fetch_before("r", &epoch(1), &member("ND_b")), Some((epoch(4), document(8))));
+    assert_eq!(replicas.fetch_before(&"r".into(), &epoch(1), &member("ND_b")), Some((epoch(4), document(8))));
 }
 
 #[test]
@@ -357,6 +374,10 @@ fn a_replica_with_a_later_epoch_reaches_the_new_host_before_its_own_host_is_know
     let mut replicas = Replicas::default();
     let now = crate::tests::now();
     replicas.receive(&member("ND_a"), snapshot(4, 5), now).unwrap();
-    assert_eq!(replicas.fetch_before("r", &epoch(1), &member("ND_b")), Some((epoch(4), document(5))));
-    assert_eq!(replicas.fetch_before("r", &epoch(4), &member("ND_a")), None, "a host needs no replica of its own");
+    assert_eq!(replicas.fetch_before(&"r".into(), &epoch(1), &member("ND_b")), Some((epoch(4), document(5))));
+    assert_eq!(
+        replicas.fetch_before(&"r".into(), &epoch(4), &member("ND_a")),
+        None,
+        "a host needs no replica of its own"
+    );
 }

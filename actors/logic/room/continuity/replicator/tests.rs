@@ -379,7 +379,7 @@ struct Far {
 impl Far {
     /// Its replica, without the host's version number.
     fn document(&self) -> Option<Document> {
-        let (_, copy) = self.replicas.fetch("r")?;
+        let (_, copy) = self.replicas.fetch(&"r".into())?;
         Some(Document { version: 0, ..copy })
     }
 }
@@ -417,12 +417,12 @@ impl World {
                 ReplicatorEffect::Snapshot { to, version } => {
                     assert_eq!(version, self.room.version());
                     let document = Box::new(self.document.clone());
-                    (to, Message::Snapshot { room, epoch, version, document })
+                    (to, Message::Snapshot { room: room.into(), epoch, version, document })
                 }
                 ReplicatorEffect::Changes { to, after, version, changes } => {
-                    (to, Message::Changes { room, epoch, after, version, changes })
+                    (to, Message::Changes { room: room.into(), epoch, after, version, changes })
                 }
-                ReplicatorEffect::Drop { to } => (to, Message::Drop { room, epoch }),
+                ReplicatorEffect::Drop { to } => (to, Message::Drop { room: room.into(), epoch }),
                 ReplicatorEffect::Released { version, unreplicated } => {
                     self.check_released(version, unreplicated);
                     continue;

@@ -67,7 +67,7 @@ impl Host {
         change(&mut config);
 
         let now = calendar.at;
-        let mut state = RoomState::new(Arc::new(config), RoomKey(1), name, Numbers::default(), calendar, seed);
+        let mut state = RoomState::new(Arc::new(config), RoomKey(1), &name.into(), Numbers::default(), calendar, seed);
         if let Some(document) = document {
             state = state.restore(document);
         }

@@ -106,7 +106,7 @@ fn call((kind, who, variant): Step, document: &Document) -> RoomCall {
                 ..Default::default()
             })
         }
-        18 => RoomCall::Disconnect { identity },
+        18 => RoomCall::Disconnect { identity: identity.into() },
         19 => {
             let tags = [("starling.entry".to_owned(), if is_on { "waiting" } else { "open" }.to_owned())].into();
             let request = lk::CreateRoomRequest {
@@ -138,12 +138,12 @@ fn call((kind, who, variant): Step, document: &Document) -> RoomCall {
         }
         24 => RoomCall::CreateDispatch { request: Blob::default() },
         25 => RoomCall::DeleteDispatch { id: document.room.dispatches.keys().next().cloned().unwrap_or_default() },
-        26 => RoomCall::Reserve { identity, takes_place: is_on, participant: None },
-        27 => RoomCall::CancelReservation { identity },
-        28 => RoomCall::ForwardParticipant { identity, room: text },
-        29 => RoomCall::MoveParticipant { identity, room: Blob::default() },
+        26 => RoomCall::Reserve { identity: identity.into(), takes_place: is_on, participant: None },
+        27 => RoomCall::CancelReservation { identity: identity.into() },
+        28 => RoomCall::ForwardParticipant { identity: identity.into(), room: text.into() },
+        29 => RoomCall::MoveParticipant { identity: identity.into(), room: Blob::default() },
         _ => {
-            let from = Caller { identity, is_host: true, ..Caller::default() };
+            let from = Caller { identity: identity.into(), is_host: true, ..Caller::default() };
             let body = br#"{"question": "q", "options": ["a", "b"]}"#.to_vec().into();
             RoomCall::Meeting { from, method: "polls/create".into(), body }
         }
@@ -189,7 +189,7 @@ fn perform(host: &mut Host, step: Step, other: &Document) {
             [AgentKind { job_type: (variant % 3).into(), ..AgentKind::default() }].into(),
         )))),
         39 => {
-            let acceptance = JobAcceptance { job_id, worker_id: "AW_1".into(), identity: who.to_string() };
+            let acceptance = JobAcceptance { job_id, worker_id: "AW_1".into(), identity: who.to_string().into() };
             host.input(RoomInput::AcceptJob { request: 0, acceptance });
         }
         40 => {
@@ -228,7 +228,7 @@ fn run(host: &mut Host, steps: &[(Step, bool)], other: &Document) -> Result<(), 
                 // A snapshot that replaces lost changes follows after a pause.
                 host.pass(Duration::from_millis(20));
                 host.replicate();
-                let (_, replica) = host.standby.fetch("room").unwrap();
+                let (_, replica) = host.standby.fetch(&"room".into()).unwrap();
                 prop_assert_eq!(Document { version: 0, ..replica }, host.room.room().document(), "after {:?}", step);
             }
         }

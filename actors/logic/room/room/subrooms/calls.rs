@@ -4,21 +4,22 @@
 use crate::calls::wire::{CallRefusal, RoomAnswer, RoomCall};
 use crate::room::RoomState;
 use starling_meeting::method::InternalMethod;
+use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit as lk;
 use starling_protocol::subroom::name;
 
 /// The participant whose session performs or answers a call.
-fn session_of(call: &RoomCall) -> Option<String> {
+fn session_of(call: &RoomCall) -> Option<ParticipantIdentity> {
     match call {
         RoomCall::MuteTrack(lk::MuteRoomTrackRequest { identity, .. })
         | RoomCall::UpdateParticipant(lk::UpdateParticipantRequest { identity, .. })
-        | RoomCall::UpdateSubscriptions(lk::UpdateSubscriptionsRequest { identity, .. })
-        | RoomCall::RemoveParticipant { identity }
+        | RoomCall::UpdateSubscriptions(lk::UpdateSubscriptionsRequest { identity, .. }) => Some(identity.into()),
+        RoomCall::RemoveParticipant { identity }
         | RoomCall::Disconnect { identity }
         | RoomCall::MoveParticipant { identity, .. }
         | RoomCall::Participant { identity } => Some(identity.clone()),
         RoomCall::PerformRpc { request, .. } => {
-            Some(request.read::<lk::PerformRpcRequest>().ok()?.destination_identity)
+            Some(request.read::<lk::PerformRpcRequest>().ok()?.destination_identity.into())
         }
         _ => None,
     }
@@ -40,7 +41,7 @@ impl RoomState {
         };
 
         // A call about a session follows the participant's ticket.
-        let may_be_missing = |identity: &String| {
+        let may_be_missing = |identity: &ParticipantIdentity| {
             root.lacks_members() || (root.admissions.contains_key(identity) && session_of(call).is_none())
         };
         (root.lacks_members() && root.awaits_until.is_some())

@@ -9,6 +9,7 @@ use crate::permission;
 use crate::room::RoomState;
 use crate::state::member::Member;
 use crate::subrooms::routing::{BUSY_PERCENT, Routing, Surroundings, Ticket};
+use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
 use starling_protocol::livekit::participant_info::Kind;
@@ -247,19 +248,19 @@ impl RoomState {
     }
 
     /// Id of the subroom in which a participant is, or to which it is on its way.
-    fn home_of(&self, identity: &str) -> Option<&str> {
+    fn home_of(&self, identity: &ParticipantIdentity) -> Option<&str> {
         let admitted = self.part.role.root()?.admissions.get(identity).map(|admission| admission.subroom.as_str());
         admitted.or_else(|| Some(self.members.by_identity(identity)?.remote()?.home.as_str()))
     }
 
     /// Returns whether the participant had a ticket for this subroom.
-    pub(super) fn end_admission(&mut self, id: &str, identity: &str) -> bool {
+    pub(super) fn end_admission(&mut self, id: &str, identity: &ParticipantIdentity) -> bool {
         let Some(root) = self.part.role.root_mut() else { return false };
         root.admissions.get(identity).is_some_and(|it| it.subroom == id) && root.admissions.remove(identity).is_some()
     }
 
     /// Number of places that are kept for other identities on their way to a subroom.
-    pub(crate) fn admitted_except(&self, identity: &str) -> usize {
+    pub(crate) fn admitted_except(&self, identity: &ParticipantIdentity) -> usize {
         let admissions = self.part.role.root().into_iter().flat_map(|root| &root.admissions);
         admissions.filter(|(other, admission)| admission.takes_place && *other != identity).count()
     }

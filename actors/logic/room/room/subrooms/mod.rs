@@ -22,6 +22,7 @@ use starling_cluster_types::member::MemberId;
 use starling_media_types::id::TrackKey;
 use starling_media_types::measurement::SpeakerLevel;
 use starling_placement::Epoch;
+use starling_protocol::RoomName;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::subroom::{name, root_of};
 use state::{Role, Root, Subroom};
@@ -32,7 +33,7 @@ use std::time::Instant;
 const ROOT: &str = "";
 
 /// The id in a subroom's name.
-fn id_of(subroom: &str) -> Option<&str> {
+fn id_of(subroom: &RoomName) -> Option<&str> {
     subroom.get(root_of(subroom)?.len() + 1..)
 }
 
@@ -53,7 +54,7 @@ impl RoomState {
 
     /// Names of the room's subrooms.
     #[must_use]
-    pub fn subrooms(&self) -> Vec<String> {
+    pub fn subrooms(&self) -> Vec<RoomName> {
         self.room.parts.subrooms.keys().map(|id| name(&self.room.name, id)).collect()
     }
 

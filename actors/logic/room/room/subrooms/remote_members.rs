@@ -14,6 +14,7 @@ use crate::track::TrackFacts;
 use starling_actor_types::blob::Blob;
 use starling_media_types::measurement::Quality;
 use starling_meeting::TokenFacts;
+use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::participant_info::State;
@@ -124,7 +125,10 @@ impl RoomState {
                 continue;
             };
 
-            if self.is_large() && info.sid == sid && !self.members.has_identity(&info.identity) {
+            if self.is_large()
+                && info.sid == sid
+                && !self.members.has_identity(ParticipantIdentity::from_ref(&info.identity))
+            {
                 self.insert_remote(&info, &record.token, session.data.handles);
                 if let Some(member) = self.members.get_mut(&sid) {
                     member.reliable_sequence = session.reliable_sequence;
@@ -221,9 +225,9 @@ impl RoomState {
         let is_urgent = had_tracks || member.info.is_publisher;
         if member.is_listed() && (is_changed || !was_listed) {
             let may_send = !was_listed && member.listing != Listing::Viewer;
-            let identity = member.info.identity.clone();
+            let identity = member.identity().clone();
             let info = member.encoded_info().clone();
-            self.broadcast_participant(Update { sid: sid.into(), identity, info }, is_urgent, now);
+            self.broadcast_participant(Update { sid: sid.into(), identity: identity.into(), info }, is_urgent, now);
 
             if may_send {
                 let sent_at = match self.updates.hasten(now) {

@@ -5,6 +5,7 @@ use crate::room::RoomState;
 use crate::state::member::Member;
 use crate::subrooms::record::RemoteRecord;
 use crate::subrooms::wire::{Command, Item};
+use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
@@ -27,7 +28,7 @@ impl RoomState {
         record.node = (!record.tracks.is_empty()).then(|| link.node.clone());
 
         let is_new = !self.is_behind(id, &sid);
-        let has_joined = is_new && self.end_admission(id, &identity);
+        let has_joined = is_new && self.end_admission(id, ParticipantIdentity::from_ref(&identity));
         if is_new {
             // A subroom that attaches may bring a session from long before the ticket.
             if !self.yields_to_report(id, &info, has_joined && !is_attaching, now) {
@@ -90,7 +91,11 @@ impl RoomState {
 
     /// Settles which of two sessions with one identity stays: the one that joined later. Returns whether it is the reported one.
     fn yields_to_report(&mut self, id: &str, info: &lk::ParticipantInfo, has_joined: bool, now: Instant) -> bool {
-        let Some(other) = self.members.get(&info.sid).or_else(|| self.members.by_identity(&info.identity)) else {
+        let Some(other) = self
+            .members
+            .get(&info.sid)
+            .or_else(|| self.members.by_identity(ParticipantIdentity::from_ref(&info.identity)))
+        else {
             return true;
         };
 

@@ -7,6 +7,7 @@ use starling_cluster_types::member::MemberId;
 use starling_media_types::id::TrackKey;
 use starling_meeting::Record;
 use starling_placement::Epoch;
+use starling_protocol::ParticipantIdentity;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
@@ -99,7 +100,7 @@ pub(super) struct Root {
     /// By id.
     pub subrooms: BTreeMap<String, Branch>,
     /// Tickets whose participants no subroom has reported yet, by identity.
-    pub admissions: BTreeMap<String, Admission>,
+    pub admissions: BTreeMap<ParticipantIdentity, Admission>,
     /// Until then, requests wait for the subrooms that have not attached at this host.
     pub awaits_until: Option<Instant>,
     /// Whether the subrooms were told that the root is at this host.

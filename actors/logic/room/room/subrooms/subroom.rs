@@ -10,6 +10,7 @@ use crate::subrooms::record::RemoteRecord;
 use crate::subrooms::wire::{ANY_ATTACHMENT, Command, Item, Origin, SharedRoom, SubroomMessage};
 use starling_backoff::Backoff;
 use starling_cluster_types::member::MemberId;
+use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
@@ -183,7 +184,11 @@ impl RoomState {
         let idle: Vec<(String, bool)> = record.tracks.iter().map(|track| (track.sid.clone(), track.is_idle)).collect();
         let mut opened = Vec::new();
         if !is_own {
-            match self.members.get(&sid).or_else(|| self.members.by_identity(&info.identity)) {
+            match self
+                .members
+                .get(&sid)
+                .or_else(|| self.members.by_identity(ParticipantIdentity::from_ref(&info.identity)))
+            {
                 // The root has yet to decide between the two sessions.
                 Some(other) if other.remote().is_none() => return,
                 Some(other) if other.info.sid == sid => {}
@@ -211,7 +216,7 @@ impl RoomState {
     fn obey(&mut self, sid: &str, command: Command, now: Instant) {
         let Some(member) = self.members.get(sid).filter(|member| member.session().is_some()) else { return };
         match command {
-            Command::Admit if member.waits => self.admit(&member.info.identity.clone(), now),
+            Command::Admit if member.waits => self.admit(&member.identity().clone(), now),
             Command::List if member.visible() && !matches!(member.listing, Listing::Viewer | Listing::Role) => {
                 self.set_listing(sid, Listing::Viewer, None);
                 self.introduce(sid, now);

@@ -224,7 +224,8 @@ fn hung_agent_is_removed_3_s_after_its_dispatch_also_on_a_new_host() {
             let config = Arc::clone(&room.state.config);
             let calendar = Calendar { at: room.now, unix_ms: 2_000_000 };
             let document = room.state.document();
-            room.state = RoomState::new(config, RoomKey(2), "room", Numbers::default(), calendar, 8).restore(document);
+            room.state =
+                RoomState::new(config, RoomKey(2), &"room".into(), Numbers::default(), calendar, 8).restore(document);
         }
 
         room.pass(Duration::from_millis(2_999));
@@ -332,7 +333,8 @@ fn dispatches_and_jobs_survive_their_host() {
     let config = Arc::clone(&room.state.config);
     let calendar = Calendar { at: room.now, unix_ms: 2_000_000 };
     let document = room.state.document();
-    let mut state = RoomState::new(config, RoomKey(2), "room", Numbers::default(), calendar, 8).restore(document);
+    let mut state =
+        RoomState::new(config, RoomKey(2), &"room".into(), Numbers::default(), calendar, 8).restore(document);
     assert_eq!(dispatches(&state).len(), 1);
 
     let commands = std::iter::from_fn(|| state.poll_effect()).filter_map(|effect| match effect {

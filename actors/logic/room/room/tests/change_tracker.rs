@@ -4,6 +4,7 @@ use super::*;
 use crate::continuity::document::{Change, Document, ParticipantRecord};
 use crate::state::message_log::TRACKED_MESSAGES_MAX;
 use proptest::prelude::*;
+use starling_protocol::ParticipantIdentity;
 
 /// One event in a room. Participants and tracks are numbered.
 #[derive(Clone, Debug)]
@@ -59,7 +60,9 @@ fn packet(sequence: u32, nonce: u8, is_metrics: bool) -> lk::DataPacket {
 }
 
 fn do_step(room: &mut Room, step: &Step) {
-    let sid = |room: &Room, who: u8| room.state.members.sid_of(&who.to_string()).cloned().unwrap_or_default();
+    let sid = |room: &Room, who: u8| {
+        room.state.members.sid_of(&ParticipantIdentity::from(&who.to_string())).cloned().unwrap_or_default()
+    };
     let message = match step {
         Step::Join(who) => {
             let _ = room.try_join(&who.to_string(), |_| {});
@@ -79,7 +82,7 @@ fn do_step(room: &mut Room, step: &Step) {
         Step::Permission(who, may) => {
             let permission = lk::ParticipantPermission { can_subscribe: *may, ..Default::default() };
             let identity = who.to_string();
-            room.state.grant(&identity, permission, room.now);
+            room.state.grant(&ParticipantIdentity::from(&identity), permission, room.now);
             return;
         }
         Step::Pass(ms) => {
@@ -164,7 +167,7 @@ proptest! {
 pub(super) fn restored(room: &Room, document: Document) -> Room {
     let calendar = Calendar { at: room.now, unix_ms: room.state.calendar.unix_ms(room.now) };
     let config = Arc::clone(&room.state.config);
-    let state = RoomState::new(config, RoomKey(2), "room", Numbers::default(), calendar, 8).restore(document);
+    let state = RoomState::new(config, RoomKey(2), &"room".into(), Numbers::default(), calendar, 8).restore(document);
     Room { state, now: room.now }
 }
 

@@ -85,8 +85,8 @@ fn resumed_client_does_not_overtake_its_messages_at_the_former_host() {
 
     let config = Arc::clone(&room.state.config);
     let calendar = room.state.calendar;
-    room.state =
-        RoomState::new(config, RoomKey(2), "room", Numbers::default(), calendar, 8).arrive(room.state.document());
+    room.state = RoomState::new(config, RoomKey(2), &"room".into(), Numbers::default(), calendar, 8)
+        .arrive(room.state.document());
     room.send(&alice, &user(3, &[]));
     room.pass(Duration::from_secs(2));
     room.send(&alice, &user(2, &[]));

@@ -139,7 +139,7 @@ impl Room {
 
     fn permit(&mut self, identity: &str, can_subscribe: bool, can_publish_data: bool) {
         let permission = lk::ParticipantPermission { can_subscribe, can_publish_data, ..Default::default() };
-        self.state.grant(identity, permission, self.now);
+        self.state.grant(&identity.into(), permission, self.now);
     }
 }
 

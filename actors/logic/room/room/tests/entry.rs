@@ -59,7 +59,7 @@ fn admission_gives_the_permissions_of_the_token() {
 #[test]
 fn messages_from_before_the_admission_are_not_replayed() {
     let (mut room, guest) = with_guest();
-    let host = room.state.members.sid_of("host").unwrap().clone();
+    let host = room.state.members.sid_of(&"host".into()).unwrap().clone();
     room.send(&host, &user(1, &[]));
     ask(&mut room, "host", "entry/admit", "{}");
     room.send(&host, &user(2, &[]));
@@ -76,8 +76,8 @@ fn messages_from_before_the_admission_are_not_replayed() {
 fn update_participant_with_permissions_admits() {
     let (mut room, guest) = with_guest();
     let permission = lk::ParticipantPermission { can_subscribe: true, ..Default::default() };
-    room.state.grant("guest", permission, room.now);
-    assert!(!room.state.members[&guest].waits && !room.state.meeting.is_waiting("guest"));
+    room.state.grant(&"guest".into(), permission, room.now);
+    assert!(!room.state.members[&guest].waits && !room.state.meeting.is_waiting(&"guest".into()));
 }
 
 #[test]
@@ -97,7 +97,7 @@ fn who_waits_still_waits_at_the_next_host() {
     let config = Arc::clone(&room.state.config);
     let calendar = room.state.calendar;
     let document = room.state.document();
-    let state = RoomState::new(config, RoomKey(2), "room", Numbers::default(), calendar, 8).restore(document);
+    let state = RoomState::new(config, RoomKey(2), &"room".into(), Numbers::default(), calendar, 8).restore(document);
     assert!(state.members[&guest].waits);
     let mut next = Room { state, now: room.now };
     assert_eq!(ask(&mut next, "host", "entry/admit", "{}"), 200);

@@ -40,7 +40,7 @@ fn only_people_in_the_meeting_have_its_files() {
         ["reconnects", "away", "removed"].map(|who| access(&mut room, who, true)),
         [[200; 2], [200; 2], [403; 2]]
     );
-    assert_eq!(room.state.files().may_upload("reconnects"), Ok(true));
+    assert_eq!(room.state.files().may_upload(&"reconnects".into()), Ok(true));
 
     ask(&mut room, "host", "entry/mode", r#"{"mode":"waiting"}"#);
     room.join("waits");

@@ -34,8 +34,8 @@ fn rooms() -> (Room, Room, String, String) {
     let ada = from.join("ada");
     let bob = to.join("bob");
     from.publish(&ada, 7, Kind::Video);
-    assert!(from.state.forward_participant("ada", "other".into()).is_ok());
-    assert!(from.state.forward_participant("nobody", "other".into()).is_err());
+    assert!(from.state.forward_participant(&"ada".into(), "other".into()).is_ok());
+    assert!(from.state.forward_participant(&"nobody".into(), "other".into()).is_err());
 
     let copy = from.forwarded().unwrap();
     let messages = to.receive(copy);
@@ -96,7 +96,7 @@ fn document_has_the_forwarding_and_no_forwarded_participants() {
     let calendar = Calendar { at: from.now, unix_ms: 2_000_000 };
     let config = Arc::clone(&from.state.config);
     let document = from.state.document();
-    let state = RoomState::new(config, RoomKey(3), "room", Numbers::default(), calendar, 8).restore(document);
+    let state = RoomState::new(config, RoomKey(3), &"room".into(), Numbers::default(), calendar, 8).restore(document);
     let mut continued = Room { state, now: from.now };
     assert_eq!(continued.forwarded().unwrap().source, RoomKey(3));
 }
@@ -114,7 +114,7 @@ fn changes_of_a_forwarded_participant_are_refused() {
         }),
         RoomCall::UpdateParticipant(lk::UpdateParticipantRequest { identity: identity(), ..Default::default() }),
         RoomCall::UpdateSubscriptions(lk::UpdateSubscriptionsRequest { identity: identity(), ..Default::default() }),
-        RoomCall::MoveParticipant { identity: identity(), room: Default::default() },
+        RoomCall::MoveParticipant { identity: identity().into(), room: Default::default() },
     ] {
         let refusal = HostReply::Answered(RoomAnswer::Refused(CallRefusal::Forwarded));
         assert_eq!(to.call("1", None, call), CallProgress::Read(refusal));

@@ -102,13 +102,13 @@ fn merge_keeps_stricter_permission_and_connected_session() {
         can_publish_sources: vec![lk::TrackSource::Microphone as i32],
         ..Default::default()
     };
-    other.state.grant("alice", permission, other.now);
+    other.state.grant(&"alice".into(), permission, other.now);
 
     other.join("dave");
     let dave = room.join("dave");
     let merged = room.merge(other.state.document());
     assert!(merged.is_empty(), "Dave is connected here");
-    assert_eq!(room.state.members.sid_of("dave").unwrap(), &dave);
+    assert_eq!(room.state.members.sid_of(&"dave".into()).unwrap(), &dave);
 
     let held = &room.state.members[&alice].permission;
     assert!(held.can_publish && !held.can_publish_data && !held.can_update_metadata);

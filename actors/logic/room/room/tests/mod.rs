@@ -75,7 +75,7 @@ impl Room {
         let mut config = RoomsConfig::new(Arc::new(NoSigner));
         change(&mut config);
         let calendar = Calendar { at: now, unix_ms: 1_000_000 };
-        let mut state = RoomState::new(Arc::new(config), RoomKey(1), "room", Numbers::default(), calendar, 7);
+        let mut state = RoomState::new(Arc::new(config), RoomKey(1), &"room".into(), Numbers::default(), calendar, 7);
         state.room.start_is_unreported = false;
         Self { state, now }
     }
@@ -130,7 +130,7 @@ impl Room {
     }
 
     fn infos(&self, identity: &str) -> Vec<lk::ParticipantInfo> {
-        self.state.members.by_identity(identity).map(|member| member.info.clone()).into_iter().collect()
+        self.state.members.by_identity(&identity.into()).map(|member| member.info.clone()).into_iter().collect()
     }
 
     fn open_channel(&mut self, sid: &str, channel: Channel) {
@@ -252,7 +252,7 @@ fn facts(publisher: &str, key: u64, kind: Kind) -> TrackFacts {
 
 fn user(sequence: u32, to: &[&str]) -> lk::DataPacket {
     let mut user = lk::UserPacket { payload: b"hi".to_vec(), ..Default::default() };
-    crate::legacy::stamp(&mut user, "PA_liar", "liar");
+    crate::legacy::stamp(&mut user, "PA_liar", &"liar".into());
     lk::DataPacket {
         sequence,
         participant_identity: "liar".into(),

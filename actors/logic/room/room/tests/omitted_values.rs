@@ -51,7 +51,7 @@ fn kept_values_are_replicated_limited_and_expire() {
         room.state.remove(&sid, DisconnectReason::ClientInitiated, room.now);
     }
 
-    let kept: Vec<String> = room.state.document().room.omitted_values.into_iter().map(|it| it.identity).collect();
+    let kept: Vec<_> = room.state.document().room.omitted_values.into_iter().map(|it| it.identity).collect();
     assert_eq!(kept, ["bob", "cy"]);
     let deadline = room.state.room.omitted_values.deadline(room.state.calendar).unwrap();
     assert!(deadline > room.now + Duration::from_secs(100));

@@ -41,7 +41,7 @@ fn meeting(devices: &[&str]) -> Room {
 }
 
 fn remove(room: &mut Room, identity: &str) {
-    let sid = room.state.members.sid_of(identity).unwrap().clone();
+    let sid = room.state.members.sid_of(&identity.into()).unwrap().clone();
     room.state.remove(&sid, DisconnectReason::ParticipantRemoved, room.now);
 }
 
@@ -120,7 +120,7 @@ fn flood_of_removals_frees_neither_a_token_nor_a_ban() {
 
     for number in 0..REVOKED_MAX + 10 {
         let token = TokenFacts { issued_ms: Some(START_MS), ..TokenFacts::default() };
-        let guest = Caller { identity: format!("guest-{number}"), token, ..Caller::default() };
+        let guest = Caller { identity: format!("guest-{number}").into(), token, ..Caller::default() };
         room.state.meeting.remove(&guest, START_MS + 1_000);
     }
 
@@ -138,7 +138,7 @@ fn cohost_token_counts_only_while_the_meeting_confirms_it() {
     let mut room = meeting(&["bob-laptop", "bob-phone"]);
     assert_eq!(ask(&mut room, "ada", "entry/cohost", r#"{"identity":"bob-laptop"}"#), 200);
     let mut refreshed = device("bob-phone", START_MS);
-    refreshed.claims = room.state.members.by_identity("bob-phone").unwrap().claims().clone();
+    refreshed.claims = room.state.members.by_identity(&"bob-phone".into()).unwrap().claims().clone();
     assert!(refreshed.claims.video.cohost && refreshed.claims.video.room_record);
     assert!(standing(&room, &refreshed).is_cohost);
     assert_eq!(attribute(&room, "bob-phone", COHOST_ATTRIBUTE), "true");
@@ -261,7 +261,7 @@ fn attributes_grow_beyond_their_limit_on_no_path() {
 
     let too_long = Err(JoinError::ParticipantFieldTooLong { what: "attributes".into(), bytes: 80_002, limit: 65_536 });
     assert_eq!(open(&mut room, again.clone()), too_long);
-    let sid = room.state.members.sid_of("bob").unwrap().clone();
+    let sid = room.state.members.sid_of(&"bob".into()).unwrap().clone();
     room.state.remove(&sid, DisconnectReason::ClientInitiated, room.now);
     assert_eq!(open(&mut room, again), too_long);
 }

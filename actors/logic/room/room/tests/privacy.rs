@@ -7,6 +7,7 @@ use super::*;
 use crate::subjects::recordings::roster;
 use serde_json::json;
 use starling_actor_types::ids::Ids;
+use starling_protocol::ParticipantIdentity;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The participants and tracks of each client, by the messages that it has received.
@@ -47,7 +48,7 @@ fn clients_have_exactly_the_people_and_tracks_that_their_locks_allow() {
             let [step, who, choice, flag] = [9, 4, 2, 2].map(|count| ids.seed() % count);
             let identity = format!("guest{who}");
             let locks = json!({ ["people", "other_cameras"][choice as usize]: flag == 0 });
-            match (step, room.state.members.sid_of(&identity).cloned()) {
+            match (step, room.state.members.sid_of(&ParticipantIdentity::from(&identity)).cloned()) {
                 (_, None) => {
                     let joined = room.try_join(&identity, |_| {}).unwrap();
                     clients
@@ -171,6 +172,6 @@ fn invitation_passes_the_waiting_room_but_not_a_locked_door() {
         join.claims.video.invited = true;
         join.claims.room_config = Some(json!({ "tags": { "starling.entry": mode } }));
         room.state.open_session(join, &websocket(1), room.now).unwrap();
-        assert_eq!(room.state.members.by_identity("bob").unwrap().waits, waits);
+        assert_eq!(room.state.members.by_identity(&"bob".into()).unwrap().waits, waits);
     }
 }

@@ -67,7 +67,8 @@ fn recording_continues_on_next_host() {
     let calendar = Calendar { at: room.now, unix_ms: 2_000_000 };
     let config = Arc::clone(&room.state.config);
     let document = room.state.document();
-    let mut there = RoomState::new(config, RoomKey(2), "room", Numbers::default(), calendar, 8).restore(document);
+    let mut there =
+        RoomState::new(config, RoomKey(2), &"room".into(), Numbers::default(), calendar, 8).restore(document);
     let effects: Vec<RoomEffect> = std::iter::from_fn(|| there.poll_effect()).collect();
     assert!(effects.iter().any(
         |effect| matches!(effect, RoomEffect::Record { info: recording, is_paused: true, last_epoch: 1_001 } if **recording == info)

@@ -50,8 +50,10 @@ fn firefox_resumes_a_restored_session_only_with_its_connections() {
     assert!(room.resume(&join).is_some());
     let mut room = restored(&room, document);
     assert!(room.resume(&join).is_none(), "it has to join again");
-    assert!(room.state.awaits_connections("alice", &alice) && room.state.awaits_any_connections());
-    assert!(!room.state.awaits_connections("bob", &alice) && !room.state.awaits_connections("bob", &bob));
+    assert!(room.state.awaits_connections(&"alice".into(), &alice) && room.state.awaits_any_connections());
+    assert!(
+        !room.state.awaits_connections(&"bob".into(), &alice) && !room.state.awaits_connections(&"bob".into(), &bob)
+    );
 
     let data_peer = starling_media_types::id::PeerId(1);
     let imported = crate::ImportedSession { sid: alice, data_peer, open_channels: Vec::new(), is_rescued: false };
@@ -65,7 +67,7 @@ fn room_is_pinned_while_it_has_a_whip_session() {
     let (mut room, ..) = meeting();
     assert!(!room.state.is_pinned());
     room.try_join("obs", |join| join.parameters.client.other_sdks = crate::WHIP_CLIENT.into()).unwrap();
-    let sid = room.state.members.sid_of("obs").unwrap().clone();
+    let sid = room.state.members.sid_of(&"obs".into()).unwrap().clone();
     assert!(room.state.is_pinned());
     room.state.members.remove(&sid);
     assert!(!room.state.is_pinned());
@@ -213,8 +215,8 @@ fn rebuilt_session_replaces_an_earlier_one_of_an_outdated_replica() {
     let (room, alice, bob) = meeting();
     let config = Arc::clone(&room.state.config);
     let calendar = Calendar { at: room.now, unix_ms: 2_000_000 };
-    let mut there =
-        RoomState::new(config, RoomKey(2), "room", Numbers::default(), calendar, 8).restore(room.state.document());
+    let mut there = RoomState::new(config, RoomKey(2), &"room".into(), Numbers::default(), calendar, 8)
+        .restore(room.state.document());
     there.rebuild(&back("alice", "PA_abcdefghijkl"), room.now).expect("no client has the earlier session");
     assert_eq!([alice.as_str(), &bob, "PA_abcdefghijkl"].map(|sid| there.members.contains(sid)), [false, true, true]);
 }

@@ -26,7 +26,8 @@ impl Room {
         let now = self.now + Duration::from_secs(2);
         let config = Arc::clone(&self.state.config);
         let calendar = Calendar { at: now, unix_ms: self.state.calendar.unix_ms(now) };
-        let state = RoomState::new(config, RoomKey(2), "room", Numbers::default(), calendar, 8).restore(document);
+        let state =
+            RoomState::new(config, RoomKey(2), &"room".into(), Numbers::default(), calendar, 8).restore(document);
         Self { state, now }
     }
 }

@@ -96,7 +96,7 @@ fn revoked_subscribe_permission_ends_subscriptions() {
     let bob = room.join("bob");
     room.publish(&alice, 1, Kind::Audio);
     let permission = lk::ParticipantPermission { can_publish: true, ..Default::default() };
-    room.state.grant("bob", permission, room.now);
+    room.state.grant(&"bob".into(), permission, room.now);
     assert_eq!(message_names(&room.messages(), &bob), ["own permission", "update", "own info", "unsubscribe"]);
 }
 
@@ -128,9 +128,9 @@ fn publisher_that_is_hidden_and_shown_again_is_subscribed_again() {
     let bob = room.join("bob");
     room.publish(&ada, 7, Kind::Audio);
     let permission = room.state.members[&ada].permission.clone();
-    room.state.grant("ada", lk::ParticipantPermission { hidden: true, ..permission.clone() }, room.now);
+    room.state.grant(&"ada".into(), lk::ParticipantPermission { hidden: true, ..permission.clone() }, room.now);
     assert!(message_names(&room.messages(), &bob).contains(&"unsubscribe"));
-    room.state.grant("ada", permission, room.now);
+    room.state.grant(&"ada".into(), permission, room.now);
     assert_eq!(message_names(&room.messages(), &bob).last(), Some(&"subscribe"));
 }
 

@@ -109,7 +109,7 @@ fn short_visit_between_batches_is_sent_as_ended() {
 #[test]
 fn earlier_session_ends_before_next_of_same_identity() {
     let (mut room, first) = large_room(100);
-    let old = room.state.members.sid_of("listener 7").unwrap().to_owned();
+    let old = room.state.members.sid_of(&"listener 7".into()).unwrap().to_owned();
     let new = room.try_join("listener 7", |_| {}).unwrap().sid;
     let messages = room.messages();
     assert_eq!(message_names(&messages, &old), ["leave"]);
@@ -127,7 +127,7 @@ fn earlier_session_ends_before_next_of_same_identity() {
     assert_eq!(updates(&messages, &new)[0].len(), 1, "no update about the own identity");
 
     // The same holds within a batch.
-    let old = room.state.members.sid_of("listener 8").unwrap().to_owned();
+    let old = room.state.members.sid_of(&"listener 8".into()).unwrap().to_owned();
     let new = room.join("listener 8");
     room.pass(UPDATE_BATCH_INTERVAL);
 
@@ -166,7 +166,7 @@ fn hidden_participant_of_large_room_stays_hidden() {
 
     let visible = room.join("seen");
     let hidden = lk::ParticipantPermission { can_subscribe: true, hidden: true, ..Default::default() };
-    room.state.grant("seen", hidden, room.now);
+    room.state.grant(&"seen".into(), hidden, room.now);
 
     let received = updates(&room.messages(), &first).concat();
     assert_eq!(

@@ -68,7 +68,7 @@ fn closing_removes_each_participant_and_sends_only_leaves() {
     let mut room = room();
     publisher(&mut room, "alice", 1);
     publisher(&mut room, "bob", 2);
-    room.state.forward_participant("alice", "stage".into()).unwrap();
+    room.state.forward_participant(&"alice".into(), "stage".into()).unwrap();
     room.effects();
     room.state.close(DisconnectReason::RoomDeleted, Action::Disconnect, room.now);
 
@@ -108,7 +108,7 @@ fn forwarded_participant_joins_once_and_leaves_with_its_reason() {
     let mut from = room();
     let mut to = room();
     let alice = publisher(&mut from, "alice", 1);
-    from.state.forward_participant("alice", "stage".into()).unwrap();
+    from.state.forward_participant(&"alice".into(), "stage".into()).unwrap();
     from.state
         .update_participant(lk::UpdateParticipantRequest { name: "Alice".into(), ..update("alice") }, from.now)
         .unwrap();

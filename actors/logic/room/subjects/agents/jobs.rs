@@ -6,6 +6,7 @@ use crate::agents::{AgentCommand, AgentKind, JobReport, Termination};
 use crate::effect::RoomEffect;
 use crate::state::members::Members;
 use crate::subjects::context::Context;
+use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::{DisconnectReason, JobRestartPolicy, JobStatus};
 
@@ -15,14 +16,20 @@ const AGENT_LOST: &str = "the agent lost its connection";
 
 impl Agents {
     /// Assigns a job to a worker that accepts it. Returns `false` if the job has one or has ended.
-    pub(crate) fn job_accepted(&mut self, job_id: &str, worker_id: String, identity: String, cx: &Context<'_>) -> bool {
+    pub(crate) fn job_accepted(
+        &mut self,
+        job_id: &str,
+        worker_id: String,
+        identity: ParticipantIdentity,
+        cx: &Context<'_>,
+    ) -> bool {
         let state = self.state_mut(job_id).filter(|state| state.status() == JobStatus::JsPending);
         let Some(state) = state else { return false };
         *state = lk::JobState {
             status: JobStatus::JsRunning as i32,
             started_at: cx.unix_ns,
             updated_at: cx.unix_ns,
-            participant_identity: identity,
+            participant_identity: identity.into(),
             worker_id,
             ..Default::default()
         };
@@ -71,7 +78,7 @@ impl Agents {
             JobStatus::JsFailed if is_open => self.job_failed(job, error, cx),
             // The worker has declined the job for all workers.
             JobStatus::JsSuccess if current == JobStatus::JsPending => {
-                self.job_accepted(&job.id, worker, String::new(), cx);
+                self.job_accepted(&job.id, worker, ParticipantIdentity::default(), cx);
                 self.end_job(&job.id, status, error, cx);
             }
             _ => {}
@@ -99,8 +106,8 @@ impl Agents {
     pub(super) fn cancel_job(&mut self, job: &lk::Job, cx: &mut Context<'_>) {
         self.discard_job(job, cx);
         let identity = state_of(job).participant_identity;
-        if self.job_of_agent(&identity).is_none()
-            && let Some(sid) = agent_sid(cx.members, &identity)
+        if self.job_of_agent(ParticipantIdentity::from_ref(&identity)).is_none()
+            && let Some(sid) = agent_sid(cx.members, ParticipantIdentity::from_ref(&identity))
         {
             self.dismissed.insert(sid, cx.now + AGENT_LEAVE_TIME);
         }
@@ -149,8 +156,8 @@ impl Agents {
             self.end_job(job_id, JobStatus::JsFailed, error, cx);
         }
 
-        if self.job_of_agent(&state.participant_identity).is_none()
-            && let Some(sid) = agent_sid(cx.members, &state.participant_identity)
+        if self.job_of_agent(ParticipantIdentity::from_ref(&state.participant_identity)).is_none()
+            && let Some(sid) = agent_sid(cx.members, ParticipantIdentity::from_ref(&state.participant_identity))
         {
             self.removals.push((sid, DisconnectReason::ConnectionTimeout));
         }
@@ -159,14 +166,15 @@ impl Agents {
     /// Updates the jobs after a participant has left. Running jobs for this participant continue, as in LiveKit.
     pub(crate) fn member_left(&mut self, info: &lk::ParticipantInfo, reason: DisconnectReason, cx: &mut Context<'_>) {
         if self.dismissed.remove(&info.sid).is_none() && info.kind == lk::participant_info::Kind::Agent as i32 {
-            self.agent_left(&info.identity, reason, cx);
+            self.agent_left(ParticipantIdentity::from_ref(&info.identity), reason, cx);
         }
 
         let mut needless = Vec::new();
         for dispatch in self.dispatches.values() {
             let abandoned = jobs_of(dispatch).iter().filter(|job| is_abandoned(cx.members, job));
-            let without_agent =
-                abandoned.filter(|job| agent_sid(cx.members, &state_of(job).participant_identity).is_none());
+            let without_agent = abandoned.filter(|job| {
+                agent_sid(cx.members, ParticipantIdentity::from_ref(&state_of(job).participant_identity)).is_none()
+            });
             let (waiting, past): (Vec<_>, Vec<_>) =
                 without_agent.partition(|job| state_of(job).status() == JobStatus::JsPending);
             needless.extend(waiting.into_iter().chain(past.into_iter().rev().skip(PAST_JOBS_MAX)).cloned());
@@ -176,7 +184,7 @@ impl Agents {
     }
 
     /// Ends the job of an agent that has left. After a lost connection, another job replaces it.
-    fn agent_left(&mut self, identity: &str, reason: DisconnectReason, cx: &mut Context<'_>) {
+    fn agent_left(&mut self, identity: &ParticipantIdentity, reason: DisconnectReason, cx: &mut Context<'_>) {
         let Some(job) = self.job_of_agent(identity).cloned() else { return };
         match reason {
             // The agent has joined again.
@@ -227,7 +235,9 @@ impl Agents {
         }
 
         for job_id in due(&mut self.lost, cx.now) {
-            let sid = self.job(&job_id).and_then(|job| agent_sid(cx.members, &state_of(job).participant_identity));
+            let sid = self.job(&job_id).and_then(|job| {
+                agent_sid(cx.members, ParticipantIdentity::from_ref(&state_of(job).participant_identity))
+            });
             let agent = sid.and_then(|sid| cx.members.get(&sid));
             if agent.is_some_and(|agent| !agent.is_disconnected()) {
                 // The agent still works; its worker may return.
@@ -239,7 +249,7 @@ impl Agents {
     }
 }
 
-fn agent_sid(members: &Members, identity: &str) -> Option<String> {
+fn agent_sid(members: &Members, identity: &ParticipantIdentity) -> Option<String> {
     let is_agent = |sid: &&String| {
         members.get(sid).is_some_and(|member| member.info.kind == lk::participant_info::Kind::Agent as i32)
     };

@@ -7,6 +7,7 @@ use crate::agents::AgentKind;
 use crate::continuity::document::{RoomRecord, read_all};
 use starling_actor_types::blob::Blob;
 use starling_backoff::Backoff;
+use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::{DisconnectReason, JobStatus};
 use std::collections::{BTreeMap, BTreeSet};
@@ -89,10 +90,10 @@ impl Agents {
     }
 
     /// The running job whose agent has this identity.
-    fn job_of_agent(&self, identity: &str) -> Option<&lk::Job> {
+    fn job_of_agent(&self, identity: &ParticipantIdentity) -> Option<&lk::Job> {
         let is_its = |job: &&lk::Job| {
             let state = job.state.as_ref();
-            state.is_some_and(|state| state.status() == JobStatus::JsRunning && state.participant_identity == identity)
+            state.is_some_and(|state| state.status() == JobStatus::JsRunning && state.participant_identity == *identity)
         };
         self.jobs().find(is_its)
     }

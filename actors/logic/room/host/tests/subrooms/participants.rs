@@ -56,7 +56,7 @@ fn call_about_a_participant_with_a_ticket_is_not_refused() {
     let mut parts = Parts::new();
     let ticket = parts.root.ticket(overflowing("cy"));
     let answer = parts.root.answer(RoomCall::Participant { identity: "cy".into() });
-    assert_eq!(answer, RoomAnswer::Delegated(ticket.subroom));
+    assert_eq!(answer, RoomAnswer::Delegated(ticket.subroom.into()));
     let request = parts.root.call(RoomCall::MayWrite { identity: "cy".into() });
     assert!(matches!(parts.root.reply(request), Some(RoomReply::Call(HostReply::NotHere))));
     let answer = parts.root.answer(RoomCall::Participant { identity: "nobody".into() });
@@ -72,7 +72,7 @@ fn root_without_working_backhauls_takes_joins_itself() {
     assert!(parts.root.connect(join.clone()).starts_with("PA_"));
     join.claims.sub = "ed".into();
     join.routing.surroundings.is_cut_off = false;
-    assert_eq!(parts.root.ticket(join).subroom, parts.subroom.room.room().name());
+    assert_eq!(parts.root.ticket(join).subroom, *parts.subroom.room.room().name());
 }
 
 #[test]
