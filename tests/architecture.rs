@@ -45,7 +45,7 @@ fn rust_files(folder: &str) -> Vec<PathBuf> {
 const CRATE_FOLDERS: [&str; 6] = ["protocol", "cluster", "media", "actors", "src", "chaos"];
 
 /// Crates of a node, lowest first, each with those that it may use: only crates before it. All may use the first.
-const CRATES: [(&str, &str); 44] = [
+const CRATES: [(&str, &str); 45] = [
     ("protocol/backoff", ""),
     ("protocol/address", ""),
     ("protocol/slides", ""),
@@ -75,6 +75,7 @@ const CRATES: [(&str, &str); 44] = [
     ("actors/support/tables", "cluster runtime storage"),
     ("actors/services/objects", "actor-types cluster placement protocol runtime storage tables"),
     ("actors/services/stored-meetings", "access cluster meeting protocol runtime storage tables"),
+    ("actors/services/openid", "access http-client protocol"),
     ("actors/services/revocation", "cluster protocol runtime storage tables"),
     ("actors/services/webhooks", "cluster http-client media-types protocol room-logic runtime storage tables"),
     ("actors/services/backhaul", "cluster media runtime"),
@@ -139,7 +140,7 @@ const STATE_MACHINES: [&str; 11] = [
 ];
 
 /// The code map's column "what it must not know", as paths that do not occur in the folder's code.
-const MUST_NOT_KNOW: [(&str, &[&str]); 71] = [
+const MUST_NOT_KNOW: [(&str, &[&str]); 72] = [
     ("protocol", &["starling_"]),
     ("protocol/address", EFFECTS),
     ("protocol/backoff", EFFECTS),
@@ -154,6 +155,7 @@ const MUST_NOT_KNOW: [(&str, &[&str]); 71] = [
     ("actors/logic/scaling", EFFECTS),
     ("actors/support/tables", &["axum", "starling_rooms::"]),
     ("actors/services/objects", &["axum", "starling_rooms::"]),
+    ("actors/services/openid", &["axum", "starling_rooms::"]),
     ("actors/services/revocation", &["axum", "starling_rooms::"]),
     ("actors/services/stored-meetings", &["axum", "starling_rooms::"]),
     ("actors/services/webhooks", &["axum", "starling_rooms::"]),

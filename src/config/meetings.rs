@@ -68,7 +68,7 @@ impl Default for OpenId {
             client_id: String::new(),
             client_secret: Secret::default(),
             client_secret_file: String::new(),
-            scopes: ["openid", "profile", "email"].map(str::to_owned).into(),
+            scopes: starling_openid::DEFAULT_SCOPES.map(str::to_owned).into(),
             domains: Vec::new(),
             trust_email: false,
             groups: Vec::new(),
@@ -77,9 +77,11 @@ impl Default for OpenId {
 }
 
 impl OpenId {
-    /// Whether the provider is Google, whose accounts anybody can create with an address at any domain.
-    pub(crate) fn is_google(&self) -> bool {
-        self.issuer.trim_end_matches('/') == "https://accounts.google.com"
+    /// These settings for the client of the provider, once the secret has been read from its file.
+    pub(crate) fn settings(&self) -> starling_openid::Settings {
+        let Self { issuer, client_id, client_secret, client_secret_file: _, scopes, domains, trust_email, groups } =
+            self.clone();
+        starling_openid::Settings { issuer, client_id, client_secret, scopes, domains, trust_email, groups }
     }
 }
 

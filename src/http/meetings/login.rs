@@ -107,7 +107,7 @@ fn read_cookie(state: &HttpState, headers: &HeaderMap, now: i64) -> Option<Cooki
             password_hash(state, &claims.sub).map(PasswordFingerprint::of) == Some(PasswordFingerprint::read(&claims))
         }
         OPENID => true,
-        _ => !config.openid.is_google() || config.openid.domains.is_empty(),
+        _ => !starling_openid::is_google(&config.openid.issuer) || config.openid.domains.is_empty(),
     };
     if !is_valid {
         return None;

@@ -1,10 +1,10 @@
 //! State of the meeting page's routes, and the purposes of their keys.
 
 use super::embed_origins::EmbedOrigins;
-use super::openid::provider::Provider;
 use super::retention::Retention;
 use super::running_streams::RunningStreams;
 use crate::config::{Config, Logo, Meetings};
+use starling_openid::Provider;
 use starling_stored_meetings::StoredMeetings;
 use std::sync::{Arc, OnceLock};
 
@@ -41,7 +41,7 @@ impl MeetingState {
             retention: Retention::new(config),
             streams: RunningStreams::default(),
             stored: OnceLock::new(),
-            provider: Provider::new(&config.meetings.openid),
+            provider: Provider::new(config.meetings.openid.settings()),
             public_url: config.public_url().unwrap_or_default(),
             embed_origins: EmbedOrigins::new(config),
             config: config.meetings.clone(),

@@ -1,7 +1,7 @@
 //! The rules of `meetings.openid.domains` and `groups`. Pure.
 
-use super::claims::UserClaims;
-use crate::config::OpenId;
+use crate::claims::UserClaims;
+use crate::settings::Settings;
 use starling_access::Alias;
 
 /// Entra ID's tenant of personal Microsoft accounts, which anybody can create with an address at any domain.
@@ -11,7 +11,8 @@ const LOGGED_GROUPS_MAX: usize = 20;
 
 /// Reason why a user whom the provider has identified may not log in.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum Denial {
+#[expect(missing_docs, reason = "the messages describe the variants")]
+pub enum Denial {
     #[error("the provider sent no claim email; meetings.openid.scopes needs email, and the account an address")]
     NoEmail,
     #[error("the address is at {0:?}, which is not in meetings.openid.domains")]
@@ -35,12 +36,12 @@ pub(super) enum Denial {
 }
 
 /// Whether UserInfo may have a claim that the login needs and the ID token lacks.
-pub(super) fn needs_user_info(claims: &UserClaims, config: &OpenId) -> bool {
-    let lacks_address = claims.email().is_none() || claims.email_verified().is_none() && !config.trust_email;
-    let requests = |scope: &str| config.scopes.iter().any(|it| it == scope);
+pub(crate) fn needs_user_info(claims: &UserClaims, settings: &Settings) -> bool {
+    let lacks_address = claims.email().is_none() || claims.email_verified().is_none() && !settings.trust_email;
+    let requests = |scope: &str| settings.scopes.iter().any(|it| it == scope);
     // Co-owners are named by address and by group.
-    let uses_address = !config.domains.is_empty() || requests("email");
-    let uses_groups = !config.groups.is_empty() || requests("groups");
+    let uses_address = !settings.domains.is_empty() || requests("email");
+    let uses_groups = !settings.groups.is_empty() || requests("groups");
     claims.name().is_none()
         || uses_address && lacks_address && claims.tenant().is_none()
         || uses_groups && claims.groups().is_none()
@@ -50,26 +51,26 @@ pub(super) fn needs_user_info(claims: &UserClaims, config: &OpenId) -> bool {
 ///
 /// # Errors
 /// [`Denial`].
-pub(super) fn check(claims: &UserClaims, config: &OpenId) -> Result<(), Denial> {
-    if !config.domains.is_empty() {
-        check_domain(claims, config)?;
+pub(crate) fn check(claims: &UserClaims, settings: &Settings) -> Result<(), Denial> {
+    if !settings.domains.is_empty() {
+        check_domain(claims, settings)?;
     }
-    if !config.groups.is_empty() {
-        check_groups(claims, config)?;
+    if !settings.groups.is_empty() {
+        check_groups(claims, settings)?;
     }
     Ok(())
 }
 
 /// The address and the groups by which the user can be a co-owner. An address counts only if `domains` would trust it.
-pub(super) fn aliases(claims: &UserClaims, config: &OpenId) -> Vec<Alias> {
-    let address = if check_domain(claims, config).is_ok() { claims.email() } else { None };
+pub(crate) fn aliases(claims: &UserClaims, settings: &Settings) -> Vec<Alias> {
+    let address = if check_domain(claims, settings).is_ok() { claims.email() } else { None };
     let groups = claims.groups().unwrap_or_default().into_iter().map(Alias::of_group);
     address.map(Alias::of_email).into_iter().chain(groups).collect()
 }
 
-fn check_domain(claims: &UserClaims, config: &OpenId) -> Result<(), Denial> {
+fn check_domain(claims: &UserClaims, settings: &Settings) -> Result<(), Denial> {
     let is_allowed = |domain: &str| {
-        config.domains.is_empty() || config.domains.iter().any(|allowed| allowed.eq_ignore_ascii_case(domain))
+        settings.domains.is_empty() || settings.domains.iter().any(|allowed| allowed.eq_ignore_ascii_case(domain))
     };
     let (_, domain) = claims.email().and_then(|email| email.rsplit_once('@')).ok_or(Denial::NoEmail)?;
     if !is_allowed(domain) {
@@ -78,10 +79,10 @@ fn check_domain(claims: &UserClaims, config: &OpenId) -> Result<(), Denial> {
 
     let is_unverified = claims.email_verified() == Some(false);
     // No administrator assigns the addresses of Google's accounts, so `trust_email` cannot vouch for unverified ones.
-    if config.is_google() && is_unverified {
+    if settings.is_google() && is_unverified {
         return Err(Denial::UnverifiedAtGoogle);
     }
-    if config.trust_email {
+    if settings.trust_email {
         return Ok(());
     }
     if is_unverified {
@@ -89,7 +90,7 @@ fn check_domain(claims: &UserClaims, config: &OpenId) -> Result<(), Denial> {
     }
 
     // A personal account keeps its verified company address after its owner has left the company.
-    if config.is_google() && !domain.eq_ignore_ascii_case("gmail.com") {
+    if settings.is_google() && !domain.eq_ignore_ascii_case("gmail.com") {
         let hosted_domain = claims.hosted_domain().ok_or(Denial::PersonalGoogleAccount)?;
         if !is_allowed(hosted_domain) {
             return Err(Denial::HostedDomain(hosted_domain.to_owned()));
@@ -107,10 +108,10 @@ fn check_domain(claims: &UserClaims, config: &OpenId) -> Result<(), Denial> {
     Ok(())
 }
 
-fn check_groups(claims: &UserClaims, config: &OpenId) -> Result<(), Denial> {
+fn check_groups(claims: &UserClaims, settings: &Settings) -> Result<(), Denial> {
     let missing = if claims.has_distributed_groups() { Denial::DistributedGroups } else { Denial::NoGroups };
     let groups = claims.groups().ok_or(missing)?;
-    if config.groups.iter().any(|allowed| groups.contains(&allowed.as_str())) {
+    if settings.groups.iter().any(|allowed| groups.contains(&allowed.as_str())) {
         return Ok(());
     }
     let first = groups.iter().take(LOGGED_GROUPS_MAX).map(|group| (*group).to_owned()).collect();
@@ -125,9 +126,9 @@ mod tests {
     const GOOGLE: &str = "https://accounts.google.com";
     const TENANT: &str = "0b1c2d3e-0000-4000-8000-123456789abc";
 
-    fn config(issuer: &str) -> OpenId {
+    fn settings(issuer: &str) -> Settings {
         let domains = vec!["example.org".into(), "gmail.com".into()];
-        OpenId { issuer: issuer.into(), domains, ..OpenId::default() }
+        Settings { issuer: issuer.into(), domains, ..Settings::default() }
     }
 
     /// A user with an address at example.org and these claims.
@@ -136,13 +137,13 @@ mod tests {
         serde_json::from_value(claims).unwrap()
     }
 
-    fn result(config: &OpenId, claims: Value) -> Result<(), Denial> {
-        check(&user(claims), config)
+    fn result(settings: &Settings, claims: Value) -> Result<(), Denial> {
+        check(&user(claims), settings)
     }
 
     #[test]
     fn google_account_needs_the_hosted_domain() {
-        for google in [config(GOOGLE), config("https://accounts.google.com/")] {
+        for google in [settings(GOOGLE), settings("https://accounts.google.com/")] {
             assert_eq!(result(&google, json!({ "email_verified": true })), Err(Denial::PersonalGoogleAccount));
             assert_eq!(
                 result(&google, json!({ "hd": "example.com" })),
@@ -152,19 +153,19 @@ mod tests {
             assert_eq!(result(&google, json!({ "email_verified": true, "email": "ada@gmail.com" })), Ok(()));
         }
 
-        assert_eq!(result(&OpenId { domains: Vec::new(), ..config(GOOGLE) }, json!({})), Ok(()));
+        assert_eq!(result(&Settings { domains: Vec::new(), ..settings(GOOGLE) }, json!({})), Ok(()));
     }
 
     #[test]
     fn trusted_personal_google_account_needs_a_verified_address() {
-        let google = OpenId { trust_email: true, ..config(GOOGLE) };
+        let google = Settings { trust_email: true, ..settings(GOOGLE) };
         assert_eq!(result(&google, json!({ "email_verified": true })), Ok(()));
         assert_eq!(result(&google, json!({ "email_verified": false })), Err(Denial::UnverifiedAtGoogle));
     }
 
     #[test]
     fn entra_admits_its_tenant_unless_the_domain_is_unverified() {
-        let entra = config(&format!("https://login.microsoftonline.com/{TENANT}/v2.0"));
+        let entra = settings(&format!("https://login.microsoftonline.com/{TENANT}/v2.0"));
         for verified in [Value::Null, json!(true), json!("1")] {
             assert_eq!(result(&entra, json!({ "tid": TENANT, "xms_edov": verified })), Ok(()));
         }
@@ -179,8 +180,8 @@ mod tests {
 
     #[test]
     fn trust_email_admits_unverified_addresses_of_the_domains_only() {
-        let strict = config("https://login.example.org");
-        let trusting = OpenId { trust_email: true, ..strict.clone() };
+        let strict = settings("https://login.example.org");
+        let trusting = Settings { trust_email: true, ..strict.clone() };
         for verified in [json!(false), json!("false"), json!("False"), json!(0)] {
             let claims = json!({ "email_verified": verified });
             assert_eq!(result(&strict, claims.clone()), Err(Denial::Unverified("email_verified")));

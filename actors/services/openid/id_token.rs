@@ -1,7 +1,7 @@
 //! Verification of ID tokens (OpenID Connect Core 1.0 §3.1.3.7) and of UserInfo responses (§5.3.2). Pure.
 
-use super::claims::UserClaims;
-use crate::config::OpenId;
+use crate::claims::UserClaims;
+use crate::settings::Settings;
 use jsonwebtoken::jwk::Jwk;
 use jsonwebtoken::{Algorithm, DecodingKey, Header, Validation, decode, decode_header};
 use serde_json::Value;
@@ -9,7 +9,8 @@ use starling_protocol::limits::TOKEN_LEEWAY_SECONDS;
 
 /// Reason why an ID token or a UserInfo response is not accepted.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum TokenError {
+#[expect(missing_docs, reason = "the messages describe the variants")]
+pub enum TokenError {
     #[error("it is encrypted; remove the encryption key of this client at the provider")]
     Encrypted,
     #[error("it is no JWT with a supported signature")]
@@ -35,11 +36,11 @@ pub(super) enum TokenError {
 }
 
 /// Verifies what one provider sends to this client.
-pub(super) struct Verifier<'a> {
-    pub(super) config: &'a OpenId,
+pub(crate) struct Verifier<'a> {
+    pub(crate) settings: &'a Settings,
     /// The issuer as the provider's metadata spell it.
-    pub(super) issuer: &'a str,
-    pub(super) keys: &'a [Jwk],
+    pub(crate) issuer: &'a str,
+    pub(crate) keys: &'a [Jwk],
 }
 
 impl Verifier<'_> {
@@ -47,12 +48,12 @@ impl Verifier<'_> {
     ///
     /// # Errors
     /// [`TokenError`].
-    pub(super) fn id_token(&self, token: &str, nonce: &str, now_s: i64) -> Result<UserClaims, TokenError> {
+    pub(crate) fn id_token(&self, token: &str, nonce: &str, now_s: i64) -> Result<UserClaims, TokenError> {
         let claims = self.signed_claims(token)?;
         self.check_issuer(&claims)?;
         self.check_audience(&claims)?;
         if !claims["azp"].is_null() {
-            check_claim(&claims, "azp", &self.config.client_id)?;
+            check_claim(&claims, "azp", &self.settings.client_id)?;
         }
 
         #[expect(
@@ -78,7 +79,7 @@ impl Verifier<'_> {
     ///
     /// # Errors
     /// [`TokenError`].
-    pub(super) fn user_info(&self, body: &str, sub: &str) -> Result<UserClaims, TokenError> {
+    pub(crate) fn user_info(&self, body: &str, sub: &str) -> Result<UserClaims, TokenError> {
         let body = body.trim();
         let claims = if body.starts_with('{') {
             serde_json::from_str(body)?
@@ -100,14 +101,14 @@ impl Verifier<'_> {
 
     fn check_issuer(&self, claims: &Value) -> Result<(), TokenError> {
         // Google documents both spellings.
-        if self.config.is_google() && claims["iss"] == "accounts.google.com" {
+        if self.settings.is_google() && claims["iss"] == "accounts.google.com" {
             return Ok(());
         }
         check_claim(claims, "iss", self.issuer)
     }
 
     fn check_audience(&self, claims: &Value) -> Result<(), TokenError> {
-        let client_id = self.config.client_id.as_str();
+        let client_id = self.settings.client_id.as_str();
         if claims["aud"].as_array().is_some_and(|audiences| audiences.iter().any(|audience| audience == client_id)) {
             return Ok(());
         }
@@ -140,7 +141,7 @@ impl Verifier<'_> {
     /// The keys that may have signed a JWT. The key of an HMAC is the client's secret (§10.1), never a published key.
     fn decoding_keys(&self, header: &Header) -> Result<Vec<DecodingKey>, TokenError> {
         if matches!(header.alg, Algorithm::HS256 | Algorithm::HS384 | Algorithm::HS512) {
-            let secret = Some(&self.config.client_secret).filter(|secret| !secret.is_empty());
+            let secret = Some(&self.settings.client_secret).filter(|secret| !secret.is_empty());
             return Ok(vec![DecodingKey::from_secret(secret.ok_or(TokenError::NoSecret)?.reveal().as_bytes())]);
         }
         let named = self.keys.iter().filter(|key| header.kid.is_none() || key.common.key_id == header.kid);
@@ -169,11 +170,12 @@ mod tests {
     /// Verifies a token that is signed with the HMAC key `key`, while the provider publishes the key `public`.
     fn verify(issuer: &str, iss: &str, client_secret: &str, key: &str) -> Result<UserClaims, TokenError> {
         let client_secret = Secret::new(client_secret);
-        let config = OpenId { issuer: issuer.into(), client_id: "starling".into(), client_secret, ..OpenId::default() };
+        let settings =
+            Settings { issuer: issuer.into(), client_id: "starling".into(), client_secret, ..Settings::default() };
         let claims = json!({ "iss": iss, "aud": ["api", "starling"], "exp": 100, "nonce": "n", "sub": "ada" });
         let token = sign(&claims, key);
         let keys = [serde_json::from_value(json!({ "kty": "oct", "k": "cHVibGlj" }))?];
-        Verifier { config: &config, issuer, keys: &keys }.id_token(&token, "n", 100)
+        Verifier { settings: &settings, issuer, keys: &keys }.id_token(&token, "n", 100)
     }
 
     #[test]

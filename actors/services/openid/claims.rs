@@ -1,6 +1,5 @@
 //! Claims about a user, from the ID token and from UserInfo (OpenID Connect Core 1.0 §5). Pure.
 
-use crate::http::meetings::login::MeetingUser;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -10,8 +9,8 @@ const NAME_LETTERS_MAX: usize = 60;
 /// The claims that a login uses. Those whose type differs between providers are [`Value`]s, which are null if they are missing.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
-pub(super) struct UserClaims {
-    pub(super) sub: String,
+pub(crate) struct UserClaims {
+    pub(crate) sub: String,
     name: Value,
     preferred_username: Value,
     email: Value,
@@ -30,32 +29,32 @@ pub(super) struct UserClaims {
 }
 
 impl UserClaims {
-    pub(super) fn name(&self) -> Option<&str> {
+    pub(crate) fn name(&self) -> Option<&str> {
         text(&self.name)
     }
 
-    pub(super) fn email(&self) -> Option<&str> {
+    pub(crate) fn email(&self) -> Option<&str> {
         text(&self.email)
     }
 
-    pub(super) fn email_verified(&self) -> Option<bool> {
+    pub(crate) fn email_verified(&self) -> Option<bool> {
         flag(&self.email_verified)
     }
 
-    pub(super) fn hosted_domain(&self) -> Option<&str> {
+    pub(crate) fn hosted_domain(&self) -> Option<&str> {
         text(&self.hd)
     }
 
-    pub(super) fn tenant(&self) -> Option<&str> {
+    pub(crate) fn tenant(&self) -> Option<&str> {
         text(&self.tid)
     }
 
-    pub(super) fn domain_owner_verified(&self) -> Option<bool> {
+    pub(crate) fn domain_owner_verified(&self) -> Option<bool> {
         flag(&self.xms_edov)
     }
 
     /// The user's groups; `None` without the claim.
-    pub(super) fn groups(&self) -> Option<Vec<&str>> {
+    pub(crate) fn groups(&self) -> Option<Vec<&str>> {
         match &self.groups {
             Value::Array(groups) => Some(groups.iter().filter_map(Value::as_str).collect()),
             other => other.as_str().map(|group| vec![group]),
@@ -63,12 +62,12 @@ impl UserClaims {
     }
 
     /// Whether the provider sent a reference instead of the groups, as Entra ID does for more than 200.
-    pub(super) fn has_distributed_groups(&self) -> bool {
+    pub(crate) fn has_distributed_groups(&self) -> bool {
         self.claim_names.get("groups").is_some()
     }
 
     /// Takes the claims that the ID token lacks from UserInfo. `email_verified` only counts for the address that it came with.
-    pub(super) fn complete(&mut self, user_info: Self) {
+    pub(crate) fn complete(&mut self, user_info: Self) {
         // Entra ID leaves unverified addresses out of ID tokens, and its UserInfo has no `xms_edov` that would mark them.
         if self.email().is_none() && self.tenant().is_none() {
             self.email = user_info.email;
@@ -88,10 +87,9 @@ impl UserClaims {
         }
     }
 
-    pub(super) fn user(&self) -> MeetingUser {
+    pub(crate) fn display_name(&self) -> String {
         let name = self.name().or_else(|| text(&self.preferred_username)).or_else(|| self.email());
-        let name = name.unwrap_or(&self.sub).chars().take(NAME_LETTERS_MAX).collect();
-        MeetingUser { id: self.sub.clone(), name, by_password: false, aliases: Vec::new() }
+        name.unwrap_or(&self.sub).chars().take(NAME_LETTERS_MAX).collect()
     }
 }
 
@@ -138,9 +136,9 @@ mod tests {
     fn user_info_only_adds_what_the_id_token_lacks() {
         let user_info = json!({ "name": "Ada", "groups": ["staff"], "hd": "example.org" });
         let added = completed(json!({ "name": " ", "preferred_username": "ada" }), user_info.clone());
-        assert_eq!((added.user().name.as_str(), added.groups()), ("Ada", Some(vec!["staff"])));
+        assert_eq!((added.display_name().as_str(), added.groups()), ("Ada", Some(vec!["staff"])));
         assert_eq!(added.hosted_domain(), None);
         let kept = completed(json!({ "name": "Eve", "groups": "guests" }), user_info);
-        assert_eq!((kept.user().name.as_str(), kept.groups()), ("Eve", Some(vec!["guests"])));
+        assert_eq!((kept.display_name().as_str(), kept.groups()), ("Eve", Some(vec!["guests"])));
     }
 }

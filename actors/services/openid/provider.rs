@@ -1,7 +1,7 @@
 //! HTTP client of the OpenID Connect provider: its metadata, its keys, the exchange of a code for tokens, and UserInfo.
 
-use super::token_request::{AuthMethod, TokenRequest, basic_credentials, encode};
-use crate::config::OpenId;
+use crate::settings::Settings;
+use crate::token_request::{AuthMethod, TokenRequest, basic_credentials, encode};
 use jsonwebtoken::jwk::Jwk;
 use reqwest::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, USER_AGENT, WWW_AUTHENTICATE};
 use reqwest::{Client, RequestBuilder, redirect};
@@ -20,11 +20,12 @@ const RESPONSE_BYTES_MAX: usize = 1 << 20;
 /// Logins that use the provider at a time; further ones wait.
 const LOGINS_MAX: usize = 8;
 /// Letters of a provider's error message that reach the log.
-pub(super) const MESSAGE_LETTERS_MAX: usize = 400;
+pub(crate) const MESSAGE_LETTERS_MAX: usize = 400;
 
 /// Reason why a request to the provider failed.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum ProviderError {
+#[expect(missing_docs, reason = "the messages describe the variants")]
+pub enum ProviderError {
     #[error("{url} cannot be reached")]
     Request { url: String, source: reqwest::Error },
     #[error("{url} answered {status}: {text:?}")]
@@ -52,20 +53,20 @@ impl ProviderError {
 
 /// The provider's metadata (OpenID Connect Discovery 1.0 §3).
 #[derive(Clone, Debug, Deserialize)]
-pub(super) struct Metadata {
-    pub(super) issuer: String,
-    pub(super) authorization_endpoint: String,
+pub(crate) struct Metadata {
+    pub(crate) issuer: String,
+    pub(crate) authorization_endpoint: String,
     token_endpoint: String,
     jwks_uri: String,
-    pub(super) userinfo_endpoint: Option<String>,
+    pub(crate) userinfo_endpoint: Option<String>,
     #[serde(default)]
     token_endpoint_auth_methods_supported: Vec<String>,
 }
 
 /// Response of the token endpoint.
 #[derive(Deserialize)]
-pub(super) struct Tokens {
-    pub(super) id_token: String,
+pub(crate) struct Tokens {
+    pub(crate) id_token: String,
     access_token: Option<String>,
 }
 
@@ -78,19 +79,20 @@ struct KeySet {
 
 /// The configured provider.
 #[derive(Debug)]
-pub(crate) struct Provider {
-    pub(super) config: OpenId,
+pub struct Provider {
+    pub(crate) settings: Settings,
     client: OnceLock<Client>,
-    pub(super) logins: Semaphore,
+    pub(crate) logins: Semaphore,
     /// Whether the latest token request succeeded with the secret in its body.
     prefers_post: AtomicBool,
 }
 
 impl Provider {
     /// The provider of the configuration, if it has one.
-    pub(crate) fn new(config: &OpenId) -> Option<Self> {
-        (!config.issuer.is_empty()).then(|| Self {
-            config: config.clone(),
+    #[must_use]
+    pub fn new(settings: Settings) -> Option<Self> {
+        (!settings.issuer.is_empty()).then(|| Self {
+            settings,
             client: OnceLock::new(),
             logins: Semaphore::new(LOGINS_MAX),
             prefers_post: AtomicBool::new(false),
@@ -98,8 +100,8 @@ impl Provider {
     }
 
     /// Reads the provider's metadata.
-    pub(super) async fn metadata(&self) -> Result<Metadata, ProviderError> {
-        let issuer = self.config.issuer.trim_end_matches('/');
+    pub(crate) async fn metadata(&self) -> Result<Metadata, ProviderError> {
+        let issuer = self.settings.issuer.trim_end_matches('/');
         let url = format!("{issuer}/.well-known/openid-configuration");
         let metadata: Metadata = read_json(self.client()?.get(&url), &url, &[]).await?;
 
@@ -108,26 +110,26 @@ impl Provider {
             return Err(ProviderError::MultiTenant(metadata.issuer));
         }
         if metadata.issuer.trim_end_matches('/') != issuer {
-            return Err(ProviderError::Issuer { configured: self.config.issuer.clone(), found: metadata.issuer });
+            return Err(ProviderError::Issuer { configured: self.settings.issuer.clone(), found: metadata.issuer });
         }
 
         Ok(metadata)
     }
 
     /// Reads the keys that sign ID tokens, and skips those that are not understood (RFC 7517 §5).
-    pub(super) async fn keys(&self, metadata: &Metadata) -> Result<Vec<Jwk>, ProviderError> {
+    pub(crate) async fn keys(&self, metadata: &Metadata) -> Result<Vec<Jwk>, ProviderError> {
         let set: KeySet = read_json(self.client()?.get(&metadata.jwks_uri), &metadata.jwks_uri, &[]).await?;
         Ok(set.keys.into_iter().filter_map(|key| serde_json::from_value(key).ok()).collect())
     }
 
     /// Exchanges the code of a login for its tokens.
-    pub(super) async fn tokens(
+    pub(crate) async fn tokens(
         &self,
         metadata: &Metadata,
         request: &TokenRequest<'_>,
     ) -> Result<Tokens, ProviderError> {
         let offered = &metadata.token_endpoint_auth_methods_supported;
-        let (first, second) = AuthMethod::choose(&self.config, offered, self.prefers_post.load(Ordering::Relaxed));
+        let (first, second) = AuthMethod::choose(&self.settings, offered, self.prefers_post.load(Ordering::Relaxed));
         match (self.tokens_by(first, metadata, request).await, second) {
             (Err(error), Some(second)) if error.may_be_credentials() => {
                 self.tokens_by(second, metadata, request).await.map_err(|second_error| {
@@ -146,20 +148,20 @@ impl Provider {
         request: &TokenRequest<'_>,
     ) -> Result<Tokens, ProviderError> {
         let url = &metadata.token_endpoint;
-        let credentials = basic_credentials(&self.config);
+        let credentials = basic_credentials(&self.settings);
         let mut post = self.client()?.post(url).header(CONTENT_TYPE, "application/x-www-form-urlencoded");
         if method == AuthMethod::Basic {
             post = post.header(AUTHORIZATION, format!("Basic {credentials}"));
         }
 
-        let secrets = [credentials.as_str(), self.config.client_secret.reveal(), request.code, request.verifier];
-        let tokens = read_json(post.body(request.body(&self.config, method)), url, &secrets).await?;
+        let secrets = [credentials.as_str(), self.settings.client_secret.reveal(), request.code, request.verifier];
+        let tokens = read_json(post.body(request.body(&self.settings, method)), url, &secrets).await?;
         self.prefers_post.store(method == AuthMethod::Post, Ordering::Relaxed);
         Ok(tokens)
     }
 
     /// Reads the response of the UserInfo endpoint `url`, which is JSON or a JWT (OpenID Connect Core 1.0 §5.3).
-    pub(super) async fn user_info(&self, url: &str, tokens: &Tokens) -> Result<String, ProviderError> {
+    pub(crate) async fn user_info(&self, url: &str, tokens: &Tokens) -> Result<String, ProviderError> {
         let token = tokens.access_token.as_deref().ok_or(ProviderError::NoAccessToken)?;
         let request = self.client()?.get(url).bearer_auth(token).header(ACCEPT, "application/json, application/jwt");
         Ok(String::from_utf8_lossy(&read(request, url, &[token]).await?).into_owned())
@@ -172,7 +174,7 @@ impl Provider {
         }
         let built = starling_http_client::http_client().timeout(REQUEST_TIMEOUT).redirect(redirect::Policy::none());
         let client =
-            built.build().map_err(|source| ProviderError::Request { url: self.config.issuer.clone(), source })?;
+            built.build().map_err(|source| ProviderError::Request { url: self.settings.issuer.clone(), source })?;
         Ok(self.client.get_or_init(|| client))
     }
 }

@@ -1,6 +1,6 @@
 //! The request that exchanges a code for tokens (RFC 6749 §4.1.3, RFC 7636 §4.5), with the client's credentials (RFC 6749 §2.3.1). Pure.
 
-use crate::config::OpenId;
+use crate::settings::Settings;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
@@ -10,7 +10,7 @@ const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'
 
 /// A `token_endpoint_auth_method`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum AuthMethod {
+pub(crate) enum AuthMethod {
     Basic,
     Post,
     /// A public client, which has no secret.
@@ -20,9 +20,9 @@ pub(super) enum AuthMethod {
 impl AuthMethod {
     /// The method to try first, and the one to try if the provider refuses the client. Metadata list the methods of all clients, while
     /// providers such as Authelia accept only the one that is registered for each.
-    pub(super) fn choose(config: &OpenId, offered: &[String], prefers_post: bool) -> (Self, Option<Self>) {
+    pub(crate) fn choose(settings: &Settings, offered: &[String], prefers_post: bool) -> (Self, Option<Self>) {
         let is_offered = |name: &str| offered.is_empty() || offered.iter().any(|method| method == name);
-        if config.client_secret.is_empty() {
+        if settings.client_secret.is_empty() {
             return (Self::None, None);
         }
 
@@ -36,16 +36,16 @@ impl AuthMethod {
 }
 
 /// The values of one login that the token endpoint checks.
-pub(super) struct TokenRequest<'a> {
-    pub(super) code: &'a str,
+pub(crate) struct TokenRequest<'a> {
+    pub(crate) code: &'a str,
     /// PKCE's code verifier.
-    pub(super) verifier: &'a str,
-    pub(super) redirect_uri: &'a str,
+    pub(crate) verifier: &'a str,
+    pub(crate) redirect_uri: &'a str,
 }
 
 impl TokenRequest<'_> {
     /// The form. With Basic credentials it has no `client_id`, which Okta takes for a second set of credentials.
-    pub(super) fn body(&self, config: &OpenId, method: AuthMethod) -> String {
+    pub(crate) fn body(&self, settings: &Settings, method: AuthMethod) -> String {
         let mut fields = vec![
             ("grant_type", "authorization_code"),
             ("code", self.code),
@@ -54,10 +54,10 @@ impl TokenRequest<'_> {
         ];
 
         if method != AuthMethod::Basic {
-            fields.push(("client_id", &config.client_id));
+            fields.push(("client_id", &settings.client_id));
         }
         if method == AuthMethod::Post {
-            fields.push(("client_secret", config.client_secret.reveal()));
+            fields.push(("client_secret", settings.client_secret.reveal()));
         }
 
         let fields: Vec<String> = fields.iter().map(|(name, value)| format!("{name}={}", encode(value))).collect();
@@ -66,10 +66,10 @@ impl TokenRequest<'_> {
 }
 
 /// The client's credentials for the header `Authorization: Basic`.
-pub(super) fn basic_credentials(config: &OpenId) -> String {
-    STANDARD.encode(format!("{}:{}", encode(&config.client_id), encode(config.client_secret.reveal())))
+pub(crate) fn basic_credentials(settings: &Settings) -> String {
+    STANDARD.encode(format!("{}:{}", encode(&settings.client_id), encode(settings.client_secret.reveal())))
 }
 
-pub(super) fn encode(text: &str) -> String {
+pub(crate) fn encode(text: &str) -> String {
     utf8_percent_encode(text, ENCODED).to_string()
 }
