@@ -131,10 +131,11 @@ animation: $(if $(STARLING_BINARY),,node)
 	tests/run --install-only
 	STARLING_BINARY="$(abspath $(or $(STARLING_BINARY),target/release/starling))" node tests/browser/animation.mjs $(ARGS)
 
-## writes the settings, commands and routes in docs/reference, and the admin page's types; STARLING_BINARY=FILE skips the build
+## writes the settings, commands and routes in docs/reference, and the pages' types; STARLING_BINARY=FILE skips the node's build
 reference: $(if $(STARLING_BINARY),,node)
 	tests/run --install-only
 	STARLING_BINARY="$(abspath $(or $(STARLING_BINARY),target/release/starling))" PYTHONPATH=tests/python:tests tests/.venv/bin/python -m reference
+	UPDATE_TYPESCRIPT=1 $(CARGO) test --workspace --lib --quiet typescript_is_up_to_date
 
 fmt:
 	$(CARGO) fmt --all

@@ -5,6 +5,8 @@ mod closing;
 mod groups;
 mod help;
 
+use crate::events::{BreakoutMessage, BreakoutPlan, Event};
+use crate::group_work::GroupWork;
 use crate::method::BreakoutsMethod;
 use crate::request::{Caller, MeetingError, read};
 use crate::{Meeting, MeetingEffect, TokenFacts};
@@ -118,7 +120,8 @@ struct Plan {
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-struct Announcement {
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(crate) struct Announcement {
     name: String,
     text: String,
 }
@@ -153,10 +156,12 @@ impl Place {
 }
 
 #[derive(Deserialize)]
-struct OpenBody {
+#[cfg_attr(test, derive(ts_rs::TS), ts(rename = "OpenBreakoutsBody", optional_fields = nullable))]
+pub(crate) struct OpenBody {
     id: String,
     rooms: Vec<String>,
     #[serde(default)]
+    #[cfg_attr(test, ts(as = "BTreeMap<String, usize>"))]
     places: BTreeMap<ParticipantIdentity, usize>,
     #[serde(default)]
     may_choose: bool,
@@ -164,36 +169,74 @@ struct OpenBody {
 }
 
 #[derive(Deserialize)]
-struct AssignBody {
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(crate) struct AssignBody {
+    #[cfg_attr(test, ts(as = "BTreeMap<String, usize>"))]
     places: BTreeMap<ParticipantIdentity, usize>,
 }
 
 #[derive(Deserialize)]
-struct ChooseBody {
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(crate) struct ChooseBody {
     room: usize,
 }
 
 #[derive(Deserialize)]
-struct TimerBody {
+#[cfg_attr(test, derive(ts_rs::TS), ts(optional_fields = nullable))]
+pub(crate) struct TimerBody {
     minutes: Option<usize>,
 }
 
 #[derive(Deserialize)]
-struct CloseBody {
+#[cfg_attr(test, derive(ts_rs::TS), ts(rename = "CloseBreakoutsBody"))]
+pub(crate) struct CloseBody {
     #[serde(default)]
+    #[cfg_attr(test, ts(as = "Option<_>", optional))]
     seconds: u32,
 }
 
 #[derive(Deserialize)]
-struct HelpBody {
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(crate) struct HelpBody {
     room: usize,
     wanted: bool,
 }
 
 #[derive(Deserialize)]
-struct MessageBody {
+#[cfg_attr(test, derive(ts_rs::TS), ts(rename = "BreakoutMessageBody"))]
+pub(crate) struct MessageBody {
     id: String,
     text: String,
+}
+
+/// The breakout rooms as one participant sees them.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(crate) struct BreakoutState {
+    #[serde(flatten)]
+    plan: BreakoutPlan,
+    /// The participant's room; 0 is the main room.
+    room: usize,
+    /// The latest message to all rooms.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, ts(optional))]
+    message: Option<Announcement>,
+    /// The rooms that have asked for a host; for guests, only their own.
+    help: Vec<usize>,
+    work: Vec<GroupWork>,
+    /// Only for hosts.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, ts(optional))]
+    people: Option<Vec<PlacedPerson>>,
+}
+
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+struct PlacedPerson {
+    #[cfg_attr(test, ts(as = "String"))]
+    identity: ParticipantIdentity,
+    name: String,
+    room: usize,
 }
 
 fn check(what: &'static str, value: usize, max: usize) -> Result<(), MeetingError> {
@@ -309,7 +352,7 @@ impl Meeting {
             Close => self.close_breakouts_in(read::<CloseBody>(body)?.seconds, now_ms)?,
         }
 
-        Ok(self.breakout_state(caller, now_ms))
+        Ok(json!(self.breakout_state(caller, now_ms)))
     }
 
     fn open_plan(&self) -> Result<Plan, MeetingError> {
@@ -428,57 +471,64 @@ impl Meeting {
         let latest = Announcement { name: caller.name.clone(), text: message.text.clone() };
         let plan = Plan { message: Some(latest), ..self.open_plan()? };
         self.records.put(PLAN, &plan, now_ms)?;
-        let event = json!({ "id": message.id, "name": caller.name, "text": message.text });
-        self.send_to_all_rooms(plan.rooms.len(), "breakouts-message", &event);
+        let event = BreakoutMessage { id: message.id.clone(), name: caller.name.clone(), text: message.text.clone() };
+        self.send_to_all_rooms(plan.rooms.len(), &Event::BreakoutsMessage(event));
         Ok(())
     }
 
     fn announce_breakouts(&mut self, now_ms: i64) {
         if let Some(plan) = self.records.get::<Plan>(PLAN) {
-            self.send_to_all_rooms(plan.rooms.len(), "breakouts", &plan.describe(now_ms));
+            self.send_to_all_rooms(plan.rooms.len(), &Event::Breakouts(Some(plan.describe(now_ms))));
         }
     }
 
-    fn send_to_all_rooms(&mut self, rooms: usize, kind: &str, event: &Value) {
-        let payload = crate::event_payload(kind, event);
+    fn send_to_all_rooms(&mut self, rooms: usize, event: &Event) {
+        let payload = event.payload();
         let effects = (1..=rooms).map(|room| BreakoutEffect::Send { room, payload: payload.clone() });
         self.effects.extend(effects.map(MeetingEffect::Breakout));
         self.effects.push_back(MeetingEffect::Send { to: Vec::new(), payload });
     }
 
     /// The plan for a page; hosts also see who is where.
-    fn breakout_state(&self, caller: &Caller, now_ms: i64) -> Value {
+    fn breakout_state(&self, caller: &Caller, now_ms: i64) -> BreakoutState {
         let plan = self.records.get::<Plan>(PLAN).unwrap_or_default();
-        let mut state = plan.describe(now_ms);
-        if let Some(message) = plan.message {
-            state["message"] = json!(message);
+        let own = self.current_room(&caller.identity);
+
+        BreakoutState {
+            plan: plan.describe(now_ms),
+            room: own,
+            message: plan.message,
+            help: plan.help.into_iter().filter(|room| caller.is_host || *room == own).collect(),
+            work: self.list_work(caller),
+            people: caller.is_host.then(|| self.placed_people()),
+        }
+    }
+
+    /// Everybody in the meeting. Participants who are on their way have their next room.
+    fn placed_people(&self) -> Vec<PlacedPerson> {
+        let places = self.records.by_identity::<Place>(PLACES);
+        let away = places.filter(|(identity, place)| place.room > 0 && !self.people.present.contains_key(identity));
+        let away = away.map(|(identity, place)| (identity, place.name));
+        let here = self.people.present.values().map(|person| (person.identity.clone(), person.name.clone()));
+
+        let people = here.chain(away).map(|(identity, name)| {
+            let room = self.place_of(&identity).next.unwrap_or_else(|| self.current_room(&identity));
+            PlacedPerson { identity, name, room }
+        });
+        people.collect()
+    }
+
+    fn current_room(&self, identity: &ParticipantIdentity) -> usize {
+        if self.people.present.contains_key(identity) {
+            return 0;
         }
 
-        let place_of =
-            |identity: &ParticipantIdentity| self.records.get::<Place>(&place_key(identity)).unwrap_or_default();
-        let room_of = |identity: &ParticipantIdentity| match self.people.present.contains_key(identity) {
-            true => 0,
-            false => Some(place_of(identity)).filter(|place| place.next.is_none()).map_or(0, |place| place.room),
-        };
-        let own = room_of(&caller.identity);
-        state["room"] = own.into();
-        state["help"] = plan.help.into_iter().filter(|room| caller.is_host || *room == own).collect();
-        state["work"] = self.list_work(caller).into();
+        let place = self.place_of(identity);
+        if place.next.is_none() { place.room } else { 0 }
+    }
 
-        if caller.is_host {
-            let places = self.records.by_identity::<Place>(PLACES);
-            let away = places.filter(|(identity, place)| place.room > 0 && !self.people.present.contains_key(identity));
-            let away = away.map(|(identity, place)| (identity, place.name));
-            let here = self.people.present.values().map(|person| (person.identity.clone(), person.name.clone()));
-            let people = here.chain(away).map(|(identity, name)| {
-                let room = place_of(&identity).next.unwrap_or_else(|| room_of(&identity));
-                json!({ "identity": identity, "name": name, "room": room })
-            });
-
-            state["people"] = people.collect();
-        }
-
-        state
+    fn place_of(&self, identity: &ParticipantIdentity) -> Place {
+        self.records.get(&place_key(identity)).unwrap_or_default()
     }
 }
 
@@ -488,10 +538,10 @@ impl Plan {
         self.rooms.len().max(self.former_rooms)
     }
 
-    fn describe(&self, now_ms: i64) -> Value {
+    fn describe(&self, now_ms: i64) -> BreakoutPlan {
         let remaining_ms = self.has_timer.then(|| (self.ends_at_ms - now_ms).max(0));
         let is_open = !self.rooms.is_empty() && self.recall_until_ms.is_none();
-        json!({ "open": is_open, "rooms": self.rooms, "may_choose": self.may_choose, "remaining_ms": remaining_ms })
+        BreakoutPlan { open: is_open, rooms: self.rooms.clone(), may_choose: self.may_choose, remaining_ms }
     }
 }
 

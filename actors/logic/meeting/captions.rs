@@ -12,12 +12,14 @@ const LANGUAGE: &str = "captions/language";
 const INHERITED_LANGUAGE: &str = "captions/inherited_language";
 
 #[derive(Deserialize)]
-struct ReadBody {
+#[cfg_attr(test, derive(ts_rs::TS), ts(rename = "ReadCaptionsBody"))]
+pub(crate) struct ReadBody {
     reads: bool,
 }
 
 #[derive(Deserialize)]
-struct LanguageBody {
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(crate) struct LanguageBody {
     language: String,
 }
 

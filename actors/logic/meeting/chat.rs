@@ -32,9 +32,11 @@ const TIME_DIGITS: usize = 14;
 /// A chat message, as pages receive it.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-struct Message {
+#[cfg_attr(test, derive(ts_rs::TS), ts(rename = "StoredMessage"))]
+pub(crate) struct Message {
     id: String,
     /// Identity of the author; empty for the server.
+    #[cfg_attr(test, ts(as = "String"))]
     identity: ParticipantIdentity,
     /// Name of the author, who may have left.
     name: String,
@@ -44,12 +46,36 @@ struct Message {
     /// Unix time at which the server received the message, milliseconds.
     at: i64,
     /// Identities of the recipients; empty for all.
+    #[cfg_attr(test, ts(as = "Vec<String>"))]
     to: Vec<ParticipantIdentity>,
     /// Id of the message to which this one replies; empty for none.
     reply_to: String,
     /// Attributes of the text stream, which describe a file.
     attributes: BTreeMap<String, String>,
     is_edited: bool,
+}
+
+/// Reply to `chat/history`.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(crate) struct ChatHistory {
+    /// Unix time in milliseconds, which pages compare with their own clock.
+    now: i64,
+    messages: Vec<Message>,
+}
+
+/// The messages to everybody in a former breakout room.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(crate) struct GroupChat {
+    messages: Vec<Message>,
+}
+
+/// Reply to `chat/receipt`.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(crate) struct ChatReceipt {
+    received: bool,
 }
 
 /// Value of a record.
@@ -91,8 +117,7 @@ pub(crate) fn history(records: &Records, caller: &Caller, now_ms: i64) -> serde_
     let stored = records.with_prefix::<StoredMessage>(PREFIX).map(|(_, stored)| stored);
     let messages: Vec<Message> =
         stored.filter(|stored| stored.is_for(&caller.identity)).map(|stored| stored.message).collect();
-    // Pages compare the time with their own clock.
-    serde_json::json!({ "now": now_ms, "messages": messages })
+    serde_json::json!(ChatHistory { now: now_ms, messages })
 }
 
 /// The messages to everybody, oldest first.
@@ -100,10 +125,10 @@ fn public(records: &Records) -> impl Iterator<Item = Message> {
     records.with_prefix::<StoredMessage>(PREFIX).map(|(_, stored)| stored.message).filter(|it| it.to.is_empty())
 }
 
-/// The messages to everybody, as `{"messages": […]}`; `None` if there are none.
+/// The messages to everybody, as a [`GroupChat`]; `None` if there are none.
 pub(crate) fn public_history(records: &Records) -> Option<serde_json::Value> {
     let messages: Vec<Message> = public(records).collect();
-    (!messages.is_empty()).then(|| serde_json::json!({ "messages": messages }))
+    (!messages.is_empty()).then(|| serde_json::json!(GroupChat { messages }))
 }
 
 /// The same for a report.
@@ -121,7 +146,8 @@ impl Meeting {
             let named = Message { id: id.clone(), identity: author.clone(), ..Message::default() };
             key_of(&self.records, &named).is_some() || self.is_message_deleted(&id, author)
         };
-        Ok(serde_json::json!({ "received": is_known(&caller.identity) || is_known(&ParticipantIdentity::default()) }))
+        let received = is_known(&caller.identity) || is_known(&ParticipantIdentity::default());
+        Ok(serde_json::json!(ChatReceipt { received }))
     }
 }
 

@@ -5,7 +5,7 @@
 //! sends again what the host may lack after a failure. Once the recent updates take as much space as the rest, one record replaces all.
 
 mod update_format;
-mod versions;
+pub(crate) mod versions;
 
 #[cfg(test)]
 mod tests;
@@ -31,8 +31,6 @@ use yrs::{
     ClientID, Doc, GetString as _, IdSet, OffsetKind, Options, ReadTxn as _, StateVector, Transact as _, Update,
 };
 
-/// Type of the events with updates. An event without content asks the pages for what this host may lack.
-pub(crate) const EVENT: &str = "documents";
 /// Recent updates up to this size are not yet merged into one record, bytes: a minute of typing.
 const RECENT_BYTES: usize = 16 * 1024;
 /// Number of records of a document after which they are merged.
@@ -43,7 +41,8 @@ const ASK_AFTER_MS: i64 = 3000;
 /// The documents, and the largest size of each in bytes. A page sends any of them in one request (`src/http/meetings/room.rs`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-enum Name {
+#[cfg_attr(test, derive(ts_rs::TS), ts(rename = "DocumentName"))]
+pub(crate) enum Name {
     Notes,
     Whiteboard,
 }
@@ -81,24 +80,56 @@ impl Name {
 
 /// Body of the requests `documents/update`, with `update`, `documents/sync`, with `vector`, and `documents/version`, with `id`.
 #[derive(Deserialize)]
-struct Request {
+#[cfg_attr(test, derive(ts_rs::TS), ts(rename = "DocumentBody"))]
+pub(crate) struct Request {
     document: Name,
     #[serde(default)]
+    #[cfg_attr(test, ts(as = "Option<_>", optional))]
     update: String,
     #[serde(default)]
+    #[cfg_attr(test, ts(as = "Option<_>", optional))]
     vector: String,
     #[serde(default)]
+    #[cfg_attr(test, ts(as = "Option<_>", optional))]
     id: String,
 }
 
 /// A change that the other pages apply.
 #[derive(Debug, PartialEq, Serialize)]
-pub(crate) struct Changed {
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(crate) struct DocumentChange {
     document: Name,
     /// Base64.
     update: String,
     /// Identity of the participant.
+    #[cfg_attr(test, ts(as = "String"))]
     from: ParticipantIdentity,
+}
+
+/// Reply to `documents/sync`, in base64.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(crate) struct DocumentDifference {
+    /// The changes that the page lacks.
+    update: String,
+    /// The host's state vector.
+    vector: String,
+}
+
+/// Reply to `documents/update`.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(crate) struct UpdateReceipt {
+    /// Whether the host has everything on which the update depends.
+    complete: bool,
+}
+
+/// A whole document.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(crate) struct DocumentContent {
+    /// Base64.
+    pub update: String,
 }
 
 /// The shared documents of a meeting.
@@ -127,7 +158,7 @@ impl Documents {
         method: DocumentsMethod,
         body: &[u8],
         now_ms: i64,
-    ) -> Result<(serde_json::Value, Option<Changed>), MeetingError> {
+    ) -> Result<(serde_json::Value, Option<DocumentChange>), MeetingError> {
         match method {
             DocumentsMethod::Sync => Ok((self.difference(records, &read(body)?)?, None)),
             DocumentsMethod::Update => {
@@ -138,8 +169,9 @@ impl Documents {
                 }
                 let (change, complete) = self.apply(records, caller, document, &from_base64(&update)?, now_ms)?;
                 let from = caller.identity.clone();
-                let changed = change.map(|update| Changed { document, update: BASE64_STANDARD.encode(update), from });
-                Ok((serde_json::json!({ "complete": complete }), changed))
+                let changed =
+                    change.map(|update| DocumentChange { document, update: BASE64_STANDARD.encode(update), from });
+                Ok((serde_json::json!(UpdateReceipt { complete }), changed))
             }
             DocumentsMethod::Versions | DocumentsMethod::Version => {
                 caller.require_host()?;
@@ -166,9 +198,9 @@ impl Documents {
         let vector = StateVector::decode_v1(&vector).map_err(|error| invalid("vector", error))?;
         let document = self.open(records, request.document);
         let transaction = document.doc.transact();
-        Ok(serde_json::json!({
-            "update": BASE64_STANDARD.encode(transaction.encode_diff_v1(&vector)),
-            "vector": BASE64_STANDARD.encode(transaction.state_vector().encode_v1()),
+        Ok(serde_json::json!(DocumentDifference {
+            update: BASE64_STANDARD.encode(transaction.encode_diff_v1(&vector)),
+            vector: BASE64_STANDARD.encode(transaction.state_vector().encode_v1()),
         }))
     }
 

@@ -1,6 +1,7 @@
 //! Waiting room, lock, and waiting for the host. Participants who wait are connected, but see and send nothing. Each device waits by
 //! itself, and an admission is for all devices of its person.
 
+use crate::events::{EntryState, Event, WaitingGuest};
 use crate::method::EntryMethod;
 use crate::request::{Caller, MeetingError, read};
 use crate::{Meeting, MeetingEffect, TokenFacts};
@@ -25,6 +26,7 @@ const ADMITTED: &str = "entry/admitted/";
 /// Rule for participants without the host's grant who join.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
+#[cfg_attr(test, derive(ts_rs::TS))]
 pub enum EntryMode {
     /// They enter at once.
     #[default]
@@ -74,19 +76,24 @@ impl Waiting {
 }
 
 #[derive(Deserialize)]
-struct ModeBody {
+#[cfg_attr(test, derive(ts_rs::TS), ts(rename = "EntryModeBody", optional_fields))]
+pub(crate) struct ModeBody {
     mode: Option<EntryMode>,
     wait_for_host: Option<bool>,
 }
 
 /// Participants who wait; all without `identities`.
 #[derive(Deserialize)]
-struct GuestsBody {
+#[cfg_attr(test, derive(ts_rs::TS), ts(optional_fields))]
+pub(crate) struct GuestsBody {
+    #[cfg_attr(test, ts(as = "Option<Vec<String>>"))]
     identities: Option<Vec<ParticipantIdentity>>,
 }
 
 #[derive(Deserialize)]
-struct PersonBody {
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(crate) struct PersonBody {
+    #[cfg_attr(test, ts(as = "String"))]
     identity: ParticipantIdentity,
 }
 
@@ -291,7 +298,7 @@ impl Meeting {
             EntryMethod::Ban => self.ban(caller, &read::<PersonBody>(body)?.identity, now_ms)?,
         }
 
-        Ok(self.entry_state())
+        Ok(json!(self.entry_state()))
     }
 
     fn set_mode(&mut self, body: &ModeBody, now_ms: i64) -> Result<(), MeetingError> {
@@ -431,16 +438,14 @@ impl Meeting {
         Ok(())
     }
 
-    fn entry_state(&self) -> Value {
-        let waiting = self.waiting().into_iter();
-        let waiting: Vec<Value> = waiting
-            .map(|(identity, Waiting { name, since_ms, .. })| json!({ "identity": identity, "name": name, "since": since_ms }))
-            .collect();
-        json!({ "mode": self.entry_mode(), "wait_for_host": self.waits_for_host(), "waiting": waiting })
+    fn entry_state(&self) -> EntryState {
+        let guest = |(identity, Waiting { name, since_ms, .. })| WaitingGuest { identity, name, since: since_ms };
+        let waiting = self.waiting().into_iter().map(guest).collect();
+        EntryState { mode: self.entry_mode(), wait_for_host: self.waits_for_host(), waiting }
     }
 
     fn inform_hosts(&mut self) {
-        self.send_to_hosts("entry", &self.entry_state());
+        self.send_to_hosts(&Event::Entry(self.entry_state()));
     }
 }
 

@@ -8,6 +8,8 @@ mod tests;
 
 use crate::Meeting;
 use crate::breakouts::{Round, main_room};
+use crate::documents::DocumentContent;
+use crate::events::Event;
 use crate::request::{Caller, MeetingError, read};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
@@ -30,7 +32,7 @@ const ALL: &str = "groups/kept/";
 const INDEX: &str = "groups/kept/index/";
 /// Prefix of the compressed parts, as `ID/PART`.
 const CONTENT: &str = "groups/kept/content/";
-const CHAT: &str = "chat";
+pub(crate) const CHAT: &str = "chat";
 
 /// Body of [`crate::method::InternalMethod::KeepWork`].
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -65,9 +67,25 @@ struct Group {
 }
 
 #[derive(Deserialize)]
-struct PartBody {
+#[cfg_attr(test, derive(ts_rs::TS), ts(rename = "WorkPartBody"))]
+pub(crate) struct PartBody {
     id: String,
+    #[cfg_attr(test, ts(type = "WorkPart"))]
     part: String,
+}
+
+/// The work of a former breakout room.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(crate) struct GroupWork {
+    id: String,
+    name: String,
+    opened_at_ms: i64,
+    #[cfg_attr(test, ts(type = "Array<WorkPart>"))]
+    parts: Vec<String>,
+    /// Parts for which the meeting had no space.
+    #[cfg_attr(test, ts(type = "Array<WorkPart>"))]
+    dropped: Vec<String>,
 }
 
 impl Group {
@@ -105,15 +123,15 @@ impl Meeting {
         parts.iter().for_each(|(part, content)| self.records.put_apart(&content_key(&id, part), content, now_ms));
         self.limit_groups();
         if !group.members.is_empty() {
-            self.send(group.members.into_iter().collect(), "breakouts", &());
+            self.send(group.members.into_iter().collect(), &Event::Breakouts(None));
         }
-        self.send_to_hosts("breakouts", &());
+        self.send_to_hosts(&Event::Breakouts(None));
 
         Ok(json!(version))
     }
 
     /// The groups whose rooms have closed, and whose work the caller may save.
-    pub(crate) fn list_work(&self, caller: &Caller) -> Vec<Value> {
+    pub(crate) fn list_work(&self, caller: &Caller) -> Vec<GroupWork> {
         let open = self.open_round().map(|round| round.opened_at_ms);
         let groups = self.records.with_prefix::<Group>(INDEX);
         groups
@@ -121,7 +139,7 @@ impl Meeting {
             .map(|(id, Group { name, opened_at_ms, parts, .. })| {
                 let (parts, dropped): (Vec<_>, Vec<_>) =
                     parts.into_iter().partition(|part| self.records.contains(&content_key(id, part)));
-                json!({ "id": id, "name": name, "opened_at_ms": opened_at_ms, "parts": parts, "dropped": dropped })
+                GroupWork { id: id.to_owned(), name, opened_at_ms, parts, dropped }
             })
             .collect()
     }
@@ -135,7 +153,11 @@ impl Meeting {
         let mut content = Vec::new();
         let inflated = DeflateDecoder::new(compressed.as_ref()).read_to_end(&mut content);
         inflated.map_err(|_| MeetingError::Conflict("the group's work is damaged"))?;
-        if part == CHAT { read(&content) } else { Ok(json!({ "update": BASE64_STANDARD.encode(content) })) }
+        if part == CHAT {
+            read(&content)
+        } else {
+            Ok(json!(DocumentContent { update: BASE64_STANDARD.encode(content) }))
+        }
     }
 
     /// Answers [`crate::method::InternalMethod::FindPicture`].

@@ -12,6 +12,7 @@ mod cohosts;
 mod departures;
 mod documents;
 mod entry;
+mod events;
 mod files;
 mod group_work;
 mod internal;
@@ -28,12 +29,15 @@ mod records;
 mod removals;
 mod request;
 mod restrictions;
+pub mod room_replies;
 mod rules;
 mod slides;
 mod tags;
 mod text_stream;
 mod throttle;
 mod token_facts;
+#[cfg(test)]
+mod typescript;
 mod webinar;
 
 pub use breakouts::BreakoutEffect;
@@ -41,6 +45,7 @@ pub use captions::is_language;
 pub use cohosts::Cohost;
 pub use departures::EndedTokens;
 pub use entry::{EntryMode, People, WAITING_MAX};
+pub use events::EVENT_BYTES_MAX;
 pub use files::{FileRequest, Presence};
 pub use lock_set::{Lock, Locks};
 pub use messages::{MessageKind, OtherStreams};
@@ -49,12 +54,14 @@ pub use removals::{BANS_MAX, Exclusion, REVOKED_MAX};
 pub use request::{Caller, MeetingError, Reply};
 pub use tags::TagSource;
 pub use token_facts::TokenFacts;
+pub use webinar::WebinarPreview;
 
 use documents::Documents;
+use events::Event;
 use method::{ChatMethod, ContentMethod, LocksMethod, Method, MicrophonesMethod, PollsMethod, QuestionsMethod};
 use polls::Polls;
 use questions::Questions;
-use serde::Serialize;
+use room_replies::{CaptionState, LiveState};
 use starling_actor_types::report::Act;
 use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit as lk;
@@ -62,8 +69,6 @@ use std::collections::{BTreeMap, VecDeque};
 
 /// Topic of the messages from the server to the meeting pages. They are JSON objects with a `type`.
 pub const TOPIC: &str = "starling.meeting";
-/// Largest message to the pages, bytes: it fits one packet of LiveKit's clients. Pages request what is larger.
-pub const EVENT_BYTES_MAX: usize = 15_000;
 /// Key of the record that exists once a meeting page has used the room.
 const PAGE: &str = "page";
 
@@ -201,7 +206,9 @@ impl Meeting {
             Method::Documents(method) => {
                 let locks = self.locks_of(caller);
                 let (reply, change) = self.documents.perform(&mut self.records, caller, locks, method, body, now_ms)?;
-                change.iter().for_each(|change| self.send(Vec::new(), documents::EVENT, change));
+                if change.is_some() {
+                    self.send(Vec::new(), &Event::Documents(change));
+                }
                 Ok(reply)
             }
             Method::Entry(method) => self.perform_entry(caller, method, body, now_ms),
@@ -271,13 +278,13 @@ impl Meeting {
     /// Performs what is due.
     pub fn handle_timeout(&mut self, now_ms: i64) {
         if self.questions.events.take_event(now_ms) {
-            self.send(Vec::new(), "questions", &());
+            self.send(Vec::new(), &Event::Questions(()));
         }
         if self.polls.events.take_event(now_ms) {
-            self.send(Vec::new(), "polls", &());
+            self.send(Vec::new(), &Event::Polls(()));
         }
         if self.documents.handle_timeout(now_ms) {
-            self.send(Vec::new(), documents::EVENT, &());
+            self.send(Vec::new(), &Event::Documents(None));
         }
 
         self.update_breakouts(now_ms);
@@ -304,28 +311,22 @@ impl Meeting {
         self.records.take_changes()
     }
 
-    /// Sends all pages an event about state that the room itself keeps.
-    pub fn announce(&mut self, kind: &str, event: &impl Serialize) {
-        self.send(Vec::new(), kind, event);
+    /// Sends all pages the changed state of the captions.
+    pub fn announce_captions(&mut self, state: CaptionState) {
+        self.send(Vec::new(), &Event::Captions(state));
     }
 
-    /// Sends an event to the pages of these participants, or of all if `to` is empty. An event that exceeds [`EVENT_BYTES_MAX`] is
-    /// replaced by `{"type": TYPE}`, upon which the pages request the state.
-    fn send(&mut self, to: Vec<ParticipantIdentity>, kind: &str, event: &impl Serialize) {
-        self.effects.push_back(MeetingEffect::Send { to, payload: event_payload(kind, event) });
+    /// Sends all pages the changed state of the recordings and streams.
+    pub fn announce_live_state(&mut self, state: LiveState) {
+        self.send(Vec::new(), &Event::Live(state));
     }
 
-    fn send_to_hosts(&mut self, kind: &str, event: &impl Serialize) {
-        self.effects.push_back(MeetingEffect::SendToHosts { payload: event_payload(kind, event) });
+    /// Sends an event to the pages of these participants, or of all if `to` is empty.
+    fn send(&mut self, to: Vec<ParticipantIdentity>, event: &Event) {
+        self.effects.push_back(MeetingEffect::Send { to, payload: event.payload() });
     }
-}
 
-fn event_payload(kind: &str, event: &impl Serialize) -> Vec<u8> {
-    let mut event = serde_json::json!({ "type": kind, "event": event });
-    let payload = event.to_string().into_bytes();
-    if payload.len() <= EVENT_BYTES_MAX {
-        return payload;
+    fn send_to_hosts(&mut self, event: &Event) {
+        self.effects.push_back(MeetingEffect::SendToHosts { payload: event.payload() });
     }
-    event["event"].take();
-    event.to_string().into_bytes()
 }

@@ -6,6 +6,7 @@ use std::fmt;
 /// A feature that hosts can lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[cfg_attr(test, derive(ts_rs::TS))]
 pub enum Lock {
     /// Messages, files and new polls.
     Chat,
@@ -82,8 +83,8 @@ impl Locks {
         self.0 == 0
     }
 
-    pub(crate) fn names(self) -> Vec<&'static str> {
-        Lock::ALL.into_iter().filter(|lock| self.has(*lock)).map(Lock::name).collect()
+    pub(crate) fn iter(self) -> impl Iterator<Item = Lock> {
+        Lock::ALL.into_iter().filter(move |lock| self.has(*lock))
     }
 }
 
@@ -95,6 +96,7 @@ impl FromIterator<Lock> for Locks {
 
 impl fmt::Display for Locks {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(&self.names().join(","))
+        let names: Vec<&str> = self.iter().map(Lock::name).collect();
+        formatter.write_str(&names.join(","))
     }
 }

@@ -2,6 +2,7 @@
 //! rules, and its breakout rooms have copies of them.
 
 use crate::breakouts::Round;
+use crate::events::{Event, LockState};
 use crate::lock_set::{Lock, Locks};
 use crate::method::LocksMethod;
 use crate::removals::RemovalsCopy;
@@ -25,9 +26,11 @@ const REVISION: &str = "locks/revision";
 const INHERITED: &str = "locks/inherited";
 
 #[derive(Deserialize)]
-struct SetBody {
+#[cfg_attr(test, derive(ts_rs::TS), ts(rename = "SetLocksBody", optional_fields))]
+pub(crate) struct SetBody {
     locks: BTreeMap<Lock, bool>,
     /// Without an identity, the locks are for everybody and their exceptions end.
+    #[cfg_attr(test, ts(as = "Option<String>"))]
     identity: Option<ParticipantIdentity>,
 }
 
@@ -103,7 +106,7 @@ impl Meeting {
             LocksMethod::Set => self.set_locks(caller, body, now_ms)?,
         }
         self.mark_page(now_ms);
-        Ok(self.lock_state())
+        Ok(json!(self.lock_state()))
     }
 
     fn set_locks(&mut self, caller: &Caller, body: &[u8], now_ms: i64) -> Result<(), MeetingError> {
@@ -148,7 +151,7 @@ impl Meeting {
     pub(crate) fn rules_changed(&mut self, now_ms: i64) {
         self.effects.push_back(MeetingEffect::RulesChanged);
         if self.has_page() {
-            self.send_to_hosts("locks", &self.lock_state());
+            self.send_to_hosts(&Event::Locks(self.lock_state()));
         }
         self.revise_rules(now_ms);
     }
@@ -174,7 +177,7 @@ impl Meeting {
             cohosts: Some(self.copy_cohosts()),
             has_page: self.has_page(),
             language: self.spoken_language(),
-            state: self.lock_state(),
+            state: json!(self.lock_state()),
             round: self.open_round(),
         })
     }
@@ -200,7 +203,7 @@ impl Meeting {
             self.effects.push_back(MeetingEffect::RulesChanged);
             if has_page {
                 self.mark_page(now_ms);
-                self.send_to_hosts("locks", &state);
+                self.send_to_hosts(&Event::InheritedLocks(state));
             }
         }
 
@@ -230,9 +233,9 @@ impl Meeting {
         Lock::ALL.into_iter().filter(|lock| self.is_locked_for_everybody(*lock) || self.is_lock_forced(*lock)).collect()
     }
 
-    fn lock_state(&self) -> Value {
-        let everybody = self.locks_for_everybody();
-        json!({ "everybody": everybody.names(), "may_unmute": self.may_everybody_unmute() })
+    fn lock_state(&self) -> LockState {
+        let everybody = self.locks_for_everybody().iter().collect();
+        LockState { everybody, may_unmute: self.may_everybody_unmute() }
     }
 }
 

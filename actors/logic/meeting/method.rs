@@ -35,6 +35,10 @@ macro_rules! methods {
         }
 
         impl Method {
+            /// All methods that this version has.
+            #[cfg(test)]
+            pub(crate) const ALL: &[Self] = &[$($(Self::$feature($methods::$method),)*)*];
+
             /// The path of the request.
             #[must_use]
             pub fn path(&self) -> &str {

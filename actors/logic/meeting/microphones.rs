@@ -10,9 +10,11 @@ const EVERYBODY: &str = "microphones/everybody";
 const EXCEPTIONS: &str = "microphones/exceptions/";
 
 #[derive(Deserialize)]
-struct RuleBody {
+#[cfg_attr(test, derive(ts_rs::TS), ts(rename = "MicrophoneRuleBody", optional_fields))]
+pub(crate) struct RuleBody {
     may_unmute: bool,
     /// Without an identity, the rule is for everybody and ends all exceptions.
+    #[cfg_attr(test, ts(as = "Option<String>"))]
     identity: Option<ParticipantIdentity>,
 }
 

@@ -51,7 +51,8 @@ struct Vote {
 /// New poll. The page chooses the id, so that a repeated request creates nothing.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-struct CreateRequest {
+#[cfg_attr(test, derive(ts_rs::TS), ts(rename = "CreatePollBody"))]
+pub(crate) struct CreateRequest {
     id: String,
     question: String,
     options: Vec<String>,
@@ -62,20 +63,31 @@ struct CreateRequest {
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-struct VoteRequest {
+#[cfg_attr(test, derive(ts_rs::TS), ts(rename = "PollVoteBody"))]
+pub(crate) struct VoteRequest {
     id: String,
     choices: Vec<usize>,
 }
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-struct PollRequest {
+#[cfg_attr(test, derive(ts_rs::TS), ts(rename = "PollBody"))]
+pub(crate) struct PollRequest {
     id: String,
+}
+
+/// Reply to `polls/list`.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(crate) struct PollList {
+    /// Oldest first.
+    polls: Vec<PollView>,
 }
 
 /// A poll as one participant sees it.
 #[derive(Debug, Serialize)]
-struct PollView {
+#[cfg_attr(test, derive(ts_rs::TS), ts(rename = "Poll"))]
+pub(crate) struct PollView {
     id: String,
     created_at_ms: i64,
     author: String,
@@ -96,7 +108,8 @@ struct PollView {
 }
 
 #[derive(Debug, Serialize)]
-struct OptionResult {
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(crate) struct OptionResult {
     votes: usize,
     /// Names of the voters; empty in an anonymous poll.
     names: Vec<String>,
@@ -136,7 +149,7 @@ impl Polls {
         if hides_voters {
             polls.iter_mut().flat_map(|poll| &mut poll.results).flatten().for_each(|result| result.names.clear());
         }
-        json!({ "polls": polls })
+        json!(PollList { polls })
     }
 
     pub(crate) fn handle(

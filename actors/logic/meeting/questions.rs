@@ -43,29 +43,57 @@ struct Question {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct AskBody {
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(crate) struct AskBody {
     id: String,
     text: String,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct VoteBody {
+#[cfg_attr(test, derive(ts_rs::TS), ts(rename = "QuestionVoteBody"))]
+pub(crate) struct VoteBody {
     id: String,
     voted: bool,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct AnswerBody {
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(crate) struct AnswerBody {
     id: String,
     answered: bool,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct DeleteBody {
+#[cfg_attr(test, derive(ts_rs::TS), ts(rename = "QuestionBody"))]
+pub(crate) struct DeleteBody {
     id: String,
+}
+
+/// Reply to `questions/list`.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(crate) struct QuestionList {
+    questions: Vec<QuestionView>,
+}
+
+/// A question as one participant sees it.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS), ts(rename = "Question"))]
+struct QuestionView {
+    id: String,
+    text: String,
+    /// The author's name, or the identity without one.
+    author: String,
+    /// The author's identity, only for hosts.
+    #[cfg_attr(test, ts(as = "Option<String>"))]
+    identity: Option<ParticipantIdentity>,
+    answered: bool,
+    votes: usize,
+    /// Whether the participant has upvoted the question.
+    voted: bool,
 }
 
 /// Totals of the votes, and notifications about changes.
@@ -86,7 +114,7 @@ impl Questions {
         now_ms: i64,
     ) -> Result<Value, MeetingError> {
         let is_changed = match method {
-            QuestionsMethod::List => return Ok(json!({ "questions": self.list(records, caller) })),
+            QuestionsMethod::List => return Ok(json!(QuestionList { questions: self.list(records, caller) })),
             QuestionsMethod::Ask => ask(records, caller, read(body)?, now_ms)?,
             QuestionsMethod::Vote => self.vote(records, caller, &read(body)?, now_ms)?,
             QuestionsMethod::Answer => answer(records, caller, &read(body)?, now_ms)?,
@@ -110,22 +138,20 @@ impl Questions {
     }
 
     /// Open questions come first, then those with more votes, then older ones.
-    fn list(&mut self, records: &Records, caller: &Caller) -> Vec<Value> {
+    fn list(&mut self, records: &Records, caller: &Caller) -> Vec<QuestionView> {
         let tallies = self.tallies(records);
         let votes = |id: &str| tallies.get(id).copied().unwrap_or(0);
         let mut questions: Vec<(&str, Question)> = records.with_prefix(ASKED).collect();
         questions.sort_by_key(|(id, question)| (question.is_answered, Reverse(votes(id)), question.created_at_ms));
 
-        let view = |(id, question): (&str, Question)| {
-            json!({
-                "id": id,
-                "text": question.text,
-                "author": if question.author_name.is_empty() { question.author.as_str() } else { &question.author_name },
-                "identity": caller.is_host.then_some(&question.author),
-                "answered": question.is_answered,
-                "votes": votes(id),
-                "voted": records.contains_for(&vote_key(id, ""), caller),
-            })
+        let view = |(id, question): (&str, Question)| QuestionView {
+            id: id.to_owned(),
+            text: question.text,
+            author: if question.author_name.is_empty() { question.author.to_string() } else { question.author_name },
+            identity: caller.is_host.then_some(question.author),
+            answered: question.is_answered,
+            votes: votes(id),
+            voted: records.contains_for(&vote_key(id, ""), caller),
         };
         questions.into_iter().map(view).collect()
     }

@@ -1,12 +1,14 @@
 //! Slide decks of a meeting, each with its page, its drawings and its presenter. A deck is a chat file, which the presenter's page
 //! shows as a shared screen. Only hosts and the deck's owner receive its id, with which they could download it.
 
+use crate::events::Event;
 use crate::method::SlidesMethod;
 use crate::request::{Caller, MeetingError, read};
 use crate::{Lock, Meeting};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use starling_protocol::ParticipantIdentity;
+use std::collections::BTreeMap;
 
 const DECKS_MAX: usize = 100;
 /// Length of an id, a name, a problem or a colour, bytes.
@@ -22,7 +24,8 @@ const DRAWINGS: &str = "slides/drawings/";
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-struct Deck {
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(crate) struct Deck {
     /// Id of the chat file.
     id: String,
     name: String,
@@ -30,26 +33,47 @@ struct Deck {
     problem: String,
     /// Whether the first host who sees the deck presents it.
     starts: bool,
+    #[cfg_attr(test, ts(as = "String"))]
     owner: ParticipantIdentity,
+    #[cfg_attr(test, ts(as = "Option<String>"))]
     presenter: Option<ParticipantIdentity>,
     page: u32,
 }
 
 #[derive(Serialize, Deserialize)]
-struct Stroke {
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(crate) struct Stroke {
     colour: String,
     /// Pixels of the presenter's canvas.
     points: Vec<(i16, i16)>,
 }
 
 #[derive(Deserialize)]
-struct DeckRequest {
+#[cfg_attr(test, derive(ts_rs::TS), ts(rename = "DeckBody", optional_fields))]
+pub(crate) struct DeckRequest {
     id: String,
     page: Option<u32>,
     strokes: Option<Vec<Stroke>>,
     /// Replace another presenter.
     #[serde(default)]
+    #[cfg_attr(test, ts(as = "Option<_>", optional))]
     take_over: bool,
+}
+
+/// The decks that a participant may present.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(crate) struct DeckList {
+    decks: Vec<Deck>,
+}
+
+/// Reply to `slides/present`.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(crate) struct PresentedDeck {
+    page: u32,
+    /// Strokes by the number of their page.
+    drawings: BTreeMap<String, Vec<Stroke>>,
 }
 
 impl Meeting {
@@ -78,7 +102,7 @@ impl Meeting {
             }
         }
 
-        Ok(json!({ "decks": self.decks().filter(|deck| deck.is_for(caller)).collect::<Vec<_>>() }))
+        Ok(json!(DeckList { decks: self.decks().filter(|deck| deck.is_for(caller)).collect() }))
     }
 
     fn decks(&self) -> impl Iterator<Item = Deck> {
@@ -123,7 +147,7 @@ impl Meeting {
 
         let deck = Deck { owner: caller.identity.clone(), presenter: None, page: 1, ..deck };
         self.records.put(&deck_key(&deck.id), &deck, now_ms)?;
-        self.send_to_hosts("slides", &());
+        self.send_to_hosts(&Event::Slides(()));
         Ok(())
     }
 
@@ -146,14 +170,14 @@ impl Meeting {
         if deck.presenter != me {
             self.change_presenter(deck, me, now_ms);
         }
-        let drawings = self.records.with_prefix::<Vec<Stroke>>(&prefix);
+        let drawings = self.records.with_prefix(&prefix).map(|(page, strokes)| (page.to_owned(), strokes)).collect();
 
-        Ok(json!({ "page": page, "drawings": std::collections::BTreeMap::from_iter(drawings) }))
+        Ok(json!(PresentedDeck { page, drawings }))
     }
 
     fn change_presenter(&mut self, deck: Deck, presenter: Option<ParticipantIdentity>, now_ms: i64) {
-        self.send(vec![deck.owner.clone()], "slides", &());
-        self.send_to_hosts("slides", &());
+        self.send(vec![deck.owner.clone()], &Event::Slides(()));
+        self.send_to_hosts(&Event::Slides(()));
         self.records.change(&deck_key(&deck.id), &Deck { presenter, starts: false, ..deck }, now_ms);
     }
 

@@ -2,10 +2,11 @@
 //! Viewers vote, ask and chat, and change nothing else that others see. [`Meeting::locks_of`], [`Meeting::may_unmute`] and
 //! [`Meeting::allows_message`] apply the rule too.
 
+use crate::events::{Event, WebinarMode};
 use crate::method::{Method, PollsMethod, SlidesMethod, WebinarMethod};
 use crate::request::{Caller, MeetingError, read};
 use crate::{Meeting, MeetingEffect, TokenFacts};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use starling_protocol::ParticipantIdentity;
 use std::collections::BTreeSet;
@@ -19,15 +20,36 @@ const STAGE: &str = "webinar/stage/";
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct ModeBody {
+#[cfg_attr(test, derive(ts_rs::TS), ts(rename = "WebinarModeBody"))]
+pub(crate) struct ModeBody {
     on: bool,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct StageBody {
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(crate) struct StageBody {
+    #[cfg_attr(test, ts(as = "String"))]
     identity: ParticipantIdentity,
     on_stage: bool,
+}
+
+/// The webinar as one participant sees it.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(crate) struct WebinarState {
+    on: bool,
+    /// The people whom hosts have invited on stage; for guests, only themselves.
+    #[cfg_attr(test, ts(as = "BTreeSet<String>"))]
+    stage: BTreeSet<ParticipantIdentity>,
+}
+
+/// Reply to `webinar/preview`.
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub struct WebinarPreview {
+    /// Whether the caller will be a viewer after the join.
+    pub viewer: bool,
 }
 
 impl Meeting {
@@ -49,8 +71,8 @@ impl Meeting {
 
     /// Answers [`WebinarMethod::Preview`], whose caller has not joined.
     #[must_use]
-    pub fn webinar_preview(&self, caller: &Caller) -> Value {
-        json!({ "viewer": self.is_viewer(caller) })
+    pub fn webinar_preview(&self, caller: &Caller) -> WebinarPreview {
+        WebinarPreview { viewer: self.is_viewer(caller) }
     }
 
     pub(crate) fn is_webinar(&self) -> bool {
@@ -75,7 +97,7 @@ impl Meeting {
     ) -> Result<Value, MeetingError> {
         match method {
             WebinarMethod::State => {}
-            WebinarMethod::Preview => return Ok(self.webinar_preview(caller)),
+            WebinarMethod::Preview => return Ok(json!(self.webinar_preview(caller))),
             WebinarMethod::Mode => {
                 caller.require_host()?;
                 self.set_webinar(read::<ModeBody>(body)?.on, now_ms);
@@ -92,9 +114,7 @@ impl Meeting {
             }
         }
 
-        let mut state = self.webinar_state();
-        state["stage"] = json!(self.stage_for(caller));
-        Ok(state)
+        Ok(json!(WebinarState { on: self.is_webinar(), stage: self.stage_for(caller) }))
     }
 
     /// The persons on stage, each with the identity that the host has invited.
@@ -138,8 +158,8 @@ impl Meeting {
             let others = self.people.present.values().filter(|other| other.person() == who.person());
             let devices: BTreeSet<ParticipantIdentity> =
                 others.chain([who]).map(|device| device.identity.clone()).collect();
-            self.send(devices.into_iter().collect(), "stage", &());
-            self.send_to_hosts("stage", &());
+            self.send(devices.into_iter().collect(), &Event::Stage(()));
+            self.send_to_hosts(&Event::Stage(()));
         }
     }
 
@@ -151,7 +171,7 @@ impl Meeting {
             self.records.remove_prefix(STAGE);
             self.effects.push_back(MeetingEffect::RulesChanged);
             if self.has_page() {
-                self.send(Vec::new(), "webinar", &self.webinar_state());
+                self.send(Vec::new(), &Event::Webinar(WebinarMode { on: is_on }));
             }
         }
     }
@@ -180,10 +200,6 @@ impl Meeting {
         self.records.put_apart(&stage_key(who.person()), &invited, now_ms);
         self.stage_changed(&who);
         Ok(())
-    }
-
-    fn webinar_state(&self) -> Value {
-        json!({ "on": self.is_webinar() })
     }
 }
 

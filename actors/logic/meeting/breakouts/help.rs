@@ -1,6 +1,7 @@
 //! Requests of groups for a host.
 
 use super::{BreakoutEffect, HelpBody, PLACES, PLAN, Place, place_key};
+use crate::events::Event;
 use crate::request::{Caller, MeetingError};
 use crate::{Meeting, MeetingEffect};
 use std::collections::BTreeSet;
@@ -36,9 +37,9 @@ impl Meeting {
         let places = self.records.by_identity::<Place>(PLACES);
         let hosts = places.filter(|(identity, _)| self.away(identity).is_some_and(|who| who.is_host));
         let rooms: BTreeSet<usize> = hosts.map(|(_, place)| place.room).chain([room]).collect();
-        let send = |room| BreakoutEffect::Send { room, payload: crate::event_payload("breakouts", &()) };
+        let send = |room| BreakoutEffect::Send { room, payload: Event::Breakouts(None).payload() };
         self.effects.extend(rooms.into_iter().map(send).map(MeetingEffect::Breakout));
-        self.send_to_hosts("breakouts", &());
+        self.send_to_hosts(&Event::Breakouts(None));
 
         Ok(())
     }

@@ -3,9 +3,9 @@
 
 use super::{Message, PREFIX, StoredMessage, key_end, key_of};
 use crate::Meeting;
+use crate::events::{ChatDeletion, Event};
 use crate::records::digest;
 use crate::request::{Caller, MeetingError, read};
-use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use starling_protocol::ParticipantIdentity;
 
@@ -16,19 +16,11 @@ const FILES: &str = "deleted/files/";
 /// Attribute of a message with a file.
 const FILE_ID: &str = "file.id";
 
-/// Body of the request and of the event.
-#[derive(Serialize, Deserialize)]
-struct Deletion {
-    id: String,
-    /// Identity of the author.
-    identity: ParticipantIdentity,
-}
-
 impl Meeting {
     /// Deletes a message. Pages also show messages that the history lacks, such as lossy ones, so all receive the event for these.
     pub(crate) fn delete_message(&mut self, caller: &Caller, body: &[u8], now_ms: i64) -> Result<Value, MeetingError> {
         caller.require_host()?;
-        let deletion: Deletion = read(body)?;
+        let deletion: ChatDeletion = read(body)?;
         if self.is_message_deleted(&deletion.id, &deletion.identity) {
             return Ok(json!({}));
         }
@@ -48,7 +40,7 @@ impl Meeting {
         }
 
         self.records.mark(MESSAGES, &digest(key_end(&named).as_bytes()), DELETED_MAX, now_ms);
-        self.send(to, "chat-deleted", &deletion);
+        self.send(to, &Event::ChatDeleted(deletion));
         Ok(json!({}))
     }
 

@@ -4,7 +4,7 @@
 //! When there are too many, the least valuable version goes, not the oldest one. The value is the amount of other people's work that was
 //! deleted after it, which a participant cannot raise by writing and deleting content of their own.
 
-use super::Name;
+use super::{DocumentContent, Name};
 use crate::records::Records;
 use crate::request::{Caller, MeetingError};
 use base64::Engine as _;
@@ -65,6 +65,24 @@ struct Draft {
     names: Vec<String>,
 }
 
+/// Reply to `documents/versions`.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(crate) struct VersionList {
+    /// Newest first.
+    versions: Vec<ListedVersion>,
+}
+
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+struct ListedVersion {
+    id: String,
+    /// Unix time, milliseconds.
+    at: i64,
+    /// Participants who wrote since the version before.
+    names: Vec<String>,
+}
+
 /// The versions of one document in the records.
 pub(super) struct Versions<'a> {
     pub records: &'a mut Records,
@@ -74,9 +92,8 @@ pub(super) struct Versions<'a> {
 impl Versions<'_> {
     /// The reply to `documents/versions`.
     pub(super) fn list(&self) -> Value {
-        let describe =
-            |(id, version): (String, Version)| json!({ "id": id, "at": version.at_ms, "names": version.names });
-        json!({ "versions": self.all().into_iter().rev().map(describe).collect::<Vec<_>>() })
+        let describe = |(id, version): (String, Version)| ListedVersion { id, at: version.at_ms, names: version.names };
+        json!(VersionList { versions: self.all().into_iter().rev().map(describe).collect() })
     }
 
     /// The reply to `documents/version`.
@@ -85,7 +102,7 @@ impl Versions<'_> {
         let mut update = Vec::new();
         let inflated = DeflateDecoder::new(compressed.as_ref()).read_to_end(&mut update);
         inflated.map_err(|_| MeetingError::Conflict("the version is damaged"))?;
-        Ok(json!({ "update": BASE64_STANDARD.encode(update) }))
+        Ok(json!(DocumentContent { update: BASE64_STANDARD.encode(update) }))
     }
 
     /// Notes a change that the document's records do not have yet. `before` encodes the document of these records.
