@@ -91,7 +91,7 @@ it('a move to another room is no interruption, but a later one is', () => {
 
 it("a room's channel passes on no events after a move", () => {
   const listeners = new Set<(event: unknown) => void>();
-  const on: SharedState['on'] = (_, listener) => {
+  const on = (_: string, listener: (event: unknown) => void) => {
     listeners.add(listener);
     return () => void listeners.delete(listener);
   };

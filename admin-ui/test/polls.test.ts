@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { openVotes, type Poll, share } from '../src/meet/core/polls';
+import type { Poll } from '../src/api/room';
+import { openVotes, share } from '../src/meet/core/polls';
 
 const poll = (change: Partial<Poll>): Poll => ({
   id: 'a',

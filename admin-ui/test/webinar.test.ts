@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { inOrder, type Question } from '../src/meet/core/questions';
+import type { Question } from '../src/api/room';
+import { inOrder } from '../src/meet/core/questions';
 import { initialStage } from '../src/meet/core/stage';
 import { placeTiles } from '../src/meet/core/tile-places';
 import { person } from './people';

@@ -1,6 +1,7 @@
 // Captions of a LiveKit room: transcriptions of the cluster, of agents and of other browsers, and those that this browser makes for others.
 import { type Room, RoomEvent, type TextStreamReader, Track } from 'livekit-client';
-import { type CaptionService, NO_SERVICE, type Segment } from './core/captions';
+import type { CaptionState } from '../api/room';
+import { NO_SERVICE, type Segment } from './core/captions';
 import type { RoomSharedState } from './shared-state';
 import { type Recognised, SpeechTranscriber } from './speech';
 
@@ -15,7 +16,7 @@ const READERS_TOPIC = 'starling.captions';
 const TEXT_MAX = 1000;
 
 export interface CaptionSource {
-  listen(listener: (segment: Segment) => void, changed: (service: CaptionService) => void): void;
+  listen(listener: (segment: Segment) => void, changed: (service: CaptionState) => void): void;
   /** Whether the user reads captions: speech is transcribed only while somebody does. */
   read(on: boolean): void;
 }
@@ -24,8 +25,8 @@ export class Captions implements CaptionSource {
   private listener: ((segment: Segment) => void) | undefined;
   private reads = false;
   /** `undefined` until the room's host has answered. Browsers transcribe only if the cluster does not. */
-  private service: CaptionService | undefined;
-  private changed: ((service: CaptionService) => void) | undefined;
+  private service: CaptionState | undefined;
+  private changed: ((service: CaptionState) => void) | undefined;
   /** Number of requests and events, by which a late response is recognised. */
   private version = 0;
   /** Identities of the others who read captions. */
@@ -59,10 +60,10 @@ export class Captions implements CaptionSource {
     room.registerTextStreamHandler(TOPIC, (reader, { identity }) => void this.receive(reader, identity).catch((error: unknown) => console.warn('a transcription was not received', error)));
   }
 
-  listen(listener: (segment: Segment) => void, changed: (service: CaptionService) => void): void {
+  listen(listener: (segment: Segment) => void, changed: (service: CaptionState) => void): void {
     this.listener = listener;
     this.changed = changed;
-    this.shared.on('captions', (event) => this.setService(event as CaptionService));
+    this.shared.on('captions', (event) => event && this.setService(event));
     this.shared.onConnected(() => void this.register());
   }
 
@@ -78,13 +79,13 @@ export class Captions implements CaptionSource {
   /** Sends the room's host whether the user reads captions. Older versions refuse the request. */
   private async register(): Promise<void> {
     const [reads, version] = [this.reads, ++this.version];
-    const service = await this.shared.channel().request<CaptionService>('captions/read', { reads }).catch(() => NO_SERVICE);
+    const service = await this.shared.channel().request('captions/read', { reads }).catch(() => NO_SERVICE);
     // The host may have received the requests in another order.
     if (reads !== this.reads) void this.register();
     else if (version === this.version) this.setService(service);
   }
 
-  private setService(service: CaptionService): void {
+  private setService(service: CaptionState): void {
     this.version += 1;
     if (this.service?.available && !service.available) this.streams.clear();
     this.service = service;

@@ -1,5 +1,6 @@
 // Chat messages on LiveKit's data channel, and those that the room's host has kept.
 import { type Room, RoomEvent } from 'livekit-client';
+import type { StoredMessage } from '../api/room';
 import { ChatOutbox } from './chat-outbox';
 import { type ChatMessage, fileAttributes, fileOf, fileText, type Recipient } from './core/chat';
 import { isHost, isLocked } from './person';
@@ -18,29 +19,8 @@ const HEADERS_MAX = 100;
 /** Time in which messages share one request for the history, milliseconds. */
 const HISTORY_DELAY_MS = 700;
 
-/** The parts of a message, named as the server stores them (`actors/logic/meeting/chat.rs`). */
-interface Content {
-  readonly id: string;
-  readonly text: string;
-  readonly to?: readonly string[];
-  readonly reply_to?: string;
-  readonly attributes?: Readonly<Record<string, string>> | undefined;
-  readonly is_edited?: boolean;
-  /** Only in stored messages. */
-  readonly is_host?: boolean;
-  readonly name?: string;
-}
-
-export interface StoredMessage extends Content {
-  readonly identity: string;
-  readonly name: string;
-  readonly at: number;
-}
-
-interface History {
-  readonly now: number;
-  readonly messages: readonly StoredMessage[];
-}
+/** The parts of a message, named as the server stores them. Only stored messages have all of them. */
+type Content = Pick<StoredMessage, 'id' | 'text'> & Partial<StoredMessage>;
 
 /** What livekit-client does not pass to the handler of a text stream. */
 type Header = Pick<Content, 'to' | 'reply_to'>;
@@ -82,7 +62,7 @@ export class ChatChannel {
     const channel = this.shared.channel();
     const isReceived = async (): Promise<boolean> => {
       try {
-        return (await channel.request<{ received: boolean }>('chat/receipt', { id: message.id })).received;
+        return (await channel.request('chat/receipt', { id: message.id })).received;
       } catch (error) {
         // Older hosts and other LiveKit servers give no receipts.
         return !this.hasHistory || (error instanceof ApiError && error.message.includes('chat/receipt'));
@@ -108,7 +88,7 @@ export class ChatChannel {
   async requestHistory(): Promise<void> {
     const { name: room } = this.room;
     try {
-      const { now, messages } = await this.shared.request<History>('chat/history', {});
+      const { now, messages } = await this.shared.request('chat/history', {});
       this.hasHistory = true;
       if (this.room.name !== room) return;
       const names = new Map(messages.map(({ identity, name }) => [identity, name]));

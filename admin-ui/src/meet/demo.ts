@@ -15,18 +15,19 @@
 // `&closing=1`, `&help=1` the rooms are about to close, or one asks for help; `&work=1`: groups have left their work
 // `&stage=0`           this person is invited on the stage of a webinar
 // `&ended=REASON`      the meeting has ended
+import type { GroupWork, Poll } from '../api/room';
 import { remember } from '../shared/store';
 import type { ChatMessage } from './core/chat';
 import type { Link } from './core/connection';
 import { locksOf } from './core/locks';
 import type { Person, Picture, Quality } from './core/model';
-import type { Poll } from './core/polls';
 import { REACTIONS } from './core/reactions';
 import type { TrackSample } from './core/statistics';
 import { demoIngresses, demoStreams } from './demo-streams';
 import type { Invitations } from './entry';
 import type { Host } from './host';
 import { roomChannel } from './room-channel';
+import type { RoomMethod, RoomReply } from './room-requests';
 import type { Admission, Recording, Session, SessionListener } from './session';
 import type { SharedState } from './shared-state';
 import { Meeting } from './state/meeting.svelte';
@@ -45,7 +46,7 @@ const POLLS = [
   demoPoll({ id: 'b', question: 'Shall we record the meetings?', options: ['Yes', 'No'], anonymous: true }),
 ];
 
-const WORK = [
+const WORK: GroupWork[] = [
   { id: 'a', name: 'Room 1', opened_at_ms: 1_790_000_000_000, parts: ['notes', 'whiteboard', 'chat'], dropped: [] },
   { id: 'b', name: 'Room 2', opened_at_ms: 1_790_000_000_000, parts: ['notes'], dropped: ['whiteboard'] },
 ];
@@ -56,8 +57,8 @@ const NOTES = 'AQEBAAQBBHRleHQKMS4gUmVsZWFzZQA=';
 function demoSharedState(query: URLSearchParams): SharedState {
   const open = query.has('breakout');
   const people = NAMES.map((name, i) => ({ identity: `demo-${i}`, name, room: open ? i % 3 : 0 }));
-  const waiting = people.slice(7, 7 + Number(query.get('waiting')));
-  const responses: Record<string, unknown> = {
+  const waiting = people.slice(7, 7 + Number(query.get('waiting'))).map((guest) => ({ ...guest, since: 0 }));
+  const responses: { [Method in RoomMethod]?: Partial<RoomReply<Method>> } = {
     'polls/list': { polls: query.has('polls') ? POLLS : [] },
     'documents/sync': { update: NOTES, vector: 'AQEK' },
     'documents/update': { complete: true },
@@ -70,7 +71,7 @@ function demoSharedState(query: URLSearchParams): SharedState {
     'webinar/state': query.has('stage') ? { on: true, stage: [`demo-${query.get('stage')}`] } : {},
   };
   return {
-    request: async <T>(path: string) => (responses[path] ?? {}) as T,
+    request: async <Method extends RoomMethod>(method: Method) => (responses[method] ?? {}) as RoomReply<Method>,
     on: () => () => undefined,
     broadcast: () => undefined,
     onBroadcast: () => () => undefined,

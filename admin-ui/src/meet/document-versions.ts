@@ -1,15 +1,16 @@
 // Copies of the notes and the whiteboard, current or earlier, and the return to an earlier one. Loaded when a host needs them.
 import * as Y from 'yjs';
+import type { DocumentName } from '../api/room';
 import { editBetween } from './core/shared-text';
-import { type DocumentName, fromBase64, toBase64 } from './shared-document';
+import { fromBase64, toBase64 } from './shared-document';
 import type { SharedState } from './shared-state';
 
 /** The document as the room's host has it now, or had it in a version. */
 export async function readDocument(shared: SharedState, document: DocumentName, id?: string): Promise<Y.Doc> {
   const doc = new Y.Doc();
   const { update } = await (id === undefined
-    ? shared.request<{ update: string }>('documents/sync', { document, vector: toBase64(Y.encodeStateVector(doc)) })
-    : shared.request<{ update: string }>('documents/version', { document, id }));
+    ? shared.request('documents/sync', { document, vector: toBase64(Y.encodeStateVector(doc)) })
+    : shared.request('documents/version', { document, id }));
   Y.applyUpdate(doc, fromBase64(update));
   return doc;
 }

@@ -1,8 +1,7 @@
 // Saves the notes, whiteboard or chat of a former breakout room. Loaded when the user saves one.
 import * as Y from 'yjs';
+import type { GroupWork, StoredMessage, WorkPart } from '../api/room';
 import { saveBlob, saveText } from '../shared/save-file';
-import type { StoredMessage } from './chat-channel';
-import type { GroupWork, WorkPart } from './core/breakouts';
 import { type ChatMessage, initialChat } from './core/chat';
 import { notesOf } from './document-versions';
 import { fromBase64 } from './shared-document';
@@ -15,14 +14,13 @@ function messageOf({ id, identity, name, is_host: isHost = false, text, at, repl
 }
 
 export async function saveWork({ context, documents }: Room, { id, name }: GroupWork, part: WorkPart): Promise<void> {
-  const read = <T>(): Promise<T> => context.session.shared.request<T>('breakouts/work', { id, part });
+  const content = await context.session.shared.request('breakouts/work', { id, part });
   const fileName = context.fileName(`${name} ${t(part)}`, part === 'whiteboard' ? 'png' : 'txt');
-  if (part === 'chat') {
-    const { messages } = await read<{ messages: StoredMessage[] }>();
-    return saveText(fileName, chatText({ ...initialChat, messages: messages.map(messageOf) }, name));
+  if ('messages' in content) {
+    return saveText(fileName, chatText({ ...initialChat, messages: content.messages.map(messageOf) }, name));
   }
   const doc = new Y.Doc();
-  Y.applyUpdate(doc, fromBase64((await read<{ update: string }>()).update));
+  Y.applyUpdate(doc, fromBase64(content.update));
   if (part === 'notes') saveText(fileName, notesOf(doc));
   else saveBlob(fileName, await documents.picture(doc));
 }

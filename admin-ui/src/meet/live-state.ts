@@ -1,13 +1,7 @@
 // Whether the room is live, and whether it is recorded. LiveKit's recording flag is set for both; the room's host has the difference.
 import { type Room, RoomEvent } from 'livekit-client';
+import type { LiveState as State } from '../api/room';
 import type { SharedState } from './shared-state';
-
-interface State {
-  /** Whether the host sends an event for each change. */
-  readonly has_streams: boolean;
-  readonly live: boolean;
-  readonly recording: boolean;
-}
 
 export class LiveState {
   private state: State | undefined;
@@ -19,7 +13,7 @@ export class LiveState {
     private readonly shared: SharedState,
     private readonly changed: () => void,
   ) {
-    shared.on('live', (event) => (event ? this.update(event as State) : this.refresh()));
+    shared.on('live', (event) => (event ? this.update(event) : this.refresh()));
     shared.onConnected(() => this.refresh());
     room.on(RoomEvent.RecordingStatusChanged, () => {
       if (!this.state?.has_streams) this.state = undefined;
@@ -44,7 +38,7 @@ export class LiveState {
     const apply = (state: State | undefined): void => {
       if (version === this.version) this.update(state);
     };
-    this.shared.request<State>('live/state', {}).then(apply, () => apply(undefined));
+    this.shared.request('live/state', {}).then(apply, () => apply(undefined));
   }
 
   private update(state: State | undefined): void {

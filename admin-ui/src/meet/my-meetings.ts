@@ -1,7 +1,7 @@
 // The meetings, past meetings and attendance of the user who has logged in.
+import type { Lock } from '../api/room';
 import type { AttendedSession } from './core/attendance';
 import type { DialIn } from './core/dial-in';
-import type { Lock } from './core/locks';
 import type { Schedule } from './core/schedule';
 import { request } from './entry';
 import { refusal } from './twirp';

@@ -1,7 +1,8 @@
 // The text field of the shared notes. Loaded when the notes are opened.
 import * as Y from 'yjs';
+import type { DocumentChange } from '../api/room';
 import { editBetween, moved, type Step } from './core/shared-text';
-import { type DocumentChange, SharedDocument } from './shared-document';
+import { SharedDocument } from './shared-document';
 import type { SharedState } from './shared-state';
 
 export interface NotesEditor {

@@ -1,7 +1,8 @@
 // Translates participants of the LiveKit client into the model of the page.
 import { ConnectionQuality, type Participant, ParticipantKind, Track, type TrackPublication } from 'livekit-client';
+import type { Lock } from '../api/room';
 import { newId } from '../shared/new-id';
-import { type Lock, locksOf } from './core/locks';
+import { locksOf } from './core/locks';
 import type { Person, Picture, Quality } from './core/model';
 import { webAddress } from './core/page-options';
 import { SPOTLIGHT, spotlightTime } from './core/spotlight';

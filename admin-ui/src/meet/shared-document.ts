@@ -1,18 +1,8 @@
 // A document that everyone in the room changes: it sends the user's changes to the room's host and applies those of the others.
 import * as Y from 'yjs';
+import type { DocumentChange, DocumentName } from '../api/room';
 import type { SharedState } from './shared-state';
 import { ApiError } from './twirp';
-
-export type DocumentName = 'notes' | 'whiteboard';
-
-/** A change of another participant. */
-export interface DocumentChange {
-  readonly document: DocumentName;
-  /** Base64. */
-  readonly update: string;
-  /** Identity of the participant. */
-  readonly from: string;
-}
 
 /** Changes within this time are sent together, milliseconds. */
 const COLLECT_MS = 100;
@@ -55,7 +45,7 @@ export class SharedDocument {
     const { doc } = this;
     try {
       const vector = toBase64(Y.encodeStateVector(doc));
-      const host = await this.shared.request<{ update: string; vector: string }>('documents/sync', { document: this.name, vector });
+      const host = await this.shared.request('documents/sync', { document: this.name, vector });
       if (doc !== this.doc || this.isClosed) return;
       Y.applyUpdate(doc, fromBase64(host.update), this);
       this.listener.loaded();
@@ -93,7 +83,7 @@ export class SharedDocument {
     const update = toBase64(Y.mergeUpdates(this.unsent));
     this.unsent = [];
     try {
-      const { complete } = await this.shared.request<{ complete: boolean }>('documents/update', { document: this.name, update });
+      const { complete } = await this.shared.request('documents/update', { document: this.name, update });
       if (!complete) void this.sync();
     } catch (error) {
       console.warn(`sending a change of the ${this.name} failed`, error);

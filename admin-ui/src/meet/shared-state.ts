@@ -3,6 +3,7 @@ import { ConnectionState, type Room, RoomEvent, type RoomEventCallbacks } from '
 import { readToken } from './core/token';
 import { apiBase } from './recording';
 import { type RoomChannel, roomChannel } from './room-channel';
+import type { EventContent, EventType, RoomBody, RoomMethod, RoomReply } from './room-requests';
 import { ApiError, refusal } from './twirp';
 
 /** Topic of the server's events. */
@@ -17,12 +18,11 @@ const PAUSE_MS = 300;
 /** Each `on…` returns the function that removes its listener. */
 export interface SharedState {
   /**
-   * Sends a request to the room's host: `path` is `FEATURE/METHOD`. It is repeated if a node dies meanwhile, so that `body` needs ids
-   * by which the host recognises a repetition.
+   * Sends a request to the room's host. It is repeated if a node dies meanwhile, so that `body` needs ids by which the host recognises
+   * a repetition.
    */
-  request<T>(path: string, body: object): Promise<T>;
-  /** `event` is `undefined` if it was too large to be sent: request the state then. */
-  on(type: string, listener: (event: unknown) => void): () => void;
+  request<Method extends RoomMethod>(method: Method, body: RoomBody<Method>): Promise<RoomReply<Method>>;
+  on<Type extends EventType>(type: Type, listener: (event: EventContent<Type>) => void): () => void;
   /** Sends the other participants a message that may get lost, such as a position. */
   broadcast(topic: string, message: object): void;
   onBroadcast(topic: string, listener: (message: unknown, identity: string) => void): () => void;
@@ -53,14 +53,14 @@ export class RoomSharedState implements SharedState {
       if (!own) throw new Error('the token for this room has not arrived yet');
       return own;
     };
-    return roomChannel(this, (path, body) => this.request(path, body, token), () => this.room.name === name);
+    return roomChannel(this, (method, body) => this.request(method, body, token), () => this.room.name === name);
   }
 
-  async request<T>(path: string, body: object, token = (): string => this.access().token): Promise<T> {
+  async request<Method extends RoomMethod>(method: Method, body: RoomBody<Method>, token = (): string => this.access().token): Promise<RoomReply<Method>> {
     const end = Date.now() + REPEAT_MS;
     for (;;) {
       try {
-        return (await this.attempt(path, body, token())) as T;
+        return (await this.attempt(method, body, token())) as RoomReply<Method>;
       } catch (error) {
         if (!isTemporary(error) || Date.now() > end || this.room.state === ConnectionState.Disconnected) throw error;
         await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
@@ -68,8 +68,8 @@ export class RoomSharedState implements SharedState {
     }
   }
 
-  on(type: string, listener: (event: unknown) => void): () => void {
-    const entry = { type, listener };
+  on<Type extends EventType>(type: Type, listener: (event: EventContent<Type>) => void): () => void {
+    const entry = { type, listener: listener as (event: unknown) => void };
     this.listeners.add(entry);
     return () => void this.listeners.delete(entry);
   }
@@ -98,9 +98,9 @@ export class RoomSharedState implements SharedState {
     return () => void this.room.off(RoomEvent.Connected, listener).off(RoomEvent.Reconnected, listener).off(RoomEvent.Moved, listener);
   }
 
-  private async attempt(path: string, body: object, token: string): Promise<unknown> {
+  private async attempt(method: RoomMethod, body: unknown, token: string): Promise<unknown> {
     const { url } = this.access();
-    const response = await fetch(`${apiBase(url)}/meet/room/${path}`, {
+    const response = await fetch(`${apiBase(url)}/meet/room/${method}`, {
       method: 'POST',
       headers: { authorization: `Bearer ${token}`, 'content-type': 'application/json' },
       body: JSON.stringify(body),

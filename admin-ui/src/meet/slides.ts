@@ -1,4 +1,5 @@
 // A presented PDF as a video: the current page with the presenter's strokes, on a canvas.
+import type { PresentedDeck, Stroke } from '../api/room';
 import { CanvasVideo } from './canvas-video';
 import type { Size } from './core/layout';
 import type { Pdf } from './pdf-pages';
@@ -7,15 +8,6 @@ import type { Pdf } from './pdf-pages';
 const LIMIT: Size = { width: 1920, height: 1440 };
 /** Width of a stroke, as a part of the picture's longer side. */
 const PEN_WIDTH = 1 / 300;
-
-export interface Stroke {
-  readonly colour: string;
-  /** Pixels of the canvas. */
-  readonly points: [number, number][];
-}
-
-/** Strokes by the number of their page. */
-export type Drawings = Readonly<Record<string, Stroke[]>>;
 
 export class Slides extends CanvasVideo {
   readonly kind = 'slides';
@@ -50,7 +42,7 @@ export class Slides extends CanvasVideo {
   }
 
   /** Continues where a presenter has stopped. */
-  async restore(page: number, drawings: Drawings): Promise<void> {
+  async restore(page: number, drawings: PresentedDeck['drawings']): Promise<void> {
     for (const [number, strokes] of Object.entries(drawings)) this.strokes.set(Number(number), strokes);
     await this.show(Math.min(page, this.pages));
   }

@@ -1,20 +1,5 @@
 // The audience of a large room: viewers whom the server counts, but does not list to clients.
 
-export interface FoundPerson {
-  readonly identity: string;
-  readonly name: string;
-  /** Whether the participant is a viewer of a webinar. */
-  readonly viewer?: boolean;
-}
-
-/** The response to `people/search`. */
-export interface Found {
-  readonly people: readonly FoundPerson[];
-  readonly matches: number;
-  /** Size of the audience. */
-  readonly audience: number;
-}
-
 /** Longest search text that the server accepts, characters. */
 export const SEARCH_MAX = 256;
 

@@ -1,4 +1,5 @@
 // Breakout rooms: their names, and who goes where.
+import type { WorkPart } from '../../api/room';
 
 /** In the name of a breakout room, between that of the main room and its number. */
 const SEPARATOR = /\/breakout-\d+$/;
@@ -8,18 +9,7 @@ export const CLOSING_S = 30;
 /** Time before the end from which pages show the countdown, milliseconds. */
 export const WARNING_MS = 60_000;
 
-export const WORK_PARTS = ['notes', 'whiteboard', 'chat'] as const;
-export type WorkPart = (typeof WORK_PARTS)[number];
-
-/** The work of a former breakout room. */
-export interface GroupWork {
-  readonly id: string;
-  readonly name: string;
-  readonly opened_at_ms: number;
-  readonly parts: readonly WorkPart[];
-  /** Parts for which the meeting had no space. */
-  readonly dropped: readonly WorkPart[];
-}
+export const WORK_PARTS = ['notes', 'whiteboard', 'chat'] as const satisfies WorkPart[];
 
 /** The name of the meeting, also while the user is in one of its breakout rooms. */
 export const mainRoom = (name: string): string => name.replace(SEPARATOR, '');

@@ -1,4 +1,5 @@
 // Captions: what participants say, as text. Interim results are replaced until the final one.
+import type { CaptionState } from '../../api/room';
 
 /** A sentence, or the part of it that is known so far. */
 export interface Segment {
@@ -16,18 +17,7 @@ export interface Caption extends Segment {
   readonly at: number;
 }
 
-/** The state of the captions that the cluster makes with the operator's transcription service. */
-export interface CaptionService {
-  /** Whether there is such a service, which also transcribes recordings. */
-  readonly available: boolean;
-  /** Whether speech goes there now. */
-  readonly active: boolean;
-  readonly failing: boolean;
-  /** The spoken language; empty unless a host has chosen one. */
-  readonly language: string;
-}
-
-export const NO_SERVICE: CaptionService = { available: false, active: false, failing: false, language: '' };
+export const NO_SERVICE: CaptionState = { available: false, active: false, failing: false, language: '' };
 
 /** Captions on screen at once. */
 export const CAPTIONS_MAX = 3;

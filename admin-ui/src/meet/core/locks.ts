@@ -1,7 +1,7 @@
 // Locks, with which hosts restrict what others may do. The server enforces them.
+import type { Lock } from '../../api/room';
 
-export const LOCKS = ['chat', 'private_chat', 'screen', 'camera', 'notes', 'whiteboard', 'other_cameras', 'people'] as const;
-export type Lock = (typeof LOCKS)[number];
+export const LOCKS = ['chat', 'private_chat', 'screen', 'camera', 'notes', 'whiteboard', 'other_cameras', 'people'] as const satisfies Lock[];
 
 /** For each lock, the texts of its switch and of the notice for people to whom it applies. */
 export const LOCK_TEXTS = {

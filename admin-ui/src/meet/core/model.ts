@@ -1,5 +1,5 @@
 // The model of a meeting, independent of the LiveKit client and the DOM.
-import type { Lock } from './locks';
+import type { Lock } from '../../api/room';
 
 export type Quality = 'excellent' | 'good' | 'poor' | 'lost' | 'unknown';
 

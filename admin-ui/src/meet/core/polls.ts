@@ -1,36 +1,7 @@
-// Polls as the server sends them, and their results as a table.
+// The limits of polls, and their results as a table.
+import type { CreatePollBody, Poll } from '../../api/room';
 
-export interface OptionResult {
-  readonly votes: number;
-  readonly names: readonly string[];
-}
-
-export interface Poll {
-  readonly id: string;
-  readonly created_at_ms: number;
-  readonly author: string;
-  readonly question: string;
-  readonly options: readonly string[];
-  readonly anonymous: boolean;
-  readonly multiple: boolean;
-  readonly secret: boolean;
-  readonly closed: boolean;
-  /** Whether the user may close and delete the poll. */
-  readonly manages: boolean;
-  /** The user's vote: indexes of options. */
-  readonly choices: readonly number[] | null;
-  readonly voters: number;
-  /** `null` while the user may not see them. */
-  readonly results: readonly OptionResult[] | null;
-}
-
-export interface NewPoll {
-  readonly question: string;
-  readonly options: readonly string[];
-  readonly anonymous: boolean;
-  readonly multiple: boolean;
-  readonly secret: boolean;
-}
+export type NewPoll = Omit<CreatePollBody, 'id'>;
 
 /** The server's limits. */
 export const OPTIONS_MAX = 20;

@@ -1,16 +1,5 @@
 // The questions of a webinar.
-
-export interface Question {
-  readonly id: string;
-  readonly text: string;
-  readonly author: string;
-  /** The author's identity, for hosts only. */
-  readonly identity: string | null;
-  readonly answered: boolean;
-  readonly votes: number;
-  /** Whether the user has upvoted the question. */
-  readonly voted: boolean;
-}
+import type { Question } from '../../api/room';
 
 /** Longest question that the server accepts, characters. */
 export const QUESTION_MAX = 500;

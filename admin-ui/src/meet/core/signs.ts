@@ -1,10 +1,8 @@
 // Whether a room is recorded or streamed, and the sentences for it.
+import type { LivePreview } from '../../api/room';
 import { t } from '../text';
 
-export interface Signs {
-  readonly recording: boolean;
-  readonly live: boolean;
-}
+export type Signs = LivePreview;
 
 export const NO_SIGNS: Signs = { recording: false, live: false };
 

@@ -1,5 +1,6 @@
 // The number of people in one room, and the search in its audience.
-import { type Found, headcount } from '../core/audience';
+import type { FoundPeople } from '../../api/room';
+import { headcount } from '../core/audience';
 import type { RoomContext } from './context';
 
 export class Audience {
@@ -18,14 +19,14 @@ export class Audience {
     if (listed === this.listed && counted === this.counted) return;
     [this.listed, this.counted] = [listed, counted];
     if (this.exists || isListLocked || counted <= listed) return;
-    this.context.channel.request<Found>('people/search', { limit: 0 }).then(
+    this.context.channel.request('people/search', { limit: 0 }).then(
       ({ audience }) => (this.exists ||= audience > 0),
       error => console.warn('the size of the audience was not received', error),
     );
   }
 
   /** For hosts only. */
-  search(text: string): Promise<Found> {
+  search(text: string): Promise<FoundPeople> {
     return this.context.channel.request('people/search', { text, only_audience: true });
   }
 }

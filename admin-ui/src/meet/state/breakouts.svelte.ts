@@ -1,34 +1,19 @@
 // The breakout rooms of the meeting. The main room has the plan, and answers requests from every room.
-import { type GroupWork, WARNING_MS } from '../core/breakouts';
+import type { BreakoutState } from '../../api/room';
+import { WARNING_MS } from '../core/breakouts';
 import { duration } from '../core/format';
 import { mainRoomSigns, NO_SIGNS } from '../core/signs';
 import { recall, remember } from '../../shared/store';
+import type { MethodOf, RoomBody } from '../room-requests';
 import { playSound } from '../sounds.svelte';
 import { t } from '../text';
 import type { SharedState } from '../shared-state';
 import type { Notices } from './notices.svelte';
 
-interface Announcement {
-  readonly name: string;
-  readonly text: string;
-}
-
-interface Plan {
-  readonly open: boolean;
-  readonly rooms: readonly string[];
-  readonly may_choose?: boolean;
-  /** `null` without a timer. */
-  readonly remaining_ms?: number | null;
-  /** The user's room; 0 is the main room. */
-  readonly room?: number;
-  /** The latest message to all rooms. */
-  readonly message?: Announcement | undefined;
-  /** The rooms that have asked for help; for guests, only their own. */
-  readonly help?: readonly number[];
-  readonly work?: readonly GroupWork[];
-  /** For hosts. */
-  readonly people?: readonly { readonly identity: string; readonly name: string; readonly room: number }[];
-}
+/** Events have only a part of the state, and older hosts lack some of its fields. */
+type Plan = Pick<BreakoutState, 'open' | 'rooms'> & Partial<BreakoutState>;
+/** The requests whose reply is the state. */
+type PlanMethod = Exclude<MethodOf<'breakouts'>, 'breakouts/work'>;
 
 export class Breakouts {
   plan = $state.raw<Plan>({ open: false, rooms: [], room: 0 });
@@ -54,18 +39,18 @@ export class Breakouts {
     isCovered: () => boolean,
   ) {
     shared.on('breakouts', event => {
-      if (event) this.update(event as Plan);
+      if (event) this.update(event);
       this.refresh();
     });
     shared.on('breakouts-message', event => {
       if (!event) return;
-      this.plan = { ...this.plan, message: event as Announcement };
+      this.plan = { ...this.plan, message: event };
       if (isCovered()) notices.inform(this.announcement);
     });
     shared.onConnected(() => this.refresh());
   }
 
-  ask(method: 'open' | 'assign' | 'choose' | 'timer' | 'message' | 'help' | 'close', body: object): Promise<boolean> {
+  ask<Method extends PlanMethod>(method: Method, body: RoomBody<Method>): Promise<boolean> {
     return this.notices.run(this.request(method, body));
   }
 
@@ -87,13 +72,13 @@ export class Breakouts {
   }
 
   refresh(): void {
-    this.request('state', {}).catch((error: unknown) => console.warn('breakouts/state', error));
+    this.request('breakouts/state', {}).catch((error: unknown) => console.warn('breakouts/state', error));
   }
 
-  private async request(method: string, body: object): Promise<void> {
+  private async request<Method extends PlanMethod>(method: Method, body: RoomBody<Method>): Promise<void> {
     const number = ++this.requested;
-    const plan = await this.shared.request<Plan>(`breakouts/${method}`, body);
-    if (method === 'state' && number < this.answered) return;
+    const plan = await this.shared.request(method, body);
+    if (method === 'breakouts/state' && number < this.answered) return;
     this.answered = Math.max(this.answered, number);
     this.update(plan);
   }

@@ -45,7 +45,7 @@ export class Chat {
     );
     channel.on('chat-deleted', event => {
       if (!event) return;
-      this.apply({ ...(event as { id: string; identity: string }), type: 'delete' });
+      this.apply({ ...event, type: 'delete' });
       notices.clear('chat');
     });
   }

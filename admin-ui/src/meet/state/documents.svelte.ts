@@ -1,8 +1,8 @@
 // The notes and the whiteboard of one room: who is changing them, and their files. Their editors are loaded when they are opened.
 import { SvelteSet } from 'svelte/reactivity';
 import type { Doc } from 'yjs';
+import type { DocumentChange, DocumentName } from '../../api/room';
 import { saveBlob, saveText } from '../../shared/save-file';
-import type { DocumentChange, DocumentName } from '../shared-document';
 import { t } from '../text';
 import type { RoomContext } from './context';
 
@@ -29,7 +29,7 @@ export class Documents {
     private readonly context: RoomContext,
     private readonly isOpen: (name: DocumentName) => boolean,
   ) {
-    context.channel.on('documents', event => (event ? this.receive(event as DocumentChange) : this.sync()));
+    context.channel.on('documents', event => (event ? this.receive(event) : this.sync()));
     context.channel.onConnected(() => this.sync());
   }
 

@@ -1,11 +1,11 @@
 // The state of the meeting view for one session. The parts that belong to a room are in `room`, which a move replaces.
+import type { Lock } from '../../api/room';
 import { recall, remember } from '../../shared/store';
 import { copyInvite } from '../copy-invite';
 import { isBreakout } from '../core/breakouts';
 import { addCaption, type Caption, expireCaptions, NO_SERVICE } from '../core/captions';
 import { connection, initialConnection, moved } from '../core/connection';
 import { handPlaces } from '../core/hands';
-import type { Lock } from '../core/locks';
 import type { Person } from '../core/model';
 import { keepUnchanged } from '../core/people';
 import { addReaction, expireReactions, type ShownReaction } from '../core/reactions';

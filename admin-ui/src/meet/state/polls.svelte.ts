@@ -1,9 +1,11 @@
 // The polls of one room, and the options that the user has selected but not yet sent.
 import { SvelteMap, SvelteSet } from 'svelte/reactivity';
+import type { Poll } from '../../api/room';
 import { newId } from '../../shared/new-id';
 import { saveText } from '../../shared/save-file';
 import { separatorOf, spreadsheet } from '../../shared/spreadsheet';
-import { type NewPoll, type Poll, pollRows } from '../core/polls';
+import { type NewPoll, pollRows } from '../core/polls';
+import type { MethodOf, RoomBody } from '../room-requests';
 import { t } from '../text';
 import type { RoomContext } from './context';
 
@@ -37,19 +39,19 @@ export class Polls {
   }
 
   create(poll: NewPoll): Promise<void> {
-    return this.send('create', { id: newId(), ...poll });
+    return this.send('polls/create', { id: newId(), ...poll });
   }
 
   vote(poll: Poll): Promise<void> {
-    return this.send('vote', { id: poll.id, choices: this.selection(poll) });
+    return this.send('polls/vote', { id: poll.id, choices: this.selection(poll) });
   }
 
   close({ id }: Poll): Promise<void> {
-    return this.send('close', { id });
+    return this.send('polls/close', { id });
   }
 
   delete({ id }: Poll): Promise<void> {
-    return this.send('delete', { id });
+    return this.send('polls/delete', { id });
   }
 
   save(): void {
@@ -61,8 +63,8 @@ export class Polls {
     return manages && author === this.context.me()?.name;
   }
 
-  private async send(method: string, body: object): Promise<void> {
-    await this.context.channel.request(`polls/${method}`, body);
+  private async send<Method extends MethodOf<'polls'>>(method: Method, body: RoomBody<Method>): Promise<void> {
+    await this.context.channel.request(method, body);
     await this.refresh();
   }
 
@@ -74,7 +76,7 @@ export class Polls {
     try {
       while (this.isOutdated) {
         this.isOutdated = false;
-        this.all = (await this.context.channel.request<{ polls?: Poll[] }>('polls/list', {})).polls ?? [];
+        this.all = (await this.context.channel.request('polls/list', {})).polls ?? [];
       }
     } catch (error) {
       // Other LiveKit servers have no polls.

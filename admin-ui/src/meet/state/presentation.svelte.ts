@@ -1,21 +1,11 @@
 // The user's presentation: slides, a video file or the whiteboard. It is published as a shared screen, so that every client, recording and
 // stream shows it. The room keeps the file, the page and the drawings of slides, for a reload and for the next presenter.
-import { type Drawings, Slides } from '../slides';
+import type { Deck, DeckBody } from '../../api/room';
+import { Slides } from '../slides';
 import { t } from '../text';
 import { VideoFile } from '../video-file';
 import type { WhiteboardVideo } from '../whiteboard/video';
 import type { RoomContext } from './context';
-
-export interface Deck {
-  /** Id of the chat file. */
-  readonly id: string;
-  readonly name: string;
-  /** Why an application's file is missing; empty if it is there. */
-  readonly problem: string;
-  /** The first host who sees the deck presents it. */
-  readonly starts: boolean;
-  readonly presenter: string | null;
-}
 
 type Content = Slides | VideoFile | WhiteboardVideo;
 
@@ -47,11 +37,11 @@ export class Presentation {
       const { id, name } = await session.sendFile(file, () => undefined);
       this.handled.add(id);
       await this.inTurn(async () => {
-        await this.request('add', { id, name });
+        await this.context.channel.request('slides/add', { id, name });
         if (slides !== this.slides) return;
-        await this.request('present', { id });
+        await this.context.channel.request('slides/present', { id });
         this.deckId = id;
-        this.save('page', { page: this.page });
+        this.save('slides/page', { page: this.page });
         for (const page of slides.strokes.keys()) this.saveDrawing(page);
       });
     } catch (error) {
@@ -88,15 +78,15 @@ export class Presentation {
     if (!slides || !Number.isInteger(page) || page < 1 || page > slides.pages) return;
     this.page = page;
     slides.show(page).catch(() => slides === this.slides && this.context.notices.problem(t('pageUnreadable', { page })));
-    this.save('page', { page });
+    this.save('slides/page', { page });
   }
 
   saveDrawing(page = this.slides?.page ?? 1): void {
-    this.save('draw', { page, strokes: this.slides?.strokes.get(page) ?? [] });
+    this.save('slides/draw', { page, strokes: this.slides?.strokes.get(page) ?? [] });
   }
 
   stop(): void {
-    this.save('stop', {});
+    this.save('slides/stop', {});
     this.close();
   }
 
@@ -108,7 +98,7 @@ export class Presentation {
 
   refresh(): void {
     this.inTurn(async () => {
-      this.decks = (await this.request<{ decks?: Deck[] }>('list', {})).decks ?? [];
+      this.decks = (await this.context.channel.request('slides/list', {})).decks ?? [];
       const me = this.context.me()?.identity;
       if (this.decks.some(({ id, presenter }) => id === this.deckId && presenter !== me)) this.close();
       const hasOtherPresenter = this.decks.some(({ presenter }) => presenter !== null && presenter !== me);
@@ -126,7 +116,7 @@ export class Presentation {
     const slides = await this.open(await this.context.session.readFile({ id, name, bytes: 0 }), name);
     if (!slides) return;
     try {
-      const { page, drawings } = await this.request<{ page: number; drawings: Drawings }>('present', { id, take_over: takesOver });
+      const { page, drawings } = await this.context.channel.request('slides/present', { id, take_over: takesOver });
       await slides.restore(page, drawings);
       if (this.deckId === id) this.discard();
       if (await this.publish(slides)) this.deckId = id;
@@ -138,7 +128,7 @@ export class Presentation {
 
   private async publish(content: Content): Promise<boolean> {
     const { session, notices, isCurrent } = this.context;
-    this.save('stop', {});
+    this.save('slides/stop', {});
     this.discard();
     try {
       if (!isCurrent()) throw new Error('the user has been moved');
@@ -146,7 +136,7 @@ export class Presentation {
       if (content.track.readyState === 'ended') throw new Error('the server has stopped the track');
       content.ended = () => {
         if (content !== this.shown) return content.close();
-        this.save('stop', {});
+        this.save('slides/stop', {});
         this.discard();
       };
       [this.shown, this.page] = [content, content.kind === 'slides' ? content.page : 1];
@@ -158,20 +148,16 @@ export class Presentation {
     return this.shown === content;
   }
 
-  private save(method: string, change: object): void {
+  private save(method: 'slides/page' | 'slides/draw' | 'slides/stop', change: Omit<DeckBody, 'id'>): void {
+    const { channel, notices } = this.context;
     const id = this.deckId;
-    if (id)
-      this.inTurn(() => this.request(method, { id, ...change })).catch(() => id === this.deckId && this.context.notices.problem(t('slidesNotKept')));
+    if (id) this.inTurn(() => channel.request(method, { id, ...change })).catch(() => id === this.deckId && notices.problem(t('slidesNotKept')));
   }
 
   private inTurn<T>(step: () => Promise<T>): Promise<T> {
     const result = this.queue.then(step);
     this.queue = result.catch(() => undefined);
     return result;
-  }
-
-  private request<T>(method: string, body: object): Promise<T> {
-    return this.context.channel.request<T>(`slides/${method}`, body);
   }
 
   private discard(): void {

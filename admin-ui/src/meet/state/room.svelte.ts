@@ -1,5 +1,5 @@
 // Everything that belongs to one room of the meeting. It is discarded when the user moves to another room.
-import type { DocumentName } from '../shared-document';
+import type { DocumentName } from '../../api/room';
 import { Audience } from './audience.svelte';
 import { Chat } from './chat.svelte';
 import type { RoomContext } from './context';

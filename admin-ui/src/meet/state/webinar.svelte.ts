@@ -1,13 +1,9 @@
 // Webinar mode of one room, and its questions.
+import type { Question, WebinarState } from '../../api/room';
 import { newId } from '../../shared/new-id';
-import type { Question } from '../core/questions';
+import type { MethodOf, RoomBody } from '../room-requests';
 import { t } from '../text';
 import type { RoomContext } from './context';
-
-interface Mode {
-  readonly on?: boolean;
-  readonly stage?: readonly string[];
-}
 
 export class Webinar {
   isOn = $state(false);
@@ -26,7 +22,7 @@ export class Webinar {
 
   constructor(private readonly context: RoomContext) {
     const { channel } = context;
-    channel.on('webinar', event => this.setMode(event as Mode));
+    channel.on('webinar', event => event && this.setMode(event));
     channel.on('questions', () => void this.refresh());
     channel.on('stage', () => this.refreshMode());
     channel.onConnected(() => this.refreshMode());
@@ -35,7 +31,7 @@ export class Webinar {
   refreshMode(): void {
     const version = ++this.version;
     const warn = (error: unknown): void => console.warn('the webinar mode was not received', error);
-    this.context.channel.request<Mode>('webinar/state', {}).then(mode => version === this.version && this.setMode(mode), warn);
+    this.context.channel.request('webinar/state', {}).then(mode => version === this.version && this.setMode(mode), warn);
   }
 
   /** Keeps the questions current until the returned function is called. Thousands of viewers should not request each change. */
@@ -46,7 +42,7 @@ export class Webinar {
   }
 
   turn(on: boolean): Promise<boolean> {
-    return this.context.notices.run(this.context.channel.request<Mode>('webinar/mode', { on }).then(mode => this.setMode(mode)));
+    return this.context.notices.run(this.context.channel.request('webinar/mode', { on }).then(mode => this.setMode(mode)));
   }
 
   async invite(identity: string, name: string): Promise<void> {
@@ -60,22 +56,22 @@ export class Webinar {
   }
 
   ask(text: string): Promise<void> {
-    return this.send('ask', { id: newId(), text });
+    return this.send('questions/ask', { id: newId(), text });
   }
 
   toggleVote({ id, voted }: Question): Promise<void> {
-    return this.send('vote', { id, voted: !voted });
+    return this.send('questions/vote', { id, voted: !voted });
   }
 
   toggleAnswered({ id, answered }: Question): Promise<void> {
-    return this.send('answer', { id, answered: !answered });
+    return this.send('questions/answer', { id, answered: !answered });
   }
 
   delete({ id }: Question): Promise<void> {
-    return this.send('delete', { id });
+    return this.send('questions/delete', { id });
   }
 
-  private setMode({ on = false, stage }: Mode): void {
+  private setMode({ on = false, stage }: Partial<WebinarState>): void {
     this.version += 1;
     for (const [identity, name] of this.invited) {
       if (!this.stage.has(identity) || stage?.includes(identity)) continue;
@@ -87,8 +83,8 @@ export class Webinar {
     if (on) void this.refresh();
   }
 
-  private async send(method: string, body: object): Promise<void> {
-    await this.context.channel.request(`questions/${method}`, body);
+  private async send<Method extends MethodOf<'questions'>>(method: Method, body: RoomBody<Method>): Promise<void> {
+    await this.context.channel.request(method, body);
     await this.refresh();
   }
 
@@ -101,7 +97,7 @@ export class Webinar {
     try {
       while (this.isOutdated) {
         this.isOutdated = false;
-        this.questions = (await this.context.channel.request<{ questions?: Question[] }>('questions/list', {})).questions ?? [];
+        this.questions = (await this.context.channel.request('questions/list', {})).questions ?? [];
       }
     } catch (error) {
       console.warn('the questions were not received', error);

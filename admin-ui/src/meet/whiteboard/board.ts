@@ -6,9 +6,10 @@ import type { BinaryFiles, Collaborator, ExcalidrawImperativeAPI, SocketId } fro
 import { createElement as e } from 'react';
 import { createRoot } from 'react-dom/client';
 import type * as Y from 'yjs';
+import type { DocumentChange } from '../../api/room';
 import { fromText, ownChanges, toText, type Versions, versionOf, withOthersChanges } from '../core/drawing';
 import type { PagePicture } from './pdf';
-import { type DocumentChange, SharedDocument } from '../shared-document';
+import { SharedDocument } from '../shared-document';
 import type { SharedState } from '../shared-state';
 import { addPages, type PictureOptions, pictureStore } from './pictures';
 import { WhiteboardVideo } from './video';

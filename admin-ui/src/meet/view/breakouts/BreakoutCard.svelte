@@ -33,12 +33,17 @@
           type="button"
           class={['slim', hasAsked ? 'primary' : 'secondary']}
           data-control="ask-for-help"
-          onclick={() => meeting.breakouts.ask('help', { room: plan.room, wanted: !hasAsked })}
+          onclick={() => meeting.breakouts.ask('breakouts/help', { room: plan.room ?? 0, wanted: !hasAsked })}
         >
           {t(hasAsked ? 'cancelHelp' : 'askForHelp')}
         </button>
       {/if}
-      <button type="button" class="secondary slim" data-control="breakout-back" onclick={() => meeting.breakouts.ask('choose', { room: 0 })}>
+      <button
+        type="button"
+        class="secondary slim"
+        data-control="breakout-back"
+        onclick={() => meeting.breakouts.ask('breakouts/choose', { room: 0 })}
+      >
         {t('backToMainRoom')}
       </button>
     {/if}

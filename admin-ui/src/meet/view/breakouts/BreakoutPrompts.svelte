@@ -14,8 +14,10 @@
   <div class="stage-card" data-card="help">
     <Icon name="hand" />
     <p>{t('roomNeedsHelp', { room: breakouts.plan.rooms[room - 1] ?? '' })}</p>
-    <button type="button" class="primary slim" data-control="give-help" onclick={() => breakouts.ask('choose', { room })}>{t('join')}</button>
-    <IconButton icon="close" label={t('dismiss')} onclick={() => breakouts.ask('help', { room, wanted: false })} />
+    <button type="button" class="primary slim" data-control="give-help" onclick={() => breakouts.ask('breakouts/choose', { room })}>
+      {t('join')}
+    </button>
+    <IconButton icon="close" label={t('dismiss')} onclick={() => breakouts.ask('breakouts/help', { room, wanted: false })} />
   </div>
 {/if}
 {#if breakouts.hasNewWork}

@@ -48,7 +48,7 @@
 
   function assign(identity: string, room: number): void {
     chosen.set(identity, room);
-    if (plan.open) void breakouts.ask('assign', { places: { [identity]: room } });
+    if (plan.open) void breakouts.ask('breakouts/assign', { places: { [identity]: room } });
   }
 
   function assignAtRandom(): void {
@@ -59,7 +59,7 @@
 
   function open(): Promise<boolean> {
     const places = Object.fromEntries(everyone.map(({ identity }) => [identity, plannedRoom(identity)] as const).filter(([, room]) => room > 0));
-    return breakouts.ask('open', { id: newId(), rooms: names, places, may_choose: mayChoose, minutes: Number(minutes) || null });
+    return breakouts.ask('breakouts/open', { id: newId(), rooms: names, places, may_choose: mayChoose, minutes: Number(minutes) || null });
   }
 
   function askToClose(): void {
@@ -67,20 +67,20 @@
       title: t('closeRoomsQuestion'),
       text: t('closeRoomsText', { seconds: CLOSING_S }),
       verb: t('callBack'),
-      act: () => breakouts.ask('close', { seconds: CLOSING_S }),
+      act: () => breakouts.ask('breakouts/close', { seconds: CLOSING_S }),
     };
   }
 
   function keepOpen(): void {
     minutes = '';
-    void breakouts.ask('timer', {});
+    void breakouts.ask('breakouts/timer', {});
   }
 
   async function announce(event: SubmitEvent): Promise<void> {
     event.preventDefault();
     const text = message.trim();
     message = '';
-    if (text && !(await breakouts.ask('message', { id: newId(), text }))) message ||= text;
+    if (text && !(await breakouts.ask('breakouts/message', { id: newId(), text }))) message ||= text;
   }
 
   $effect(() => {
@@ -104,7 +104,7 @@
           <select
             name="minutes"
             bind:value={minutes}
-            onchange={event => plan.open && breakouts.ask('timer', { minutes: Number(event.currentTarget.value) || null })}
+            onchange={event => plan.open && breakouts.ask('breakouts/timer', { minutes: Number(event.currentTarget.value) || null })}
           >
             <option value="">{t('noTimer')}</option>
             {#each MINUTES as value (value)}
@@ -129,7 +129,12 @@
             <span class="soft">{t('people', { count: everyone.filter(person => person.room === room).length })}</span>
           {/if}
           {#if plan.room !== room && (host || plan.may_choose)}
-            <button type="button" class="secondary slim" aria-label={t('joinRoom', { room: name })} onclick={() => breakouts.ask('choose', { room })}>
+            <button
+              type="button"
+              class="secondary slim"
+              aria-label={t('joinRoom', { room: name })}
+              onclick={() => breakouts.ask('breakouts/choose', { room })}
+            >
               {t('join')}
             </button>
           {/if}
@@ -172,7 +177,7 @@
     <footer class={['panel-foot', { 'host-bar': breakouts.countdown }]}>
       {#if breakouts.countdown}
         <button type="button" class="secondary" data-control="breakouts-keep" onclick={keepOpen}>{t('keepRoomsOpen')}</button>
-        <button type="button" class="primary" data-control="breakouts-close-now" onclick={() => breakouts.ask('close', {})}>
+        <button type="button" class="primary" data-control="breakouts-close-now" onclick={() => breakouts.ask('breakouts/close', {})}>
           {t('closeRoomsNow')}
         </button>
       {:else}

@@ -1,8 +1,9 @@
 <!-- The work of former breakout rooms: a guest's own groups, or all groups for a host. -->
 <script lang="ts">
   import { SvelteSet } from 'svelte/reactivity';
+  import type { GroupWork, WorkPart } from '../../../api/room';
   import Icon from '../../../shared/controls/Icon.svelte';
-  import { type GroupWork, WORK_PARTS, type WorkPart } from '../../core/breakouts';
+  import { WORK_PARTS } from '../../core/breakouts';
   import type { Meeting } from '../../state/meeting.svelte';
   import { currentLocale, t } from '../../text';
   import { requestProblem } from '../../request-problem';

@@ -1,8 +1,9 @@
 <!-- The presenter's view of a PDF: the page as everybody sees it, the pen, and the buttons that turn the pages. -->
 <script lang="ts">
+  import type { Stroke } from '../../../api/room';
   import IconButton from '../../../shared/controls/IconButton.svelte';
   import { isTyping } from '../../core/shortcuts';
-  import type { Slides, Stroke } from '../../slides';
+  import type { Slides } from '../../slides';
   import type { Presentation } from '../../state/presentation.svelte';
   import { t } from '../../text';
 

@@ -2,25 +2,19 @@
 <script lang="ts">
   import { onDestroy, onMount } from 'svelte';
   import type { Doc } from 'yjs';
+  import type { DocumentName, ListedVersion } from '../../../api/room';
   import Field from '../../../shared/controls/Field.svelte';
   import { requestProblem } from '../../request-problem';
-  import type { DocumentName } from '../../shared-document';
   import { loadVersions } from '../../state/documents.svelte';
   import type { Room } from '../../state/room.svelte';
   import { Task } from '../../state/task.svelte';
   import { currentLocale, t } from '../../text';
   import Dialog from '../common/Dialog.svelte';
 
-  interface Version {
-    readonly id: string;
-    readonly at: number;
-    readonly names: readonly string[];
-  }
-
   let { room, name, close }: { room: Room; name: DocumentName; close: () => void } = $props();
   const task = new Task();
   const times = $derived(new Intl.DateTimeFormat(currentLocale(), { timeStyle: 'medium' }));
-  let versions = $state.raw<readonly Version[]>();
+  let versions = $state.raw<readonly ListedVersion[]>();
   let selected = $state('');
   let preview = $state.raw<{ readonly doc: Doc; readonly text: string; readonly picture: string }>();
 
@@ -42,7 +36,7 @@
   }
 
   async function list(): Promise<void> {
-    ({ versions } = await room.context.channel.request<{ versions: Version[] }>('documents/versions', { document: name }));
+    ({ versions } = await room.context.channel.request('documents/versions', { document: name }));
     if (versions[0]) await select(versions[0].id);
   }
 

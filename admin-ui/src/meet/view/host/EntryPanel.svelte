@@ -1,9 +1,10 @@
 <!-- The waiting room for its hosts: who may join, and who is waiting. -->
 <script lang="ts">
+  import type { EntryMode } from '../../../api/room';
   import Field from '../../../shared/controls/Field.svelte';
   import Switch from '../../../shared/controls/Switch.svelte';
   import type { Meeting } from '../../state/meeting.svelte';
-  import type { EntryMode, Rules } from '../../state/rules.svelte';
+  import type { Rules } from '../../state/rules.svelte';
   import { t } from '../../text';
   import Panel from '../common/Panel.svelte';
 

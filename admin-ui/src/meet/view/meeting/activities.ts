@@ -1,10 +1,10 @@
 // The entries of the menu "Activities".
+import type { Deck } from '../../../api/room';
 import type { MenuItem } from '../../../shared/controls/menu';
 import type { IconName } from '../../../shared/icons';
 import { openVotes } from '../../core/polls';
 import type { Meeting } from '../../state/meeting.svelte';
 import { isHidden } from '../../hidden-parts';
-import type { Deck } from '../../state/presentation.svelte';
 import { digits, t } from '../../text';
 import { chooseFiles, PDF, VIDEO } from '../common/choose-files';
 

@@ -1,9 +1,9 @@
 <!-- For hosts: the members of the audience who match the search, from the server. -->
 <script lang="ts">
+  import type { FoundPeople, FoundPerson } from '../../../api/room';
   import IconButton from '../../../shared/controls/IconButton.svelte';
   import Menu from '../../../shared/controls/Menu.svelte';
   import type { MenuItem } from '../../../shared/controls/menu';
-  import type { Found, FoundPerson } from '../../core/audience';
   import { hue, initials } from '../../core/format';
   import { requestProblem } from '../../request-problem';
   import type { Meeting } from '../../state/meeting.svelte';
@@ -17,7 +17,7 @@
   const REFRESH_MS = 3000;
 
   let { meeting, search }: { meeting: Meeting; search: string } = $props();
-  let found = $state.raw<Found>();
+  let found = $state.raw<FoundPeople>();
   let problem = $state('');
   let menu = $state.raw<{ person: FoundPerson; anchor: HTMLElement; items: MenuItem[] }>();
   const listed = $derived(new Set(meeting.people.map(({ identity }) => identity)));

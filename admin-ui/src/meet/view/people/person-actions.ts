@@ -1,7 +1,7 @@
 // The entries of a participant's menu.
+import type { FoundPerson } from '../../../api/room';
 import type { MenuItem } from '../../../shared/controls/menu';
 import type { IconName } from '../../../shared/icons';
-import type { FoundPerson } from '../../core/audience';
 import type { Person } from '../../core/model';
 import { isHidden } from '../../hidden-parts';
 import type { Host } from '../../host';
@@ -9,6 +9,7 @@ import type { Meeting } from '../../state/meeting.svelte';
 import type { Notices } from '../../state/notices.svelte';
 import { t } from '../../text';
 
+type Named = Pick<Person, 'identity' | 'name'>;
 type Entry = MenuItem | false | undefined;
 
 /** The part of the page with which an application hides each of these entries. */
@@ -43,11 +44,11 @@ export function audienceActions(meeting: Meeting, person: FoundPerson): MenuItem
 }
 
 /** A member of the audience gets a tile only with its first track, so the host needs a confirmation. */
-export function inviteOnStage({ room }: Meeting, { identity, name }: FoundPerson): Promise<void> {
+export function inviteOnStage({ room }: Meeting, { identity, name }: Named): Promise<void> {
   return room.webinar.invite(identity, name);
 }
 
-function stageAction(meeting: Meeting, person: FoundPerson & Partial<Person>): Entry {
+function stageAction(meeting: Meeting, person: Named & Partial<Person>): Entry {
   const { webinar } = meeting.room;
   if (!webinar.isOn || person.isHost || person.isEncoder) return undefined;
   return person.isViewer
@@ -55,7 +56,7 @@ function stageAction(meeting: Meeting, person: FoundPerson & Partial<Person>): E
     : { name: 'stage', icon: 'micOff', label: t('moveToAudience'), act: () => void webinar.setOnStage(person.identity, false) };
 }
 
-function removals(host: Host, { identity, name }: FoundPerson, notices: Notices): MenuItem[] {
+function removals(host: Host, { identity, name }: Named, notices: Notices): MenuItem[] {
   const remove = (): void => {
     notices.question = { title: t('removeQuestion', { name }), verb: t('remove'), act: () => host.remove(identity) };
   };

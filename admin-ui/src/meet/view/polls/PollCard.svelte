@@ -1,6 +1,7 @@
 <!-- One poll, with the user's selection and the results. -->
 <script lang="ts">
-  import { type Poll, share } from '../../core/polls';
+  import type { Poll } from '../../../api/room';
+  import { share } from '../../core/polls';
   import type { Notices } from '../../state/notices.svelte';
   import type { Polls } from '../../state/polls.svelte';
   import { Task } from '../../state/task.svelte';

@@ -1,8 +1,8 @@
 <!-- One question, with its votes and the controls of a host. -->
 <script lang="ts">
+  import type { Question } from '../../../api/room';
   import Icon from '../../../shared/controls/Icon.svelte';
   import { isPublishing } from '../../core/people';
-  import type { Question } from '../../core/questions';
   import type { Meeting } from '../../state/meeting.svelte';
   import type { Webinar } from '../../state/webinar.svelte';
   import { digits, t } from '../../text';

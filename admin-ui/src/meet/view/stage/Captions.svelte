@@ -1,10 +1,11 @@
 <!-- Captions below the stage. They are no live region: users of screen readers hear the speakers. -->
 <script lang="ts">
-  import type { Caption, CaptionService } from '../../core/captions';
+  import type { CaptionState } from '../../../api/room';
+  import type { Caption } from '../../core/captions';
   import { hue } from '../../core/format';
   import { t } from '../../text';
 
-  let { captions, service }: { captions: readonly Caption[]; service: CaptionService } = $props();
+  let { captions, service }: { captions: readonly Caption[]; service: CaptionState } = $props();
   const waiting = $derived(service.failing ? 'captionsFailing' : 'captionsWaiting');
 
   /** A sentence that arrives whole and does not fit begins at its first line, and moves up by one line each second. */
