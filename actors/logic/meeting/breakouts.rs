@@ -6,7 +6,6 @@ mod groups;
 mod help;
 
 use crate::events::{BreakoutMessage, BreakoutPlan, Event};
-use crate::group_work::GroupWork;
 use crate::method::BreakoutsMethod;
 use crate::request::{Caller, MeetingError, read};
 use crate::{Meeting, MeetingEffect, TokenFacts};
@@ -237,6 +236,20 @@ struct PlacedPerson {
     identity: ParticipantIdentity,
     name: String,
     room: usize,
+}
+
+/// The work of a former breakout room.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(crate) struct GroupWork {
+    pub id: String,
+    pub name: String,
+    pub opened_at_ms: i64,
+    #[cfg_attr(test, ts(type = "Array<WorkPart>"))]
+    pub parts: Vec<String>,
+    /// Parts for which the meeting had no space.
+    #[cfg_attr(test, ts(type = "Array<WorkPart>"))]
+    pub dropped: Vec<String>,
 }
 
 fn check(what: &'static str, value: usize, max: usize) -> Result<(), MeetingError> {

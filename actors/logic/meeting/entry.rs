@@ -1,6 +1,7 @@
 //! Waiting room, lock, and waiting for the host. Participants who wait are connected, but see and send nothing. Each device waits by
 //! itself, and an admission is for all devices of its person.
 
+use crate::entry_mode::EntryMode;
 use crate::events::{EntryState, Event, WaitingGuest};
 use crate::method::EntryMethod;
 use crate::request::{Caller, MeetingError, read};
@@ -22,31 +23,6 @@ const HOST_ENTERED: &str = "entry/host_entered";
 const WAITING: &str = "entry/waiting/";
 /// Prefix of the admitted persons.
 const ADMITTED: &str = "entry/admitted/";
-
-/// Rule for participants without the host's grant who join.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-#[cfg_attr(test, derive(ts_rs::TS))]
-pub enum EntryMode {
-    /// They enter at once.
-    #[default]
-    Open,
-    /// They wait until a host admits them.
-    Waiting,
-    /// They wait, and hosts are not asked.
-    Locked,
-}
-
-impl EntryMode {
-    /// Name in requests, events and the attribute of participants who wait.
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Open => "open",
-            Self::Waiting => "waiting",
-            Self::Locked => "locked",
-        }
-    }
-}
 
 /// The room's participants at the time of a request.
 #[derive(Clone, Debug, Default)]

@@ -1,7 +1,7 @@
 //! The events that a meeting sends to its pages. Some of their contents are also the replies to requests.
 
 use crate::documents::DocumentChange;
-use crate::entry::EntryMode;
+use crate::entry_mode::EntryMode;
 use crate::lock_set::Lock;
 use crate::room_replies::{CaptionState, LiveState};
 use serde::{Deserialize, Serialize};

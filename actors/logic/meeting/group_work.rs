@@ -7,7 +7,7 @@ mod handover;
 mod tests;
 
 use crate::Meeting;
-use crate::breakouts::{Round, main_room};
+use crate::breakouts::{GroupWork, Round, main_room};
 use crate::documents::DocumentContent;
 use crate::events::Event;
 use crate::request::{Caller, MeetingError, read};
@@ -72,20 +72,6 @@ pub(crate) struct PartBody {
     id: String,
     #[cfg_attr(test, ts(type = "WorkPart"))]
     part: String,
-}
-
-/// The work of a former breakout room.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(ts_rs::TS))]
-pub(crate) struct GroupWork {
-    id: String,
-    name: String,
-    opened_at_ms: i64,
-    #[cfg_attr(test, ts(type = "Array<WorkPart>"))]
-    parts: Vec<String>,
-    /// Parts for which the meeting had no space.
-    #[cfg_attr(test, ts(type = "Array<WorkPart>"))]
-    dropped: Vec<String>,
 }
 
 impl Group {
