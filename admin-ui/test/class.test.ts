@@ -42,7 +42,7 @@ describe('a spreadsheet', () => {
 it('attendance has local times, and counts a started minute', () => {
   const people = [
     { identity: 'z', name: 'Zoë', earlier_names: ['Z', 'Zoe'], joined_at: 1_800_000_060, left_at: null, seconds: 61 },
-    { identity: 'app-7', name: '', joined_at: 1_800_000_000, left_at: 1_800_002_700, seconds: 2700 },
+    { identity: 'app-7', name: '', earlier_names: [], joined_at: 1_800_000_000, left_at: 1_800_002_700, seconds: 2700 },
   ];
   expect(attendanceRows([{ started_at: 1_800_000_000, ended_at: null, people }], 'Europe/Berlin')).toEqual([
     ['2027-01-15 09:00', 'app-7', '2027-01-15 09:00', '2027-01-15 09:45', 45, ''],

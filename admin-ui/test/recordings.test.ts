@@ -26,8 +26,7 @@ describe('links to recordings', () => {
 });
 
 describe('progress', () => {
-  const status = (name: string, percent: number | null = null) =>
-    progressOf({ room: 'r', status: name, percent, details: '', started_at: 0, duration_ms: null, bytes: null });
+  const status = (name: string, percent: number | null = null) => progressOf({ status: name, percent });
   it("translates LiveKit's status", () => {
     expect(status('EGRESS_ACTIVE').state).toBe('recording');
     expect(status('EGRESS_ENDING', 40)).toEqual({ state: 'preparing', done: 0.4 });

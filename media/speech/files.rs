@@ -5,6 +5,7 @@ use crate::cutter::Interval;
 use crate::pieces::Speaker;
 use crate::request::one_line;
 use crate::transcript::{Failure, Transcript};
+use serde::Serialize;
 use serde_json::json;
 
 /// The format of a transcript's file.
@@ -21,6 +22,32 @@ pub enum Format {
 /// A cue, or a missing part.
 type Line<'a> = (Interval, &'a Speaker, Result<String, Failure>);
 
+/// The contents of `transcript.json`.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+struct TranscriptFile {
+    /// Whether a job waits or runs.
+    pending: bool,
+    cues: Vec<TranscriptLine>,
+    missing: Vec<TranscriptLine>,
+}
+
+/// A cue with its `text`, or a missing part with its `reason`. Times are seconds.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+struct TranscriptLine {
+    identity: String,
+    name: String,
+    start: f64,
+    end: f64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, ts(optional))]
+    text: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, ts(optional))]
+    reason: Option<Failure>,
+}
+
 impl Transcript {
     /// The contents of a file. `is_pending`: a job waits or runs.
     #[must_use]
@@ -35,7 +62,7 @@ impl Transcript {
         match format {
             Format::Json => {
                 let list = |has_text| Vec::from_iter(lines.iter().filter(|it| it.2.is_ok() == has_text).map(json_item));
-                json!({ "pending": is_pending, "cues": list(true), "missing": list(false) }).to_string()
+                json!(TranscriptFile { pending: is_pending, cues: list(true), missing: list(false) }).to_string()
             }
             Format::Vtt => ["WEBVTT\n".to_owned()].into_iter().chain(lines.iter().map(vtt_block)).collect(),
             Format::Text => lines.iter().map(text_line).collect(),
@@ -43,11 +70,15 @@ impl Transcript {
     }
 }
 
-fn json_item((time, Speaker { identity, name }, text): &Line<'_>) -> serde_json::Value {
-    let start = time.start_ms as f64 / 1e3;
-    let end = time.end_ms as f64 / 1e3;
-    let (key, value) = text.as_ref().map_or_else(|reason| ("reason", json!(reason)), |text| ("text", json!(text)));
-    json!({ "identity": identity, "name": name, "start": start, "end": end, key: value })
+fn json_item((time, speaker, text): &Line<'_>) -> TranscriptLine {
+    TranscriptLine {
+        identity: speaker.identity.clone(),
+        name: speaker.name.clone(),
+        start: time.start_ms as f64 / 1e3,
+        end: time.end_ms as f64 / 1e3,
+        text: text.clone().ok(),
+        reason: text.as_ref().err().copied(),
+    }
 }
 
 fn vtt_block(line @ (time, speaker, text): &Line<'_>) -> String {
@@ -67,4 +98,16 @@ fn text_line((time, speaker, text): &Line<'_>) -> String {
 
 fn clock(ms: i64) -> String {
     format!("{:02}:{:02}:{:02}", ms / 3_600_000, ms / 60_000 % 60, ms / 1_000 % 60)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn typescript_is_up_to_date() {
+        let mut types = starling_typescript::TypeScript::default();
+        types.add::<TranscriptFile>();
+        types.check("transcript");
+    }
 }

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 #[serde(rename_all = "snake_case")]
 #[expect(missing_docs, reason = "the messages describe the variants")]
+#[cfg_attr(test, derive(ts_rs::TS), ts(rename = "TranscriptFailure"))]
 pub enum Failure {
     #[error("not transcribed yet")]
     Pending,

@@ -13,6 +13,7 @@ const SESSION_SECONDS_MAX: u32 = 30 * 24 * 3_600;
 /// Access to meetings without a token from an application.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
+#[cfg_attr(test, derive(ts_rs::TS))]
 pub enum MeetingAccess {
     /// No access: joining needs a token. Helm and other tools for YAML 1.1 turn `off` into `false`.
     #[default]

@@ -12,6 +12,7 @@ use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use futures_util::StreamExt;
+use serde::Serialize;
 use starling_integrations::bigbluebutton::{self, Answer, Failure, PARAMETERS_BYTES_MAX, Request};
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,6 +25,14 @@ const BODY_BYTES_MAX: usize = 70_000_000;
 const TURN_TIMEOUT: Duration = Duration::from_secs(120);
 /// Large bodies that are in memory at the same time. Each needs twice its size.
 static LARGE_BODIES: Semaphore = Semaphore::const_new(1);
+
+/// The state of an application's meeting.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(super) struct Welcome {
+    open: bool,
+    messages: Vec<String>,
+}
 
 pub(super) fn router() -> Router<Arc<HttpState>> {
     Router::new()
@@ -153,6 +162,6 @@ async fn welcome(
     let messages = service.welcome(&grants).await?;
     Ok(json(
         StatusCode::OK,
-        &serde_json::json!({ "open": messages.is_some(), "messages": messages.unwrap_or_default() }),
+        &serde_json::json!(Welcome { open: messages.is_some(), messages: messages.unwrap_or_default() }),
     ))
 }

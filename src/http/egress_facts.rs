@@ -1,10 +1,22 @@
 //! Facts about a recording or stream, as the pages show them.
 
+use serde::Serialize;
 use starling_protocol::livekit::{EgressInfo, EgressStatus};
 use starling_room_logic::Plan;
 use starling_room_logic::cuts::has_cuts;
 
 pub(super) const NS_PER_S: i64 = 1_000_000_000;
+
+/// The progress of a recording.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(super) enum RecordingState {
+    Recording,
+    Preparing,
+    Ready,
+    Failed,
+}
 
 /// Whether an egress is a recording, and not only a stream.
 pub(super) fn has_file(info: &EgressInfo) -> bool {
@@ -21,12 +33,14 @@ pub(super) fn duration_s(info: &EgressInfo) -> Option<i64> {
     file.map(|file| (file.duration + NS_PER_S / 2) / NS_PER_S)
 }
 
-pub(super) fn status(info: &EgressInfo) -> &'static str {
+pub(super) fn status(info: &EgressInfo) -> RecordingState {
     match info.status() {
-        EgressStatus::EgressStarting | EgressStatus::EgressActive => "recording",
-        EgressStatus::EgressEnding => "preparing",
-        EgressStatus::EgressComplete | EgressStatus::EgressLimitReached if duration_s(info).is_some() => "ready",
-        _ => "failed",
+        EgressStatus::EgressStarting | EgressStatus::EgressActive => RecordingState::Recording,
+        EgressStatus::EgressEnding => RecordingState::Preparing,
+        EgressStatus::EgressComplete | EgressStatus::EgressLimitReached if duration_s(info).is_some() => {
+            RecordingState::Ready
+        }
+        _ => RecordingState::Failed,
     }
 }
 

@@ -14,6 +14,7 @@ use axum::middleware::from_fn;
 use axum::response::Response;
 use axum::routing::get;
 use futures_util::{StreamExt, TryStreamExt};
+use serde::Serialize;
 use serde_json::json;
 use starling_access::{Action, Caller, Object};
 use starling_integrations::bigbluebutton::is_meeting_room;
@@ -34,6 +35,24 @@ use tokio::time::timeout;
 /// Time for which the rest of a refused upload is read. Browsers show no reason if the connection closes earlier.
 const LINGER: Duration = Duration::from_secs(5);
 
+/// The limits for files in the chat.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(super) struct FileLimits {
+    bytes_max: u64,
+    /// Allowed extensions of file names; empty for all.
+    types: Vec<String>,
+}
+
+/// A file in the chat.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(super) struct SentFile {
+    id: String,
+    name: String,
+    bytes: u64,
+}
+
 /// Routes of chat files.
 pub(super) fn router() -> Router<Arc<HttpState>> {
     Router::new()
@@ -45,7 +64,7 @@ pub(super) fn router() -> Router<Arc<HttpState>> {
 /// `GET /files`: largest size and accepted types.
 async fn limits(State(state): State<Arc<HttpState>>) -> Response {
     let bytes_max = u64::from(state.upload.max_size_mb) * 1_000_000;
-    json(StatusCode::OK, &json!({ "bytes_max": bytes_max, "types": state.upload.types }))
+    json(StatusCode::OK, &json!(FileLimits { bytes_max, types: state.upload.types.clone() }))
 }
 
 /// `POST /files?name=…`: stores the body as a file and returns its id.
@@ -88,7 +107,7 @@ async fn take(
     let meeting_start_ms = is_meeting_room(&room).then_some(0);
     let new = NewFile { room, identity, person, is_host: caller.is_host(), meeting_start_ms, name, length };
     let file = state.services()?.rooms.store_file(new, body).await?;
-    Ok(json(StatusCode::CREATED, &json!({ "id": file.id, "name": file.name, "bytes": file.bytes })))
+    Ok(json(StatusCode::CREATED, &json!(SentFile { id: file.id, name: file.name, bytes: file.bytes })))
 }
 
 /// `GET /files/{id}`: the file, which browsers save and never show.

@@ -10,9 +10,17 @@ use axum::http::StatusCode;
 use axum::middleware::from_fn;
 use axum::response::Response;
 use axum::routing::get;
+use serde::Serialize;
 use serde_json::json;
 use starling_cluster::member::MemberState;
 use std::sync::Arc;
+
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(super) struct OtherNodeList {
+    /// URLs of the other nodes.
+    nodes: Vec<String>,
+}
 
 /// The route, also for pages that continue here and have another origin.
 pub(super) fn router() -> Router<Arc<HttpState>> {
@@ -30,5 +38,5 @@ pub(super) fn other_nodes(state: &HttpState) -> Result<Response, Refusal> {
     let view = state.services()?.view.borrow().clone();
     let others = view.members.values().filter(|member| member.id != view.me && member.state == MemberState::Serving);
     let urls = others.filter_map(|member| member.metadata.as_ref().map(|metadata| metadata.http.clone()));
-    Ok(json(StatusCode::OK, &json!({ "nodes": urls.filter(|url| !url.is_empty()).collect::<Vec<_>>() })))
+    Ok(json(StatusCode::OK, &json!(OtherNodeList { nodes: urls.filter(|url| !url.is_empty()).collect() })))
 }

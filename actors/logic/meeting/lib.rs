@@ -313,12 +313,6 @@ impl Meeting {
         self.records.take_changes()
     }
 
-    /// Sends all pages a small event about state that the room itself keeps.
-    pub fn announce(&mut self, kind: &str, event: &impl serde::Serialize) {
-        let payload = serde_json::json!({ "type": kind, "event": event }).to_string().into_bytes();
-        self.effects.push_back(MeetingEffect::Send { to: Vec::new(), payload });
-    }
-
     /// Sends all pages the changed state of the captions.
     pub fn announce_captions(&mut self, state: CaptionState) {
         self.send(Vec::new(), &Event::Captions(state));

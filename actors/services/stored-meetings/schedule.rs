@@ -14,6 +14,7 @@ const YEARS: RangeInclusive<i16> = 2000..=2099;
 /// A schedule, as requests and the table have it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
+#[cfg_attr(test, derive(ts_rs::TS), ts(rename = "Schedule"))]
 pub struct ScheduleFields {
     /// Local time, such as `2027-03-01T10:00`.
     start: String,
@@ -25,6 +26,7 @@ pub struct ScheduleFields {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
+#[cfg_attr(test, derive(ts_rs::TS))]
 struct Repeat {
     every: Period,
     interval: Option<u32>,
@@ -36,6 +38,7 @@ struct Repeat {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[cfg_attr(test, derive(ts_rs::TS))]
 enum Period {
     Day,
     Week,
@@ -47,6 +50,7 @@ enum Period {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
+#[cfg_attr(test, derive(ts_rs::TS), ts(rename = "Weekday"))]
 pub(super) enum Day {
     Mo,
     Tu,
@@ -203,4 +207,16 @@ pub(super) fn is_nth_weekday(date: Date, nth: i8, weekday: Weekday) -> bool {
 fn check_range(name: &str, value: u32, range: &RangeInclusive<u32>) -> Result<(), String> {
     let error = || format!("{name} is {value}, but must be from {} to {}", range.start(), range.end());
     range.contains(&value).then_some(()).ok_or_else(error)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn typescript_is_up_to_date() {
+        let mut types = starling_typescript::TypeScript::default();
+        types.add::<ScheduleFields>();
+        types.check("schedule");
+    }
 }

@@ -1,9 +1,9 @@
 <!-- The watch page of a live stream, at /w/ID/LINK or /w/ID. A webinar's is at /w/ROOM/LINK, and shows each of its streams in turn. -->
 <script lang="ts">
   import { onMount } from 'svelte';
+  import type { RecordingStatus, WebinarStream } from '../api/routes';
   import { brand } from '../meet/brand.svelte';
   import { startTime } from '../meet/core/format';
-  import type { RecordingStatus } from '../meet/core/recordings';
   import { OtherNodes } from '../meet/other-nodes';
   import { apiBase } from '../meet/recording';
   import { currentLocale, language, t } from '../meet/text';
@@ -12,13 +12,6 @@
   import { TEXTS } from './text';
 
   type Stream = 'waiting' | 'live' | 'interrupted' | 'ended' | 'gone' | 'unsupported';
-
-  interface Webinar {
-    readonly title: string | null;
-    readonly next_start: number | null;
-    readonly over: boolean;
-    readonly playlist: string | null;
-  }
 
   const RETRY_MS = 1000;
   /** Interval at which the page asks whether a webinar has gone live. */
@@ -88,7 +81,7 @@
       if (waited % NODES_MS === 0) readNodes();
       const response = await get(`/meet/meetings/${id}/stream?link=${link}`);
       if (response?.status === 404) return 'gone';
-      const webinar: Webinar | undefined = response?.ok ? await response.json().catch(() => undefined) : undefined;
+      const webinar: WebinarStream | undefined = response?.ok ? await response.json().catch(() => undefined) : undefined;
       if (webinar) [title, nextStart] = [webinar.title ?? title, webinar.next_start];
       if (webinar?.playlist) {
         folder = webinar.playlist.replace('index.m3u8', '');

@@ -1,19 +1,14 @@
 // Requests the room's token from a node in development mode. Other nodes answer 404: the user pastes a token.
+import type { Joined } from '../api/routes';
 import { basePath } from '../shared/base-path';
 import { tokenPath } from './core/params';
 import { type JoinFailure, joinProblem } from './core/problems';
 import type { EntryProblem } from './entry';
 import { apiBase } from './recording';
-import type { Kept } from './retention.svelte';
 import { t } from './text';
 
-export interface Access {
-  readonly token: string;
-  readonly url: string | undefined;
-  /** The stored title of the meeting. */
-  readonly title?: string | null;
-  readonly kept?: Kept | null;
-}
+/** A token from a node in development mode has nothing else. */
+export type Access = Pick<Joined, 'token'> & Partial<Joined>;
 
 /** Timeout of a request, milliseconds. */
 const TOKEN_TIMEOUT = 8000;

@@ -1,4 +1,5 @@
 // People who come from an application. Their token moves from the address, where it would be copied and shared, into the history's entry.
+import type { Welcome } from '../api/routes';
 import { basePath } from '../shared/base-path';
 import { type PageOptions, pageOptions } from './core/page-options';
 import { claimsOf } from './core/token';
@@ -48,11 +49,6 @@ export const jitsiToken = (): string | undefined => (history.state as Secrets | 
 export function rememberEnd(reason: string): void {
   const { token, jwt } = (history.state ?? {}) as Secrets;
   if (token ?? jwt) history.replaceState({ ...history.state, ended: reason }, '');
-}
-
-interface Welcome {
-  readonly open: boolean;
-  readonly messages: readonly string[];
 }
 
 /** The state of an application's meeting; `undefined` if the server does not answer. */

@@ -1,13 +1,7 @@
 // The operator's name, logo and colour.
+import type { Brand } from '../api/routes';
 import { basePath } from '../shared/base-path';
 import { accentColours } from './core/accent';
-
-export interface Brand {
-  readonly name: string;
-  /** Path below the node's prefix. */
-  readonly logo: string | null;
-  readonly color: string | null;
-}
 
 export const brand = $state<{ name: string; logo: string | undefined }>({ name: globalThis.document?.title ?? '', logo: undefined });
 

@@ -1,25 +1,22 @@
 // Access to meetings without a token from an application: logins, links, and the exchange of both for a token.
+import type { CreatedLink, Entrance, JoinRequest, Joined, LinkRequest, Login, RefusalCode, Role, Telephone } from '../api/routes';
 import { basePath } from '../shared/base-path';
 import { newId } from '../shared/new-id';
 import { recall, remember } from '../shared/store';
 import type { Access } from './access';
-import { applyBrand, type Brand } from './brand.svelte';
+import { applyBrand } from './brand.svelte';
 import { joinProblem } from './core/problems';
 import { readToken } from './core/token';
 import { isDemoHost, setDemoHost } from './demo-login';
-import type { DialIn } from './core/dial-in';
 import { apiBase } from './recording';
-import type { Kept } from './retention.svelte';
 import { t } from './text';
 import { post } from './twirp';
 
 /** Timeout of a request, milliseconds. */
 const TIMEOUT = 8000;
 
-export type Role = 'guest' | 'host';
-
 /** Reasons for which the server refuses a link, or requests one or a login. */
-export const ENTRY_PROBLEMS = ['link_expired', 'link_withdrawn', 'link_invalid', 'link_required', 'login_required'] as const;
+export const ENTRY_PROBLEMS = ['link_expired', 'link_withdrawn', 'link_invalid', 'link_required', 'login_required'] as const satisfies RefusalCode[];
 export type EntryProblem = (typeof ENTRY_PROBLEMS)[number];
 
 /** For each reason, the keys of its heading and its advice. */
@@ -30,29 +27,6 @@ export const ENTRY_TEXTS = {
   link_required: ['linkRequired', 'askForLink'],
   login_required: ['loginRequired', undefined],
 } as const;
-
-/** Access mode of the server, and the login of the user. */
-export interface Entry {
-  readonly access: 'off' | 'open' | 'link' | 'login';
-  /** Whether users log in with a password, and at an OpenID Connect provider. */
-  readonly passwords: boolean;
-  readonly openid: boolean;
-  /** Name of the user who has logged in. */
-  readonly user: string | null;
-  /** Why the user cannot join now. */
-  readonly problem: EntryProblem | null;
-  /** The stored title of the meeting in the page's path. */
-  readonly title?: string | null;
-  /** Whether that meeting is a running webinar, of which the user would be a viewer. */
-  readonly viewer?: boolean;
-  /** The next start of that meeting in seconds since the epoch, and whether the user may have its calendar file. */
-  readonly next_start?: number | null;
-  readonly calendar?: boolean;
-  readonly kept?: Kept | null;
-  /** Whether a tab can be the host without a password. */
-  readonly demo?: boolean;
-  readonly brand?: Brand;
-}
 
 /** A meeting in the path of the page, `/m/ROOM/LINK` or `/m/ROOM`. */
 export interface MeetingPath {
@@ -84,11 +58,11 @@ export const request = (path: string, method: string, body?: object, timeout = T
   });
 
 /** `undefined` if the server has no such access, or does not respond. */
-export async function readEntry(meeting: MeetingPath | undefined): Promise<Entry | undefined> {
+export async function readEntry(meeting: MeetingPath | undefined): Promise<Entrance | undefined> {
   const query = new URLSearchParams(meeting ? { room: meeting.room, ...(meeting.link ? { link: meeting.link } : {}) } : {});
   try {
     const response = await request(`/meet/session?${query}`, 'GET');
-    const entry = response.ok ? ((await response.json()) as Entry) : undefined;
+    const entry = response.ok ? ((await response.json()) as Entrance) : undefined;
     if (entry?.brand) applyBrand(entry.brand);
     return entry?.access === 'off' ? undefined : entry;
   } catch {
@@ -119,12 +93,12 @@ function browserSecret(): string {
 export async function enter(room: string, name: string, pass: Partial<Record<'link' | 'jwt' | 'title' | 'browser', string | undefined>>): Promise<Access | { readonly refused: EntryProblem } | { readonly problem: string }> {
   let response: Response;
   try {
-    response = await request('/meet/join', 'POST', { room, name, ...pass, browser: pass.browser ?? browserSecret() });
+    response = await request('/meet/join', 'POST', { room, name, ...pass, browser: pass.browser ?? browserSecret() } satisfies JoinRequest);
   } catch {
     return { problem: t('serverUnreachable') };
   }
   const text = await response.text().catch(() => '');
-  if (response.ok) return JSON.parse(text) as Access;
+  if (response.ok) return JSON.parse(text) as Joined;
   const refused = ENTRY_PROBLEMS.find((code) => text.includes(`"${code}"`));
   return refused ? { refused } : { problem: joinProblem({ reason: 'Other', status: response.status, message: text.slice(0, 200) }) };
 }
@@ -132,7 +106,7 @@ export async function enter(room: string, name: string, pass: Partial<Record<'li
 /** Returns the error message, if any. */
 export async function logIn(user: string, password: string): Promise<string | undefined> {
   try {
-    const { ok, status } = await request('/meet/session', 'POST', { user, password });
+    const { ok, status } = await request('/meet/session', 'POST', { user, password } satisfies Login);
     if (ok) return undefined;
     return t(status === 401 ? 'loginWrong' : status === 429 ? 'loginLimited' : 'loginFailed');
   } catch {
@@ -153,7 +127,7 @@ export interface Invitations {
   mayInviteHosts(): boolean;
   /** Withdraws all links of the meeting. */
   withdraw(): Promise<void>;
-  telephone(): Promise<{ dial_in: DialIn | null; dial_prefixes: string[] }>;
+  telephone(): Promise<Telephone>;
   /** Resolves when the guest answers. */
   callGuest(number: string): Promise<void>;
 }
@@ -169,7 +143,7 @@ export function invitations(room: string, access: () => { url: string; token: st
   };
   return {
     // Others reach the cluster by the name that this browser uses, unless that node has died.
-    create: async (role, seconds) => `${access().url === firstUrl ? location.origin + basePath : apiBase(access().url)}${((await call('/meet/links', { role, expires_s: seconds })) as { path: string }).path}`,
+    create: async (role, seconds) => `${access().url === firstUrl ? location.origin + basePath : apiBase(access().url)}${(await call<CreatedLink>('/meet/links', { role, expires_s: seconds } satisfies Omit<LinkRequest, 'room'>)).path}`,
     mayInviteHosts: () => !readToken(access().token)?.isCohost,
     withdraw: async () => void (await call('/meet/links/withdraw', {})),
     telephone: () => call('/meet/telephone', {}),

@@ -1,7 +1,6 @@
 // Uploads and downloads chat files with the meeting's token.
+import type { FileLimits, SentFile } from '../api/routes';
 import { saveBlob } from '../shared/save-file';
-import type { SentFile } from './core/chat';
-import type { FileLimits } from './core/problems';
 import { apiBase } from './recording';
 
 /** The server's limits; 0 bytes where the server has no file API. */

@@ -14,14 +14,15 @@ import {
   Track,
   VideoPresets,
 } from 'livekit-client';
+import type { FileLimits, SentFile } from '../api/routes';
 import { Captions } from './captions';
 import { ChatChannel } from './chat-channel';
 import { mainRoom } from './core/breakouts';
-import type { ChatMessage, SentFile } from './core/chat';
+import type { ChatMessage } from './core/chat';
 import type { Link } from './core/connection';
 import { DEVICE_KINDS, type DeviceRole } from './core/devices';
 import type { Person } from './core/model';
-import { deviceProblem, type FileLimits, type JoinFailure } from './core/problems';
+import { deviceProblem, type JoinFailure } from './core/problems';
 import type { Reaction } from './core/reactions';
 import type { TrackSample } from './core/statistics';
 import { readToken } from './core/token';

@@ -7,6 +7,7 @@ import '../style/notices.css';
 import '../style/meeting.css';
 import '../style/polls.css';
 import '../style/documents.css';
+import type { Entrance } from '../api/routes';
 import { basePath } from '../shared/base-path';
 import { recall } from '../shared/store';
 import { applyTheme } from '../shared/theme.svelte';
@@ -22,7 +23,7 @@ import { farewell, type JoinFailure, joinProblem } from './core/problems';
 import { readToken, tokenProblem } from './core/token';
 import { isDemoHost, setDemoHost, tabSecret } from './demo-login';
 import { applyAppearance, Embedding } from './embed';
-import { calendarPath, ENTRY_TEXTS, enter, type Entry, type EntryProblem, invitations, logOut, meetingPath, readEntry, takeLoginFailure } from './entry';
+import { calendarPath, ENTRY_PROBLEMS, ENTRY_TEXTS, enter, type EntryProblem, invitations, logOut, meetingPath, readEntry, takeLoginFailure } from './entry';
 import type { JitsiFrame } from './jitsi/frame.svelte';
 import { readFragment } from './jitsi/link';
 import { joinFailure, LiveSession } from './live';
@@ -55,7 +56,7 @@ if (params.hide.includes('backgrounds')) cameraBackground.skipStored();
 const path = arrival.jitsiRoom ? { room: roomKey(arrival.jitsiRoom), link: undefined } : meetingPath(location.pathname, basePath);
 const isAtStart = !path && !params.room && !params.embed;
 /** Access without a token, if the server has it. */
-let entry: Entry | undefined;
+let entry: Entrance | undefined;
 let loginFailure = takeLoginFailure();
 const firstAddress = location.href;
 /** The meeting to join, or the one that was joined last. */
@@ -145,7 +146,7 @@ async function mayJoin(): Promise<boolean> {
   if (entry.title) meeting = { ...meeting, title: entry.title };
   if (entry.user && !entry.demo && !meeting.name) meeting = { ...meeting, name: entry.user };
   if (!entry.problem && !loginFailure) return true;
-  showLogin(entry.problem ?? undefined);
+  showLogin(ENTRY_PROBLEMS.find((code) => code === entry?.problem));
   return false;
 }
 

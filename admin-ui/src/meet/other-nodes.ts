@@ -1,4 +1,5 @@
 // Finds another node when the one that serves the meeting no longer responds.
+import type { OtherNodeList } from '../api/routes';
 import { apiBase } from './recording';
 
 /** Time limit for a node's response, milliseconds. */
@@ -22,7 +23,7 @@ export class OtherNodes {
     try {
       const response = await fetch(address, { headers });
       if (!response.ok) return;
-      const { nodes } = (await response.json()) as { nodes: string[] };
+      const { nodes } = (await response.json()) as OtherNodeList;
       // Browsers block unencrypted requests from encrypted pages.
       this.urls = nodes.filter((node) => location.protocol !== 'https:' || node.startsWith('https:'));
     } catch {

@@ -1,7 +1,8 @@
 // The recordings of a meeting that the user may watch. The participant who records publishes the link as an attribute, which late
 // joiners see too. Each page follows the progress on its own, also after the meeting and when the node has died.
 import { ConnectionState, type Room, RoomEvent } from 'livekit-client';
-import { filePath, isFinished, isRecordingPath, nextWait, progressOf, RECORDING, RECORDINGS_MAX, type RecordingStatus, type SharedRecording } from './core/recordings';
+import type { RecordingStatus } from '../api/routes';
+import { filePath, isFinished, isRecordingPath, nextWait, progressOf, RECORDING, RECORDINGS_MAX, type SharedRecording } from './core/recordings';
 import { apiBase } from './recording';
 
 /** Timeout of a request, milliseconds. */

@@ -1,5 +1,6 @@
 // Starts, pauses and stops recordings through LiveKit's egress API and Starling's additions to it, with the meeting's
 // token.
+import type { RecordingLink } from '../api/routes';
 import { type Egress, hasFile, isOnlyRecording } from './core/streams';
 import { post } from './twirp';
 
@@ -21,7 +22,7 @@ export async function startRecording(url: string, token: string, room: string, l
   const picture = layout === 'audio-only' ? { audio_only: true } : { layout };
   const { egress_id } = (await call(url, token, 'StartRoomCompositeEgress', { room_name: room, ...picture })) as Egress;
   try {
-    return ((await post(`${apiBase(url)}/recordings/${egress_id}/links`, token, {})) as { path: string }).path;
+    return (await post<RecordingLink>(`${apiBase(url)}/recordings/${egress_id}/links`, token, {})).path;
   } catch (error) {
     console.warn('no link to the recording', error);
     return undefined;

@@ -1,14 +1,6 @@
 // The data that the server keeps of the meeting, and for how long.
+import type { Kept } from '../api/routes';
 import { currentLocale, t } from './text';
-
-/** Seconds; 0 means until somebody deletes the data. */
-export interface Kept {
-  readonly attendance_s: number;
-  /** Of the public chat, notes and polls; `null` if they end with the meeting. */
-  readonly content_s: number | null;
-  readonly recordings_s: number;
-  readonly files_s: number;
-}
 
 export const retention = $state<{ kept: Kept | null }>({ kept: null });
 

@@ -1,7 +1,8 @@
 // Saves attendance as a spreadsheet.
+import type { AttendedSession } from '../api/routes';
 import { saveText } from '../shared/save-file';
 import { separatorOf, spreadsheet } from '../shared/spreadsheet';
-import { type AttendedSession, attendanceRows } from './core/attendance';
+import { attendanceRows } from './core/attendance';
 import { t } from './text';
 
 export function saveAttendance(title: string, sessions: readonly AttendedSession[]): void {

@@ -1,6 +1,7 @@
 // The interface between the meeting view and a meeting: implemented by the LiveKit client and by the demo.
+import type { FileLimits, SentFile } from '../api/routes';
 import type { CaptionSource } from './captions';
-import type { ChatMessage, SentFile } from './core/chat';
+import type { ChatMessage } from './core/chat';
 import type { Link } from './core/connection';
 import type { DeviceRole } from './core/devices';
 import type { Person } from './core/model';
@@ -8,7 +9,6 @@ import type { Reaction } from './core/reactions';
 import type { TrackSample } from './core/statistics';
 import type { Host } from './host';
 import type { Ingresses } from './ingresses';
-import type { FileLimits } from './core/problems';
 import type { RecordingLayout } from './recording';
 import type { WatchableRecording } from './recording-links';
 import type { RoomChannel } from './room-channel';

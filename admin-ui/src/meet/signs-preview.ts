@@ -1,4 +1,5 @@
 // Asks the server whether a room is recorded or streamed while the user is outside it, and so receives none of its events.
+import type { PreviewRequest } from '../api/routes';
 import { basePath } from '../shared/base-path';
 import { jitsiToken } from './arrival';
 import { readParams, roomKey } from './core/params';
@@ -25,7 +26,7 @@ export function lobbySigns(lobby: Lobby): ReadSigns | undefined {
   if (!typed) return undefined;
   const room = link || (params.exact && typed === params.room) ? typed : roomKey(typed);
   return async () => {
-    const response = await request('/meet/live', 'POST', { room, link, jwt: jitsiToken() });
+    const response = await request('/meet/live', 'POST', { room, link, jwt: jitsiToken() } satisfies PreviewRequest);
     if (!response.ok) throw await refusal(response);
     return (await response.json()) as Signs;
   };

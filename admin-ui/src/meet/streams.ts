@@ -1,4 +1,5 @@
 // Starts, lists and stops the live streams of the room through LiveKit's egress API.
+import type { RecordingLink } from '../api/routes';
 import { type Egress, isStream } from './core/streams';
 import { apiBase, type RecordingLayout } from './recording';
 import { post } from './twirp';
@@ -24,7 +25,7 @@ export function streamsOf(room: () => string, access: () => { url: string; token
     list: async () => ((await call<{ items?: Egress[] }>('ListEgress', { room_name: room() })).items ?? []).filter(isStream),
     stop: async (id) => void (await call('StopEgress', { egress_id: id })),
     watchLink: async (id) => {
-      const { path, watch_path } = await send<{ path: string; watch_path?: string | null }>(`/recordings/${id}/links`, {});
+      const { path, watch_path } = await send<RecordingLink>(`/recordings/${id}/links`, {});
       return apiBase(access().url) + (watch_path ?? path);
     },
   };

@@ -1,4 +1,5 @@
 // JSON requests to LiveKit's server API and Starling's additions to it, with the meeting's token.
+import type { RefusalBody, RefusalCode } from '../api/routes';
 
 /** Timeout of a request, milliseconds. */
 const TIMEOUT = 8000;
@@ -8,7 +9,8 @@ export class ApiError extends Error {
   constructor(
     readonly status: number,
     message: string,
-    readonly code?: string,
+    /** Twirp has further codes, which the page does not use. */
+    readonly code?: RefusalCode,
   ) {
     super(message);
   }
@@ -31,8 +33,8 @@ export async function refusal(response: Response): Promise<ApiError> {
   const text = await response.text().catch(() => '');
   const isPlain = response.headers.get('content-type')?.startsWith('text/plain');
   try {
-    const { msg, code }: { msg?: string; code?: string } = isPlain ? { msg: text } : JSON.parse(text);
-    return new ApiError(response.status, msg || `HTTP ${response.status}`, code);
+    const { msg, code }: Partial<RefusalBody> = isPlain ? { msg: text } : JSON.parse(text);
+    return new ApiError(response.status, msg || `HTTP ${response.status}`, code ?? undefined);
   } catch {
     return new ApiError(response.status, `HTTP ${response.status}`);
   }

@@ -1,10 +1,9 @@
 <!-- The people of a past meeting, with their times. -->
 <script lang="ts">
-  import type { AttendedSession } from '../meet/core/attendance';
+  import type { AttendedSession, PastMeeting } from '../api/routes';
   import { saveAttendance } from '../meet/save-attendance';
   import { currentLocale, digits, t } from '../meet/text';
   import Card from './Card.svelte';
-  import type { PastMeeting } from './past-meeting';
 
   let { meeting, people }: { meeting: PastMeeting; people: AttendedSession['people'] } = $props();
   const times = new Intl.DateTimeFormat(currentLocale(), { timeStyle: 'short' });

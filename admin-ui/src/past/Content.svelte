@@ -1,10 +1,10 @@
 <!-- The notes, polls, questions and public chat of one room. -->
 <script lang="ts">
+  import type { RoomContent } from '../api/routes';
   import { currentLocale, t } from '../meet/text';
   import { saveText } from '../shared/save-file';
   import { separatorOf, spreadsheet } from '../shared/spreadsheet';
   import Card from './Card.svelte';
-  import type { RoomContent } from './past-meeting';
 
   let { content, title }: { content: RoomContent; title: string } = $props();
   const times = new Intl.DateTimeFormat(currentLocale(), { timeStyle: 'short' });

@@ -1,9 +1,9 @@
 <!-- One time that a meeting took place, with everything that is kept of it. -->
 <script lang="ts">
   import { onMount } from 'svelte';
+  import type { Entrance, PastMeeting } from '../api/routes';
   import { brand } from '../meet/brand.svelte';
   import { setDemoHost } from '../meet/demo-login';
-  import type { Entry } from '../meet/entry';
   import { requestProblem } from '../meet/request-problem';
   import { Notices as NoticeState } from '../meet/state/notices.svelte';
   import { currentLocale, t } from '../meet/text';
@@ -14,7 +14,7 @@
   import Icon from '../shared/controls/Icon.svelte';
   import Attendance from './Attendance.svelte';
   import Content from './Content.svelte';
-  import { deleteMeeting, isOwnersPage, type PastMeeting, readMeeting } from './past-meeting';
+  import { deleteMeeting, isOwnersPage, readMeeting } from './past-meeting';
   import Recording from './Recording.svelte';
   import ShareDialog from './ShareDialog.svelte';
 
@@ -22,7 +22,7 @@
   const REFRESH_MS = 4000;
   const START = `${basePath}/meet`;
 
-  let { entry }: { entry: Entry | undefined } = $props();
+  let { entry }: { entry: Entrance | undefined } = $props();
   const notices = new NoticeState();
   const dates = new Intl.DateTimeFormat(currentLocale(), { dateStyle: 'full', timeStyle: 'short' });
   let meeting = $state.raw<PastMeeting>();

@@ -1,6 +1,7 @@
 <!-- One recording of a past meeting. -->
 <script lang="ts">
-  import { filePath, type RecordingStatus } from '../meet/core/recordings';
+  import type { PastRecording, RecordingStatus } from '../api/routes';
+  import { filePath } from '../meet/core/recordings';
   import { call } from '../meet/my-meetings';
   import { progressText } from '../meet/recording-progress';
   import { requestProblem } from '../meet/request-problem';
@@ -9,7 +10,7 @@
   import { basePath } from '../shared/base-path';
   import Player from '../watch/Player.svelte';
   import Card from './Card.svelte';
-  import { deleteRecording, isOwnersPage, type PastRecording, repeatTranscript } from './past-meeting';
+  import { deleteRecording, isOwnersPage, repeatTranscript } from './past-meeting';
 
   let {
     recording,

@@ -1,12 +1,13 @@
 <!-- The dialog in which the owner shares a past meeting, and stops that. -->
 <script lang="ts">
+  import type { PastMeeting } from '../api/routes';
   import { Task } from '../meet/state/task.svelte';
   import { t } from '../meet/text';
   import CopyField from '../meet/view/common/CopyField.svelte';
   import Dialog from '../meet/view/common/Dialog.svelte';
   import { basePath } from '../shared/base-path';
   import Checkbox from '../shared/controls/Checkbox.svelte';
-  import { type PastMeeting, share, stopSharing } from './past-meeting';
+  import { share, stopSharing } from './past-meeting';
 
   let { meeting, changed, close }: { meeting: PastMeeting; changed: () => Promise<void>; close: () => void } = $props();
   const task = new Task();

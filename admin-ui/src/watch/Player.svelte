@@ -1,7 +1,7 @@
 <!-- A finished recording with its chapters and transcript. -->
 <script lang="ts">
+  import type { RecordingStatus } from '../api/routes';
   import { duration, size } from '../meet/core/format';
-  import type { RecordingStatus } from '../meet/core/recordings';
   import { currentLocale, t } from '../meet/text';
   import Icon from '../shared/controls/Icon.svelte';
   import { type Chapter, loadChapters } from './chapters';

@@ -1,7 +1,8 @@
 <!-- The page of a recording. The same link shows the progress until the file is ready. -->
 <script lang="ts">
+  import type { RecordingStatus } from '../api/routes';
   import { brand } from '../meet/brand.svelte';
-  import { filePath, nextWait, progressOf, type RecordingStatus } from '../meet/core/recordings';
+  import { filePath, nextWait, progressOf } from '../meet/core/recordings';
   import { progressText } from '../meet/recording-progress';
   import { t } from '../meet/text';
   import Brand from '../meet/view/common/Brand.svelte';

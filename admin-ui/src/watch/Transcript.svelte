@@ -1,9 +1,10 @@
 <!-- The transcript beside a recording: it follows the video, and a click on a line seeks. It grows while its job runs. -->
 <script lang="ts">
+  import type { TranscriptFile } from '../api/transcript';
   import { duration } from '../meet/core/format';
   import { nextWait } from '../meet/core/recordings';
   import { t } from '../meet/text';
-  import { linesOf, search, type TranscriptFile, transcriptUrl } from './transcript-lines';
+  import { linesOf, search, transcriptUrl } from './transcript-lines';
 
   interface Props {
     file: string;

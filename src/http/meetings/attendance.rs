@@ -23,8 +23,16 @@ use std::sync::Arc;
 /// Reports that are read at the same time.
 const PARALLEL_READS: usize = 16;
 
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(super) struct SessionList {
+    /// Newest first.
+    sessions: Vec<Session>,
+}
+
 /// One time that a meeting took place. Times are seconds since the epoch.
 #[derive(Debug, PartialEq, Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS), ts(rename = "AttendedSession"))]
 pub(super) struct Session {
     started_at: i64,
     ended_at: Option<i64>,
@@ -32,7 +40,9 @@ pub(super) struct Session {
 }
 
 #[derive(Debug, PartialEq, Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS), ts(rename = "Attendee"))]
 pub(super) struct Person {
+    #[cfg_attr(test, ts(as = "String"))]
     identity: ParticipantIdentity,
     name: String,
     /// Other names that the person had in this session.
@@ -49,7 +59,7 @@ pub(super) async fn list(
     LoggedIn(user): LoggedIn,
 ) -> Result<Response, MeetingRefusal> {
     let meeting = own_meeting(&state, &user, &room, OwnerAction::Read).await?;
-    Ok(json(StatusCode::OK, &json!({ "sessions": sessions(read_rooms(&state, &meeting).await?) })))
+    Ok(json(StatusCode::OK, &json!(SessionList { sessions: sessions(read_rooms(&state, &meeting).await?) })))
 }
 
 /// Running rooms come first, so that a room which ends meanwhile is found by its report.

@@ -22,6 +22,7 @@ const PINS: &str = "starling meeting PIN";
 
 /// The numbers and the PIN in an invitation.
 #[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS), ts(rename = "DialIn"))]
 pub(super) struct DialInBody {
     numbers: Vec<String>,
     pin: String,

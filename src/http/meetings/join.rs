@@ -4,6 +4,7 @@ use super::breakouts;
 use super::claim::change_or_claim;
 use super::login::{MeetingUser, user};
 use super::refusal::MeetingRefusal;
+use super::retention::Kept;
 use super::settings::{ask_room, checked_title, is_success, room_config};
 use super::state::LINKS;
 use super::webinar;
@@ -18,7 +19,7 @@ use axum::body::Bytes;
 use axum::extract::{ConnectInfo, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 use starling_access::Role;
 use starling_access::derived_keys::derive_all;
@@ -40,7 +41,9 @@ use std::sync::Arc;
 /// Request for a token.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
+#[cfg_attr(test, derive(ts_rs::TS), ts(optional_fields))]
 pub(super) struct JoinRequest {
+    #[cfg_attr(test, ts(as = "String"))]
     room: RoomName,
     /// Display name.
     name: String,
@@ -52,6 +55,20 @@ pub(super) struct JoinRequest {
     browser: Option<String>,
     /// The room's name as it was typed, for a meeting that has no title yet.
     title: Option<String>,
+}
+
+/// A token for a meeting.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(super) struct Joined {
+    token: String,
+    /// The WebSocket URL.
+    url: String,
+    #[cfg_attr(test, ts(type = "Role"))]
+    role: Role,
+    /// The stored title of the meeting.
+    title: Option<String>,
+    kept: Option<Kept>,
 }
 
 /// Issues an access token for a meeting.
@@ -130,10 +147,7 @@ pub(super) async fn join(
     metrics::counter!("starling_meetings_tokens_total", "role" => role.name()).increment(1);
     let url = access::websocket_url(&state, &headers);
     let kept = state.meetings.retention.body(&settings);
-    Ok(json(
-        StatusCode::OK,
-        &json!({ "token": token, "url": url, "role": role, "title": settings.title, "kept": kept }),
-    ))
+    Ok(json(StatusCode::OK, &json!(Joined { token, url, role, title: settings.title, kept })))
 }
 
 /// Gives a meeting its title, and returns it if the meeting keeps it. Neither a limit nor a slow storage keeps the host out.

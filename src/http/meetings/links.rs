@@ -19,7 +19,7 @@ use axum::body::Bytes;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 use starling_access::Action;
 use starling_access::Role;
@@ -40,8 +40,11 @@ const VALIDITY_S: i64 = 7 * 24 * 3_600;
 /// Request for a link.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
+#[cfg_attr(test, derive(ts_rs::TS), ts(optional_fields))]
 pub(super) struct LinkRequest {
+    #[cfg_attr(test, ts(as = "String"))]
     room: RoomName,
+    #[cfg_attr(test, ts(type = "Role"))]
     role: Role,
     /// Validity, seconds.
     expires_s: Option<i64>,
@@ -49,6 +52,7 @@ pub(super) struct LinkRequest {
     title: Option<String>,
     entry: Option<Entry>,
     wait_for_host: Option<bool>,
+    #[cfg_attr(test, ts(type = "Array<Lock>", optional))]
     locks: Option<Vec<Lock>>,
 }
 
@@ -59,6 +63,19 @@ pub(super) struct WithdrawRequest {
     room: RoomName,
     /// The link, as URL or only its last part.
     link: Option<String>,
+}
+
+/// A link to a meeting.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(super) struct CreatedLink {
+    url: String,
+    /// Below the node's prefix.
+    path: String,
+    #[cfg_attr(test, ts(type = "Role"))]
+    role: Role,
+    /// Seconds since the epoch.
+    expires_at: i64,
 }
 
 /// Creates a link to a meeting.
@@ -98,7 +115,7 @@ pub(super) async fn create(
     tracing::info!(who, room = room.as_str(), ?role, validity_s, "meeting link created");
 
     let url = format!("{}{path}", public_url(&state, &headers));
-    let answer = json!({ "url": url, "path": path, "role": role, "expires_at": link.expires_at() });
+    let answer = json!(CreatedLink { url, path, role, expires_at: link.expires_at() });
     Ok(json(StatusCode::OK, &answer))
 }
 

@@ -12,21 +12,18 @@ use axum::body::Bytes;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use starling_integrations::jitsi;
 use starling_meeting::method::LiveMethod;
+use starling_meeting::room_replies::LivePreview;
 use starling_protocol::RoomName;
 use starling_runtime::calls::Unavailable;
 use std::sync::Arc;
 
-#[derive(Debug, Default, Serialize, Deserialize)]
-pub(super) struct LivePreview {
-    recording: bool,
-    live: bool,
-}
-
 #[derive(Default, Deserialize)]
-struct PreviewRequest {
+#[cfg_attr(test, derive(ts_rs::TS), ts(optional_fields))]
+pub(super) struct PreviewRequest {
+    #[cfg_attr(test, ts(as = "String"))]
     room: RoomName,
     link: Option<String>,
     jwt: Option<String>,

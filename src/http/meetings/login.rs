@@ -62,6 +62,7 @@ impl MeetingUser {
 /// A login with a password.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
+#[cfg_attr(test, derive(ts_rs::TS))]
 pub(super) struct Login {
     user: String,
     password: String,

@@ -32,6 +32,8 @@ mod session;
 mod settings;
 pub(super) mod state;
 mod telephone;
+#[cfg(test)]
+mod typescript;
 mod user_audit;
 pub(super) mod watch_link;
 mod webinar;

@@ -23,11 +23,12 @@ use axum::extract::{Path, Query, State};
 use axum::http::{HeaderMap, StatusCode, Uri};
 use axum::response::Response;
 use rand::Rng;
-use serde::Deserialize;
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
 use starling_access::{OwnerAction, Relation, User};
+use starling_meeting::Lock;
 use starling_protocol::RoomName;
-use starling_stored_meetings::{Change, Origin, StoredMeeting};
+use starling_stored_meetings::{Change, Origin, ScheduleFields, StoredMeeting};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -38,6 +39,49 @@ struct DeleteQuery {
     erase: bool,
 }
 
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(super) struct MeetingList {
+    meetings: Vec<OwnMeeting>,
+}
+
+/// A stored meeting, for its owner or a co-owner. Times are seconds since the epoch.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+struct OwnMeeting {
+    #[cfg_attr(test, ts(as = "String"))]
+    room: RoomName,
+    title: String,
+    /// The guest link.
+    url: String,
+    /// The same below the node's prefix.
+    path: String,
+    dial_in: Option<DialInBody>,
+    entry: Entry,
+    wait_for_host: bool,
+    #[cfg_attr(test, ts(type = "Array<Lock>"))]
+    locks: BTreeSet<Lock>,
+    webinar: bool,
+    watch_path: Option<String>,
+    keep_content: bool,
+    next_start: Option<i64>,
+    #[cfg_attr(test, ts(type = "Schedule | null"))]
+    schedule: Option<ScheduleFields>,
+    owner: Option<String>,
+    /// `false` for a co-owner.
+    is_owner: bool,
+    /// Such as `password:bob`, `email:cem@example.org` or `group:staff`.
+    co_owners: BTreeSet<String>,
+    created_at: i64,
+}
+
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(super) struct Existence {
+    /// Whether the room is running or has a stored meeting.
+    exists: bool,
+}
+
 /// Lists the meetings of the logged-in user.
 /// `GET /meet/meetings`.
 pub(super) async fn list(
@@ -46,8 +90,8 @@ pub(super) async fn list(
     headers: HeaderMap,
 ) -> Result<Response, MeetingRefusal> {
     let meetings = state.stored_meetings().await?.of_user(&user);
-    let meetings: Result<Vec<Value>, _> = meetings.iter().map(|it| body(&state, &headers, &user, it)).collect();
-    Ok(json(StatusCode::OK, &json!({ "meetings": meetings? })))
+    let meetings: Result<Vec<_>, _> = meetings.iter().map(|it| body(&state, &headers, &user, it)).collect();
+    Ok(json(StatusCode::OK, &json!(MeetingList { meetings: meetings? })))
 }
 
 /// `POST /meet/meetings`: a meeting in a room with a random name.
@@ -82,7 +126,7 @@ pub(super) async fn create(
     tracing::info!(owner, room = room.as_str(), "meeting created");
     audit.record(AuditAction::LinkCreated, &room, "");
     record_co_owners(&audit, &room, &BTreeSet::new(), meeting.co_owners());
-    Ok(json(StatusCode::OK, &body(&state, &headers, &user, &meeting)?))
+    Ok(json(StatusCode::OK, &json!(body(&state, &headers, &user, &meeting)?)))
 }
 
 /// Changes a meeting's title, schedule, rules or co-owners.
@@ -109,7 +153,7 @@ pub(super) async fn change(
         end_roles_of_former(&state, &meeting, &audit).await?;
     }
 
-    Ok(json(StatusCode::OK, &body(&state, &headers, &user, &meeting)?))
+    Ok(json(StatusCode::OK, &json!(body(&state, &headers, &user, &meeting)?)))
 }
 
 /// `DELETE /meet/meetings/{room}`: withdraws all links of a meeting and deletes it; with `?erase=true`, also its past meetings.
@@ -159,7 +203,7 @@ pub(super) async fn exists(
     let room = query(&uri).remove("room").ok_or(Refusal::NoRoom)?;
     let exists = state.stored_meetings().await?.get(RoomName::from_ref(&room)).is_some()
         || !state.services()?.rooms.list_rooms(vec![room.into()]).await.map_err(Refusal::from)?.is_empty();
-    Ok(json(StatusCode::OK, &json!({ "exists": exists })))
+    Ok(json(StatusCode::OK, &json!(Existence { exists })))
 }
 
 fn record_co_owners(audit: &UserAudit, room: &RoomName, before: &BTreeSet<String>, after: &BTreeSet<String>) {
@@ -177,27 +221,27 @@ fn random_room() -> RoomName {
     [(); 3].map(|()| (0..4).map(letter).collect::<String>()).join("-").into()
 }
 
-fn body(state: &HttpState, headers: &HeaderMap, user: &User, meeting: &StoredMeeting) -> Result<Value, Refusal> {
+fn body(state: &HttpState, headers: &HeaderMap, user: &User, meeting: &StoredMeeting) -> Result<OwnMeeting, Refusal> {
     let settings = meeting.settings();
     let path = guest_path(state, meeting)?;
     let schedule = meeting.schedule();
-    Ok(json!({
-        "room": meeting.room,
-        "title": settings.title.as_deref().unwrap_or(&meeting.room),
-        "url": format!("{}{path}", public_url(state, headers)),
-        "path": path,
-        "dial_in": DialInBody::of(state, meeting)?,
-        "entry": Entry::of(settings.has_waiting_room),
-        "wait_for_host": settings.waits_for_host,
-        "locks": settings.locks,
-        "webinar": settings.is_webinar,
-        "watch_path": watch_path(state, meeting)?,
-        "keep_content": settings.keeps_content,
-        "next_start": schedule.as_ref().and_then(|schedule| schedule.next_start(clock::now_s())),
-        "schedule": schedule.map(|schedule| schedule.fields),
-        "owner": meeting.owner(),
-        "is_owner": meeting.relation(user) == Relation::Owner,
-        "co_owners": meeting.co_owners(),
-        "created_at": meeting.created_ms() / 1_000,
-    }))
+    Ok(OwnMeeting {
+        room: meeting.room.clone(),
+        title: settings.title.unwrap_or_else(|| meeting.room.to_string()),
+        url: format!("{}{path}", public_url(state, headers)),
+        path,
+        dial_in: DialInBody::of(state, meeting)?,
+        entry: Entry::of(settings.has_waiting_room),
+        wait_for_host: settings.waits_for_host,
+        locks: settings.locks,
+        webinar: settings.is_webinar,
+        watch_path: watch_path(state, meeting)?,
+        keep_content: settings.keeps_content,
+        next_start: schedule.as_ref().and_then(|schedule| schedule.next_start(clock::now_s())),
+        schedule: schedule.map(|schedule| schedule.fields),
+        owner: meeting.owner().map(str::to_owned),
+        is_owner: meeting.relation(user) == Relation::Owner,
+        co_owners: meeting.co_owners().clone(),
+        created_at: meeting.created_ms() / 1_000,
+    })
 }

@@ -2,7 +2,7 @@
 
 use super::ownership::{LoggedIn, permit};
 use super::refusal::MeetingRefusal;
-use crate::http::egress_facts::{NS_PER_S, duration_s, has_file, started_ns, status};
+use crate::http::egress_facts::{NS_PER_S, RecordingState, duration_s, has_file, started_ns, status};
 use crate::http::recording_access::{for_owner, is_unshared, short_link};
 use crate::http::refusal::Refusal;
 use crate::http::response::json;
@@ -76,7 +76,7 @@ async fn body(state: &HttpState, info: &EgressInfo, meeting: &StoredMeeting) -> 
     let id = &info.egress_id;
     let status = status(info);
     let path = match status {
-        "failed" => None,
+        RecordingState::Failed => None,
         _ if is_unshared(state, id).await? => Some(format!("/r/{id}/{}", short_link(state, &for_owner(id, meeting))?)),
         _ => Some(watch::recording_path(state, id)?),
     };

@@ -4,6 +4,7 @@ use crate::http::refusal::Refusal;
 use crate::http::response::json;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
+use serde::Serialize;
 use serde_json::json;
 use starling_access::EntryRefusal;
 use starling_protocol::token::TokenError;
@@ -42,20 +43,43 @@ pub(crate) enum MeetingRefusal {
     Other(#[from] Refusal),
 }
 
+/// The reasons for which the meeting page has texts of its own.
+#[derive(Clone, Copy, Debug, Serialize)]
+#[serde(rename_all = "snake_case")]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(super) enum RefusalCode {
+    Off,
+    LinkExpired,
+    LinkInvalid,
+    LinkWithdrawn,
+    LinkRequired,
+    LoginRequired,
+    TooManyMeetings,
+    MeetingRunning,
+    RecordingUnfinished,
+}
+
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(super) struct RefusalBody {
+    code: Option<RefusalCode>,
+    msg: String,
+}
+
 impl MeetingRefusal {
     /// Code for the meeting page, if it has a text of its own for the reason.
-    pub(super) fn code(&self) -> Option<&'static str> {
+    pub(super) fn code(&self) -> Option<RefusalCode> {
         match self {
-            Self::Off => Some("off"),
-            Self::Jwt(TokenError::Expired) => Some("link_expired"),
-            Self::LinkInvalid | Self::Jwt(_) => Some("link_invalid"),
-            Self::LinkExpired => Some("link_expired"),
-            Self::LinkWithdrawn => Some("link_withdrawn"),
-            Self::LinkRequired | Self::ApplicationRoom => Some("link_required"),
-            Self::LoginRequired => Some("login_required"),
-            Self::TooMany(_) => Some("too_many_meetings"),
-            Self::Running => Some("meeting_running"),
-            Self::RecordingUnfinished => Some("recording_unfinished"),
+            Self::Off => Some(RefusalCode::Off),
+            Self::Jwt(TokenError::Expired) => Some(RefusalCode::LinkExpired),
+            Self::LinkInvalid | Self::Jwt(_) => Some(RefusalCode::LinkInvalid),
+            Self::LinkExpired => Some(RefusalCode::LinkExpired),
+            Self::LinkWithdrawn => Some(RefusalCode::LinkWithdrawn),
+            Self::LinkRequired | Self::ApplicationRoom => Some(RefusalCode::LinkRequired),
+            Self::LoginRequired => Some(RefusalCode::LoginRequired),
+            Self::TooMany(_) => Some(RefusalCode::TooManyMeetings),
+            Self::Running => Some(RefusalCode::MeetingRunning),
+            Self::RecordingUnfinished => Some(RefusalCode::RecordingUnfinished),
             Self::BreakoutRoom | Self::OwnerOnly | Self::Other(_) => None,
         }
     }
@@ -85,6 +109,6 @@ impl IntoResponse for MeetingRefusal {
             Self::TooMany(_) | Self::Running | Self::RecordingUnfinished => StatusCode::CONFLICT,
             Self::Other(refusal) => return refusal.response(),
         };
-        json(status, &json!({ "code": self.code(), "msg": self.to_string() }))
+        json(status, &json!(RefusalBody { code: self.code(), msg: self.to_string() }))
     }
 }

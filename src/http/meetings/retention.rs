@@ -2,7 +2,7 @@
 
 use crate::config::Config;
 use crate::http::clock;
-use serde_json::{Value, json};
+use serde::Serialize;
 use starling_stored_meetings::Settings;
 use std::time::Duration;
 
@@ -17,6 +17,17 @@ pub(super) struct Retention {
     files: Duration,
 }
 
+/// The times for one meeting, seconds; 0 means until somebody deletes the data.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(super) struct Kept {
+    attendance_s: u64,
+    /// Of the public chat, notes and polls; `null` if they end with the meeting.
+    content_s: Option<u64>,
+    recordings_s: u64,
+    files_s: u64,
+}
+
 impl Retention {
     pub(super) fn new(config: &Config) -> Self {
         Self {
@@ -28,14 +39,14 @@ impl Retention {
         }
     }
 
-    /// The times for a meeting with these settings, seconds.
-    pub(super) fn body(&self, settings: &Settings) -> Value {
-        json!((self.has_storage || settings.keeps_content).then(|| json!({
-            "attendance_s": self.attendance.as_secs(),
-            "content_s": settings.keeps_content.then_some(self.content.as_secs()),
-            "recordings_s": self.recordings.as_secs(),
-            "files_s": self.files.as_secs(),
-        })))
+    /// The times for a meeting with these settings.
+    pub(super) fn body(&self, settings: &Settings) -> Option<Kept> {
+        (self.has_storage || settings.keeps_content).then(|| Kept {
+            attendance_s: self.attendance.as_secs(),
+            content_s: settings.keeps_content.then_some(self.content.as_secs()),
+            recordings_s: self.recordings.as_secs(),
+            files_s: self.files.as_secs(),
+        })
     }
 
     /// Whether the report of a room from this time has expired.

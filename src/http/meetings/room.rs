@@ -21,7 +21,7 @@ use serde::Deserialize;
 use starling_access::Denial;
 use starling_meeting::breakouts::{main_room, main_room_or_self};
 use starling_meeting::method::{EntryMethod, LiveMethod, Method, WebinarMethod};
-use starling_meeting::{Caller, Reply};
+use starling_meeting::{Caller, Reply, WebinarPreview};
 use starling_node::{RoomAnswer, RoomCall};
 use starling_protocol::{ParticipantIdentity, RoomName};
 use std::sync::Arc;
@@ -113,9 +113,8 @@ async fn forward(
     if *method == WebinarMethod::Preview {
         // The answer is about the role after the join.
         let from = Caller { is_host: caller.grants().room_admin, ..from };
-        return Ok(Reply::json(
-            &serde_json::json!({ "viewer": webinar::will_be_viewer(state, room, from).await.unwrap_or(false) }),
-        ));
+        let viewer = webinar::will_be_viewer(state, room, from).await.unwrap_or(false);
+        return Ok(Reply::json(&WebinarPreview { viewer }));
     }
 
     let call = RoomCall::Meeting { from, method: method.clone(), body: body.into() };

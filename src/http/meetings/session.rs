@@ -2,6 +2,8 @@
 
 use super::join::{entitlement, joins_as_viewer};
 use super::login::user;
+use super::refusal::RefusalCode;
+use super::retention::Kept;
 use crate::config::MeetingAccess;
 use crate::http::response::json;
 use crate::http::state::HttpState;
@@ -9,9 +11,47 @@ use crate::http::{access, clock};
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode, Uri};
 use axum::response::Response;
+use serde::Serialize;
 use serde_json::json;
 use starling_protocol::RoomName;
 use std::sync::Arc;
+
+/// The access mode of the node, the login of the user, and the meeting in the query.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(super) struct Entrance {
+    access: MeetingAccess,
+    /// Whether users log in with a password.
+    passwords: bool,
+    /// Whether users log in at an OpenID Connect provider.
+    openid: bool,
+    /// Name of the user who has logged in.
+    user: Option<String>,
+    /// Why the user cannot join now.
+    problem: Option<RefusalCode>,
+    /// The stored title of the meeting.
+    title: Option<String>,
+    /// Whether the user would be a viewer of a webinar.
+    viewer: bool,
+    brand: Brand,
+    /// Whether a tab can be the host without a password.
+    demo: bool,
+    kept: Option<Kept>,
+    /// Seconds since the epoch.
+    next_start: Option<i64>,
+    /// Whether the user may have the meeting's calendar file.
+    calendar: bool,
+}
+
+/// The operator's name, logo and colour.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+struct Brand {
+    name: String,
+    /// Path below the node's prefix.
+    logo: Option<&'static str>,
+    color: Option<String>,
+}
 
 /// Access mode, ways to log in, name of the user who has logged in, and the reason why the user cannot join with the link
 /// `?room=R&link=L`, or without one; otherwise the title of the meeting, and whether the user would be a viewer of a webinar.
@@ -36,25 +76,25 @@ pub(super) async fn session(State(state): State<Arc<HttpState>>, uri: Uri, heade
     let schedule = meeting.as_ref().and_then(|meeting| meeting.schedule());
     let kept = state.meetings.retention.body(&meeting.as_ref().map(|meeting| meeting.settings()).unwrap_or_default());
 
-    let brand = json!({
-        "name": config.name,
-        "logo": state.meetings.logo.as_ref().map(|_| "/meet/logo"),
-        "color": (!config.color.is_empty()).then(|| config.color.to_ascii_lowercase()),
-    });
+    let brand = Brand {
+        name: config.name.clone(),
+        logo: state.meetings.logo.as_ref().map(|_| "/meet/logo"),
+        color: (!config.color.is_empty()).then(|| config.color.to_ascii_lowercase()),
+    };
 
-    let answer = json!({
-        "access": config.access,
-        "passwords": is_on && !config.users.is_empty(),
-        "openid": is_on && state.meetings.provider.is_some(),
-        "user": user(&state, &headers, now).map(|user| user.name),
-        "problem": problem,
-        "title": title,
-        "viewer": is_viewer,
-        "brand": brand,
-        "demo": config.has_demo_user(),
-        "kept": kept,
-        "next_start": schedule.as_ref().and_then(|schedule| schedule.next_start(now)),
-        "calendar": schedule.is_some() && entitlement.is_ok_and(|it| it.covers_series),
-    });
-    json(StatusCode::OK, &answer)
+    let answer = Entrance {
+        access: config.access,
+        passwords: is_on && !config.users.is_empty(),
+        openid: is_on && state.meetings.provider.is_some(),
+        user: user(&state, &headers, now).map(|user| user.name),
+        problem,
+        title,
+        viewer: is_viewer,
+        brand,
+        demo: config.has_demo_user(),
+        kept,
+        next_start: schedule.as_ref().and_then(|schedule| schedule.next_start(now)),
+        calendar: schedule.is_some() && entitlement.is_ok_and(|it| it.covers_series),
+    };
+    json(StatusCode::OK, &json!(answer))
 }

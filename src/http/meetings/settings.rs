@@ -18,6 +18,7 @@ use std::collections::BTreeMap;
 /// How guests enter a stored meeting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
+#[cfg_attr(test, derive(ts_rs::TS), ts(rename = "StoredEntryMode"))]
 pub(super) enum Entry {
     Open,
     Waiting,
@@ -32,16 +33,19 @@ impl Entry {
 /// New settings of a meeting; those that are missing stay as they are.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
+#[cfg_attr(test, derive(ts_rs::TS), ts(optional_fields))]
 pub(super) struct SettingsRequest {
     pub(super) title: Option<String>,
     pub(super) entry: Option<Entry>,
     pub(super) wait_for_host: Option<bool>,
     /// All locks for everybody; the others end.
+    #[cfg_attr(test, ts(type = "Array<Lock>", optional))]
     pub(super) locks: Option<Vec<Lock>>,
     pub(super) webinar: Option<bool>,
     pub(super) keep_content: Option<bool>,
     /// `null` removes the date.
     #[serde(deserialize_with = "present")]
+    #[cfg_attr(test, ts(type = "Schedule | null", optional))]
     pub(super) schedule: Option<Option<ScheduleFields>>,
     /// All co-owners; the others are removed. [`Self::change`] leaves them to the caller, who knows the present ones.
     pub(super) co_owners: Option<Vec<String>>,

@@ -15,7 +15,7 @@ use axum::body::Bytes;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 use starling_access::Action;
 use starling_integrations::bigbluebutton::is_meeting_room;
@@ -38,6 +38,15 @@ pub(super) struct CallRequest {
     room: RoomName,
     /// Must begin with one of a provider's `dial_prefixes`.
     number: String,
+}
+
+/// The telephone in a meeting's invitation.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(super) struct Telephone {
+    dial_in: Option<DialInBody>,
+    /// The beginnings of the numbers that the host may call.
+    dial_prefixes: Vec<String>,
 }
 
 /// Where every visitor can become a host, calls at the operator's expense need a login.
@@ -66,8 +75,8 @@ pub(super) async fn describe(
     }
 
     let providers = if may_call(&state, &inviter, &headers) { &state.telephone_settings.providers[..] } else { &[] };
-    let prefixes: Vec<_> = providers.iter().flat_map(|provider| &provider.dial_prefixes).collect();
-    Ok(json(StatusCode::OK, &json!({ "dial_in": dial_in, "dial_prefixes": prefixes })))
+    let dial_prefixes = providers.iter().flat_map(|provider| &provider.dial_prefixes).cloned().collect();
+    Ok(json(StatusCode::OK, &json!(Telephone { dial_in, dial_prefixes })))
 }
 
 /// Calls a guest into a meeting, and responds when the guest answers. Errors are those of `CreateSIPParticipant`.

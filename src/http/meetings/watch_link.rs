@@ -12,10 +12,24 @@ use crate::http::state::HttpState;
 use axum::extract::{Path, State};
 use axum::http::{StatusCode, Uri};
 use axum::response::Response;
+use serde::Serialize;
 use serde_json::json;
 use starling_protocol::RoomName;
 use starling_stored_meetings::StoredMeeting;
 use std::sync::Arc;
+
+/// A webinar, for its watch page.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(super) struct WebinarStream {
+    title: Option<String>,
+    /// Seconds since the epoch.
+    next_start: Option<i64>,
+    /// Whether the last date of its schedule has passed.
+    over: bool,
+    /// Path of the HLS playlist, while the webinar is live.
+    playlist: Option<String>,
+}
 
 /// `/w/ROOM/LINK`, if the meeting is a webinar.
 pub(crate) fn watch_path(state: &HttpState, meeting: &StoredMeeting) -> Result<Option<String>, Refusal> {
@@ -37,13 +51,13 @@ pub(super) async fn stream(
     let schedule = meeting.schedule();
     let next_start = schedule.as_ref().and_then(|schedule| schedule.next_start(clock::now_s()));
 
-    let answer = json!({
-        "title": meeting.title(),
-        "next_start": next_start,
-        "over": schedule.is_some() && next_start.is_none(),
-        "playlist": id.as_deref().map(playlist).transpose()?,
-    });
-    Ok(json(StatusCode::OK, &answer))
+    let answer = WebinarStream {
+        title: meeting.title().map(str::to_owned),
+        next_start,
+        over: schedule.is_some() && next_start.is_none(),
+        playlist: id.as_deref().map(playlist).transpose()?,
+    };
+    Ok(json(StatusCode::OK, &json!(answer)))
 }
 
 /// The nodes at which a webinar's watch page continues when its own has died.

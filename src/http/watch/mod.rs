@@ -26,10 +26,11 @@ use axum::http::{HeaderMap, StatusCode, Uri};
 use axum::middleware::from_fn;
 use axum::response::Response;
 use axum::routing::{get, post};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 use starling_egress::{EgressFilter, RecordingWork};
 use starling_integrations::bigbluebutton::Playback;
+use starling_objects::TranscriptState;
 use starling_protocol::RoomName;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
@@ -37,6 +38,46 @@ use std::sync::Arc;
 
 /// Validity of a link whose request has none, seconds: 30 days.
 const VALIDITY_S: i64 = 30 * 24 * 3_600;
+
+/// A link to a recording or a stream.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(super) struct RecordingLink {
+    url: String,
+    path: String,
+    /// Seconds since the epoch.
+    expires_at: u32,
+    /// Only for a stream that the nodes serve: the URL for other players.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, ts(optional))]
+    playlist: Option<String>,
+    /// Only for such a stream of a stored meeting: the permanent link of a webinar, and `null` for other meetings.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, ts(optional))]
+    watch_path: Option<Option<String>>,
+}
+
+/// The response to `/recordings/ID/status`.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub(super) struct RecordingStatus {
+    #[cfg_attr(test, ts(as = "String"))]
+    room: RoomName,
+    /// The title of a stored meeting, or of an application's.
+    title: Option<String>,
+    /// Paths of all files of an application's recording.
+    parts: Option<Vec<String>>,
+    /// The name of LiveKit's `EgressStatus`.
+    status: &'static str,
+    percent: Option<u8>,
+    #[cfg_attr(test, ts(type = "TranscriptState | null"))]
+    transcript: Option<TranscriptState>,
+    details: String,
+    /// Milliseconds since the epoch.
+    started_at: i64,
+    duration_ms: Option<i64>,
+    bytes: Option<i64>,
+}
 
 /// Routes, also for pages that continue here and have another origin.
 pub(super) fn router() -> Router<Arc<HttpState>> {
@@ -120,17 +161,17 @@ async fn create(
     tracing::info!(who, recording = id, room = recording.room_name, validity_s, "link to a recording created");
 
     let base = public_url(&state, &headers);
-    let mut answer = json!({ "url": format!("{base}{path}"), "path": path, "expires_at": expires_at });
+    let mut answer = RecordingLink { url: format!("{base}{path}"), path, expires_at, playlist: None, watch_path: None };
     if is_live {
-        answer["playlist"] = format!("{base}/hls/{id}/{link}/{}", hls::PLAYLIST).into();
+        answer.playlist = Some(format!("{base}/hls/{id}/{link}/{}", hls::PLAYLIST));
         if let Some(meeting) =
             state.meetings.stored.get().and_then(|stored| stored.get(RoomName::from_ref(&recording.room_name)))
         {
-            answer["watch_path"] = watch_path(&state, &meeting)?.into();
+            answer.watch_path = Some(watch_path(&state, &meeting)?);
         }
     }
 
-    Ok(json(StatusCode::OK, &answer))
+    Ok(json(StatusCode::OK, &json!(answer)))
 }
 
 /// Progress of a recording.
@@ -155,19 +196,19 @@ async fn status(State(state): State<Arc<HttpState>>, Path(id): Path<String>, uri
 
     // The player works without the title.
     let meeting = state.stored_meetings().await.ok().and_then(|stored| stored.get(RoomName::from_ref(&info.room_name)));
-    let answer = json!({
-        "room": info.room_name,
-        "title": title.or_else(|| meeting?.title_when(info.started_at / 1_000_000).map(str::to_owned)),
-        "parts": parts,
-        "status": info.status().as_str_name(),
-        "percent": percent,
-        "transcript": transcript_state(&state, &info),
-        "details": info.details,
-        "started_at": info.started_at / 1_000_000,
-        "duration_ms": file.map(|file| file.duration / 1_000_000),
-        "bytes": file.map(|file| file.size),
-    });
-    Ok(json(StatusCode::OK, &answer))
+    let answer = RecordingStatus {
+        room: RoomName::from(&info.room_name),
+        title: title.or_else(|| meeting?.title_when(info.started_at / 1_000_000).map(str::to_owned)),
+        parts,
+        status: info.status().as_str_name(),
+        percent,
+        transcript: transcript_state(&state, &info),
+        details: info.details.clone(),
+        started_at: info.started_at / 1_000_000,
+        duration_ms: file.map(|file| file.duration / 1_000_000),
+        bytes: file.map(|file| file.size),
+    };
+    Ok(json(StatusCode::OK, &json!(answer)))
 }
 
 /// The recording with this id.

@@ -3,8 +3,9 @@
 use crate::effect::RoomEffect;
 use crate::recording::CaptionEvent;
 use crate::room::RoomState;
-use crate::subjects::captions::{CaptionState, readers, stream};
+use crate::subjects::captions::{readers, stream};
 use starling_meeting::method::CaptionsMethod;
+use starling_meeting::room_replies::CaptionState;
 use starling_meeting::{Caller, Reply};
 use std::time::Instant;
 
@@ -55,7 +56,7 @@ impl RoomState {
 
         self.admit_recorders(now);
         self.renew_recorded_roster();
-        self.meeting.announce("captions", &state);
+        self.meeting.announce_captions(state);
         self.apply_meeting_effects(now);
     }
 

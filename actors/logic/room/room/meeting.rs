@@ -6,7 +6,7 @@ use crate::permission::locks;
 use crate::room::RoomState;
 use crate::state::member::Member;
 use crate::subjects::files::Files;
-use crate::subjects::live::LiveState;
+use crate::subjects::live::{self, live_state};
 use crate::subjects::people::search_people;
 use crate::subjects::privacy::has_private_list;
 use crate::subjects::rules;
@@ -45,7 +45,7 @@ impl RoomState {
         match *method {
             Method::Attendance(method) if caller.is_host => return Some(self.attendance_state(&caller, method, now)),
             Method::Live(LiveMethod::State) => {
-                return Some(Reply::json(&LiveState::of(&self.room.recordings, &self.members)));
+                return Some(Reply::json(&live_state(&self.room.recordings, &self.members)));
             }
             Method::Captions(method) => return Some(self.captions_request(&caller, method, body, now)),
             Method::People(PeopleMethod::Search) => {
@@ -188,8 +188,8 @@ impl RoomState {
     }
 
     pub(super) fn announce_live_state(&mut self, now: Instant) {
-        let state = LiveState::of(&self.room.recordings, &self.members);
-        if !self.closed && self.announced_live.announce(state, &mut self.meeting) {
+        let state = live_state(&self.room.recordings, &self.members);
+        if !self.closed && live::announce(&mut self.announced_live, state, &mut self.meeting) {
             self.apply_meeting_effects(now);
         }
     }

@@ -5,9 +5,9 @@ use crate::recording::RosterParticipant;
 use crate::state::member::Member;
 use crate::state::members::Members;
 use crate::track::TrackFacts;
-use serde::Serialize;
 use starling_media_types::codec::Kind;
 use starling_meeting::Meeting;
+use starling_meeting::room_replies::CaptionState;
 use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::data_packet::Value;
@@ -20,17 +20,6 @@ use std::time::{Duration, Instant};
 const TOPIC: &str = "lk.transcription";
 /// Time for which a speaker is left to the agent or client that has transcribed them.
 const LEFT_TO_OTHERS: Duration = Duration::from_secs(30);
-
-/// The state that the meeting pages show.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-pub(crate) struct CaptionState {
-    /// Whether the host has an endpoint, which also transcribes recordings.
-    pub available: bool,
-    /// Whether speech goes to the endpoint now.
-    pub active: bool,
-    pub failing: bool,
-    pub language: String,
-}
 
 #[derive(Debug, Default)]
 pub(crate) struct Captions {

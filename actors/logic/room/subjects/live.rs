@@ -4,24 +4,10 @@
 use crate::recording::streams;
 use crate::state::members::Members;
 use crate::subjects::recordings::Recordings;
-use serde::Serialize;
 use starling_meeting::Meeting;
+use starling_meeting::room_replies::LiveState;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::stream_info::Status;
-
-/// Type of the event with a changed [`LiveState`].
-const EVENT: &str = "live";
-
-/// Summary of a room's egresses for all participants; it names no destination.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-pub(crate) struct LiveState {
-    /// Whether an egress has outputs other than files, also while it starts.
-    has_streams: bool,
-    /// Whether an active egress sends to a server or as HLS.
-    live: bool,
-    /// Whether an active egress writes a file, or a recorder is in the room.
-    recording: bool,
-}
 
 fn has_streams(info: &lk::EgressInfo) -> bool {
     !info.stream_results.is_empty()
@@ -34,26 +20,23 @@ fn is_live(info: &lk::EgressInfo) -> bool {
     !info.segment_results.is_empty() || info.stream_results.iter().any(|result| result.status() == Status::Active)
 }
 
-impl LiveState {
-    pub(crate) fn of(recordings: &Recordings, members: &Members) -> Self {
-        let writes =
-            |it: &lk::EgressInfo| !has_streams(it) || !it.file_results.is_empty() || !it.image_results.is_empty();
-        Self {
-            has_streams: recordings.running().values().any(has_streams),
-            live: recordings.at_work().any(is_live),
-            recording: members.counts().recorders > 0 || recordings.at_work().any(writes),
-        }
+pub(crate) fn live_state(recordings: &Recordings, members: &Members) -> LiveState {
+    let writes = |it: &lk::EgressInfo| !has_streams(it) || !it.file_results.is_empty() || !it.image_results.is_empty();
+    LiveState {
+        has_streams: recordings.running().values().any(has_streams),
+        live: recordings.at_work().any(is_live),
+        recording: members.counts().recorders > 0 || recordings.at_work().any(writes),
     }
+}
 
-    /// Sends the pages a changed state. A room without streams sends none: there `active_recording` is exact, and the clients of other
-    /// applications should not receive a message for each recording.
-    /// Returns whether the meeting has an event to send.
-    pub(crate) fn announce(&mut self, state: Self, meeting: &mut Meeting) -> bool {
-        let before = std::mem::replace(self, state);
-        let is_news = state != before && (state.has_streams || before.has_streams);
-        if is_news {
-            meeting.announce(EVENT, &state);
-        }
-        is_news
+/// Sends the pages a changed state. A room without streams sends none: there `active_recording` is exact, and the clients of other
+/// applications should not receive a message for each recording.
+/// Returns whether the meeting has an event to send.
+pub(crate) fn announce(announced: &mut LiveState, state: LiveState, meeting: &mut Meeting) -> bool {
+    let before = std::mem::replace(announced, state);
+    let is_news = state != before && (state.has_streams || before.has_streams);
+    if is_news {
+        meeting.announce_live_state(state);
     }
+    is_news
 }

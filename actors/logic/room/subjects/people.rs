@@ -5,8 +5,7 @@ use crate::permission::VIEWER_ATTRIBUTE;
 use crate::state::member::Member;
 use crate::state::members::Members;
 use crate::subjects::privacy::shows_person;
-use serde::Deserialize;
-use serde_json::{Value, json};
+use starling_meeting::room_replies::{FoundPeople, FoundPerson, PeopleSearch};
 use starling_meeting::{Caller, Meeting, MeetingError, Reply};
 
 /// Participants in one response, and the default of `limit`.
@@ -14,28 +13,22 @@ const PAGE_MAX: usize = 50;
 /// Length of the search text, characters.
 const TEXT_MAX: usize = 256;
 
-#[derive(Default, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-struct Search {
-    /// Part of a name, in any case, with or without accents.
-    text: String,
-    /// Whether to leave out the participants that the client already lists.
-    only_audience: bool,
-    offset: usize,
-    limit: Option<usize>,
-}
-
 /// One page of the matching participants, sorted by name, with the numbers of matches and of people in the room.
 pub(crate) fn search_people(members: &mut Members, meeting: &Meeting, caller: &Caller, body: &[u8]) -> Reply {
     find_people(members, meeting, caller, body).map_or_else(Reply::refusal, |found| Reply::json(&found))
 }
 
-fn find_people(members: &mut Members, meeting: &Meeting, caller: &Caller, body: &[u8]) -> Result<Value, MeetingError> {
+fn find_people(
+    members: &mut Members,
+    meeting: &Meeting,
+    caller: &Caller,
+    body: &[u8],
+) -> Result<FoundPeople, MeetingError> {
     if meeting.is_waiting(&caller.identity) {
         return Err(MeetingError::Waits);
     }
 
-    let Search { text, only_audience, offset, limit } =
+    let PeopleSearch { text, only_audience, offset, limit } =
         serde_json::from_slice(body).map_err(|error| MeetingError::Body(error.to_string()))?;
     let limit = limit.unwrap_or(PAGE_MAX);
     if only_audience {
@@ -66,9 +59,9 @@ fn find_people(members: &mut Members, meeting: &Meeting, caller: &Caller, body: 
         matches.sort_unstable_by(|a, b| (&a.0, &a.1.info.identity).cmp(&(&b.0, &b.1.info.identity)));
     }
 
-    let people: Vec<Value> = matches.iter().skip(offset).take(limit).map(|(_, member)| entry(member)).collect();
+    let people = matches.iter().skip(offset).take(limit).map(|(_, member)| entry(member)).collect();
     let total = members.counts().visible;
-    Ok(json!({ "people": people, "matches": matches.len(), "total": total, "audience": audience }))
+    Ok(FoundPeople { people, matches: matches.len(), total, audience })
 }
 
 /// A text as searches compare and sort it: in lower case, and with plain Latin letters. Other scripts stay, because their
@@ -93,7 +86,11 @@ fn name_of(member: &Member) -> &str {
     if member.info.name.is_empty() { &member.info.identity } else { &member.info.name }
 }
 
-fn entry(member: &Member) -> Value {
-    let is_viewer = member.info.attributes.contains_key(VIEWER_ATTRIBUTE);
-    json!({ "identity": member.info.identity, "name": name_of(member), "listed": member.is_listed(), "viewer": is_viewer })
+fn entry(member: &Member) -> FoundPerson {
+    FoundPerson {
+        identity: member.info.identity.as_str().into(),
+        name: name_of(member).to_owned(),
+        listed: member.is_listed(),
+        viewer: member.info.attributes.contains_key(VIEWER_ATTRIBUTE),
+    }
 }

@@ -1,20 +1,5 @@
 // The attendance of a meeting as rows of a spreadsheet.
-
-/** One time that a meeting took place. Times are seconds since the epoch. */
-export interface AttendedSession {
-  readonly started_at: number;
-  readonly ended_at: number | null;
-  readonly people: readonly Attendee[];
-}
-
-interface Attendee {
-  readonly identity: string;
-  readonly name: string;
-  readonly earlier_names?: readonly string[];
-  readonly joined_at: number;
-  readonly left_at: number | null;
-  readonly seconds: number;
-}
+import type { AttendedSession } from '../../api/routes';
 
 /** Session, name, joined, left, minutes and earlier names. Spreadsheets of every locale read the times, `2026-12-27 14:05`, as dates. */
 export function attendanceRows(sessions: readonly AttendedSession[], timeZone?: string): (string | number)[][] {

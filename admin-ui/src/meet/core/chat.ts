@@ -1,13 +1,6 @@
 // The chat: a bounded list of messages with delivery state, and the number of unread ones.
+import type { SentFile } from '../../api/routes';
 import { size } from './format';
-
-/** A file in the chat. */
-export interface SentFile {
-  /** Empty until the upload is complete. */
-  readonly id: string;
-  readonly name: string;
-  readonly bytes: number;
-}
 
 /** Somebody to whom a message is addressed. */
 export interface Recipient {
@@ -32,6 +25,7 @@ export interface ChatMessage {
   /** Id of the message to which this one replies. */
   readonly replyTo?: string;
   readonly edited?: boolean;
+  /** Its id is empty until the upload is complete. */
   readonly file?: SentFile;
   /** Uploaded part of the file, 0 to 1. */
   readonly done?: number;

@@ -1,10 +1,5 @@
 // The numbers and the PIN with which people join by telephone.
 
-export interface DialIn {
-  readonly numbers: readonly string[];
-  readonly pin: string;
-}
-
 /** The PIN in groups, with the key that ends it. */
 export const spacedPin = (pin: string): string => `${pin.replace(/\B(?=(\d{4})+$)/g, ' ')}#`;
 

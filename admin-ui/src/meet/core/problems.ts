@@ -1,4 +1,5 @@
 // Error messages that tell the user what to do.
+import type { FileLimits } from '../../api/routes';
 import { currentLocale, type Key, t } from '../text';
 import { size } from './format';
 
@@ -22,13 +23,6 @@ const DEVICE_PROBLEMS = {
 export function deviceProblem(kind: DeviceKind, errorName: string): string {
   const key = (DEVICE_PROBLEMS as Partial<Record<string, (typeof DEVICE_PROBLEMS)[keyof typeof DEVICE_PROBLEMS]>>)[errorName] ?? 'deviceFailed';
   return kind === 'screen' && key === 'deviceBlocked' ? t('sharingNotAllowed') : t(key, { device: t(kind) });
-}
-
-/** The server's limits for files in the chat. */
-export interface FileLimits {
-  readonly bytes_max: number;
-  /** Allowed file name extensions; empty = all. */
-  readonly types: readonly string[];
 }
 
 /** Checks a file before its upload; returns the error message, if any. */

@@ -1,4 +1,5 @@
 // Recordings of a meeting that the user may watch: what their links look like, and when the node is asked for their progress.
+import type { RecordingState, RecordingStatus } from '../../api/routes';
 
 /** Attribute of the participant who records, with the link for everybody in the meeting. */
 export const RECORDING = 'starling.recording';
@@ -6,31 +7,12 @@ export const RECORDING = 'starling.recording';
 /** Most recordings of one meeting that a page follows: other participants choose their number. */
 export const RECORDINGS_MAX = 10;
 
-export type RecordingState = 'recording' | 'preparing' | 'ready' | 'failed';
-
 export interface SharedRecording {
   /** Path of the player page, `/r/ID/LINK`. */
   readonly path: string;
   readonly state: RecordingState;
   /** Finished share of the preparation, 0 to 1; `undefined` before it has begun. */
   readonly done: number | undefined;
-}
-
-/** The answer of `/recordings/ID/status`. */
-export interface RecordingStatus {
-  readonly room: string;
-  /** The title of a stored meeting. */
-  readonly title?: string | null;
-  readonly status: string;
-  /** Paths of all files of an application's recording. */
-  readonly parts?: readonly string[] | null;
-  readonly percent: number | null;
-  readonly transcript?: 'pending' | 'partial' | 'complete' | null;
-  readonly details: string;
-  /** Milliseconds since the epoch. */
-  readonly started_at: number;
-  readonly duration_ms: number | null;
-  readonly bytes: number | null;
 }
 
 const PATH = /^\/r\/(EG_[A-Za-z0-9]{1,60})\/([A-Za-z0-9_-]{22})$/;
@@ -45,7 +27,7 @@ export function filePath(path: string, route = ''): string {
 }
 
 /** Translates LiveKit's status. */
-export function progressOf({ status, percent }: RecordingStatus): Omit<SharedRecording, 'path'> {
+export function progressOf({ status, percent }: Pick<RecordingStatus, 'status' | 'percent'>): Omit<SharedRecording, 'path'> {
   const done = percent === null ? undefined : percent / 100;
   switch (status) {
     case 'EGRESS_STARTING':

@@ -1,23 +1,8 @@
 // The date and recurrence of a meeting, and their description.
+import type { Repeat, Schedule, Weekday } from '../../api/schedule';
 import { currentLocale, t } from '../text';
 
-export const WEEKDAYS = ['mo', 'tu', 'we', 'th', 'fr', 'sa', 'su'] as const;
-export type Weekday = (typeof WEEKDAYS)[number];
-
-export interface Repeat {
-  readonly every: 'day' | 'week' | 'month' | 'month_by_weekday';
-  readonly interval: number;
-  readonly weekdays: readonly Weekday[];
-  readonly until: string | null;
-}
-
-export interface Schedule {
-  /** Local time, `2027-03-01T10:00`. */
-  readonly start: string;
-  readonly time_zone: string;
-  readonly minutes: number;
-  readonly repeat: Repeat | null;
-}
+export const WEEKDAYS = ['mo', 'tu', 'we', 'th', 'fr', 'sa', 'su'] as const satisfies Weekday[];
 
 /** A local date as midnight in UTC. */
 const dateOf = (local: string): Date => new Date(local.slice(0, 10));
@@ -29,7 +14,9 @@ export const weekdayName = (day: Weekday, weekday: 'long' | 'short' = 'long'): s
   new Date(2024, 0, 1 + WEEKDAYS.indexOf(day)).toLocaleDateString(currentLocale(), { weekday });
 
 /** Such as "Every 2 weeks on Monday and Thursday". */
-export function patternText({ every, interval, weekdays }: Repeat, start: string): string {
+export function patternText(repeat: Repeat, start: string): string {
+  const { every, weekdays } = repeat;
+  const interval = repeat.interval ?? 1;
   const unit = every === 'month_by_weekday' ? 'month' : every;
   const period = interval.toLocaleString(currentLocale(), { style: 'unit', unit, unitDisplay: 'long' });
   const often = interval === 1 ? t(({ day: 'daily', week: 'weekly', month: 'monthly' } as const)[unit]) : t('everyPeriod', { period });

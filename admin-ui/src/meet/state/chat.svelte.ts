@@ -1,9 +1,10 @@
 // The chat of one room: its messages, and the delivery of the user's own.
+import type { FileLimits, SentFile } from '../../api/routes';
 import { newId } from '../../shared/new-id';
 import { saveText } from '../../shared/save-file';
-import { type ChatEvent, type ChatMessage, type ChatState, chat, fileText, initialChat, type Recipient, type SentFile } from '../core/chat';
+import { type ChatEvent, type ChatMessage, type ChatState, chat, fileText, initialChat, type Recipient } from '../core/chat';
 import { exportChat, quotation } from '../core/chat-export';
-import { type FileLimits, fileProblem } from '../core/problems';
+import { fileProblem } from '../core/problems';
 import { currentLocale, isolate, t } from '../text';
 import type { RoomContext } from './context';
 

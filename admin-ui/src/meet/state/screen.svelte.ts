@@ -1,6 +1,7 @@
 // The screen that the meeting page shows. `main.ts` decides about it.
 import type { LocalTrack } from 'livekit-client';
-import type { Entry, EntryProblem } from '../entry';
+import type { Entrance } from '../../api/routes';
+import type { EntryProblem } from '../entry';
 import type { RecordingLinks } from '../recording-links';
 import type { Admission } from '../session';
 import type { Lobby } from './lobby.svelte';
@@ -19,7 +20,7 @@ export interface LoginScreen {
   readonly problem: EntryProblem | undefined;
   /** The address names no meeting, so the user is probably a host. */
   readonly isAtStart: boolean;
-  readonly entry: Entry;
+  readonly entry: Entrance;
   /** The failure of a login at the OpenID Connect provider. */
   readonly failure: 'loginFailed' | 'loginRefused' | undefined;
   readonly loggedIn: () => void;

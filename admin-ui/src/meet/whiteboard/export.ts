@@ -2,7 +2,7 @@
 import { exportToBlob, restoreElements } from '@excalidraw/excalidraw';
 import type { OrderedExcalidrawElement } from '@excalidraw/excalidraw/element/types';
 import type * as Y from 'yjs';
-import type { SentFile } from '../core/chat';
+import type { SentFile } from '../../api/routes';
 import { fromText, withOthersChanges } from '../core/drawing';
 import { readPicture } from './pictures';
 

@@ -3,8 +3,8 @@ import { CaptureUpdateAction, convertToExcalidrawElements, getCommonBounds } fro
 import type { FileId, OrderedExcalidrawElement as Element } from '@excalidraw/excalidraw/element/types';
 import type { BinaryFileData, BinaryFiles, DataURL, ExcalidrawImperativeAPI } from '@excalidraw/excalidraw/types';
 import type * as Y from 'yjs';
+import type { SentFile } from '../../api/routes';
 import { newId } from '../../shared/new-id';
-import type { SentFile } from '../core/chat';
 import type { PagePicture } from './pdf';
 
 /** Size of a page's pixel, and the space between pages, in units of the whiteboard. */

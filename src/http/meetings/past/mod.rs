@@ -1,5 +1,6 @@
 //! Past meetings: one page for each time that a stored meeting took place, which its owner can share or delete.
 
+pub(super) mod bodies;
 pub(super) mod deletion;
 mod page;
 pub(super) mod sessions;

@@ -1,10 +1,11 @@
 //! The list of a user's past meetings, and the content of one.
 
+use super::bodies::{PastList, PastMeeting, PastPoll, PastPost, PastRecording, PastRow, RoomContent, Summary};
 use super::sessions::{Archive, Session, number_of};
 use super::sharing::{page_path, share_of_link, shared_path};
 use crate::http::access::query;
-use crate::http::egress_facts::{duration_s, started_ns, status};
-use crate::http::meetings::attendance::session as attendance;
+use crate::http::egress_facts::{RecordingState, duration_s, started_ns, status};
+use crate::http::meetings::attendance::{Person, session as attendance};
 use crate::http::meetings::ownership::{LoggedIn, own_meeting, permit};
 use crate::http::meetings::presence::{RoomAttendance, running_room};
 use crate::http::meetings::refusal::MeetingRefusal;
@@ -16,8 +17,9 @@ use axum::extract::{Path, Query, State};
 use axum::http::{StatusCode, Uri};
 use axum::response::Response;
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::json;
 use starling_access::OwnerAction;
+use starling_actor_types::shared_content::PollResult;
 use starling_objects::{Objects, Post, SharedContent};
 use starling_protocol::RoomName;
 use starling_stored_meetings::{Share, StoredMeeting};
@@ -58,15 +60,14 @@ pub(super) async fn list(
     }
 
     let next = newest.get(PAGE_SIZE).map(|(_, session)| session.started_ms + 1);
-    let past = Vec::from_iter(newest.iter().take(PAGE_SIZE).map(|(meeting, session)| {
-        let mut row = summary(meeting, session);
-        row["path"] = page_path(meeting, &session.id).into();
-        row["recordings"] = session.recordings().count().into();
-        row["participants"] = json!(session.object(&session.id).map(|report| report.about.participants));
-        row["shared"] = meeting.share(&session.id).is_some().into();
-        row
+    let past = Vec::from_iter(newest.iter().take(PAGE_SIZE).map(|(meeting, session)| PastRow {
+        summary: summary(meeting, session),
+        path: page_path(meeting, &session.id),
+        recordings: session.recordings().count(),
+        participants: session.object(&session.id).map(|report| report.about.participants),
+        shared: meeting.share(&session.id).is_some(),
     }));
-    Ok(json(StatusCode::OK, &json!({ "past": past, "next": next })))
+    Ok(json(StatusCode::OK, &json!(PastList { past, next })))
 }
 
 /// Recordings, chat, notes, polls and attendance of a past meeting, for its owner or with its link.
@@ -91,42 +92,42 @@ pub(super) async fn read(
     let session = archive.session(&meeting, &id)?;
     let objects = archive.objects;
     let is_complete = share.is_none_or(|share| share.is_complete);
-    let mut body = summary(&meeting, &session);
-    body["recordings"] = recordings(&state, objects, &meeting, &session, share).await?.into();
+    let recordings = recordings(&state, objects, &meeting, &session, share).await?;
 
     let mut rooms = Vec::new();
     for (sid, number) in session.rooms.iter().filter(|(_, number)| is_complete || *number == 0) {
         let content = objects.shared_content(sid).await.map_err(Refusal::from)?;
-        rooms.extend(content.map(|(content, expires_ms)| content_body(*number, &content, expires_ms)));
+        rooms.extend(content.map(|(content, expires_ms)| content_body(*number, content, expires_ms)));
     }
 
-    body["rooms"] = rooms.into();
-    body["people"] = if is_complete { people(&state, objects, &room, &session).await? } else { Value::Null };
-    body["people_expire_at"] = json!(expires_at(objects, &session, &id));
+    let people = if is_complete { people(&state, objects, &room, &session).await? } else { None };
+    let people_expire_at = expires_at(objects, &session, &id);
 
     // The room writes its report when it ends, and retention leaves a tombstone.
     let is_recent = meeting.rooms.iter().filter(|(_, room)| room.1 == 0).max_by_key(|(_, room)| **room);
-    body["running"] = (session.object(&id).is_none()
+    let running = session.object(&id).is_none()
         && !objects.catalog().is_deleted(&id)
         && is_recent
-            .is_some_and(|(sid, (created_s, _))| *sid == id && !state.meetings.retention.has_passed(*created_s)))
-    .into();
+            .is_some_and(|(sid, (created_s, _))| *sid == id && !state.meetings.retention.has_passed(*created_s));
 
+    let summary = summary(&meeting, &session);
+    let mut body =
+        PastMeeting { summary, recordings, rooms, people, people_expire_at, running, is_owner: None, link: None };
     if share.is_none() {
-        body["is_owner"] = may_delete.into();
-        body["link"] = json!(meeting.share(&id).map(|share| shared_path(&state, &meeting, &id, share)).transpose()?);
+        body.is_owner = Some(may_delete);
+        body.link = Some(meeting.share(&id).map(|share| shared_path(&state, &meeting, &id, share)).transpose()?);
     }
-    Ok(json(StatusCode::OK, &body))
+    Ok(json(StatusCode::OK, &json!(body)))
 }
 
-fn summary(meeting: &StoredMeeting, session: &Session) -> Value {
-    json!({
-        "id": session.id,
-        "room": meeting.room,
-        "title": meeting.title_when(session.started_ms).unwrap_or(&meeting.room),
-        "started_at": session.started_ms / 1_000,
-        "ended_at": session.object(&session.id).map(|report| report.about.time_ms / 1_000),
-    })
+fn summary(meeting: &StoredMeeting, session: &Session) -> Summary {
+    Summary {
+        id: session.id.clone(),
+        room: meeting.room.clone(),
+        title: meeting.title_when(session.started_ms).unwrap_or(&meeting.room).to_owned(),
+        started_at: session.started_ms / 1_000,
+        ended_at: session.object(&session.id).map(|report| report.about.time_ms / 1_000),
+    }
 }
 
 fn expires_at(objects: &Objects, session: &Session, id: &str) -> Option<i64> {
@@ -140,7 +141,7 @@ async fn recordings(
     meeting: &StoredMeeting,
     session: &Session,
     share: Option<Share>,
-) -> Result<Vec<Value>, Refusal> {
+) -> Result<Vec<PastRecording>, Refusal> {
     let mut bodies = Vec::new();
     for info in session.recordings() {
         let id = &info.egress_id;
@@ -152,48 +153,59 @@ async fn recordings(
         };
 
         // These links need the recording's entry in the catalog.
-        let status = if status(info) == "ready" && session.object(id).is_none() { "preparing" } else { status(info) };
-        bodies.push(json!({
-            "id": id,
-            "breakout": breakout,
-            "started_at": started_ns(info) / 1_000_000_000,
-            "duration_s": duration_s(info),
-            "status": status,
-            "path": (status == "ready").then(|| format!("/r/{id}/{link}")),
-            "links_withdrawn": is_unshared(state, id).await?,
-            "expires_at": expires_at(objects, session, id),
-        }));
+        let status = match status(info) {
+            RecordingState::Ready if session.object(id).is_none() => RecordingState::Preparing,
+            status => status,
+        };
+        bodies.push(PastRecording {
+            id: id.clone(),
+            breakout,
+            started_at: started_ns(info) / 1_000_000_000,
+            duration_s: duration_s(info),
+            status,
+            path: (status == RecordingState::Ready).then(|| format!("/r/{id}/{link}")),
+            links_withdrawn: is_unshared(state, id).await?,
+            expires_at: expires_at(objects, session, id),
+        });
     }
 
     Ok(bodies)
 }
 
-fn content_body(breakout: usize, content: &SharedContent, expires_ms: Option<i64>) -> Value {
-    let posts = |posts: &[Post]| {
-        let name = |post: &Post| if post.name.is_empty() { post.identity.clone() } else { post.name.as_str().into() };
-        Value::from_iter(posts.iter().map(|it| json!({ "at": it.at_ms / 1_000, "name": name(it), "text": it.text })))
+fn content_body(breakout: usize, content: SharedContent, expires_ms: Option<i64>) -> RoomContent {
+    let post = |Post { at_ms, identity, name, text }| PastPost {
+        at: at_ms / 1_000,
+        name: if name.is_empty() { identity.into() } else { name },
+        text,
     };
-    json!({
-        "breakout": breakout,
-        "chat": posts(&content.chat),
-        "notes": content.notes,
-        "polls": content.polls,
-        "questions": posts(&content.questions),
-        "expires_at": expires_ms.map(|ms| ms / 1_000),
-    })
+    let poll = |PollResult { question, options, voters }| PastPoll { question, options, voters };
+
+    RoomContent {
+        breakout,
+        chat: content.chat.into_iter().map(post).collect(),
+        notes: content.notes,
+        polls: content.polls.into_iter().map(poll).collect(),
+        questions: content.questions.into_iter().map(post).collect(),
+        expires_at: expires_ms.map(|ms| ms / 1_000),
+    }
 }
 
-/// `null` once the report has expired.
-async fn people(state: &HttpState, objects: &Objects, room: &RoomName, session: &Session) -> Result<Value, Refusal> {
+/// `None` once the report has expired.
+async fn people(
+    state: &HttpState,
+    objects: &Objects,
+    room: &RoomName,
+    session: &Session,
+) -> Result<Option<Vec<Person>>, Refusal> {
     let mut reports = Vec::new();
     if session.object(&session.id).is_none() {
         let RoomAttendance { report, present } = running_room(state, room.to_owned()).await?;
-        let Some(report) = report.filter(|report| report.sid == session.id) else { return Ok(Value::Null) };
+        let Some(report) = report.filter(|report| report.sid == session.id) else { return Ok(None) };
         reports.push((report, present));
     }
 
     for (sid, _) in session.rooms.iter().filter(|(sid, _)| session.object(sid).is_some()) {
         reports.extend(objects.report(sid).await?.map(|report| (report, BTreeSet::new())));
     }
-    Ok(json!(attendance(&reports).people))
+    Ok(Some(attendance(&reports).people))
 }

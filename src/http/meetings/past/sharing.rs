@@ -1,5 +1,6 @@
 //! The link to the page of a past meeting.
 
+use super::bodies::{ShareRequest, SharedLink};
 use super::sessions::Archive;
 use crate::audit::AuditAction;
 use crate::http::admin::read_json;
@@ -16,19 +17,11 @@ use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
-use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::json;
 use starling_access::OwnerAction;
 use starling_protocol::RoomName;
 use starling_stored_meetings::{Share, StoredMeeting};
 use std::sync::Arc;
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-struct ShareRequest {
-    /// Includes the attendance and the breakout rooms.
-    complete: bool,
-}
 
 /// Shares the page of a past meeting by a link.
 pub(super) async fn share(
@@ -50,7 +43,7 @@ pub(super) async fn share(
     tracing::info!(room = room.as_str(), sid = id, "past meeting shared");
     audit.record(AuditAction::LinkCreated, &room, &id);
 
-    Ok(json(StatusCode::OK, &shared_path(&state, &meeting, &id, share)?))
+    Ok(json(StatusCode::OK, &json!(shared_path(&state, &meeting, &id, share)?)))
 }
 
 /// Withdraws the link to a past meeting, and all links to its recordings.
@@ -85,9 +78,9 @@ pub(super) fn shared_path(
     meeting: &StoredMeeting,
     id: &str,
     share: Share,
-) -> Result<Value, Refusal> {
+) -> Result<SharedLink, Refusal> {
     let path = format!("{}/{}", page_path(meeting, id), lasting_link(state, &subject(id, share))?);
-    Ok(json!({ "path": path, "complete": share.is_complete }))
+    Ok(SharedLink { path, complete: share.is_complete })
 }
 
 pub(super) async fn share_of_link(

@@ -1,8 +1,9 @@
 <!-- One message of the chat. -->
 <script lang="ts">
+  import type { SentFile } from '../../../api/routes';
   import Icon from '../../../shared/controls/Icon.svelte';
   import IconButton from '../../../shared/controls/IconButton.svelte';
-  import { type ChatMessage, linkify, type SentFile } from '../../core/chat';
+  import { type ChatMessage, linkify } from '../../core/chat';
   import { quotation } from '../../core/chat-export';
   import { clock, hue, size } from '../../core/format';
   import { authorOf, type Chat, replyingTo } from '../../state/chat.svelte';

@@ -1,10 +1,11 @@
 <!-- The dialog in which a host creates a link to the meeting, with a role and an expiry. -->
 <script lang="ts">
+  import type { Role } from '../../../api/routes';
   import Field from '../../../shared/controls/Field.svelte';
   import Icon from '../../../shared/controls/Icon.svelte';
   import { copyInvite } from '../../copy-invite';
   import { inWords } from '../../core/format';
-  import type { Invitations, Role } from '../../entry';
+  import type { Invitations } from '../../entry';
   import type { Notices } from '../../state/notices.svelte';
   import { Task } from '../../state/task.svelte';
   import { currentLocale, t } from '../../text';

@@ -1,16 +1,16 @@
 <!-- The text with which the owner invites people, the calendar file, and the watch link of a webinar. -->
 <script lang="ts">
+  import type { OwnMeeting } from '../../../api/routes';
   import { basePath } from '../../../shared/base-path';
   import Icon from '../../../shared/controls/Icon.svelte';
   import { leftToRight, spacedPin } from '../../core/dial-in';
   import { scheduleLines } from '../../core/schedule';
   import { calendarPath, meetingPath } from '../../entry';
-  import type { StoredMeeting } from '../../my-meetings';
   import { t } from '../../text';
   import CopyField from '../common/CopyField.svelte';
   import Dialog from '../common/Dialog.svelte';
 
-  let { meeting, close }: { meeting: StoredMeeting; close: () => void } = $props();
+  let { meeting, close }: { meeting: OwnMeeting; close: () => void } = $props();
   const base = location.origin + basePath;
   const text = $derived.by(() => {
     const { title, schedule, next_start, path, watch_path, dial_in } = meeting;

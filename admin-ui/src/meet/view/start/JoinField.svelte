@@ -1,9 +1,10 @@
 <!-- The start page's field for a link, a title or a room's name. It opens a new room only after a question. -->
 <script lang="ts">
+  import type { OwnMeeting } from '../../../api/routes';
   import { basePath } from '../../../shared/base-path';
   import { destinationOf, similar } from '../../core/destination';
   import { roomKey } from '../../core/params';
-  import { listMeetings, roomExists, type StoredMeeting } from '../../my-meetings';
+  import { listMeetings, roomExists } from '../../my-meetings';
   import { Task } from '../../state/task.svelte';
   import { t } from '../../text';
   import Dialog from '../common/Dialog.svelte';
@@ -11,7 +12,7 @@
   let { join }: { join: (room: string) => void } = $props();
   const task = new Task();
   let text = $state('');
-  let question = $state.raw<{ readonly name: string; readonly meetings: readonly StoredMeeting[]; readonly exists: boolean }>();
+  let question = $state.raw<{ readonly name: string; readonly meetings: readonly OwnMeeting[]; readonly exists: boolean }>();
 
   async function go(name: string): Promise<void> {
     const own = await listMeetings();

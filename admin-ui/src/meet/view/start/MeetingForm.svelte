@@ -1,10 +1,11 @@
 <!-- The settings of a new or stored meeting. -->
 <script lang="ts">
   import { untrack } from 'svelte';
+  import type { OwnMeeting } from '../../../api/routes';
   import Checkbox from '../../../shared/controls/Checkbox.svelte';
   import Field from '../../../shared/controls/Field.svelte';
   import { LOCK_TEXTS, LOCKS } from '../../core/locks';
-  import { changeMeeting, createMeeting, type MeetingSettings, type StoredMeeting } from '../../my-meetings';
+  import { changeMeeting, createMeeting, type MeetingSettings } from '../../my-meetings';
   import { Task } from '../../state/task.svelte';
   import { t } from '../../text';
   import Dialog from '../common/Dialog.svelte';
@@ -20,8 +21,7 @@
     schedule: null,
   };
 
-  let { meeting, saved, close }: { meeting: StoredMeeting | undefined; saved: (meeting: StoredMeeting) => Promise<void>; close: () => void } =
-    $props();
+  let { meeting, saved, close }: { meeting: OwnMeeting | undefined; saved: (meeting: OwnMeeting) => Promise<void>; close: () => void } = $props();
   const first = untrack(() => meeting) ?? DEFAULTS;
   const task = new Task();
   // The field would drop a line break, and join two words.

@@ -1,5 +1,6 @@
 <!-- One of the user's meetings, with its link and its actions. -->
 <script lang="ts">
+  import type { OwnMeeting } from '../../../api/routes';
   import { basePath } from '../../../shared/base-path';
   import Icon from '../../../shared/controls/Icon.svelte';
   import IconButton from '../../../shared/controls/IconButton.svelte';
@@ -7,7 +8,7 @@
   import type { MenuItem } from '../../../shared/controls/menu';
   import { copyInvite } from '../../copy-invite';
   import { scheduleLines } from '../../core/schedule';
-  import { deleteMeeting, readAttendance, type StoredMeeting } from '../../my-meetings';
+  import { deleteMeeting, readAttendance } from '../../my-meetings';
   import { saveAttendance } from '../../save-attendance';
   import type { Notices } from '../../state/notices.svelte';
   import { t } from '../../text';
@@ -18,7 +19,7 @@
     edit,
     invite,
     deleted,
-  }: { meeting: StoredMeeting; notices: Notices; edit: () => void; invite: () => void; deleted: () => Promise<void> } = $props();
+  }: { meeting: OwnMeeting; notices: Notices; edit: () => void; invite: () => void; deleted: () => Promise<void> } = $props();
   const title = $derived(meeting.title || meeting.room);
   const link = $derived(location.origin + basePath + meeting.path);
   const isCoOwner = $derived(meeting.is_owner === false);

@@ -1,8 +1,9 @@
 <!-- The times that the user's meetings took place. -->
 <script lang="ts">
   import { onMount } from 'svelte';
+  import type { PastList } from '../../../api/routes';
   import { basePath } from '../../../shared/base-path';
-  import { listPast, type PastList } from '../../my-meetings';
+  import { listPast } from '../../my-meetings';
   import { Task } from '../../state/task.svelte';
   import { currentLocale, t } from '../../text';
 

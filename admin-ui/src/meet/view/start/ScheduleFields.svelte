@@ -1,9 +1,10 @@
 <!-- The fields for the date and recurrence of a meeting. -->
 <script lang="ts">
   import { untrack } from 'svelte';
+  import type { Repeat, Schedule } from '../../../api/schedule';
   import Checkbox from '../../../shared/controls/Checkbox.svelte';
   import Field from '../../../shared/controls/Field.svelte';
-  import { patternText, type Repeat, type Schedule, WEEKDAYS, weekdayName, weekdayOf } from '../../core/schedule';
+  import { patternText, WEEKDAYS, weekdayName, weekdayOf } from '../../core/schedule';
   import { t } from '../../text';
 
   /** A single meeting may not be further in the past, in whichever time zone. */

@@ -1,8 +1,9 @@
 <!-- The start page of a user who has logged in: a new meeting, the user's meetings, and the past ones. -->
 <script lang="ts">
   import '../../../style/start.css';
+  import type { OwnMeeting } from '../../../api/routes';
   import Icon from '../../../shared/controls/Icon.svelte';
-  import { listMeetings, type StoredMeeting } from '../../my-meetings';
+  import { listMeetings } from '../../my-meetings';
   import { requestProblem } from '../../request-problem';
   import { Notices as NoticeState } from '../../state/notices.svelte';
   import type { StartScreen } from '../../state/screen.svelte';
@@ -17,16 +18,16 @@
 
   let { account, join, isDemo }: StartScreen = $props();
   const notices = new NoticeState();
-  let meetings = $state.raw<readonly StoredMeeting[]>();
+  let meetings = $state.raw<readonly OwnMeeting[]>();
   let problem = $state('');
   /** The meeting in the open form. */
-  let edited = $state.raw<StoredMeeting | 'new'>();
-  let invited = $state.raw<StoredMeeting>();
+  let edited = $state.raw<OwnMeeting | 'new'>();
+  let invited = $state.raw<OwnMeeting>();
   let deletions = $state(0);
 
   async function load(): Promise<void> {
     try {
-      const startOf = ({ next_start }: StoredMeeting): number => next_start ?? Number.MAX_SAFE_INTEGER;
+      const startOf = ({ next_start }: OwnMeeting): number => next_start ?? Number.MAX_SAFE_INTEGER;
       meetings = (await listMeetings()).toSorted((a, b) => startOf(a) - startOf(b));
       problem = '';
     } catch (error) {
@@ -34,7 +35,7 @@
     }
   }
 
-  async function saved(meeting: StoredMeeting): Promise<void> {
+  async function saved(meeting: OwnMeeting): Promise<void> {
     const before = edited === 'new' ? undefined : edited;
     await load();
     edited = undefined;
