@@ -270,7 +270,8 @@ fn crates_depend_only_on_lower_crates() {
 
 #[test]
 fn only_the_door_and_the_logins_verify_tokens() {
-    let allowed = ["door/mod.rs", "admin/authentication.rs", "admin/login.rs", "meetings/login.rs", "openid/mod.rs"];
+    let allowed =
+        ["door/mod.rs", "admin/authentication.rs", "admin/login.rs", "meetings/login.rs", "meetings/openid.rs"];
     for (file, code) in sources("src/http") {
         let verifies = code.contains("token::verify") || code.contains("verify_signature(");
         assert!(!verifies || allowed.iter().any(|name| file.ends_with(name)), "{} verifies a token", file.display());

@@ -18,6 +18,7 @@ mod encoding;
 mod files;
 mod http2;
 mod ingress_state;
+mod json_body;
 pub(crate) mod listen;
 mod login_attempts;
 mod logins;

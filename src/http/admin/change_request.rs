@@ -2,10 +2,11 @@
 //! recorded in the journal and in the audit trail.
 
 use super::authentication::{Administrator, Operator};
-use super::body::{DrainBody, read};
+use super::body::DrainBody;
 use super::queries::drain_of;
 use crate::audit::{AuditAction, AuditEvent, admin_actor};
 use crate::http::door::request_key;
+use crate::http::json_body::read_json;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
 use axum::body::Bytes;
@@ -50,7 +51,7 @@ where
         let headers = parts.headers.clone();
         let bytes = Bytes::from_request(Request::from_parts(parts, body), state).await;
         let bytes = bytes.map_err(IntoResponse::into_response)?;
-        let body = read(&headers, &bytes).map_err(|refusal| refusal.response())?;
+        let body = read_json(&headers, &bytes).map_err(|refusal| refusal.response())?;
         let key = request_key(state, &headers);
 
         Ok(Self { state: Arc::clone(state), target, body, key, administrator, object, address })

@@ -2,10 +2,11 @@
 
 use super::answer::COMMON;
 use super::authentication::{Administrator, COOKIE, Monitor, confirm, read_claims, read_request};
-use super::body::{Identity, Login, read};
+use super::body::{Identity, Login};
 use crate::audit::{AuditAction, AuditEvent, admin_actor};
 use crate::http::clock;
 use crate::http::cookies::Cookie;
+use crate::http::json_body::read_json;
 use crate::http::logins::admin_account;
 use crate::http::passwords::PasswordFingerprint;
 use crate::http::refusal::Refusal;
@@ -29,7 +30,7 @@ pub(super) async fn log_in(
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<Response, Refusal> {
-    let login = read(&headers, &body)?;
+    let login = read_json(&headers, &body)?;
     state.logins().await?;
     let mut administrator = identify(&state, remote, login).await?;
     administrator.begin_login(&state).await?;

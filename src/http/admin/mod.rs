@@ -38,7 +38,6 @@ use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header}
 use axum::middleware::{from_fn, map_response};
 use axum::response::{IntoResponse, Response};
 use axum::routing::any;
-pub(super) use body::read as read_json;
 use serde_json::Value;
 use starling_access::AdminAction;
 use std::net::SocketAddr;

@@ -3,6 +3,7 @@
 //!
 //! A handler takes [`Permitted`] before its body. If the body names the object, the handler asks the caller again for that object.
 
+pub(super) mod former_co_owners;
 pub(super) mod invitations;
 pub(super) mod joins;
 pub(super) mod recordings;
@@ -10,12 +11,12 @@ pub(super) mod standing;
 pub(super) mod watcher;
 
 use super::access::query;
-use super::meetings::co_owners::is_token_of_former;
 use super::refusal::Refusal;
 use super::state::HttpState;
 use axum::extract::{ConnectInfo, FromRequestParts};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, Uri, header};
+use former_co_owners::is_token_of_former;
 use standing::standing_of;
 use starling_access::{Action, Caller, Denial, Object};
 use starling_integrations::bigbluebutton::is_meeting_room;

@@ -4,16 +4,14 @@ use super::presence::{running_room, visits_of};
 use super::removal::end_unused_host_tokens;
 use super::user_audit::UserAudit;
 use crate::audit::AuditAction;
-use crate::config::MeetingAccess;
 use crate::erasure::meeting_of;
+use crate::http::door::former_co_owners::are_all_users_hosts;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
 use futures_util::future::try_join_all;
 use starling_access::{Directory, co_owner_names};
 use starling_cluster::member::Member;
 use starling_node::{NodeAnswer, NodeCall, Unavailable};
-use starling_protocol::limits::TOKEN_LEEWAY_SECONDS;
-use starling_protocol::token::Claims;
 use starling_stored_meetings::StoredMeeting;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -88,24 +86,4 @@ pub(super) async fn end_roles_of_former(
     }
 
     Ok(())
-}
-
-/// Whether a host's token dates from a co-ownership that has ended. `unused_hosts_ms` is the date of [`end_unused_host_tokens`].
-pub(crate) fn is_token_of_former(state: &HttpState, claims: &Claims, unused_hosts_ms: i64) -> bool {
-    let grants = &claims.video;
-    let issued_ms = claims.issue_time_ms();
-    let is_older_host = grants.meeting_page && grants.room_admin && !grants.cohost && issued_ms <= unused_hosts_ms;
-    if !is_older_host || are_all_users_hosts(state) {
-        return false;
-    }
-
-    // A withdrawal of all links sets that date too.
-    let is_before_change = |it: &StoredMeeting| issued_ms <= it.co_owners_changed_ms() + TOKEN_LEEWAY_SECONDS * 1_000;
-    let meeting = state.meetings.stored.get().and_then(|stored| stored.get(&meeting_of(&grants.room)));
-    meeting.is_some_and(|meeting| is_before_change(&meeting) && meeting.is_former_co_owner(&claims.account))
-}
-
-fn are_all_users_hosts(state: &HttpState) -> bool {
-    let config = &state.meetings.config;
-    !config.private && config.access != MeetingAccess::Login
 }

@@ -10,7 +10,7 @@ use super::state::LINKS;
 use super::webinar;
 use crate::audit::{AuditAction, AuditEvent, actor_of};
 use crate::config::MeetingAccess;
-use crate::http::admin::read_json;
+use crate::http::json_body::read_json;
 use crate::http::refusal::Refusal;
 use crate::http::response::json;
 use crate::http::state::HttpState;

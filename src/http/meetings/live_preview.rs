@@ -3,8 +3,8 @@
 use super::join::entitlement;
 use super::refusal::MeetingRefusal;
 use super::settings::ask_room;
-use crate::http::admin::read_json;
 use crate::http::clock;
+use crate::http::json_body::read_json;
 use crate::http::refusal::Refusal;
 use crate::http::response::json;
 use crate::http::state::HttpState;

@@ -5,11 +5,11 @@ mod hls;
 pub(super) use super::egress_facts::is_served;
 
 use super::access::{public_url, query};
-use super::admin::read_json;
 use super::assets;
 use super::clock;
 use super::door::recordings::check_recording;
 use super::door::{Permitted, ReadRecording};
+use super::json_body::read_json;
 use super::meetings::watch_link::watch_path;
 use super::recording_access::{VALIDITY_MAX_S, is_link, is_unshared, opens};
 use super::recording_link::{self, RECORDING_LINKS};

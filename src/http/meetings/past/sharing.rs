@@ -3,7 +3,7 @@
 use super::bodies::{ShareRequest, SharedLink};
 use super::sessions::Archive;
 use crate::audit::AuditAction;
-use crate::http::admin::read_json;
+use crate::http::json_body::read_json;
 use crate::http::meetings::ownership::{LoggedIn, own_meeting};
 use crate::http::meetings::refusal::MeetingRefusal;
 use crate::http::meetings::settings::require_upgraded;
