@@ -10,6 +10,17 @@ import { moment, routeOfEvent, describePlan, describeEvent, traffic } from '../s
 import { alarms, apply, roomsByHost, statusOf, cellsByHost, health, mergeEvents, EMPTY_CLUSTER, totals, weight, type Cluster } from '../src/admin/core/cluster';
 
 const RECORDINGS = { capturing: 3, waiting: 2, composing: 1, slots: 1 };
+const IDLE = {
+  cpu_millicores: 0,
+  egress_mbps: 0,
+  egress_kbps: 0,
+  rooms: 0,
+  participants: 0,
+  control_lag_ms: 0,
+  media_lag_ms: 0,
+  shedding_level: 0,
+  recordings: RECORDINGS,
+};
 const member = (node_id: string, more: Partial<Member> = {}): Member => ({
   node_id,
   boot_id: 1,
@@ -19,10 +30,11 @@ const member = (node_id: string, more: Partial<Member> = {}): Member => ({
   region: 'eu',
   version: '1',
   capacity: { cpu_millicores: 2000, egress_mbps: 1000 },
-  load: { cpu_millicores: 500, egress_mbps: 100, rooms: 1, participants: 2, control_lag_ms: 0, media_lag_ms: 32, recordings: RECORDINGS },
+  load: { ...IDLE, cpu_millicores: 500, egress_mbps: 100, rooms: 1, participants: 2, media_lag_ms: 32 },
   rooms: 1,
   http: `http://${node_id}:7880`,
   ready: true,
+  cordoned: false,
   ...more,
 });
 const room = (name: string, host: string, more: Partial<Room> = {}): Room => ({
@@ -127,7 +139,7 @@ describe('cluster state', () => {
     const late = (after_ms: number) => alarms(cluster({ node: 'one', events: [mismatch] }), reported_ms + after_ms).map(({ text }) => text);
     expect([late(1000), late(3_600_000)]).toEqual([['Recently on two: eve is listed and has left'], []]);
     const slow = member('one', {
-      load: { cpu_millicores: 1, egress_mbps: 1, rooms: 1, participants: 1, control_lag_ms: 256, media_lag_ms: 0, recordings: RECORDINGS },
+      load: { ...IDLE, cpu_millicores: 1, egress_mbps: 1, rooms: 1, participants: 1, control_lag_ms: 256 },
     });
     expect(alarms(cluster({ nodes: { one: slow } }))).toEqual([
       { text: 'Node one is slow: its processing delay is 256 ms', tone: 'warn', node: 'one' },
@@ -191,10 +203,10 @@ describe('routes and other nodes', () => {
 
 describe('texts and graphs', () => {
   it('summarizes a drain plan in one line', () => {
-    const to = (name: string | null) => ({ to: name });
-    expect(describePlan({ fits: true, rooms: [to('n2'), to('n2'), to('n3')] })).toBe('3 rooms → n2: 2, n3: 1, fits');
-    expect(describePlan({ fits: false, rooms: [to(null)] })).toBe('1 room → no node, 1 without a host');
-    expect(describePlan({ fits: true, rooms: [] })).toBe('No rooms to move');
+    const to = (name: string | null) => ({ room: 'r', participants: 1, to: name });
+    expect(describePlan({ node_id: 'n1', fits: true, rooms: [to('n2'), to('n2'), to('n3')] })).toBe('3 rooms → n2: 2, n3: 1, fits');
+    expect(describePlan({ node_id: 'n1', fits: false, rooms: [to(null)] })).toBe('1 room → no node, 1 without a host');
+    expect(describePlan({ node_id: 'n1', fits: true, rooms: [] })).toBe('No rooms to move');
   });
 
   it('describes an event in one describeEvent', () => {
@@ -236,8 +248,8 @@ describe('texts and graphs', () => {
   });
 
   it('names the fault and the overload of a living node', () => {
-    const one = member('one', { state: 'draining', fault: { why: 'a media thread is stuck', out_of_service: true } });
-    const load = { cpu_millicores: 0, egress_mbps: 0, rooms: 0, participants: 0, control_lag_ms: 0, media_lag_ms: 0, shedding: 'it sends no video' };
+    const one = member('one', { state: 'draining', fault: { kind: 'media', why: 'a media thread is stuck', out_of_service: true } });
+    const load = { ...IDLE, shedding: 'it sends no video' };
     const nodes = { one, two: member('two', { load }), three: member('three', { load, state: 'left' }) };
     expect(statusOf(one)).toBe('unusable');
     expect(alarms(cluster({ nodes, rooms: {} })).map(alarm => alarm.text)).toEqual([
@@ -295,6 +307,7 @@ describe('recordings', () => {
     details: '',
     recorder: 'one',
     composers: [],
+    streams: [],
     error: '',
     file: null,
   };

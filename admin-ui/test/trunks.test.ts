@@ -11,6 +11,7 @@ const part = (host: string, id: string | null, participants = 1): Part => ({
   name: `hall~${id}`,
   id,
   host,
+  epoch: 1,
   standby: null,
   region: 'eu',
   participants,
@@ -25,6 +26,9 @@ const trunk = (from: string, to: string, more: Partial<Trunk> = {}): Trunk => ({
   repaired: 0,
   unrepaired: 0,
   tracks: 1,
+  layers: 1,
+  withheld_layers: 0,
+  packets: 100,
   ...more,
 });
 const nodes = (count: number) => nodesOf(Array.from({ length: count }, (_, index) => part(`n${index}`, index ? `SR_${index}` : null)));

@@ -38,7 +38,7 @@ export type Trunk = Narrow<Schemas['TrunkBody'], { state: 'up' | 'congested' | '
 export type Trunks = Narrow<Schemas['TrunksBody'], { trunks: Trunk[] }>;
 export type Headroom = AlwaysSent<Schemas['Headroom'], 'people' | 'recording_slots'>;
 type PoolAdvice = Narrow<Schemas['PoolAdvice'], { headroom: Headroom }>;
-export type Advice = Narrow<Schemas['Advice'], { pools: PoolAdvice[] }>;
+export type Advice = Narrow<Schemas['Advice'], { pools: PoolAdvice[]; missing_kept_nodes: string[] }>;
 
 /** Responses that contain a narrowed type, by the path of their GET request. */
 export interface NarrowedResponses {
