@@ -116,11 +116,11 @@ fn erasure_wins_over_other_copies_in_any_order() {
 #[test]
 fn erasure_of_a_room_covers_breakout_rooms_and_keeps_operators() {
     let removed = |actor, room: &str| entry(&AuditEvent::new(actor, AuditAction::Removed).room(room).object("bob"), 1);
-    let names = |entry: AuditEntry| [entry.actor, entry.room.into(), entry.object];
+    let names = |entry: AuditEntry| [entry.actor, entry.room, entry.object];
 
-    assert_eq!(names(removed("ada", &room_name(&"a".into(), 2)).without_room(&"a".clone()).unwrap()), [ERASED; 3]);
-    assert_eq!(names(removed("admin:root", "a").without_room(&"a".clone()).unwrap()), ["admin:root", ERASED, ERASED]);
-    assert_eq!(removed("ada", "ab").without_room(&"a".clone()), None);
+    assert_eq!(names(removed("ada", &room_name(&"a".into(), 2)).without_room("a").unwrap()), [ERASED; 3]);
+    assert_eq!(names(removed("admin:root", "a").without_room("a").unwrap()), ["admin:root", ERASED, ERASED]);
+    assert_eq!(removed("ada", "ab").without_room("a"), None);
 }
 
 #[test]
@@ -146,6 +146,6 @@ fn stored_format_stays_readable() {
     let entry: AuditEntry = serde_json::from_str(stored).unwrap();
 
     assert_eq!((entry.time_ms, entry.last_ms, entry.count), (1, 2, 3));
-    let texts = [entry.action, entry.actor, entry.room.into(), entry.object, entry.detail, entry.address];
+    let texts = [entry.action, entry.actor, entry.room, entry.object, entry.detail, entry.address];
     assert_eq!(texts, ["later", "a", "b", "c", "d", "::1"]);
 }

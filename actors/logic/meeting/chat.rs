@@ -133,9 +133,7 @@ pub(crate) fn public_history(records: &Records) -> Option<serde_json::Value> {
 
 /// The same for a report.
 pub(crate) fn public_messages(records: &Records) -> Vec<Post> {
-    public(records)
-        .map(|Message { at, identity, name, text, .. }| Post { at_ms: at, identity: identity.into(), name, text })
-        .collect()
+    public(records).map(|Message { at, identity, name, text, .. }| Post { at_ms: at, identity, name, text }).collect()
 }
 
 impl Meeting {

@@ -218,7 +218,7 @@ fn vote_key(id: &str, person: &str) -> String {
 pub(crate) fn all(records: &Records) -> Vec<Post> {
     let post = |(_, it): (&str, Question)| Post {
         at_ms: it.created_at_ms,
-        identity: it.author.into(),
+        identity: it.author,
         name: it.author_name,
         text: it.text,
     };

@@ -144,7 +144,7 @@ fn withdrawn_links_do_not_displace_others() {
     }
 
     (0..WITHDRAWALS_MAX).for_each(|number| state.merge(one("busy", number)));
-    assert_eq!(state.check_limits(&all(&"new".clone()), NOW), Err(TooManyLinks::OfCluster));
+    assert_eq!(state.check_limits(&all("new"), NOW), Err(TooManyLinks::OfCluster));
     assert_eq!(state.excess(), [""; 0]);
 }
 

@@ -270,7 +270,7 @@ mod tests {
         let [unused, used] =
             [("unused", 1), ("used", UNUSED_MS)].map(|(room, at)| created(room, None, at, &Change::default()));
         let table = table([owned, unused, used]);
-        let kept = table.after(&"".clone()).filter(|meeting| !StoredMeetingTable::has_expired(meeting, UNUSED_MS + 1));
+        let kept = table.after("").filter(|meeting| !StoredMeetingTable::has_expired(meeting, UNUSED_MS + 1));
         assert_eq!(kept.map(|it| it.room.as_str()).collect::<Vec<_>>(), ["owned", "used"]);
         let rooms = &table.get(&"owned".into()).unwrap().rooms;
         assert!(rooms.len() == ROOMS_MAX && !rooms.contains_key("RM_0"));

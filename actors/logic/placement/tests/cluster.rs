@@ -16,7 +16,7 @@ const STEP_MS: u64 = 100;
 
 /// The name of a room's subroom with this number.
 pub(super) fn subroom_of(root: &str, number: usize) -> RoomName {
-    subroom::name(&root.into(), &format!("SR_{number:012}")).into()
+    subroom::name(&root.into(), &format!("SR_{number:012}"))
 }
 
 /// Nodes by number. Every delivery checks that a released node receives nothing about subrooms.

@@ -337,7 +337,7 @@ fn replicas_are_searched_for_parts_of_a_large_room_that_have_run() {
     let root = room_of(&a, &[&a, &b, &c, &d]);
     let [new, earlier, running] = [1, 2, 3].map(|number| subroom_of(&RoomName::from(&root), number));
     let mut directory = TestNode::settled(&a, &[&b, &c, &d]);
-    directory.receive(&b, Message::Unregister { room: earlier.clone().into(), epoch: epoch(3, &b) });
+    directory.receive(&b, Message::Unregister { room: earlier.clone(), epoch: epoch(3, &b) });
     directory.receive(&b, registered(&running, &epoch(3, &a), &c));
 
     for (request, (room, is_searched)) in (1..).zip([(new, false), (earlier, true), (root.into(), true)]) {

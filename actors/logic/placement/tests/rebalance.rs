@@ -86,7 +86,7 @@ impl Floor {
         for node in 0..3 {
             let here = self.rooms.iter().filter(|(_, (at, ..))| *at == node);
             let register = |(room, (_, epoch, participants)): (&RoomName, &(usize, Epoch, u32))| Registration {
-                room: room.clone().into(),
+                room: room.clone(),
                 epoch: epoch.clone(),
                 participants: *participants,
                 standby: standby(&view, room, &self.ids[node]),
@@ -119,7 +119,7 @@ impl Floor {
                 let entry = self.rooms.get_mut(&room).unwrap();
                 entry.0 = at;
                 entry.1 = epoch;
-                self.moved.entry(room.into()).or_default().push(self.now_ms);
+                self.moved.entry(room).or_default().push(self.now_ms);
                 Vec::new()
             }
             _ => Vec::new(),
@@ -160,7 +160,7 @@ fn other_rooms_move_instead_of_a_pinned_one() {
     for step in 0..200 {
         floor.step();
         if step % 6 == 0 {
-            floor.directory.receive(&floor.ids[1], Message::Pinned { room: largest.clone().into() });
+            floor.directory.receive(&floor.ids[1], Message::Pinned { room: largest.clone() });
         }
     }
 

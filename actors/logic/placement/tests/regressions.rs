@@ -184,7 +184,7 @@ fn a_refusal_does_not_affect_other_rooms_under_an_equal_epoch() {
     let [(_, one, epoch), (_, other, same)] = at_b[..] else { panic!("{asked:?}") };
 
     assert_eq!(epoch, same);
-    let effects = directory.receive(&b, Message::AssignRefused { room: one.clone().into(), epoch: epoch.clone() });
+    let effects = directory.receive(&b, Message::AssignRefused { room: one.clone(), epoch: epoch.clone() });
     let started = effects.iter().filter_map(|effect| match effect {
         Effect::StartRoom { room, .. } => Some(room),
         _ => None,

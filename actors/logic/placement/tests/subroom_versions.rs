@@ -104,7 +104,7 @@ fn arriving_metadata_delays_subrooms_but_no_other_rooms() {
 
     let room = subroom_of(&root, 1);
     let epoch = Epoch { counter: 4, decider: cluster.id(1) };
-    let rooms = vec![Registration { room: room.clone().into(), epoch, participants: 9, standby: None }];
+    let rooms = vec![Registration { room: room.clone(), epoch, participants: 9, standby: None }];
     let other = cluster.id(1);
     cluster.nodes[0].receive(&other, Message::Register { rooms });
     assert_eq!(cluster.locate(0, &room, RoomHints::default()), Ok(1));
@@ -122,9 +122,9 @@ fn a_released_nodes_room_cannot_replace_a_subroom() {
     cluster.put(0, &room, 1, false);
 
     let epoch = Epoch { counter: 9, decider: released.clone() };
-    let rooms = vec![Registration { room: room.clone().into(), epoch: epoch.clone(), participants: 50, standby: None }];
+    let rooms = vec![Registration { room: room.clone(), epoch: epoch.clone(), participants: 50, standby: None }];
     for message in
-        [Message::Register { rooms }, Message::Decision { room: room.clone().into(), winner: released.clone(), epoch }]
+        [Message::Register { rooms }, Message::Decision { room: room.clone(), winner: released.clone(), epoch }]
     {
         cluster.input(0, Input::Received { from: released.clone(), message });
     }
@@ -199,7 +199,7 @@ fn a_root_fails_over_past_a_released_node_with_a_replica() {
     cluster.put(1, &subroom_of(&root, 1), 5, false);
     let epoch = cluster.nodes[0].hosted_epoch(&root).unwrap();
     cluster.set_state(0, MemberState::Dead);
-    cluster.input(2, Input::Orphaned { room: root.clone().into(), epoch, host: cluster.id(0) });
+    cluster.input(2, Input::Orphaned { room: root.clone(), epoch, host: cluster.id(0) });
     assert_eq!(cluster.hosts(&root), [1]);
 }
 
@@ -210,7 +210,7 @@ fn a_root_with_subrooms_wins_a_conflict_with_a_released_node() {
     cluster.put(0, &root, 1, true);
     cluster.put(0, &subroom_of(&root, 1), 250, false);
     let epoch = Epoch { counter: 9, decider: cluster.id(1) };
-    let rooms = vec![Registration { room: root.clone().into(), epoch, participants: 50, standby: None }];
+    let rooms = vec![Registration { room: root.clone(), epoch, participants: 50, standby: None }];
     cluster.input(0, Input::Received { from: cluster.id(1), message: Message::Register { rooms } });
     assert_eq!(cluster.hosts(&root), [0]);
 }

@@ -67,7 +67,7 @@ impl RoomState {
         let identity = member.identity().clone();
         match member.endpoint {
             Endpoint::Forwarded { source, .. } if reason == DisconnectReason::ParticipantRemoved => {
-                let message = ForwardMessage::Removed { room: self.room.name.clone(), identity: identity.into() };
+                let message = ForwardMessage::Removed { room: self.room.name.clone(), identity };
                 self.effects.push_back(RoomEffect::ToForwardingRoom { source, message });
             }
             // The same participant has joined again.

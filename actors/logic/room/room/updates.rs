@@ -46,11 +46,7 @@ impl RoomState {
         }
 
         if self.members.get(sid).is_some_and(Member::is_listed) {
-            self.broadcast_participant(
-                Update { sid: sid.into(), identity: identity.into(), info },
-                is_urgent || takes_role,
-                now,
-            );
+            self.broadcast_participant(Update { sid: sid.into(), identity, info }, is_urgent || takes_role, now);
             if takes_role {
                 self.delay_messages(sid, now);
             }
@@ -150,7 +146,7 @@ impl RoomState {
 
         for sid in self.members.select(has_whole_list) {
             let own = self.members.get(&sid).map(Member::identity).filter(|own| identities.contains(own));
-            for message in own.map_or_else(|| shared.clone(), |own| except(own)) {
+            for message in own.map_or_else(|| shared.clone(), &except) {
                 self.to(&sid, ToEndpoint::Encoded(message));
             }
         }

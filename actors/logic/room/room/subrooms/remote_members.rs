@@ -227,7 +227,7 @@ impl RoomState {
             let may_send = !was_listed && member.listing != Listing::Viewer;
             let identity = member.identity().clone();
             let info = member.encoded_info().clone();
-            self.broadcast_participant(Update { sid: sid.into(), identity: identity.into(), info }, is_urgent, now);
+            self.broadcast_participant(Update { sid: sid.into(), identity, info }, is_urgent, now);
 
             if may_send {
                 let sent_at = match self.updates.hasten(now) {

@@ -56,7 +56,7 @@ fn call_about_a_participant_with_a_ticket_is_not_refused() {
     let mut parts = Parts::new();
     let ticket = parts.root.ticket(overflowing("cy"));
     let answer = parts.root.answer(RoomCall::Participant { identity: "cy".into() });
-    assert_eq!(answer, RoomAnswer::Delegated(ticket.subroom.into()));
+    assert_eq!(answer, RoomAnswer::Delegated(ticket.subroom));
     let request = parts.root.call(RoomCall::MayWrite { identity: "cy".into() });
     assert!(matches!(parts.root.reply(request), Some(RoomReply::Call(HostReply::NotHere))));
     let answer = parts.root.answer(RoomCall::Participant { identity: "nobody".into() });
