@@ -12,7 +12,7 @@ use tracing_subscriber::reload::Handle;
 const LIVEKIT_LEVELS: [(&str, &str); 4] =
     [("warning", "warn"), ("dpanic", "error"), ("panic", "error"), ("fatal", "error")];
 /// Crates of a node that write log lines.
-const CRATES: [&str; 22] = [
+const CRATES: [&str; 23] = [
     "starling",
     "starling_agents",
     "starling_certificates",
@@ -25,6 +25,7 @@ const CRATES: [&str; 22] = [
     "starling_media",
     "starling_meeting",
     "starling_node",
+    "starling_openid",
     "starling_placement",
     "starling_protocol",
     "starling_recording",
