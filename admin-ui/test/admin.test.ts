@@ -7,7 +7,19 @@ import { pathOf, routeOf, type Route } from '../src/admin/core/route';
 import { layers, SAMPLES_MAX, addSamples, polylinePoints } from '../src/admin/core/quality';
 import { isPaused, recordingTone, workers } from '../src/admin/core/recording';
 import { moment, routeOfEvent, describePlan, describeEvent, traffic } from '../src/admin/core/text';
-import { alarms, apply, roomsByHost, statusOf, cellsByHost, health, mergeEvents, EMPTY_CLUSTER, totals, weight, type Cluster } from '../src/admin/core/cluster';
+import {
+  alarms,
+  apply,
+  roomsByHost,
+  statusOf,
+  cellsByHost,
+  health,
+  mergeEvents,
+  EMPTY_CLUSTER,
+  totals,
+  weight,
+  type Cluster,
+} from '../src/admin/core/cluster';
 
 const RECORDINGS = { capturing: 3, waiting: 2, composing: 1, slots: 1 };
 const IDLE = {
