@@ -1,6 +1,6 @@
 """An ARM node under qemu-user in a cluster with two amd64 nodes: a meeting continues while its room moves onto that node and off it.
 
-STARLING_ARM_BINARY names the ARM binary; the default is the one of `make dist`.
+STARLING_ARM_BINARY names the ARM binary; the default is the one of `make dist`. An unoptimised one is too slow under emulation.
 """
 
 import asyncio
@@ -25,6 +25,8 @@ pytestmark = pytest.mark.alone
 
 ARM_BINARY = Path(os.environ.get("STARLING_ARM_BINARY", ROOT / "target/aarch64-unknown-linux-gnu/dist/starling"))
 LIBRARIES = Path("/usr/aarch64-linux-gnu")
+# The processor of many ARM servers.
+EMULATOR = ("qemu-aarch64", "-cpu", "neoverse-n1", "-L", str(LIBRARIES))
 ENTRIES = {"ada": "amd-1", "bob": "amd-2", "cleo": "arm"}
 TONES_HZ = {"ada": 400, "bob": 700, "cleo": 1_100}
 GREYS = {"ada": 60, "bob": 130, "cleo": 200}
@@ -82,7 +84,7 @@ def mixed():
 
     with Cluster() as cluster:
         cluster.start("amd-1")
-        cluster.start("arm", binary=ARM_BINARY.resolve(), prefix=("qemu-aarch64", "-L", str(LIBRARIES)))
+        cluster.start("arm", binary=ARM_BINARY.resolve(), prefix=EMULATOR)
         cluster.start("amd-2")
         cluster.await_all(PATIENCE_S)
         yield cluster
