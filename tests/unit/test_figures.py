@@ -59,6 +59,7 @@ def test_readme_quotes_its_sources():
     calls = stated(CALLS, r"caller misses at most ([\d.]+) s of sound when its node drains, ([\d.]+) s when it is killed, and ([\d.]+) s")
     killed = {"1", "2"}
     without_power = {"20", "21"}
+    cut_off = {"8", "23"}
 
     assert re.findall(r"(?<!!)\[([^\]]*\d[^\]]*)\]\((docs/[^)]*)\)", README) == [
         (span(column(rows(ROOMS), "Starling : LiveKit")), ROOMS),
@@ -70,7 +71,8 @@ def test_readme_quotes_its_sources():
         (f"can freeze for {freeze}", FIREFOX),
         (f"{gap(killed, 'p50')} of sound, and {gap(killed, 'p95')} at p95", CRASHES),
         (f"{gap(without_power, 'p50')}, and {gap(without_power, 'p95')} at p95", MACHINES),
-        (f"up to {behind_nat}", NAT),
+        (f"usually {behind_nat}", NAT),
+        (f"up to {gap(cut_off, 'max')}", MACHINES),
         ("{}, {} and {} s".format(*calls), CALLS),
     ]
 
@@ -96,13 +98,13 @@ def test_sizes_follow_from_the_limits_of_the_load_test():
     assert sizes
     for row in sizes:
         limit = by_preset[row["preset"]]
-        (megabits,), people = numbers(row["each receives"]), round(0.6 * numbers(limit["people per core"])[0], -1)
+        (megabits,), people = numbers(row["each receives"]), round(0.6 * numbers(limit["people"])[0], -1)
         assert megabits == float(f"{numbers(limit['Mbit/s'])[0] / numbers(limit['people'])[0]:.2g}"), row
         assert (numbers(row["people per core"]), numbers(row["traffic per core"])) == ([people], [round(people * megabits / 1000, 1)]), row
 
 
 def test_cluster_estimates_follow_from_the_limits_of_the_load_test() -> None:
-    per_core = {row["preset"]: numbers(row["people per core"])[0] for row in limits("Starling")}
+    per_core = {row["preset"]: numbers(row["people"])[0] for row in limits("Starling")}
     megabits = {row["preset"]: numbers(row["each receives"])[0] for row in rows("docs/production.md#sizes")}
     estimates = rows("docs/design/benchmarks.md#what-a-cluster-carries")
     assert estimates
