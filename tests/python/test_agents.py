@@ -28,7 +28,7 @@ RESTART_S = 6  # after this time, the job of a lost worker would have started ag
 
 @contextlib.contextmanager
 def worker(node, name: str, agent: str = "", command: tuple = PYTHON_WORKER):
-    """A worker process. It and its job processes are a process group."""
+    """A worker process. It and its job processes are a process group. pytest shows their log if the test fails."""
     environment = {
         **os.environ,
         "LIVEKIT_URL": f"ws://{node.address}",
@@ -38,7 +38,7 @@ def worker(node, name: str, agent: str = "", command: tuple = PYTHON_WORKER):
         "AGENT": agent,
         "HEALTH_PORT": str(free_port(socket.SOCK_STREAM)),
     }
-    process = subprocess.Popen(command, env=environment, start_new_session=True, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    process = subprocess.Popen(command, env=environment, start_new_session=True)
     try:
         yield process
     finally:
