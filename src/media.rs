@@ -136,20 +136,40 @@ impl MediaConfig {
             _ => {}
         }
 
-        let any = |address: &IpAddr| match address {
-            IpAddr::V4(_) => IpAddr::from(Ipv4Addr::UNSPECIFIED),
-            IpAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
-        };
         if !self.node_ip.is_empty() {
-            return self.node_ip.iter().map(any).collect();
+            return self.node_ip.iter().flat_map(|advertised| self.addresses_behind(*advertised, machine)).collect();
         }
-        if self.interfaces != Filter::default() || self.ips != Filter::default() {
+        if self.has_filter() {
             return self.client_addresses(machine);
         }
 
         // IPv6 may be switched off; otherwise loopback has it at least.
         let has_v6 = machine.iter().any(|(_, address)| address.is_ipv6());
         [Ipv4Addr::UNSPECIFIED.into()].into_iter().chain(has_v6.then_some(Ipv6Addr::UNSPECIFIED.into())).collect()
+    }
+
+    /// Addresses to bind for the packets that clients send to an address of `rtc.node_ip`.
+    fn addresses_behind(&self, advertised: IpAddr, machine: &[(String, IpAddr)]) -> Vec<IpAddr> {
+        let all: IpAddr =
+            if advertised.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
+        if !self.has_filter() {
+            return vec![all];
+        }
+
+        let mut selected = self.client_addresses(machine);
+        selected.retain(|address| address.is_ipv4() == advertised.is_ipv4());
+
+        let is_own = advertised.is_loopback() || machine.iter().any(|(_, address)| *address == advertised);
+        if is_own && !selected.contains(&advertised) {
+            selected.push(advertised);
+        }
+
+        // A NAT forwards to some address of this family, and the filters do not say which.
+        if selected.is_empty() { vec![all] } else { selected }
+    }
+
+    fn has_filter(&self) -> bool {
+        self.interfaces != Filter::default() || self.ips != Filter::default()
     }
 
     /// Addresses of this machine that clients may use.
@@ -334,6 +354,23 @@ mod tests {
             assert_eq!(media.node_addresses(&machine()).advertised, media.node_ip);
             assert_eq!(media.node_ip.len(), expected.len());
         }
+    }
+
+    #[test]
+    fn filters_select_the_addresses_behind_node_ip() {
+        let bind = |node_ip: &str, interface: &str| {
+            let (addresses, _) = bound(|config| {
+                config.rtc.node_ip = node_ip.into();
+                config.rtc.interfaces.includes = vec![interface.into()];
+            });
+            addresses
+        };
+
+        assert_eq!(bind("192.0.2.7", "eth0"), ["10.1.2.3"]);
+        assert_eq!(bind("10.1.2.3", "eth0"), ["10.1.2.3"]);
+        assert_eq!(bind("127.0.0.1", "lo"), ["127.0.0.1"]);
+        assert_eq!(bind("172.17.0.1", "eth0"), ["10.1.2.3", "172.17.0.1"], "clients are told to use it");
+        assert_eq!(bind("192.0.2.7, 2001:db8::7", "eth0"), ["10.1.2.3", "::"], "eth0 has no IPv6 address");
     }
 
     #[test]
