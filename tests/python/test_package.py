@@ -218,6 +218,9 @@ async def test_image_has_a_working_node(tmp_path, package, room_name):
     (docker,) = json.loads((image / "manifest.json").read_text())
     assert [image / path for path in docker["Layers"]] == [blob(layer) for layer in manifest["layers"]]
     assert "BEGIN CERTIFICATE" in (root / "etc/ssl/certs/ca-certificates.crt").read_text()
+    assert "Package: libc6\n" in (root / "var/lib/dpkg/status").read_text()
+    assert "ID=debian" in (root / "etc/os-release").read_text()
+    assert not (root / "etc/hostname").exists() and not (root / "etc/resolv.conf").exists()
 
     (root / "proc").mkdir(exist_ok=True)
     http, tcp, udp = free_port(socket.SOCK_STREAM), free_port(socket.SOCK_STREAM), free_port(socket.SOCK_DGRAM)
