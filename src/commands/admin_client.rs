@@ -162,7 +162,9 @@ fn protect_dots(segment: &str) -> String {
 impl RequestSigner {
     /// Creates the token of one request.
     fn token(&self) -> Result<String, AdminError> {
-        let user = std::env::var("USER").unwrap_or_else(|_| "command line".to_owned());
+        // cron sets only LOGNAME.
+        let user = std::env::var("USER").or_else(|_| std::env::var("LOGNAME"));
+        let user = user.unwrap_or_else(|_| "command line".to_owned());
         let exp = (self.now_s)().saturating_add(TOKEN_SECONDS);
         let claims = Claims { exp, sub: user.into(), admin: self.role.claim().to_owned(), ..Claims::default() };
         Ok(sign(&claims, &self.key, &self.secret)?)

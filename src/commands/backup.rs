@@ -134,7 +134,8 @@ fn contents(answer: &Value) -> String {
     let counted = [("recordings", "recording"), ("files", "chat file"), ("reports", "report")].map(|(field, noun)| {
         format!("{} {noun}{}", answer["counts"][field], if answer["counts"][field] == 1 { "" } else { "s" })
     });
-    format!("{}, and all stored meetings, withdrawn links, ingresses, SIP trunks and rules", counted.join(", "))
+    let tables = "all stored meetings, withdrawn links, ingresses, SIP trunks and rules, and the audit trail";
+    format!("{}, and {tables}", counted.join(", "))
 }
 
 fn note(head: &str, items: &Value) -> String {
