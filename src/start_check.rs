@@ -3,7 +3,7 @@
 
 use crate::cluster;
 use crate::cluster::resolve_advertise;
-use crate::config::{Config, Filter, Logo, Warning};
+use crate::config::{Config, Logo, Warning};
 use crate::machine::local_address::machine_addresses;
 use crate::media::MediaConfig;
 use crate::node::ListenError;
@@ -213,10 +213,8 @@ fn port_errors(config: &Config) -> Vec<StartError> {
 
 /// The error of filters that leave no address for media.
 fn interface_error(config: &Config) -> Option<StartError> {
-    let rtc = &config.rtc;
     let machine = machine_addresses();
-    let has_filter = rtc.interfaces != Filter::default() || rtc.ips != Filter::default();
-    if !has_filter || !MediaConfig::new(config, 1).bind_addresses(&machine).is_empty() {
+    if !MediaConfig::new(config, 1).bind_addresses(&machine).is_empty() {
         return None;
     }
     let machine = machine.iter().map(|(name, address)| format!("{name} {address}")).collect::<Vec<_>>().join(", ");
