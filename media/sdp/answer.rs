@@ -8,6 +8,7 @@ use crate::sdp::codec_selection::{self, UsablePayload};
 use crate::sdp::local_description::{
     LocalBody, LocalPayload, LocalSection, LocalSource, SessionHeader, session_id, write_description,
 };
+use crate::sdp::offer_size::OfferSize;
 use crate::sdp::parse::{MAX_SECTIONS, parse};
 use crate::sdp::published_tracks::{Announced, MAX_ACCEPTED_LAYERS, MAX_LAYERS, Publishing, bind, lowest_first};
 use crate::sdp::remote_description::{Description, Direction, Section};
@@ -22,6 +23,9 @@ use std::collections::BTreeMap;
 pub const MAX_TRACKS: usize = 2 * MAX_SECTIONS;
 /// Offers without new sections after which requested sections are requested again.
 const MAX_OFFERS_WITHOUT_SECTIONS: u8 = 3;
+/// Sections of ended publications that stay in the description. The first section of a bundle must not be rejected, and most
+/// sessions never end more.
+const ENDED_SECTIONS_KEPT: usize = 8;
 
 /// Negotiation state of a peer connection on which the client makes the offers: the v0 publisher connection, or the
 /// single connection of v1.
@@ -53,6 +57,8 @@ pub struct Answerer {
     /// See [`Self::avoid_section_reuse`].
     #[serde(default)]
     avoids_section_reuse: bool,
+    #[serde(default)]
+    offer_size: OfferSize,
 }
 
 impl Answerer {
@@ -63,7 +69,7 @@ impl Answerer {
         Self { policy, single, version: 1, ..Self::default() }
     }
 
-    /// Gives each subscription a section of its own until the connection has [`MAX_SECTIONS`]. Safari loses tracks in sections
+    /// Gives each subscription a section of its own until the client's offer has room for no more. Safari loses tracks in sections
     /// that have carried another track, if the page uses insertable streams.
     #[must_use]
     pub const fn avoid_section_reuse(mut self, is_avoided: bool) -> Self {
@@ -72,7 +78,7 @@ impl Answerer {
     }
 
     fn may_reuse_sections(&self) -> bool {
-        !self.avoids_section_reuse || self.sections.len() >= MAX_SECTIONS
+        !self.avoids_section_reuse || self.offer_size.room_for(Kind::Video, self.sections.len(), (0, 0)) == 0
     }
 
     /// Continues from the last answer that another server gave this client. The client returns it when it resumes.
@@ -204,10 +210,11 @@ impl Answerer {
         }
 
         let wanted = missing_sections(&self.subscriptions, &self.sections, self.may_reuse_sections());
-        let room = MAX_SECTIONS.saturating_sub(self.sections.len());
-        let room = u32::try_from(room).unwrap_or(0).saturating_sub(self.requested.0 + self.requested.1);
+        let room = self.offer_size.room_for(Kind::Audio, self.sections.len(), self.requested);
         let audios = wanted.audios.saturating_sub(self.requested.0).min(room);
-        let videos = wanted.videos.saturating_sub(self.requested.1).min(room - audios);
+        let with_audios = (self.requested.0 + audios, self.requested.1);
+        let room = self.offer_size.room_for(Kind::Video, self.sections.len(), with_audios);
+        let videos = wanted.videos.saturating_sub(self.requested.1).min(room);
         if audios + videos == 0 && (self.offer_requested || !wanted.offer) {
             return None;
         }
@@ -215,6 +222,17 @@ impl Answerer {
         self.requested = (self.requested.0 + audios, self.requested.1 + videos);
         self.offer_requested = true;
         Some((audios, videos))
+    }
+
+    /// Whether subscriptions wait for a section that cannot be requested, because the client's offer would become too large.
+    /// Ask after [`Self::sections_requirement`].
+    #[must_use]
+    pub fn lacks_sections(&self) -> bool {
+        if !self.single || self.remote.is_none() {
+            return false;
+        }
+        let wanted = missing_sections(&self.subscriptions, &self.sections, self.may_reuse_sections());
+        wanted.audios > self.requested.0 || wanted.videos > self.requested.1
     }
 
     /// Subscriptions without a section because the client supports none of their codecs. No sections are requested for
@@ -278,11 +296,13 @@ impl Answerer {
 
         let before: BTreeMap<String, AnsweredSection> = self.sections.drain(..).map(|s| (s.mid.clone(), s)).collect();
         self.sections = (0..offer.sections.len()).map(|index| self.update_section(&offer, index, &before)).collect();
+        self.offer_size = OfferSize::of(sdp);
         self.subtract_new_sections(&before);
         bind_all(&mut self.sections, &mut self.tracks);
 
         let may_reuse = self.may_reuse_sections();
         assign_sections(&mut self.subscriptions, &self.sections, &self.resumed, may_reuse);
+        self.reject_ended_sections(&offer);
 
         let data = offer.sections.iter().enumerate().position(|(i, s)| s.is_data() && !s.rejected && offer.bundled(i));
         self.data = data.is_some();
@@ -354,6 +374,25 @@ impl Answerer {
             rids: Vec::new(),
             ssrcs: section.media_ssrcs().into_iter().take(MAX_LAYERS).collect(),
             flexfec: if active { codec_selection::flexfec(section) } else { None },
+            was_published: active || before.is_some_and(|b| b.was_published),
+        }
+    }
+
+    /// Rejects the sections of ended publications. Clients add a section for each track that they publish, and use one again
+    /// only after its rejection (RFC 8829 §5.2.2), so their offers would grow for as long as the session lasts.
+    fn reject_ended_sections(&mut self, offer: &Description) {
+        let subscriptions = &self.subscriptions;
+        let has_ended = |(section, offered): &(&mut AnsweredSection, &Section)| {
+            section.was_published
+                && section.kind.is_some()
+                && !offered.direction.sends()
+                && !section.receiving.needs_inactive
+                && subscriptions.iter().all(|subscription| subscription.mid.as_ref() != Some(&section.mid))
+        };
+
+        for (section, _) in self.sections.iter_mut().zip(&offer.sections).filter(has_ended).skip(ENDED_SECTIONS_KEPT) {
+            section.kind = None;
+            section.receiving.available = false;
         }
     }
 

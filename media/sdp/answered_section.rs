@@ -22,6 +22,9 @@ pub(super) struct AnsweredSection {
     pub(super) rids: Vec<String>,
     pub(super) ssrcs: Vec<(u32, Option<u32>)>,
     pub(super) flexfec: Option<FlexFec>,
+    /// The client has sent a track in this section.
+    #[serde(default)]
+    pub(super) was_published: bool,
 }
 
 impl AnsweredSection {

@@ -14,6 +14,7 @@ mod import;
 mod local_description;
 mod media_attributes;
 mod offer;
+mod offer_size;
 mod offered_media;
 mod offered_payloads;
 mod parse;

@@ -267,6 +267,12 @@ impl Offerer {
         section.track = Some(track);
     }
 
+    /// Whether subscriptions wait because the connection has [`MAX_SECTIONS`].
+    #[must_use]
+    pub const fn lacks_sections(&self) -> bool {
+        !self.waiting.is_empty() && self.sections.len() >= MAX_SECTIONS
+    }
+
     /// Returns `SessionDescription.mid_to_track_id` of the last offer: the track sid in each section. Clients need it
     /// where a section is used again, because the browser's track keeps its old id.
     #[must_use]

@@ -6,13 +6,13 @@ use crate::sdp::media_attributes::{
 };
 use crate::sdp::remote_description::{Description, Direction, Media, Section, SetupAttribute, TransportAttributes};
 
-/// Size of a description: enough for 512 sections of a browser with few codecs. Signalling messages have the same
-/// limit.
-pub const MAX_BYTES: usize = 256 * 1024;
+/// Size of a description, which is also the default limit of a signalling message. Chromium offers about 6 kB for each camera
+/// with a microphone that it receives.
+pub const MAX_BYTES: usize = 2 * 1024 * 1024;
 /// Sections (`m=`) of one description: enough for hundreds of tracks.
 pub const MAX_SECTIONS: usize = 512;
 /// Lines of one description.
-pub(super) const MAX_LINES: usize = 16 * 1024;
+pub(super) const MAX_LINES: usize = 128 * 1024;
 /// Length of a line. The longest one in a browser's description is `a=group:BUNDLE` with all mids.
 pub(super) const MAX_LINE_BYTES: usize = 8 * 1024;
 /// Formats of one section; there are 128 RTP payload types.

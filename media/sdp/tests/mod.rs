@@ -3,6 +3,7 @@
 mod answers;
 mod fixtures;
 mod hostile_input;
+mod large_offers;
 mod offers;
 mod resume;
 mod section_model;
