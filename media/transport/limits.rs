@@ -71,9 +71,10 @@ pub const RESERVED_PACKETS: u32 = 1 << 20;
 
 /// SSRCs with receive state, for RTP and RTCP each. A new source replaces one that was idle for
 /// [`SOURCE_IDLE_PACKETS`].
-pub const MAX_SOURCES: usize = 128;
-/// Number of packets from other sources after which a source counts as idle.
-pub const SOURCE_IDLE_PACKETS: u64 = 65_536;
+pub const MAX_SOURCES: usize = 512;
+/// Number of packets from other sources after which a source counts as idle. It is so small that a table full of the sources
+/// of short publications always has an idle one.
+pub const SOURCE_IDLE_PACKETS: u64 = 1_024;
 
 /// Time after which the client has retransmitted a lost SCTP message: the minimum retransmission timeout is 1 s (RFC
 /// 9260 §16), in browsers 400 ms.

@@ -82,6 +82,10 @@ impl Uptracks {
         let free = || self.streams.iter().position(Option::is_none);
         let index = taken.or_else(free).unwrap_or(self.streams.len());
         if index >= STREAMS_MAX {
+            if self.counters.streams_refused == 0 {
+                tracing::warn!(limit = "published_streams", "a session sends more than {STREAMS_MAX} streams");
+                metrics::counter!("starling_session_limits_reached_total", "limit" => "published_streams").increment(1);
+            }
             self.counters.streams_refused += 1;
             return None;
         }

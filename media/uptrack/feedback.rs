@@ -11,6 +11,8 @@ pub(super) const REPORT_INTERVAL_US: i64 = 1_000_000;
 pub const FEEDBACK_SSRC: u32 = 1;
 /// Size limit of one compound packet in bytes, so that it fits into a datagram on every path after SRTCP encryption.
 pub const COMPOUND_BYTES_MAX: usize = 1_150;
+/// Blocks of one receiver report (RFC 3550 §6.4.2). The other streams follow in the next compound.
+const REPORT_BLOCKS_MAX: usize = 31;
 /// Longest plausible round-trip time: 10 s in 1/65536 s.
 const RTT_MAX: u32 = 10 << 16;
 /// Bytes of a NACK packet before its entries.
@@ -73,16 +75,25 @@ impl Uptracks {
             return;
         }
 
-        let mut blocks = Vec::with_capacity(self.streams.len());
-        for stream in self.streams.iter_mut().flatten() {
-            blocks.extend(stream.reception.report(at_us, stream.ssrc, &stream.window));
+        let mut blocks = Vec::with_capacity(self.streams.len().min(REPORT_BLOCKS_MAX));
+        while blocks.len() < REPORT_BLOCKS_MAX
+            && let Some(slot) = self.streams.get_mut(self.next_reported)
+        {
+            self.next_reported += 1;
+            if let Some(stream) = slot {
+                blocks.extend(stream.reception.report(at_us, stream.ssrc, &stream.window));
+            }
         }
 
         if !blocks.is_empty() {
             rtcp::receiver_report(out, FEEDBACK_SSRC, &blocks);
             rtcp::rrtr(out, FEEDBACK_SSRC, reference_time(at_us));
         }
-        self.next_report_us = self.streams.iter().any(Option::is_some).then_some(at_us + REPORT_INTERVAL_US);
+
+        if self.next_reported >= self.streams.len() {
+            self.next_reported = 0;
+            self.next_report_us = self.streams.iter().any(Option::is_some).then_some(at_us + REPORT_INTERVAL_US);
+        }
     }
 
     fn write_key_frame_requests(&mut self, at_us: i64, limit: usize, out: &mut Vec<u8>) {

@@ -35,8 +35,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};
 use stream::{Extensions, MediaPacket, ReceivedPacket, Stream};
 
-/// Streams of one peer: LiveKit's clients publish a few tracks with at most 3 layers each.
-pub const STREAMS_MAX: usize = 32;
+/// Streams of one peer: 3 layers for each of the 64 tracks that a participant may publish by default.
+pub const STREAMS_MAX: usize = 192;
 
 /// Streams of one peer that FlexFEC repairs; each needs up to 350 kB. Further ones have retransmissions only.
 const FLEXFEC_STREAMS_MAX: usize = 4;
@@ -114,6 +114,8 @@ pub struct Uptracks {
     arrivals: Arrivals,
     rtt_us: Option<i64>,
     next_report_us: Option<i64>,
+    /// Index of the first stream in the next receiver report; not 0 if the last one could not cover all streams.
+    next_reported: usize,
     /// Whether the client may be asked to repeat audio without RTX.
     repeats_audio: bool,
     counters: UptrackCounters,
@@ -137,6 +139,7 @@ impl Uptracks {
             arrivals: Arrivals::default(),
             rtt_us: None,
             next_report_us: None,
+            next_reported: 0,
             repeats_audio: false,
             counters: UptrackCounters::default(),
             due: Vec::new(),

@@ -461,6 +461,12 @@ pub const METRICS: &[Metric] = &[
     ("starling_rooms_sessions_not_restored_total", Counter, &[], "Sessions in a replica that could not be restored"),
     ("starling_rooms_track_sids_refused_total", Counter, &[], "Track sids of resumed clients that were already in use"),
     ("starling_scaling_held", Gauge, &["pool"], "1 while a fault or a drain keeps a pool from shrinking"),
+    (
+        "starling_session_limits_reached_total",
+        Counter,
+        &["limit"],
+        "Requests refused because of a limit of the session",
+    ),
     ("starling_spares_kept", Gauge, &[], "Checkpoints of other nodes' sessions on this node, with their connections"),
     ("starling_spares_sent_bytes_total", Counter, &[], "Bytes of session checkpoints sent to standbys"),
     ("starling_spares_sent_total", Counter, &[], "Session checkpoints sent to standbys"),

@@ -272,17 +272,24 @@ fn paused_layer_continues_without_mid_and_rid() {
 }
 
 #[test]
-fn streams_per_peer_are_limited_to_32() {
-    let sections = (0..40).map(|index| section(&index.to_string(), TrackKey(index), Codec::Opus, 111, None)).collect();
+fn streams_per_peer_are_limited_and_all_are_reported() {
+    let sections = (0..200).map(|index| section(&index.to_string(), TrackKey(index), Codec::Opus, 111, None)).collect();
     let mut bench = Bench::new(sections);
-    let bound = (0..40u32)
+    let bound = (0..200u32)
         .filter(|index| bench.rtp(&packet(111, 1, *index, &[(MID, index.to_string().as_bytes())], b"o")).is_some())
         .count();
     assert_eq!((bound, bench.uptracks.counters().streams_refused), (STREAMS_MAX, 8));
 
     bench.at_ms = 1_000;
     let mut blocks = 0;
-    rtcp::visit(&bench.feedback(), |item| blocks += usize::from(matches!(item, RtcpItem::ReportBlock { .. }))).unwrap();
+    for _ in 0..10 {
+        let mut compound = Vec::new();
+        bench.uptracks.handle_timeout(bench.now(), &mut compound);
+        assert!(compound.len() <= COMPOUND_BYTES_MAX, "{} bytes", compound.len());
+        if !compound.is_empty() {
+            rtcp::visit(&compound, |item| blocks += usize::from(matches!(item, RtcpItem::ReportBlock { .. }))).unwrap();
+        }
+    }
     assert_eq!(blocks, STREAMS_MAX);
 }
 

@@ -21,9 +21,14 @@ pub(super) const PREFERENCES_MAX: usize = 4096;
 
 /// Marks SSRCs as used. Returns `false`, and marks none, if one of them was used before.
 fn mark_used(used: &mut BTreeSet<u32>, ssrcs: &[u32]) -> bool {
+    if used.len() + ssrcs.len() > USED_SSRCS_MAX {
+        tracing::warn!(limit = "subscriptions_ever", "a session has used {USED_SSRCS_MAX} SSRCs");
+        metrics::counter!("starling_session_limits_reached_total", "limit" => "subscriptions_ever").increment(1);
+        return false;
+    }
+
     let fresh = (1..=ssrcs.len()).all(|count| !ssrcs[count..].contains(&ssrcs[count - 1]))
-        && ssrcs.iter().all(|ssrc| !used.contains(ssrc))
-        && used.len() + ssrcs.len() <= USED_SSRCS_MAX;
+        && ssrcs.iter().all(|ssrc| !used.contains(ssrc));
     if fresh {
         used.extend(ssrcs);
     }
