@@ -37,6 +37,9 @@ pub struct JoinParameters {
     pub client: lk::ClientInfo,
     /// Subscribe to all tracks automatically.
     pub auto_subscribe: bool,
+    /// Cameras that automatic subscription covers; `None` = all. The client subscribes to others by itself. LiveKit has no such
+    /// parameter.
+    pub auto_subscribe_cameras: Option<usize>,
     /// Subscribe to all data tracks automatically.
     pub auto_subscribe_data_track: bool,
     /// The client reports the sizes of its video elements.
@@ -102,6 +105,9 @@ pub enum JoinParseError {
     /// `attributes` is not base64url of a JSON map of strings.
     #[error("cannot decode attributes")]
     Attributes,
+    /// `auto_subscribe_cameras` is not a number.
+    #[error("auto_subscribe_cameras must be a whole number of at least 0")]
+    Cameras,
 }
 
 impl JoinParameters {
@@ -121,6 +127,7 @@ impl JoinParameters {
             dialect: Dialect::DualPeer,
             client: client_info(query),
             auto_subscribe: flag("auto_subscribe").unwrap_or(true),
+            auto_subscribe_cameras: auto_subscribe_cameras(query)?,
             auto_subscribe_data_track: flag("auto_subscribe_data_track").unwrap_or(false),
             adaptive_stream: flag("adaptive_stream").unwrap_or(false),
             subscriber_allow_pause: flag("subscriber_allow_pause"),
@@ -142,7 +149,7 @@ impl JoinParameters {
     /// [`JoinParseError`]; [`JoinParseError::Missing`] without `join_request`.
     pub fn from_single_peer_query(query: &BTreeMap<String, String>) -> Result<Self, JoinParseError> {
         let text = query.get("join_request").filter(|text| !text.is_empty()).ok_or(JoinParseError::Missing)?;
-        Self::from_join_request(text)
+        Ok(Self { auto_subscribe_cameras: auto_subscribe_cameras(query)?, ..Self::from_join_request(text)? })
     }
 
     /// Decodes a `join_request`: a `WrappedJoinRequest` as base64url, with or without padding.
@@ -190,6 +197,7 @@ impl JoinParameters {
             dialect,
             client: request.client_info.unwrap_or_default(),
             auto_subscribe: settings.auto_subscribe,
+            auto_subscribe_cameras: None,
             auto_subscribe_data_track: settings.auto_subscribe_data_track.unwrap_or(false),
             adaptive_stream: settings.adaptive_stream,
             subscriber_allow_pause: settings.subscriber_allow_pause,
@@ -204,6 +212,11 @@ impl JoinParameters {
             sync_state: request.sync_state,
         }
     }
+}
+
+fn auto_subscribe_cameras(query: &BTreeMap<String, String>) -> Result<Option<usize>, JoinParseError> {
+    let count = query.get("auto_subscribe_cameras").map(|text| text.parse());
+    count.transpose().map_err(|_| JoinParseError::Cameras)
 }
 
 /// The values that LiveKit accepts as true.
@@ -366,6 +379,18 @@ mod tests {
                     assert_eq!((parameters.metadata.as_str(), parameters.participant_sid.as_str()), ("m", "PA_x"));
                 }
             }
+        }
+    }
+
+    #[test]
+    fn number_of_cameras_is_read_in_both_versions() {
+        let request = UNPADDED.encode(wrap(&request().encode_to_vec(), 0));
+        for request in ["", &request] {
+            let parse = |count| {
+                JoinParameters::from_query(&query(&[("join_request", request), ("auto_subscribe_cameras", count)]))
+            };
+            assert_eq!(parse("25").unwrap().auto_subscribe_cameras, Some(25));
+            assert!(matches!(parse("-1"), Err(JoinParseError::Cameras)));
         }
     }
 

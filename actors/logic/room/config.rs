@@ -247,5 +247,5 @@ pub(crate) fn enabled_codecs(codecs: &[Codec]) -> Vec<lk::Codec> {
 /// of its capacity. For smaller rooms, forwarding between workers costs more than it saves.
 pub(crate) const SPREAD_PEERS: usize = 100;
 
-/// Track sids with settings or subscription choices of one client, whether their tracks exist or not. Further ones are ignored.
+/// Track sids with settings or subscription choices of one client, whether their tracks exist or not. Further ones are refused.
 pub const TRACK_CHOICES_MAX: usize = 4_096;

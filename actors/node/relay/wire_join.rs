@@ -20,6 +20,9 @@ pub(crate) struct WireJoin {
     remote: SocketAddr,
     /// The client was sent `Leave{RECONNECT}` shortly before.
     rejoins: bool,
+    /// The parameter that a `JoinRequest` lacks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    auto_subscribe_cameras: Option<usize>,
 }
 
 /// A join cannot be encoded or decoded.
@@ -52,6 +55,7 @@ impl WireJoin {
             parameters: Blob::of(&request(&join.parameters)),
             remote: join.remote,
             rejoins: join.rejoins,
+            auto_subscribe_cameras: join.parameters.auto_subscribe_cameras,
         };
         wire.check()?;
         Ok(wire)
@@ -67,7 +71,8 @@ impl WireJoin {
         }
 
         let dialect = if self.dual_peer { Dialect::DualPeer } else { Dialect::SinglePeer };
-        let parameters = JoinParameters::from_request(dialect, request);
+        let mut parameters = JoinParameters::from_request(dialect, request);
+        parameters.auto_subscribe_cameras = self.auto_subscribe_cameras;
         let claims = serde_json::from_str(&self.claims)?;
         Ok(Join { claims, parameters, remote: self.remote, rejoins: self.rejoins, routing: Routing::default() })
     }
@@ -118,6 +123,7 @@ mod tests {
         join.claims.room_config = Some(serde_json::json!({ "maxParticipants": 3 }));
         join.parameters.dialect = Dialect::SinglePeer;
         join.parameters.adaptive_stream = true;
+        join.parameters.auto_subscribe_cameras = Some(25);
         join.parameters.auto_subscribe_data_track = true;
         join.parameters.subscriber_allow_pause = Some(true);
         join.parameters.disable_ice_lite = true;

@@ -8,8 +8,8 @@ use starling_media::sdp::{CodecPolicy, Offerer, SdpError, next_local_preference,
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
-use starling_room_logic::DisabledCodecs;
 use starling_room_logic::signal::Message;
+use starling_room_logic::{DisabledCodecs, SessionLimit};
 use std::time::{Duration, Instant};
 
 /// Delay of the first negotiation after a pause, so that several changes share it.
@@ -33,6 +33,10 @@ impl ParticipantState {
         let local = self.publisher.local.clone();
         let (sdp, negotiated) = match self.answerer.apply_offer(&local, &offer.sdp) {
             Ok(answer) => answer,
+            // The connection continues with the last answer. A client that joined again would only repeat this offer.
+            Err(error @ (SdpError::TooLarge { .. } | SdpError::TooMany { .. })) if self.publisher.connected => {
+                return self.refuse_at_limit(SessionLimit::Description, &error.to_string(), None);
+            }
             Err(error) => return self.negotiation_failed(&error),
         };
         self.remote_ufrag = ufrag;
@@ -95,7 +99,7 @@ impl ParticipantState {
     }
 
     fn negotiation_failed(&mut self, error: &SdpError) {
-        tracing::info!(sid = %self.sid, %error, "negotiation failed");
+        tracing::warn!(sid = %self.sid, %error, "negotiation failed");
         metrics::counter!("starling_actors_negotiations_failed_total").increment(1);
         self.end(DisconnectReason::StateMismatch, Some(Action::Reconnect), true);
     }
@@ -114,9 +118,29 @@ impl ParticipantState {
             return;
         }
 
-        let message = match &mut self.subscriber {
+        let message = self.next_negotiation(now);
+        let lacks_sections = match &self.subscriber {
+            Some(subscriber) => subscriber.offerer.lacks_sections(),
+            None => self.answerer.lacks_sections(),
+        };
+        if lacks_sections {
+            let reason = "its description has room for no more tracks, and further subscriptions wait";
+            self.reached_limits.report(&self.sid, SessionLimit::Sections, &reason);
+        }
+
+        let Some(message) = message else { return };
+        self.negotiated_at = Some(now);
+        self.send(message);
+        if let Some(peer) = self.subscriber.as_ref().map(Subscriber::peer) {
+            self.credentials_sent(peer);
+        }
+    }
+
+    /// The offer (v0) or the request for one (v1), if anything has changed.
+    fn next_negotiation(&mut self, now: Instant) -> Option<Message> {
+        match &mut self.subscriber {
             Some(subscriber) => {
-                let Some(sdp) = subscriber.offerer.create_offer(&subscriber.transport.local) else { return };
+                let sdp = subscriber.offerer.create_offer(&subscriber.transport.local)?;
                 subscriber.offer_id += 1;
                 if self.sdk == lk::client_info::Sdk::Swift as i32 {
                     self.offered_sections = sections_of(&sdp);
@@ -129,18 +153,12 @@ impl ParticipantState {
 
                 // Browsers keep the old track id of a section that carries a new track, so clients need this map.
                 let mid_to_track_id = subscriber.offerer.mid_to_track_id().into_iter().collect();
-                Message::Offer(lk::SessionDescription { r#type, sdp, id, mid_to_track_id })
+                Some(Message::Offer(lk::SessionDescription { r#type, sdp, id, mid_to_track_id }))
             }
             None => {
-                let Some((num_audios, num_videos)) = self.answerer.sections_requirement() else { return };
-                Message::MediaSectionsRequirement(lk::MediaSectionsRequirement { num_audios, num_videos })
+                let (num_audios, num_videos) = self.answerer.sections_requirement()?;
+                Some(Message::MediaSectionsRequirement(lk::MediaSectionsRequirement { num_audios, num_videos }))
             }
-        };
-
-        self.negotiated_at = Some(now);
-        self.send(message);
-        if let Some(peer) = self.subscriber.as_ref().map(Subscriber::peer) {
-            self.credentials_sent(peer);
         }
     }
 

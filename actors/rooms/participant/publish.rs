@@ -13,7 +13,7 @@ use starling_media::sdp::Negotiated;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::request_response::{Reason, Request};
 use starling_room_logic::signal::Message;
-use starling_room_logic::{FromEndpoint, TrackFacts, legacy, permission, replace_disabled_codecs};
+use starling_room_logic::{FromEndpoint, SessionLimit, TrackFacts, legacy, permission, replace_disabled_codecs};
 use std::collections::BTreeMap;
 use std::time::Instant;
 
@@ -28,7 +28,11 @@ impl ParticipantState {
     /// The client announces a track, or another codec of one.
     pub(crate) fn add_track(&mut self, mut request: lk::AddTrackRequest, now: Instant) {
         if let Some((reason, text)) = self.refusal_of(&request) {
-            self.refuse(reason, &text, Some(Request::AddTrack(request)));
+            self.refuse(reason, text, Some(Request::AddTrack(request)));
+            return;
+        }
+        if let Some((limit, text)) = self.limit_exceeded_by(&request) {
+            self.refuse_at_limit(limit, &text, Some(Request::AddTrack(request)));
             return;
         }
         if !request.sid.is_empty() {
@@ -52,28 +56,36 @@ impl ParticipantState {
         }
     }
 
-    /// Why a track is refused, or `None`. The text names the limit.
-    pub(crate) fn refusal_of(&self, request: &lk::AddTrackRequest) -> Option<(Reason, String)> {
+    /// Why the participant may not publish a track, or `None`.
+    pub(crate) fn refusal_of(&self, request: &lk::AddTrackRequest) -> Option<(Reason, &'static str)> {
+        let kind = lk::TrackType::try_from(request.r#type);
+        if !matches!(kind, Ok(lk::TrackType::Audio | lk::TrackType::Video)) {
+            Some((Reason::UnsupportedType, "track type is neither audio nor video"))
+        } else if !permission::may_publish(&self.permission, request.source) {
+            Some((Reason::NotAllowed, "does not have permission to publish this source"))
+        } else if request.sid.is_empty() && self.is_locked(request) {
+            Some((Reason::NotAllowed, "a host has locked this source"))
+        } else {
+            None
+        }
+    }
+
+    /// The limit that a track would exceed, with a text that names it.
+    pub(crate) fn limit_exceeded_by(&self, request: &lk::AddTrackRequest) -> Option<(SessionLimit, String)> {
         let pending = self.tracks.values().filter(|track| track.sections.is_empty() && !track.announced).count();
         let limit = self.config.limits.get().tracks_per_participant;
-        let kind = lk::TrackType::try_from(request.r#type);
-        let (reason, text) = if !matches!(kind, Ok(lk::TrackType::Audio | lk::TrackType::Video)) {
-            (Reason::UnsupportedType, "track type is neither audio nor video".to_owned())
-        } else if !permission::may_publish(&self.permission, request.source) {
-            (Reason::NotAllowed, "does not have permission to publish this source".to_owned())
-        } else if request.sid.is_empty() && self.is_locked(request) {
-            (Reason::NotAllowed, "a host has locked this source".to_owned())
-        } else if let Some((what, bytes)) = oversized_name(request) {
-            let limit = TRACK_NAME_BYTES_MAX;
-            (Reason::LimitExceeded, format!("track {what} of {bytes} bytes exceeds the limit of {limit}"))
+        if let Some((what, bytes)) = oversized_name(request) {
+            let text = format!("track {what} of {bytes} bytes exceeds the limit of {TRACK_NAME_BYTES_MAX}");
+            Some((SessionLimit::TrackName, text))
         } else if pending + self.queued_tracks.len() >= PENDING_TRACKS_MAX {
-            (Reason::LimitExceeded, format!("{} tracks are pending, which is the limit", PENDING_TRACKS_MAX))
+            let text = format!("{PENDING_TRACKS_MAX} tracks are pending, which is the limit");
+            Some((SessionLimit::PendingTracks, text))
         } else if request.sid.is_empty() && limit > 0 && self.tracks.len() >= limit {
-            (Reason::LimitExceeded, format!("{limit} tracks are published, which is the limit of a participant"))
+            let text = format!("{limit} tracks are published, which is the limit of a participant");
+            Some((SessionLimit::PublishedTracks, text))
         } else {
-            return None;
-        };
-        Some((reason, text))
+            None
+        }
     }
 
     fn publish(&mut self, mut request: lk::AddTrackRequest, now: Instant) {

@@ -8,7 +8,7 @@ use starling_protocol::livekit::leave_request::Action;
 use starling_protocol::livekit::request_response::{Reason, Request as Asked};
 use starling_protocol::livekit::signal_request::Message as Request;
 use starling_protocol::livekit::simulate_scenario::Scenario;
-use starling_room_logic::{FromEndpoint, TRACK_CHOICES_MAX, signal};
+use starling_room_logic::{FromEndpoint, SessionLimit, TRACK_CHOICES_MAX, signal};
 use starling_runtime::ids::SID_BYTES_MAX;
 use std::borrow::Cow;
 use std::time::Instant;
@@ -58,6 +58,12 @@ impl ParticipantState {
 
     pub(crate) fn refuse(&mut self, reason: Reason, text: &str, request: Option<Asked>) {
         self.send(signal::answer_request(0, reason, text, request));
+    }
+
+    /// Refuses a request because of a limit.
+    pub(crate) fn refuse_at_limit(&mut self, limit: SessionLimit, text: &str, request: Option<Asked>) {
+        self.reached_limits.report(&self.sid, limit, &text);
+        self.refuse(Reason::LimitExceeded, text, request);
     }
 
     /// Handles the SyncState of a resuming client: its sections, tracks, subscriptions and received messages.
@@ -119,6 +125,10 @@ impl ParticipantState {
 
     /// Applies the client's settings for received tracks.
     pub(crate) fn apply_track_settings(&mut self, request: &lk::UpdateTrackSettings) {
+        if self.settings.len() >= TRACK_CHOICES_MAX {
+            self.settings.retain(|track_sid, _| self.subscriptions.contains_key(track_sid));
+        }
+
         let mut refused = 0;
         for track_sid in &request.track_sids {
             let is_full = self.settings.len() >= TRACK_CHOICES_MAX && !self.settings.contains_key(track_sid);
@@ -133,6 +143,8 @@ impl ParticipantState {
 
         if refused > 0 {
             metrics::counter!("starling_actors_settings_refused_total").increment(refused);
+            let reason = format_args!("settings exceed {TRACK_CHOICES_MAX} tracks, or {SID_BYTES_MAX} bytes of a sid");
+            self.reached_limits.report(&self.sid, SessionLimit::TrackSettings, &reason);
         }
     }
 }

@@ -296,7 +296,8 @@ impl ParticipantState {
         for lk::TrackPublishedResponse { cid, track } in published {
             let Some(known) = track.as_ref().filter(|known| !self.tracks.contains_key(&known.sid)) else { continue };
             let mut request = request_of(cid, known);
-            if !ids::is_sid(&known.sid, "TR_") || self.refusal_of(&request).is_some() {
+            let is_refused = self.refusal_of(&request).is_some() || self.limit_exceeded_by(&request).is_some();
+            if is_refused || !ids::is_sid(&known.sid, "TR_") {
                 metrics::counter!("starling_actors_tracks_not_rebuilt_total").increment(1);
                 continue;
             }

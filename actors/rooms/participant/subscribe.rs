@@ -10,6 +10,9 @@ use starling_room_logic::signal::Message;
 use starling_room_logic::{FromEndpoint, TrackFacts, legacy, sync_streams, temporal_layer};
 use std::time::Instant;
 
+/// Ended subscriptions whose settings are kept. SDKs do not repeat them when a publisher allows a subscription again.
+const ENDED_SUBSCRIPTIONS_KEPT: usize = 64;
+
 impl ParticipantState {
     /// The room subscribes the participant to a track.
     pub(crate) fn subscribe(&mut self, facts: TrackFacts, now: Instant) {
@@ -67,6 +70,7 @@ impl ParticipantState {
     /// The room ends a subscription.
     pub(crate) fn unsubscribe(&mut self, track_sid: &str, now: Instant) {
         self.cancel_deferred(track_sid);
+        self.retire_settings(track_sid);
         let Some(subscription) = self.subscriptions.remove(track_sid) else { return };
         let track = subscription.facts.key;
         self.senders.remove(&track);
@@ -84,6 +88,22 @@ impl ParticipantState {
 
         self.stop_sending(track);
         self.negotiate_soon(now);
+    }
+
+    /// Keeps the settings of an ending subscription for a while, and forgets those of the oldest ended one.
+    fn retire_settings(&mut self, track_sid: &str) {
+        if !self.settings.contains_key(track_sid) {
+            return;
+        }
+
+        self.ended_subscriptions.retain(|ended| ended != track_sid);
+        self.ended_subscriptions.push_back(track_sid.to_owned());
+        if self.ended_subscriptions.len() > ENDED_SUBSCRIPTIONS_KEPT
+            && let Some(oldest) = self.ended_subscriptions.pop_front()
+            && !self.subscriptions.contains_key(&oldest)
+        {
+            self.settings.remove(&oldest);
+        }
     }
 
     /// Stops a track's packets before the client has negotiated the end of its section.

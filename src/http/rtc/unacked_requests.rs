@@ -7,7 +7,8 @@ use std::collections::VecDeque;
 
 /// Most requests that are stored. A client resumes if the new host lacks more.
 const REQUESTS_MAX: usize = 64;
-/// Largest total size of the stored requests' frames, bytes; the oldest request is removed first.
+/// Largest total size of the stored requests' frames, bytes; the oldest request is removed first. The largest one does not count,
+/// because an offer in a room with many cameras has a megabyte.
 const REQUESTS_BYTES_MAX: usize = 256 * 1024;
 
 /// Number of a session's requests, and the latest ones with the size of their frames. They are stored as protobuf, because
@@ -24,10 +25,15 @@ impl UnackedRequests {
         self.count += 1;
         self.bytes += bytes;
         self.recent.push_back((request.encode_to_vec(), bytes));
-        while self.recent.len() > REQUESTS_MAX || self.bytes > REQUESTS_BYTES_MAX {
+        while self.recent.len() > REQUESTS_MAX || self.is_too_large() {
             let Some((_, bytes)) = self.recent.pop_front() else { return };
             self.bytes -= bytes;
         }
+    }
+
+    fn is_too_large(&self) -> bool {
+        let largest = || self.recent.iter().map(|(_, bytes)| *bytes).max().unwrap_or(0);
+        self.bytes > REQUESTS_BYTES_MAX && self.bytes - largest() > REQUESTS_BYTES_MAX
     }
 
     /// Requests after the first `handled`; `None` if one of them is not stored any more.
@@ -66,6 +72,9 @@ mod tests {
         assert_eq!(unacked.after(101), None, "more than were sent");
 
         unacked.push(&ping(100), REQUESTS_BYTES_MAX + 1);
-        assert_eq!((unacked.after(101), unacked.after(100)), (Some(vec![]), None), "nor is a very large one");
+        assert_eq!(unacked.after(99).unwrap().len(), 2, "one large request displaces no other");
+        unacked.push(&ping(101), REQUESTS_BYTES_MAX + 1);
+        assert_eq!(unacked.after(101).unwrap().len(), 1);
+        assert_eq!(unacked.after(100), None, "two do");
     }
 }

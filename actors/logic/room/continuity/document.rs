@@ -132,6 +132,9 @@ pub struct SessionRecord {
     pub is_dependent: bool,
     pub protocol: i32,
     pub auto_subscribe: bool,
+    /// Cameras that automatic subscription covers; `None` = all.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub auto_subscribe_cameras: Option<usize>,
     /// Explicit subscription choices, by track sid.
     pub choices: BTreeMap<String, bool>,
     /// `lk::SubscriptionPermission`: which participants may receive this one's tracks.

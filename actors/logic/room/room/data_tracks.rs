@@ -13,6 +13,7 @@ use crate::room::RoomState;
 use crate::room::data::DropReason;
 use crate::room::info::over;
 use crate::room::subscription::is_allowed;
+use crate::session_limit::SessionLimit;
 use crate::signal;
 use crate::signal::Message;
 use crate::state::member::Member;
@@ -41,8 +42,11 @@ const LONG_ENCODING: &str = "the name of the encoding exceeds limit.max_data_tra
 impl RoomState {
     /// Handles a client's request to publish a data track.
     pub(crate) fn publish_data_track(&mut self, sid: &str, request: lk::PublishDataTrackRequest, now: Instant) {
-        let Some(member) = self.members.get(sid) else { return };
+        let Some(member) = self.members.get_mut(sid) else { return };
         if let Err((reason, text)) = check(member, &request, &self.config) {
+            if reason == Reason::LimitExceeded {
+                member.report_limit(SessionLimit::DataTracks, &text);
+            }
             let response = signal::answer_request(0, reason, text, Some(Request::PublishDataTrack(request)));
             return self.to(sid, ToEndpoint::Signal(response));
         }
@@ -274,7 +278,12 @@ impl RoomState {
         });
 
         let response = match check_blob(member, &blob, size, &self.config).err() {
-            Some((reason, text)) => signal::answer_request(request_id, reason, text, None),
+            Some((reason, text)) => {
+                if reason == Reason::LimitExceeded {
+                    member.report_limit(SessionLimit::DataBlobs, &text);
+                }
+                signal::answer_request(request_id, reason, text, None)
+            }
             None => {
                 member.data.blobs = others;
                 member.data.blobs.push(Blob::of(&blob));

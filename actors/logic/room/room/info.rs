@@ -9,6 +9,7 @@ use crate::endpoint::message::ToEndpoint;
 use crate::error::JoinError;
 use crate::room::RoomState;
 use crate::room::entry::ENTRY_ATTRIBUTE;
+use crate::session_limit::SessionLimit;
 use crate::subjects::rules;
 use crate::{legacy, permission, signal};
 use starling_actor_types::blob::Blob;
@@ -240,6 +241,7 @@ impl RoomState {
         } else if let Some(attribute) = request.attributes.keys().find(is_forbidden) {
             (Reason::NotAllowed, format!("only hosts change the attribute {attribute}"))
         } else if let Some(text) = exceeded(&self.config.limits.get(), &request.name, &request.metadata, &attributes) {
+            member.report_limit(SessionLimit::Metadata, &text);
             (Reason::LimitExceeded, text)
         } else {
             (Reason::Ok, String::new())

@@ -261,6 +261,7 @@ impl RoomState {
 
         rules::mark(&self.meeting, &mut member);
         member.auto_subscribe = join.parameters.auto_subscribe;
+        member.auto_subscribe_cameras = join.parameters.auto_subscribe_cameras;
         member.data.auto_subscribe = join.parameters.auto_subscribe_data_track;
         Ok(member)
     }

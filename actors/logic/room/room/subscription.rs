@@ -5,9 +5,10 @@ use crate::endpoint::message::ToEndpoint;
 use crate::legacy;
 use crate::permission::locks;
 use crate::room::RoomState;
+use crate::session_limit::SessionLimit;
 use crate::signal::Message;
 use crate::state::member::{Member, Subscribed};
-use crate::subjects::privacy::shows_track;
+use crate::subjects::privacy::{is_camera, shows_track};
 use prost::Message as _;
 use starling_actor_types::ids::SID_BYTES_MAX;
 use starling_media_types::codec::Kind;
@@ -37,6 +38,8 @@ impl RoomState {
             let Some(member) = self.members.get_mut(sid) else { return };
             if member.choices.len() >= TRACK_CHOICES_MAX && !member.choices.contains_key(&track_sid) {
                 metrics::counter!("starling_actors_subscriptions_refused_total").increment(1);
+                let reason = format_args!("it has chosen {TRACK_CHOICES_MAX} tracks");
+                member.report_limit(SessionLimit::SubscriptionChoices, &reason);
                 continue;
             }
 
@@ -59,6 +62,9 @@ impl RoomState {
         let Some(member) = self.members.get_mut(sid) else { return };
         if audience.track_permissions.len() > TRACK_CHOICES_MAX || audience.encoded_len() > AUDIENCE_BYTES_MAX {
             metrics::counter!("starling_actors_subscriptions_refused_total").increment(1);
+            let reason =
+                format_args!("its subscribers exceed {TRACK_CHOICES_MAX} entries or {AUDIENCE_BYTES_MAX} bytes");
+            member.report_limit(SessionLimit::SubscriberList, &reason);
             return;
         }
 
@@ -115,6 +121,7 @@ impl RoomState {
         let Some(publisher) = self.members.get(owner) else { return };
         let Some(track) = publisher.tracks().get(track_sid) else { return };
         let kind = track.facts.kind;
+        let is_camera = is_camera(&track.facts.info);
         let Some(subscriber) = self.members.get(sid) else { return };
 
         let allowed = is_allowed(publisher, subscriber, track_sid);
@@ -123,8 +130,10 @@ impl RoomState {
         let Some(member) = self.members.get_mut(sid) else { return };
 
         member.awaited.remove(track_sid);
-        let wanted = is_shown && wants(member, track_sid, self.room.idle_microphones.contains(track_sid));
         let has = member.subscribed.contains_key(track_sid);
+        let is_idle = self.room.idle_microphones.contains(track_sid);
+        let is_surplus = is_camera && !has && has_enough_cameras(member);
+        let wanted = is_shown && wants(member, track_sid, is_idle || is_surplus);
         let fits = has || !member.endpoint.is_participant() || fits_limits(member, kind, &limits);
         let was_refused = member.refused.contains(track_sid);
 
@@ -137,14 +146,17 @@ impl RoomState {
 
         let subscribe = wanted && allowed && fits;
         if subscribe {
-            let subscribed = Subscribed { publisher: owner.into(), kind };
+            let subscribed = Subscribed { publisher: owner.into(), kind, is_camera };
             member.subscribed.insert(track_sid.into(), subscribed);
         } else {
             member.subscribed.remove(track_sid);
         }
 
         if wanted && allowed && !fits {
-            member.crowded_out.insert(track_sid.into());
+            if member.crowded_out.insert(track_sid.into()) {
+                let reason = format!("it receives {} tracks, and further ones wait", member.subscribed.len());
+                member.report_limit(SessionLimit::Subscriptions, &reason);
+            }
         } else {
             member.crowded_out.remove(track_sid);
         }
@@ -233,9 +245,16 @@ fn fits_limits(member: &Member, kind: Kind, limits: &Limits) -> bool {
     (kind_limit == 0 || of_kind() < kind_limit) && (total_limit == 0 || member.subscribed.len() < total_limit)
 }
 
-/// Of the members that subscribe automatically, only agents and recorders want an idle microphone.
-fn wants(member: &Member, track_sid: &str, is_idle: bool) -> bool {
-    let by_default = member.auto_subscribe && (!is_idle || member.dependent);
+/// Whether the member receives as many cameras as it wants without asking for them.
+fn has_enough_cameras(member: &Member) -> bool {
+    let cameras = || member.subscribed.values().filter(|subscribed| subscribed.is_camera).count();
+    member.auto_subscribe_cameras.is_some_and(|limit| cameras() >= limit)
+}
+
+/// Of the members that subscribe automatically, only agents and recorders want an optional track: an idle microphone, or a camera
+/// beyond the member's number.
+fn wants(member: &Member, track_sid: &str, is_optional: bool) -> bool {
+    let by_default = member.auto_subscribe && (!is_optional || member.dependent);
     member.permission.can_subscribe && member.choices.get(track_sid).copied().unwrap_or(by_default)
 }
 

@@ -4,6 +4,7 @@ use crate::continuity::document::{DataRecord, Listing, SessionRecord};
 use crate::continuity::reliable_message::ReliableMessageBody;
 use crate::endpoint::{Endpoint, Remote, Session};
 use crate::legacy;
+use crate::session_limit::{ReachedLimits, SessionLimit};
 use crate::state::dynacast::Dynacast;
 use crate::state::inbox::Inbox;
 use crate::state::reorder_buffer::ReorderBuffer;
@@ -20,6 +21,7 @@ use starling_protocol::livekit as lk;
 use starling_protocol::livekit::participant_info::Kind as ParticipantKind;
 use starling_protocol::token::Claims;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::fmt::Display;
 use std::sync::{LazyLock, OnceLock};
 use std::time::{Duration, Instant};
 
@@ -47,6 +49,8 @@ pub(crate) struct Member {
     /// Time from which clients have the update that listed a member of the audience. Its data messages wait until then.
     pub known_at: Option<Instant>,
     pub auto_subscribe: bool,
+    /// Cameras that automatic subscription covers; `None` = all.
+    pub auto_subscribe_cameras: Option<usize>,
     /// Tracks that the client explicitly subscribed to or unsubscribed from.
     pub choices: BTreeMap<String, bool>,
     /// Requested tracks that do not exist yet, with the time at which the request fails.
@@ -73,6 +77,7 @@ pub(crate) struct Member {
     /// Quality and score of the participant's own connection.
     pub quality: (Quality, f32),
     pub sent: Sent,
+    pub reached_limits: ReachedLimits,
 }
 
 /// The last updates about others that a member was sent.
@@ -90,6 +95,7 @@ pub(crate) struct Subscribed {
     /// Sid of the publisher.
     pub publisher: String,
     pub kind: Kind,
+    pub is_camera: bool,
 }
 
 /// One published track.
@@ -123,6 +129,7 @@ impl Member {
             active_at: None,
             known_at: None,
             auto_subscribe: true,
+            auto_subscribe_cameras: None,
             choices: BTreeMap::new(),
             awaited: BTreeMap::new(),
             subscribed: BTreeMap::new(),
@@ -137,6 +144,7 @@ impl Member {
             data: DataRecord::default(),
             quality: (Quality::Excellent, 5.0),
             sent: Sent::default(),
+            reached_limits: ReachedLimits::default(),
             info,
         }
     }
@@ -149,6 +157,7 @@ impl Member {
             is_dependent,
             protocol,
             auto_subscribe,
+            auto_subscribe_cameras,
             choices,
             audience,
             reliable_sequence,
@@ -176,6 +185,7 @@ impl Member {
             reorder_buffer: ReorderBuffer { awaits_first: true, ..ReorderBuffer::default() },
             listing,
             auto_subscribe,
+            auto_subscribe_cameras,
             choices,
             audience: audience.read().ok()?,
             reliable_sequence,
@@ -204,6 +214,7 @@ impl Member {
             is_dependent: self.dependent,
             protocol: session.protocol,
             auto_subscribe: self.auto_subscribe,
+            auto_subscribe_cameras: self.auto_subscribe_cameras,
             choices: self.choices.clone(),
             audience: Blob::of(&self.audience),
             reliable_sequence: self.reliable_sequence,
@@ -249,6 +260,11 @@ impl Member {
             tracks: tracks.collect(),
             blobs: self.data.blobs.clone(),
         }
+    }
+
+    /// Reports that a request of the member is refused because of a limit.
+    pub(crate) fn report_limit(&mut self, limit: SessionLimit, reason: &dyn Display) {
+        self.reached_limits.report(&self.info.sid, limit, reason);
     }
 
     pub(crate) fn remote(&self) -> Option<&Remote> {

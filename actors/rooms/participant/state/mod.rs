@@ -24,8 +24,8 @@ use starling_protocol::response::EncodedResponse;
 use starling_protocol::token::Claims;
 use starling_room_logic::signal::Message;
 use starling_room_logic::{
-    DisabledCodecs, FromEndpoint, MediaSettings, Resume, RoomsConfig, SessionOrigin, SessionStart, ToEndpoint,
-    TokenValues, TrackFacts, is_waiting, permission, signal,
+    DisabledCodecs, FromEndpoint, MediaSettings, ReachedLimits, Resume, RoomsConfig, SessionOrigin, SessionStart,
+    ToEndpoint, TokenValues, TrackFacts, is_waiting, permission, signal,
 };
 use starling_runtime::clock::Calendar;
 use starling_runtime::ids::{Ids, Numbers};
@@ -180,6 +180,9 @@ pub(crate) struct ParticipantState {
     pub deferred: Option<DeferredSubscriptions>,
     /// The client's settings for received tracks, by track sid.
     pub settings: BTreeMap<String, lk::UpdateTrackSettings>,
+    /// Track sids of the last ended subscriptions, whose settings are kept in case the client subscribes again.
+    pub ended_subscriptions: VecDeque<String>,
+    pub reached_limits: ReachedLimits,
     /// Tracks that the media worker sends to the client.
     pub senders: BTreeSet<TrackKey>,
     /// The last table of senders that the media worker was sent.
@@ -286,6 +289,8 @@ impl ParticipantState {
             subscriptions: BTreeMap::new(),
             deferred: None,
             settings: BTreeMap::new(),
+            ended_subscriptions: VecDeque::new(),
+            reached_limits: ReachedLimits::default(),
             senders: BTreeSet::new(),
             sections: (ExtensionIds::default(), Vec::new()),
             room_key,

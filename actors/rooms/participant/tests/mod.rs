@@ -2,6 +2,7 @@
 
 mod checkpoint;
 mod firefox;
+mod limits;
 mod migration;
 mod negotiation;
 mod publish;

@@ -152,3 +152,23 @@ fn shed_layer_stops_at_once_when_no_subscriber_needs_it() {
     room.handle(&cleo, want(Some(0)));
     assert_eq!(message_names(&room.handle(&cleo, shed()), &ada), ["quality wanted"]);
 }
+
+#[test]
+fn automatic_subscription_covers_the_requested_number_of_cameras() {
+    let mut room = Room::new();
+    let alice = room.join("alice");
+    let bob = room.try_join("bob", |join| join.parameters.auto_subscribe_cameras = Some(2)).unwrap().sid;
+    let camera = lk::TrackSource::Camera;
+    for (key, source) in (1..).zip([camera, camera, camera, camera, lk::TrackSource::ScreenShare]) {
+        let mut track = facts(&alice, key, Kind::Video);
+        track.info.set_type(lk::TrackType::Video);
+        track.info.set_source(source);
+        room.handle(&alice, FromEndpoint::TrackChanged(Box::new(track)));
+    }
+    assert!(room.state.members[&bob].subscribed.keys().eq(["TR_1", "TR_2", "TR_5"]), "a screen is no camera");
+
+    let request = lk::UpdateSubscription { track_sids: vec!["TR_4".into()], subscribe: true, ..Default::default() };
+    room.handle(&bob, FromEndpoint::UpdateSubscription(request));
+    assert!(room.state.members[&bob].subscribed.keys().eq(["TR_1", "TR_2", "TR_4", "TR_5"]));
+    assert_eq!(room.state.members[&bob].record(false).unwrap().auto_subscribe_cameras, Some(2));
+}
