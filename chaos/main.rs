@@ -1,6 +1,7 @@
 //! `starling-chaos`: runs scenarios on real nodes, judges them and writes the report.
 #![expect(clippy::print_stdout, reason = "a command-line tool writes to standard output")]
 
+mod cameras;
 mod publisher;
 
 use clap::{Args, Parser, Subcommand};
@@ -60,6 +61,8 @@ enum Command {
     },
     /// Publishes prepared simulcast from files until it is ended.
     Publish(publisher::Publish),
+    /// Fills a room with participants that publish a tiny camera and a microphone, until standard input ends.
+    Cameras(cameras::Cameras),
 }
 
 #[derive(Args)]
@@ -115,6 +118,7 @@ fn main() -> Result<ExitCode, Box<dyn Error>> {
             std::io::stdin().read_to_end(&mut Vec::new())?;
             Ok(ExitCode::SUCCESS)
         }
+        Command::Cameras(arguments) => cameras::run(&arguments).map(|()| ExitCode::SUCCESS),
         Command::Publish(arguments) => match publisher::run(&arguments) {
             Ok(()) => Ok(ExitCode::SUCCESS),
             Err(error) => Err(error),

@@ -92,6 +92,7 @@ impl BotPool {
             identity,
             chat_interval: CHAT_INTERVAL,
             update_bytes_max: usize::MAX,
+            subscribes: true,
         });
         Ok(Self { context, handle, bots: BTreeMap::new(), stalls, end: Some(end), thread: Some(thread) })
     }
@@ -105,6 +106,11 @@ impl BotPool {
     /// participants would delay the sound for seconds.
     pub fn skip_updates_above(&mut self, update_bytes_max: usize) {
         self.context = Arc::new(BotContext { update_bytes_max, ..BotContext::clone(&self.context) });
+    }
+
+    /// Bots that start from now on receive no tracks.
+    pub fn skip_subscriptions(&mut self) {
+        self.context = Arc::new(BotContext { subscribes: false, ..BotContext::clone(&self.context) });
     }
 
     /// Starts a bot; a previous bot with this identity leaves.

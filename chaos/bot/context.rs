@@ -56,6 +56,7 @@ pub(super) struct BotContext {
     pub(super) identity: Arc<Certificate>,
     pub(super) chat_interval: Duration,
     pub(super) update_bytes_max: usize,
+    pub(super) subscribes: bool,
 }
 
 impl BotContext {

@@ -1,5 +1,5 @@
 //! RTP packets of a bot: numbered, time-stamped and small. Servers and SDKs accept them as Opus and VP8, though
-//! nothing is encoded. Each video frame is a key frame, so receivers never have to request one.
+//! nothing is encoded. Each video frame is the same grey key frame, so receivers never have to request one.
 
 use starling_client::MediaKind;
 use std::time::Duration;
@@ -7,9 +7,11 @@ use std::time::Duration;
 /// Prefix of a bot's payload. In an audio packet an Opus TOC byte for 20 ms precedes it.
 const MARK: [u8; 3] = *b"bot";
 const OPUS_TOC: u8 = 0x78;
-/// Offset of the mark in a video packet: after the VP8 payload descriptor (RFC 7741 §4.2) and the key-frame header
-/// (RFC 6386 §9.1).
-const VIDEO_OFFSET: usize = 16;
+/// Header of a visible key frame of 32 × 18 pixels, whose first partition has 32 bytes (RFC 6386 §9.1).
+const KEY_FRAME_HEADER: [u8; 10] = [0x10, 0x04, 0, 0x9d, 0x01, 0x2a, 32, 0, 18, 0];
+/// Offset of the mark in a video packet: after the VP8 payload descriptor (RFC 7741 §4.2), the header, and both partitions.
+/// Partitions of zeros are a grey picture, and decoders ignore what follows.
+const VIDEO_OFFSET: usize = 4 + KEY_FRAME_HEADER.len() + 32 + 32;
 /// Bytes of one video frame.
 const FRAME_BYTES: usize = 200;
 /// RTP header without extensions (RFC 3550 §5.1).
@@ -47,8 +49,8 @@ pub(super) fn write_packet(kind: MediaKind, ssrc: u32, number: u32, now_ms: u64)
         MediaKind::Video => {
             let picture_id = (0x8000 | (number as u16 & 0x7fff)).to_be_bytes();
             packet.extend_from_slice(&[0x90, 0x80, picture_id[0], picture_id[1]]);
-            // Key-frame header: 320 × 180, visible, with the size of the first partition.
-            packet.extend_from_slice(&[0x10, 0, 0, 0x9d, 0x01, 0x2a, 0x40, 0x01, 0xb4, 0, 0, 0]);
+            packet.extend_from_slice(&KEY_FRAME_HEADER);
+            packet.resize(HEADER_BYTES + VIDEO_OFFSET, 0);
         }
     }
 

@@ -19,7 +19,7 @@ pub struct BotOptions {
 
 impl BotOptions {
     /// The tracks that `media` writes. A bot sends no feedback.
-    pub(super) fn client(&self) -> ClientOptions {
+    pub(super) fn client(&self, subscribes: bool) -> ClientOptions {
         const CAMERA: &[Layer] = &[Layer { width: 320, height: 180, bitrate: 16_000, fps: 10 }];
         let microphone = Microphone { bitrate: 4_800, has_red: false, speaks: true };
         let equipment = Equipment {
@@ -27,6 +27,6 @@ impl BotOptions {
             microphone: self.tracks.contains(&MediaKind::Audio).then_some(microphone),
             camera: if self.tracks.contains(&MediaKind::Video) { CAMERA } else { &[] },
         };
-        ClientOptions { feedback: Feedback::None, is_migratable: self.is_migratable, ..equipment.client() }
+        ClientOptions { feedback: Feedback::None, is_migratable: self.is_migratable, subscribes, ..equipment.client() }
     }
 }

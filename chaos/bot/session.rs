@@ -110,7 +110,7 @@ impl Bot {
     fn new(options: BotOptions, context: Arc<BotContext>, log: Arc<Mutex<BotLog>>) -> Self {
         let now = Instant::now();
         Self {
-            session: Session::new(options.client(), Arc::clone(&context.identity), now),
+            session: Session::new(options.client(context.subscribes), Arc::clone(&context.identity), now),
             roster: Roster::default(),
             signal: Signal::Closed,
             node: String::new(),
