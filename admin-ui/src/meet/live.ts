@@ -15,6 +15,7 @@ import {
   VideoPresets,
 } from 'livekit-client';
 import type { FileLimits, SentFile } from '../api/routes';
+import { CameraSubscriptions, withCameraLimit } from './camera-subscriptions';
 import { Captions } from './captions';
 import { ChatChannel } from './chat-channel';
 import { mainRoom } from './core/breakouts';
@@ -77,11 +78,10 @@ export class LiveSession implements Session {
   private recordingPaused = false;
   private wasRecorded = false;
   private readonly gestures: Gestures;
+  private readonly cameras: CameraSubscriptions;
   private readonly otherNodes = new OtherNodes();
   /** Follows the recordings of the meeting, also after its end. */
   readonly recordingLinks: RecordingLinks;
-  /** The session changes to another node: the end of the old connection is not the end of the meeting. */
-  private moving = false;
   private searching = false;
   private nodesTimer: ReturnType<typeof setInterval> | undefined;
 
@@ -98,6 +98,7 @@ export class LiveSession implements Session {
     };
     this.room = new DeviceRoom(settings, (role) => this.listener?.deviceEnded(role));
     this.audioElements.hidden = true;
+    this.cameras = new CameraSubscriptions(this.room, () => this.listener?.changed());
     this.gestures = new Gestures(this.room, {
       changed: () => this.listener?.changed(),
       reacted: (name, reaction) => this.listener?.reacted(name, reaction),
@@ -158,7 +159,7 @@ export class LiveSession implements Session {
   async join(url: string, token: string): Promise<void> {
     document.body.append(this.audioElements);
     this.access = { url, token };
-    await this.room.connect(url, token);
+    await this.room.connect(withCameraLimit(url), token);
   }
 
   /** Continues at another node if the current one no longer responds. Otherwise the LiveKit client reconnects by itself. */
@@ -167,31 +168,19 @@ export class LiveSession implements Session {
     this.searching = true;
     while (isInterrupted(this.room.state)) {
       const url = await this.otherNodes.successorOf(this.access.url);
-      if (url && isInterrupted(this.room.state)) await this.moveTo(url);
-      else await new Promise((resolve) => setTimeout(resolve, SEARCH_MS));
+      if (url && isInterrupted(this.room.state)) this.reconnectThrough(url);
+      await new Promise((resolve) => setTimeout(resolve, SEARCH_MS));
     }
     this.searching = false;
   }
 
-  private async moveTo(url: string): Promise<void> {
-    const { token } = this.access;
-    const own = this.room.localParticipant;
-    const published = [...own.trackPublications.values()].flatMap(({ track, source, options }) => (track ? [{ track, options: { ...options, source } }] : []));
-    this.moving = true;
-    this.listener?.link('full');
-    try {
-      await this.room.disconnect(false);
-      await this.room.connect(url, token);
-      this.access = { url, token };
-      this.moving = false;
-      this.connected();
-      await Promise.all(published.map(({ track, options }) => own.publishTrack(track, options)));
-    } catch (error) {
-      console.warn('joining at another node failed', error);
-      for (const { track } of published) track.stop();
-      if (this.moving) this.end(undefined);
-    }
-    this.listener?.changed();
+  /** Sends the LiveKit client's further attempts to another node, where it resumes the same session. */
+  private reconnectThrough(url: string): void {
+    this.access = { ...this.access, url };
+    // The client has no public way to change its server.
+    Object.assign(this.room.engine, { url: withCameraLimit(url) });
+    // An attempt at a machine without power would last longer than the session is kept.
+    this.room.engine.client.ws?.close();
   }
 
   private end(reason: string | undefined): void {
@@ -220,7 +209,7 @@ export class LiveSession implements Session {
 
   people(): Person[] {
     if (!this.room.localParticipant.identity) return [];
-    return [this.room.localParticipant, ...this.room.remoteParticipants.values()].map((p) => personOf(p, this.gestures.handAt(p), this.options.showsOwnAvatars));
+    return [this.room.localParticipant, ...this.room.remoteParticipants.values()].map((p) => personOf(p, this.gestures.handAt(p), this.cameras, this.options.showsOwnAvatars));
   }
 
   countedPeople(): number {
@@ -465,11 +454,11 @@ export class LiveSession implements Session {
     }
     room
       .on(RoomEvent.ParticipantConnected, (p) => {
-        if (!this.moving) this.listener?.joined(p.name || p.identity);
+        this.listener?.joined(p.name || p.identity);
         changed();
       })
       .on(RoomEvent.ParticipantDisconnected, (p) => {
-        if (!this.moving) this.listener?.left(p.name || p.identity);
+        this.listener?.left(p.name || p.identity);
         changed();
       })
       .on(RoomEvent.TrackSubscribed, (track) => {
@@ -505,9 +494,7 @@ export class LiveSession implements Session {
         this.connected();
       })
       .on(RoomEvent.Connected, () => this.connected())
-      .on(RoomEvent.Disconnected, (reason) => {
-        if (!this.moving) this.end(reason === undefined ? undefined : DisconnectReason[reason]);
-      })
+      .on(RoomEvent.Disconnected, (reason) => this.end(reason === undefined ? undefined : DisconnectReason[reason]))
       .on(RoomEvent.AudioPlaybackStatusChanged, () => this.listener?.soundBlocked(!room.canPlaybackAudio))
       .on(RoomEvent.MediaDevicesError, (error, kind) => {
         const noun = kind === 'videoinput' ? 'camera' : kind === 'audiooutput' ? 'speaker' : 'microphone';
@@ -516,7 +503,6 @@ export class LiveSession implements Session {
   }
 
   private connected(): void {
-    if (this.moving) return;
     const refresh = (): void => void this.otherNodes.refresh(this.access.url, this.access.token);
     clearInterval(this.nodesTimer);
     this.nodesTimer = setInterval(refresh, NODES_MS);

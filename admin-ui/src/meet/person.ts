@@ -2,6 +2,7 @@
 import { ConnectionQuality, type Participant, ParticipantKind, Track, type TrackPublication } from 'livekit-client';
 import type { Lock } from '../api/room';
 import { newId } from '../shared/new-id';
+import type { CameraSubscriptions } from './camera-subscriptions';
 import { locksOf } from './core/locks';
 import type { Person, Picture, Quality } from './core/model';
 import { webAddress } from './core/page-options';
@@ -36,7 +37,7 @@ export const isHost = (p: Participant | undefined): boolean => p?.attributes[HOS
 export const isViewer = (p: Participant): boolean => p.attributes[VIEWER] === 'true';
 export const isLocked = (p: Participant, lock: Lock): boolean => locksOf(p.attributes[LOCKS]).includes(lock);
 
-export function personOf(p: Participant, handAt: number, showsOwnAvatar = false): Person {
+export function personOf(p: Participant, handAt: number, cameras: CameraSubscriptions, showsOwnAvatar = false): Person {
   return {
     identity: p.identity,
     name: p.name || p.identity,
@@ -58,8 +59,27 @@ export function personOf(p: Participant, handAt: number, showsOwnAvatar = false)
     handAt,
     spotlightAt: spotlightTime(p.attributes[SPOTLIGHT]),
     quality: QUALITIES[p.connectionQuality],
-    camera: pictureOf(p.getTrackPublication(Track.Source.Camera)),
+    camera: cameraOf(p.getTrackPublication(Track.Source.Camera), cameras),
     screen: pictureOf(p.getTrackPublication(Track.Source.ScreenShare)),
+  };
+}
+
+/** A camera tells `cameras` where it is shown. Until its track is subscribed, it has no frames. */
+function cameraOf(publication: TrackPublication | undefined, cameras: CameraSubscriptions): Picture | undefined {
+  if (!publication || publication.isMuted) return undefined;
+  const picture = pictureOf(publication);
+  if (!picture && !cameras.comesOnRequest(publication)) return undefined;
+  return {
+    ...picture,
+    key: picture?.key ?? publication.trackSid,
+    attach(element) {
+      cameras.show(publication, element);
+      picture?.attach(element);
+    },
+    detach(element) {
+      cameras.hide(publication, element);
+      picture?.detach(element);
+    },
   };
 }
 

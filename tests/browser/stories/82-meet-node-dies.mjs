@@ -1,7 +1,7 @@
-// The node that serves the meeting page crashes: the page continues at another one, in the same meeting.
+// The node that serves the meeting page crashes: the page resumes its session at another one.
 import assert from 'node:assert/strict';
 import { until } from '../lib/check.mjs';
-import { awaitMembers, withCluster } from '../lib/cluster.mjs';
+import { awaitMembers, getAdmin, moveRoom, withCluster } from '../lib/cluster.mjs';
 
 const CONTINUED_MS = 30_000;
 
@@ -19,33 +19,54 @@ async function plays(page, name) {
   await until(`${name}'s video plays`, async () => (await frames(page, name)) > before + 5, CONTINUED_MS);
 }
 
-export default {
-  name: 'the meeting page continues at another node when its own crashes',
-  modes: [null],
-  async run(stage) {
-    await withCluster(['one', 'two'], [], async nodes => {
-      await awaitMembers(nodes);
-      const [ada, bob] = await Promise.all(
-        ['Ada', 'Bob'].map(async (name, index) => {
-          const query = new URLSearchParams({ room: stage.room, name, autojoin: '1', cam: index === 0 ? '1' : '0' });
-          return (await stage.open(`${nodes[index].url}/meet?${query}`)).page;
-        }),
-      );
-      await plays(bob, 'Ada');
-      await ada.click('[data-control=chat]');
-      await ada.getByLabel('Message to everyone').fill('before the crash');
-      await ada.keyboard.press('Enter');
-      await bob.getByText('before the crash').first().waitFor();
+const sessions = async (node, room) => (await getAdmin(node, `rooms/${room}`)).participants.map(({ sid }) => sid).sort();
 
-      const died = Date.now();
-      process.kill(nodes[0].pid, 'SIGKILL');
+/** Ada has her WebSocket at the node `one`, which gets `signal` while the room is at `host`. */
+async function loseNode(stage, host, signal) {
+  const room = `${stage.room}-${host}-${signal}`;
+  await withCluster(['one', 'two', 'three'], [], async nodes => {
+    await awaitMembers(nodes);
+    const [ada, bob] = await Promise.all(
+      ['Ada', 'Bob'].map(async (name, index) => {
+        const query = new URLSearchParams({ room, name, autojoin: '1', cam: '1' });
+        return (await stage.open(`${nodes[index].url}/meet?${query}`)).page;
+      }),
+    );
+    await plays(bob, 'Ada');
+    if ((await getAdmin(nodes[1], 'rooms')).rooms[0].host !== host) await moveRoom(nodes[1], room, host);
+    await ada.click('[data-control=chat]');
+    await ada.getByLabel('Message to everyone').fill('before the crash');
+    await ada.keyboard.press('Enter');
+    await bob.getByText('before the crash').first().waitFor();
+    await plays(ada, 'Bob');
+    const before = await sessions(nodes[1], room);
+
+    const died = Date.now();
+    process.kill(nodes[0].pid, signal);
+    try {
       await until('the page notices the crash', async () => (await state(ada)) !== 'up', CONTINUED_MS, 20);
       await until('the page is connected again', async () => (await state(ada)) === 'up', CONTINUED_MS, 20);
-      const connected = Date.now() - died;
-      await plays(bob, 'Ada');
-      assert.equal(await ada.getByText('2 people').count(), 1);
-      assert.equal(await ada.getByText('before the crash').count(), 1, 'the chat is still there');
-      console.log(`     the page was connected again ${connected} ms after the crash`);
-    });
+    } finally {
+      if (signal === 'SIGSTOP') process.kill(nodes[0].pid, 'SIGKILL');
+    }
+    const connected = Date.now() - died;
+    await plays(bob, 'Ada');
+    await plays(ada, 'Bob');
+    assert.deepEqual(await sessions(nodes[1], room), before);
+    assert.equal(await ada.getByText('2 people').count(), 1);
+    assert.equal(await ada.getByText('before the crash').count(), 1, 'the chat is still there');
+    console.log(`     ${signal} with the room at ${host}: the page was connected again after ${connected} ms`);
+    await Promise.all([ada.close(), bob.close()]);
+  });
+}
+
+export default {
+  name: 'the meeting page resumes at another node when its own crashes',
+  modes: [null],
+  limitMs: 180_000,
+  async run(stage) {
+    await loseNode(stage, 'one', 'SIGKILL');
+    await loseNode(stage, 'two', 'SIGKILL');
+    await loseNode(stage, 'two', 'SIGSTOP');
   },
 };

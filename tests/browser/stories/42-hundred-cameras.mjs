@@ -1,0 +1,31 @@
+// livekit-client with its defaults subscribes to every track, and its offers grow by 6 kB for each person.
+import assert from 'node:assert/strict';
+import { watchClass } from '../lib/cameras.mjs';
+import { until } from '../lib/check.mjs';
+
+const PEOPLE = 100;
+const MOVING_MS = 60_000;
+
+/** Decoded frames by identity. */
+const decoded = async me => {
+  const cameras = (await me.stats()).inbound.filter(stream => stream.kind === 'video' && stream.identity);
+  return Object.fromEntries(cameras.map(stream => [stream.identity, stream.framesDecoded ?? 0]));
+};
+
+export default {
+  name: 'a viewer with the defaults of the SDK sees 100 cameras, also after a move and a killed host',
+  limitMs: 300_000,
+  alone: true,
+  async run(stage) {
+    await watchClass(stage.room, PEOPLE, async node => {
+      const viewer = await stage.join('viewer', { url: node.ws });
+      const sid = await viewer.do(me => me.room.localParticipant.sid);
+      return async when => {
+        const before = await viewer.do(decoded);
+        const moving = async () => Object.entries(await viewer.do(decoded)).filter(([identity, frames]) => frames > (before[identity] ?? 0) + 10);
+        await until(`all cameras move ${when}`, async () => (await moving()).length === PEOPLE, MOVING_MS, 1_000);
+        assert.equal(await viewer.do(me => me.room.localParticipant.sid), sid);
+      };
+    });
+  },
+};
