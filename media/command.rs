@@ -159,6 +159,12 @@ pub enum MediaCommand {
         /// Receives the result of the import, with the reason for a refusal.
         reply: oneshot::Sender<Result<(), String>>,
     },
+    /// Makes the server the controlling ICE agent of a peer whose client has settled on a UDP path, so that the client can
+    /// check the standby's candidates without switching to them.
+    TakeIceControl {
+        /// The peer.
+        peer: PeerId,
+    },
     /// Replies with a checkpoint of a peer: a state with which another node continues if this node dies. The peer stays
     /// here and never encrypts with an index at which a checkpoint starts.
     CheckpointPeer {

@@ -80,6 +80,16 @@ pub fn candidate_line_with_generation(candidate: &Candidate, index: u16, local_p
     format!("{line} generation {local_preference}")
 }
 
+/// Returns the value of a candidate attribute for the standby of a host whose candidates have `local_preference`. It has the
+/// priority that it will have after a takeover. `count` is the number of earlier announcements: each has a later `generation`,
+/// between those of this host and the next.
+#[must_use]
+pub fn standby_candidate_line(candidate: &Candidate, index: u16, local_preference: u16, count: u16) -> String {
+    let line = candidate_line(candidate, index, next_local_preference(Some(local_preference)));
+    let generation = local_preference.saturating_add(1 + count % (GENERATION_STRIDE - 1));
+    format!("{line} generation {generation}")
+}
+
 /// Writes all candidate attributes and `a=end-of-candidates`.
 pub(super) fn write(out: &mut String, candidates: &[Candidate], local_preference: u16) {
     for (index, candidate) in (0..MAX_LOCAL_CANDIDATES).zip(candidates) {

@@ -27,7 +27,7 @@ mod validate;
 pub use answer::{Answerer, MAX_TRACKS};
 pub use candidates::{
     FIRST_LOCAL_PREFERENCE, GENERATION_STRIDE, MAX_LOCAL_CANDIDATES, candidate_line, candidate_line_with_generation,
-    highest_local_preference, next_local_preference,
+    highest_local_preference, next_local_preference, standby_candidate_line,
 };
 pub use offer::Offerer;
 pub use offered_media::{OfferedMedia, media_of_offer};

@@ -1,10 +1,11 @@
 //! ICE for the server side of a connection (RFC 8445).
 //!
 //! The server answers authenticated checks and follows nominations, like an ICE-lite agent. It sends checks and
-//! nominations itself in two cases: when it is the controlling agent, because the client answered its offer, and after
-//! an import, to redirect the client to this node. It gathers no candidates, and keeps only paths on which an
+//! nominations itself in two cases: when it is the controlling agent, because the client answered its offer or because
+//! the server has taken control, and after an import, to redirect the client to this node. It gathers no candidates, and keeps only paths on which an
 //! authenticated message has arrived.
 
+mod control;
 mod own_checks;
 mod path_selection;
 
@@ -18,6 +19,7 @@ use super::stun::{Message, MessageType, Writer};
 use crate::codec::IceCredentials;
 use crate::command::PeerEnd;
 use crate::id::Path;
+use control::Takeover;
 
 /// Highest possible tie-breaker: the server wins every role conflict.
 const TIE_BREAKER: u64 = u64::MAX;
@@ -69,6 +71,7 @@ pub(super) struct Ice {
     previous: Option<IceCredentials>,
     remote: Option<IceCredentials>,
     controlling: bool,
+    takeover: Takeover,
     tie_breaker: u64,
     nomination: u32,
     paths: Vec<AuthenticatedPath>,
@@ -128,6 +131,7 @@ impl Ice {
             previous: state.previous,
             remote: state.remote,
             controlling: state.controlling,
+            takeover: Takeover::None,
             tie_breaker: state.tie_breaker,
             nomination: state.nomination,
             paths: Vec::new(),
@@ -174,6 +178,8 @@ impl Ice {
             if self.controlling {
                 self.next_round = None;
                 self.targets.clear();
+                // The client has new ports, also if the server keeps its own credentials.
+                self.nominated = false;
             }
             self.nominate_checked_path();
         }
@@ -262,7 +268,10 @@ impl Ice {
             if current {
                 self.previous = None;
             }
-            if was_selected && self.is_newly_used(now, path) {
+            if was_selected && request.controlling.is_some() {
+                // The client has not received the request by which the server takes control.
+                self.send_request(path, None);
+            } else if was_selected && self.is_newly_used(now, path) {
                 // Until now the client only answered here: it had pruned the pair. Its new pair has no nomination, so
                 // nominate it again.
                 self.send_request(path, None);
@@ -284,7 +293,8 @@ impl Ice {
                 self.controlling = false;
                 false
             }
-            (true, Some(_), _) => true,
+            // libwebrtc switches its role for each refusal, also if it has just switched for the server's request.
+            (true, Some(_), _) => self.takeover != Takeover::Requested,
             // The client answered the server's offer, and neither side is lite: the server is controlling (RFC 8445
             // §6.1.1).
             (false, _, Some(_)) => {

@@ -169,3 +169,62 @@ fn path_is_nominated_again_at_the_first_check_of_the_client() {
     moved.handle(later + limits::NEW_PATH_PERIOD, here, &controlled("client", 3));
     assert_eq!(moved.out.len(), 1, "a path that is no longer new only gets a response");
 }
+
+/// A server that has asked the client on `path(1)` for control, with its request.
+fn asking_for_control() -> (Ice, Vec<u8>, Instant) {
+    let (mut ice, now) = server();
+    ice.handle(now, path(1), &check(&credentials("server"), 1, true));
+    ice.out.clear();
+    ice.take_control(now);
+    let (to, request) = reply(&mut ice);
+    assert_eq!(to, path(1));
+    (ice, request, now)
+}
+
+#[test]
+fn checks_that_cross_the_request_for_control_are_no_role_conflict() {
+    let (mut ice, request, now) = asking_for_control();
+    let parsed = Message::parse(&request).unwrap();
+    assert!(parsed.use_candidate && parsed.controlling == Some(u64::MAX));
+
+    ice.handle(now, path(1), &check(&credentials("server"), 2, true));
+    assert_eq!(Message::parse(&reply(&mut ice).1).unwrap().kind, MessageType::Success);
+    assert!(ice.export().controlling);
+}
+
+#[test]
+fn client_that_refuses_control_is_not_asked_again() {
+    let (mut ice, request, now) = asking_for_control();
+    ice.handle(now, path(1), &answer(&request, true));
+    let later = now + limits::REQUEST_INTERVAL;
+    ice.handle_timeout(later);
+    let (_, repeated) = reply(&mut ice);
+    ice.handle(later, path(1), &answer(&repeated, false));
+
+    ice.take_control(later);
+    assert!(!ice.export().controlling);
+}
+
+#[test]
+fn standby_nominates_the_open_path_first() {
+    let (ice, _, now) = asking_for_control();
+    let mut standby = Ice::import(ice.export(), Some(now));
+    standby.add_standby_path(now, path(8), "earlier");
+    standby.add_standby_path(now, path(9), "client");
+    standby.redirect_peer(now, |_| vec![3]);
+
+    let (to, request) = reply(&mut standby);
+    assert_eq!(to, path(9));
+    standby.handle(now, to, &answer(&request, false));
+    assert_eq!(standby.selected(), Some(path(9)));
+    assert!(standby.is_used_by_peer(path(9)));
+}
+
+#[test]
+fn check_from_another_port_of_a_nat_is_nominated_during_the_redirection() {
+    let (ice, _, now) = asking_for_control();
+    let (mut moved, _) = imported_with_relay(&ice, now);
+    moved.out.clear();
+    moved.handle(now, path(9), &crate::transport::controlled_check("server:client", &credentials("server").pwd));
+    assert_eq!(moved.targets(), [path(9)]);
+}

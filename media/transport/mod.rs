@@ -23,6 +23,7 @@ mod sctp_previous_association;
 pub mod sdes;
 mod srtp;
 mod srtp_cipher;
+mod standby_check;
 mod state;
 mod stun;
 pub mod stun_client;
@@ -40,6 +41,9 @@ pub use classify::{DatagramClass, classify, is_for_turn_server, local_ufrag};
 pub use error::{CertificateError, ImportError, SendDataError, SrtpError};
 pub use event::TransportEvent;
 pub use srtp::{RtpEncryptor, SrtpProfile};
+pub use standby_check::answer_standby_check;
+#[cfg(test)]
+pub(crate) use standby_check::controlled_check;
 pub use state::{STATE_VERSION, TransportState};
 pub(crate) use stun::{MessageType, ice_transaction};
 pub use stun_server::binding_response;
@@ -395,6 +399,19 @@ impl Transport {
             self.ice.use_imported_path(now, path);
             self.flush(now);
         }
+    }
+
+    /// Makes the server the controlling ICE agent, so that the client can keep a path to the room's standby open.
+    pub fn take_ice_control(&mut self, now: Instant) {
+        if !self.ended {
+            self.ice.take_control(now);
+            self.flush(now);
+        }
+    }
+
+    /// After an import: adds a path on which the client has been checking this node as its standby.
+    pub fn add_standby_path(&mut self, now: Instant, path: Path, remote_ufrag: &str) {
+        self.ice.add_standby_path(now, path, remote_ufrag);
     }
 
     /// Parameters that recreate a transport elsewhere before a remote description has arrived: ICE credentials, data

@@ -62,7 +62,6 @@ pub(super) struct Message<'a> {
     pub(super) controlling: Option<u64>,
     pub(super) controlled: Option<u64>,
     pub(super) priority: Option<u32>,
-    #[cfg(test)]
     pub(super) nomination: Option<u32>,
     pub(super) error_code: Option<u16>,
 }
@@ -120,7 +119,6 @@ impl<'a> Message<'a> {
             controlling: None,
             controlled: None,
             priority: None,
-            #[cfg(test)]
             nomination: None,
             error_code: None,
         };
@@ -146,7 +144,6 @@ impl<'a> Message<'a> {
             ICE_CONTROLLING => self.controlling = Some(u64::from_be_bytes(value.try_into().ok()?)),
             ICE_CONTROLLED => self.controlled = Some(u64::from_be_bytes(value.try_into().ok()?)),
             PRIORITY => self.priority = value.try_into().ok().map(u32::from_be_bytes),
-            #[cfg(test)]
             NOMINATION => self.nomination = Some(u32::from_be_bytes(value.try_into().ok()?)),
             ERROR_CODE => {
                 let class = *value.get(2)?;

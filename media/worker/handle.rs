@@ -6,6 +6,7 @@ use crate::id::{PeerId, RoomKey};
 use crate::transport::Certificate;
 use crate::worker::capture::{Capture, capture};
 use crate::worker::route_table::{RouteTable, worker_prefix};
+use crate::worker::standby_paths::StandbyPaths;
 use crate::worker::tcp::ConnectionServer;
 use crate::worker::wake::Waker;
 use bytes::Bytes;
@@ -79,9 +80,16 @@ pub struct MediaPlane {
     /// Serves the ICE-TCP connections of other listeners.
     pub(crate) connections: ConnectionServer,
     pub(crate) common_udp_port: Option<u16>,
+    pub(crate) standby_paths: StandbyPaths,
 }
 
 impl MediaPlane {
+    /// The paths that clients of other nodes keep open to this one.
+    #[must_use]
+    pub const fn standby_paths(&self) -> &StandbyPaths {
+        &self.standby_paths
+    }
+
     /// Serves an ICE-TCP connection that arrived at a port of [`MediaConfig::shared_tcp`]. Nothing must have been read
     /// from the stream. Needs a tokio runtime.
     ///
@@ -221,7 +229,8 @@ impl MediaPlane {
         let routes = Arc::new(RouteTable::new(0, Vec::new(), Instant::now()));
         let connections = ConnectionServer::new(Arc::default(), routes);
         let workers = Arc::new(handles);
-        (Self { workers, fallback_certificate, connections, common_udp_port: None }, receivers)
+        let standby_paths = StandbyPaths::default();
+        (Self { workers, fallback_certificate, connections, common_udp_port: None, standby_paths }, receivers)
     }
 }
 

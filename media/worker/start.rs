@@ -13,6 +13,7 @@ use crate::worker::handle::{
 };
 use crate::worker::route_table::RouteTable;
 use crate::worker::socket::BatchSocket;
+use crate::worker::standby_paths::StandbyPaths;
 use crate::worker::steering::Steering;
 use crate::worker::tcp::{CONNECTIONS_TO_WORKER_CAPACITY, ConnectionInput, ConnectionServer, ConnectionSink, accept};
 use crate::worker::udp_ports::UdpPort;
@@ -90,7 +91,8 @@ pub async fn start(
 
     let sinks = Arc::new(sinks);
     let wakers: Vec<Waker> = queues.iter().map(|worker_queues| worker_queues.waker.clone()).collect();
-    let places = cores(&config, &routes).into_iter().zip(WorkerChannels::for_workers(&wakers));
+    let standby_paths = StandbyPaths::default();
+    let places = cores(&config, &routes, &standby_paths).into_iter().zip(WorkerChannels::for_workers(&wakers));
     for (index, ((worker_queues, sockets), (core, channels))) in queues.into_iter().zip(sockets).zip(places).enumerate()
     {
         let event_loop = EventLoop {
@@ -125,7 +127,7 @@ pub async fn start(
     let ports = MediaPorts { udp: udp_ports, tcp: tcp_port, routes: Arc::clone(&routes), steering };
     let updater = AddressUpdater::new(&workers, Arc::clone(&sinks), ports, addresses, config.bound_addresses());
     let connections = ConnectionServer::new(sinks, routes);
-    let plane = MediaPlane { workers, fallback_certificate, connections, common_udp_port };
+    let plane = MediaPlane { workers, fallback_certificate, connections, common_udp_port, standby_paths };
     Ok((plane, updater, event_receiver))
 }
 
@@ -284,9 +286,9 @@ fn arena(sockets: Vec<BatchSocket>) -> SendArena {
 }
 
 /// Creates the cores of all workers, connected with each other.
-fn cores(config: &MediaConfig, table: &Arc<RouteTable>) -> Vec<WorkerCore> {
+fn cores(config: &MediaConfig, table: &Arc<RouteTable>, standby_paths: &StandbyPaths) -> Vec<WorkerCore> {
     let core = |routes| {
-        let mut core = WorkerCore::new(core_config(config));
+        let mut core = WorkerCore::new(core_config(config, standby_paths.clone()));
         core.set_routes(routes);
         core
     };
@@ -295,8 +297,9 @@ fn cores(config: &MediaConfig, table: &Arc<RouteTable>) -> Vec<WorkerCore> {
     cores
 }
 
-fn core_config(config: &MediaConfig) -> CoreConfig {
+fn core_config(config: &MediaConfig, standby_paths: StandbyPaths) -> CoreConfig {
     CoreConfig {
+        standby_paths,
         has_turn_server: config.turn_requests.is_some(),
         hold: config.hold,
         allow_pause: config.allow_pause,

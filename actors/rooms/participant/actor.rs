@@ -196,15 +196,17 @@ impl RunningParticipant {
 
             ParticipantMessage::Resumed { websocket, output, resume } => self.resume(websocket, output, *resume, now),
             ParticipantMessage::Room(message) => self.handle_room(*message, now),
-            ParticipantMessage::Media(event) if matches!(*event, MediaEvent::CheckpointDue { .. }) => {
-                self.checkpoints.mark_stale(now)
+            ParticipantMessage::Media(event) => {
+                if matches!(*event, MediaEvent::CheckpointDue { .. } | MediaEvent::PathChanged { .. }) {
+                    self.checkpoints.mark_stale(now);
+                }
+                self.state.handle_media(*event, now);
             }
-            ParticipantMessage::Media(event) => self.state.handle_media(*event, now),
             ParticipantMessage::SetCheckpointTerm { term } => self.set_checkpoint_term(term, now),
             ParticipantMessage::ReplaceConnections { all } => {
                 self.state.replace_connections(all, self.context.media.new_certificate(), now);
             }
-            ParticipantMessage::CheckpointStored { serial } => self.checkpoint_stored(serial),
+            ParticipantMessage::CheckpointStored { serial, candidates } => self.checkpoint_stored(serial, &candidates),
             ParticipantMessage::Ticket { reply } => respond(reply, self.migration.ticket()),
             ParticipantMessage::ImportSession { session, tracks, reply } => {
                 // The room may have stopped waiting; then it restores the session from its record.

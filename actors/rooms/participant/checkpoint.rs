@@ -4,6 +4,7 @@ use crate::continuity::checkpoint::wire::SessionCheckpoint;
 use crate::continuity::migration::migrate_out::EXPORT_TIMEOUT;
 use crate::participant::actor::RunningParticipant;
 use crate::room::message::{CheckpointStep, RoomMessage};
+use starling_media::codec::Candidate;
 use starling_media::command::MediaCommand;
 use starling_media::id::PeerId;
 use std::collections::BTreeMap;
@@ -38,12 +39,13 @@ pub(crate) struct CheckpointSchedule {
 }
 
 impl CheckpointSchedule {
-    /// Sets the fencing term. `None`: no checkpoints are needed.
+    /// Sets the fencing term. `None`: no checkpoints are needed. Until the first one is stored, a failure of the host costs the
+    /// client its connections.
     fn set_term(&mut self, term: Option<u64>, now: Instant) {
         self.term = term;
         self.ack_by = None;
         self.rests_until = None;
-        self.mark_stale(now);
+        self.due_at = term.map(|_| now);
     }
 
     /// The last checkpoint is outdated, or its reserved indices run out.
@@ -99,10 +101,13 @@ impl RunningParticipant {
         }
     }
 
-    /// The peers may use the indices up to the latest checkpoint.
-    pub(crate) fn checkpoint_stored(&mut self, serial: u64) {
-        if self.checkpoints.stored(serial) {
+    /// The peers may use the indices up to the latest checkpoint, and the client may check the standby's `candidates`.
+    pub(crate) fn checkpoint_stored(&mut self, serial: u64, candidates: &[Candidate]) {
+        if self.checkpoints.stored(serial)
+            && let Some(term) = self.checkpoints.term
+        {
             self.send_to_peers(|peer| MediaCommand::ExtendReservation { peer });
+            self.state.announce_standby(term, candidates);
         }
     }
 
@@ -129,6 +134,10 @@ impl RunningParticipant {
 
         let mut states = Vec::new();
         for peer in session.peers() {
+            if self.state.keeps_standby_path() {
+                // Without this the client checks the standby in vain, until the next checkpoint.
+                let _ = self.context.send(self.worker, MediaCommand::TakeIceControl { peer: peer.peer });
+            }
             let (reply, state) = oneshot::channel();
             // An overloaded worker does not answer. Then a new checkpoint is made later.
             let _ = self.context.send(self.worker, MediaCommand::CheckpointPeer { peer: peer.peer, reply });
@@ -167,7 +176,7 @@ mod tests {
         assert_eq!(schedule.poll_timeout(), None, "there is no fencing term");
 
         schedule.set_term(Some(1), now);
-        assert_eq!(schedule.poll_timeout(), Some(now + CHECKPOINT_DELAY));
+        assert_eq!(schedule.poll_timeout(), Some(now), "a new standby has no checkpoint yet");
         let first = schedule.begin(1, now);
         schedule.packed(CHECKPOINT_BYTES_PER_SECOND, now);
 

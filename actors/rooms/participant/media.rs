@@ -96,7 +96,7 @@ impl ParticipantState {
         }
     }
 
-    fn transport_mut(&mut self, peer: PeerId) -> Option<&mut Transport> {
+    pub(crate) fn transport_mut(&mut self, peer: PeerId) -> Option<&mut Transport> {
         if self.publisher.peer == peer {
             return Some(&mut self.publisher);
         }

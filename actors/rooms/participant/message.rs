@@ -3,6 +3,7 @@
 use crate::continuity::migration::wire::SessionTransfer;
 use crate::session::{Admission, SessionOutput, Successor};
 use ractor::RpcReplyPort;
+use starling_media::codec::Candidate;
 use starling_media::command::MediaEvent;
 use starling_media::id::{PeerId, TrackKey};
 use starling_protocol::livekit as lk;
@@ -57,7 +58,7 @@ pub enum ParticipantMessage {
     /// it returns, and with `all` also those of a connected client, which has to resume.
     ReplaceConnections { all: bool },
     /// The standby has stored the checkpoint with this serial number.
-    CheckpointStored { serial: u64 },
+    CheckpointStored { serial: u64, candidates: Vec<Candidate> },
     /// Returns the ticket with which the client's WebSocket attaches, and the number of its handled requests. The signal node asks
     /// for them after the former host was lost.
     Ticket { reply: RpcReplyPort<Option<(u64, u64)>> },

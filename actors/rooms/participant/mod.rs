@@ -19,6 +19,7 @@ pub(crate) mod rejoin;
 pub(crate) mod request;
 pub(crate) mod restore;
 pub(crate) mod stale_transports;
+pub(crate) mod standby_path;
 pub(crate) mod state;
 pub(crate) mod subscribe;
 #[cfg(test)]

@@ -7,6 +7,7 @@ use crate::session::{Admission, Opened, Session, SuccessorAnswer};
 use ractor::RpcReplyPort;
 use starling_cluster::View;
 use starling_cluster::member::MemberId;
+use starling_media::codec::Candidate;
 use starling_media::id::PeerId;
 use starling_media::worker::Relocation;
 use starling_objects::Report;
@@ -101,7 +102,7 @@ pub enum CheckpointStep {
     /// A participant has packed a checkpoint for the standby of this fencing term.
     Packed { term: u64, serial: u64, checkpoint: Box<SessionCheckpoint> },
     /// The standby has stored a checkpoint.
-    Stored { term: u64, sid: String, serial: u64 },
+    Stored { term: u64, sid: String, serial: u64, candidates: Vec<Candidate> },
     /// The standby takes no more checkpoints of this fencing term.
     Refused { term: u64 },
     /// The standby or the witness answered the revocation of a fencing term.

@@ -1,5 +1,5 @@
-//! Controlling ICE agent of a client. It checks the server's candidates and the addresses from which the server sends
-//! checks, and selects the highest priority, as libwebrtc does. Time is an argument; datagrams leave through a queue.
+//! ICE agent of a client. It checks the server's candidates and the addresses from which the server sends checks. Like
+//! libwebrtc, it selects the highest priority until the server takes control, and then the latest nomination. Time is an argument; datagrams leave through a queue.
 
 use crate::codec::IceCredentials;
 use crate::transport::stun::{Message, MessageType, Writer};
@@ -51,6 +51,8 @@ pub(super) struct Ice {
     candidates: Vec<Candidate>,
     pending: VecDeque<([u8; 12], SocketAddr)>,
     selected: Option<(SocketAddr, u32)>,
+    /// The server's highest nomination and its address; `None` while this agent is controlling.
+    nominated: Option<(u32, SocketAddr)>,
     last_received: Option<Instant>,
     pub(super) out: VecDeque<(SocketAddr, Vec<u8>)>,
 }
@@ -65,6 +67,7 @@ impl Ice {
             candidates: Vec::new(),
             pending: VecDeque::new(),
             selected: None,
+            nominated: None,
             last_received: None,
             out: VecDeque::new(),
         }
@@ -111,6 +114,8 @@ impl Ice {
             self.candidates.clear();
             self.pending.clear();
             self.remote = Some(remote);
+            // Another host may begin a new connection, which numbers its nominations anew.
+            self.nominated = self.nominated.map(|(_, address)| (0, address));
             if let Some((_, priority)) = self.selected.as_mut().filter(|(_, priority)| *priority >= FOLLOW_PRIORITY) {
                 *priority = 0;
             }
@@ -145,10 +150,13 @@ impl Ice {
     /// Handles a STUN message; returns true if another address is selected now.
     pub(super) fn handle(&mut self, from: SocketAddr, datagram: &[u8], now: Instant) -> bool {
         let Some(message) = Message::parse(datagram) else { return false };
-        if message.kind == MessageType::Request {
-            self.handle_request(from, &message, now);
+        let before = self.selected();
+        match message.kind {
+            MessageType::Request => self.handle_request(from, &message, now),
+            MessageType::Success => self.handle_response(from, &message, now),
+            MessageType::Error | MessageType::Indication => {}
         }
-        message.kind == MessageType::Success && self.handle_response(from, &message, now)
+        self.selected() != before
     }
 
     fn handle_request(&mut self, from: SocketAddr, message: &Message<'_>, now: Instant) {
@@ -169,22 +177,37 @@ impl Ice {
             self.add(from, message.priority.unwrap_or(0), now);
             self.handle_timeout(now);
         }
+
+        if let Some(nomination) = message.nomination {
+            self.follow_nomination(from, nomination, now);
+        }
     }
 
-    /// Handles the response to a check. Its address is selected if it has a higher priority than the selected one, or
-    /// if that one is silent. Returns true if another address is selected now.
-    fn handle_response(&mut self, from: SocketAddr, message: &Message<'_>, now: Instant) -> bool {
+    /// Yields control to the server, whose tie-breaker is the highest. The address is selected once it has answered a check.
+    fn follow_nomination(&mut self, address: SocketAddr, nomination: u32, now: Instant) {
+        if self.nominated.is_some_and(|(highest, _)| nomination < highest) {
+            return;
+        }
+
+        self.nominated = Some((nomination, address));
+        if self.selected() != Some(address) {
+            self.send_check(address, now);
+        }
+    }
+
+    /// Handles the response to a check. Its address is selected if it is better than the selected one, or if that one is silent.
+    fn handle_response(&mut self, from: SocketAddr, message: &Message<'_>, now: Instant) {
         let Some(at) = self.pending.iter().position(|(transaction, _)| *transaction == message.transaction) else {
-            return false;
+            return;
         };
-        let Some((_, last_check)) = self.pending.remove(at) else { return false };
+        let Some((_, last_check)) = self.pending.remove(at) else { return };
 
         let remote = self.remote.as_ref().map(|remote| remote.pwd.clone()).unwrap_or_default();
         if last_check != from || !message.is_authentic(&remote) {
-            return false;
+            return;
         }
         let Some(candidate) = self.candidates.iter_mut().find(|candidate| candidate.address == from) else {
-            return false;
+            return;
         };
 
         candidate.has_answered = true;
@@ -192,16 +215,17 @@ impl Ice {
         self.touch(from, now);
 
         let is_silent = self.silence(now).is_none_or(|silence| silence > RECEIVING_TIMEOUT);
-        let is_better = self.selected.is_none_or(|(_, best)| priority > best || is_silent);
-        if !is_better {
-            return false;
+        let is_better = self.selected.is_none_or(|(selected, best)| match self.nominated {
+            Some((_, nominated)) => from == nominated && from != selected,
+            None => priority > best,
+        });
+        if !is_better && !is_silent {
+            return;
         }
 
-        let moved = self.selected() != Some(from);
         self.selected = Some((from, priority));
         self.last_received = Some(now);
         self.send_check(from, now);
-        moved
     }
 
     /// Sends the checks that are due. Candidates with a lower priority than a working address are skipped, as
@@ -222,7 +246,12 @@ impl Ice {
             .filter(|candidate| {
                 let is_new =
                     !candidate.has_answered && now.saturating_duration_since(candidate.since) < FAST_CHECK_PERIOD;
-                let usual = if Some(candidate.address) == stable { STABLE_CHECK_INTERVAL } else { SLOW_CHECK_INTERVAL };
+                let is_standby = works && candidate.has_answered && Some(candidate.address) != selected;
+                let usual = if is_standby || Some(candidate.address) == stable {
+                    STABLE_CHECK_INTERVAL
+                } else {
+                    SLOW_CHECK_INTERVAL
+                };
                 let interval = if is_new { FAST_CHECK_INTERVAL } else { usual };
                 candidate.last_check.is_none_or(|last_check| now.saturating_duration_since(last_check) >= interval)
             })
@@ -239,9 +268,12 @@ impl Ice {
         let Some(remote) = &self.remote else { return };
         let transaction = rand::random();
         let username = format!("{}:{}", remote.ufrag, self.local.ufrag);
-        let check =
-            Writer::new(MessageType::Request, transaction).username(&username).priority(OWN_PRIORITY).controlling(1);
-        let check = if self.selected() == Some(address) { check.use_candidate() } else { check };
+        let check = Writer::new(MessageType::Request, transaction).username(&username).priority(OWN_PRIORITY);
+        let check = match self.nominated {
+            Some(_) => check.controlled(1),
+            None if self.selected() == Some(address) => check.controlling(1).use_candidate(),
+            None => check.controlling(1),
+        };
         self.out.push_back((address, check.finish(&remote.pwd)));
 
         if self.pending.len() >= PENDING_MAX {
@@ -297,6 +329,25 @@ mod tests {
         ice.handle_timeout(now);
         let response = response(&mut ice, address(2), "secret");
         assert!(ice.handle(address(2), &response, now));
+    }
+
+    #[test]
+    fn a_controlled_client_checks_a_higher_priority_and_follows_only_nominations() {
+        let (mut ice, now) = connected();
+        let nomination = |ice: &Ice, number| {
+            let request = Writer::new(MessageType::Request, [7; 12]).username(&format!("{}:aaaa", ice.local.ufrag));
+            request.controlling(u64::MAX).nominate(number).finish(&ice.local.pwd)
+        };
+        ice.handle(address(1), &nomination(&ice, 1), now);
+        ice.add(address(2), PRIORITY + 1, now);
+        ice.handle_timeout(now);
+        let answer = response(&mut ice, address(2), "secret");
+        assert!(!ice.handle(address(2), &answer, now));
+
+        ice.handle(address(2), &nomination(&ice, 2), now);
+        let answer = response(&mut ice, address(2), "secret");
+        assert!(ice.handle(address(2), &answer, now));
+        assert_eq!(ice.selected(), Some(address(2)));
     }
 
     #[test]

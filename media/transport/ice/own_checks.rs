@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use aws_lc_rs::rand;
 
-use super::{Ice, Request, TIE_BREAKER};
+use super::{Ice, Request, TIE_BREAKER, Takeover};
 use crate::id::Path;
 use crate::transport::limits;
 use crate::transport::stun::{Message, MessageType, Writer};
@@ -38,7 +38,12 @@ impl Ice {
     /// While the server is controlling: nominates `path` if the selected path is silent, slower, or from before an ICE
     /// restart.
     pub(super) fn renominate(&mut self, now: Instant, path: Path, current: bool) {
-        if self.next_round.is_some() || self.selected == Some(path) && (self.nominated || !current) {
+        // A NAT may give the client another port towards this node than the one at which the redirection tries it.
+        let is_other_way_in = !path.is_relayed()
+            && self.selected.is_none_or(Path::is_relayed)
+            && !self.targets.iter().any(|target| self.is_used_by_peer(*target));
+        let is_busy = self.next_round.is_some() && !is_other_way_in;
+        if is_busy || self.selected == Some(path) && (self.nominated || !current) {
             return;
         }
         if !self.paths.iter().any(|entry| entry.path == path && self.is_current_generation(entry)) {
@@ -79,6 +84,9 @@ impl Ice {
                 // RFC 8445 §7.2.5.1: switch the role and repeat the request. The higher priority makes the client
                 // select the path.
                 self.controlling = !self.controlling;
+                if self.takeover == Takeover::Requested {
+                    self.takeover = Takeover::Refused;
+                }
                 self.next_round = self.next_round.map(|_| now);
             }
             return Some(());
@@ -138,10 +146,21 @@ impl Ice {
     /// A controlling server nominates the path. A controlled one sends a higher priority than before, and libwebrtc
     /// then nominates the path. Forcing a role conflict instead would make libwebrtc stall for seconds.
     pub(in crate::transport) fn redirect_peer(&mut self, now: Instant, reach: impl Fn(SocketAddr) -> Vec<u8>) -> usize {
-        let remotes = self.export().remotes.into_iter();
-        let targets =
-            remotes.flat_map(|remote| reach(remote).into_iter().map(move |socket| Path::Udp { socket, remote }));
-        let targets = targets.take(limits::MAX_PATHS).collect();
+        // A path that the client has checked is open in its NAT.
+        let is_open = |path: &Path| matches!(path, Path::Udp { .. }) && self.is_used_by_peer(*path);
+        let mut targets: Vec<Path> = match self.selected {
+            Some(Path::Udp { .. }) => Vec::new(),
+            _ => self.paths.iter().map(|entry| entry.path).filter(is_open).collect(),
+        };
+
+        for remote in self.export().remotes {
+            for path in reach(remote).into_iter().map(|socket| Path::Udp { socket, remote }) {
+                if targets.len() < limits::MAX_PATHS && !targets.contains(&path) {
+                    targets.push(path);
+                }
+            }
+        }
+
         self.tie_breaker = TIE_BREAKER;
         self.nominate(now, targets);
         self.targets.len()

@@ -305,6 +305,13 @@ impl WorkerCore {
             peer.transport.use_imported_path(now, Path::Tcp { connection, remote });
         }
 
+        let used = before.map(|(_, remote)| remote);
+        for open in peer.ufrags.iter().flat_map(|ufrag| self.config.standby_paths.take(now, ufrag, used)) {
+            if let Some(socket) = arena.sockets.socket_at(open.local) {
+                peer.transport.add_standby_path(now, Path::Udp { socket, remote: open.remote }, &open.remote_ufrag);
+            }
+        }
+
         // Sockets of another machine may have the same addresses as ours, so they must not select a socket.
         if !peer.has_fixed_address {
             peer.transport.redirect_peer(now, |remote| arena.sockets.towards(remote, None));

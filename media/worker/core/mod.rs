@@ -174,13 +174,28 @@ impl WorkerCore {
         if may_be_elsewhere && self.hand_over(now, ufrag, path, datagram, arena) {
             return;
         }
+        if ufrag.is_some_and(|ufrag| self.answer_as_standby(now, ufrag, path, datagram, arena)) {
+            return;
+        }
         if let Some(peer) = migrated.filter(|peer| self.migrated_peers.has_lost_importer(now, *peer)) {
             return self.close_relayed(peer, arena);
         }
 
         if !migrated.is_some_and(|peer| self.migrated_peers.receive(now, peer, path, datagram)) {
             self.counters.datagrams_refused += 1;
+            if migrated.is_none() && matches!(classify(datagram), DatagramClass::Rtp | DatagramClass::Rtcp) {
+                self.config.standby_paths.media_received(now, path.remote());
+            }
         }
+    }
+
+    /// Answers the ICE check of a client whose room has its standby on this node. Returns `false` for other checks.
+    fn answer_as_standby(&self, now: Instant, ufrag: &[u8], path: Path, check: &[u8], arena: &mut SendArena) -> bool {
+        let Path::Udp { socket, remote } = path else { return false };
+        let Some(local) = arena.sockets.local_of(socket) else { return false };
+        let Some(response) = self.config.standby_paths.answer(now, ufrag, local, remote, check) else { return false };
+        arena.send(path, &response);
+        true
     }
 
     /// Sends the transport's datagrams and processes its events.

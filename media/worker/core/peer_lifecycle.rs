@@ -68,6 +68,12 @@ impl WorkerCore {
         self.pump(now, index, arena);
     }
 
+    pub(super) fn take_ice_control(&mut self, now: Instant, peer: PeerId, arena: &mut SendArena) {
+        let Some(&index) = self.by_id.get(&peer) else { return };
+        self.peers[index].transport.take_ice_control(now);
+        self.pump(now, index, arena);
+    }
+
     pub(super) fn set_channels(
         &mut self,
         now: Instant,

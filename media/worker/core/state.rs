@@ -14,6 +14,7 @@ use super::worker_routes::WorkerRoutes;
 use crate::codec::Channel;
 use crate::command::{FeedbackCounts, MediaEvent, PeerEnd, Shedding, SpeechThreshold};
 use crate::id::{Path, PeerId, RoomKey, TrackKey};
+use crate::worker::standby_paths::StandbyPaths;
 use bytes::{Bytes, BytesMut};
 use slab::Slab;
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
@@ -43,6 +44,7 @@ pub(crate) struct CoreConfig {
     pub(crate) test_switches: bool,
     /// Whether a TURN server gets the datagrams of its clients.
     pub(crate) has_turn_server: bool,
+    pub(crate) standby_paths: StandbyPaths,
 }
 
 /// Counters of one worker.

@@ -2,19 +2,30 @@
 
 use parking_lot::{Mutex, MutexGuard};
 use starling_cluster::member::MemberId;
+use starling_media::codec::IceCredentials;
 use starling_room_logic::{CheckpointStore, Side, Witness};
+use starling_runtime::blob::Blob;
 use starling_runtime::clock;
+use std::sync::Arc;
+
+/// A session's checkpoint at the standby.
+#[derive(Debug)]
+pub(crate) struct StoredCheckpoint {
+    pub encoded: Blob,
+    /// The media workers answer the client's ICE checks for as long as these live.
+    pub _credentials: Vec<Arc<IceCredentials>>,
+}
 
 /// The checkpoints that this node stores, and its decisions as witness.
 #[derive(Debug, Default)]
 pub struct Checkpoints {
-    pub(crate) store: Mutex<CheckpointStore>,
+    pub(crate) store: Mutex<CheckpointStore<StoredCheckpoint>>,
     pub(crate) witness: Mutex<Witness>,
 }
 
 impl Checkpoints {
     /// The lock needs no poisoning: the store is consistent after every statement that could panic.
-    pub(crate) fn store(&self) -> MutexGuard<'_, CheckpointStore> {
+    pub(crate) fn store(&self) -> MutexGuard<'_, CheckpointStore<StoredCheckpoint>> {
         self.store.lock()
     }
 
@@ -23,7 +34,7 @@ impl Checkpoints {
         witness.decide(host, term, side, clock::now())
     }
 
-    pub(crate) fn change<T>(&self, act: impl FnOnce(&mut CheckpointStore) -> T) -> T {
+    pub(crate) fn change<T>(&self, act: impl FnOnce(&mut CheckpointStore<StoredCheckpoint>) -> T) -> T {
         let mut store = self.store();
         let result = act(&mut store);
         metrics::gauge!("starling_spares_kept").set(store.sessions() as f64);

@@ -153,9 +153,9 @@ impl RunningRoom {
     pub(crate) async fn checkpoint_step(&mut self, step: CheckpointStep) {
         match step {
             CheckpointStep::Packed { term, serial, checkpoint } => self.send_checkpoint(term, serial, *checkpoint),
-            CheckpointStep::Stored { term, sid, serial } => {
+            CheckpointStep::Stored { term, sid, serial, candidates } => {
                 if self.connections.fencing.active().is_some_and(|standing| standing.number == term) {
-                    self.send_to(&sid, ParticipantMessage::CheckpointStored { serial });
+                    self.send_to(&sid, ParticipantMessage::CheckpointStored { serial, candidates });
                 }
             }
             CheckpointStep::RevokeFinished { term, outcome } => {
@@ -210,8 +210,9 @@ impl RunningRoom {
         let standby = term.standby.clone();
         checkpoint.session.open_channels = self.core.room().open_channels(&sid);
 
+        let ice = checkpoint.session.peers().map(|peer| peer.local.ice.clone()).collect();
         let Ok(checkpoint) = encode(&checkpoint) else { return };
-        let keep = Cast::Store { room, term: term.clone(), sid, serial, checkpoint: checkpoint.into() };
+        let keep = Cast::Store { room, term: term.clone(), sid, serial, checkpoint: checkpoint.into(), ice };
         if let Ok(bytes) = checkpoint::send(&self.context, &standby, &keep) {
             metrics::counter!("starling_spares_sent_total").increment(1);
             metrics::counter!("starling_spares_sent_bytes_total").increment(bytes as u64);

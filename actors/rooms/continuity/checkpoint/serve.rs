@@ -1,5 +1,6 @@
 //! Messages about checkpoints between host, standby and witness, and this node's part in each role.
 
+use crate::continuity::checkpoint::checkpoints::StoredCheckpoint;
 use crate::continuity::checkpoint::wire::{CHECKPOINT, Call, Cast, SessionCheckpoint};
 use crate::continuity::migration::wire::TransferBatch;
 use crate::node_context::NodeContext;
@@ -9,6 +10,7 @@ use serde::de::DeserializeOwned;
 use starling_cluster::member::{LinkState, MemberId};
 use starling_cluster::messaging::{Unreadable, Urgency};
 use starling_cluster::{View, heartbeats};
+use starling_media::codec::Candidate;
 use starling_protocol::RoomName;
 use starling_room_logic::{
     CheckpointRefusal, FencingTerm, NewCheckpoint, RevokeOutcome, SILENT_HOST_CHECKPOINTS_KEPT, Side,
@@ -41,9 +43,11 @@ fn sweep_after(context: &Arc<NodeContext>, wait: Duration) {
 /// Handles messages without a reply.
 pub(crate) fn receive(context: &NodeContext, from: &MemberId, body: &[u8]) {
     match decode::<Cast>(body) {
-        Ok(Cast::Store { room, term, sid, serial, checkpoint }) => {
+        Ok(Cast::Store { room, term, sid, serial, checkpoint, ice }) => {
             let number = term.number;
             let bytes = checkpoint.len();
+            let answered = ice.into_iter().map(|ice| context.media.standby_paths().answer_for(ice, clock::now()));
+            let checkpoint = StoredCheckpoint { encoded: checkpoint, _credentials: answered.collect() };
             context.checkpoints.change(|store| {
                 let kept = store.keep(
                     from,
@@ -60,8 +64,11 @@ pub(crate) fn receive(context: &NodeContext, from: &MemberId, body: &[u8]) {
                 // The acknowledgement raises the limit of the indices that the host may use. It is also sent after `TooMuch`,
                 // because the session's earlier checkpoint, which set that limit, is deleted.
                 if matches!(kept, Ok(()) | Err(CheckpointRefusal::TooMuch)) {
+                    // Any worker will do: it hands datagrams over to the one that continues the connection.
+                    let is_offered = |candidate: &&Candidate| kept.is_ok() && !candidate.tcp;
+                    let candidates = context.media.candidates(0).iter().filter(is_offered).cloned().collect();
                     // Without this message the host sends a new checkpoint.
-                    let _ = send(context, from, &Cast::Stored { room, term: number, sid, serial });
+                    let _ = send(context, from, &Cast::Stored { room, term: number, sid, serial, candidates });
                 } else {
                     // The host's next checkpoint is refused again.
                     let _ = send(context, from, &Cast::Refused { room, term: number });
@@ -71,9 +78,9 @@ pub(crate) fn receive(context: &NodeContext, from: &MemberId, body: &[u8]) {
         Ok(Cast::Forget { room, term, sid }) => {
             context.checkpoints.change(|store| store.forget(from, &room, term, &sid));
         }
-        Ok(Cast::Stored { room, term, sid, serial }) => {
+        Ok(Cast::Stored { room, term, sid, serial, candidates }) => {
             if let Some(actor) = context.served.get(&room) {
-                let _ = actor.cast(RoomMessage::Checkpoint(CheckpointStep::Stored { term, sid, serial }));
+                let _ = actor.cast(RoomMessage::Checkpoint(CheckpointStep::Stored { term, sid, serial, candidates }));
             }
         }
         Ok(Cast::Refused { room, term }) => {
@@ -167,7 +174,7 @@ pub(crate) async fn claim(
 
     let mut handed = TransferBatch::default();
     for (checkpoint, age) in claimed.sessions {
-        match decode::<SessionCheckpoint>(&checkpoint.bytes()) {
+        match decode::<SessionCheckpoint>(&checkpoint.encoded.bytes()) {
             Ok(SessionCheckpoint { mut session, tracks }) => {
                 session.checkpoint_age = Some(age);
                 handed.tracks.extend(tracks);

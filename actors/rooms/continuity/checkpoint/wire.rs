@@ -5,6 +5,7 @@ use crate::continuity::migration::wire::SessionTransfer;
 use serde::{Deserialize, Serialize};
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::Topic;
+use starling_media::codec::{Candidate, IceCredentials};
 use starling_media::id::TrackKey;
 use starling_protocol::RoomName;
 use starling_room_logic::{FencingTerm, Side};
@@ -35,6 +36,9 @@ pub(crate) enum Cast {
         serial: u64,
         #[serde(rename = "spare")]
         checkpoint: Blob,
+        /// The server's ICE credentials of the session's connections, with which the client checks the standby.
+        #[serde(default)]
+        ice: Vec<IceCredentials>,
     },
     /// Host to standby: the session has ended; delete its checkpoint and the keys in it.
     Forget {
@@ -52,6 +56,9 @@ pub(crate) enum Cast {
         term: u64,
         sid: String,
         serial: u64,
+        /// The addresses at which the standby answers the client's checks; none from an earlier release.
+        #[serde(default)]
+        candidates: Vec<Candidate>,
     },
     /// Standby to host: the term has ended here, so its checkpoints are neither stored nor acknowledged.
     Refused { room: RoomName, term: u64 },

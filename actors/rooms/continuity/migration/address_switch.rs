@@ -112,15 +112,8 @@ impl ParticipantState {
         }
     }
 
-    fn send_candidates(&mut self, peer: PeerId, candidates: CandidateSet) {
-        let subscriber = self.subscriber.as_ref().filter(|subscriber| subscriber.peer() == peer);
-        let (transport, mid, target) = match subscriber {
-            Some(subscriber) => (&subscriber.transport, "0", lk::SignalTarget::Subscriber),
-            None => (&self.publisher, self.answerer.first_mid().unwrap_or("0"), lk::SignalTarget::Publisher),
-        };
-        let mid = mid.to_owned();
-
-        let local = transport.local.clone();
+    pub(crate) fn send_candidates(&mut self, peer: PeerId, candidates: CandidateSet) {
+        let Some(local) = self.transport_mut(peer).map(|transport| transport.local.clone()) else { return };
         for (index, candidate) in (0..MAX_LOCAL_CANDIDATES)
             .zip(&local.candidates)
             .filter(|(_, one)| one.tcp == (candidates == CandidateSet::Tcp))
@@ -131,15 +124,25 @@ impl ParticipantState {
                 }
                 CandidateSet::Udp | CandidateSet::Tcp => candidate_line(candidate, index, local.local_preference),
             };
-
-            let init = serde_json::json!({ "candidate": line, "sdpMid": mid, "sdpMLineIndex": 0 });
-            let trickle = lk::TrickleRequest {
-                candidate_init: init.to_string(),
-                target: target as i32,
-                ..lk::TrickleRequest::default()
-            };
-            self.send(Message::Trickle(trickle));
+            self.trickle(peer, &line);
         }
+    }
+
+    /// Sends the client one candidate for a connection.
+    pub(crate) fn trickle(&mut self, peer: PeerId, line: &str) {
+        let (mid, target) = if peer == self.publisher.peer {
+            (self.answerer.first_mid().unwrap_or("0"), lk::SignalTarget::Publisher)
+        } else {
+            ("0", lk::SignalTarget::Subscriber)
+        };
+
+        let init = serde_json::json!({ "candidate": line, "sdpMid": mid, "sdpMLineIndex": 0 });
+        let trickle = lk::TrickleRequest {
+            candidate_init: init.to_string(),
+            target: target as i32,
+            ..lk::TrickleRequest::default()
+        };
+        self.send(Message::Trickle(trickle));
     }
 
     fn end_relay(&mut self, peer: PeerId, now: Instant) {

@@ -6,6 +6,7 @@ pub(crate) mod deferred_subscriptions;
 pub(crate) mod relayed_peer;
 
 use crate::participant::negotiate::{codec_policy, new_offerer};
+use crate::participant::standby_path::StandbyPath;
 use crate::participant::state::client_return::ClientReturn;
 use crate::participant::state::deferred_subscriptions::DeferredSubscriptions;
 use crate::participant::state::relayed_peer::RelayedPeer;
@@ -88,6 +89,7 @@ pub(crate) struct Transport {
     /// When the client closed the connection.
     pub closed_at: Option<Instant>,
     pub quality: (Quality, f32),
+    pub standby_path: StandbyPath,
 }
 
 /// The subscriber connection of LiveKit protocol v0, on which the server makes the offers.
@@ -248,6 +250,7 @@ impl ParticipantState {
             connected: false,
             closed_at: None,
             quality: (Quality::Excellent, 5.0),
+            standby_path: StandbyPath::default(),
         };
 
         let publisher = transport(publisher);

@@ -90,7 +90,7 @@ impl World {
                 slow_reader_threshold: 0,
                 gcm: true,
                 test_switches: true,
-                has_turn_server: false,
+                ..CoreConfig::default()
             };
             change(&mut config);
 
