@@ -158,7 +158,7 @@ impl Report {
             Some(Limit::Server) => " The limit was the server or the network.",
             Some(Limit::Generator) => " The limit was the generator.",
             Some(Limit::People) => " The search ended at --people, before quality fell.",
-            Some(Limit::Time) => " The search ended at --duration, before quality fell.",
+            Some(Limit::Time) => " The search ended at --duration, before it had found the limit.",
         };
 
         let per_core =

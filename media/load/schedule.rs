@@ -191,10 +191,7 @@ impl Schedule {
         };
 
         let people = wanted.min(self.people + (spare.as_secs_f64() * self.plan.join_rate) as usize);
-        if people < 2
-            || (people < self.plan.people && people as f64 <= good as f64 * (1.0 + RESOLUTION))
-            || people == good
-        {
+        if !self.is_worth_a_step(people) {
             return self.finish(Limit::Time);
         }
 
@@ -205,10 +202,22 @@ impl Schedule {
         Effect::Resize(people)
     }
 
-    /// Ends a search. A failed step outranks the other limits.
+    fn best_people(&self) -> usize {
+        self.best().map_or(0, |step| step.figures.people)
+    }
+
+    /// Whether a step with these people would tell more than the best one.
+    fn is_worth_a_step(&self, people: usize) -> bool {
+        let good = self.best_people();
+        let is_close = people < self.plan.people && people as f64 <= good as f64 * (1.0 + RESOLUTION);
+        people >= 2 && people != good && !is_close
+    }
+
+    /// Ends a search. A failed step outranks the other limits once the bisection has closed in on it.
     fn finish(&mut self, otherwise: Limit) -> Effect {
         let of = |step: &Step| if step.figures.generator_overload.is_some() { Limit::Generator } else { Limit::Server };
-        self.limit = Some(self.first_failed().map_or(otherwise, of));
+        let is_found = |failed: &&Step| !self.is_worth_a_step(self.best_people().midpoint(failed.figures.people));
+        self.limit = Some(self.first_failed().filter(is_found).map_or(otherwise, of));
         Effect::Finish
     }
 }
@@ -319,6 +328,21 @@ pub(crate) mod tests {
                 play(&Plan { duration: Duration::from_secs(30), ..search() }, |_, _, sample| sample.tracks = tracks);
             assert!(seconds <= 30);
         }
+    }
+
+    #[test]
+    fn a_search_that_runs_out_of_time_does_not_blame_the_server() {
+        let mut cut_short = 0;
+        for seconds in (20..300).step_by(5) {
+            let plan = Plan { duration: Duration::from_secs(seconds), ..search() };
+            let (schedule, _) =
+                play(&plan, |people, _, sample| sample.counts.packets_lost = 5 * u64::from(people > 400));
+            if best(&schedule) < 360 {
+                assert_eq!(schedule.limit, Some(Limit::Time), "{seconds} s");
+                cut_short += usize::from(schedule.first_failed().is_some());
+            }
+        }
+        assert!(cut_short > 0);
     }
 
     #[test]
