@@ -13,6 +13,7 @@ use crate::supervisor::message::{FoundDocument, SupervisorMessage};
 use crate::supervisor::state::{RoomSlot, SupervisorState};
 use ractor::{Actor, ActorId, ActorProcessingErr, ActorRef, ActorStatus, SupervisionEvent};
 use starling_cluster::View;
+use starling_cluster::member::LinkState;
 use starling_cluster::member::{MemberId, MemberState};
 use starling_media::id::RoomKey;
 use starling_placement::Epoch;
@@ -23,7 +24,7 @@ use starling_protocol::livekit::leave_request::Action;
 use starling_room_logic::{DepartedRoom, Document, EgressCommand, Failure, FromEndpoint, MergeSource, RoomInput};
 use starling_runtime::calls::{ask_within, respond};
 use starling_runtime::journal::{EventFacts, EventKind};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use tokio::sync::watch;
@@ -355,18 +356,22 @@ impl Supervisor {
     }
 }
 
-/// Forwards a view only if the living nodes, their draining state or their ability to take rooms changed. Other changes
-/// are frequent and do not matter to rooms.
+/// Forwards a view only if the living nodes, their draining state or their ability to take rooms changed, or if a link has come up,
+/// which a witness needs. Other changes are frequent and do not matter to rooms.
 async fn forward_views(mut view: watch::Receiver<Arc<View>>, supervisor: ActorRef<SupervisorMessage>) {
     let mut known = BTreeMap::new();
+    let mut known_links = BTreeSet::new();
     loop {
         let seen = Arc::clone(&view.borrow_and_update());
         let of = |member: &starling_cluster::member::Member| {
             (member.id.clone(), (member.takes_rooms(), member.state == MemberState::Draining))
         };
         let living: BTreeMap<_, _> = seen.living().map(of).collect();
-        if living != known {
+        let linked = seen.living().filter(|member| member.link == LinkState::Up);
+        let links: BTreeSet<_> = linked.map(|member| member.id.clone()).collect();
+        if living != known || !links.is_subset(&known_links) {
             known = living;
+            known_links = links;
             if supervisor.cast(SupervisorMessage::View(seen)).is_err() {
                 return;
             }
