@@ -1,6 +1,6 @@
 """Measures the cost of failures: runs scenarios with each protocol version and client, and writes a table and a journal. Exit code 1 if a goal is missed.
 
-usage: run.py [--runs N] [--only 1,2] [--versions v1,v0] [--clients chromium,python] [--smoke] [--output FOLDER]
+usage: run.py [--runs N] [--only 1,2] [--versions v1,v0] [--clients chromium,python] [--smoke] [--no-nat] [--output FOLDER]
 """
 
 import argparse
@@ -55,6 +55,7 @@ class Measurement:
             if arguments.smoke
             else Size(moves=2 * arguments.runs, soak_s=60 * arguments.soak_minutes, compiles=not arguments.no_compiler)
         )
+        self.size = dataclasses.replace(self.size, nat=not arguments.no_nat)
         self.lines: list[str] = []
         self.remarks: list[str] = []
         self.missed: list[str] = []
@@ -203,6 +204,7 @@ def main() -> int:
     parser.add_argument("--smoke", action="store_true", help="each scenario once and small, without goals for times")
     parser.add_argument("--soak-minutes", type=float, default=30, help="length of scenario 25")
     parser.add_argument("--no-compiler", action="store_true", help="scenario 25 starts no compiler, because the machine is busy already")
+    parser.add_argument("--no-nat", action="store_true", help="clients are not behind a NAT, for comparison")
     parser.add_argument("--output", type=Path, default=ROOT / "target/failover")
     arguments = parser.parse_args()
     if arguments.smoke:

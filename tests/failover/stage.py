@@ -7,6 +7,7 @@ from types import SimpleNamespace
 
 from agents import Client, start_agent
 from meeting import Meeting, Record
+from nat import add_nat, remove_nat
 from netns import Namespaces
 from node import token
 from sdk_program import SdkProgram
@@ -32,6 +33,7 @@ class Size:
     far_s: float = 60  # length of the meeting between regions
     soak_s: float = 1_800
     compiles: bool = True  # the soak starts a compiler
+    nat: bool = True  # clients are behind a NAT wherever the nodes have network namespaces
     recover_s: float = 60  # a busy machine recovers slowly, which is no failure
     baseline_s: float = 4  # measured before the fault, to know the gaps that the machine causes
     timed: bool = True  # times are checked, and nodes have a higher priority than clients, so that the times are theirs
@@ -64,6 +66,8 @@ class Stage:
             # With a network of its own, the soak can run beside other scenarios.
             tag, net = ("starls", "10.78.1") if self.scenario.soaks else ("starlf", "10.78.0")
             self.namespaces = await asyncio.to_thread(Namespaces, self.scenario.nodes, tag, net, self.scenario.two_links)
+            if self.size.nat:
+                await asyncio.to_thread(add_nat, self.namespaces)
         try:
             self.tap = Tap(self.namespaces.bridge if self.namespaces else "lo", self.flows)
         except PermissionError:
@@ -177,4 +181,5 @@ class Stage:
         if self.testbed:
             await asyncio.to_thread(self.testbed.close)
         if self.namespaces:
+            await asyncio.to_thread(remove_nat, self.namespaces)
             await asyncio.to_thread(self.namespaces.close)

@@ -8,7 +8,7 @@ from . import bad_timing, crash, drain, large_room, machine, migration, network_
 
 @dataclass(frozen=True)
 class Scenario:
-    """`play` runs the scenario once and returns records. `network` gives it network namespaces, `services` gives its
+    """`play` runs the scenario once and returns records. `network` gives it network namespaces and a NAT, `services` gives its
     nodes a service manager; with `once` one run has all repetitions; `long` scenarios are not part of the smoke run;
     `one_client_type` uses only the first type of client; `flags` are those of each node. `two_links` gives it `nodes` namespaces with
     a private and a public link; in a scenario that `soaks`, nodes have no precedence over other processes."""
@@ -36,7 +36,7 @@ SCENARIOS = (
     Scenario(6, "room migrates back and forth", migration.back_and_forth, once=True),
     Scenario(7, "rolling restart of three nodes under load", rolling.restarted, services=True),
     Scenario(8, "partition of 10 s", partition.parted, network=True),
-    Scenario(9, "room migration, clients behind a NAT", network_path.through_nat, network=True, once=True),
+    Scenario(9, "room migration, clients behind a NAT", migration.back_and_forth, network=True, once=True),
     Scenario(10, "room migration, round trip of 50 ms", network_path.far(50), network=True, once=True, long=True),
     Scenario(11, "room migration, round trip of 150 ms", network_path.far(150), network=True, once=True, long=True),
     Scenario(12, "room migration, 5 % packet loss", network_path.lossy, network=True, once=True, long=True),

@@ -1,4 +1,4 @@
-"""Scenarios 9 to 12: rooms migrate while clients are behind a NAT, far away, or lose packets."""
+"""Scenarios 10 to 12: rooms migrate while clients are far away, or lose packets."""
 
 import asyncio
 import contextlib
@@ -6,30 +6,13 @@ import os
 from pathlib import Path
 
 from meeting import Record
-from netns import run
 from node import BINARY
 from testbed import NAMES
 
 from scenarios.migration import back_and_forth
 
-TABLE = "starlnat"
 LOSS_PERCENT = 5
 DELAY_TOOL = Path(os.environ.get("STARLING_CHAOS", Path(BINARY).with_name("starling-chaos")))
-
-
-async def through_nat(stage, number: int) -> list[Record]:
-    """NAT with a random port for each destination, which only lets responses in."""
-    bridge = stage.namespaces.bridge
-    rules = (
-        f"table ip {TABLE} {{\n"
-        f"chain out {{ type nat hook postrouting priority srcnat; oifname {bridge} meta l4proto udp masquerade fully-random; }}\n"
-        f"chain in {{ type filter hook input priority filter; iifname {bridge} meta l4proto udp ct state new drop; }}\n}}\n"
-    )
-    run("nft", "-f", "-", given=rules)
-    try:
-        return await back_and_forth(stage, number)
-    finally:
-        run("nft", "delete", "table", "ip", TABLE, check=False)
 
 
 async def lossy(stage, number: int) -> list[Record]:
