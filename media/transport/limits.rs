@@ -82,6 +82,8 @@ pub const RETRANSMISSION_WAIT: Duration = Duration::from_millis(1_100);
 /// Time for which a migrated association waits for a missing message, before it restarts. Browsers retransmit twice in
 /// this time.
 pub const GAP_WAIT: Duration = Duration::from_millis(1_500);
+/// SCTP associations of former hosts whose messages are still received.
+pub const MAX_PREVIOUS_ASSOCIATIONS: usize = 8;
 /// Data channels of one peer; LiveKit clients open two or three.
 pub const MAX_CHANNELS: usize = 16;
 /// SCTP streams that a client may use; packets for further streams are dropped.

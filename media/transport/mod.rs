@@ -401,6 +401,12 @@ impl Transport {
         }
     }
 
+    /// Whether data messages wait for the restart of the SCTP association.
+    #[must_use]
+    pub const fn is_restarting_sctp(&self) -> bool {
+        self.sctp.is_restarting()
+    }
+
     /// Makes the server the controlling ICE agent, so that the client can keep a path to the room's standby open.
     pub fn take_ice_control(&mut self, now: Instant) {
         if !self.ended {

@@ -92,8 +92,8 @@ pub(super) struct Sctp {
     pending_init: Option<PendingInit>,
     /// Streams that may have unread messages; rtc-sctp reports readability only once.
     readable: BTreeSet<u16>,
-    /// The association before a restart, whose messages may still arrive.
-    previous: Option<PreviousAssociation>,
+    /// The associations before a restart, whose messages may still arrive. After moves in quick succession there are several.
+    previous: Vec<PreviousAssociation>,
     /// Time of the client's latest DATA chunk.
     last_data_at: Option<Instant>,
     /// Time at which a migrated association restarts, unless all missing messages arrive earlier.
@@ -146,7 +146,7 @@ impl Sctp {
             up: false,
             restarting: false,
             restart_after_dtls: false,
-            previous: None,
+            previous: Vec::new(),
             last_data_at: None,
             restart_at: None,
             channel_start,
@@ -300,7 +300,7 @@ impl Sctp {
         let restarted = std::mem::take(&mut self.restarting);
         if restarted {
             // The client has accepted the restart and sends nothing more on the previous association.
-            let waiting = self.previous.as_mut().map(PreviousAssociation::finish).unwrap_or_default();
+            let waiting = self.previous.iter_mut().flat_map(PreviousAssociation::finish).collect();
             self.deliver_from_previous(waiting);
             for (id, state) in self.channels.clone() {
                 self.open_stream(id, state.reliability);

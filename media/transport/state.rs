@@ -37,6 +37,9 @@ pub struct TransportState {
     /// Progress of the client's SCTP association, whose messages may still arrive after the import.
     #[serde(rename = "inherited")]
     pub(super) previous_association: Option<PreviousAssociation>,
+    /// The same for other associations of recent hosts.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) other_associations: Vec<PreviousAssociation>,
     pub(super) opens_channels: bool,
     /// SRTCP indices that are left while a standby has a checkpoint, and DTLS record numbers.
     #[serde(default)]
@@ -72,6 +75,7 @@ impl TransportState {
             ("rtcp source table", self.rtcp_sources.is_valid(1 << 31)),
             ("ice credential", credentials.into_iter().flatten().all(|one| short(&one.ufrag) && short(&one.pwd))),
             ("number of remote addresses", self.ice.remotes.len() <= limits::MAX_PATHS),
+            ("number of associations", self.other_associations.len() < limits::MAX_PREVIOUS_ASSOCIATIONS),
             ("number of channels", self.channels.as_ref().is_none_or(|all| all.len() <= limits::MAX_CHANNELS)),
         ];
 
@@ -89,6 +93,7 @@ impl Transport {
     pub fn export(&self, now: Instant) -> Option<TransportState> {
         let session = self.dtls.session()?;
         let srtp = self.srtp.as_ref()?;
+        let mut associations = self.sctp.export_previous(now).into_iter();
         Some(TransportState {
             version: STATE_VERSION,
             ice: self.ice.export(),
@@ -101,7 +106,8 @@ impl Transport {
             rtcp_sources: srtp.rtcp_sources.clone(),
             next_rtcp_index: srtp.next_rtcp_index,
             channels: self.sctp.export(),
-            previous_association: self.sctp.export_previous(now),
+            previous_association: associations.next(),
+            other_associations: associations.collect(),
             opens_channels: self.channels == Channels::OpenedByServer,
             reserved: srtp.reserved,
             reserved_records: session.record.reserved,
@@ -116,7 +122,7 @@ impl Transport {
             checkpoint.next_rtcp_index = checkpoint.next_rtcp_index.saturating_add(limits::RESERVED_PACKETS);
             checkpoint.next_record = checkpoint.next_record.saturating_add(limits::RESERVED_PACKETS.into());
             (checkpoint.reserved, checkpoint.reserved_records) = Default::default();
-            if let Some(previous) = &mut checkpoint.previous_association {
+            for previous in checkpoint.previous_association.iter_mut().chain(&mut checkpoint.other_associations) {
                 previous.drop_out_of_order();
             }
             srtp.reserved.reserve_until(checkpoint.next_rtcp_index.into());
@@ -172,8 +178,9 @@ impl Transport {
 
         let session = Session::new(state.secrets, state.profile, state.fingerprint, record);
         let channels = if state.opens_channels { Channels::OpenedByServer } else { Channels::OpenedByClient };
+        let associations = state.previous_association.into_iter().chain(state.other_associations).collect();
         let sctp = match state.channels {
-            Some(channels) => Sctp::import(channels, state.previous_association, now),
+            Some(channels) => Sctp::import(channels, associations, now),
             None => Sctp::new(&channels),
         };
         let ice = Ice::import(state.ice, Some(now));

@@ -116,7 +116,7 @@ impl ParticipantState {
         };
 
         let is_dual = self.subscriber.is_some();
-        let publisher = channels_of(sync, |target| !is_dual || target == lk::SignalTarget::Publisher as i32);
+        let publisher = channels_of(sync, self.sdk, |target| !is_dual || target == lk::SignalTarget::Publisher as i32);
         if std::mem::take(&mut client_return.is_late) {
             // The peers were opened without SyncState already; only the data channels are missing.
             self.open_publisher(Channels::Existing(publisher));
@@ -144,7 +144,7 @@ impl ParticipantState {
         }
 
         self.open_publisher(if publisher.is_empty() { self.first_channels() } else { Channels::Existing(publisher) });
-        let subscriber = channels_of(sync, |target| target == lk::SignalTarget::Subscriber as i32);
+        let subscriber = channels_of(sync, self.sdk, |target| target == lk::SignalTarget::Subscriber as i32);
         self.open_subscriber(if subscriber.is_empty() {
             self.unlisted_subscriber_channels(is_rebuilt && ours.is_some())
         } else {
@@ -360,7 +360,7 @@ fn request_of(cid: &str, info: &lk::TrackInfo) -> lk::AddTrackRequest {
 }
 
 /// The client's data channels on one of its connections, by stream id.
-fn channels_of(sync: &lk::SyncState, is_meant: impl Fn(i32) -> bool) -> Vec<(u16, Channel)> {
+fn channels_of(sync: &lk::SyncState, sdk: i32, is_meant: impl Fn(i32) -> bool) -> Vec<(u16, Channel)> {
     let mut channels: Vec<(u16, Channel)> = Vec::new();
     for info in sync.data_channels.iter().filter(|info| is_meant(info.target)) {
         // 65535 is no valid stream id. Browsers report it for channels that never opened.
@@ -369,6 +369,16 @@ fn channels_of(sync: &lk::SyncState, is_meant: impl Fn(i32) -> bool) -> Vec<(u16
         if !channels.iter().any(|(known, other)| *known == id || *other == channel) {
             channels.push((id, channel));
         }
+    }
+
+    // The SDKs that are built on the Rust SDK do not list their channel for data tracks. It was opened after the other two, and each
+    // side uses every second stream (RFC 8832 §6).
+    let is_rust = [Sdk::Rust, Sdk::Python, Sdk::Node, Sdk::Cpp, Sdk::Unity].iter().any(|known| *known as i32 == sdk);
+    if is_rust
+        && let [(one, Channel::Reliable | Channel::Lossy), (other, Channel::Reliable | Channel::Lossy)] = channels[..]
+        && let Some(id) = one.max(other).checked_add(2).filter(|id| *id < u16::MAX)
+    {
+        channels.push((id, Channel::DataTrack));
     }
 
     channels

@@ -17,18 +17,20 @@ impl Sctp {
     /// they have arrived, or for [`PreviousAssociation::restart_delay`].
     pub(in super::super) fn import(
         channels: BTreeMap<u16, ChannelState>,
-        previous: Option<PreviousAssociation>,
+        previous: Vec<PreviousAssociation>,
         now: Instant,
     ) -> Self {
+        let last_data_age = previous.iter().filter_map(|previous| previous.last_data_age).min();
         let mut sctp = Self {
             channels,
+            last_data_at: last_data_age.and_then(|age| now.checked_sub(age)),
             previous,
             restarting: true,
             filter: PacketFilter::initiating(),
             ..Self::waiting_for_init(ChannelStart::Client)
         };
 
-        let missing = sctp.previous.as_ref().map(PreviousAssociation::restart_delay).unwrap_or_default();
+        let missing = sctp.previous.iter().map(PreviousAssociation::restart_delay).max().unwrap_or_default();
         if missing.is_zero() {
             sctp.connect(now);
         } else {
@@ -43,20 +45,32 @@ impl Sctp {
         self.association = self.endpoint.connect(now, ClientConfig::new(transport_config()), VIRTUAL_PEER).ok();
     }
 
-    /// Returns the receive state of the association, for an export.
-    pub(in super::super) fn export_previous(&self, now: Instant) -> Option<PreviousAssociation> {
-        let mut previous = if self.restarting { self.previous.clone() } else { self.filter.progress() }?;
-        previous.last_data_age = self.last_data_at.map(|at| now.saturating_duration_since(at));
-        Some(previous)
+    pub(in super::super) const fn is_restarting(&self) -> bool {
+        self.restarting
+    }
+
+    /// Returns the receive state of every association on which the client's messages may be on their way, for an export. The first
+    /// is the one that the client is known to use. During a restart it may have accepted the new one already.
+    pub(in super::super) fn export_previous(&self, now: Instant) -> Vec<PreviousAssociation> {
+        let mut all = self.previous.clone();
+        if let Some(own) = self.filter.progress() {
+            all.insert(usize::from(self.restarting).min(all.len()), own);
+        }
+
+        all.truncate(limits::MAX_PREVIOUS_ASSOCIATIONS);
+        for previous in &mut all {
+            previous.last_data_age = self.last_data_at.map(|at| now.saturating_duration_since(at));
+        }
+        all
     }
 
     /// Handles a packet of the previous association, and delivers its messages. Returns false if the packet belongs to
     /// another association. These messages are not acknowledged: the client drops them with the association.
     pub(super) fn receive_from_previous(&mut self, now: Instant, packet: &[u8]) -> bool {
-        let Some(previous) = self.previous.as_mut().filter(|previous| previous.owns(packet)) else { return false };
-        let was_complete = previous.is_complete();
-        let messages = previous.receive(packet);
-        let is_complete = previous.is_complete();
+        let Some(index) = self.previous.iter().position(|previous| previous.owns(packet)) else { return false };
+        let was_complete = self.previous.iter().all(PreviousAssociation::is_complete);
+        let messages = self.previous[index].receive(packet);
+        let is_complete = self.previous.iter().all(PreviousAssociation::is_complete);
         self.deliver_from_previous(messages);
 
         if previous_association::has_data(packet) {

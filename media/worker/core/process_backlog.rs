@@ -82,6 +82,9 @@ impl WorkerCore {
         while let Some(message) = queue.poll_message(now) {
             write(&mut peer.transport, now, Channel::Reliable, &message);
         }
+        if peer.transport.is_restarting_sctp() {
+            queue.note_restart();
+        }
 
         count_dropped_data("slow_reader", queue.judge_rate(now));
         self.events.extend(queue.poll_lag(now).map(|is_behind| MediaEvent::ReaderLag { peer: peer.id, is_behind }));

@@ -98,6 +98,11 @@ impl ReliableQueue {
         Some(self.unacknowledged.drain(..).map(|(_, message)| message).chain(waiting).collect())
     }
 
+    /// The association is being restarted, so the messages that it has taken are not on their way.
+    pub(super) fn note_restart(&mut self) {
+        self.has_waited |= !self.unacknowledged.is_empty();
+    }
+
     /// Drops the copies of acknowledged messages. While the client reports gaps, it may lack any of them.
     pub(super) fn drop_acknowledged(&mut self, has_gaps: bool) {
         let kept = if has_gaps && self.buffered > 0 { 2 * SEND_AHEAD_BYTES.1 } else { self.buffered };
@@ -208,6 +213,17 @@ mod tests {
             Some((step, queue.poll_lag(now)?))
         });
         assert_eq!(changes.collect::<Vec<_>>(), [(2, true), (8, false)]);
+    }
+
+    #[test]
+    #[expect(clippy::disallowed_methods, reason = "a base for virtual time")]
+    fn message_that_waits_for_a_restart_moves_on() {
+        let now = Instant::now();
+        let mut queue = ReliableQueue::new(0, false, now);
+        queue.push(vec![1].into());
+        queue.poll_message(now).unwrap();
+        queue.note_restart();
+        assert_eq!(queue.take_backlog(&mut BacklogBudget::default(), now), Some(vec![vec![1]]));
     }
 
     #[test]

@@ -13,6 +13,7 @@ use crate::room_backend::{AcceptedSession, RoomBackend};
 use futures_util::{FutureExt, SinkExt, StreamExt};
 use starling_protocol::frame::{Encoding, FrameError, decode_binary, decode_text};
 use starling_protocol::livekit::SignalRequest;
+use starling_protocol::livekit::signal_request::Message as Request;
 use starling_protocol::response::EncodedResponse;
 use starling_room_logic::signal;
 use starling_rooms::{SessionError, SessionOutput, Successor};
@@ -34,6 +35,8 @@ const SEND_TIMEOUT: Duration = Duration::from_secs(10);
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Time limit for a client that was prompted to resume to close the WebSocket itself, as in LiveKit.
 const RESUME_CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
+/// Time limit for a session to handle the Leave of a client that has disconnected. A migration pauses requests for 4 s at most.
+const LEAVE_TIMEOUT: Duration = Duration::from_secs(4);
 /// Size after which no further response is added to a write, bytes.
 const BATCH_BYTES: usize = 8 * 1024;
 /// Longest reason of a close frame, bytes (RFC 6455 §5.5).
@@ -89,6 +92,8 @@ pub(super) struct SignalSession<'a> {
     unacked: UnackedRequests,
     /// Whether the client was prompted to resume, and closes the WebSocket itself.
     resumes: bool,
+    /// Whether the client has sent Leave.
+    has_left: bool,
 }
 
 impl<'a> SignalSession<'a> {
@@ -99,7 +104,16 @@ impl<'a> SignalSession<'a> {
         client: Client,
         admitted: AcceptedSession,
     ) -> Self {
-        Self { state, rooms, socket, client, admitted, unacked: UnackedRequests::default(), resumes: false }
+        Self {
+            state,
+            rooms,
+            socket,
+            client,
+            admitted,
+            unacked: UnackedRequests::default(),
+            resumes: false,
+            has_left: false,
+        }
     }
 
     /// Serves a client that has just joined or resumed.
@@ -253,6 +267,7 @@ impl<'a> SignalSession<'a> {
     }
 
     fn forward(&mut self, request: SignalRequest, bytes: usize) -> Result<(), End> {
+        self.has_left |= matches!(request.message, Some(Request::Leave(_)));
         self.unacked.push(&request, bytes);
         let sent = self.admitted.requests.send(request);
         count_messages("request", 1, sent.is_ok());
@@ -273,6 +288,18 @@ impl<'a> SignalSession<'a> {
             self.admitted.requests.send(request).ok()?;
         }
         Some(())
+    }
+
+    /// Waits for the end of a session whose client has left. If its room is moving, the next host gets the Leave: it would keep the
+    /// participant until the time for a resume is over.
+    async fn deliver_leave(&mut self) {
+        while let Some(output) = self.admitted.responses.recv().await {
+            match output {
+                SessionOutput::Signal(_) => {}
+                SessionOutput::HandedOver(successor) if self.follow_session(&successor).await.is_some() => {}
+                SessionOutput::HandedOver(_) | SessionOutput::Close => return,
+            }
+        }
     }
 
     async fn respond(&mut self, response: &EncodedResponse) -> Result<(), End> {
@@ -331,6 +358,9 @@ impl<'a> SignalSession<'a> {
             }
         }
 
+        if self.has_left && matches!(end, End::Disconnected) {
+            let _ = timeout(LEAVE_TIMEOUT, self.deliver_leave()).await;
+        }
         if matches!(end, End::Frame(_) | End::Rate(_) | End::TooLarge(_) | End::Session(SessionError::Busy)) {
             metrics::counter!("starling_http_bad_frames_total").increment(1);
         }

@@ -84,7 +84,7 @@ struct PacketNumber {
     participant_sid: String,
 }
 
-/// Numbers a packet of the server API by its position. To clients, each host looks like a hidden participant.
+/// Numbers a packet of the server by its position. To clients, each host looks like a hidden participant.
 pub(crate) fn number_packet(packet: &mut lk::DataPacket, Position { origin, number }: Position) {
     packet.participant_sid = format!("PA_{origin:016x}");
     packet.sequence = u32::try_from(number).unwrap_or_default();

@@ -136,7 +136,7 @@ impl HostedRoom {
                 self.update_standby(&view, now);
                 self.view = Some(view);
             }
-            RoomInput::Replication { from, message } => self.handle_replication(&from, *message, now),
+            RoomInput::Replication { from, message } => return self.handle_replication(&from, *message, now),
             RoomInput::SendFailed { to, failure } => {
                 if failure == Failure::NoLink {
                     self.room.node_lost(&to, now);
@@ -160,7 +160,7 @@ impl HostedRoom {
             RoomInput::Depart { transferred } => return self.depart(&transferred, now),
             RoomInput::SessionsImported { sessions, late } => {
                 self.room.sessions_imported(sessions, now);
-                self.room.late_data(late, now);
+                return stage::late_inputs(late);
             }
             RoomInput::WebSocketAttached { sid, websocket } => self.room.websocket_attached(&sid, &websocket),
         }

@@ -5,6 +5,8 @@ use crate::continuity::replicator::ReplicatorEffect;
 use crate::continuity::wire::Message;
 use crate::effect::{RequestId, RoomEffect, RoomReply};
 use crate::host::HostedRoom;
+use crate::host::stage::late_inputs;
+use crate::input::RoomInput;
 use starling_cluster_types::View;
 use starling_cluster_types::member::MemberId;
 use starling_placement::{Epoch, standby_for};
@@ -81,8 +83,13 @@ impl HostedRoom {
         }
     }
 
-    /// Handles a message of a follower or of the room's former host.
-    pub(super) fn handle_replication(&mut self, from: &MemberId, message: Message, now: Instant) {
+    /// Handles a message of a follower or of the room's former host. Returns the data messages that it brings.
+    pub(super) fn handle_replication(
+        &mut self,
+        from: &MemberId,
+        message: Message,
+        now: Instant,
+    ) -> VecDeque<RoomInput> {
         let replicator = &mut self.replicator;
         match message {
             Message::Ack { epoch, version, .. } => replicator.acknowledged(from, &epoch, version, now),
@@ -95,10 +102,12 @@ impl HostedRoom {
                     replicator.exceeds_limits(from);
                 }
             }
-            Message::LateData { messages, .. } => self.room.late_data(messages, now),
+            Message::LateData { messages, .. } => return late_inputs(messages),
             // Only replica stores receive these.
             Message::Snapshot { .. } | Message::Changes { .. } | Message::Drop { .. } => {}
         }
+
+        VecDeque::new()
     }
 
     /// Sends changes to the followers, and releases the outputs whose changes are acknowledged.

@@ -4,7 +4,7 @@
 use crate::calls::wire::HostReply;
 use crate::client::WebSocket;
 use crate::continuity::replicas::DepartedRoom;
-use crate::continuity::wire::{LateMessage, Message, channel_number};
+use crate::continuity::wire::{CHANNELS, LateMessage, Message, channel_number};
 use crate::effect::{RoomEffect, RoomReply};
 use crate::host::HostedRoom;
 use crate::input::RoomInput;
@@ -172,7 +172,7 @@ impl HostedRoom {
             return self.emit(RoomEffect::FreezeFailed { epoch });
         }
 
-        // Data messages that wait for an earlier one belong into that version.
+        // Data messages that wait for an earlier one belong into that version, unless a former host may still pass that one on.
         self.room.flush_reorder_buffers(now);
         self.room.flush_audience(now);
         self.finish_input(now);
@@ -186,7 +186,7 @@ impl HostedRoom {
             epoch,
             until: Some(now + FREEZE_TIMEOUT + round_trip),
             target_caught_up: false,
-            queued: VecDeque::new(),
+            queued: self.room.take_reordered(),
         };
     }
 
@@ -315,4 +315,14 @@ impl HostedRoom {
 fn late_message(input: &RoomInput) -> Option<LateMessage> {
     let RoomInput::Data { sid, channel, payload, .. } = input else { return None };
     Some(LateMessage { sid: sid.clone(), channel: channel_number(*channel)?, payload: payload.clone().into() })
+}
+
+/// The data messages that reached the room's former host after its last version. They are inputs like any others, because the room may be
+/// leaving again.
+pub(super) fn late_inputs(messages: Vec<LateMessage>) -> VecDeque<RoomInput> {
+    let input = |LateMessage { sid, channel, payload }| {
+        let channel = *CHANNELS.get(usize::from(channel))?;
+        Some(RoomInput::Data { sid, channel, payload: payload.bytes(), credit: None })
+    };
+    messages.into_iter().filter_map(input).collect()
 }

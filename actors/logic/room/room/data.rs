@@ -3,7 +3,6 @@
 
 use crate::continuity::document::{Listing, record_nonce};
 use crate::continuity::reliable_message::{ReliableMessage, ReliableMessageBody, number_packet};
-use crate::continuity::wire::{CHANNELS, LateMessage};
 use crate::effect::RoomEffect;
 use crate::legacy;
 use crate::room::RoomState;
@@ -244,9 +243,9 @@ impl RoomState {
         let at_ms = self.calendar.unix_ms(now);
         let position = (channel == Channel::Reliable).then(|| self.log.next_position());
 
-        let is_from_api = sender.is_empty() && !nonce.is_empty() && matches!(packet.value, Some(Value::User(_)));
+        // With a number, the next host can repeat a message that may have been lost in a move.
         if let Some(position) = position
-            && is_from_api
+            && sender.is_empty()
         {
             number_packet(&mut packet, position);
         }
@@ -343,15 +342,6 @@ impl RoomState {
     /// Sends all messages that wait for the listing of their senders.
     pub(super) fn send_delayed_data(&mut self) {
         self.effects.extend(std::iter::from_fn(|| self.delayed_data.pop()));
-    }
-
-    /// Handles data messages that reached the room's former host after its last version.
-    pub(crate) fn late_data(&mut self, messages: Vec<LateMessage>, now: Instant) {
-        for LateMessage { sid, channel, payload } in messages {
-            if let Some(channel) = CHANNELS.get(usize::from(channel)) {
-                self.data_from(&sid, *channel, &payload.bytes(), now);
-            }
-        }
     }
 }
 

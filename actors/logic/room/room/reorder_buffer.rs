@@ -2,11 +2,14 @@
 //! then some arrive directly and some through the former host, which takes longer. Receivers drop messages that arrive
 //! after a later one.
 
+use crate::input::RoomInput;
 use crate::room::RoomState;
 use crate::room::data::DropReason;
 use crate::state::member::Member;
 use crate::state::reorder_buffer::RELAYED_WAIT;
+use prost::Message as _;
 use starling_media_types::codec::Channel;
+use std::collections::VecDeque;
 use std::time::Instant;
 
 impl RoomState {
@@ -35,8 +38,30 @@ impl RoomState {
         }
     }
 
-    /// Forwards the waiting messages of all participants.
+    /// Forwards the waiting messages of all participants whose earlier ones cannot come through a former host any more.
     pub(crate) fn flush_reorder_buffers(&mut self, now: Instant) {
-        self.members.sids().iter().for_each(|sid| self.flush_reorder_buffer(sid, now));
+        for sid in self.members.select(|member| member.reorder_buffer.relayed_until.is_none_or(|until| until <= now)) {
+            self.flush_reorder_buffer(&sid, now);
+        }
+    }
+
+    /// Removes all waiting messages, as the inputs with which they arrived.
+    pub(crate) fn take_reordered(&mut self) -> VecDeque<RoomInput> {
+        let mut inputs = VecDeque::new();
+        for sid in self.members.select(|member| !member.reorder_buffer.waiting.is_empty()) {
+            let Some(member) = self.members.get_mut(&sid) else { continue };
+            member.reorder_buffer.deadline = None;
+            for packet in std::mem::take(&mut member.reorder_buffer.waiting).into_values() {
+                let payload = packet.encode_to_vec().into();
+                inputs.push_back(RoomInput::Data {
+                    sid: sid.clone(),
+                    channel: Channel::Reliable,
+                    payload,
+                    credit: None,
+                });
+            }
+        }
+
+        inputs
     }
 }

@@ -135,7 +135,9 @@ impl RoomState {
     ) -> Result<(), CallRefusal> {
         let sid = self.sid(ParticipantIdentity::from_ref(&request.destination_identity))?;
         self.require_sdk(ParticipantIdentity::from_ref(&request.destination_identity))?;
-        if let Some(packet) = self.server_calls.start(&mut self.log, call, sid, request, now) {
+        if let Some(callee) = self.members.get(&sid)
+            && let Some(packet) = self.server_calls.start(&mut self.log, call, callee, request, now)
+        {
             // Like other reliable messages, it reaches a client whose connection arrives here a moment after the room.
             self.send_data_once(&packet.participant_identity, &packet, Channel::Reliable, now);
         }

@@ -53,7 +53,7 @@ impl Inbox {
     pub(crate) fn may_lack(&self, message: &ReliableMessageBody, protocol: i32, now_ms: i64) -> bool {
         let is_unsent = self.held.as_ref().is_some_and(|sent| !message.is_before(sent));
         let is_in_doubt = self.in_doubt.is_some_and(|age| now_ms.saturating_sub(message.at_ms) <= millis(age));
-        // An older SDK would pass a message of the server API to the application twice.
+        // An older SDK would pass a message of the server to the application twice.
         let knows_numbers = protocol >= PROTOCOL_WITH_REPORTS || !self.reported.is_empty();
         let is_repeatable = || message.sequence > 0 || knows_numbers && message.number().is_some();
         is_unsent || self.has_reported(message).is_some() || (is_in_doubt && is_repeatable())

@@ -2,8 +2,10 @@
 
 use crate::calls::call_log::LoggedCall;
 use crate::calls::wire::RoomAnswer;
+use crate::state::member::Member;
 use crate::state::members::Members;
 use crate::state::message_log::MessageLog;
+use crate::state::reorder_buffer::RELAYED_WAIT;
 use starling_actor_types::blob::Blob;
 use starling_actor_types::calendar::Calendar;
 use starling_protocol::livekit as lk;
@@ -77,7 +79,7 @@ impl ServerCalls {
         &mut self,
         log: &mut MessageLog,
         call: &str,
-        sid: String,
+        callee: &Member,
         request: lk::PerformRpcRequest,
         now: Instant,
     ) -> Option<lk::DataPacket> {
@@ -88,6 +90,7 @@ impl ServerCalls {
             return None;
         }
 
+        let sid = callee.info.sid.clone();
         let at_ms = self.calendar.unix_ms(now);
         let awaits = Some((sid.clone(), response_timeout_ms));
         log.log_call(LoggedCall { id: call.into(), at_ms, answer: Blob::default(), awaits, is_merged: false });
@@ -110,7 +113,7 @@ impl ServerCalls {
         };
 
         let respond_by = now + Duration::from_millis(response_timeout_ms.into());
-        let call = ServerCall { sid, acknowledge_by: Some(now + RPC_ACK_TIMEOUT), respond_by };
+        let call = ServerCall { sid, acknowledge_by: Some(reachable_at(callee, now) + RPC_ACK_TIMEOUT), respond_by };
         self.open.insert(id, call);
         Some(packet)
     }
@@ -173,6 +176,14 @@ impl ServerCalls {
     pub(crate) fn take_finished(&mut self) -> Vec<(String, lk::RpcResponse)> {
         std::mem::take(&mut self.finished)
     }
+}
+
+/// When a client's data channel works at the latest. After a move it waits for the client's resume, or for a restart of SCTP.
+fn reachable_at(callee: &Member, now: Instant) -> Instant {
+    if callee.awaits_resume() {
+        return now + RELAYED_WAIT;
+    }
+    callee.reorder_buffer.relayed_until.map_or(now, |until| until.max(now))
 }
 
 fn rpc_id(call: &str) -> String {
