@@ -157,3 +157,33 @@ fn members_of_a_large_room_share_the_bytes_of_each_update() {
 
     assert!(updates.len() == 200 && updates.iter().all(|bytes| *bytes == updates[0]));
 }
+
+#[test]
+fn messages_of_a_former_host_follow_a_room_that_leaves_again() {
+    let (mut host, sid) = frozen();
+    let document = host.room.room().document();
+    let packet = lk::DataPacket { sequence: 1, ..Default::default() };
+    let late = crate::continuity::wire::LateMessage { sid, channel: 0, payload: packet.encode_to_vec().into() };
+    let message = Message::LateData { room: "room".into(), epoch: epoch(1), messages: vec![late] };
+    host.input(RoomInput::Replication { from: member("ND_former"), message: Box::new(message) });
+    assert_eq!(host.room.room().document(), document);
+
+    host.input(RoomInput::ServedElsewhere { winner: member("ND_standby"), epoch: epoch(2) });
+    assert_eq!(host.room.late_data().len(), 1);
+}
+
+#[test]
+fn message_that_has_overtaken_a_relayed_one_moves_with_its_room() {
+    let mut host = Host::new();
+    let sid = host.join("ada");
+    host.send(&sid, Channel::Reliable, 1, Vec::new());
+    host.room.room.await_relayed(&sid, host.now);
+    host.send(&sid, Channel::Reliable, 3, Vec::new());
+    host.replicate();
+    host.input(RoomInput::Freeze { to: member("ND_standby"), epoch: epoch(2) });
+    host.replicate();
+    host.input(RoomInput::ServedElsewhere { winner: member("ND_standby"), epoch: epoch(2) });
+
+    assert_eq!(host.room.room().document().sessions[&sid].reliable_sequence, 1, "the next host still accepts number 2");
+    assert_eq!(host.room.late_data().len(), 1);
+}

@@ -88,7 +88,7 @@ fn message_of_the_server_waits_through_two_changes_of_the_host() {
     let mut third = restored(&second, second.state.document());
     report(&mut third, &bob, Some((&alice, 3)));
     third.open_channel(&bob, Channel::Reliable);
-    assert_eq!(sequences(&mut third), [0]);
+    assert_eq!(sequences(&mut third), [4, 1], "each host numbers its messages, and the client has reported neither");
 }
 
 #[test]

@@ -153,7 +153,7 @@ fn resumed_client_gets_missed_messages_exactly_once() {
     room.open_channel(&bob, Channel::Reliable);
 
     let sequences = |room: &mut Room| room.sent().iter().map(|(_, packet)| packet.sequence).collect::<Vec<_>>();
-    assert_eq!(sequences(&mut room), [2, 3, 4, 0]);
+    assert_eq!(sequences(&mut room), [2, 3, 4, 2]);
     assert_eq!(room.send(&alice, &user(5, &[])).len(), 1, "later messages are sent as usual");
 
     room.open_channel(&bob, Channel::Reliable);
