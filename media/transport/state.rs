@@ -38,7 +38,7 @@ pub struct TransportState {
     #[serde(rename = "inherited")]
     pub(super) previous_association: Option<PreviousAssociation>,
     /// The same for other associations of recent hosts.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(default)]
     pub(super) other_associations: Vec<PreviousAssociation>,
     pub(super) opens_channels: bool,
     /// SRTCP indices that are left while a standby has a checkpoint, and DTLS record numbers.

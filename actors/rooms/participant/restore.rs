@@ -371,12 +371,12 @@ fn channels_of(sync: &lk::SyncState, sdk: i32, is_meant: impl Fn(i32) -> bool) -
         }
     }
 
-    // The SDKs that are built on the Rust SDK do not list their channel for data tracks. It was opened after the other two, and each
-    // side uses every second stream (RFC 8832 §6).
+    // The SDKs that are built on the Rust SDK do not list their channel for data tracks. It was opened after the other two, at the
+    // same distance: every second stream (RFC 8832 §6), or the next one if the channels are negotiated.
     let is_rust = [Sdk::Rust, Sdk::Python, Sdk::Node, Sdk::Cpp, Sdk::Unity].iter().any(|known| *known as i32 == sdk);
     if is_rust
         && let [(one, Channel::Reliable | Channel::Lossy), (other, Channel::Reliable | Channel::Lossy)] = channels[..]
-        && let Some(id) = one.max(other).checked_add(2).filter(|id| *id < u16::MAX)
+        && let Some(id) = one.max(other).checked_add(one.abs_diff(other)).filter(|id| *id < u16::MAX)
     {
         channels.push((id, Channel::DataTrack));
     }
