@@ -7,7 +7,7 @@ use crate::packet::rtp::RtpHeader;
 
 /// Time in microseconds during which a replaced SSRC is ignored. Without it, late packets would rebind the old SSRC.
 const REPLACED_SSRC_TIMEOUT_US: i64 = 2_000_000;
-/// Replaced SSRCs remembered.
+/// Replaced SSRCs remembered. No more are replaced within the timeout, because the room announces each new one.
 const REPLACED_SSRCS_MAX: usize = 32;
 
 /// The content of an SSRC within its section: media or retransmissions, of one layer.
@@ -79,6 +79,12 @@ impl Uptracks {
         let table = self.sections.get(section)?;
         let same = |stream: &Stream| stream.mid == table.mid && stream.layer == layer;
         let taken = self.streams.iter().position(|slot| slot.as_ref().is_some_and(same));
+        let is_churning = self.replaced_ssrcs.len() >= REPLACED_SSRCS_MAX
+            && self.replaced_ssrcs.front().is_some_and(|(_, until)| at_us < *until);
+        if taken.is_some() && is_churning {
+            return None;
+        }
+
         let free = || self.streams.iter().position(Option::is_none);
         let index = taken.or_else(free).unwrap_or(self.streams.len());
         if index >= STREAMS_MAX {
