@@ -7,9 +7,9 @@ import signal
 import socket
 import subprocess
 from pathlib import Path
-from types import SimpleNamespace
 
 import pytest
+from cutting_proxy import proxy
 from livekit import api
 from node import free_port
 from participant import participants, until
@@ -106,32 +106,10 @@ async def test_named_agents_join_by_request(room_name):
             assert created.id not in {each.id for each in await dispatches.list_dispatch(room_name)}
 
 
-@contextlib.asynccontextmanager
-async def proxy(node):
-    """Forwards connections to a node. `workers` has those to `/agent`, so that a test can close them."""
-    workers: list[asyncio.StreamWriter] = []
-
-    async def copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        with contextlib.suppress(ConnectionError), contextlib.closing(writer):
-            while data := await reader.read(65_536):
-                writer.write(data)
-
-    async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        request = await reader.readline()
-        if request.startswith(b"GET /agent"):
-            workers.append(writer)
-        from_node, to_node = await asyncio.open_connection(*node.address.rsplit(":", 1))
-        to_node.write(request)
-        await asyncio.gather(copy(reader, to_node), copy(from_node, writer))
-
-    with contextlib.closing(await asyncio.start_server(serve, "127.0.0.1", 0)) as server:
-        yield SimpleNamespace(address=f"127.0.0.1:{server.sockets[0].getsockname()[1]}", workers=workers)
-
-
 async def test_worker_for_node_keeps_its_jobs_over_a_reconnect(node, room_name):
     """This SDK neither claims its jobs after a reconnect nor reports their end."""
     async with (
-        proxy(node) as path,
+        proxy(node, "/agent") as path,
         participants(node, room_name, True, "ada") as (ada,),
         api.LiveKitAPI(f"http://{node.address}", *KEY) as livekit,
     ):
@@ -141,8 +119,8 @@ async def test_worker_for_node_keeps_its_jobs_over_a_reconnect(node, room_name):
             await until("both agents join", lambda: len(agents(ada)) == 2, 4 * START_S)
             jobs = {each.id: each.state.jobs for each in await dispatches.list_dispatch(room_name)}
             leaving, deleted = (jobs[each][0].state.participant_identity for each in ids)
-            path.workers[0].close()
-            await until("the worker reconnects", lambda: len(path.workers) == 2 and metric(node, "starling_agents_workers"), START_S)
+            path.connections[0].close()
+            await until("the worker reconnects", lambda: len(path.connections) == 2 and metric(node, "starling_agents_workers"), START_S)
             assigned = metric(node, "starling_agents_jobs_assigned_total")
             await ada.room.local_participant.publish_data("leave", destination_identities=[leaving])
             await until("one agent leaves", lambda: set(agents(ada)) == {deleted}, START_S)

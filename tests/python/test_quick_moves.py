@@ -1,0 +1,136 @@
+"""A planned move loses no reliable message, also right after another move, or while a client resumes or leaves."""
+
+import asyncio
+import random
+
+import pytest
+import requests
+from cutting_proxy import proxy
+from livekit import api, rtc
+from node import KEY, SECRET, token
+from participant import Participant, joined, until
+
+from cluster import cluster_of, operate, rooms
+
+pytestmark = pytest.mark.invariant
+
+NAMES = ("one", "two", "three")
+ROOM = "meeting"
+
+
+async def move(entry, choose=min) -> None:
+    """Moves the room to one of the other two nodes."""
+    host = (await asyncio.to_thread(rooms, entry))[ROOM]["host"]
+    await asyncio.to_thread(operate, entry, f"rooms/{ROOM}/move", to=choose([name for name in NAMES if name != host]))
+
+
+def shout(entry, payload: str) -> dict:
+    call = {"room": ROOM, "destination_identity": "ada", "method": "shout", "payload": payload, "response_timeout_ms": 20_000}
+    headers = {"Authorization": f"Bearer {token(ROOM, 'app', {'roomAdmin': True})}"}
+    return requests.post(f"http://{entry.address}/twirp/livekit.RoomService/PerformRpc", json=call, headers=headers, timeout=30).json()
+
+
+def texts(participant: Participant, sender: str | None) -> list[str]:
+    return [each["text"] for each in participant.data if each["from"] == sender]
+
+
+@pytest.mark.gate("short-single")
+@pytest.mark.parametrize("single", [True, False], ids=["single", "dual"])
+@pytest.mark.parametrize("moves", [pytest.param(15, id="short"), pytest.param(1_500, id="full", marks=pytest.mark.timeout(1_500))])
+async def test_quick_moves_lose_and_double_nothing(moves, single):
+    chance = random.Random(1)
+    with cluster_of(*NAMES) as cluster:
+        entry = cluster.nodes["one"]
+        url = f"ws://{entry.address}"
+        async with (
+            api.LiveKitAPI(f"http://{entry.address}", KEY, SECRET) as livekit,
+            joined(url, token(ROOM, "ada"), single) as ada,
+            joined(url, token(ROOM, "bob"), single) as bob,
+        ):
+            await ada.send_data("ready")
+            await until("the channels are open", lambda: texts(bob, "ada"))
+            sent = [str(number) for number in range(moves)]
+            for text in sent:
+                await move(entry, chance.choice)
+                await ada.send_data(text)
+                await livekit.room.send_data(api.SendDataRequest(room=ROOM, data=text.encode()))
+                # Without the call, the next move follows before the data channels have restarted.
+                if chance.random() < 0.5:
+                    assert await asyncio.to_thread(shout, entry, f"call {text}") == {"payload": f"CALL {text}"}
+
+            await until(
+                "the last messages arrive", lambda: sent[-1] in texts(bob, "ada") and all(sent[-1] in texts(each, None) for each in (ada, bob))
+            )
+            assert texts(ada, None) == sent
+            assert texts(bob, None) == sent
+            assert texts(bob, "ada") == ["ready", *sent]
+            assert "reconnecting" not in ada.events + bob.events
+
+
+@pytest.mark.gate("single-1.0")
+@pytest.mark.parametrize("delay_s", [0.0, 0.3, 1.0])
+@pytest.mark.parametrize("single", [True, False], ids=["single", "dual"])
+async def test_messages_and_data_tracks_survive_a_move_during_a_resume(single, delay_s):
+    with cluster_of(*NAMES) as cluster:
+        entry = cluster.nodes["one"]
+        async with (
+            proxy(entry, "/rtc") as path,
+            api.LiveKitAPI(f"http://{entry.address}", KEY, SECRET) as livekit,
+            joined(f"ws://{path.address}", token(ROOM, "ada"), single) as ada,
+            joined(f"ws://{entry.address}", token(ROOM, "bob"), single) as bob,
+        ):
+            frames = {"ada": [], "bob": []}
+            for sender, receiver in ((ada, bob), (bob, ada)):
+                await stream_frames(sender, receiver, frames[sender.room.local_participant.identity])
+            await until("frames arrive", lambda: all(frames.values()))
+            sid = ada.room.local_participant.sid
+
+            for connection in path.connections:
+                connection.close()
+            await asyncio.sleep(delay_s)
+            await move(entry)
+            sent = [str(number) for number in range(10)]
+            for text in sent:
+                await livekit.room.send_data(api.SendDataRequest(room=ROOM, data=text.encode()))
+
+            await until("the messages arrive", lambda: len(ada.data) >= len(sent), 30)
+            assert texts(ada, None) == sent
+            before = {name: len(received) for name, received in frames.items()}
+            await until("frames arrive again", lambda: all(len(frames[name]) > count + 40 for name, count in before.items()), 30)
+            assert ada.room.local_participant.sid == sid
+
+
+async def stream_frames(sender: Participant, receiver: Participant, frames: list) -> None:
+    announced: list[rtc.RemoteDataTrack] = []
+    receiver.room.on("data_track_published", announced.append)
+    track = await sender.room.local_participant.publish_data_track(name="position")
+    await until("the data track is announced", lambda: announced)
+
+    async def push() -> None:
+        while True:
+            track.try_push(rtc.DataTrackFrame(payload=b"frame"))
+            await asyncio.sleep(0.05)
+
+    async def read() -> None:
+        async for frame in announced[0].subscribe():
+            frames.append(frame)
+
+    sender.spawn(push())
+    receiver.spawn(read())
+
+
+async def test_participant_who_leaves_during_a_move_is_gone_at_once():
+    with cluster_of(*NAMES) as cluster:
+        entry = cluster.nodes["one"]
+        url = f"ws://{entry.address}"
+        async with joined(url, token(ROOM, "ada"), True) as ada:
+            for delay_ms in range(0, 60, 3):
+                guest = Participant()
+                await guest.join(url, token(ROOM, f"guest-{delay_ms}"), True)
+                await guest.send_data("hello")
+                await until("the guest is connected", lambda delay_ms=delay_ms: texts(ada, f"guest-{delay_ms}"))
+                moving = asyncio.create_task(move(entry))
+                await asyncio.sleep(delay_ms / 1_000)
+                await guest.leave()
+                await moving
+                await until("the guest is gone", lambda: not ada.room.remote_participants, 10)
