@@ -1,4 +1,4 @@
-//! `starling-chaos cameras`: a class in which everybody has a camera and a microphone, for a browser to join. Its bots receive
+//! `starling-chaos cameras`: a class in which everybody has a camera, for a browser to join. Its bots receive
 //! nothing, so that hundreds of them fit beside the browser.
 #![expect(clippy::disallowed_methods, reason = "the main thread only paces the joins")]
 
@@ -25,6 +25,9 @@ pub(crate) struct Cameras {
     /// Number of participants.
     #[arg(long)]
     people: usize,
+    /// Number of participants who also send sound.
+    #[arg(long, default_value_t = 0)]
+    microphones: usize,
 }
 
 pub(crate) fn run(arguments: &Cameras) -> Result<(), Box<dyn Error>> {
@@ -38,7 +41,11 @@ pub(crate) fn run(arguments: &Cameras) -> Result<(), Box<dyn Error>> {
         bots.join(BotOptions {
             identity: format!("pupil-{number}"),
             room: arguments.room.clone(),
-            tracks: &[MediaKind::Audio, MediaKind::Video],
+            tracks: if number <= arguments.microphones {
+                &[MediaKind::Audio, MediaKind::Video]
+            } else {
+                &[MediaKind::Video]
+            },
             is_migratable: true,
         });
         std::thread::sleep(JOIN_INTERVAL);

@@ -61,7 +61,7 @@ enum Command {
     },
     /// Publishes prepared simulcast from files until it is ended.
     Publish(publisher::Publish),
-    /// Fills a room with participants that publish a tiny camera and a microphone, until standard input ends.
+    /// Fills a room with participants that publish a tiny camera, until standard input ends.
     Cameras(cameras::Cameras),
 }
 

@@ -89,7 +89,7 @@ const gate = args.includes('--gate') && args.splice(args.indexOf('--gate'), 1);
 const only = args.includes('--file') ? args.splice(args.indexOf('--file'), 2)[1] : null;
 const stories = await load(args, gate, only);
 if (list) {
-  for (const story of stories) console.log([story.file, story.name, ...(story.alone ? ['alone'] : [])].join('\t'));
+  for (const story of stories) console.log([story.file, story.name, ...['alone', 'heavy'].filter(mark => story[mark])].join('\t'));
   process.exit(0);
 }
 

@@ -140,9 +140,18 @@ def browser_jobs(choice: Choice) -> Iterator[Job]:
     if code != 0:
         yield job("browser", Lane.MAIN, lambda: [Result("browser stories", Status.FAILED, "they could not be listed")])
     listed = [line.split("\t") for line in lines if "\t" in line]
-    for file, is_alone in sorted({(columns[0], "alone" in columns[2:]) for columns in listed}):
+    for file, *marks in sorted({(columns[0], *columns[2:]) for columns in listed}):
         command = ["node", "run.mjs", "--file", file]
-        yield job(f"browser: {file}", Lane.ALONE if is_alone else Lane.MAIN, _with_runner, "browser", command, [*gate, *choice.names])
+        run = _optimised if "heavy" in marks else _with_runner
+        yield job(f"browser: {file}", Lane.ALONE if "alone" in marks else Lane.MAIN, run, "browser", command, [*gate, *choice.names])
+
+
+def _optimised(suite: str, command: list[str], chosen: list[str]) -> list[Result]:
+    """Runs stories with optimised nodes and bots."""
+    variables = optimised.node_environment()
+    if variables:
+        variables["STARLING_CHAOS"] = optimised.build("starling-chaos")
+    return _with_runner(suite, ["env", *(f"{name}={value}" for name, value in variables.items()), *command], chosen)
 
 
 def conformance_jobs(choice: Choice) -> Iterator[Job]:

@@ -7,22 +7,24 @@ import { BINARY } from './node.mjs';
 
 const CHAOS = process.env.STARLING_CHAOS ?? path.join(path.dirname(BINARY), 'starling-chaos');
 const NAMES = ['one', 'two', 'three'];
-const FILLED_MS = 120_000;
-/** The bots share two cores with three nodes and a browser, which must not count as overload. */
+const FILLED_MS = 60_000;
+/** The room stays on one node, so that it moves and fails as a whole. */
 const FLAGS = ['--config-body', 'room: {subroom_size: 0}'];
 
 /**
  * Fills a room on three nodes, and calls `watch` with the node at which everybody has the WebSocket. It returns a function that waits
  * until the viewer has all its pictures. That must hold at first, after a move, and after the new host was killed.
  */
-export function watchClass(room, people, watch) {
+export function watchClass(room, { people, microphones }, watch) {
   return withCluster(NAMES, FLAGS, async nodes => {
     await awaitMembers(nodes);
     const [entry] = nodes;
-    const bots = spawn(CHAOS, ['cameras', '--url', entry.ws, '--room', room, '--people', String(people)], { stdio: ['pipe', 'ignore', 'inherit'] });
+    const bots = spawn(CHAOS, ['cameras', '--url', entry.ws, '--room', room, '--people', String(people), '--microphones', String(microphones)], {
+      stdio: ['pipe', 'ignore', 'inherit'],
+    });
     const listed = async () => (await getAdmin(entry, 'rooms')).rooms.find(({ name }) => name === room);
     try {
-      await until(`${people} people have joined`, async () => (await listed())?.participants === people, FILLED_MS, 500);
+      await until(`${people} people have joined`, async () => (await listed())?.participants.length === people, FILLED_MS, 500);
       const awaitPictures = await watch(entry);
       await awaitPictures('at first');
 

@@ -16,8 +16,9 @@ export default {
   name: 'a viewer with the defaults of the SDK sees 100 cameras, also after a move and a killed host',
   limitMs: 300_000,
   alone: true,
+  heavy: true,
   async run(stage) {
-    await watchClass(stage.room, PEOPLE, async node => {
+    await watchClass(stage.room, { people: PEOPLE, microphones: PEOPLE }, async node => {
       const viewer = await stage.join('viewer', { url: node.ws });
       const sid = await viewer.do(me => me.room.localParticipant.sid);
       return async when => {

@@ -25,8 +25,9 @@ export default {
   modes: [null],
   limitMs: 400_000,
   alone: true,
+  heavy: true,
   async run(stage) {
-    await watchClass(stage.room, PEOPLE, async node => {
+    await watchClass(stage.room, { people: PEOPLE, microphones: 10 }, async node => {
       const query = new URLSearchParams({ room: stage.room, name: 'Ada', autojoin: '1', cam: '0' });
       const { page } = await stage.open(`${node.url}/meet?${query}`);
       await page.getByText(`${PEOPLE + 1} people`).waitFor({ timeout: MOVING_MS });
