@@ -93,7 +93,7 @@ pub struct Pressure {
     pub cpu: Duration,
     /// Time in which the worker had work, including the time that it waited for a core.
     pub busy: Duration,
-    /// Longest time for which the worker did not catch up with its input.
+    /// Longest time for which input has waited for the worker.
     pub lag: Duration,
     /// Datagrams received.
     pub received: u64,

@@ -11,6 +11,7 @@ use crate::worker::core::{RelayedDatagram, WorkerCore};
 use crate::worker::cpu_time::thread_cpu_time;
 use crate::worker::descriptors::Descriptors;
 use crate::worker::feedback_wait::FeedbackWait;
+use crate::worker::queue_delay;
 use crate::worker::socket::{Inbox, RECEIVE_BATCH, ReceiveBuffers};
 use crate::worker::steering::Steering;
 use crate::worker::tcp::{ConnectionInput, ConnectionSink};
@@ -24,6 +25,8 @@ use tokio::sync::mpsc;
 
 /// Batches read from one socket before the next socket is read.
 const BATCHES_PER_TURN: usize = 16;
+/// Time after which no further batch is read from a socket, so that timers and the other inputs get their turn.
+const READ_TIME_MAX: Duration = Duration::from_millis(5);
 /// Commands and TCP datagrams processed per turn, so that signalling cannot delay forwarding.
 const INPUTS_PER_TURN: usize = 256;
 /// Longest sleep of a worker without timers.
@@ -51,8 +54,8 @@ pub(crate) struct EventLoop {
     pub(crate) turns: Arc<AtomicU64>,
     /// Whether the arena has other own sockets than before.
     pub(crate) has_new_sockets: bool,
-    /// Whether the current turn has left datagrams in a socket.
-    pub(crate) has_input_left: bool,
+    /// If the current turn has left datagrams in a socket, the time for which they have waited.
+    pub(crate) backlog: Option<Duration>,
 }
 
 impl EventLoop {
@@ -128,8 +131,7 @@ impl EventLoop {
     ) -> Instant {
         let mut now = Instant::now();
         let started = began.unwrap_or(now);
-        let traffic =
-            self.core.finish_turn(now.saturating_duration_since(started), std::mem::take(&mut self.has_input_left));
+        let traffic = self.core.finish_turn(now.saturating_duration_since(started), self.backlog.take());
         let pause_end = coalescing.finish_turn(started, traffic);
         let send_retry = (!self.arena.backlog.is_empty()).then(|| now + SEND_RETRY);
         let due = self.core.poll_timeout(coalescing.is_busy(now));
@@ -201,9 +203,11 @@ impl EventLoop {
 
     fn read(&mut self, own: u8, inbox: Inbox, buffers: &mut ReceiveBuffers) -> usize {
         let mut total = 0;
+        let mut began = None;
         for _ in 0..BATCHES_PER_TURN {
             let count = self.arena.sockets[own].receive(inbox, buffers);
             let now = Instant::now();
+            let read_for = now.saturating_duration_since(*began.get_or_insert(now));
             self.core.prefetch_senders((0..count).filter_map(|position| {
                 let socket = self.arena.sockets.socket_for(own, buffers.destination(position));
                 let (remote, datagram) = buffers.datagram(position)?;
@@ -226,9 +230,13 @@ impl EventLoop {
             if count < RECEIVE_BATCH {
                 return total;
             }
+            if read_for >= READ_TIME_MAX {
+                break;
+            }
         }
 
-        self.has_input_left = true;
+        let delay = queue_delay::of_last_datagram(self.arena.sockets[own].descriptor_of(inbox), SystemTime::now());
+        self.backlog = self.backlog.max(Some(delay.unwrap_or(Duration::MAX)));
         total
     }
 

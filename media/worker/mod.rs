@@ -21,6 +21,7 @@ mod feedback_socket;
 mod feedback_wait;
 mod handle;
 mod impairer;
+mod queue_delay;
 mod relocate;
 mod route_table;
 mod send_backlog;

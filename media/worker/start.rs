@@ -109,7 +109,7 @@ pub async fn start(
             is_idle: worker_queues.is_idle,
             turns: worker_queues.turns,
             has_new_sockets: false,
-            has_input_left: false,
+            backlog: None,
         };
 
         std::thread::Builder::new()

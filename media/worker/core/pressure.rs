@@ -17,7 +17,7 @@ pub(super) struct PressureMeter {
     cpu: Duration,
     busy: Duration,
     lag: Duration,
-    /// Length of the latest consecutive turns that left datagrams in a socket.
+    /// Time for which the datagrams that the latest turn left in a socket have waited.
     behind: Duration,
     totals: Pressure,
 }
@@ -29,9 +29,10 @@ impl PressureMeter {
     }
 
     /// Records a turn. Returns the longest time that its input may have waited.
-    pub(super) fn finish_turn(&mut self, took: Duration, has_input_left: bool) -> Duration {
-        let waited = self.behind + took;
-        self.behind = if has_input_left { waited } else { Duration::ZERO };
+    pub(super) fn finish_turn(&mut self, took: Duration, backlog: Option<Duration>) -> Duration {
+        // A backlog ages no faster than time passes, whatever the wall clock says.
+        self.behind = backlog.unwrap_or_default().min(self.behind + took);
+        let waited = self.behind.max(took);
         self.busy += took;
         self.lag = self.lag.max(waited);
         waited
@@ -93,10 +94,25 @@ impl WorkerCore {
 mod tests {
     use super::*;
 
-    #[test]
-    fn lag_grows_over_short_turns_until_the_socket_is_empty() {
+    /// The lag after each turn of 10 ms that leaves a backlog of these milliseconds.
+    fn lags<const N: usize>(backlogs: [Option<u64>; N]) -> [u128; N] {
         let mut meter = PressureMeter::default();
-        let turns = [true, true, false, false].map(|is_left| meter.finish_turn(Duration::from_millis(10), is_left));
-        assert_eq!(turns.map(|lag| lag.as_millis()), [10, 20, 30, 10]);
+        let took = Duration::from_millis(10);
+        backlogs.map(|backlog| meter.finish_turn(took, backlog.map(Duration::from_millis)).as_millis())
+    }
+
+    #[test]
+    fn lag_is_the_age_of_the_backlog() {
+        assert_eq!(lags([Some(8), Some(16), Some(24), Some(17), None]), [10, 16, 24, 17, 10]);
+    }
+
+    #[test]
+    fn worker_that_keeps_up_without_a_pause_has_no_lag() {
+        assert_eq!(lags([Some(3); 30]), [10; 30]);
+    }
+
+    #[test]
+    fn backlog_of_unknown_age_grows_with_each_turn() {
+        assert_eq!(lags([Some(u64::MAX), Some(u64::MAX), Some(u64::MAX), None]), [10, 20, 30, 10]);
     }
 }

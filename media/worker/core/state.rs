@@ -135,9 +135,10 @@ impl WorkerCore {
         self.events.extend(peers.into_iter().map(|peer| MediaEvent::PeerEnded { peer, end: PeerEnd::Fault }));
     }
 
-    /// Records the duration of a turn, during which new input had to wait. Returns the traffic of the turn.
-    pub(crate) fn finish_turn(&mut self, took: Duration, has_input_left: bool) -> TurnTraffic {
-        self.lag = self.lag.max(self.pressure.finish_turn(took, has_input_left));
+    /// Records the duration of a turn, during which new input had to wait. `backlog` is the time for which the datagrams
+    /// that it has left in a socket have waited. Returns the traffic of the turn.
+    pub(crate) fn finish_turn(&mut self, took: Duration, backlog: Option<Duration>) -> TurnTraffic {
+        self.lag = self.lag.max(self.pressure.finish_turn(took, backlog));
         let Counters { datagrams_in, datagrams_from_workers, packets_forwarded, .. } = self.counters;
         let datagrams_in = datagrams_in + datagrams_from_workers;
         let before = std::mem::replace(&mut self.turn_start, TurnTraffic { datagrams_in, packets_forwarded });

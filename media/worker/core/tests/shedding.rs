@@ -120,8 +120,9 @@ fn pressure_counts_a_subscriber_once_its_path_is_full() {
 #[test]
 fn worker_that_is_far_behind_forwards_only_sound() {
     let mut world = meeting();
-    for (has_input_left, expected) in [(true, None), (false, Some(2))] {
-        world.nodes[0].core.finish_turn(std::time::Duration::from_millis(200), has_input_left);
+    let took = std::time::Duration::from_millis(200);
+    for (backlog, expected) in [(Some(took), None), (Some(took / 10), Some(2)), (None, Some(2))] {
+        world.nodes[0].core.finish_turn(took, backlog);
         world.run(1_000);
         assert_eq!(layers(&mut world), [expected; 3]);
     }
