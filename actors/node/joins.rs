@@ -144,6 +144,10 @@ impl Rooms {
 
         // Signal nodes of older versions do not check revocations.
         self.check_revocations(join).map_err(OpenError::Join)?;
+        if join.parameters.reconnect {
+            self.pace_resume(join).await.map_err(OpenError::Join)?;
+        }
+
         let charge = self.admit(join).await;
         let surroundings =
             self.surroundings(join, &signal_node, charge.as_ref().err().cloned()).map_err(OpenError::Join)?;

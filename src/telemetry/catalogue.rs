@@ -107,8 +107,15 @@ pub const METRICS: &[Metric] = &[
     ("starling_admin_logins_total", Counter, &["result"], "Logins to the admin page: ok, refused, limited"),
     ("starling_admin_orders_total", Counter, &[], "Changes made by operators"),
     ("starling_admin_pages", Gauge, &[], "Open admin pages at this node"),
+    (
+        "starling_admission_refused_resumes_total",
+        Counter,
+        &[],
+        "Resumes that had to try again because too many ran at this host",
+    ),
     ("starling_admission_refused_total", Counter, &[], "Joins for which this host had no capacity"),
     ("starling_admission_waiting_joins", Gauge, &[], "Joins that wait for capacity at this host"),
+    ("starling_admission_waiting_resumes", Gauge, &[], "Resumes that wait for their turn at this host"),
     (
         "starling_agents_jobs_assigned_total",
         Counter,

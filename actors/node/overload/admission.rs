@@ -27,7 +27,9 @@ const CHARGE_DECAY: Duration = Duration::from_secs(2);
 const PERSON_MILLICORES_MIN: f64 = 1.0;
 /// Longest wait in the queue. LiveKit's SDKs wait 5 s for a WebSocket, and a signal node 6 s for the host.
 pub(super) const WAIT_MAX: Duration = Duration::from_secs(3);
-/// Time after an overload in which joins are paced by the CPU that the process has, even if its declared capacity is larger.
+/// Time in which most of the work of a join is done: handshakes, offers to the others, and key frames.
+const JOIN_WORK_TIME: Duration = Duration::from_millis(700);
+/// Time after strain or overload in which joins are paced by the CPU that the process has, even if its declared capacity is larger.
 const CAUTION_TIME: Duration = Duration::from_secs(60);
 /// Waiting joins on the largest node.
 const QUEUE_MAX: f64 = 4_096.0;
@@ -42,6 +44,8 @@ pub(super) struct Usage {
     pub(super) media_millicores: f64,
     pub(super) egress_mbps: f64,
     pub(super) participants: usize,
+    /// Whether media begin to wait for the CPU. Joins then pause, but the node is not full.
+    pub(super) is_strained: bool,
     pub(super) is_overloaded: bool,
 }
 
@@ -57,7 +61,9 @@ pub(super) enum Verdict {
 pub(super) struct Admission<T> {
     capacity: Capacity,
     pub(super) cpu_limit_millicores: u32,
-    overloaded_at: Option<Instant>,
+    /// The latest strain or overload.
+    strained_at: Option<Instant>,
+    admitted_at: Option<Instant>,
     usage: Usage,
     /// CPU that remains in use when joins and refusals end. If those counted, a crowd would keep itself out of an empty node.
     lasting_millicores: f64,
@@ -79,7 +85,8 @@ impl<T> Admission<T> {
         Self {
             capacity,
             cpu_limit_millicores,
-            overloaded_at: None,
+            strained_at: None,
+            admitted_at: None,
             usage: Usage::default(),
             lasting_millicores: 0.0,
             passing_ms: 0.0,
@@ -98,15 +105,12 @@ impl<T> Admission<T> {
         let lasting =
             (usage.cpu_millicores - passing).max(usage.media_millicores * MEDIA_FACTOR).min(usage.cpu_millicores);
         self.lasting_millicores = average(self.lasting_millicores, lasting);
-        self.overloaded_at =
-            usage.is_overloaded.then_some(now).or(self.overloaded_at.filter(|at| now < *at + CAUTION_TIME));
+        self.strained_at.take_if(|at| now >= *at + CAUTION_TIME);
+        if usage.is_strained || usage.is_overloaded {
+            self.strained_at = Some(now);
+        }
 
-        self.usage = Usage {
-            cpu_millicores: average(self.usage.cpu_millicores, usage.cpu_millicores),
-            egress_mbps: average(self.usage.egress_mbps, usage.egress_mbps),
-            ..usage
-        };
-
+        self.usage = Usage { egress_mbps: average(self.usage.egress_mbps, usage.egress_mbps), ..usage };
         self.advance(now);
     }
 
@@ -123,7 +127,7 @@ impl<T> Admission<T> {
         None
     }
 
-    /// Records the return of a person who was there. It never waits, and its work delays the joins.
+    /// Records the return of a person who was there. Its work delays the joins.
     pub(super) fn resume(&mut self, now: Instant) {
         self.advance(now);
         self.tokens = (self.tokens - 1.0).max(-self.join_rate());
@@ -151,6 +155,11 @@ impl<T> Admission<T> {
 
     pub(super) fn waiting(&self) -> usize {
         self.queue.len()
+    }
+
+    /// Whether the work of joins is part of the load.
+    pub(super) fn has_joins(&self, now: Instant) -> bool {
+        self.admitted_at.is_some_and(|at| now < at + JOIN_WORK_TIME)
     }
 
     /// Whether a further join would not wait.
@@ -183,7 +192,8 @@ impl<T> Admission<T> {
     }
 
     fn may_admit(&self) -> bool {
-        self.usage.participants < PARTICIPANTS_MIN || (self.tokens >= 1.0 && self.has_space())
+        let has_turn = self.tokens >= 1.0 && !self.usage.is_strained;
+        self.usage.participants < PARTICIPANTS_MIN || (has_turn && self.has_space())
     }
 
     fn try_admit(&mut self) -> bool {
@@ -192,6 +202,7 @@ impl<T> Admission<T> {
         }
         self.tokens = (self.tokens - 1.0).max(0.0);
         self.passing_ms += JOIN_CPU_MS;
+        self.admitted_at = Some(self.at);
         self.arriving += 1.0;
         self.usage.participants += 1;
         true
@@ -214,10 +225,10 @@ impl<T> Admission<T> {
     fn join_rate(&self) -> f64 {
         let millicores = match self.capacity.cpu_millicores {
             0 => self.cpu_limit_millicores,
-            declared if self.overloaded_at.is_some() => declared.min(self.cpu_limit_millicores),
+            declared if self.strained_at.is_some() => declared.min(self.cpu_limit_millicores),
             declared => declared,
         };
-        let spare = (1.0 - share(self.usage.cpu_millicores, millicores)).clamp(1.0 - PEOPLE_CPU_SHARE, JOINS_CPU_SHARE);
+        let spare = (1.0 - share(self.lasting_millicores, millicores)).clamp(1.0 - PEOPLE_CPU_SHARE, JOINS_CPU_SHARE);
         spare * f64::from(millicores) / JOIN_CPU_MS
     }
 }

@@ -40,11 +40,6 @@ impl Rooms {
     pub(crate) async fn admit(&self, join: &Join) -> Result<Charge<'_>, JoinError> {
         let is_return = self.is_return(join);
         let (reply, answer) = oneshot::channel();
-        if join.parameters.reconnect {
-            // If its session is gone, the client joins again, perhaps through another signal node.
-            self.expect_join(&join.claims.video.room, &join.claims.sub);
-        }
-
         let verdict = {
             let Some(mut admission) = self.overload.admission() else { return Ok(Charge(None)) };
             if is_return {
@@ -67,6 +62,29 @@ impl Rooms {
         }
 
         Ok(Charge(Some(&self.overload)))
+    }
+
+    /// Waits for the turn of a resume. After a refusal, the client keeps its media and tries again.
+    pub(crate) async fn pace_resume(&self, join: &Join) -> Result<(), JoinError> {
+        // If it gives up, or its session is gone, the client joins again, perhaps through another signal node.
+        self.expect_join(&join.claims.video.room, &join.claims.sub);
+
+        let (reply, answer) = oneshot::channel();
+        let verdict = match self.overload.resumes() {
+            Some(mut resumes) => resumes.resume(reply, clock::now()),
+            None => return Ok(()),
+        };
+        self.overload.has_resumes.notify_one();
+
+        let verdict = match verdict {
+            Some(verdict) => verdict,
+            None => answer.await.unwrap_or(Verdict::Refused),
+        };
+        if verdict == Verdict::Refused {
+            metrics::counter!("starling_admission_refused_resumes_total").increment(1);
+            return Err(JoinError::Unavailable { reason: "too many clients are resuming".into() });
+        }
+        Ok(())
     }
 
     /// Admits this person within the next minute, however full the node is.

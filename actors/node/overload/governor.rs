@@ -10,6 +10,8 @@ const SATURATED: f64 = 0.92;
 /// Lag of a saturated node that is overload, and lag that people hear.
 const LAG_MAX: Duration = Duration::from_millis(40);
 const LAG_SEVERE: Duration = Duration::from_millis(150);
+/// Lag of a saturated node from which joins pause. Their work passes, and a pause spares the others' video.
+const LAG_STRAINED: Duration = Duration::from_millis(15);
 /// Lag of signalling on a saturated node that is overload.
 const CONTROL_LAG_MAX: Duration = Duration::from_millis(300);
 /// Part of the process's CPU that the media workers must use for less video to make a difference.
@@ -71,12 +73,19 @@ pub(super) struct Sample {
     pub(super) media_part: f64,
     pub(super) control_lag: Duration,
     pub(super) participants: usize,
+    /// Whether joins have started so recently that their work is part of the load.
+    pub(super) has_joins: bool,
     pub(super) pressure: Pressure,
 }
 
 impl Sample {
     pub(super) fn egress_mbps(&self) -> f64 {
         self.pressure.bytes_sent as f64 * 8e-6 / self.length.as_secs_f64()
+    }
+
+    /// Whether media begin to wait for the CPU.
+    pub(super) fn is_strained(&self) -> bool {
+        self.utilisation() >= SATURATED && self.pressure.lag >= LAG_STRAINED && self.gains_by_shedding()
     }
 
     fn utilisation(&self) -> f64 {
@@ -170,7 +179,10 @@ impl Governor {
 
         let is_confirmed =
             std::mem::replace(&mut self.was_short, shortage.is_some()) || (was_link_full && is_link_full);
+        // Joins pause at the first sign, which may be enough.
+        let may_pass = sample.has_joins && sample.is_strained() && !sample.is_audible();
         match (is_confirmed, shortage) {
+            (true, Some(Shortage::Cpu)) if may_pass => {}
             (true, Some(shortage)) => self.shed(shortage, sample, now),
             (_, None) if self.overload.is_none() && !was_link_full => self.return_video(now),
             _ => {}

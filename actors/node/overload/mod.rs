@@ -1,5 +1,6 @@
-//! Protection of a node from overload (`docs/overload.md`). `governor` reduces video, `admission` holds joins back, `refusals` slows
-//! retries, and `relief` passes rooms to other nodes. These are state machines; `monitor` gives them measurements, and `entrance` gives them joins.
+//! Protection of a node from overload (`docs/overload.md`). `governor` reduces video, `admission` holds joins back, `resumes` spreads
+//! resumes over time, `refusals` slows retries, and `relief` passes rooms to other nodes. These are state machines; `monitor` gives
+//! them measurements, and `entrance` gives them joins.
 
 mod admission;
 mod entrance;
@@ -7,6 +8,7 @@ mod governor;
 mod monitor;
 mod refusals;
 mod relief;
+mod resumes;
 mod shared;
 mod takeovers;
 #[cfg(test)]

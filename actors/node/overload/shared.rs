@@ -2,6 +2,7 @@
 
 use super::admission::{Admission, Verdict};
 use super::refusals::Refusals;
+use super::resumes::Resumes;
 use crate::pending_rejoins::PendingRejoins;
 use parking_lot::{Mutex, MutexGuard};
 use starling_runtime::clock;
@@ -10,6 +11,7 @@ use std::sync::atomic::AtomicU8;
 use tokio::sync::{Notify, oneshot};
 
 type JoinQueue = Admission<oneshot::Sender<Verdict>>;
+type ResumeQueue = Resumes<oneshot::Sender<Verdict>>;
 
 /// Admission and the level of load shedding.
 #[derive(Debug, Default)]
@@ -18,6 +20,10 @@ pub(crate) struct Overload {
     pub(super) admission: OnceLock<Mutex<JoinQueue>>,
     /// Wakes the monitor when a join begins to wait.
     pub(super) has_waiting: Notify,
+    /// Set when the monitor starts.
+    pub(super) resumes: OnceLock<Mutex<ResumeQueue>>,
+    /// Wakes the monitor when a resume arrives.
+    pub(super) has_resumes: Notify,
     pub(super) refusals: Mutex<Refusals>,
     /// People who come from another room, or whose resume may have failed.
     expected: Mutex<PendingRejoins>,
@@ -29,6 +35,10 @@ pub(crate) struct Overload {
 impl Overload {
     pub(super) fn admission(&self) -> Option<MutexGuard<'_, JoinQueue>> {
         self.admission.get().map(|admission| admission.lock())
+    }
+
+    pub(super) fn resumes(&self) -> Option<MutexGuard<'_, ResumeQueue>> {
+        self.resumes.get().map(|resumes| resumes.lock())
     }
 
     pub(super) fn expected(&self) -> MutexGuard<'_, PendingRejoins> {
@@ -48,5 +58,19 @@ impl Overload {
             }
         }
         admission.waiting()
+    }
+
+    /// Starts the resumes of the next turn. Returns whether another turn has to follow.
+    pub(super) fn answer_resumes(&self) -> bool {
+        let Some(mut resumes) = self.resumes() else { return false };
+        resumes.begin_turn();
+        while let Some((resume, verdict)) = resumes.poll(clock::now()) {
+            if resume.send(verdict) == Err(Verdict::Admitted) {
+                resumes.refund();
+            }
+        }
+
+        metrics::gauge!("starling_admission_waiting_resumes").set(resumes.waiting() as f64);
+        !resumes.is_idle()
     }
 }

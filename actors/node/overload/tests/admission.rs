@@ -48,7 +48,7 @@ fn people_whose_load_comes_late_do_not_overfill_the_node() {
                     media_millicores: 0.8 * cpu * flowing,
                     egress_mbps: egress * flowing,
                     participants,
-                    is_overloaded: false,
+                    ..Usage::default()
                 },
                 TICK,
                 now,
@@ -105,4 +105,29 @@ fn cpu_of_refusals_keeps_nobody_out_but_that_of_media_does() {
         admission.join(1, now)
     });
     assert_eq!(verdicts, [Some(Verdict::Admitted), None]);
+}
+
+#[test]
+fn joins_pause_while_media_wait_and_nobody_is_refused_for_it() {
+    let (mut admission, now) = node(using(600.0));
+    admission.measured(Usage { is_strained: true, ..using(1_000.0) }, TICK, now);
+    assert!((0..20).all(|join| admission.join(join, now).is_none()));
+    assert_eq!(decided(&mut admission, now + TICK), []);
+    assert!(!admission.has_joins(now + TICK));
+
+    admission.measured(using(600.0), TICK, now + TICK);
+    let later: Vec<_> = (1..15).flat_map(|tick| decided(&mut admission, now + TICK * tick)).collect();
+    assert_eq!(later, (0..20).map(|join| (join, Verdict::Admitted)).collect::<Vec<_>>());
+}
+
+#[test]
+fn after_strain_joins_follow_the_real_cpu_instead_of_the_declared_one() {
+    let now = clock::now();
+    let at_once = [false, true].map(|is_strained| {
+        let mut admission = Admission::new(Capacity { cpu_millicores: 64_000, ..CAPACITY }, 1_000, now);
+        admission.measured(Usage { is_strained, ..using(100.0) }, TICK, now);
+        admission.measured(using(100.0), TICK, now + TICK);
+        (0..100).filter(|join| admission.join(*join, now + TICK) == Some(Verdict::Admitted)).count()
+    });
+    assert_eq!(at_once, [100, 10]);
 }

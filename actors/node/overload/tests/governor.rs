@@ -30,6 +30,7 @@ impl Node {
                 cpu_share,
                 media_part: 0.8,
                 control_lag: Duration::ZERO,
+                has_joins: false,
                 pressure: Pressure { videos: 64, ..pressure },
             },
             self.now,
@@ -122,6 +123,7 @@ fn late_signalling_stops_joins_and_leaves_cheap_video_alone() {
         cpu_share: 1.0,
         media_part: 0.1,
         control_lag: Duration::from_secs(1),
+        has_joins: true,
         pressure,
     };
     (0..10).for_each(|tick| governor.handle(&sample, now + TICK * tick));
@@ -134,8 +136,15 @@ fn busy_worker_is_overload_unless_the_node_has_only_a_few_people() {
         let mut governor = Governor::default();
         let now = clock::now();
         let pressure = Pressure { busy: TICK, lag: TICK, videos: 6, ..Pressure::default() };
-        let sample =
-            Sample { length: TICK, participants, cpu_share: 0.1, media_part: 0.8, control_lag: TICK, pressure };
+        let sample = Sample {
+            length: TICK,
+            participants,
+            cpu_share: 0.1,
+            media_part: 0.8,
+            control_lag: TICK,
+            has_joins: false,
+            pressure,
+        };
         (0..3).for_each(|tick| governor.handle(&sample, now + TICK * tick));
         governor.is_overloaded()
     });
@@ -152,4 +161,26 @@ fn cameras_pause_for_a_takeover_only_if_its_people_will_not_fit() {
         node.run(0.5, 12);
         assert!(!node.governor.is_overloaded());
     }
+}
+
+#[test]
+fn video_outlasts_the_work_of_joins_unless_people_hear_it() {
+    let levels = [(true, 60), (false, 60), (true, 200)].map(|(has_joins, lag_ms)| {
+        let mut governor = Governor::default();
+        let now = clock::now();
+        let sample = Sample {
+            length: TICK,
+            participants: 64,
+            cpu_share: 1.0,
+            media_part: 0.7,
+            control_lag: Duration::ZERO,
+            has_joins,
+            pressure: Pressure { lag: Duration::from_millis(lag_ms), videos: 64, ..Pressure::default() },
+        };
+        assert!(sample.is_strained());
+
+        (0..3).for_each(|tick| governor.handle(&sample, now + TICK * tick));
+        governor.shedding().level()
+    });
+    assert_eq!(levels, [0, 1, 2]);
 }

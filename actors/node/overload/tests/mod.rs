@@ -3,6 +3,7 @@
 mod admission;
 mod governor;
 pub(crate) mod relief;
+mod resumes;
 mod takeovers;
 
 use std::time::Duration;
