@@ -195,3 +195,29 @@ async def test_webhooks_of_a_recording_request_survive_the_host(room_name):
     assert len({each.id for each in webhooks.events}) == len(webhooks.events)
     ended = webhooks.events[-1].egress_info
     assert ended.status == api.EgressStatus.EGRESS_COMPLETE, ended.error
+
+
+@pytest.mark.gate("accepted")
+@pytest.mark.parametrize("status", [pytest.param(200, id="accepted"), pytest.param(503, id="failed")])
+async def test_a_webhook_whose_answer_is_out_during_a_move_arrives_once(room_name, status):
+    has_arrived = threading.Event()
+    has_moved = threading.Event()
+
+    def answer_late(event) -> int:
+        if event.event != "participant_joined" or has_arrived.is_set():
+            return 200
+        has_arrived.set()
+        has_moved.wait(30)
+        return status
+
+    with receiver() as webhooks, cluster_of("one", "two", args=webhooks.flags) as cluster:
+        entry = cluster.nodes["one"]
+        webhooks.handler = answer_late
+        async with participants(entry, room_name, True, "ada") as (ada,):
+            await until("the request is under way", has_arrived.is_set)
+            await asyncio.to_thread(move, entry, room_name, "two" if rooms(entry)[room_name]["host"] == "one" else "one")
+            await ada.publish_audio()
+            has_moved.set()
+            await until("both events have arrived", lambda: len(webhooks.names(room_name)) >= 3)
+        await until("ada has left", lambda: ("participant_left", "ada") in webhooks.names(room_name))
+    assert [name for name, _ in webhooks.names(room_name)][:4] == ["room_started", "participant_joined", "track_published", "track_unpublished"]

@@ -25,6 +25,9 @@ pub struct PendingWebhook {
     /// In a large room: the time of the event in Unix milliseconds, which orders it among those of other parts.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub at_ms: Option<i64>,
+    /// Whether the room has had the event at another node, or was about to take it there.
+    #[serde(skip)]
+    pub is_inherited: bool,
 }
 
 /// Name of the room that an event is about.

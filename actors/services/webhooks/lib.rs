@@ -8,6 +8,7 @@
 //! - `erasure`: drops the events about an erased meeting or person
 //! - `legacy`: copies for released nodes
 
+mod attempts;
 mod callback;
 mod config;
 mod erasure;

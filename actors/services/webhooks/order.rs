@@ -1,16 +1,19 @@
 //! Order of events between rooms with the same name. Before a new room's first event is sent, all nodes are asked whether they
 //! still have events of an earlier room. In a large room, `room_finished` and the first event of each subroom and of each returning
-//! participant wait in the same way.
+//! participant wait in the same way. A room's new host also asks what became of the events that the room has brought along.
 
+use crate::attempts::Progress;
 use crate::queue::{EarlierEvents, OrderQuery, RoomStage, WebhookMessage};
 use crate::service::{WEBHOOK, Webhooks};
 use crate::state::Phase;
 use serde::{Deserialize, Serialize};
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{CallError, Unreadable};
+use starling_protocol::RoomName;
 use starling_runtime::encoding::{decode, encode};
 use starling_runtime::node_calls::{Reply, answer, call_all, other_nodes};
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
 
@@ -23,6 +26,9 @@ struct OrderAnswer {
     earlier: EarlierEvents,
     /// Nodes for which it keeps a copy of such events.
     copies_of: BTreeSet<MemberId>,
+    /// The delivery of [`OrderQuery::event_id`].
+    #[serde(default)]
+    progress: Progress,
 }
 
 impl Webhooks {
@@ -59,6 +65,21 @@ impl Webhooks {
         answered().map(|(_, answer)| answer.earlier).max().unwrap_or_default()
     }
 
+    /// Asks the cluster whether an event has reached a receiver, or is on its way there.
+    pub(crate) async fn progress_of(&self, room_name: &RoomName, id: &str, url: &str) -> Progress {
+        let query = OrderQuery {
+            room_name: room_name.clone(),
+            url: url.to_owned(),
+            created_ms: 0,
+            stage: RoomStage::Started,
+            at_ms: None,
+            event_id: Some(id.to_owned()),
+        };
+        let nodes: Vec<MemberId> = other_nodes(&*self.cluster).into_iter().chain([self.me.clone()]).collect();
+        let answers = call_all(&nodes, |node| self.ask_node(node, &query)).await;
+        answers.answered.iter().map(|(_, answer)| answer.progress).max().unwrap_or_default()
+    }
+
     /// `None` if the node is silent.
     async fn ask_node(&self, node: &MemberId, query: &OrderQuery) -> Option<OrderAnswer> {
         if *node == self.me {
@@ -81,9 +102,17 @@ impl Webhooks {
             table.waiting().filter(|(_, it)| it.room_name == query.room_name && it.event.room_created_ms < before_ms);
         let senders = stored.map(|(entry, _)| &entry.sender).chain(outbox.copies.senders(&query.room_name, before_ms));
         let copies_of = senders.cloned().collect();
+
+        let attempts = Arc::clone(&self.attempts);
+        let request = query.event_id.clone().map(|id| (id, query.url.clone()));
         let (reply, earlier) = oneshot::channel();
         self.queue.push(WebhookMessage::Query { query, reply });
-        async move { OrderAnswer { earlier: earlier.await.unwrap_or_default(), copies_of } }
+        async move {
+            // After its reply, the sender begins no request for a room that has left.
+            let earlier = earlier.await.unwrap_or_default();
+            let progress = request.map(|(id, url)| attempts.lock().progress(&id, &url)).unwrap_or_default();
+            OrderAnswer { earlier, copies_of, progress }
+        }
     }
 
     /// Answers the call of another node.

@@ -48,6 +48,9 @@ pub struct OrderQuery {
     /// Its time, before which events of the same stage count too.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at_ms: Option<i64>,
+    /// An event about whose own delivery the node asks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub event_id: Option<String>,
 }
 
 /// Undelivered events of earlier rooms. The greatest answer of all nodes counts.

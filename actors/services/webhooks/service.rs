@@ -1,5 +1,6 @@
 //! Connects the outbox to the table, the other nodes and the sender.
 
+use crate::attempts::Attempts;
 use crate::queue::{WebhookMessage, WebhookQueue};
 use crate::state::{Effects, Members, Outbox, Phase};
 use crate::table::{Entry, EventTable};
@@ -38,6 +39,7 @@ pub struct Webhooks {
     pub(crate) registry: Arc<Registry<EventTable>>,
     /// Locked before the table.
     outbox: Mutex<Outbox>,
+    pub(crate) attempts: Arc<Mutex<Attempts>>,
     pub(crate) has_changed: Notify,
     numbers: Numbers,
 }
@@ -51,8 +53,16 @@ impl Webhooks {
         let is_own = storage.database().is_some() || storage.shared().is_some();
         let none = Storage::default();
         let registry = Arc::new(Registry::new(Arc::clone(&cluster), if is_own { storage } else { &none }));
-        let (queue, has_changed) = Default::default();
-        Self { queue, cluster, outbox: Mutex::new(Outbox::new(me.clone())), me, registry, has_changed, numbers }
+        Self {
+            queue: WebhookQueue::default(),
+            cluster,
+            outbox: Mutex::new(Outbox::new(me.clone())),
+            me,
+            registry,
+            attempts: Arc::default(),
+            has_changed: Notify::new(),
+            numbers,
+        }
     }
 
     /// Sends events that no running room keeps, after the earlier ones with their room's name.

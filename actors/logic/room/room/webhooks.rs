@@ -135,7 +135,8 @@ impl RoomState {
 
     /// Passes all undelivered events to the sender, after the room has come here or was about to leave.
     pub(crate) fn resend_webhooks(&mut self) {
-        let pending = self.room.webhooks.iter().cloned().map(|event| RoomEffect::Webhook(Arc::new(event)));
+        let inherit = |event: &PendingWebhook| PendingWebhook { is_inherited: true, ..event.clone() };
+        let pending = self.room.webhooks.iter().map(|event| RoomEffect::Webhook(Arc::new(inherit(event))));
         self.effects.extend(pending);
     }
 }

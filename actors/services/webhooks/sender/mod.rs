@@ -151,7 +151,10 @@ impl WebhookSender {
         }
     }
 
-    fn earlier_events(&self, OrderQuery { room_name, url, created_ms, stage, at_ms }: &OrderQuery) -> EarlierEvents {
+    fn earlier_events(
+        &self,
+        OrderQuery { room_name, url, created_ms, stage, at_ms, .. }: &OrderQuery,
+    ) -> EarlierEvents {
         let receiver = Receiver { url: url.clone(), api_key: String::new() };
         let queues = self.queues.lock();
         let from = queues.range(QueueKey { room_name: room_name.clone(), receiver, is_aside: false }..);
@@ -201,7 +204,7 @@ impl WebhookSender {
         let PendingWebhook { room_created_ms, follows_other_parts, at_ms, .. } = *pending;
         let lk::WebhookEvent { id, event: name, created_at, .. } = event;
 
-        let entry = Entry::new(
+        let mut entry = Entry::new(
             room,
             Arc::new(Event {
                 id,
@@ -217,6 +220,7 @@ impl WebhookSender {
             }),
         );
 
+        entry.is_inherited = pending.is_inherited;
         if entry.awaits_other_nodes {
             // Even if it is not sent, it keeps the room's events behind those of an earlier room.
             receivers.extend(configured.iter().cloned());
@@ -229,7 +233,8 @@ impl WebhookSender {
         let urls = receivers.iter().map(|receiver| receiver.url.clone()).collect();
         let now = clock::now();
         let now_ms = clock::calendar().unix_ms;
-        self.webhooks.outbox().add(room, room_name.as_str().into(), pending.clone(), urls, now, now_ms);
+        let stored = PendingWebhook { is_inherited: false, ..pending.clone() };
+        self.webhooks.outbox().add(room, room_name.as_str().into(), stored, urls, now, now_ms);
 
         for receiver in receivers {
             self.add(&QueueKey { room_name: room_name.as_str().into(), receiver, is_aside: false }, entry.clone());

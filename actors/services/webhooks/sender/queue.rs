@@ -16,7 +16,7 @@ const BACKOFF: Backoff = Backoff::from_millis(500, 15_000);
 /// Errors after which later events are tried: the attempts after which LiveKit drops an event.
 const ERRORS_MAX: u32 = 5;
 /// Interval at which a new room checks whether its predecessor on another node still has events.
-const ORDER_POLL_INTERVAL: Duration = Duration::from_millis(200);
+pub(super) const ORDER_POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Time after a failure in which another node may try a later event. Later, the receiver may have recovered.
 const OVERTAKE_WINDOW: Duration = Duration::from_millis(500);
 /// Events of a queue, and the size of their bodies. Beyond either limit, the oldest is dropped.
@@ -62,6 +62,8 @@ pub(super) struct Entry {
     pub(super) event: Arc<Event>,
     /// Other nodes may have events with a lower [`Event::rank`].
     pub(super) awaits_other_nodes: bool,
+    /// The room's previous host may have sent the event.
+    pub(super) is_inherited: bool,
     /// Failed attempts.
     pub(super) failures: u32,
     /// Failed attempts that the event may have caused.
@@ -73,7 +75,7 @@ pub(super) struct Entry {
 impl Entry {
     pub(super) fn new(room: RoomKey, event: Arc<Event>) -> Self {
         let awaits_other_nodes = event.name == "room_started" || event.follows_other_parts;
-        Self { room, event, awaits_other_nodes, failures: 0, errors: 0, is_overtaken: false }
+        Self { room, event, awaits_other_nodes, is_inherited: false, failures: 0, errors: 0, is_overtaken: false }
     }
 }
 
@@ -161,6 +163,15 @@ impl Queue {
             EarlierEvents::Waiting | EarlierEvents::Stuck => {}
         }
         earlier != EarlierEvents::Waiting
+    }
+
+    /// No node has sent this event, and thus none has sent the later ones of its room.
+    pub(super) fn found_unsent(&mut self, room: RoomKey) {
+        self.entries.iter_mut().filter(|entry| entry.room == room).for_each(|entry| entry.is_inherited = false);
+    }
+
+    pub(super) fn contains(&self, id: &str) -> bool {
+        self.position(id).is_some()
     }
 
     /// Answers a node whose next event has this [`Event::rank`] and time. Only the first event counts, so that two nodes

@@ -1,8 +1,9 @@
 //! The task that sends one queue.
 
 use super::delivery::{Attempt, loggable, now_s};
-use super::queue::{Entry, Failure, Queue, Step};
+use super::queue::{Entry, Failure, ORDER_POLL_INTERVAL, Queue, Step};
 use super::{QueueKey, WebhookSender};
+use crate::attempts::Progress;
 use crate::queue::{EarlierEvents, OrderQuery};
 use starling_cluster::member::MemberId;
 use starling_runtime::clock;
@@ -21,6 +22,7 @@ impl WebhookSender {
             let pause = self.webhooks.outbox().pause(clock::now());
             match pause.map_or(step, Step::WaitUntil) {
                 Step::WaitUntil(at) => tokio::time::sleep_until(at.into()).await,
+                Step::Send(entry) if entry.is_inherited => self.ask_previous_host(&key, &entry).await,
                 Step::Send(entry) => {
                     if self.is_in_order(&key, &entry, &mut awaited_nodes).await {
                         let event = &entry.event.name;
@@ -47,6 +49,25 @@ impl WebhookSender {
         self.queues.lock().get_mut(key).and_then(change)
     }
 
+    /// Finds out whether an event that a room has brought along still has to be sent.
+    async fn ask_previous_host(&self, key: &QueueKey, entry: &Entry) {
+        let id = &entry.event.id;
+        let url = &key.receiver.url;
+        match self.webhooks.progress_of(&key.room_name, id, url).await {
+            Progress::UnderWay => tokio::time::sleep(ORDER_POLL_INTERVAL).await,
+            Progress::Taken => {
+                if let Some(done) = self.change(key, |queue| queue.discard(id)) {
+                    self.report_done(&done, url);
+                }
+            }
+            Progress::Unsent => {
+                if let Some(queue) = self.queues.lock().get_mut(key) {
+                    queue.found_unsent(entry.room);
+                }
+            }
+        }
+    }
+
     /// Whether an event may be sent: no other node has events of an earlier room with this name, or of an earlier stage.
     async fn is_in_order(&self, key: &QueueKey, entry: &Entry, awaited_nodes: &mut Vec<MemberId>) -> bool {
         if !entry.awaits_other_nodes {
@@ -56,7 +77,7 @@ impl WebhookSender {
         let room_name = key.room_name.clone();
         let url = key.receiver.url.clone();
         let (created_ms, stage) = entry.event.rank();
-        let query = OrderQuery { room_name, url, created_ms, stage, at_ms: entry.event.at_ms };
+        let query = OrderQuery { room_name, url, created_ms, stage, at_ms: entry.event.at_ms, event_id: None };
         let earlier = match self.is_expired(entry) {
             true => EarlierEvents::None,
             false => self.webhooks.earlier_events(&query, awaited_nodes).await,
@@ -70,7 +91,8 @@ impl WebhookSender {
         let id = &entry.event.id;
         let url = &key.receiver.url;
         let done = if entry.event.urls.contains(url) {
-            match self.client.attempt(&key.receiver, &entry.event).await {
+            let Some(attempt) = self.attempt(key, entry).await else { return };
+            match attempt {
                 Attempt::Accepted => {
                     if entry.failures > 0 {
                         tracing::info!(failures = entry.failures, "a webhook was delivered after failed attempts");
@@ -97,6 +119,17 @@ impl WebhookSender {
         if let Some(done) = done {
             self.report_done(&done, url);
         }
+    }
+
+    /// Makes one request, unless the event has left the queue meanwhile.
+    async fn attempt(&self, key: &QueueKey, entry: &Entry) -> Option<Attempt> {
+        let id = &entry.event.id;
+        let url = &key.receiver.url;
+        self.change(key, |queue| queue.contains(id).then(|| self.webhooks.attempts.lock().begin(id, url)))?;
+
+        let attempt = self.client.attempt(&key.receiver, &entry.event).await;
+        self.webhooks.attempts.lock().finish(id, url, !matches!(attempt, Attempt::Failed(..)));
+        Some(attempt)
     }
 
     fn failed(self: &Arc<Self>, key: &QueueKey, entry: &Entry, failure: Failure, reason: &str) {

@@ -226,7 +226,10 @@ impl RoomState {
         if !self.room.is_configured {
             return Err(JoinError::Unavailable { reason: "the room's first node does not answer".into() });
         }
-        if self.is_crowded(surroundings) {
+
+        // Elsewhere, a reload of the page would be reported before the end of the session that it replaces.
+        let is_reload = self.members.by_identity(&join.claims.sub).is_some_and(|member| member.remote().is_none());
+        if self.is_crowded(surroundings) && !is_reload {
             let busy = JoinError::NodeFull { what: "percent of its capacity".into(), limit: BUSY_PERCENT as usize };
             return Err(surroundings.full.clone().unwrap_or(busy));
         }

@@ -124,3 +124,18 @@ fn subroom_follows_the_roles_and_bans_of_its_root() {
         |it: &ToEndpoint| matches!(it, ToEndpoint::Leave { reason: lk::DisconnectReason::ParticipantRemoved, .. });
     assert!(parts.subroom.sent_to(&parts.bob).iter().any(is_removal), "the root repeats the lost command");
 }
+
+#[test]
+fn reload_stays_in_its_subroom_although_that_is_full() {
+    let mut parts = Parts::new();
+    let mut reload = overflowing("bob");
+    reload.routing.ticket = Some(parts.root.ticket(overflowing("bob")));
+    let sid = parts.subroom.connect(reload);
+    assert!(sid.starts_with("PA_") && sid != parts.bob);
+
+    let mut newcomer = overflowing("cy");
+    newcomer.routing.ticket = Some(parts.root.ticket(overflowing("cy")));
+    let request = parts.subroom.join_with(newcomer);
+    parts.subroom.replicate();
+    assert!(matches!(parts.subroom.reply(request), Some(RoomReply::Session(Err(JoinError::NodeFull { .. })))));
+}
