@@ -165,6 +165,12 @@ pub enum MediaCommand {
         /// The peer.
         peer: PeerId,
     },
+    /// The client is sent candidates that replace its pairs, and may be unable to send for a moment. The restart of its data
+    /// channels waits, because the client would give up the messages of that time.
+    ExpectOutage {
+        /// The peer.
+        peer: PeerId,
+    },
     /// Replies with a checkpoint of a peer: a state with which another node continues if this node dies. The peer stays
     /// here and never encrypts with an index at which a checkpoint starts.
     CheckpointPeer {

@@ -177,6 +177,46 @@ fn sctp_restart_ignores_the_answer_to_the_previous_host() {
 }
 
 #[test]
+fn message_that_overtakes_the_end_of_a_restart_survives_the_next_move() {
+    let mut net = with_channels();
+    let migrate = |net: &mut Net| {
+        net.server = Transport::import(net.server.export(net.now).unwrap(), net.now).unwrap();
+        net.server.use_imported_path(net.now, path());
+        net.server.send_data(net.now, Channel::Reliable, b"down").unwrap();
+    };
+    net.now += limits::RETRANSMISSION_WAIT;
+    migrate(&mut net);
+    net.exchange();
+    net.exchange();
+    assert_eq!(std::mem::take(&mut net.client.out).len(), 1, "the client's COOKIE ACK is late");
+
+    net.client.write(net.now, 0, b"up", Protocol::Binary);
+    net.step();
+    assert!(net.server.sctp.is_restarting());
+
+    migrate(&mut net);
+    assert!(net.run(5, |net| net.client.messages.contains(&(0, Protocol::Binary, b"down".to_vec()))));
+    assert_eq!(net.received(Channel::Reliable), [b"up"]);
+}
+
+#[test]
+fn sctp_restart_waits_for_messages_that_are_lost_while_the_client_replaces_its_pairs() {
+    let mut net = with_channels();
+    net.server = Transport::import(net.server.export(net.now).unwrap(), net.now).unwrap();
+    net.server.use_imported_path(net.now, path());
+    net.server.expect_outage(net.now);
+    net.server.send_data(net.now, Channel::Reliable, b"down").unwrap();
+
+    net.client.write(net.now, 0, b"before", Protocol::Binary);
+    net.exchange();
+    net.client.write(net.now, 0, b"lost", Protocol::Binary);
+    net.client.out.pop().unwrap();
+
+    assert!(net.run(5, |net| net.client.messages.contains(&(0, Protocol::Binary, b"down".to_vec()))));
+    assert_eq!(net.received(Channel::Reliable), [&b"before"[..], b"lost"]);
+}
+
+#[test]
 fn data_stop_before_the_record_numbers_of_a_checkpoint() {
     let mut net = with_channels();
     let mut checkpoint = net.server.export(net.now).unwrap();

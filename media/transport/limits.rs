@@ -82,6 +82,8 @@ pub const RETRANSMISSION_WAIT: Duration = Duration::from_millis(1_100);
 /// Time for which a migrated association waits for a missing message, before it restarts. Browsers retransmit twice in
 /// this time.
 pub const GAP_WAIT: Duration = Duration::from_millis(1_500);
+/// Time in which a client receives candidates that replace its pairs, and has checked a new pair.
+pub const OUTAGE: Duration = Duration::from_millis(500);
 /// SCTP associations of former hosts whose messages are still received.
 pub const MAX_PREVIOUS_ASSOCIATIONS: usize = 8;
 /// Data channels of one peer; LiveKit clients open two or three.

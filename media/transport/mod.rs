@@ -415,6 +415,11 @@ impl Transport {
         }
     }
 
+    /// The client may be unable to send for a moment. A restart of SCTP waits until it has sent its messages again.
+    pub fn expect_outage(&mut self, now: Instant) {
+        self.sctp.expect_outage(now);
+    }
+
     /// After an import: adds a path on which the client has been checking this node as its standby.
     pub fn add_standby_path(&mut self, now: Instant, path: Path, remote_ufrag: &str) {
         self.ice.add_standby_path(now, path, remote_ufrag);

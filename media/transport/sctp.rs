@@ -98,6 +98,8 @@ pub(super) struct Sctp {
     last_data_at: Option<Instant>,
     /// Time at which a migrated association restarts, unless all missing messages arrive earlier.
     restart_at: Option<Instant>,
+    /// Until this time, the client may lose messages after the ones that arrive.
+    outage_until: Option<Instant>,
     /// Messages sent during a restart, with their streams.
     queued: VecDeque<(u16, Bytes)>,
     queued_bytes: usize,
@@ -149,6 +151,7 @@ impl Sctp {
             previous: Vec::new(),
             last_data_at: None,
             restart_at: None,
+            outage_until: None,
             channel_start,
             channels: BTreeMap::new(),
             pending_init: None,
@@ -289,7 +292,8 @@ impl Sctp {
             self.endpoint.handle_event(handle, event);
         }
 
-        if self.up {
+        // Messages can overtake the COOKIE ACK that ends a restart. An export counts them as delivered.
+        if self.up || self.restarting {
             self.read_streams(now);
         }
     }

@@ -45,6 +45,13 @@ impl Sctp {
         self.association = self.endpoint.connect(now, ClientConfig::new(transport_config()), VIRTUAL_PEER).ok();
     }
 
+    /// Delays a restart, here or at the next host, for a client that has sent messages and may lose its next ones.
+    pub(in super::super) fn expect_outage(&mut self, now: Instant) {
+        self.outage_until = Some(now + limits::OUTAGE);
+        self.last_data_at = self.last_data_at.and(Some(now));
+        self.restart_at = self.restart_at.and(Some(now + limits::GAP_WAIT));
+    }
+
     pub(in super::super) const fn is_restarting(&self) -> bool {
         self.restarting
     }
@@ -76,6 +83,7 @@ impl Sctp {
         if previous_association::has_data(packet) {
             self.last_data_at = Some(now);
             match self.restart_at {
+                Some(_) if is_complete && self.outage_until.is_some_and(|until| now < until) => {}
                 Some(_) if is_complete => self.connect(now),
                 Some(_) if was_complete => self.restart_at = Some(now + limits::GAP_WAIT),
                 _ => {}

@@ -39,6 +39,7 @@ impl WorkerCore {
                 drop(reply.send(self.import_peer(now, peer, room, &state, context, arena)));
             }
             MediaCommand::TakeIceControl { peer } => self.take_ice_control(now, peer, arena),
+            MediaCommand::ExpectOutage { peer } => self.expect_outage(now, peer),
             MediaCommand::CheckpointPeer { peer, reply } => drop(reply.send(self.checkpoint_peer(now, peer, arena))),
             MediaCommand::ExtendReservation { peer } => self.extend_reservation(peer),
             MediaCommand::ClearReservation { peer } => self.clear_reservation(peer),

@@ -74,6 +74,12 @@ impl WorkerCore {
         self.pump(now, index, arena);
     }
 
+    pub(super) fn expect_outage(&mut self, now: Instant, peer: PeerId) {
+        if let Some(&index) = self.by_id.get(&peer) {
+            self.peers[index].transport.expect_outage(now);
+        }
+    }
+
     pub(super) fn set_channels(
         &mut self,
         now: Instant,

@@ -114,6 +114,10 @@ impl ParticipantState {
 
     pub(crate) fn send_candidates(&mut self, peer: PeerId, candidates: CandidateSet) {
         let Some(local) = self.transport_mut(peer).map(|transport| transport.local.clone()) else { return };
+        if candidates == CandidateSet::UdpNextGeneration {
+            self.media(MediaCommand::ExpectOutage { peer });
+        }
+
         for (index, candidate) in (0..MAX_LOCAL_CANDIDATES)
             .zip(&local.candidates)
             .filter(|(_, one)| one.tcp == (candidates == CandidateSet::Tcp))
