@@ -16,6 +16,12 @@ pytestmark = pytest.mark.invariant
 
 NAMES = ("one", "two", "three")
 ROOM = "meeting"
+# Of these moves, the ones between the next two numbers happen while a client resumes.
+ROUND = 30
+CUT = 5
+BACK = 12
+# Time after a resume from which a session moves with its connections again.
+RESUME_SETTLE_S = 3.5
 
 
 async def move(entry, choose=min) -> None:
@@ -36,7 +42,7 @@ def texts(participant: Participant, sender: str | None) -> list[str]:
 
 @pytest.mark.gate("short-single")
 @pytest.mark.parametrize("single", [True, False], ids=["single", "dual"])
-@pytest.mark.parametrize("moves", [pytest.param(15, id="short"), pytest.param(1_500, id="full", marks=pytest.mark.timeout(1_500))])
+@pytest.mark.parametrize("moves", [pytest.param(15, id="short"), pytest.param(1_500, id="full", marks=pytest.mark.timeout(2_400))])
 async def test_quick_moves_lose_and_double_nothing(moves, single):
     chance = random.Random(1)
     with cluster_of(*NAMES) as cluster:
@@ -46,11 +52,19 @@ async def test_quick_moves_lose_and_double_nothing(moves, single):
             api.LiveKitAPI(f"http://{entry.address}", KEY, SECRET) as livekit,
             joined(url, token(ROOM, "ada"), single) as ada,
             joined(url, token(ROOM, "bob"), single) as bob,
+            proxy(entry, "/rtc") as path,
+            joined(f"ws://{path.address}", token(ROOM, "cem"), single) as cem,
         ):
             await ada.send_data("ready")
-            await until("the channels are open", lambda: texts(bob, "ada"))
+            await until("the channels are open", lambda: texts(bob, "ada") and texts(cem, "ada"))
+            sid = cem.room.local_participant.sid
             sent = [str(number) for number in range(moves)]
-            for text in sent:
+            for number, text in enumerate(sent):
+                if number % ROUND == CUT:
+                    path.connections[-1].close()
+                if number % ROUND == BACK:
+                    await until("cem has caught up", lambda last=sent[number - 1]: last in texts(cem, None), 60)
+                    await asyncio.sleep(RESUME_SETTLE_S)
                 await move(entry, chance.choice)
                 await ada.send_data(text)
                 await livekit.room.send_data(api.SendDataRequest(room=ROOM, data=text.encode()))
@@ -58,12 +72,13 @@ async def test_quick_moves_lose_and_double_nothing(moves, single):
                 if chance.random() < 0.5:
                     assert await asyncio.to_thread(shout, entry, f"call {text}") == {"payload": f"CALL {text}"}
 
-            await until(
-                "the last messages arrive", lambda: sent[-1] in texts(bob, "ada") and all(sent[-1] in texts(each, None) for each in (ada, bob))
-            )
-            assert texts(ada, None) == sent
-            assert texts(bob, None) == sent
-            assert texts(bob, "ada") == ["ready", *sent]
+            inboxes = [(ada, None), (bob, None), (cem, None), (bob, "ada"), (cem, "ada")]
+            await until("the last messages arrive", lambda: all(sent[-1] in texts(*inbox) for inbox in inboxes), 60)
+            received = [[text for text in texts(*inbox) if text != "ready"] for inbox in inboxes]
+            assert [sorted(set(sent) - set(each)) for each in received] == [[]] * len(inboxes), "messages are lost"
+            assert received == [sent] * len(inboxes)
+            assert cem.room.local_participant.sid == sid
+            assert cem.events.count("reconnecting") >= moves // ROUND
             assert "reconnecting" not in ada.events + bob.events
 
 

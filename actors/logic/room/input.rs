@@ -61,6 +61,8 @@ pub enum RoomInput {
     Close { reason: lk::DisconnectReason, action: Action },
     /// The node is shutting down. Clients resume at the room's next host.
     ResumeElsewhere { reason: lk::DisconnectReason },
+    /// A client has sent its `Leave` to a former host of the room.
+    LeftElsewhere { sid: String },
     /// A deadline may have passed.
     Timeout,
 

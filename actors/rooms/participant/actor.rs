@@ -110,8 +110,11 @@ impl Actor for ParticipantActor {
         // The record that the room has already. The record of a restored session differs from it, because its candidates have a
         // higher priority, so the room is sent the new one.
         let recorded = start.record.clone();
-        let migration =
-            if is_joining { SessionMigration::default() } else { SessionMigration::awaiting_client(&start) };
+        let migration = if is_joining {
+            SessionMigration::joining(clock::now())
+        } else {
+            SessionMigration::awaiting_client(&start)
+        };
         let state = initial_state(&context, room_key, worker, start, certificate);
 
         let mut participant = RunningParticipant {

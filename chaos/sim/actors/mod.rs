@@ -56,7 +56,7 @@ impl std::fmt::Display for ReplicationMessage {
             Message::NeedSnapshot { room, epoch } => write!(formatter, "want {room} {epoch}"),
             Message::KeepOnlyAsStandby { room, epoch } => write!(formatter, "enough of {room} {epoch}"),
             Message::Refused { room, epoch, known } => write!(formatter, "refuse {room} {epoch}, know {known:?}"),
-            Message::LateData { room, epoch, messages } => {
+            Message::LateData { room, epoch, messages, .. } => {
                 write!(formatter, "{} late for {room} {epoch}", messages.len())
             }
         }

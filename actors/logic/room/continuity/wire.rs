@@ -33,9 +33,16 @@ pub enum Message {
     KeepOnlyAsStandby { room: RoomName, epoch: Epoch },
     /// Replica store to host: no replica is kept, because the room has a later placement (`known`) or a limit is reached.
     Refused { room: RoomName, epoch: Epoch, known: Option<Epoch> },
-    /// Former host to new host: reliable messages that arrived after the last version of the document.
+    /// Former host to new host: reliable messages that arrived after the last version of the document, and the sids of participants
+    /// who have left since.
     #[serde(rename = "Late")]
-    LateData { room: RoomName, epoch: Epoch, messages: Vec<LateMessage> },
+    LateData {
+        room: RoomName,
+        epoch: Epoch,
+        messages: Vec<LateMessage>,
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        left: Vec<String>,
+    },
 }
 
 /// A data message that reached a host which no longer serves the room.

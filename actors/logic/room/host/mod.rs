@@ -20,6 +20,8 @@ use serde_json::{Value, json};
 use starling_cluster_types::View;
 use starling_cluster_types::member::MemberId;
 use starling_placement::Epoch;
+use starling_protocol::livekit::DisconnectReason;
+use starling_protocol::livekit::leave_request::Action;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Instant;
@@ -131,6 +133,9 @@ impl HostedRoom {
             RoomInput::WebhookDelivered { id, url } => self.room.webhook_delivered(&id, &url),
             RoomInput::Close { reason, action } => self.room.close(reason, action, now),
             RoomInput::ResumeElsewhere { reason } => self.room.resume_elsewhere(reason, &BTreeSet::new()),
+            RoomInput::LeftElsewhere { sid } => {
+                self.room.disconnect(&sid, DisconnectReason::ClientInitiated, Action::Disconnect, now)
+            }
             RoomInput::Timeout => self.handle_timeout(now),
             RoomInput::View(view) => {
                 self.update_standby(&view, now);
@@ -170,6 +175,10 @@ impl HostedRoom {
 
     fn handle_endpoint(&mut self, sid: String, message: FromEndpoint, now: Instant) {
         let record = if let FromEndpoint::Record { number, .. } = &message { Some(*number) } else { None };
+        if matches!(message, FromEndpoint::Left { reason: DisconnectReason::ClientInitiated }) {
+            self.pass_on_departure(&sid);
+        }
+
         self.room.handle_endpoint(&sid, message, now);
         if let Some(number) = record {
             self.held.push(RoomEffect::Recorded { sid, number, is_replicated: false });

@@ -102,7 +102,11 @@ impl HostedRoom {
                     replicator.exceeds_limits(from);
                 }
             }
-            Message::LateData { messages, .. } => return late_inputs(messages),
+            Message::LateData { messages, left, .. } => {
+                let mut inputs = late_inputs(messages);
+                inputs.extend(left.into_iter().map(|sid| RoomInput::LeftElsewhere { sid }));
+                return inputs;
+            }
             // Only replica stores receive these.
             Message::Snapshot { .. } | Message::Changes { .. } | Message::Drop { .. } => {}
         }

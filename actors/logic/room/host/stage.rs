@@ -135,6 +135,7 @@ impl HostedRoom {
                 | I::Merge { .. }
                 | I::Close { .. }
                 | I::ResumeElsewhere { .. }
+                | I::LeftElsewhere { .. }
         );
 
         match &mut self.stage {
@@ -152,6 +153,7 @@ impl HostedRoom {
     fn pass_on(&mut self, input: RoomInput) {
         match input {
             RoomInput::Data { .. } => self.send_late(late_message(&input).as_slice()),
+            RoomInput::LeftElsewhere { sid } => self.pass_on_departure(&sid),
             RoomInput::Call { request, .. } => self.reply(request, RoomReply::Call(HostReply::NotHere)),
             RoomInput::Subroom(SubroomEvent::Message { from, message }) => self.room.refuse(from, &message),
             RoomInput::Join { websocket: WebSocket { number: request, .. }, .. }
@@ -301,14 +303,20 @@ impl HostedRoom {
     }
 
     fn send_late(&mut self, late: &[LateMessage]) {
-        let Stage::Gone { winner, epoch, .. } = &self.stage else { return };
-        let to = winner.clone();
-        let epoch = epoch.clone();
         for messages in late.chunks(LATE_MESSAGES_MAX) {
-            let message =
-                Message::LateData { room: self.room.name().clone(), epoch: epoch.clone(), messages: messages.to_vec() };
-            self.emit(RoomEffect::Replicate { to: to.clone(), message: Box::new(message) });
+            self.send_to_new_host(messages.to_vec(), Vec::new());
         }
+    }
+
+    /// If the room has gone, tells its new host that a client has left. That host would wait for its resume.
+    pub(super) fn pass_on_departure(&mut self, sid: &str) {
+        self.send_to_new_host(Vec::new(), vec![sid.to_owned()]);
+    }
+
+    fn send_to_new_host(&mut self, messages: Vec<LateMessage>, left: Vec<String>) {
+        let Stage::Gone { winner, epoch, .. } = &self.stage else { return };
+        let message = Message::LateData { room: self.room.name().clone(), epoch: epoch.clone(), messages, left };
+        self.emit(RoomEffect::Replicate { to: winner.clone(), message: Box::new(message) });
     }
 }
 

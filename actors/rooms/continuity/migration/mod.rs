@@ -26,7 +26,7 @@
 //!    (`../awaited_connections.rs`). A client that has not switched when the relay ends resumes. The WebSocket follows by a
 //!    ticket (`migrate_in.rs`, `attach_websocket`), and its node repeats the requests that the source did not handle.
 //! 10. **Retire** (source, `actors/logic/room/host/stage.rs`, `depart`): all other clients receive `Leave{RESUME}`. The source forwards
-//!     their media for `LINGER`, and late data messages to the target. Then the room actor ends.
+//!     their media for `LINGER`, and late data messages and departures to the target. Then the room actor ends.
 //!
 //! A standby that continues connections from checkpoints, after the host was lost, uses steps 8 and 9 as well (`checkpoint/`).
 

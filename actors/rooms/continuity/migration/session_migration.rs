@@ -11,7 +11,9 @@ use rand::Rng;
 use starling_media::id::{PeerId, TrackKey};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
-use starling_room_logic::SessionStart;
+use starling_protocol::livekit::leave_request::Action;
+use starling_protocol::livekit::signal_request::Message as Request;
+use starling_room_logic::{SessionStart, ToEndpoint, signal};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -25,6 +27,8 @@ pub(crate) const PAUSE_MAX: Duration = Duration::from_secs(4);
 /// A session does not migrate within this time after a resume, because the client may still be restarting ICE. A resume of
 /// livekit-client takes at least 2 s.
 pub(crate) const RESUME_SETTLE: Duration = Duration::from_secs(3);
+/// Time after a join or resume in which the WebSocket's node holds back a prompt to resume (`src/http/rtc/resume_prompt.rs`).
+const PROMPT_HELD_MAX: Duration = Duration::from_secs(6);
 /// Stands for the WebSocket of a session that is packed while it has none.
 const NO_WEBSOCKET: u64 = u64::MAX;
 /// Requests that are queued during a pause. If there are more, the pause ends.
@@ -56,6 +60,10 @@ pub(crate) struct SessionMigration {
     packed_websocket: Option<u64>,
     /// Time of the last resume. Soon after it the client may still be negotiating, so the session cannot migrate.
     resumed_at: Option<Instant>,
+    /// Time of the last join or resume.
+    arrived_at: Option<Instant>,
+    /// Source: the room has left, and the session serves its client until this time.
+    serves_until: Option<Instant>,
     /// The detached WebSocket, and how long the session waits for the next one.
     detached: Option<(u64, Instant)>,
     /// Secret by which a WebSocket attaches to the packed, imported or detached session; 0 if none may.
@@ -67,6 +75,11 @@ pub(crate) struct SessionMigration {
 }
 
 impl SessionMigration {
+    /// The session of a client that joins.
+    pub(crate) fn joining(now: Instant) -> Self {
+        Self { arrived_at: Some(now), ..Self::default() }
+    }
+
     /// A session restored from its record. Its connections may follow by import.
     pub(crate) fn awaiting_client(restored: &SessionStart) -> Self {
         Self { restored: Some(Box::new(restored.clone())), pending_outputs: Some(VecDeque::new()), ..Self::default() }
@@ -77,11 +90,15 @@ impl SessionMigration {
         self.packed_websocket.is_some()
     }
 
-    /// When queued requests have waited long enough, or a detached session for its WebSocket.
+    /// When queued requests have waited long enough, or a detached session for its WebSocket, or when a client has to resume.
     pub(crate) fn poll_timeout(&self) -> Option<Instant> {
         let paused = self.paused.as_ref().map(|paused| paused.until);
         let detached = self.detached.map(|(_, until)| until);
-        if self.packed_websocket.is_none() { paused.into_iter().chain(detached).min() } else { None }
+        if self.packed_websocket.is_none() {
+            [paused, detached, self.serves_until].into_iter().flatten().min()
+        } else {
+            None
+        }
     }
 
     /// Whether this WebSocket is detached. The next one repeats the requests that arrive late from it.
@@ -103,6 +120,7 @@ impl SessionMigration {
     /// The client has resumed by itself, so no WebSocket attaches any more.
     pub(crate) fn client_resumed(&mut self, now: Instant) {
         self.resumed_at = Some(now);
+        self.arrived_at = Some(now);
         self.restored = None;
         self.pending_outputs = None;
         self.handled_requests = 0;
@@ -157,9 +175,17 @@ impl RunningParticipant {
                 if self.migration.poll_timeout().is_some_and(|at| at <= now) {
                     self.continue_requests(now);
                 }
+                if self.migration.serves_until.take_if(|until| *until <= now).is_some() {
+                    self.state.resume_elsewhere(DisconnectReason::Migration, now);
+                }
                 return Some(message);
             }
             _ if self.migration.packed_websocket.is_some() => {}
+            ParticipantMessage::Room(message)
+                if matches!(*message, ToEndpoint::ResumeElsewhere { reason: DisconnectReason::Migration }) =>
+            {
+                self.stay_behind(now)
+            }
             ParticipantMessage::WebSocketClosed { websocket } | ParticipantMessage::Request { websocket, .. }
                 if self.migration.is_detached_from(websocket) => {}
             ParticipantMessage::DetachWebSocket { websocket } => match &mut self.migration.paused {
@@ -189,6 +215,33 @@ impl RunningParticipant {
         }
         if let Some(websocket) = paused.detach_client {
             self.detach_websocket(websocket, now);
+        }
+    }
+
+    /// Step 10 for a session that was not packed. A client that is still connecting finishes that here before it resumes at the
+    /// target: without answers its attempt would fail, and it would join again with new ids.
+    fn stay_behind(&mut self, now: Instant) {
+        let may_resume = self.websocket.is_some() && !self.state.keeps_dtls_session && !self.state.has_fixed_address;
+        match self.migration.arrived_at.map(|at| at + PROMPT_HELD_MAX) {
+            Some(until) if may_resume && now < until => {
+                self.migration.serves_until = Some(until);
+                self.continue_requests(now);
+                self.state.send(signal::leave(DisconnectReason::Migration, Action::Resume));
+            }
+            _ => self.send_away(now),
+        }
+    }
+
+    /// Has the client resume at the target, unless it has left during the pause.
+    fn send_away(&mut self, now: Instant) {
+        if let Some(paused) = &mut self.migration.paused {
+            paused.requests.retain(|(_, request, _)| matches!(request.message, Some(Request::Leave(_))));
+            paused.detach_client = None;
+        }
+
+        self.continue_requests(now);
+        if !self.state.ended {
+            self.state.resume_elsewhere(DisconnectReason::Migration, now);
         }
     }
 
@@ -252,9 +305,7 @@ impl RunningParticipant {
         self.release(held);
         let Some(mut successor) = successor else {
             self.migration.packed_websocket = None;
-            self.migration.paused = None;
-            self.state.resume_elsewhere(DisconnectReason::Migration, now);
-            return;
+            return self.send_away(now);
         };
 
         successor.taken = self.migration.handled_requests;

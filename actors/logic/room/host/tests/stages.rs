@@ -164,7 +164,7 @@ fn messages_of_a_former_host_follow_a_room_that_leaves_again() {
     let document = host.room.room().document();
     let packet = lk::DataPacket { sequence: 1, ..Default::default() };
     let late = crate::continuity::wire::LateMessage { sid, channel: 0, payload: packet.encode_to_vec().into() };
-    let message = Message::LateData { room: "room".into(), epoch: epoch(1), messages: vec![late] };
+    let message = Message::LateData { room: "room".into(), epoch: epoch(1), messages: vec![late], left: Vec::new() };
     host.input(RoomInput::Replication { from: member("ND_former"), message: Box::new(message) });
     assert_eq!(host.room.room().document(), document);
 
@@ -186,4 +186,24 @@ fn message_that_has_overtaken_a_relayed_one_moves_with_its_room() {
 
     assert_eq!(host.room.room().document().sessions[&sid].reliable_sequence, 1, "the next host still accepts number 2");
     assert_eq!(host.room.late_data().len(), 1);
+}
+
+#[test]
+fn new_host_learns_of_a_client_that_has_left_the_former_one() {
+    let reports = [lk::DisconnectReason::ClientInitiated, lk::DisconnectReason::Migration].map(|reason| {
+        let (mut host, sid) = frozen();
+        host.endpoint(&sid, FromEndpoint::Left { reason });
+        host.input(RoomInput::ServedElsewhere { winner: member("ND_standby"), epoch: epoch(2) });
+        host.input(RoomInput::Depart { transferred: [].into() });
+        let names_it = |message: &Message| matches!(message, Message::LateData { left, .. } if *left == [sid.clone()]);
+        host.count(|it| matches!(it, RoomEffect::Replicate { message, .. } if names_it(message)))
+    });
+    assert_eq!(reports, [1, 0]);
+
+    let mut host = Host::new();
+    let sid = host.join("ada");
+    let message =
+        Message::LateData { room: "room".into(), epoch: epoch(1), messages: Vec::new(), left: vec![sid.clone()] };
+    host.input(RoomInput::Replication { from: member("ND_former"), message: Box::new(message) });
+    assert_eq!(host.count(|it| matches!(it, RoomEffect::SessionEnded { sid: ended } if *ended == sid)), 1);
 }
