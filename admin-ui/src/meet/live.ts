@@ -42,6 +42,7 @@ import { RecordingLinks, type WatchableRecording } from './recording-links';
 import type { RoomChannel } from './room-channel';
 import { type Admission, both, type Recording, type Session, type SessionListener } from './session';
 import { RoomSharedState } from './shared-state';
+import { watchSilence } from './silence-watch';
 import { trackSamples } from './statistics';
 import { type Streams, streamsOf } from './streams';
 import { t } from './text';
@@ -84,6 +85,7 @@ export class LiveSession implements Session {
   readonly recordingLinks: RecordingLinks;
   private searching = false;
   private nodesTimer: ReturnType<typeof setInterval> | undefined;
+  private stopWatching: (() => void) | undefined;
 
   constructor(private readonly options: LiveOptions) {
     const { audioinput, videoinput, audiooutput } = options.devices;
@@ -160,6 +162,8 @@ export class LiveSession implements Session {
     document.body.append(this.audioElements);
     this.access = { url, token };
     await this.room.connect(withCameraLimit(url), token);
+    this.stopWatching?.();
+    this.stopWatching = watchSilence(this.room);
   }
 
   /** Continues at another node if the current one no longer responds. Otherwise the LiveKit client reconnects by itself. */
@@ -185,6 +189,7 @@ export class LiveSession implements Session {
 
   private end(reason: string | undefined): void {
     clearInterval(this.nodesTimer);
+    this.stopWatching?.();
     this.audioElements.remove();
     this.listener?.link('down');
     this.listener?.ended(reason);

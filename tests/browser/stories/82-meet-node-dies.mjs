@@ -22,9 +22,9 @@ async function plays(page, name) {
 const sessions = async (node, room) => (await getAdmin(node, `rooms/${room}`)).participants.map(({ sid }) => sid).sort();
 
 /** Ada has her WebSocket at the node `one`, which gets `signal` while the room is at `host`. */
-async function loseNode(stage, host, signal) {
+async function loseNode(stage, host, signal, flags = []) {
   const room = `${stage.room}-${host}-${signal}`;
-  await withCluster(['one', 'two', 'three'], [], async nodes => {
+  await withCluster(['one', 'two', 'three'], flags, async nodes => {
     await awaitMembers(nodes);
     const [ada, bob] = await Promise.all(
       ['Ada', 'Bob'].map(async (name, index) => {
@@ -63,10 +63,12 @@ async function loseNode(stage, host, signal) {
 export default {
   name: 'the meeting page resumes at another node when its own crashes',
   modes: [null],
-  limitMs: 180_000,
+  limitMs: 240_000,
   async run(stage) {
     await loseNode(stage, 'one', 'SIGKILL');
     await loseNode(stage, 'two', 'SIGKILL');
     await loseNode(stage, 'two', 'SIGSTOP');
+    // No standby continues the media, and no ping times out: only their silence tells the page.
+    await loseNode(stage, 'one', 'SIGSTOP', ['--set=cluster.takeover=false', '--set=signal.ping_timeout=120']);
   },
 };
