@@ -9,7 +9,8 @@ from sdk_program import CHROMIUM, ProgramError, SdkProgram
 HERE = Path(__file__).resolve().parent
 PYTHON = (sys.executable, HERE / "python_agent.py")
 # The crowd causes load; its media are polled less often.
-COMMANDS = {"python": PYTHON, "crowd": PYTHON, "chromium": (*CHROMIUM, HERE / "page/measure.js")}
+BROWSER = (*CHROMIUM, HERE / "page/measure.js")
+COMMANDS = {"python": PYTHON, "crowd": PYTHON, "chromium": BROWSER, "firefox": (*BROWSER, "firefox")}
 
 
 async def start_agent(kind: str) -> SdkProgram:

@@ -168,7 +168,7 @@ def unwanted(record: dict, participant: dict) -> Counter:
     journal, identities = participant["journal"], {None, *(each["name"] for each in record["people"])}
     since = record["fault"] - MARGIN_MS
     found = Counter(each["name"] for each in journal["events"] if each["at"] >= since and each["name"] in UNWANTED and each["who"] in identities)
-    if participant["kind"] == "chromium":  # a full reconnect; the Python SDK reports every reconnect so
+    if participant["kind"] in ("chromium", "firefox"):  # a full reconnect; the Python SDK reports every reconnect so
         found.update(each["name"] for each in journal["events"] if each["name"] == "reconnecting")
     if nameless := sum(1 for each in journal["received"] if not each.get("known", True)):
         found["data_of_nobody"] = nameless  # the SDK did not know the sender

@@ -8,8 +8,8 @@ from figures import concealed_percent, gaps_by_node, percentile
 QUIET_MS = 200  # scenario 3: no packet may be lost, and a shorter silence is caused by the machine
 RTP_MS = {1: (1_000, 500), 2: (1_000, 500)}  # p95 for all clients, and for Python clients in v1
 AUDIO_GAP_MS = {1: 2_000, 2: 2_000, 3: QUIET_MS, 4: 1_000, 5: 300, 6: 300, 7: 300, 9: 300, 10: 350, 11: 450, 15: 2_000, 16: 300, 19: 2_000}
-AUDIO_GAP_MS |= {20: 1_000, 21: 1_000, 22: 1_000, 23: 5_000, 24: 1_000}
-MACHINES = {20, 21, 22, 23, 24, 25}
+AUDIO_GAP_MS |= {20: 1_000, 21: 1_000, 22: 1_000, 23: 5_000, 24: 1_000, 26: 1_000}
+MACHINES = {20, 21, 22, 23, 24, 25, 26}
 UNITED_MS = 2_000
 PACKET_MS = 20
 KEEPS_CHAT = {

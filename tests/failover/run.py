@@ -200,7 +200,12 @@ def main() -> int:
     parser.add_argument("--runs", type=int, default=10)
     parser.add_argument("--only", type=lambda text: {int(part) for part in text.split(",") if part}, default=set())
     parser.add_argument("--versions", type=lambda text: text.split(","), default=["v1", "v0"])
-    parser.add_argument("--clients", type=lambda text: text.split(","), default=["chromium", "python"], help="two clients of each type")
+    parser.add_argument(
+        "--clients",
+        type=lambda text: text.split(","),
+        default=["chromium", "python"],
+        help="one or two of chromium, python and firefox; two clients of each",
+    )
     parser.add_argument("--smoke", action="store_true", help="each scenario once and small, without goals for times")
     parser.add_argument("--soak-minutes", type=float, default=30, help="length of scenario 25")
     parser.add_argument("--no-compiler", action="store_true", help="scenario 25 starts no compiler, because the machine is busy already")

@@ -88,7 +88,7 @@ class Stage:
         """Opens the measured meeting: a pair of clients for each requested type; all publish and chat."""
         participants = []
         for names, kind in zip(PAIRS, self.clients, strict=False):
-            agents = [self.browser if kind == "chromium" else await self.agent(name, "python") for name in names]
+            agents = [self.browser if kind == "chromium" else await self.agent(kind if kind == "firefox" else name, kind) for name in names]
             participants += self._pair(names, agents)
         meeting = Meeting(room, self.testbed.load_balancer.url, participants, self.flows)
         self.meetings.append(meeting)

@@ -1,4 +1,4 @@
-// One measured client in Chromium: an unmodified livekit-client room that publishes, chats with numbered messages and
+// One measured client in a browser: an unmodified livekit-client room that publishes, chats with numbered messages and
 // records events. RTP times come from the packet capture; the page only reports which streams belong to which client,
 // and when media were played.
 (() => {
@@ -119,7 +119,9 @@
     },
 
     async publish({ video, layers, lively }) {
-      await participant.room.localParticipant.publishTrack(tone(), { source: L.Track.Source.Microphone, dtx: false });
+      // Without a sound card, Firefox runs no AudioContext.
+      const sound = L.getBrowser().name === 'Firefox' ? await L.createLocalAudioTrack({ echoCancellation: false, noiseSuppression: false }) : tone();
+      await participant.room.localParticipant.publishTrack(sound, { source: L.Track.Source.Microphone, dtx: false });
       if (video) {
         await participant.room.localParticipant.publishTrack(participant.picture(layers || lively ? 2 : 1, lively), {
           source: L.Track.Source.Camera,

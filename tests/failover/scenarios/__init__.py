@@ -61,4 +61,12 @@ SCENARIOS = (
     Scenario(23, "public link of the host cut", machine.fails("public", websockets="all"), two_links=True),
     Scenario(24, "power loss of the host among 20 nodes", machine.fails("public", "private", websockets="all"), two_links=True, nodes=20, long=True),
     Scenario(25, "a compiler beside the nodes, 2 % loss between them", soak.disturbed, two_links=True, soaks=True, once=True, long=True),
+    Scenario(
+        26,
+        "power loss of the host with the WebSockets, just after a change of its standby",
+        machine.fails("public", "private", websockets="host", changes_standby=True),
+        two_links=True,
+        nodes=4,
+        long=True,
+    ),
 )
