@@ -217,6 +217,21 @@ fn sctp_restart_waits_for_messages_that_are_lost_while_the_client_replaces_its_p
 }
 
 #[test]
+fn standby_receives_the_messages_that_were_sent_to_the_lost_host() {
+    let mut net = with_channels();
+    let mut checkpoint = net.server.export(net.now).unwrap();
+    net.server.reserve_for_checkpoint(&mut checkpoint);
+    net.client.write(net.now, 0, b"lost", Protocol::Binary);
+    net.client.out.clear();
+
+    net.server = Transport::import(checkpoint, net.now).unwrap();
+    net.server.use_imported_path(net.now, path());
+    net.server.send_data(net.now, Channel::Reliable, b"down").unwrap();
+    assert!(net.run(5, |net| net.client.messages.contains(&(0, Protocol::Binary, b"down".to_vec()))));
+    assert_eq!(net.received(Channel::Reliable), [b"lost"]);
+}
+
+#[test]
 fn data_stop_before_the_record_numbers_of_a_checkpoint() {
     let mut net = with_channels();
     let mut checkpoint = net.server.export(net.now).unwrap();

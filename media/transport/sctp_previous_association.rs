@@ -168,9 +168,9 @@ impl PreviousAssociation {
     }
 
     /// Drops chunks after a gap, and the beginning of an incomplete message. A checkpoint omits them: by the time it is
-    /// used, the association itself has delivered them.
+    /// used, the association itself has delivered them. The client may have sent others to the lost host just before.
     pub(super) fn drop_out_of_order(&mut self) {
-        self.last_data_age = None;
+        self.last_data_age = Some(Duration::ZERO);
         self.out_of_order.clear();
         self.partial = None;
     }
