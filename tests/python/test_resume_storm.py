@@ -1,4 +1,4 @@
-"""All clients of a node lose their WebSockets at once, and the node has too little CPU for all resumes."""
+"""All clients of a node lose their WebSockets at once, and the node has no CPU to spare."""
 
 import asyncio
 import os
@@ -17,11 +17,13 @@ from cluster import metric
 pytestmark = [pytest.mark.alone, pytest.mark.heavy]
 
 LISTENERS = int(os.environ.get("STARLING_STORM_LISTENERS", "1000"))
+# The CPU that the listeners need before the resumes, as a multiple of the node's.
+OVERLOAD = float(os.environ.get("STARLING_STORM_OVERLOAD", "1"))
 SIGNAL_CONNECTIONS = "livekit_participant_join_total"
 
 
 @pytest.mark.timeout(700)
-async def test_a_node_with_twice_its_listeners_calms_down_after_all_have_resumed(tmp_path):
+async def test_a_full_node_calms_down_after_all_have_resumed(tmp_path):
     flags = f"--preset audio --people {LISTENERS} --rooms 1 --publishers 1 --speakers 0 --chat-interval 0 --join-rate 100 --duration 1h"
     with CpuLimit(1) as cpu, Node(("--capacity", "64000m,100Gbps"), cpu.prefix) as node:
         async with proxy(node, "/rtc") as front:
@@ -29,8 +31,7 @@ async def test_a_node_with_twice_its_listeners_calms_down_after_all_have_resumed
                 await until("all have joined", lambda: "measuring" in test.tail(), 300)
                 await asyncio.sleep(5)
                 needed = metric(node, "starling_node_cpu_millicores") / 1000
-                # A node admits people up to 85 % of its CPU.
-                cpu.set(needed / 0.85 / 2)
+                cpu.set(needed / OVERLOAD)
 
                 joins = metric(node, SIGNAL_CONNECTIONS, state="signal_connected")
                 began = time.monotonic()

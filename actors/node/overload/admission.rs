@@ -27,6 +27,11 @@ const CHARGE_DECAY: Duration = Duration::from_secs(2);
 const PERSON_MILLICORES_MIN: f64 = 1.0;
 /// Longest wait in the queue. LiveKit's SDKs wait 5 s for a WebSocket, and a signal node 6 s for the host.
 pub(super) const WAIT_MAX: Duration = Duration::from_secs(3);
+/// Longest pause of a join for a strained node. The rest of its wait is left for its turn, so that strain alone refuses nobody.
+const PAUSE_MAX: Duration = Duration::from_secs(2);
+/// Share of the process's CPU that joins may use after strain, if the declared capacity is larger. Those that have paused would
+/// otherwise start all at once.
+const STRAINED_CPU_SHARE: f64 = 0.5;
 /// Time in which most of the work of a join is done: handshakes, offers to the others, and key frames.
 const JOIN_WORK_TIME: Duration = Duration::from_millis(700);
 /// Time after strain or overload in which joins are paced by the CPU that the process has, even if its declared capacity is larger.
@@ -61,8 +66,8 @@ pub(super) enum Verdict {
 pub(super) struct Admission<T> {
     capacity: Capacity,
     pub(super) cpu_limit_millicores: u32,
-    /// The latest strain or overload.
     strained_at: Option<Instant>,
+    overloaded_at: Option<Instant>,
     admitted_at: Option<Instant>,
     usage: Usage,
     /// CPU that remains in use when joins and refusals end. If those counted, a crowd would keep itself out of an empty node.
@@ -86,6 +91,7 @@ impl<T> Admission<T> {
             capacity,
             cpu_limit_millicores,
             strained_at: None,
+            overloaded_at: None,
             admitted_at: None,
             usage: Usage::default(),
             lasting_millicores: 0.0,
@@ -105,10 +111,9 @@ impl<T> Admission<T> {
         let lasting =
             (usage.cpu_millicores - passing).max(usage.media_millicores * MEDIA_FACTOR).min(usage.cpu_millicores);
         self.lasting_millicores = average(self.lasting_millicores, lasting);
-        self.strained_at.take_if(|at| now >= *at + CAUTION_TIME);
-        if usage.is_strained || usage.is_overloaded {
-            self.strained_at = Some(now);
-        }
+        let is_recent = |at: &Instant| now < *at + CAUTION_TIME;
+        self.strained_at = usage.is_strained.then_some(now).or(self.strained_at.filter(is_recent));
+        self.overloaded_at = usage.is_overloaded.then_some(now).or(self.overloaded_at.filter(is_recent));
 
         self.usage = Usage { egress_mbps: average(self.usage.egress_mbps, usage.egress_mbps), ..usage };
         self.advance(now);
@@ -192,7 +197,8 @@ impl<T> Admission<T> {
     }
 
     fn may_admit(&self) -> bool {
-        let has_turn = self.tokens >= 1.0 && !self.usage.is_strained;
+        let has_paused = self.queue.front().is_some_and(|(_, deadline)| *deadline + PAUSE_MAX <= self.at + WAIT_MAX);
+        let has_turn = self.tokens >= 1.0 && (has_paused || !self.usage.is_strained);
         self.usage.participants < PARTICIPANTS_MIN || (has_turn && self.has_space())
     }
 
@@ -225,11 +231,13 @@ impl<T> Admission<T> {
     fn join_rate(&self) -> f64 {
         let millicores = match self.capacity.cpu_millicores {
             0 => self.cpu_limit_millicores,
-            declared if self.strained_at.is_some() => declared.min(self.cpu_limit_millicores),
+            declared if self.overloaded_at.is_some() => declared.min(self.cpu_limit_millicores),
             declared => declared,
         };
         let spare = (1.0 - share(self.lasting_millicores, millicores)).clamp(1.0 - PEOPLE_CPU_SHARE, JOINS_CPU_SHARE);
-        spare * f64::from(millicores) / JOIN_CPU_MS
+        let most =
+            self.strained_at.map_or(f64::INFINITY, |_| STRAINED_CPU_SHARE * f64::from(self.cpu_limit_millicores));
+        (spare * f64::from(millicores)).min(most) / JOIN_CPU_MS
     }
 }
 

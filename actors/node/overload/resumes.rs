@@ -1,14 +1,15 @@
 //! The queue of resumes at a host. If thousands ran at once, their work would delay the pongs of the other clients, which would
-//! then resume too. So they start in small turns, and a turn comes only when the runtime has got round to it: the busier the
+//! then resume too. So they start in turns, and a turn comes only when the runtime has got round to it: the busier the
 //! node, the fewer turns. Media flow while a client waits.
 
 use super::admission::{Verdict, WAIT_MAX};
 use std::collections::VecDeque;
 use std::time::Instant;
 
-/// Resumes in one turn, for each core and on the smallest node.
-const TURN_PER_CORE: u32 = 8;
-const TURN_MIN: u32 = 2;
+/// Resumes in one turn, for each core and on the smallest node. One takes about a millisecond. Smaller turns would leave the CPU
+/// of a throttled process to the retries of refused clients.
+const TURN_PER_CORE: u32 = 128;
+const TURN_MIN: u32 = 8;
 /// Resumes that may wait: half of the connections of an HTTP port.
 pub(super) const WAITING_MAX: usize = 2_000;
 

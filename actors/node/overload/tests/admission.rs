@@ -129,5 +129,14 @@ fn after_strain_joins_follow_the_real_cpu_instead_of_the_declared_one() {
         admission.measured(using(100.0), TICK, now + TICK);
         (0..100).filter(|join| admission.join(*join, now + TICK) == Some(Verdict::Admitted)).count()
     });
-    assert_eq!(at_once, [100, 10]);
+    assert_eq!(at_once, [100, 12]);
+}
+
+#[test]
+fn lasting_strain_delays_joins_by_two_seconds() {
+    let (mut admission, now) = node(using(600.0));
+    admission.measured(Usage { is_strained: true, ..using(600.0) }, TICK, now);
+    assert_eq!(admission.join(1, now), None);
+    assert_eq!(decided(&mut admission, now + TICK * 9), []);
+    assert_eq!(decided(&mut admission, now + TICK * 10), [(1, Verdict::Admitted)]);
 }

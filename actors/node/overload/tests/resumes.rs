@@ -11,24 +11,25 @@ fn next_turn(resumes: &mut Resumes<usize>, now: Instant) -> Vec<(usize, Verdict)
 }
 
 #[test]
-fn a_turn_has_eight_resumes_for_each_core() {
-    let at_once = [100, 1_000, 4_000].map(|millicores| {
+fn a_turn_grows_with_the_cores() {
+    let at_once = [10, 1_000, 4_000].map(|millicores| {
         let mut resumes = Resumes::new(millicores);
-        (0..100).filter(|resume| resumes.resume(*resume, clock::now()) == Some(Verdict::Admitted)).count()
+        (0..1_000).filter(|resume| resumes.resume(*resume, clock::now()) == Some(Verdict::Admitted)).count()
     });
-    assert_eq!(at_once, [2, 8, 32]);
+    assert_eq!(at_once, [8, 128, 512]);
 }
 
 #[test]
 fn a_crowd_resumes_in_order_and_a_late_turn_is_no_larger() {
     let now = clock::now();
-    let mut resumes = Resumes::new(250);
-    let verdicts: Vec<_> = (0..5).map(|resume| resumes.resume(resume, now)).collect();
-    assert_eq!(verdicts, [Some(Verdict::Admitted), Some(Verdict::Admitted), None, None, None]);
+    let mut resumes = Resumes::new(10);
+    let waiting: Vec<_> = (0..20).filter(|resume| resumes.resume(*resume, now).is_none()).collect();
+    assert_eq!(waiting, Vec::from_iter(8..20));
 
     let later = now + WAIT_MAX / 2;
-    assert_eq!(next_turn(&mut resumes, later), [(2, Verdict::Admitted), (3, Verdict::Admitted)]);
-    assert_eq!(next_turn(&mut resumes, later), [(4, Verdict::Admitted)]);
+    for turn in [8..16, 16..20] {
+        assert_eq!(next_turn(&mut resumes, later), turn.map(|resume| (resume, Verdict::Admitted)).collect::<Vec<_>>());
+    }
     assert!(!resumes.is_idle());
     assert_eq!(next_turn(&mut resumes, later), []);
     assert!(resumes.is_idle());
@@ -37,13 +38,13 @@ fn a_crowd_resumes_in_order_and_a_late_turn_is_no_larger() {
 #[test]
 fn no_work_is_spent_on_clients_that_are_about_to_give_up() {
     let now = clock::now();
-    let mut resumes = Resumes::new(250);
-    for resume in 0..5 {
+    let mut resumes = Resumes::new(10);
+    for resume in 0..10 {
         resumes.resume(resume, now);
     }
-    resumes.resume(5, now + WAIT_MAX / 2);
+    resumes.resume(10, now + WAIT_MAX / 2);
 
-    let expected = [(2, Verdict::Refused), (3, Verdict::Refused), (4, Verdict::Refused), (5, Verdict::Admitted)];
+    let expected = [(8, Verdict::Refused), (9, Verdict::Refused), (10, Verdict::Admitted)];
     assert_eq!(next_turn(&mut resumes, now + WAIT_MAX), expected);
 }
 
@@ -52,5 +53,5 @@ fn the_queue_is_bounded() {
     let now = clock::now();
     let mut resumes = Resumes::new(1_000);
     let refused = (0..10_000).filter(|resume| resumes.resume(*resume, now) == Some(Verdict::Refused)).count();
-    assert_eq!((resumes.waiting(), refused), (WAITING_MAX, 10_000 - 8 - WAITING_MAX));
+    assert_eq!((resumes.waiting(), refused), (WAITING_MAX, 10_000 - 128 - WAITING_MAX));
 }
