@@ -36,6 +36,11 @@ pub trait RequestSink: std::fmt::Debug + Send {
     fn is_answered_locally(&self) -> bool {
         false
     }
+
+    /// Whether this node is the session's host.
+    fn is_on_this_node(&self) -> bool {
+        false
+    }
 }
 
 impl RequestSink for SessionInput {
@@ -45,6 +50,10 @@ impl RequestSink for SessionInput {
 
     fn is_answered_locally(&self) -> bool {
         Self::is_answered_locally(self)
+    }
+
+    fn is_on_this_node(&self) -> bool {
+        Self::is_on_this_node(self)
     }
 }
 

@@ -136,6 +136,11 @@ impl SessionInput {
         !requests.is_closed() && view.borrow().alive(host).is_some_and(|host| host.link == LinkState::Up)
     }
 
+    /// Whether the participant is on this node.
+    pub fn is_on_this_node(&self) -> bool {
+        matches!(self.0, Route::Here { .. })
+    }
+
     /// Input of a refused session.
     pub fn ended() -> Self {
         Self(Route::Ended)

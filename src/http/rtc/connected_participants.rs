@@ -16,6 +16,11 @@ impl ConnectedParticipants {
         self.0.lock().keys().cloned().collect()
     }
 
+    /// Number of participants.
+    pub(crate) fn count(&self) -> usize {
+        self.0.lock().len()
+    }
+
     /// Number of all WebSockets.
     pub(crate) fn websockets(&self) -> usize {
         self.0.lock().values().sum()

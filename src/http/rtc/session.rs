@@ -27,6 +27,9 @@ use tokio_tungstenite::tungstenite::{Error as SocketError, Message};
 /// Interval of WebSocket pings to the client, as in LiveKit's server. A client that sends LiveKit's own pings more
 /// often gets none.
 const PING_INTERVAL: Duration = Duration::from_secs(10);
+/// Clients from which a host answers their pings without asking their sessions. On a full node, each further task delays the pong,
+/// and a client whose pong is late resumes.
+const MANY_CLIENTS: usize = 100;
 /// Time without any frame after which the client counts as disconnected; its session then waits for a resume.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(45);
 /// Time limit for a client to read a frame.
@@ -258,12 +261,17 @@ impl<'a> SignalSession<'a> {
     /// Passes a WebSocket message on to the session. Returns the pong if it is a ping that this node answers.
     fn receive(&mut self, message: Option<Result<Message, SocketError>>) -> Result<Option<EncodedResponse>, End> {
         let Some((request, bytes)) = self.decode(message)? else { return Ok(None) };
-        let ping = if self.admitted.requests.is_answered_locally() { request.message.as_ref() } else { None };
+        let ping = if self.answers_pings() { request.message.as_ref() } else { None };
         let Some(pong) = ping.and_then(|ping| signal::pong(ping, calendar().unix_ms)) else {
             return self.forward(request, bytes).map(|()| None);
         };
         count_messages("request", 1, true);
         Ok(Some(pong.into()))
+    }
+
+    fn answers_pings(&self) -> bool {
+        let session = &self.admitted.requests;
+        session.is_answered_locally() || (session.is_on_this_node() && self.state.connected.count() >= MANY_CLIENTS)
     }
 
     fn forward(&mut self, request: SignalRequest, bytes: usize) -> Result<(), End> {
