@@ -10,6 +10,7 @@ RTP_MS = {1: (1_000, 500), 2: (1_000, 500)}  # p95 for all clients, and for Pyth
 AUDIO_GAP_MS = {1: 2_000, 2: 2_000, 3: QUIET_MS, 4: 1_000, 5: 300, 6: 300, 7: 300, 9: 300, 10: 350, 11: 450, 15: 2_000, 16: 300, 19: 2_000}
 AUDIO_GAP_MS |= {20: 1_000, 21: 1_000, 22: 1_000, 23: 5_000, 24: 1_000, 26: 1_000}
 MACHINES = {20, 21, 22, 23, 24, 25, 26}
+RESUMED_MS = 8_000  # Firefox has no path to the standby, and may hear nothing until its ping has timed out
 UNITED_MS = 2_000
 PACKET_MS = 20
 KEEPS_CHAT = {
@@ -81,6 +82,8 @@ def late(number: int, version: str, kind: str, row: dict, head: str) -> list[str
     """Missed timing goals."""
     missed = []
     gap, limit = percentile(row["imposed" if number in PLANNED else "audio_gaps"], 95), AUDIO_GAP_MS.get(number)
+    if kind == "firefox" and number in MACHINES:
+        limit = RESUMED_MS
     listens = kind != "crowd" or row["audio_gaps"]  # only one of the two clients in a load room publishes
     if limit and listens and (gap is None or gap >= limit):
         missed.append(f"{head}: audio gap p95 {_ms(gap)}, goal < {limit} ms")

@@ -23,18 +23,19 @@ FAULTS = {
     1: ("Host killed", "WebSockets elsewhere"),
     2: ("Host killed", "with the WebSockets"),
     4: ("Host frozen", "for 20 s"),
-    20: ("Host loses power", "WebSockets elsewhere"),
-    21: ("Host loses power", "with the WebSockets"),
+    20: ("Host loses power", "WebSockets elsewhere; NAT"),
+    21: ("Host loses power", "with the WebSockets; NAT"),
+    26: ("Host loses power", "after a change of standby; NAT"),
     24: ("Host loses power", "among 20 nodes"),
     22: ("Private link cut", "clients still reach the host"),
-    23: ("Public link cut", "nodes still reach the host"),
+    23: ("Public link cut", "nodes still reach the host; NAT"),
     8: ("Network partitioned", "for 10 s"),
 }
 # Prefixes of the columns with times, and their keys in a row of the report.
 MEASURES = {"gap": "audio_gaps", "rtp": "rtp", "reconnected": "reconnected"}
 PERCENTILES = {"p50": 50, "p95": 95, "max": 100}
 COLUMNS = ["scenario", "client", "runs", *(f"{measure}_{name}" for measure in MEASURES for name in PERCENTILES), "lost_in_flight", "messages"]
-PANELS = {"gap": "Gap in the sound, clients without a NAT", "reconnected": "Time until a client that has to reconnect is back"}
+PANELS = {"gap": "Gap in the sound", "reconnected": "Time until a client that has to reconnect is back"}
 COLOURS = {"chromium": "#0b62c4", "python": "#c2570c"}
 
 WIDTH = 820

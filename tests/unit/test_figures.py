@@ -55,7 +55,7 @@ def test_readme_quotes_its_sources():
     (scenarios,) = stated(DIFFERENCES, r"Its (\d+) scenarios")
     (highest_rate,) = stated(FORWARDING, r"which is ([\d.]+ to [\d.]+ ×) str0m's")
     (freeze,) = stated(FIREFOX, r"freeze the video in Firefox for ([\d.]+ s)")
-    (behind_nat,) = stated(NAT, r"such a client had ([\d.]+ s) of silence")
+    (behind_nat,) = stated(NAT, r"Firefox had up to ([\d.]+ s) of silence")
     calls = stated(CALLS, r"caller misses at most ([\d.]+) s of sound when its node drains, ([\d.]+) s when it is killed, and ([\d.]+) s")
     killed = {"1", "2"}
     without_power = {"20", "21"}
@@ -71,7 +71,7 @@ def test_readme_quotes_its_sources():
         (f"can freeze for {freeze}", FIREFOX),
         (f"{gap(killed, 'p50')} of sound, and {gap(killed, 'p95')} at p95", CRASHES),
         (f"{gap(without_power, 'p50')}, and {gap(without_power, 'p95')} at p95", MACHINES),
-        (f"usually {behind_nat}", NAT),
+        (behind_nat, NAT),
         (f"up to {gap(cut_off, 'max')}", MACHINES),
         ("{}, {} and {} s".format(*calls), CALLS),
     ]
