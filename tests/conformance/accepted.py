@@ -317,3 +317,6 @@ def numbered_server_data(case: Case) -> None:
     if case.step.action in ("SendData", "sendData"):
         for theirs, ours in case.pairs("user"):
             case.ignore(theirs, ours, "participant_sid", "sequence")
+    if case.step.action in ("PerformRpc", "performRpc"):
+        for theirs, ours in case.pairs("rpc_request"):
+            case.ignore(theirs, ours, "participant_sid", "sequence")
