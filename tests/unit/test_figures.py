@@ -55,10 +55,10 @@ def test_readme_quotes_its_sources():
     (scenarios,) = stated(DIFFERENCES, r"Its (\d+) scenarios")
     (highest_rate,) = stated(FORWARDING, r"which is ([\d.]+ to [\d.]+ ×) str0m's")
     (freeze,) = stated(FIREFOX, r"freeze the video in Firefox for ([\d.]+ s)")
-    (behind_nat,) = stated(NAT, r"Firefox had up to ([\d.]+ s) of silence")
+    (behind_nat,) = stated(NAT, r"Firefox had ([\d.]+ s) of silence")
     calls = stated(CALLS, r"caller misses at most ([\d.]+) s of sound when its node drains, ([\d.]+) s when it is killed, and ([\d.]+) s")
     killed = {"1", "2"}
-    without_power = {"20", "21"}
+    without_power = {"20", "21", "26"}
     cut_off = {"8", "23"}
 
     assert re.findall(r"(?<!!)\[([^\]]*\d[^\]]*)\]\((docs/[^)]*)\)", README) == [

@@ -6,7 +6,7 @@ use std::collections::{BTreeSet, VecDeque};
 /// Finished requests that are remembered. The next host of a room asks within a second.
 const FINISHED_MAX: usize = 4_096;
 
-/// What a node has done with an event for one URL. The greatest answer of all nodes counts.
+/// The state of an event's delivery to one URL at one node. The greatest answer of all nodes counts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
 pub(crate) enum Progress {
     #[default]
