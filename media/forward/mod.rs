@@ -7,5 +7,6 @@ pub mod allocation;
 pub mod bit_rate;
 pub mod layer;
 pub mod priority;
+pub mod probation;
 pub mod quality;
 pub mod speaker;

@@ -3,14 +3,12 @@
 use super::peer::{Peer, PeerSender};
 use super::replay::KEY_FRAME_AGE_MAX;
 use super::state::WorkerCore;
-use super::track::{LAYER_TIMEOUT, SourceRate, Subscriber, Track};
-use crate::backhaul::message::Supply;
+use super::track::{Subscriber, Track};
 use crate::bwe::BandwidthEstimator;
 use crate::codec::Kind;
 use crate::command::{MediaEvent, Shedding};
 use crate::forward::allocation::{Budget, Demand, allocate};
-use crate::forward::bit_rate::BitRate;
-use crate::forward::layer::{SourceLayers, options};
+use crate::forward::layer::options;
 use crate::forward::priority::{pinned_layer, priority};
 use crate::forward::speaker::Speech;
 use std::time::{Duration, Instant};
@@ -18,40 +16,6 @@ use std::time::{Duration, Instant};
 /// Longest time for which the first key frame request waits for the settings of a client with adaptive stream. They usually
 /// name another layer, and two key frames in a row overload a publisher's thin line.
 const SETTINGS_WAIT: Duration = Duration::from_millis(250);
-
-impl Track {
-    /// Returns the layers that flow in the subscriber's codec.
-    fn layers_for(&self, subscriber: &Subscriber) -> SourceLayers {
-        let sources =
-            || self.sources.iter().filter(|source| subscriber.codec.is_none_or(|codec| codec == source.codec));
-        let newest = sources().filter_map(|source| Some((source.rate.last_packet?, source.rate.pause))).max();
-        let flows = |rate: &SourceRate| match (rate.supply, rate.last_packet, newest) {
-            (Supply::Available, ..) => true,
-            (Supply::Measured, Some(at), Some((newest, pause))) => {
-                newest.saturating_duration_since(at) < LAYER_TIMEOUT + pause
-            }
-            _ => false,
-        };
-
-        let mut layers = SourceLayers { temporal_layers: 1, ..SourceLayers::default() };
-        let single = sources().count() == 1;
-        for source in sources().filter(|source| flows(&source.rate)) {
-            layers.temporal_layers = layers.temporal_layers.max(source.rate.temporal_seen + 1);
-            if single && source.rate.spatial_seen > 0 {
-                layers.scalable = true;
-                let mut sum = 0.0;
-                for spatial in 0..=usize::from(source.rate.spatial_seen) {
-                    sum += source.rate.rates_bps[spatial].expected_bps();
-                    layers.bitrates[spatial] = Some(sum as u64);
-                }
-            } else if let Some(place) = layers.bitrates.get_mut(usize::from(source.layer)) {
-                *place = Some(source.rate.rates_bps.iter().map(BitRate::expected_bps).sum::<f64>() as u64);
-            }
-        }
-
-        layers
-    }
-}
 
 impl WorkerCore {
     /// Updates the bit rates of the layers that a peer publishes.
@@ -82,8 +46,16 @@ impl WorkerCore {
         let Some(peer_sender) = self.peer_senders.get(index).and_then(Option::as_ref) else { return };
         let (estimate, confirmed) = self.estimate(peer_sender);
         let (places, audio_bps) = self.subscribed_videos(index);
+        if !places.is_empty() {
+            self.visit_regularly(now, index);
+        }
+
         let active_speaker = self.active_speaker(now, &self.peers[index].subscriptions);
         let has_shed = self.limit_videos(index, &places, active_speaker);
+        for &(track, place) in &places {
+            self.tracks[track].observe_layers(now, place);
+        }
+
         let demands = self.demands(&places, active_speaker);
         let allowed = self.peers[index].allow_pause.unwrap_or(self.config.allow_pause);
         let may_pause = allowed && confirmed;

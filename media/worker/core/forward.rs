@@ -179,6 +179,7 @@ impl WorkerCore {
         sources[accepted.stream] = Some((track, source));
         self.cascade.queue_track_info(&self.tracks[track]);
         self.choose_codecs(track);
+        self.visit_regularly(now, index);
 
         self.events.push_back(MediaEvent::LayerStarted {
             peer: self.peers[index].id,

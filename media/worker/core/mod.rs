@@ -14,6 +14,7 @@ mod commands;
 mod connection_quality;
 mod datagram_relay;
 mod feedback;
+mod flowing_layers;
 mod forward;
 mod forwarding_queue;
 mod migrated_peers;

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 /// Interval of sender reports (RFC 3550 §6.2 allows less than 5 s if there is enough bandwidth).
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
-/// Interval of a subscriber's bandwidth allocation.
+/// Interval of a subscriber's bandwidth allocation, and of the bit rates of a publisher. A listener is visited only for its reports.
 const ALLOCATION_INTERVAL: Duration = Duration::from_millis(200);
 /// Allocations and reports may run this much early if the worker is awake anyway. This saves wake-ups.
 const VISIT_SLACK: Duration = Duration::from_millis(20);
@@ -112,7 +112,11 @@ impl WorkerCore {
 
     fn tick_connected(&mut self, now: Instant, ntp: u64, index: usize, arena: &mut SendArena) {
         if self.peers[index].next_allocation <= now + VISIT_SLACK {
-            self.peers[index].next_allocation = now + ALLOCATION_INTERVAL;
+            // The allocation brings this forward if the peer has video.
+            let peer = &mut self.peers[index];
+            let is_listener = peer.published.is_empty() && !peer.is_recorder;
+            let report = if peer.next_report <= now + VISIT_SLACK { now + REPORT_INTERVAL } else { peer.next_report };
+            peer.next_allocation = if is_listener { report } else { now + ALLOCATION_INTERVAL };
             self.refresh_bitrates(now, index);
             self.allocate(now, index);
         }
@@ -130,6 +134,17 @@ impl WorkerCore {
         if self.peers.get(index).is_some_and(|peer| peer.next_quality <= now) {
             self.peers[index].next_quality = now + QUALITY_INTERVAL;
             self.evaluate_quality(now, index);
+        }
+    }
+
+    /// Ends the long intervals of a peer that has only listened.
+    pub(super) fn visit_regularly(&mut self, now: Instant, index: usize) {
+        let due = now + ALLOCATION_INTERVAL;
+        let peer = &mut self.peers[index];
+        if peer.next_allocation > due {
+            peer.next_allocation = due;
+            peer.due = peer.due.min(due);
+            self.wake_by(due);
         }
     }
 

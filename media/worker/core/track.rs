@@ -8,6 +8,7 @@ use crate::codec::{Codec, Kind, SendSection};
 use crate::command::{Preference, VideoLimit};
 use crate::downtrack::{History, Subscription};
 use crate::forward::bit_rate::BitRate;
+use crate::forward::probation::Probation;
 use crate::forward::speaker::Speech;
 use crate::id::TrackKey;
 use crate::packet::SourcePacket;
@@ -35,6 +36,7 @@ pub(super) struct Source {
     pub(super) newest: u64,
     pub(super) history: History,
     pub(super) rate: SourceRate,
+    pub(super) probation: Probation,
     /// The publisher's latest sender report for this stream.
     pub(super) report: Option<SourceReport>,
 }
@@ -44,7 +46,7 @@ impl Source {
     pub(super) fn new(layer: u8, codec: Codec, kind: Kind, numbering_id: u64) -> Self {
         let history = History::new(kind);
         let rate = SourceRate::default();
-        Self { layer, codec, numbering_id, newest: 0, history, rate, report: None }
+        Self { layer, codec, numbering_id, newest: 0, history, rate, probation: Probation::default(), report: None }
     }
 }
 

@@ -64,17 +64,50 @@ fn stopped_layer_is_replaced_by_a_flowing_one() {
     world.run(4_000);
     assert_eq!(world.clients[1].received.last().unwrap().layer(), 1);
     world.clients[0].streams[2].active = true;
-    world.run(4_000);
+    world.run(7_000);
     assert_eq!(world.clients[1].received.last().unwrap().layer(), 2);
     assert_decodable(&in_order(&world.clients[1].received));
+}
+
+#[test]
+fn viewer_does_not_follow_a_layer_that_comes_and_goes() {
+    let mut world = simulcast(4);
+    world.clients[0].streams[2].active = false;
+    world.run(2_000);
+
+    let before = world.clients[1].received.len();
+    for is_active in [true, false].repeat(5) {
+        let stream = &mut world.clients[0].streams[2];
+        stream.active = is_active;
+        stream.key_wanted = is_active;
+        world.run(2_000);
+    }
+
+    let received = &world.clients[1].received[before..];
+    assert!(!received.is_empty() && received.iter().all(|packet| packet.layer() == 1));
+}
+
+#[test]
+fn top_layer_that_follows_the_others_after_a_pause_is_sent_at_once() {
+    let mut world = simulcast(4);
+    world.clients[0].streams.iter_mut().for_each(|stream| stream.active = false);
+    world.run(3_000);
+    for stream in 0..3 {
+        world.clients[0].streams[stream].active = true;
+        world.run(1_500);
+    }
+    assert_eq!(world.clients[1].received.last().unwrap().layer(), 2);
 }
 
 #[test]
 fn key_frame_of_a_resumed_layer_needs_no_second_one() {
     for delay in [0, 70, 140] {
         let mut world = simulcast(4);
+        world.prefer(1, 11, 1, true);
+        world.run(1_000);
         world.clients[0].streams[2].active = false;
         world.run(2_000 + delay);
+        world.prefer(1, 11, 2, true);
 
         let stream = &mut world.clients[0].streams[2];
         stream.active = true;
