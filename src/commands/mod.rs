@@ -20,6 +20,7 @@ mod open_files;
 mod operate;
 mod operator_cli;
 pub(crate) mod output;
+mod priority;
 #[cfg(test)]
 mod public_names;
 mod query;

@@ -3,7 +3,7 @@
 use crate::commands::cli::{Cli, Command, Serve, TokenCommand};
 use crate::commands::error::AnyError;
 use crate::commands::key_flags::DEV_KEY;
-use crate::commands::{config, open_files, reload, token};
+use crate::commands::{config, open_files, priority, reload, token};
 use clap::Parser;
 use starling::config::{Config, Loaded};
 use starling::fd_store::{self, FdStore, Inherited};
@@ -34,7 +34,9 @@ pub(crate) fn run(arguments: &Serve) -> Result<(), AnyError> {
         tracing::warn!(%error, "cannot raise the limit of open files");
     }
 
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
+    // The node starts on this thread, and so do the threads that need its priority.
+    let give_way = priority::prefer_media();
+    let runtime = tokio::runtime::Builder::new_multi_thread().on_thread_start(give_way).enable_all().build()?;
     let result = runtime.block_on(run_node(config, inherited, arguments));
     runtime.shutdown_timeout(Duration::from_secs(1));
     result

@@ -71,7 +71,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--livekit", type=Path, help="binary of LiveKit's server")
     parser.add_argument("--only", nargs="+", choices=PRESETS, default=PRESETS)
-    parser.add_argument("--seconds", type=int, default=68, help="longest time of each search")
+    parser.add_argument("--seconds", type=int, default=110, help="longest time of each search")
     arguments = parser.parse_args()
     if len(os.sched_getaffinity(0)) < 2:
         parser.error("the server and the generator need a core each")

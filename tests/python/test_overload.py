@@ -1,6 +1,7 @@
 """Nodes with more load than they can carry. `make overload` judges the times; these stories check what gives way."""
 
 import contextlib
+import os
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -154,3 +155,17 @@ def test_a_node_warns_if_the_kernel_limits_its_buffers():
     with Node(prefix=unprivileged if is_root else ()) as node:
         pass
     assert ("sysctl -w net.core.rmem_max=16777216" in node.tail()) == (limit < 4 << 20)
+
+
+@pytest.mark.gate
+@pytest.mark.parametrize("may_raise", [True, False], ids=["may-raise", "may-not"])
+def test_media_and_heartbeats_go_before_signalling(may_raise):
+    if subprocess.run(["nice", "-n", "-7", "true"], capture_output=True, check=False).stderr:
+        pytest.skip("needs the privilege to raise priorities")
+    with Cluster() as cluster:
+        node = cluster.start("one", prefix=() if may_raise else ("setpriv", "--bounding-set", "-sys_nice", "prlimit", "--nice=0"))
+        threads = Path(f"/proc/{node.pid}/task").iterdir()
+        niceness = {(each / "comm").read_text().strip(): os.getpriority(os.PRIO_PROCESS, int(each.name)) for each in threads}
+    own = os.getpriority(os.PRIO_PROCESS, 0)
+    first = own - 7 if may_raise else own
+    assert [niceness[name] for name in ("media-0", "cluster", "tokio-rt-worker")] == [first, first, min(first + 7, 19)]

@@ -12,8 +12,13 @@ const LAG_MAX: Duration = Duration::from_millis(40);
 const LAG_SEVERE: Duration = Duration::from_millis(150);
 /// Lag of a saturated node from which joins pause. Their work passes, and a pause spares the others' video.
 const LAG_STRAINED: Duration = Duration::from_millis(15);
-/// Lag of signalling on a saturated node that is overload.
+/// Lag of signalling on a saturated node from which joins pause, which is overload, and which is so even during joins. Signalling
+/// gives way to media, so it lags first.
+const CONTROL_LAG_STRAINED: Duration = Duration::from_millis(50);
 const CONTROL_LAG_MAX: Duration = Duration::from_millis(300);
+const CONTROL_LAG_SEVERE: Duration = Duration::from_secs(1);
+/// Share of the previous lag below which a backlog is evidently shrinking.
+const SHRINKING: f64 = 0.7;
 /// Part of the process's CPU that the media workers must use for less video to make a difference.
 const MEDIA_PART_MIN: f64 = 0.4;
 /// Dropped datagrams in one sample that are overload. Receive drops also have to be a hundredth of the input.
@@ -83,9 +88,10 @@ impl Sample {
         self.pressure.bytes_sent as f64 * 8e-6 / self.length.as_secs_f64()
     }
 
-    /// Whether media begin to wait for the CPU.
+    /// Whether media, or signalling beside them, begin to wait for the CPU.
     pub(super) fn is_strained(&self) -> bool {
-        self.utilisation() >= SATURATED && self.pressure.lag >= LAG_STRAINED && self.gains_by_shedding()
+        let lags = self.pressure.lag >= LAG_STRAINED || self.control_lag >= CONTROL_LAG_STRAINED;
+        self.utilisation() >= SATURATED && lags && self.gains_by_shedding()
     }
 
     fn utilisation(&self) -> f64 {
@@ -136,6 +142,8 @@ pub(super) struct Governor {
     shedding: Shedding,
     /// Whether the previous sample showed a shortage. A single one is a stall or a burst of key frames.
     was_short: bool,
+    /// The lag of media in the previous sample.
+    lag: Duration,
     /// The latest sign of a full link. The subscribers' own estimates answer it too, so such signs come and go.
     link_full_at: Option<Instant>,
     /// The current overload, and the time of its latest sign.
@@ -180,10 +188,13 @@ impl Governor {
         let is_confirmed =
             std::mem::replace(&mut self.was_short, shortage.is_some()) || (was_link_full && is_link_full);
         // Joins pause at the first sign, which may be enough.
-        let may_pass = sample.has_joins && sample.is_strained() && !sample.is_audible();
+        let is_passing = sample.has_joins && sample.is_strained();
+        let lag_before = std::mem::replace(&mut self.lag, sample.pressure.lag);
+        let is_shrinking = sample.pressure.lag < lag_before.mul_f64(SHRINKING) && sample.control_lag < CONTROL_LAG_MAX;
+        let is_bearable = !sample.is_audible() && sample.control_lag < CONTROL_LAG_SEVERE;
         match (is_confirmed, shortage) {
-            (true, Some(Shortage::Cpu)) if may_pass => {}
-            (true, Some(shortage)) => self.shed(shortage, sample, now),
+            (true, Some(Shortage::Cpu)) if is_bearable && (is_passing || is_shrinking) => {}
+            (true, Some(shortage)) => self.shed(shortage, sample, lag_before, now),
             (_, None) if self.overload.is_none() && !was_link_full => self.return_video(now),
             _ => {}
         }
@@ -203,7 +214,7 @@ impl Governor {
         }
     }
 
-    fn shed(&mut self, shortage: Shortage, sample: &Sample, now: Instant) {
+    fn shed(&mut self, shortage: Shortage, sample: &Sample, lag_before: Duration, now: Instant) {
         let persists = self.overload.replace((shortage, now)).is_some();
         if is_within(self.shed_at, SHED_PAUSE, now) || (shortage == Shortage::Cpu && !sample.gains_by_shedding()) {
             return;
@@ -217,11 +228,15 @@ impl Governor {
                 Some(Ceiling { shortage, mbps: self.egress_mbps.max(1.0), since: now, hold: hold.min(HOLD_MAX) });
         }
 
-        let is_audible = sample.is_audible() || shortage == Shortage::Link;
-        self.shedding = self.shedding.more(match (is_audible && !is_relapse, persists) {
-            (true, _) => 2 * Shedding::LEVEL_STEPS,
-            (false, true) => Shedding::LEVEL_STEPS,
-            (false, false) => Shedding::LEVEL_STEPS / 2,
+        // A lag that has crept up comes from a small excess, and half a level saves a third of the video.
+        let is_sudden = sample.pressure.lag.min(lag_before) >= LAG_SEVERE;
+        let is_severe = is_sudden || sample.pressure.receive_drops >= DROPS_MIN || shortage == Shortage::Link;
+        self.shedding = self.shedding.more(if is_severe && !is_relapse {
+            2 * Shedding::LEVEL_STEPS
+        } else if persists && (is_severe || sample.is_audible()) {
+            Shedding::LEVEL_STEPS
+        } else {
+            Shedding::LEVEL_STEPS / 2
         });
     }
 

@@ -184,3 +184,44 @@ fn video_outlasts_the_work_of_joins_unless_people_hear_it() {
     });
     assert_eq!(levels, [0, 1, 2]);
 }
+
+/// The shedding after samples of a full core with these lags of media and of signalling, in milliseconds.
+fn shedding_after(has_joins: bool, lags: &[(u64, u64)]) -> Shedding {
+    let mut governor = Governor::default();
+    let mut now = clock::now();
+    for (media, signalling) in lags {
+        now += TICK;
+        let sample = Sample {
+            length: TICK,
+            participants: 64,
+            cpu_share: 1.0,
+            media_part: 0.7,
+            control_lag: Duration::from_millis(*signalling),
+            has_joins,
+            pressure: Pressure { lag: Duration::from_millis(*media), videos: 64, ..Pressure::default() },
+        };
+        governor.handle(&sample, now);
+    }
+    governor.shedding()
+}
+
+#[test]
+fn signalling_may_wait_during_joins_but_not_for_a_second() {
+    assert_eq!(shedding_after(true, &[(5, 400); 3]), Shedding::NONE);
+    assert_ne!(shedding_after(false, &[(5, 400); 3]), Shedding::NONE);
+    assert_ne!(shedding_after(true, &[(5, 1_200); 3]), Shedding::NONE);
+}
+
+#[test]
+fn video_stays_while_the_backlog_shrinks() {
+    assert_eq!(shedding_after(false, &[(140, 0), (90, 0), (50, 0)]), Shedding::NONE);
+    assert_ne!(shedding_after(false, &[(140, 0), (90, 0), (85, 0)]), Shedding::NONE);
+}
+
+#[test]
+fn small_excess_costs_little_video() {
+    let steps = |steps| Shedding::NONE.more(steps);
+    assert_eq!(shedding_after(false, &[(60, 0), (155, 0)]), steps(4));
+    assert_eq!(shedding_after(false, &[(60, 0); 5]), steps(8));
+    assert_eq!(shedding_after(false, &[(155, 0), (155, 0)]), steps(16));
+}
