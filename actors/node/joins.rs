@@ -145,7 +145,8 @@ impl Rooms {
         // Signal nodes of older versions do not check revocations.
         self.check_revocations(join).map_err(OpenError::Join)?;
         if join.parameters.reconnect {
-            self.pace_resume(join).await.map_err(OpenError::Join)?;
+            // If it gives up, or its session is gone, the client joins again, perhaps through another signal node.
+            self.expect_join(&join.claims.video.room, &join.claims.sub);
         }
 
         let charge = self.admit(join).await;
@@ -158,6 +159,7 @@ impl Rooms {
                 (why, _) => OpenError::Retry(why),
             })?;
 
+        let _place = self.pace_resume(join).await.map_err(OpenError::Join)?;
         let mut join = Box::new(join.clone());
         join.routing.surroundings = surroundings;
         let answer = ask(&room, |reply| RoomMessage::Join { join, signal_node, reply }).await;

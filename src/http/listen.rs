@@ -1,5 +1,6 @@
 //! HTTP server, with or without TLS, with limits on the number of connections and on the time for the head of a request.
 
+use super::backlog::Backlog;
 use super::client_address::is_trusted;
 use super::http2;
 use super::proxy_protocol::read_client;
@@ -7,19 +8,23 @@ use axum::Router;
 use axum::extract::{ConnectInfo, Request};
 use axum::http::HeaderValue;
 use axum::middleware::map_request;
+use futures_util::FutureExt;
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use starling_media::worker::MediaPlane;
+use starling_runtime::clock;
 use starling_turn::TurnServer;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::io::{AsyncBufReadExt, AsyncWriteExt};
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, Interest, Ready};
 use tokio::net::{TcpListener, TcpStream};
+use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+use tokio::task::unconstrained;
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
@@ -27,6 +32,9 @@ use tokio_util::either::Either;
 
 /// Connection of a client: plain, or over TLS. The state of TLS is boxed, because plain connections would be as large.
 pub(crate) type Connection = Either<TcpStream, Box<TlsStream<TcpStream>>>;
+
+/// A new connection with its place among the open ones.
+type Accepted = (OwnedSemaphorePermit, (TcpStream, SocketAddr));
 
 /// Most HTTP connections at a time; further ones wait in the backlog. WebSockets do not count, the rooms limit them.
 pub(crate) const CONNECTIONS_MAX: u32 = 4096;
@@ -41,6 +49,8 @@ const IDLE_TIME: Duration = Duration::from_secs(75);
 const FIRST_REQUEST_TIME: Duration = Duration::from_millis(300);
 /// Pause after a failed accept: without free descriptors, the next one would fail at once.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+/// Longest time between two turns of waiting connections.
+const TURN_WAIT_MAX: Duration = Duration::from_millis(500);
 
 /// Response to a request whose head has begun but not ended in time. hyper would only close the connection.
 const HEAD_TIMEOUT_RESPONSE: &[u8] = b"HTTP/1.1 408 Request Timeout\r\nconnection: close\r\ncontent-length: 0\r\n\r\n";
@@ -189,23 +199,19 @@ pub(crate) async fn serve(
         tokio::spawn(serve_stream(service.clone(), stream, remote, permit, limits, phase.clone()));
     };
 
+    let mut backlog = Backlog::new();
     loop {
-        let accepting = async {
-            let permit = Arc::clone(&permits).acquire_owned().await.ok()?;
-            Some((permit, listener.accept().await))
-        };
-        let accepted = tokio::select! {
-            accepted = accepting => accepted,
+        let turn = tokio::select! {
+            turn = next_turn(&listener, &permits, &mut backlog) => turn,
             _ = phase.wait_for(|phase| *phase >= ServerPhase::Closed) => break,
         };
-        match accepted {
-            Some((permit, Ok(accepted))) => start(permit, accepted, &phase),
-            Some((_, Err(error))) => {
-                tracing::warn!(%error, "HTTP connection not accepted");
-                tokio::time::sleep(ACCEPT_PAUSE).await;
-            }
-            None => break,
+        for (permit, accepted) in turn {
+            start(permit, accepted, &phase);
         }
+    }
+
+    for (permit, accepted) in backlog.into_connections() {
+        start(permit, accepted, &phase);
     }
 
     // The system would reset the connections that wait in the backlog.
@@ -220,6 +226,51 @@ pub(crate) async fn serve(
 
     // Wait until all connections have ended. This fails only if the semaphore is closed, which never happens.
     let _ = permits.acquire_many(bounds.connections).await;
+}
+
+/// Waits for the next connections to start. Cancelling loses none.
+async fn next_turn(listener: &TcpListener, permits: &Arc<Semaphore>, backlog: &mut Backlog<Accepted>) -> Vec<Accepted> {
+    if backlog.is_empty() {
+        backlog.push(accept(listener, permits).await, clock::now());
+    } else {
+        await_ready_tasks().await;
+    }
+
+    // The system's backlog has the newest connections at its end.
+    while let Some(accepted) = unconstrained(accept(listener, permits)).now_or_never() {
+        backlog.push(accepted, clock::now());
+    }
+
+    backlog.next_turn(clock::now(), |(_, (stream, _))| {
+        let ready = unconstrained(stream.ready(Interest::READABLE)).now_or_never();
+        ready.is_some_and(|ready| ready.is_ok_and(Ready::is_read_closed))
+    })
+}
+
+async fn accept(listener: &TcpListener, permits: &Arc<Semaphore>) -> Accepted {
+    loop {
+        let Ok(permit) = Arc::clone(permits).acquire_owned().await else {
+            // The semaphore is never closed.
+            return std::future::pending().await;
+        };
+        match listener.accept().await {
+            Ok(accepted) => return (permit, accepted),
+            Err(error) => tracing::warn!(%error, "HTTP connection not accepted"),
+        }
+        tokio::time::sleep(ACCEPT_PAUSE).await;
+    }
+}
+
+/// Lets the tasks run that are ready. The busier the node, the longer this takes.
+async fn await_ready_tasks() {
+    let until = clock::now() + TURN_WAIT_MAX;
+    loop {
+        tokio::task::yield_now().await;
+        // A task that yields overtakes those for which a thread's own queue had no space.
+        if Handle::current().metrics().global_queue_depth() == 0 || clock::now() >= until {
+            return;
+        }
+    }
 }
 
 /// Finds the protocol of a connection, and serves it.

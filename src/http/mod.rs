@@ -4,6 +4,7 @@ mod access;
 pub(crate) mod admin;
 mod agents;
 mod assets;
+mod backlog;
 mod bigbluebutton;
 mod client_address;
 pub mod clock;

@@ -12,7 +12,7 @@ use starling_runtime::clock;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::time::{Duration, Instant};
 use tokio::sync::broadcast::error::RecvError;
-use tokio::sync::oneshot;
+use tokio::sync::{SemaphorePermit, oneshot};
 
 /// Time in which a person who has left gets back into a full node, as after a reload of the page.
 const SEAT_KEPT: Duration = Duration::from_secs(20);
@@ -64,27 +64,18 @@ impl Rooms {
         Ok(Charge(Some(&self.overload)))
     }
 
-    /// Waits for the turn of a resume. After a refusal, the client keeps its media and tries again.
-    pub(crate) async fn pace_resume(&self, join: &Join) -> Result<(), JoinError> {
-        // If it gives up, or its session is gone, the client joins again, perhaps through another signal node.
-        self.expect_join(&join.claims.video.room, &join.claims.sub);
+    /// Waits for the turn of a resume, which lasts until its place is dropped. After a refusal, the client keeps its media and tries again.
+    pub(crate) async fn pace_resume(&self, join: &Join) -> Result<Option<SemaphorePermit<'_>>, JoinError> {
+        if !join.parameters.reconnect {
+            return Ok(None);
+        }
 
-        let (reply, answer) = oneshot::channel();
-        let verdict = match self.overload.resumes() {
-            Some(mut resumes) => resumes.resume(reply, clock::now()),
-            None => return Ok(()),
-        };
-        self.overload.has_resumes.notify_one();
-
-        let verdict = match verdict {
-            Some(verdict) => verdict,
-            None => answer.await.unwrap_or(Verdict::Refused),
-        };
-        if verdict == Verdict::Refused {
+        let place = self.overload.resumes.enter().await;
+        if place.is_none() {
             metrics::counter!("starling_admission_refused_resumes_total").increment(1);
             return Err(JoinError::Unavailable { reason: "too many clients are resuming".into() });
         }
-        Ok(())
+        Ok(place)
     }
 
     /// Admits this person within the next minute, however full the node is.

@@ -3,7 +3,6 @@
 use super::admission::{Admission, Usage};
 use super::governor::{Governor, Sample, Shortage};
 use super::relief::{MovableRoom, Move, Relief};
-use super::resumes::Resumes;
 use super::takeovers::expected_people;
 use crate::rooms::Rooms;
 use futures_util::future::{BoxFuture, join_all};
@@ -27,7 +26,7 @@ const INTERVAL: Duration = Duration::from_millis(200);
 const LIMIT_INTERVAL: Duration = Duration::from_secs(2);
 /// Time limit for the answer of a media worker.
 const WORKER_TIMEOUT: Duration = Duration::from_secs(1);
-/// Interval at which waiting joins and resumes are admitted.
+/// Interval at which waiting joins are admitted.
 const QUEUE_INTERVAL: Duration = Duration::from_millis(20);
 
 impl Rooms {
@@ -35,14 +34,8 @@ impl Rooms {
     /// shedding the CPU that the process really has, which `read_cpu_limit` returns in millicores.
     pub fn monitor_overload(&self, capacity: Capacity, read_cpu_limit: fn() -> u32) -> BoxFuture<'_, ()> {
         self.overload.admission.get_or_init(|| Mutex::new(Admission::new(capacity, read_cpu_limit(), clock::now())));
-        self.overload.resumes.get_or_init(|| Mutex::new(Resumes::new(read_cpu_limit())));
         Box::pin(async move {
-            tokio::join!(
-                self.watch_load(read_cpu_limit),
-                self.serve_join_queue(),
-                self.serve_resumes(),
-                self.keep_seats()
-            );
+            tokio::join!(self.watch_load(read_cpu_limit), self.serve_join_queue(), self.keep_seats());
         })
     }
 
@@ -60,17 +53,6 @@ impl Rooms {
                 self.overload.has_waiting.notified().await;
             }
             sleep(QUEUE_INTERVAL).await;
-        }
-    }
-
-    async fn serve_resumes(&self) {
-        loop {
-            if !self.overload.answer_resumes() {
-                self.overload.has_resumes.notified().await;
-            }
-            sleep(QUEUE_INTERVAL).await;
-            // A timer's task may overtake the tasks that are ready.
-            tokio::task::yield_now().await;
         }
     }
 
@@ -102,9 +84,6 @@ impl Rooms {
                 limit_read_at = now;
                 if std::mem::replace(&mut cpu_limit_millicores, read_cpu_limit()) != cpu_limit_millicores {
                     tracing::info!(millicores = cpu_limit_millicores, "the CPU limit has changed");
-                    if let Some(mut resumes) = self.overload.resumes() {
-                        resumes.cpu_limit_millicores = cpu_limit_millicores;
-                    }
                 }
             }
 
@@ -114,7 +93,7 @@ impl Rooms {
                 media_part: media_millicores / cpu_millicores.max(1.0),
                 control_lag,
                 participants: context.participants.len(),
-                has_joins: self.overload.admission().is_some_and(|admission| admission.has_joins(now)),
+                has_joins: self.overload.admission().is_some_and(|admission| admission.has_joins(now - length)),
                 pressure,
             };
             governor.handle(&sample, now);

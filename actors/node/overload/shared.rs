@@ -11,7 +11,6 @@ use std::sync::atomic::AtomicU8;
 use tokio::sync::{Notify, oneshot};
 
 type JoinQueue = Admission<oneshot::Sender<Verdict>>;
-type ResumeQueue = Resumes<oneshot::Sender<Verdict>>;
 
 /// Admission and the level of load shedding.
 #[derive(Debug, Default)]
@@ -20,10 +19,7 @@ pub(crate) struct Overload {
     pub(super) admission: OnceLock<Mutex<JoinQueue>>,
     /// Wakes the monitor when a join begins to wait.
     pub(super) has_waiting: Notify,
-    /// Set when the monitor starts.
-    pub(super) resumes: OnceLock<Mutex<ResumeQueue>>,
-    /// Wakes the monitor when a resume arrives.
-    pub(super) has_resumes: Notify,
+    pub(super) resumes: Resumes,
     pub(super) refusals: Mutex<Refusals>,
     /// People who come from another room, or whose resume may have failed.
     expected: Mutex<PendingRejoins>,
@@ -35,10 +31,6 @@ pub(crate) struct Overload {
 impl Overload {
     pub(super) fn admission(&self) -> Option<MutexGuard<'_, JoinQueue>> {
         self.admission.get().map(|admission| admission.lock())
-    }
-
-    pub(super) fn resumes(&self) -> Option<MutexGuard<'_, ResumeQueue>> {
-        self.resumes.get().map(|resumes| resumes.lock())
     }
 
     pub(super) fn expected(&self) -> MutexGuard<'_, PendingRejoins> {
@@ -58,19 +50,5 @@ impl Overload {
             }
         }
         admission.waiting()
-    }
-
-    /// Starts the resumes of the next turn. Returns whether another turn has to follow.
-    pub(super) fn answer_resumes(&self) -> bool {
-        let Some(mut resumes) = self.resumes() else { return false };
-        resumes.begin_turn();
-        while let Some((resume, verdict)) = resumes.poll(clock::now()) {
-            if resume.send(verdict) == Err(Verdict::Admitted) {
-                resumes.refund();
-            }
-        }
-
-        metrics::gauge!("starling_admission_waiting_resumes").set(resumes.waiting() as f64);
-        !resumes.is_idle()
     }
 }
