@@ -217,6 +217,29 @@ fn sctp_restart_waits_for_messages_that_are_lost_while_the_client_replaces_its_p
 }
 
 #[test]
+fn message_that_is_lost_after_many_quick_moves_is_sent_again_in_time() {
+    let mut net = with_channels();
+    let mut sent = Vec::new();
+    for number in 0..9_u8 {
+        net.server = Transport::import(net.server.export(net.now).unwrap(), net.now).unwrap();
+        net.server.use_imported_path(net.now, path());
+        net.server.expect_outage(net.now);
+
+        sent.push([number]);
+        net.client.write(net.now, 0, &[number], Protocol::Binary);
+        if number == 8 {
+            net.client.out.pop().unwrap();
+        }
+
+        let next_move = net.now + limits::OUTAGE * 9 / 10;
+        net.run(1, |net| net.now >= next_move);
+    }
+
+    assert!(net.run(5, |net| !net.server.sctp.is_restarting()));
+    assert_eq!(net.received(Channel::Reliable), sent);
+}
+
+#[test]
 fn standby_receives_the_messages_that_were_sent_to_the_lost_host() {
     let mut net = with_channels();
     let mut checkpoint = net.server.export(net.now).unwrap();

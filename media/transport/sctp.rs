@@ -100,6 +100,8 @@ pub(super) struct Sctp {
     restart_at: Option<Instant>,
     /// Until this time, the client may lose messages after the ones that arrive.
     outage_until: Option<Instant>,
+    /// The SACK for a previous association that is about to be sent.
+    previous_sack: Option<Bytes>,
     /// Messages sent during a restart, with their streams.
     queued: VecDeque<(u16, Bytes)>,
     queued_bytes: usize,
@@ -152,6 +154,7 @@ impl Sctp {
             last_data_at: None,
             restart_at: None,
             outage_until: None,
+            previous_sack: None,
             channel_start,
             channels: BTreeMap::new(),
             pending_init: None,
@@ -424,6 +427,9 @@ impl Sctp {
 
     /// Returns the packets to send over DTLS.
     pub(super) fn poll_transmit(&mut self, now: Instant, out: &mut Vec<Bytes>) {
+        let sack = self.previous_sack.take().zip(self.receive_window);
+        out.extend(sack.map(|(packet, window)| receive_window::limit(packet, window)));
+
         self.catch_panics(|sctp| {
             let Some((_, association)) = &mut sctp.association else { return };
             while let Some(transmit) = association.poll_transmit(now) {

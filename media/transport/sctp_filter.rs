@@ -50,6 +50,8 @@ pub(super) struct PacketFilter {
     awaits_init_ack: bool,
     /// Initiate tag of the server's INIT, once that is sent.
     own_tag: Option<u32>,
+    /// Initiate tag of the client's INIT or INIT ACK.
+    client_tag: Option<u32>,
     /// Delivered messages of this association, for an export. At the next host it is the previous association.
     progress: Option<PreviousAssociation>,
     streams: BTreeSet<u16>,
@@ -91,6 +93,7 @@ impl PacketFilter {
         {
             let progress = self.progress.get_or_insert_with(|| PreviousAssociation::new(tag, highest));
             progress.tag = tag;
+            progress.client_tag = self.client_tag;
             progress.track(packet);
         }
 
@@ -154,13 +157,16 @@ impl PacketFilter {
             INIT => {
                 let tsn = word(INITIAL_TSN)?;
                 self.highest.get_or_insert(tsn.wrapping_sub(1));
-                Some(Verdict::PassInit(word(INITIATE_TAG)?))
+                let tag = word(INITIATE_TAG)?;
+                self.client_tag.get_or_insert(tag);
+                Some(Verdict::PassInit(tag))
             }
             INIT_ACK => {
                 if !self.awaits_init_ack {
                     return None;
                 }
                 self.highest = Some(word(INITIAL_TSN)?.wrapping_sub(1));
+                self.client_tag = word(INITIATE_TAG);
                 self.awaits_init_ack = false;
                 Some(Verdict::Pass)
             }

@@ -2,7 +2,7 @@
 //!
 //! After a migration the new host restarts the client's association. Until the client has processed the restart, it
 //! sends with the previous tag and TSNs, and it drops its unacknowledged messages then. This module receives these
-//! messages, so that none is lost or delivered twice. It sends nothing.
+//! messages, so that none is lost or delivered twice.
 
 use super::limits;
 use std::collections::{BTreeMap, BTreeSet};
@@ -34,6 +34,9 @@ const OUT_OF_ORDER_MAX: usize = 1_024;
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub(super) struct PreviousAssociation {
     pub(super) tag: u32,
+    /// The client's tag, with which its messages are acknowledged. Released nodes do not export it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) client_tag: Option<u32>,
     #[serde(rename = "highest")]
     pub(super) highest_tsn: u32,
     /// Time since the client's last DATA chunk; `None` if a restart need not wait for missing messages.

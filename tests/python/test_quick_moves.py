@@ -22,6 +22,8 @@ CUT = 5
 BACK = 12
 # Time after a resume from which a session moves with its connections again.
 RESUME_SETTLE_S = 3.5
+# Four sessions share the 3,000 moves: after 1,000, the priority of a session's ICE candidates cannot rise any more.
+FULL = [pytest.param(750, seed, id=f"full{seed}", marks=pytest.mark.timeout(1_800)) for seed in (1, 2)]
 
 
 async def move(entry, choose=min) -> None:
@@ -42,9 +44,9 @@ def texts(participant: Participant, sender: str | None) -> list[str]:
 
 @pytest.mark.gate("short-single")
 @pytest.mark.parametrize("single", [True, False], ids=["single", "dual"])
-@pytest.mark.parametrize("moves", [pytest.param(15, id="short"), pytest.param(1_500, id="full", marks=pytest.mark.timeout(2_400))])
-async def test_quick_moves_lose_and_double_nothing(moves, single):
-    chance = random.Random(1)
+@pytest.mark.parametrize(("moves", "seed"), [pytest.param(15, 1, id="short"), *FULL])
+async def test_quick_moves_lose_and_double_nothing(moves, seed, single):
+    chance = random.Random(seed)
     with cluster_of(*NAMES) as cluster:
         entry = cluster.nodes["one"]
         url = f"ws://{entry.address}"

@@ -8,6 +8,9 @@ use bytes::Bytes;
 use crate::transport::sctp_previous_association::{COMMON_HEADER, DATA, chunks};
 
 const SACK: u8 = 3;
+/// Length of a SACK chunk without gaps, and the window in those that are not rtc-sctp's.
+const SACK_BYTES: u8 = 16;
+const SACK_WINDOW: u32 = 128 << 10;
 /// Position of `a_rwnd` in a SACK chunk.
 const WINDOW: usize = 8;
 /// Position of the checksum in a packet.
@@ -16,6 +19,19 @@ const CHECKSUM: std::ops::Range<usize> = 8..12;
 const SACK_IMMEDIATELY: u8 = 0b1000;
 /// A client's window below this number of bytes is small: half of it holds less than two full packets.
 const SMALL_WINDOW: u32 = 4_800;
+
+/// Returns the packet that acknowledges the chunks up to `tsn`, in answer to one of the client.
+pub(super) fn sack(received: &[u8], client_tag: u32, tsn: u32) -> Option<Bytes> {
+    let [from_high, from_low, to_high, to_low] = *received.first_chunk()?;
+    let mut packet = vec![to_high, to_low, from_high, from_low];
+    packet.extend(client_tag.to_be_bytes());
+    packet.resize(COMMON_HEADER, 0);
+    packet.extend([SACK, 0, 0, SACK_BYTES]);
+    packet.extend(tsn.to_be_bytes());
+    packet.resize(COMMON_HEADER + usize::from(SACK_BYTES), 0);
+    overwrite(&mut packet, COMMON_HEADER + WINDOW, &SACK_WINDOW.to_be_bytes());
+    Some(packet.into())
+}
 
 /// Returns a packet of the server with an advertised window of at most `limit` bytes.
 pub(super) fn limit(packet: Bytes, limit: usize) -> Bytes {

@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use rtc_sctp::{ClientConfig, PayloadProtocolIdentifier as Protocol};
 
-use super::{ChannelStart, ChannelState, Sctp, transport_config};
+use super::{ChannelStart, ChannelState, Sctp, receive_window, transport_config};
 use crate::transport::dtls_handshake::VIRTUAL_PEER;
 use crate::transport::limits;
 use crate::transport::sctp_filter::PacketFilter;
@@ -72,7 +72,7 @@ impl Sctp {
     }
 
     /// Handles a packet of the previous association, and delivers its messages. Returns false if the packet belongs to
-    /// another association. These messages are not acknowledged: the client drops them with the association.
+    /// another association.
     pub(super) fn receive_from_previous(&mut self, now: Instant, packet: &[u8]) -> bool {
         let Some(index) = self.previous.iter().position(|previous| previous.owns(packet)) else { return false };
         let was_complete = self.previous.iter().all(PreviousAssociation::is_complete);
@@ -82,6 +82,13 @@ impl Sctp {
 
         if previous_association::has_data(packet) {
             self.last_data_at = Some(now);
+            // Without acknowledgements the client's timeout doubles, and after a few quick moves it outlasts the wait.
+            if self.restart_at.is_some() {
+                let previous = &self.previous[index];
+                let sack = |tag| receive_window::sack(packet, tag, previous.highest_tsn);
+                self.previous_sack = previous.client_tag.and_then(sack);
+            }
+
             match self.restart_at {
                 Some(_) if is_complete && self.outage_until.is_some_and(|until| now < until) => {}
                 Some(_) if is_complete => self.connect(now),
