@@ -190,7 +190,10 @@ impl MediaConfig {
 
     /// Further addresses for clients on this machine: Firefox neither uses loopback addresses nor connects to them.
     fn same_machine(&self, machine: &[(String, IpAddr)]) -> Vec<Ipv4Addr> {
-        let outside = machine.iter().filter(|(_, address)| self.is_local() && !address.is_loopback());
+        let selected = self.client_addresses(machine);
+        let is_allowed = |address: &IpAddr| !self.has_filter() || selected.contains(address);
+        let outside =
+            machine.iter().filter(|(_, address)| self.is_local() && !address.is_loopback() && is_allowed(address));
         outside.filter_map(|(_, address)| if let IpAddr::V4(v4) = address { Some(*v4) } else { None }).collect()
     }
 }
@@ -384,6 +387,15 @@ mod tests {
         assert_eq!(media.node_addresses(&machine()), NodeAddresses::default());
         assert_eq!(media.same_machine(&machine()), [Ipv4Addr::new(10, 1, 2, 3), Ipv4Addr::new(172, 17, 0, 1)]);
         assert_eq!(loopback(&[]), [IpAddr::from(Ipv4Addr::LOCALHOST)]);
+    }
+
+    #[test]
+    fn development_mode_obeys_the_filter_of_addresses() {
+        let media = media(|config| {
+            config.development = true;
+            config.rtc.ips.includes = vec!["10.0.0.0/8".into()];
+        });
+        assert_eq!(media.same_machine(&machine()), [Ipv4Addr::new(10, 1, 2, 3)]);
     }
 
     #[test]

@@ -85,7 +85,7 @@ impl Plan {
 
         if self.until_limit {
             within("--step-time", self.step_time, SECOND..=DAY)?;
-            within("--duration", self.duration, self.step_time + 5 * SECOND..=DAY)?;
+            within("--duration of --until-limit", self.duration, self.step_time + 5 * SECOND..=DAY)?;
         }
 
         if self.publishers > 0 && self.tracks_of(self.people) == 0 {
@@ -226,7 +226,10 @@ pub(crate) mod tests {
             (Plan { speakers: 5, ..good.clone() }, "--speakers is 5, and must be from 0 to 4"),
             (Plan { join_rate: f64::NAN, ..good.clone() }, "--join-rate is NaN"),
             (Plan { duration: 2 * DAY, ..good.clone() }, "--duration is 172800s"),
-            (Plan { duration: 5 * SECOND, until_limit: true, ..good.clone() }, "--duration is 5s, and must be from 9s"),
+            (
+                Plan { duration: 5 * SECOND, until_limit: true, ..good.clone() },
+                "--duration of --until-limit is 5s, and must be from 9s",
+            ),
             (Plan { rooms: Some(10), ..good.clone() }, "nobody receives media"),
             (Plan { tiles: vec![360], ..good.clone() }, "--tiles needs cameras"),
             (Plan { room_prefix: "a b".into(), ..good }, "--room-prefix may have"),

@@ -158,6 +158,7 @@ impl Report {
             Some(Limit::Server) => " The limit was the server or the network.",
             Some(Limit::Generator) => " The limit was the generator.",
             Some(Limit::People) => " The search ended at --people, before quality fell.",
+            Some(Limit::Time) if !self.passed && !self.steps.is_empty() => " No step passed within --duration.",
             Some(Limit::Time) => " The search ended at --duration, before it had found the limit.",
         };
 
@@ -191,7 +192,9 @@ impl Report {
             ),
         );
 
-        figures.reasons.iter().for_each(|(reason, count)| row("", format!("{count} × {reason}")));
+        for (reason, count) in &figures.reasons {
+            row("reason", format!("{count} × {reason}"));
+        }
         row("sessions", format!("{resumed} resumed, {moved} moved to another address"));
         row("join time", percentiles(figures.join_ms));
         row("tracks received", number(figures.tracks_percent, 1, " %"));

@@ -180,7 +180,11 @@ impl Actor for ParticipantActor {
             }
         }
 
-        participant.span.in_scope(|| tracing::info!("participant left"));
+        if participant.migration.is_packed() {
+            participant.span.in_scope(|| tracing::info!("participant moved with its room"));
+        } else {
+            participant.span.in_scope(|| tracing::info!("participant left"));
+        }
         Ok(())
     }
 }

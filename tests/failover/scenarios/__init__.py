@@ -28,10 +28,10 @@ class Scenario:
 
 
 SCENARIOS = (
-    Scenario(1, "kill -9 of the host, WebSockets elsewhere", crash.host_without_websockets),
-    Scenario(2, "kill -9 of the host that also has the WebSockets", crash.host_with_websockets),
-    Scenario(3, "kill -9 of a signal node that is not the host", crash.signal_node),
-    Scenario(4, "SIGSTOP of the host for 20 s", crash.host_paused),
+    Scenario(1, "kill -9 of the host, WebSockets elsewhere", crash.host_without_websockets, network=True),
+    Scenario(2, "kill -9 of the host that also has the WebSockets", crash.host_with_websockets, network=True),
+    Scenario(3, "kill -9 of a signal node that is not the host", crash.signal_node, network=True),
+    Scenario(4, "SIGSTOP of the host for 20 s", crash.host_paused, network=True),
     Scenario(5, "node drain of the host with 20 rooms", drain.drained),
     Scenario(6, "room migrates back and forth", migration.back_and_forth, once=True),
     Scenario(7, "rolling restart of three nodes under load", rolling.restarted, services=True),
