@@ -3,16 +3,17 @@
 use crate::overload::admission::WAIT_MAX;
 use crate::overload::resumes::{RUNNING_MAX, Resumes};
 use futures_util::future::join_all;
-use tokio::time::{Instant, sleep};
+use starling_runtime::clock;
+use tokio::time::sleep;
 
 #[tokio::test(start_paused = true)]
 async fn a_crowd_resumes_in_turns_until_its_clients_would_give_up() {
     let resumes = Resumes::default();
-    let began = Instant::now();
+    let began = clock::now();
     let answer_time = WAIT_MAX * 2 / 5;
     let resume = async |_| {
         let _place = resumes.enter().await?;
-        let waited = began.elapsed();
+        let waited = clock::now() - began;
         sleep(answer_time).await;
         Some(waited)
     };
