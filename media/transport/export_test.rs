@@ -8,6 +8,12 @@ use super::test_client::*;
 use super::*;
 use crate::packet::EncryptRtp;
 
+/// Imports a transport like one of a released node, which does not export the sending half of its association.
+fn restarted(server: &Transport, now: Instant) -> Transport {
+    let state = TransportState { sent: None, ..server.export(now).unwrap() };
+    Transport::import(state, now).unwrap()
+}
+
 #[test]
 fn imported_transport_continues_without_reusing_an_index() {
     let mut net = with_channels();
@@ -132,7 +138,7 @@ fn incomplete_and_reordered_messages_survive_an_import() {
         deliver(&mut net.server, datagram);
     }
 
-    let mut moved = Transport::import(net.server.export(net.now).unwrap(), net.now).unwrap();
+    let mut moved = restarted(&net.server, net.now);
     deliver(&mut moved, &last);
     deliver(&mut moved, &first);
     assert_eq!(received, [&b"first"[..], b"second", &long]);
@@ -153,7 +159,7 @@ fn sctp_restart_waits_for_the_retransmission_of_lost_messages() {
         }
 
         net.events.clear();
-        net.server = Transport::import(net.server.export(net.now).unwrap(), net.now).unwrap();
+        net.server = restarted(&net.server, net.now);
         net.server.use_imported_path(net.now, path());
         net.server.send_data(net.now, Channel::Reliable, b"down").unwrap();
         assert!(net.run(5, |net| net.client.messages.contains(&(0, Protocol::Binary, b"down".to_vec()))));
@@ -166,7 +172,7 @@ fn sctp_restart_ignores_the_answer_to_the_previous_host() {
     let mut net = with_channels();
     net.now += limits::RETRANSMISSION_WAIT;
     for _ in 0..2 {
-        net.server = Transport::import(net.server.export(net.now).unwrap(), net.now).unwrap();
+        net.server = restarted(&net.server, net.now);
         net.server.use_imported_path(net.now, path());
         net.server.send_data(net.now, Channel::Reliable, b"down").unwrap();
         net.exchange();
@@ -180,7 +186,7 @@ fn sctp_restart_ignores_the_answer_to_the_previous_host() {
 fn message_that_overtakes_the_end_of_a_restart_survives_the_next_move() {
     let mut net = with_channels();
     let migrate = |net: &mut Net| {
-        net.server = Transport::import(net.server.export(net.now).unwrap(), net.now).unwrap();
+        net.server = restarted(&net.server, net.now);
         net.server.use_imported_path(net.now, path());
         net.server.send_data(net.now, Channel::Reliable, b"down").unwrap();
     };
@@ -192,7 +198,7 @@ fn message_that_overtakes_the_end_of_a_restart_survives_the_next_move() {
 
     net.client.write(net.now, 0, b"up", Protocol::Binary);
     net.step();
-    assert!(net.server.sctp.is_restarting());
+    assert!(net.server.holds_data_messages());
 
     migrate(&mut net);
     assert!(net.run(5, |net| net.client.messages.contains(&(0, Protocol::Binary, b"down".to_vec()))));
@@ -202,7 +208,7 @@ fn message_that_overtakes_the_end_of_a_restart_survives_the_next_move() {
 #[test]
 fn sctp_restart_waits_for_messages_that_are_lost_while_the_client_replaces_its_pairs() {
     let mut net = with_channels();
-    net.server = Transport::import(net.server.export(net.now).unwrap(), net.now).unwrap();
+    net.server = restarted(&net.server, net.now);
     net.server.use_imported_path(net.now, path());
     net.server.expect_outage(net.now);
     net.server.send_data(net.now, Channel::Reliable, b"down").unwrap();
@@ -221,7 +227,7 @@ fn message_that_is_lost_after_many_quick_moves_is_sent_again_in_time() {
     let mut net = with_channels();
     let mut sent = Vec::new();
     for number in 0..9_u8 {
-        net.server = Transport::import(net.server.export(net.now).unwrap(), net.now).unwrap();
+        net.server = restarted(&net.server, net.now);
         net.server.use_imported_path(net.now, path());
         net.server.expect_outage(net.now);
 
@@ -235,7 +241,7 @@ fn message_that_is_lost_after_many_quick_moves_is_sent_again_in_time() {
         net.run(1, |net| net.now >= next_move);
     }
 
-    assert!(net.run(5, |net| !net.server.sctp.is_restarting()));
+    assert!(net.run(5, |net| !net.server.holds_data_messages()));
     assert_eq!(net.received(Channel::Reliable), sent);
 }
 

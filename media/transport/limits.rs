@@ -84,6 +84,10 @@ pub const RETRANSMISSION_WAIT: Duration = Duration::from_millis(1_100);
 pub const GAP_WAIT: Duration = Duration::from_millis(1_500);
 /// Time in which a client receives candidates that replace its pairs, and has checked a new pair.
 pub const OUTAGE: Duration = Duration::from_millis(500);
+/// Bytes of unacknowledged SCTP chunks with which an association continues at another host. With more, it restarts there.
+pub const MAX_UNACKNOWLEDGED: usize = 256 << 10;
+/// Retransmission intervals of those chunks.
+pub const INHERITED_BACKOFF: Backoff = Backoff::from_millis(250, 1_000);
 /// SCTP associations of former hosts whose messages are still received.
 pub const MAX_PREVIOUS_ASSOCIATIONS: usize = 8;
 /// Data channels of one peer; LiveKit clients open two or three.

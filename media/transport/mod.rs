@@ -401,10 +401,10 @@ impl Transport {
         }
     }
 
-    /// Whether data messages wait for the restart of the SCTP association.
+    /// Whether data messages wait until the SCTP association of a former host is usable here.
     #[must_use]
-    pub const fn is_restarting_sctp(&self) -> bool {
-        self.sctp.is_restarting()
+    pub const fn holds_data_messages(&self) -> bool {
+        self.sctp.holds_messages()
     }
 
     /// Makes the server the controlling ICE agent, so that the client can keep a path to the room's standby open.
@@ -561,6 +561,8 @@ fn srtp_keys(secrets: &dtls_record::Secrets, profile: SrtpProfile) -> Option<(Ke
     Some(if secrets.is_client { (server, client) } else { (client, server) })
 }
 
+#[cfg(test)]
+mod continuation_test;
 #[cfg(test)]
 mod export_test;
 #[cfg(test)]

@@ -2,9 +2,14 @@
 //! node from its faults, and all buffers are limited.
 
 mod channels;
+mod continuation;
+mod inherited_chunks;
+pub(super) mod packet;
 mod pending_init;
 mod receive_window;
+mod renumbering;
 mod restart;
+mod send_state;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -23,9 +28,13 @@ use super::dtls_handshake::VIRTUAL_PEER;
 use super::error::SendDataError;
 use super::limits;
 use super::sctp_filter::{PacketFilter, Verdict};
-use super::sctp_previous_association::{self as previous_association, PreviousAssociation};
+use super::sctp_previous_association::PreviousAssociation;
 use crate::codec::{Channel, Channels};
+use inherited_chunks::InheritedChunks;
 use pending_init::PendingInit;
+use renumbering::Renumbering;
+pub(super) use send_state::SendState;
+use send_state::SendTracker;
 
 /// Events of the association.
 #[derive(Debug, PartialEq, Eq)]
@@ -79,6 +88,11 @@ pub(super) struct Sctp {
     endpoint: Endpoint,
     association: Option<(AssociationHandle, Association)>,
     filter: PacketFilter,
+    sent: SendTracker,
+    /// Present if the association continues that of a former host.
+    renumbering: Option<Box<Renumbering>>,
+    /// Present until the client has acknowledged what the former host sent.
+    inherited: Option<Box<InheritedChunks>>,
     /// The association is established.
     up: bool,
     /// The server restarts the client's association, and ignores the client's INITs until that is done.
@@ -102,7 +116,7 @@ pub(super) struct Sctp {
     outage_until: Option<Instant>,
     /// The SACK for a previous association that is about to be sent.
     previous_sack: Option<Bytes>,
-    /// Messages sent during a restart, with their streams.
+    /// Messages that wait for a restart or for `inherited`, with their streams.
     queued: VecDeque<(u16, Bytes)>,
     queued_bytes: usize,
     /// Limit of the receive window in bytes; `None` while the client's DATA chunks are refused.
@@ -147,6 +161,9 @@ impl Sctp {
             endpoint: endpoint(),
             association: None,
             filter: PacketFilter::default(),
+            sent: SendTracker::default(),
+            renumbering: None,
+            inherited: None,
             up: false,
             restarting: false,
             restart_after_dtls: false,
@@ -189,13 +206,19 @@ impl Sctp {
         if self.receive_from_previous(now, &packet) {
             return;
         }
-        if self.receive_window.is_none() && previous_association::has_data(&packet) {
+        if self.receive_window.is_none() && packet::has_data(&packet) {
             // Without an acknowledgement, the client retransmits it.
             return;
         }
 
+        if self.up && !self.filter.owns(&packet) && !packet::is_abort(&packet) {
+            // A late packet of an earlier association must not count as progress of this one.
+            self.dropped += 1;
+            return;
+        }
+
         let verdict = self.filter.check(&packet);
-        if verdict == Verdict::Pass && previous_association::has_data(&packet) {
+        if verdict == Verdict::Pass && packet::has_data(&packet) {
             self.last_data_at = Some(now);
         }
 
@@ -225,26 +248,36 @@ impl Sctp {
             Verdict::Pass => {
                 self.has_gaps = super::sctp_filter::reports_gaps(&packet).unwrap_or(self.has_gaps);
                 receive_window::halve_if_small(&mut packet, &mut self.small_window);
+                self.sent.record_received(&packet);
+                if let Some(renumbering) = &self.renumbering {
+                    renumbering.incoming(&mut packet);
+                }
             }
         }
 
         self.catch_panics(|sctp| {
-            match sctp.endpoint.handle(now, VIRTUAL_PEER, None, Bytes::from(packet)) {
-                Some((handle, DatagramEvent::NewAssociation(association))) => {
-                    sctp.association = Some((handle, association));
-                }
-                Some((handle, DatagramEvent::AssociationEvent(event))) => {
-                    if let Some((own, association)) = &mut sctp.association
-                        && *own == handle
-                    {
-                        association.handle_event(event);
-                    }
-                }
-                _ => sctp.dropped += 1,
+            sctp.pass_to_association(now, packet);
+            if sctp.inherited.take_if(|inherited| inherited.is_acknowledged(&sctp.sent.state)).is_some() {
+                sctp.write_queued(now);
             }
-
             sctp.handle_events(now);
         });
+    }
+
+    fn pass_to_association(&mut self, now: Instant, packet: Vec<u8>) {
+        match self.endpoint.handle(now, VIRTUAL_PEER, None, Bytes::from(packet)) {
+            Some((handle, DatagramEvent::NewAssociation(association))) => {
+                self.association = Some((handle, association));
+            }
+            Some((handle, DatagramEvent::AssociationEvent(event))) => {
+                if let Some((own, association)) = &mut self.association
+                    && *own == handle
+                {
+                    association.handle_event(event);
+                }
+            }
+            _ => self.dropped += 1,
+        }
     }
 
     /// Runs rtc-sctp code. A panic in it closes the association and is reported as [`SctpEvent::Fault`].
@@ -306,20 +339,27 @@ impl Sctp {
         self.pending_init = None;
         let restarted = std::mem::take(&mut self.restarting);
         if restarted {
-            // The client has accepted the restart and sends nothing more on the previous association.
-            let waiting = self.previous.iter_mut().flat_map(PreviousAssociation::finish).collect();
-            self.deliver_from_previous(waiting);
+            self.finish_previous();
             for (id, state) in self.channels.clone() {
                 self.open_stream(id, state.reliability);
             }
-            for (id, message) in std::mem::take(&mut self.queued) {
-                self.write_message(now, id, &message);
-            }
-
-            self.queued_bytes = 0;
+            self.write_queued(now);
         } else {
             self.start_channels(now);
         }
+    }
+
+    /// Whether new messages wait for a restart, or for the acknowledgement of inherited chunks. rtc-sctp does not know those
+    /// chunks, and would skip them with a FORWARD-TSN for a lossy message.
+    pub(super) const fn holds_messages(&self) -> bool {
+        self.restarting || self.inherited.is_some()
+    }
+
+    fn write_queued(&mut self, now: Instant) {
+        for (id, message) in std::mem::take(&mut self.queued) {
+            self.write_message(now, id, &message);
+        }
+        self.queued_bytes = 0;
     }
 
     /// Opens the channels that the client does not open.
@@ -380,8 +420,9 @@ impl Sctp {
     /// Bytes of a channel that the client has not acknowledged; `None` if the channel is not open.
     pub(super) fn buffered_amount(&mut self, channel: Channel) -> Option<usize> {
         let (id, _) = self.stream_of(channel).filter(|(_, state)| state.open)?;
+        let is_writable = self.up && !self.holds_messages();
         match &mut self.association {
-            Some((_, association)) if self.up => {
+            Some((_, association)) if is_writable => {
                 association.stream(id).and_then(|stream| stream.buffered_amount()).ok()
             }
             _ => Some(self.queued_bytes),
@@ -408,8 +449,7 @@ impl Sctp {
             return Err(SendDataError::Full { channel, limit });
         }
 
-        if !self.up {
-            // A restart takes one or two round trips; the message waits for it.
+        if !self.up || self.holds_messages() {
             self.queued_bytes += payload.len();
             self.queued.push_back((id, Bytes::copy_from_slice(payload)));
             return Ok(());
@@ -430,12 +470,22 @@ impl Sctp {
         let sack = self.previous_sack.take().zip(self.receive_window);
         out.extend(sack.map(|(packet, window)| receive_window::limit(packet, window)));
 
+        if let Some(inherited) = &mut self.inherited {
+            inherited.poll_transmit(now, &self.sent.state, out);
+        }
+
         self.catch_panics(|sctp| {
             let Some((_, association)) = &mut sctp.association else { return };
             while let Some(transmit) = association.poll_transmit(now) {
-                if let Payload::RawEncode(packets) = transmit.message {
-                    let window = sctp.receive_window.unwrap_or(0);
-                    out.extend(packets.into_iter().map(|packet| receive_window::limit(packet, window)));
+                let Payload::RawEncode(packets) = transmit.message else { continue };
+                for mut packet in packets {
+                    if let Some(renumbering) = &mut sctp.renumbering {
+                        let mut translated = Vec::from(packet);
+                        renumbering.outgoing(&mut translated);
+                        packet = translated.into();
+                    }
+                    sctp.sent.record_sent(&packet);
+                    out.push(receive_window::limit(packet, sctp.receive_window.unwrap_or(0)));
                 }
             }
 
@@ -453,12 +503,16 @@ impl Sctp {
 
     pub(super) fn poll_timeout(&self) -> Option<Instant> {
         let association = self.association.as_ref().and_then(|(_, association)| association.poll_timeout());
-        association.into_iter().chain(self.restart_at).min()
+        let inherited = self.inherited.as_ref().and_then(|inherited| inherited.poll_timeout());
+        [association, inherited, self.restart_at].into_iter().flatten().min()
     }
 
     pub(super) fn handle_timeout(&mut self, now: Instant) {
         if self.restart_at.is_some_and(|at| at <= now) {
             self.connect(now);
+        }
+        if let Some(inherited) = &mut self.inherited {
+            inherited.handle_timeout(now);
         }
 
         if self.poll_timeout().is_some_and(|at| at <= now) {

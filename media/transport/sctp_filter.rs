@@ -4,22 +4,13 @@
 use std::collections::BTreeSet;
 
 use super::limits;
-use super::sctp_previous_association::{PreviousAssociation, verification_tag};
+use super::sctp::packet::{
+    ABORT, COMMON_HEADER, DATA, DATA_HEADER, FORWARD_TSN, INIT, INIT_ACK, INITIAL_TSN, INITIATE_TAG, SACK,
+    verification_tag,
+};
+use super::sctp_previous_association::PreviousAssociation;
 
-const COMMON_HEADER: usize = 12;
-const DATA: u8 = 0;
-const INIT: u8 = 1;
-const INIT_ACK: u8 = 2;
-const SACK: u8 = 3;
-const ABORT: u8 = 6;
 const ERROR: u8 = 9;
-const FORWARD_TSN: u8 = 192;
-/// Offset of the initiate tag in INIT and INIT ACK chunks.
-const INITIATE_TAG: usize = 4;
-/// Offset of the initial TSN in INIT and INIT ACK chunks.
-const INITIAL_TSN: usize = 16;
-/// Header of a DATA chunk; user data must follow.
-const DATA_HEADER: usize = 16;
 /// Offset of the number of gap blocks in a SACK chunk.
 const GAP_BLOCKS: usize = 12;
 
@@ -63,6 +54,20 @@ impl PacketFilter {
         Self { awaits_init_ack: true, ..Self::default() }
     }
 
+    /// Creates the filter of an association that continues from a former host.
+    pub(super) fn continuing(progress: PreviousAssociation) -> Self {
+        let ahead = progress.out_of_order.last_key_value().map_or(0, |(ahead, _)| *ahead);
+        let highest = Some(progress.highest_tsn.wrapping_add(ahead));
+        Self { highest, client_tag: progress.client_tag, progress: Some(progress), ..Self::default() }
+    }
+
+    /// The client has closed a stream.
+    pub(super) fn reset_stream(&mut self, stream: u16) {
+        if let Some(progress) = &mut self.progress {
+            progress.reset_stream(stream);
+        }
+    }
+
     /// Records the tag of an INIT that the server sends.
     pub(super) fn record_sent(&mut self, packet: &[u8]) {
         if packet.get(COMMON_HEADER) == Some(&INIT) {
@@ -74,6 +79,11 @@ impl PacketFilter {
     /// Returns the state that the next host needs to receive the remaining messages of this association.
     pub(super) fn progress(&self) -> Option<PreviousAssociation> {
         self.progress.as_ref().map(PreviousAssociation::export)
+    }
+
+    /// Whether a packet has the server's verification tag.
+    pub(super) fn owns(&self, packet: &[u8]) -> bool {
+        self.progress.as_ref().is_some_and(|progress| progress.owns(packet))
     }
 
     /// Checks one packet.

@@ -1,27 +1,15 @@
-//! Messages of the SCTP association before a restart.
+//! The receive state of an SCTP association, and its messages before a restart.
 //!
-//! After a migration the new host restarts the client's association. Until the client has processed the restart, it
+//! A new host that cannot continue the client's association restarts it. Until the client has processed the restart, it
 //! sends with the previous tag and TSNs, and it drops its unacknowledged messages then. This module receives these
 //! messages, so that none is lost or delivered twice.
 
 use super::limits;
+use super::sctp::packet::{
+    BEGINS, DATA, DATA_HEADER, ENDS, FORWARD_TSN, UNORDERED, WHOLE, chunks, skipped_streams, verification_tag, word,
+};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-
-pub(super) const COMMON_HEADER: usize = 12;
-pub(super) const DATA: u8 = 0;
-/// Header of a DATA chunk (RFC 9260 §3.3.1).
-const DATA_HEADER: usize = 16;
-/// Flag of the first chunk of a message.
-const BEGINS: u8 = 0b10;
-/// Flag of the last chunk of a message.
-const ENDS: u8 = 0b01;
-/// Flags of a chunk that is a whole message.
-const WHOLE: u8 = BEGINS | ENDS;
-/// Flag of a chunk in an unordered message.
-const UNORDERED: u8 = 0b100;
-/// Type of a FORWARD-TSN chunk: the client has abandoned earlier messages (RFC 3758 §3.2).
-const FORWARD_TSN: u8 = 192;
 
 /// Chunks stored out of order, and missing TSNs that are still accepted late.
 const OUT_OF_ORDER_MAX: usize = 1_024;
@@ -44,13 +32,15 @@ pub(super) struct PreviousAssociation {
     pub(super) last_data_age: Option<Duration>,
     /// Chunks after a gap, by their distance from `highest_tsn`.
     #[serde(default, rename = "waiting")]
-    out_of_order: BTreeMap<u32, Chunk>,
+    pub(super) out_of_order: BTreeMap<u32, Chunk>,
     /// Beginning of a message whose remaining chunks are missing.
     #[serde(default, rename = "begun")]
-    partial: Option<Message>,
-    /// Next stream sequence number of each ordered stream, up to `highest_tsn`.
-    #[serde(skip)]
-    next_sequence: BTreeMap<u16, u16>,
+    pub(super) partial: Option<Message>,
+    #[serde(default)]
+    pub(super) is_partial_unordered: bool,
+    /// Next stream sequence number of each ordered stream: up to `highest_tsn`, and in an export after all delivered messages.
+    #[serde(default)]
+    pub(super) next_sequence: BTreeMap<u16, u16>,
     /// Missing TSNs that later chunks no longer wait for; they are still accepted.
     #[serde(skip)]
     late_tsns: BTreeSet<u32>,
@@ -61,14 +51,14 @@ pub(super) struct PreviousAssociation {
 
 /// One DATA chunk.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-struct Chunk {
-    flags: u8,
+pub(super) struct Chunk {
+    pub(super) flags: u8,
     /// Stream sequence number.
-    sequence: u16,
+    pub(super) sequence: u16,
     /// The previous association has delivered the message already.
     #[serde(rename = "is_told")]
-    is_delivered: bool,
-    message: Message,
+    pub(super) is_delivered: bool,
+    pub(super) message: Message,
 }
 
 /// A message of the client.
@@ -77,15 +67,6 @@ pub(super) struct Message {
     pub(super) stream: u16,
     pub(super) protocol: u32,
     pub(super) payload: Vec<u8>,
-}
-
-/// Returns the verification tag of a packet.
-pub(super) fn verification_tag(packet: &[u8]) -> Option<u32> {
-    word(packet, 4)
-}
-
-fn word(bytes: &[u8], at: usize) -> Option<u32> {
-    bytes.get(at..)?.first_chunk().map(|bytes| u32::from_be_bytes(*bytes))
 }
 
 impl PreviousAssociation {
@@ -152,6 +133,7 @@ impl PreviousAssociation {
             }
         }
 
+        exported.next_sequence = next;
         exported
     }
 
@@ -199,6 +181,9 @@ impl PreviousAssociation {
             && let Some(tsn) = word(chunk, 4)
         {
             self.skip_to(tsn, messages);
+            for (stream, sequence) in skipped_streams(chunk) {
+                self.record_sequence(stream, sequence);
+            }
         }
     }
 
@@ -303,6 +288,7 @@ impl PreviousAssociation {
 
         if flags & ENDS == 0 {
             self.partial = Some(whole);
+            self.is_partial_unordered = flags & UNORDERED != 0;
             return None;
         }
         Some(whole)
@@ -311,9 +297,24 @@ impl PreviousAssociation {
     /// Records the sequence number of a complete message on an ordered stream. `place` is the chunk's stream id and
     /// sequence number.
     fn record_delivered(&mut self, flags: u8, place: u32) {
-        if flags & UNORDERED == 0 && self.next_sequence.len() < limits::MAX_STREAMS {
-            self.next_sequence.insert((place >> 16) as u16, (place as u16).wrapping_add(1));
+        if flags & UNORDERED == 0 {
+            self.record_sequence((place >> 16) as u16, place as u16);
         }
+    }
+
+    /// Advances a stream past a sequence number. Older numbers have no effect.
+    fn record_sequence(&mut self, stream: u16, sequence: u16) {
+        if self.next_sequence.len() < limits::MAX_STREAMS || self.next_sequence.contains_key(&stream) {
+            let next = self.next_sequence.entry(stream).or_default();
+            if sequence.wrapping_sub(*next).cast_signed() >= 0 {
+                *next = sequence.wrapping_add(1);
+            }
+        }
+    }
+
+    /// The client has closed a stream, and numbers it from 0 if it opens it again.
+    pub(super) fn reset_stream(&mut self, stream: u16) {
+        self.next_sequence.remove(&stream);
     }
 }
 
@@ -327,33 +328,10 @@ impl Chunk {
     }
 }
 
-/// Whether a packet contains a DATA chunk.
-pub(super) fn has_data(packet: &[u8]) -> bool {
-    chunks(packet).any(|(kind, ..)| kind == DATA)
-}
-
-/// Iterates over the chunks of a packet as `(type, flags, chunk)`.
-pub(super) fn chunks(packet: &[u8]) -> impl Iterator<Item = (u8, u8, &[u8])> {
-    let mut rest = packet.get(COMMON_HEADER..).unwrap_or_default();
-    std::iter::from_fn(move || {
-        let (kind, flags, length) = header(rest)?;
-        let chunk = &rest[..length];
-        rest = rest.get(length.next_multiple_of(4)..).unwrap_or_default();
-        Some((kind, flags, chunk))
-    })
-    .take(limits::MAX_CHUNKS)
-}
-
-/// Returns type, flags and length of the first chunk; `None` if it is truncated.
-fn header(rest: &[u8]) -> Option<(u8, u8, usize)> {
-    let [kind, flags, high, low] = *rest.first_chunk()?;
-    let length = usize::from(u16::from_be_bytes([high, low]));
-    (length >= 4 && length <= rest.len()).then_some((kind, flags, length))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::transport::sctp::packet::COMMON_HEADER;
     use proptest::prelude::*;
 
     fn packet(tag: u32, chunks: &[(u32, u8, &[u8])]) -> Vec<u8> {

@@ -9,7 +9,7 @@ use super::dtls_record::{RecordLayer, SEQUENCE_LIMIT, Secrets};
 use super::error::ImportError;
 use super::ice::{Ice, IceState};
 use super::replay_window::ReplayWindow;
-use super::sctp::{ChannelState, Sctp};
+use super::sctp::{ChannelState, Sctp, SendState};
 use super::sctp_previous_association::PreviousAssociation;
 use super::srtp::{INDEX_LIMIT, Sources, Srtp, SrtpProfile};
 use super::{Transport, limits, srtp_keys};
@@ -46,6 +46,9 @@ pub struct TransportState {
     pub(super) reserved: Reservation,
     #[serde(default)]
     pub(super) reserved_records: Reservation,
+    /// The sending half of `previous_association`. Without it the association restarts.
+    #[serde(default)]
+    pub(super) sent: Option<SendState>,
 }
 
 impl std::fmt::Debug for TransportState {
@@ -111,6 +114,7 @@ impl Transport {
             opens_channels: self.channels == Channels::OpenedByServer,
             reserved: srtp.reserved,
             reserved_records: session.record.reserved,
+            sent: self.sctp.export_sent(),
         })
     }
 
@@ -118,6 +122,7 @@ impl Transport {
     /// DTLS record numbers start behind ranges that stay reserved for this transport. Clients would drop records with
     /// numbers that they have received already.
     pub fn reserve_for_checkpoint(&mut self, checkpoint: &mut TransportState) {
+        checkpoint.sent = None;
         if let (Some(srtp), Some(record)) = (&mut self.srtp, self.dtls.record_mut()) {
             checkpoint.next_rtcp_index = checkpoint.next_rtcp_index.saturating_add(limits::RESERVED_PACKETS);
             checkpoint.next_record = checkpoint.next_record.saturating_add(limits::RESERVED_PACKETS.into());
@@ -178,9 +183,12 @@ impl Transport {
 
         let session = Session::new(state.secrets, state.profile, state.fingerprint, record);
         let channels = if state.opens_channels { Channels::OpenedByServer } else { Channels::OpenedByClient };
-        let associations = state.previous_association.into_iter().chain(state.other_associations).collect();
+        let associations: Vec<_> = state.previous_association.into_iter().chain(state.other_associations).collect();
         let sctp = match state.channels {
-            Some(channels) => Sctp::import(channels, associations, now),
+            Some(channels) => {
+                let continued = state.sent.and_then(|sent| Sctp::continued(&channels, &associations, sent, now));
+                continued.unwrap_or_else(|| Sctp::restarted(channels, associations, now))
+            }
             None => Sctp::new(&channels),
         };
         let ice = Ice::import(state.ice, Some(now));

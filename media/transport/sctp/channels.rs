@@ -63,6 +63,7 @@ impl Sctp {
 
     pub(super) fn close_stream(&mut self, id: u16) {
         self.readable.remove(&id);
+        self.filter.reset_stream(id);
         if let Some(state) = self.channels.remove(&id)
             && state.open
         {

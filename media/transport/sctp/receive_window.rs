@@ -5,32 +5,20 @@
 
 use bytes::Bytes;
 
-use crate::transport::sctp_previous_association::{COMMON_HEADER, DATA, chunks};
+use super::packet::{COMMON_HEADER, DATA, Header, SACK, SACK_IMMEDIATELY, chunk, chunks, overwrite};
 
-const SACK: u8 = 3;
-/// Length of a SACK chunk without gaps, and the window in those that are not rtc-sctp's.
-const SACK_BYTES: u8 = 16;
+/// The window in SACK chunks that are not rtc-sctp's.
 const SACK_WINDOW: u32 = 128 << 10;
 /// Position of `a_rwnd` in a SACK chunk.
 const WINDOW: usize = 8;
-/// Position of the checksum in a packet.
-const CHECKSUM: std::ops::Range<usize> = 8..12;
-/// Flag of a DATA chunk that requests a SACK without delay (RFC 7053).
-const SACK_IMMEDIATELY: u8 = 0b1000;
 /// A client's window below this number of bytes is small: half of it holds less than two full packets.
 const SMALL_WINDOW: u32 = 4_800;
 
 /// Returns the packet that acknowledges the chunks up to `tsn`, in answer to one of the client.
 pub(super) fn sack(received: &[u8], client_tag: u32, tsn: u32) -> Option<Bytes> {
-    let [from_high, from_low, to_high, to_low] = *received.first_chunk()?;
-    let mut packet = vec![to_high, to_low, from_high, from_low];
-    packet.extend(client_tag.to_be_bytes());
-    packet.resize(COMMON_HEADER, 0);
-    packet.extend([SACK, 0, 0, SACK_BYTES]);
-    packet.extend(tsn.to_be_bytes());
-    packet.resize(COMMON_HEADER + usize::from(SACK_BYTES), 0);
-    overwrite(&mut packet, COMMON_HEADER + WINDOW, &SACK_WINDOW.to_be_bytes());
-    Some(packet.into())
+    let no_gaps = 0;
+    let value = [tsn, SACK_WINDOW, no_gaps].map(u32::to_be_bytes).concat();
+    Some(Header::of(received)?.reversed(client_tag).packet(&chunk(SACK, 0, &value)).into())
 }
 
 /// Returns a packet of the server with an advertised window of at most `limit` bytes.
@@ -76,13 +64,6 @@ fn positions(packet: &[u8], wanted: u8) -> impl Iterator<Item = usize> {
 fn window_of(packet: &[u8]) -> Option<(usize, u32)> {
     let (_, _, sack) = chunks(packet).find(|(kind, ..)| *kind == SACK)?;
     Some((positions(packet, SACK).next()? + WINDOW, u32::from_be_bytes(*sack.get(WINDOW..)?.first_chunk()?)))
-}
-
-fn overwrite(packet: &mut [u8], at: usize, bytes: &[u8]) {
-    packet[at..at + bytes.len()].copy_from_slice(bytes);
-    packet[CHECKSUM].fill(0);
-    let checksum = crc32c::crc32c(packet);
-    packet[CHECKSUM].copy_from_slice(&checksum.to_le_bytes());
 }
 
 #[cfg(test)]

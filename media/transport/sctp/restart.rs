@@ -1,11 +1,12 @@
-//! Restart of a migrated SCTP association by the new host, without losing or repeating messages of the client.
+//! Restart of an SCTP association that the new host cannot continue, such as that of a checkpoint. The client's last messages are
+//! received once.
 
 use std::collections::BTreeMap;
 use std::time::Instant;
 
 use rtc_sctp::{ClientConfig, PayloadProtocolIdentifier as Protocol};
 
-use super::{ChannelStart, ChannelState, Sctp, receive_window, transport_config};
+use super::{ChannelStart, ChannelState, Sctp, packet, receive_window, transport_config};
 use crate::transport::dtls_handshake::VIRTUAL_PEER;
 use crate::transport::limits;
 use crate::transport::sctp_filter::PacketFilter;
@@ -15,7 +16,7 @@ impl Sctp {
     /// Continues with the data channels of an exported association. A new INIT restarts the association; the client
     /// keeps its channels (RFC 9260 §5.2.4.1), but drops its unacknowledged messages. Therefore the INIT waits until
     /// they have arrived, or for [`PreviousAssociation::restart_delay`].
-    pub(in super::super) fn import(
+    pub(in super::super) fn restarted(
         channels: BTreeMap<u16, ChannelState>,
         previous: Vec<PreviousAssociation>,
         now: Instant,
@@ -52,8 +53,10 @@ impl Sctp {
         self.restart_at = self.restart_at.and(Some(now + limits::GAP_WAIT));
     }
 
-    pub(in super::super) const fn is_restarting(&self) -> bool {
-        self.restarting
+    /// Delivers the messages that wait for missing ones of previous associations, on which the client sends nothing more.
+    pub(super) fn finish_previous(&mut self) {
+        let waiting = self.previous.iter_mut().flat_map(PreviousAssociation::finish).collect();
+        self.deliver_from_previous(waiting);
     }
 
     /// Returns the receive state of every association on which the client's messages may be on their way, for an export. The first
@@ -80,7 +83,7 @@ impl Sctp {
         let is_complete = self.previous.iter().all(PreviousAssociation::is_complete);
         self.deliver_from_previous(messages);
 
-        if previous_association::has_data(packet) {
+        if packet::has_data(packet) {
             self.last_data_at = Some(now);
             // Without acknowledgements the client's timeout doubles, and after a few quick moves it outlasts the wait.
             if self.restart_at.is_some() {
@@ -100,7 +103,7 @@ impl Sctp {
         true
     }
 
-    pub(super) fn deliver_from_previous(&mut self, messages: Vec<previous_association::Message>) {
+    fn deliver_from_previous(&mut self, messages: Vec<previous_association::Message>) {
         for message in messages {
             if self.channels.contains_key(&message.stream) {
                 self.receive_data(message.stream, message.payload.into(), Protocol::from(message.protocol));

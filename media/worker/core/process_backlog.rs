@@ -82,8 +82,8 @@ impl WorkerCore {
         while let Some(message) = queue.poll_message(now) {
             write(&mut peer.transport, now, Channel::Reliable, &message);
         }
-        if peer.transport.is_restarting_sctp() {
-            queue.note_restart();
+        if peer.transport.holds_data_messages() {
+            queue.note_held();
         }
 
         count_dropped_data("slow_reader", queue.judge_rate(now));

@@ -98,8 +98,8 @@ impl ReliableQueue {
         Some(self.unacknowledged.drain(..).map(|(_, message)| message).chain(waiting).collect())
     }
 
-    /// The association is being restarted, so the messages that it has taken are not on their way.
-    pub(super) fn note_restart(&mut self) {
+    /// The transport holds the messages that it has taken, so they are not on their way.
+    pub(super) fn note_held(&mut self) {
         self.has_waited |= !self.unacknowledged.is_empty();
     }
 
@@ -222,7 +222,7 @@ mod tests {
         let mut queue = ReliableQueue::new(0, false, now);
         queue.push(vec![1].into());
         queue.poll_message(now).unwrap();
-        queue.note_restart();
+        queue.note_held();
         assert_eq!(queue.take_backlog(&mut BacklogBudget::default(), now), Some(vec![vec![1]]));
     }
 
