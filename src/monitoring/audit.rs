@@ -1,6 +1,6 @@
 //! Self-audit of the node: compares participants, sessions and rooms as reported by independent sources. Participants
-//! join and leave between two reads, so only a difference that two audits in a row find is reported. [`Audit`]
-//! compares, [`watch`] collects the data.
+//! join and leave between two reads, and rooms move, so only a difference that two audits in a row and their rechecks find is
+//! reported. [`Audit`] compares, [`watch`] collects the data.
 
 use crate::http::HttpState;
 use metrics_exporter_prometheus::PrometheusHandle;
@@ -17,6 +17,8 @@ const INTERVAL: Duration = Duration::from_secs(10);
 /// Age of the oldest values in the metrics, which are updated every second. The audit compares them only if no
 /// participant joined or left in that time.
 const METRICS_AGE: Duration = Duration::from_millis(1_500);
+/// Further observations before a difference is reported. Two audits can both fall into a move of the same room.
+const RECHECKS: usize = 4;
 /// Differences that are listed by name; further ones are only counted.
 const LISTED_MAX: usize = 5;
 
@@ -86,6 +88,16 @@ struct Audit {
 }
 
 impl Audit {
+    /// Drops the last audit's differences that an observation lacks. Returns whether one remains that was not reported yet.
+    fn needs_recheck(&mut self, observation: &Observation) -> bool {
+        let mut has_news = false;
+        for ((check, now), before) in CHECKS.into_iter().zip(observation.differences()).zip(&mut self.last) {
+            before.retain(|what| now.contains(what));
+            has_news |= before.iter().any(|what| !self.found.get(check).is_some_and(|known| known.contains(what)));
+        }
+        has_news
+    }
+
     /// Compares an observation with the previous one. Returns the differences that both have and that were not reported
     /// yet.
     fn compare(&mut self, observation: &Observation) -> BTreeMap<&'static str, BTreeSet<String>> {
@@ -118,7 +130,14 @@ pub(crate) async fn watch(state: Arc<HttpState>, rooms: Rooms) {
 
     loop {
         ticks.tick().await;
-        let observation = observe(&state, &rooms).await;
+        let mut observation = observe(&state, &rooms).await;
+        for _ in 0..RECHECKS {
+            if !audit.needs_recheck(&observation) {
+                break;
+            }
+            observation = observe(&state, &rooms).await;
+        }
+
         for (check, news) in audit.compare(&observation) {
             tracing::error!(check, ?news, "the self-audit found a difference between counts that must agree");
             metrics::counter!("starling_audit_mismatches_total", "of" => check).increment(1);
@@ -207,6 +226,22 @@ mod tests {
 
     fn found(audit: &mut Audit, observation: &Observation) -> Vec<(&'static str, String)> {
         audit.compare(observation).into_iter().map(|(check, news)| (check, summarize(&news))).collect()
+    }
+
+    #[test]
+    fn difference_that_a_recheck_lacks_is_not_reported() {
+        let mut moving = agreeing(2, 0);
+        moving.expected.participants.clear();
+        let mut audit = Audit::default();
+        assert!(!audit.needs_recheck(&moving));
+        assert_eq!(found(&mut audit, &moving), []);
+
+        assert!(audit.needs_recheck(&moving));
+        assert!(!audit.needs_recheck(&agreeing(2, 0)));
+        assert_eq!(found(&mut audit, &moving), []);
+
+        assert_eq!(found(&mut audit, &moving).len(), 1);
+        assert!(!audit.needs_recheck(&moving), "a reported difference needs no recheck");
     }
 
     #[test]
