@@ -67,7 +67,7 @@ fn messages_flow_at_once_after_a_move() {
     let moved_at = net.now;
     net.server.send_data(net.now, Channel::Reliable, b"down").unwrap();
     assert!(net.run(5, |net| at_client(net, RELIABLE) == [b"down"]));
-    assert!(net.now - moved_at <= Duration::from_millis(250), "{:?}", net.now - moved_at);
+    assert!(net.now - moved_at <= Duration::from_millis(20), "{:?}", net.now - moved_at);
 }
 
 #[test]

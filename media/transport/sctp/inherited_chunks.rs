@@ -78,7 +78,9 @@ impl InheritedChunks {
                 let streams = self.next_sequence.iter().map(|(stream, next)| (*stream, next.wrapping_sub(1)));
                 packet::forward_tsn(tsn, streams)
             };
-            out.push(state.header.packet(&chunk).into());
+            // A client acknowledges every second packet at once, and a single one only after 200 ms.
+            let packet = Bytes::from(state.header.packet(&chunk));
+            out.extend([packet.clone(), packet]);
         }
 
         self.burst = Some((tsn, now + limits::INHERITED_BACKOFF.pause(self.timeouts.saturating_add(1))));
