@@ -73,7 +73,7 @@ pub(crate) fn members_table(cluster: &Value) -> String {
         vec![
             format!("{}{own}", text(&member["node_id"])),
             state(member),
-            text(&member["address"]),
+            cluster_address(member),
             text(&member["region"]),
             roles.join(","),
             of(&load["cpu_millicores"], &capacity["cpu_millicores"], "m"),
@@ -84,6 +84,12 @@ pub(crate) fn members_table(cluster: &Value) -> String {
         ]
     });
     table(&heads, rows.collect()) + &list(&cluster["members"]).iter().flat_map(problems).collect::<String>()
+}
+
+/// A node without a cluster key opens no cluster port, and reports port 0.
+fn cluster_address(member: &Value) -> String {
+    let address = text(&member["address"]);
+    if address.ends_with(":0") { "-".to_owned() } else { address }
 }
 
 fn state(member: &Value) -> String {
@@ -237,6 +243,12 @@ mod tests {
         ]}));
         assert!(printed.contains("\na     unusable "), "{printed}");
         assert!(printed.ends_with("\na is out of service: stuck\nb is overloaded: no video\n"), "{printed}");
+    }
+
+    #[test]
+    fn node_without_a_cluster_port_has_no_address() {
+        assert_eq!(cluster_address(&json!({"address": "127.0.0.1:0"})), "-");
+        assert_eq!(cluster_address(&json!({"address": "127.0.0.1:7890"})), "127.0.0.1:7890");
     }
 
     #[test]
