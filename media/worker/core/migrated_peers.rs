@@ -9,9 +9,11 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::time::{Duration, Instant};
 
 /// The relay ends when no datagram has arrived for this long. Clients switch within 100 ms and one round trip; a client
-/// that cannot switch yet keeps sending to its old address. The importer must be known this long after the export, or
-/// the kept datagrams are dropped.
-const RELAY_QUIET: Duration = Duration::from_secs(2);
+/// that cannot switch yet keeps sending to its old address, if idle only an ICE check every 2.5 s. The importer must be
+/// known this long after the export, or the kept datagrams are dropped.
+const RELAY_QUIET: Duration = Duration::from_secs(3);
+/// Time after the export in which a client may still refuse the importer's address.
+const SWITCH_MAX: Duration = Duration::from_secs(35);
 /// Longest duration of a relay, so that no client can extend it forever. libwebrtc remembers an abandoned address for
 /// 30 s, and a client that returns to a former node may need that long.
 const RELAY_MAX: Duration = Duration::from_secs(120);
@@ -38,8 +40,7 @@ pub(crate) struct RelayedDatagram {
 struct MigratedPeer {
     /// End of the relay, unless another datagram arrives before.
     until: Instant,
-    /// Latest end of the relay.
-    ends: Instant,
+    exported_at: Instant,
     /// The importer, once the control plane has named it.
     to: Option<RelayTarget>,
     client: RelayPaths,
@@ -47,6 +48,15 @@ struct MigratedPeer {
     held: VecDeque<(Path, BytesMut)>,
     /// The DTLS alert that closes the connection, if the client never switches to the address of another node.
     close_alert: Option<Vec<u8>>,
+}
+
+impl MigratedPeer {
+    /// Continues the relay after a sign of life from the client, for at most `limit` after the export.
+    fn extend(&mut self, now: Instant, limit: Duration) {
+        if self.to.is_some() && self.close_alert.is_none() {
+            self.until = (now + RELAY_QUIET).min(self.exported_at + limit).max(self.until);
+        }
+    }
 }
 
 /// The peers that have migrated recently.
@@ -76,7 +86,7 @@ impl MigratedPeers {
             peer,
             MigratedPeer {
                 until: now + RELAY_QUIET,
-                ends: now + RELAY_MAX,
+                exported_at: now,
                 to: None,
                 client: RelayPaths::new(now, selected),
                 held: VecDeque::new(),
@@ -156,10 +166,7 @@ impl MigratedPeers {
             return false;
         };
 
-        if migrated_peer.to.is_some() && migrated_peer.close_alert.is_none() {
-            migrated_peer.until = migrated_peer.ends.min(now + RELAY_QUIET);
-        }
-
+        migrated_peer.extend(now, RELAY_MAX);
         migrated_peer.client.client_sent(now, path, datagram);
         match &migrated_peer.to {
             Some(to) => self.out.push_back(RelayedDatagram { peer, to: to.clone(), path, datagram: datagram.into() }),
@@ -168,6 +175,14 @@ impl MigratedPeers {
         }
 
         true
+    }
+
+    /// Records a check that this node has answered as the room's standby. A client that has not switched yet takes the answer
+    /// as proof that its old path works, so its next message must still be relayed.
+    pub(super) fn answered_as_standby(&mut self, now: Instant, peer: PeerId) {
+        if let Some(migrated_peer) = self.peers.get_mut(&peer) {
+            migrated_peer.extend(now, SWITCH_MAX);
+        }
     }
 
     pub(super) fn poll(&mut self) -> Option<RelayedDatagram> {
@@ -245,6 +260,30 @@ mod tests {
         now += IMPORTER_SILENCE;
         assert!(migrated_peers.receive(now, peer, path(1), b"media") && migrated_peers.has_lost_importer(now, peer));
         assert_eq!(migrated_peers.handle_timeout(now + IMPORTER_SILENCE), [path(1)]);
+    }
+
+    #[test]
+    fn relay_outlasts_the_pauses_between_the_checks_of_an_idle_client() {
+        let check_interval = Duration::from_millis(2_500);
+        for (is_standby, limit) in [(false, RELAY_MAX), (true, SWITCH_MAX)] {
+            let mut migrated_peers = MigratedPeers::default();
+            let start = Instant::now();
+            let peer = PeerId(1);
+            migrated_peers.add(start, peer, Vec::new(), vec![path(1)], Some(path(1)));
+            migrated_peers.relay_to(peer, RelayTarget::Worker(3));
+
+            let mut now = start + check_interval;
+            while migrated_peers.handle_timeout(now).is_empty() {
+                if is_standby {
+                    migrated_peers.answered_as_standby(now, peer);
+                } else {
+                    assert!(migrated_peers.receive(now, peer, path(1), b"check"));
+                }
+                now += check_interval;
+            }
+
+            assert_eq!(now - start, limit);
+        }
     }
 
     #[test]

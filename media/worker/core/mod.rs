@@ -176,6 +176,9 @@ impl WorkerCore {
             return;
         }
         if ufrag.is_some_and(|ufrag| self.answer_as_standby(now, ufrag, path, datagram, arena)) {
+            if let Some(peer) = migrated {
+                self.migrated_peers.answered_as_standby(now, peer);
+            }
             return;
         }
         if let Some(peer) = migrated.filter(|peer| self.migrated_peers.has_lost_importer(now, *peer)) {
