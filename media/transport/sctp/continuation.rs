@@ -33,7 +33,7 @@ const FRAGMENT_BYTES: usize = 60_000;
 impl Sctp {
     /// Returns what the next host needs besides [`Self::export_previous`] to continue the association; `None` if it has to restart it.
     pub(in super::super) fn export_sent(&self) -> Option<SendState> {
-        self.sent.export().filter(|_| self.up)
+        if self.up { self.sent.export() } else { None }
     }
 
     /// Continues the first of `associations`. `None` if rtc-sctp does not accept its state.

@@ -1,44 +1,44 @@
 //! Reading, building and changing SCTP packets (RFC 9260 §3), where rtc-sctp has no interface for it.
 
-use super::super::limits;
+use crate::transport::limits;
 
-pub(in super::super) const COMMON_HEADER: usize = 12;
-pub(in super::super) const CHUNK_HEADER: usize = 4;
+pub(crate) const COMMON_HEADER: usize = 12;
+pub(crate) const CHUNK_HEADER: usize = 4;
 /// Position of the verification tag in a packet.
 pub(super) const TAG: usize = 4;
 /// Position of the checksum in a packet.
 const CHECKSUM: std::ops::Range<usize> = 8..12;
 
-pub(in super::super) const DATA: u8 = 0;
-pub(in super::super) const INIT: u8 = 1;
-pub(in super::super) const INIT_ACK: u8 = 2;
-pub(in super::super) const SACK: u8 = 3;
-pub(in super::super) const ABORT: u8 = 6;
+pub(crate) const DATA: u8 = 0;
+pub(crate) const INIT: u8 = 1;
+pub(crate) const INIT_ACK: u8 = 2;
+pub(crate) const SACK: u8 = 3;
+pub(crate) const ABORT: u8 = 6;
 pub(super) const COOKIE_ECHO: u8 = 10;
 /// Resets streams, which closes their channels (RFC 6525).
 pub(super) const RECONFIG: u8 = 130;
 /// Skips messages that the sender has abandoned (RFC 3758 §3.2).
-pub(in super::super) const FORWARD_TSN: u8 = 192;
+pub(crate) const FORWARD_TSN: u8 = 192;
 
 /// Position of the TSN in DATA, SACK and FORWARD-TSN chunks.
-pub(in super::super) const TSN: usize = 4;
+pub(crate) const TSN: usize = 4;
 /// Position of the stream and its sequence number in a DATA chunk, and of the first such pair in a FORWARD-TSN chunk.
-pub(in super::super) const STREAM: usize = 8;
+pub(crate) const STREAM: usize = 8;
 /// Header of a DATA chunk; user data must follow.
-pub(in super::super) const DATA_HEADER: usize = 16;
+pub(crate) const DATA_HEADER: usize = 16;
 /// Position of the initiate tag in INIT and INIT ACK chunks.
-pub(in super::super) const INITIATE_TAG: usize = 4;
+pub(crate) const INITIATE_TAG: usize = 4;
 /// Position of the initial TSN in INIT and INIT ACK chunks.
-pub(in super::super) const INITIAL_TSN: usize = 16;
+pub(crate) const INITIAL_TSN: usize = 16;
 
 /// Flag of the last chunk of a message.
-pub(in super::super) const ENDS: u8 = 0b0001;
+pub(crate) const ENDS: u8 = 0b0001;
 /// Flag of the first chunk of a message.
-pub(in super::super) const BEGINS: u8 = 0b0010;
+pub(crate) const BEGINS: u8 = 0b0010;
 /// Flags of a chunk that is a whole message.
-pub(in super::super) const WHOLE: u8 = BEGINS | ENDS;
+pub(crate) const WHOLE: u8 = BEGINS | ENDS;
 /// Flag of a chunk in an unordered message.
-pub(in super::super) const UNORDERED: u8 = 0b0100;
+pub(crate) const UNORDERED: u8 = 0b0100;
 /// Flag of a DATA chunk that requests a SACK without delay (RFC 7053).
 pub(super) const SACK_IMMEDIATELY: u8 = 0b1000;
 
@@ -92,21 +92,21 @@ pub(super) fn forward_tsn(tsn: u32, streams: impl IntoIterator<Item = (u16, u16)
 }
 
 /// The streams of a FORWARD-TSN chunk, each with its last skipped sequence number.
-pub(in super::super) fn skipped_streams(chunk: &[u8]) -> impl Iterator<Item = (u16, u16)> {
+pub(crate) fn skipped_streams(chunk: &[u8]) -> impl Iterator<Item = (u16, u16)> {
     (STREAM..chunk.len()).step_by(4).filter_map(|at| pair(chunk, at))
 }
 
 /// Returns the verification tag of a packet.
-pub(in super::super) fn verification_tag(packet: &[u8]) -> Option<u32> {
+pub(crate) fn verification_tag(packet: &[u8]) -> Option<u32> {
     word(packet, TAG)
 }
 
-pub(in super::super) fn word(bytes: &[u8], at: usize) -> Option<u32> {
+pub(crate) fn word(bytes: &[u8], at: usize) -> Option<u32> {
     bytes.get(at..)?.first_chunk().map(|bytes| u32::from_be_bytes(*bytes))
 }
 
 /// Reads two numbers of 16 bits.
-pub(in super::super) fn pair(bytes: &[u8], at: usize) -> Option<(u16, u16)> {
+pub(crate) fn pair(bytes: &[u8], at: usize) -> Option<(u16, u16)> {
     word(bytes, at).map(|word| ((word >> 16) as u16, word as u16))
 }
 
@@ -116,7 +116,7 @@ pub(super) const fn is_after(tsn: u32, other: u32) -> bool {
 }
 
 /// Whether a packet contains a DATA chunk.
-pub(in super::super) fn has_data(packet: &[u8]) -> bool {
+pub(crate) fn has_data(packet: &[u8]) -> bool {
     chunks(packet).any(|(kind, ..)| kind == DATA)
 }
 
@@ -126,7 +126,7 @@ pub(super) fn is_abort(packet: &[u8]) -> bool {
 }
 
 /// Iterates over the chunks of a packet as `(type, flags, chunk)`.
-pub(in super::super) fn chunks(packet: &[u8]) -> impl Iterator<Item = (u8, u8, &[u8])> {
+pub(crate) fn chunks(packet: &[u8]) -> impl Iterator<Item = (u8, u8, &[u8])> {
     let mut rest = packet.get(COMMON_HEADER..).unwrap_or_default();
     std::iter::from_fn(move || {
         let [kind, flags, ..] = *rest else { return None };

@@ -12,7 +12,7 @@ use crate::transport::limits;
 
 /// Numbers and unacknowledged chunks, with which another host continues the association.
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-pub(in super::super) struct SendState {
+pub(crate) struct SendState {
     pub(super) header: Header,
     /// The initial TSN, which is also the number of the server's first RECONFIG request.
     pub(super) initial_tsn: u32,

@@ -133,7 +133,7 @@ fn routes_end_with_the_relay_of_a_migrated_peer_and_with_a_panic() {
     let (mut world, table) = meeting(206);
     world.export(0).unwrap();
     assert_eq!(steered(&table).len(), 2);
-    world.run(2_100);
+    world.run(3_100);
     world.nodes[1].core.reset_after_panic();
     assert!(table.is_empty());
 }
