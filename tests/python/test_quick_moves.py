@@ -70,7 +70,7 @@ async def test_quick_moves_lose_and_double_nothing(moves, seed, single):
                 await move(entry, chance.choice)
                 await ada.send_data(text)
                 await livekit.room.send_data(api.SendDataRequest(room=ROOM, data=text.encode()))
-                # Without the call, the next move follows before the data channels have restarted.
+                # Without the call, the next move is ordered before the sessions have arrived.
                 if chance.random() < 0.5:
                     assert await asyncio.to_thread(shout, entry, f"call {text}") == {"payload": f"CALL {text}"}
 
@@ -81,6 +81,25 @@ async def test_quick_moves_lose_and_double_nothing(moves, seed, single):
             assert received == [sent] * len(inboxes)
             assert cem.room.local_participant.sid == sid
             assert cem.events.count("reconnecting") >= moves // ROUND
+            assert "reconnecting" not in ada.events + bob.events
+
+
+@pytest.mark.gate
+async def test_move_waits_for_the_sessions_of_the_one_before():
+    with cluster_of(*NAMES) as cluster:
+        entry = cluster.nodes["one"]
+        url = f"ws://{entry.address}"
+        async with joined(url, token(ROOM, "ada"), True) as ada, joined(url, token(ROOM, "bob"), True) as bob:
+            await ada.send_data("ready")
+            await until("the channels are open", lambda: texts(bob, "ada"))
+            first = NAMES.index(rooms(entry)[ROOM]["host"]) + 1
+            sent = [str(number) for number in range(30)]
+            for number, text in enumerate(sent, first):
+                await ada.send_data(text)
+                await asyncio.to_thread(operate, entry, f"rooms/{ROOM}/move", to=NAMES[number % len(NAMES)])
+
+            await until("the last message arrives", lambda: sent[-1] in texts(bob, "ada"), 30)
+            assert texts(bob, "ada") == ["ready", *sent]
             assert "reconnecting" not in ada.events + bob.events
 
 

@@ -1,25 +1,22 @@
-//! Resumes of clients that cannot begin a new DTLS session (Firefox), at a host that does not have their connections yet. The room
-//! would refuse them, so it first waits for the source of a migration, or continues their checkpoints.
+//! A host that does not have its clients' connections yet. It postpones a further migration. It would refuse the resumes of clients
+//! that cannot begin a new DTLS session (Firefox), so it first waits for the source of a migration, or continues their checkpoints.
 
 use crate::continuity::checkpoint::serve::Claim;
+use crate::continuity::migration::arrival::Arrival;
 use crate::continuity::migration::wire::TransferBatch;
 use crate::room::state::RunningRoom;
 use starling_cluster::member::MemberId;
-use starling_room_logic::{Join, SILENT_HOST_CHECKPOINTS_KEPT};
+use starling_room_logic::continuity::wire::Message;
+use starling_room_logic::{Join, RoomInput, SILENT_HOST_CHECKPOINTS_KEPT};
 use starling_runtime::clock;
-use std::time::{Duration, Instant};
-
-/// Time from the start of a migrated room in which its sessions usually arrive. Then waiting clients have to join again.
-const TRANSFER_WAIT: Duration = Duration::from_secs(2);
+use std::time::Instant;
 
 /// Where the connections of restored sessions may still come from.
 #[derive(Debug)]
 pub(crate) enum AwaitedConnections {
     None,
     /// The source of a migration may transfer them.
-    FromSource {
-        until: Instant,
-    },
+    FromSource(Arrival),
     /// This node may have checkpoints of a silent host. Claiming them costs all clients that the host still serves a resume, so
     /// the room waits until a client needs them.
     Unclaimed {
@@ -36,18 +33,24 @@ pub(crate) enum AwaitedConnections {
 
 impl AwaitedConnections {
     pub(crate) fn from_source(now: Instant) -> Self {
-        Self::FromSource { until: now + TRANSFER_WAIT }
+        Self::FromSource(Arrival::new(now))
     }
 
     pub(crate) fn unclaimed(now: Instant) -> Self {
         Self::Unclaimed { until: now + SILENT_HOST_CHECKPOINTS_KEPT }
     }
 
+    /// The transfer from the source of a migration, while it is awaited.
+    pub(crate) fn arrival(&mut self) -> Option<&mut Arrival> {
+        if let Self::FromSource(arrival) = self { Some(arrival) } else { None }
+    }
+
     /// When to call [`AwaitedConnections::expire`].
     pub(crate) fn deadline(&self) -> Option<Instant> {
         match self {
             Self::None => None,
-            Self::FromSource { until } | Self::Unclaimed { until } => Some(*until),
+            Self::FromSource(arrival) => Some(arrival.deadline()),
+            Self::Unclaimed { until } => Some(*until),
             Self::Claimed { at, .. } => Some(*at + SILENT_HOST_CHECKPOINTS_KEPT),
         }
     }
@@ -80,13 +83,33 @@ impl RunningRoom {
 
     /// Whether connections that a session needs are about to arrive. A room that began to migrate again could not import them.
     pub(crate) fn expects_connections(&self) -> bool {
-        let are_near = matches!(self.awaited, AwaitedConnections::FromSource { .. }) || self.connections.is_claiming;
-        are_near && self.core.room().awaits_any_connections()
+        let room = self.core.room();
+        match &self.awaited {
+            AwaitedConnections::FromSource(arrival) => {
+                arrival.is_under_way(|| self.participants.keys().any(|sid| room.awaits_resume(sid)))
+            }
+            _ => self.connections.is_claiming && room.awaits_any_connections(),
+        }
+    }
+
+    /// Whether a node asks for the document in order to take the room. Placement allows this step more time than the freeze.
+    pub(crate) fn begins_migration(&self, input: &RoomInput) -> bool {
+        matches!(replication_message(input), Some(Message::NeedSnapshot { epoch, .. }) if epoch > self.core.epoch())
+    }
+
+    /// Records it if an input shows that the source of the room's migration has departed.
+    pub(crate) fn note_departure(&mut self, input: &RoomInput) {
+        if let Some(Message::LateData { epoch, .. }) = replication_message(input)
+            && epoch == self.core.epoch()
+            && let Some(arrival) = self.awaited.arrival()
+        {
+            arrival.source_departed(clock::now());
+        }
     }
 
     /// Whether this resume has overtaken its connections on the way from the source.
     pub(crate) fn awaits_transfer(&self, join: &Join) -> bool {
-        matches!(self.awaited, AwaitedConnections::FromSource { .. }) && self.lacks_connections(join)
+        matches!(self.awaited, AwaitedConnections::FromSource(_)) && self.lacks_connections(join)
     }
 
     /// Claims the checkpoints of a silent host if this resume needs one. Returns whether it has to wait for the witness.
@@ -110,4 +133,8 @@ impl RunningRoom {
             tracing::info!(%sid, %host, "connections of a silent host continue here");
         }
     }
+}
+
+fn replication_message(input: &RoomInput) -> Option<&Message> {
+    if let RoomInput::Replication { message, .. } = input { Some(message) } else { None }
 }

@@ -171,6 +171,9 @@ impl RunningRoom {
                 join.parameters.reconnect && (self.connections.is_claiming || self.awaits_transfer(join))
             }
             RoomMessage::Freeze { .. } => self.expects_connections(),
+            RoomMessage::Input(input) | RoomMessage::Admitted(input, _) => {
+                self.begins_migration(input) && self.expects_connections()
+            }
             RoomMessage::Relocate { .. } => !self.core.is_serving() && !self.core.room().is_retired(),
             _ => false,
         }
@@ -190,13 +193,20 @@ impl RunningRoom {
                 self.postponed.retain(|it| !matches!(it, RoomMessage::Freeze { epoch, .. } if *epoch == cancelled));
                 self.input(RoomInput::Thaw(cancelled));
             }
-            RoomMessage::Input(input) | RoomMessage::Admitted(input, _) => self.input(input),
+            RoomMessage::Input(input) | RoomMessage::Admitted(input, _) => {
+                self.note_departure(&input);
+                self.input(input);
+            }
             RoomMessage::Join { join, signal_node, reply } => {
                 self.context.join_notes.add(self.key(), &join);
                 if self.postponed.len() < POSTPONED_MAX && self.claim_for(&join) {
                     return self.postponed.push_back(RoomMessage::Join { join, signal_node, reply });
                 }
                 self.import_for(&join).await;
+                if let Some(arrival) = self.awaited.arrival() {
+                    arrival.websocket_arrived(&join.parameters.participant_sid);
+                }
+
                 let (output, responses) = mpsc::channel(SESSION_RESPONSES_MAX);
                 let client = Caller::Client { reply, output: Some(output), responses, requests: SessionInput::ended() };
                 self.request(client, |number| RoomInput::Join { join, websocket: WebSocket { number, signal_node } });

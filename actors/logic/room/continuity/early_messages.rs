@@ -36,9 +36,23 @@ impl<T> EarlyMessages<T> {
             return Err(message);
         }
         self.kept += 1;
-        let begin = || Waiting { until: now + EARLY_WAIT, messages: Vec::new() };
-        self.rooms.entry(room.clone()).or_insert_with(begin).messages.push(message);
+        self.waiting_for(room, now).messages.push(message);
         Ok(())
+    }
+
+    /// Records that a room is starting.
+    pub fn expect(&mut self, room: &RoomName, now: Instant) {
+        self.waiting_for(room, now);
+    }
+
+    /// Whether a room is starting, or its former host has sent messages for it.
+    #[must_use]
+    pub fn expects(&self, room: &RoomName) -> bool {
+        self.rooms.contains_key(room)
+    }
+
+    fn waiting_for(&mut self, room: &RoomName, now: Instant) -> &mut Waiting<T> {
+        self.rooms.entry(room.clone()).or_insert_with(|| Waiting { until: now + EARLY_WAIT, messages: Vec::new() })
     }
 
     /// The room has started: returns its messages, oldest first.
@@ -107,5 +121,20 @@ mod tests {
         assert_eq!(early.keep(&"c".into(), 7, now), Err(7));
         assert_eq!(early.take(&"b".into()).len(), EARLY_KEPT_MAX / 2);
         assert_eq!(early.keep(&"c".into(), 7, now), Ok(()));
+    }
+
+    #[test]
+    fn room_is_expected_until_it_starts_or_the_wait_is_over() {
+        let mut early = EarlyMessages::<u8>::default();
+        let now = crate::tests::now();
+        let started = RoomName::from("started");
+        let failed = RoomName::from("failed");
+        early.expect(&started, now);
+        early.expect(&failed, now);
+
+        assert_eq!(early.take(&started).len(), 0);
+        assert!(early.expects(&failed) && !early.expects(&started));
+        assert_eq!(early.tick(now + EARLY_WAIT), 0);
+        assert!(!early.expects(&failed));
     }
 }

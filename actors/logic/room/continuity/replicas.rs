@@ -390,6 +390,12 @@ impl Replicas {
         self.send(from, Message::NeedSnapshot { room: room.to_owned(), epoch: epoch.clone() });
     }
 
+    /// Whether this node has the replica for a migration, so that the room may start here at any moment.
+    #[must_use]
+    pub fn is_prepared(&self, room: &RoomName) -> bool {
+        self.wanted.get(room).is_some_and(|wanted| wanted.is_there)
+    }
+
     /// Keeps the last document of a room that has left. If its new host is lost before another node has a replica, the room
     /// continues from this one.
     pub fn keep_departed(&mut self, departed: DepartedRoom, now: Instant) {

@@ -34,7 +34,7 @@ pub enum Message {
     /// Replica store to host: no replica is kept, because the room has a later placement (`known`) or a limit is reached.
     Refused { room: RoomName, epoch: Epoch, known: Option<Epoch> },
     /// Former host to new host: reliable messages that arrived after the last version of the document, and the sids of participants
-    /// who have left since.
+    /// who have left since. The first one, which may be empty, also ends the transfer of sessions.
     #[serde(rename = "Late")]
     LateData {
         room: RoomName,

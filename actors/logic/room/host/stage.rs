@@ -268,7 +268,8 @@ impl HostedRoom {
     pub(super) fn depart(&mut self, transferred: &BTreeSet<String>, now: Instant) -> VecDeque<RoomInput> {
         let Some((winner, epoch)) = self.leaving_for() else { return VecDeque::new() };
         let late = self.take_late_data();
-        let until = Some(if self.room.has_sessions() { now + LINGER } else { now });
+        let has_sessions = self.room.has_sessions();
+        let until = Some(if has_sessions { now + LINGER } else { now });
         let gone = Stage::Gone { winner: winner.clone(), epoch: epoch.clone(), until };
         let Stage::Leaving { queued, .. } = std::mem::replace(&mut self.stage, gone) else { return VecDeque::new() };
 
@@ -276,6 +277,11 @@ impl HostedRoom {
         self.room.retire();
         self.emit(RoomEffect::Departed { winner, epoch });
         self.send_late(&late);
+        if late.is_empty() && has_sessions {
+            // The first late data tells the new host that no more sessions follow.
+            self.send_to_new_host(Vec::new(), Vec::new());
+        }
+
         queued
     }
 

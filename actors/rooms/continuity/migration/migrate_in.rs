@@ -111,7 +111,11 @@ impl RunningRoom {
             sessions.extend(is_complete.then_some(session));
         }
 
-        let imported = sessions.iter().map(|session| session.sid.clone()).collect();
+        let imported: Vec<String> = sessions.iter().map(|session| session.sid.clone()).collect();
+        if let Some(arrival) = self.awaited.arrival() {
+            arrival.sessions_imported(&imported);
+        }
+
         self.input(RoomInput::SessionsImported { sessions, late });
         Some(imported)
     }
@@ -152,6 +156,10 @@ impl RunningRoom {
 
     /// Attaches the client's WebSocket, which ends at node `signal_node`, to a session that migrated here.
     pub(crate) async fn attach_websocket(&mut self, sid: String, ticket: u64, signal_node: NodeId) -> Option<Session> {
+        if let Some(arrival) = self.awaited.arrival() {
+            arrival.websocket_arrived(&sid);
+        }
+
         let actor = self.participants.get(&sid)?.clone();
         let (output, responses) = mpsc::channel(SESSION_RESPONSES_MAX);
         let websocket = self.context.numbers.next();

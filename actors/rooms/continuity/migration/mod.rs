@@ -4,7 +4,8 @@
 //! leaves the room where it is. From step 4 on the target is the host, and a failure costs the affected clients a resume.
 //!
 //! 1. **Replicate** (target, `replication/replica_store.rs`): the replica store requests the room document and applies all later
-//!    changes. If the document does not arrive, placement cancels the migration.
+//!    changes. If the document does not arrive, placement cancels the migration. A source whose sessions are still arriving
+//!    from an earlier migration answers after them (`arrival.rs`).
 //! 2. **Pause** (source, `migrate_out.rs`, `pause_participants`): participants queue their clients' requests, for `PAUSE_MAX` at
 //!    most.
 //! 3. **Freeze** (source, `actors/logic/room/host/stage.rs`, `freeze`): the room queues messages that would change it, and waits until the target has
@@ -31,6 +32,7 @@
 //! A standby that continues connections from checkpoints, after the host was lost, uses steps 8 and 9 as well (`checkpoint/`).
 
 pub(crate) mod address_switch;
+pub(crate) mod arrival;
 pub(crate) mod datagram_relay;
 pub(crate) mod migrate_in;
 pub(crate) mod migrate_out;

@@ -97,6 +97,7 @@ impl Actor for ReplicaStoreActor {
             }
             ReplicaStoreMessage::KeepDeparted(room) => replica_store.replicas.keep_departed(*room, now),
             ReplicaStoreMessage::TakeReplica { room, is_rescued, reply } => {
+                replica_store.early.expect(&room, now);
                 // The supervisor may have stopped waiting and started the room without a replica.
                 let _ = reply.send(replica_store.replicas.take(&room, is_rescued));
             }
@@ -146,16 +147,23 @@ impl RunningReplicaStore {
     }
 
     /// Forwards a message to its room. If the room does not run here, replicas of it are dropped, and late data waits for the
-    /// room to start.
+    /// room to start. So does a request for the document of a room that is starting: the next migration may have begun already.
     fn pass_on(&mut self, room: &RoomName, from: MemberId, message: Message) {
         let Some(actor) = self.context.served.get(room).map(|entry| entry.clone()) else {
-            if let Some(answer) = message.not_here() {
+            let is_starting = self.early.expects(room) || self.replicas.is_prepared(room);
+            let waits = match message {
+                Message::LateData { .. } => true,
+                Message::NeedSnapshot { .. } => is_starting,
+                _ => false,
+            };
+
+            if waits {
+                if self.early.keep(room, (from, message), clock::now()).is_err() {
+                    dropped("overload");
+                }
+            } else if let Some(answer) = message.not_here() {
                 // A replica whose store does not receive this is dropped there by its age.
                 let _ = self.cast(&from, &answer);
-            } else if matches!(message, Message::LateData { .. })
-                && self.early.keep(room, (from, message), clock::now()).is_err()
-            {
-                dropped("overload");
             }
             return;
         };

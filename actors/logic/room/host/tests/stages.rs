@@ -87,6 +87,16 @@ fn full_queue_cancels_the_migration() {
 }
 
 #[test]
+fn departed_room_tells_its_new_host_that_no_more_sessions_follow() {
+    let (mut host, _) = frozen();
+    host.input(RoomInput::ServedElsewhere { winner: member("ND_standby"), epoch: epoch(2) });
+    host.input(RoomInput::Depart { transferred: [].into() });
+
+    let end = Message::LateData { room: "room".into(), epoch: epoch(2), messages: Vec::new(), left: Vec::new() };
+    assert_eq!(host.count(|it| matches!(it, RoomEffect::Replicate { message, .. } if **message == end)), 1);
+}
+
+#[test]
 fn departed_room_answers_every_request_and_forwards_late_data() {
     let (mut host, sid) = frozen();
     let joined = host.join_with(join("room", "bob"));
