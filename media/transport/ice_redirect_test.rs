@@ -209,8 +209,8 @@ fn client_that_refuses_control_is_not_asked_again() {
 fn standby_nominates_the_open_path_first() {
     let (ice, _, now) = asking_for_control();
     let mut standby = Ice::import(ice.export(), Some(now));
-    standby.add_standby_path(now, path(8), "earlier");
-    standby.add_standby_path(now, path(9), "client");
+    standby.add_standby_path(now, path(8), "earlier", true);
+    standby.add_standby_path(now, path(9), "client", true);
     standby.redirect_peer(now, |_| vec![3]);
 
     let (to, request) = reply(&mut standby);

@@ -41,9 +41,9 @@ pub use classify::{DatagramClass, classify, is_for_turn_server, local_ufrag};
 pub use error::{CertificateError, ImportError, SendDataError, SrtpError};
 pub use event::TransportEvent;
 pub use srtp::{RtpEncryptor, SrtpProfile};
-pub use standby_check::answer_standby_check;
+pub use standby_check::{StandbyCheck, read_standby_check};
 #[cfg(test)]
-pub(crate) use standby_check::controlled_check;
+pub(crate) use standby_check::{controlled_check, controlling_check};
 pub use state::{STATE_VERSION, TransportState};
 pub(crate) use stun::{MessageType, ice_transaction};
 pub use stun_server::binding_response;
@@ -421,8 +421,8 @@ impl Transport {
     }
 
     /// After an import: adds a path on which the client has been checking this node as its standby.
-    pub fn add_standby_path(&mut self, now: Instant, path: Path, remote_ufrag: &str) {
-        self.ice.add_standby_path(now, path, remote_ufrag);
+    pub fn add_standby_path(&mut self, now: Instant, path: Path, remote_ufrag: &str, is_controlled: bool) {
+        self.ice.add_standby_path(now, path, remote_ufrag, is_controlled);
     }
 
     /// Parameters that recreate a transport elsewhere before a remote description has arrived: ICE credentials, data

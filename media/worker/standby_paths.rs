@@ -1,14 +1,14 @@
-//! Paths that clients keep open to this node while it is the standby of their rooms. The node answers their ICE checks, and
-//! nominates these paths when it continues their connections.
+//! Paths that clients keep open to this node while it is the standby of their rooms. The node records their ICE checks, answers
+//! those of controlled clients, and tries these paths first when it continues their connections.
 
 use crate::codec::IceCredentials;
-use crate::transport::answer_standby_check;
+use crate::transport::{StandbyCheck, read_standby_check};
 use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
 
-/// Time after its last check for which a path counts as open. libwebrtc checks every 2.5 s.
+/// Time after its last check for which a path counts as open. libwebrtc checks every 2.5 s, or pauses for up to 5 s if it gets no answers.
 const PATH_LIFETIME: Duration = Duration::from_secs(10);
 /// Paths of one connection. A client has one for each of its interfaces and each of this node's addresses.
 const PATHS_MAX: usize = 8;
@@ -21,6 +21,8 @@ pub(crate) struct StandbyPath {
     pub(crate) local: SocketAddr,
     pub(crate) remote: SocketAddr,
     pub(crate) remote_ufrag: String,
+    /// The latest check of a controlling client. Its response makes the client switch, so that waits for a takeover.
+    pub(crate) unanswered_check: Option<Vec<u8>>,
     checked_at: Instant,
 }
 
@@ -63,22 +65,29 @@ impl StandbyPaths {
         kept
     }
 
-    /// Returns the response to a check with the server's `ufrag`, if this node is the connection's standby.
-    pub(crate) fn answer(
+    /// Records a check with the server's `ufrag`, if this node is the connection's standby.
+    pub(crate) fn receive<'a>(
         &self,
         now: Instant,
         ufrag: &[u8],
         local: SocketAddr,
         remote: SocketAddr,
-        check: &[u8],
-    ) -> Option<Vec<u8>> {
+        datagram: &'a [u8],
+    ) -> Option<StandbyCheck<'a>> {
         let mut table = self.table();
         let Table { connections, clients, .. } = &mut *table;
         let connection = connections.get_mut(ufrag)?;
-        let (response, remote_ufrag) = answer_standby_check(check, remote, &connection.credentials.upgrade()?.pwd)?;
+        let mut check = read_standby_check(datagram, remote, &connection.credentials.upgrade()?.pwd)?;
 
         let paths = &mut connection.paths;
-        let path = StandbyPath { local, remote, remote_ufrag: remote_ufrag.to_owned(), checked_at: now };
+        let unanswered_check = check.response.is_none().then(|| datagram.to_vec());
+        let path = StandbyPath {
+            local,
+            remote,
+            remote_ufrag: check.remote_ufrag.to_owned(),
+            unanswered_check,
+            checked_at: now,
+        };
         if let Some(known) = paths.iter_mut().find(|known| known.local == local && known.remote == remote) {
             *known = path;
         } else {
@@ -90,8 +99,11 @@ impl StandbyPaths {
         }
 
         let media_at = *clients.entry(remote).or_default();
-        let is_misdirected = media_at.is_some_and(|at| now.saturating_duration_since(at) < MISDIRECTED_PAUSE);
-        (!is_misdirected).then_some(response)
+        if media_at.is_some_and(|at| now.saturating_duration_since(at) < MISDIRECTED_PAUSE) {
+            check.response = None;
+        }
+
+        Some(check)
     }
 
     /// Records a datagram for which this node has no peer.
@@ -137,7 +149,7 @@ impl Table {
 mod tests {
     use super::*;
     use crate::downtrack::testing::start;
-    use crate::transport::controlled_check;
+    use crate::transport::{controlled_check, controlling_check};
 
     fn address(port: u16) -> SocketAddr {
         SocketAddr::from(([192, 0, 2, 1], port))
@@ -148,7 +160,21 @@ mod tests {
     }
 
     fn is_answered(paths: &StandbyPaths, port: u16, now: Instant) -> bool {
-        paths.answer(now, b"server", address(1), address(port), &controlled_check("server:client", "secret")).is_some()
+        let check = controlled_check("server:client", "secret");
+        paths.receive(now, b"server", address(1), address(port), &check).is_some_and(|check| check.response.is_some())
+    }
+
+    #[test]
+    fn path_of_a_controlling_client_is_recorded_without_an_answer() {
+        let paths = StandbyPaths::default();
+        let now = start();
+        let _stored = paths.answer_for(credentials("server"), now);
+        let check = controlling_check("server:client", "secret");
+        assert_eq!(paths.receive(now, b"server", address(1), address(10), &check).unwrap().response, None);
+
+        let taken = paths.take(now, b"server", None).remove(0);
+        assert_eq!(taken.remote, address(10));
+        assert_eq!(taken.unanswered_check, Some(check));
     }
 
     #[test]

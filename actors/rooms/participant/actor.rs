@@ -213,7 +213,9 @@ impl RunningParticipant {
             ParticipantMessage::ReplaceConnections { all } => {
                 self.state.replace_connections(all, self.context.media.new_certificate(), now);
             }
-            ParticipantMessage::CheckpointStored { serial, candidates } => self.checkpoint_stored(serial, &candidates),
+            ParticipantMessage::CheckpointStored { serial, candidates } => {
+                self.checkpoint_stored(serial, &candidates, now)
+            }
             ParticipantMessage::Ticket { reply } => respond(reply, self.migration.ticket()),
             ParticipantMessage::ImportSession { session, tracks, reply } => {
                 // The room may have stopped waiting; then it restores the session from its record.

@@ -95,6 +95,10 @@ impl RunningParticipant {
     pub(crate) fn set_checkpoint_term(&mut self, term: Option<u64>, now: Instant) {
         // Other clients get new connections after a host failure, with or without a checkpoint.
         let term = if self.state.has_movable_connections() { term } else { None };
+        if term != self.checkpoints.term {
+            self.state.forget_standby();
+        }
+
         self.checkpoints.set_term(term, now);
         if term.is_none() {
             self.send_to_peers(|peer| MediaCommand::ClearReservation { peer });
@@ -102,12 +106,12 @@ impl RunningParticipant {
     }
 
     /// The peers may use the indices up to the latest checkpoint, and the client may check the standby's `candidates`.
-    pub(crate) fn checkpoint_stored(&mut self, serial: u64, candidates: &[Candidate]) {
+    pub(crate) fn checkpoint_stored(&mut self, serial: u64, candidates: &[Candidate], now: Instant) {
         if self.checkpoints.stored(serial)
             && let Some(term) = self.checkpoints.term
         {
             self.send_to_peers(|peer| MediaCommand::ExtendReservation { peer });
-            self.state.announce_standby(term, candidates);
+            self.state.announce_standby(term, candidates, now);
         }
     }
 
@@ -134,8 +138,8 @@ impl RunningParticipant {
 
         let mut states = Vec::new();
         for peer in session.peers() {
-            if self.state.keeps_standby_path() {
-                // Without this the client checks the standby in vain, until the next checkpoint.
+            if self.state.takes_ice_control() {
+                // Without this the client soon gives up checking the standby, until the next checkpoint.
                 let _ = self.context.send(self.worker, MediaCommand::TakeIceControl { peer: peer.peer });
             }
             let (reply, state) = oneshot::channel();

@@ -79,6 +79,7 @@ impl ParticipantState {
             self.negotiate_at,
             self.deferral_deadline(),
             self.relay_deadline(),
+            self.standby_deadline(),
             matches!(self.websocket, WebSocketState::Open(_)).then_some(self.refresh_at),
         ];
         deadlines.into_iter().flatten().min()
@@ -119,6 +120,9 @@ impl ParticipantState {
         }
         if is_due(self.relay_deadline()) {
             self.relays_due(now);
+        }
+        if is_due(self.standby_deadline()) {
+            self.repeat_standby(now);
         }
         if is_due(self.sync_deadline()) {
             self.sync_state_missed(now);

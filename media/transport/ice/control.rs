@@ -3,6 +3,8 @@
 //! A controlling libwebrtc uses the working pair with the highest priority, and stops checking all others. A controlled one
 //! uses the nominated pair, and continues to check pairs with a higher priority. These checks keep the binding of a NAT open,
 //! so that the standby's nomination reaches the client.
+//!
+//! Chromium is not asked: it takes the role back when it negotiates, and would then send its media to the standby.
 
 use std::time::Instant;
 
@@ -36,11 +38,16 @@ impl Ice {
     }
 
     /// After an import: adds a path on which the client has been checking this node as its standby, with this user name
-    /// fragment. [`Ice::redirect_peer`] tries such paths first.
-    pub(in crate::transport) fn add_standby_path(&mut self, now: Instant, path: Path, remote_ufrag: &str) {
+    /// fragment and in this role. [`Ice::redirect_peer`] tries such paths first.
+    pub(in crate::transport) fn add_standby_path(
+        &mut self,
+        now: Instant,
+        path: Path,
+        remote_ufrag: &str,
+        is_controlled: bool,
+    ) {
         if self.remote.as_ref().is_some_and(|remote| remote.ufrag == remote_ufrag) {
-            // A standby answers only controlled clients.
-            self.controlling = true;
+            self.controlling |= is_controlled;
             self.record_message(now, path, remote_ufrag);
             self.record_check(now, path);
         }

@@ -298,6 +298,7 @@ impl WorkerCore {
             return;
         }
 
+        let has_relay = relay.is_some();
         if let Some((_, remote)) = before
             && let Some(DatagramRelay { connection, out }) = relay
         {
@@ -306,15 +307,25 @@ impl WorkerCore {
         }
 
         let used = before.map(|(_, remote)| remote);
+        let mut unanswered = None;
         for open in peer.ufrags.iter().flat_map(|ufrag| self.config.standby_paths.take(now, ufrag, used)) {
             if let Some(socket) = arena.sockets.socket_at(open.local) {
-                peer.transport.add_standby_path(now, Path::Udp { socket, remote: open.remote }, &open.remote_ufrag);
+                let path = Path::Udp { socket, remote: open.remote };
+                peer.transport.add_standby_path(now, path, &open.remote_ufrag, open.unanswered_check.is_none());
+                unanswered = unanswered.or(open.unanswered_check.map(|check| (path, check)));
             }
         }
 
         // Sockets of another machine may have the same addresses as ours, so they must not select a socket.
         if !peer.has_fixed_address {
             peer.transport.redirect_peer(now, |remote| arena.sockets.towards(remote, None));
+        }
+
+        // Without a relay the client hears nothing until it switches, and its next check may be half a second away.
+        if let Some((path, check)) = unanswered
+            && !has_relay
+        {
+            peer.transport.handle_stun(now, path, &check);
         }
 
         self.bind_redirect_paths(now, index, arena);

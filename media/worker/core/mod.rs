@@ -50,7 +50,9 @@ pub(crate) use worker_routes::WorkerRoutes;
 use crate::backhaul::cipher::Address;
 use crate::command::{MediaEvent, PeerEnd};
 use crate::id::{ConnectionId, Path};
-use crate::transport::{DatagramClass, TransportEvent, binding_response, classify, is_for_turn_server, local_ufrag};
+use crate::transport::{
+    DatagramClass, StandbyCheck, TransportEvent, binding_response, classify, is_for_turn_server, local_ufrag,
+};
 use crate::worker::arena::SendArena;
 use crate::worker::impairer::Direction;
 use std::net::SocketAddr;
@@ -175,7 +177,9 @@ impl WorkerCore {
         if may_be_elsewhere && self.hand_over(now, ufrag, path, datagram, arena) {
             return;
         }
-        if ufrag.is_some_and(|ufrag| self.answer_as_standby(now, ufrag, path, datagram, arena)) {
+        if let Some(check) = ufrag.and_then(|ufrag| self.receive_as_standby(now, ufrag, path, datagram, arena)) {
+            let Some(response) = check.response else { return };
+            arena.send(path, &response);
             if let Some(peer) = migrated {
                 self.migrated_peers.answered_as_standby(now, peer);
             }
@@ -193,13 +197,18 @@ impl WorkerCore {
         }
     }
 
-    /// Answers the ICE check of a client whose room has its standby on this node. Returns `false` for other checks.
-    fn answer_as_standby(&self, now: Instant, ufrag: &[u8], path: Path, check: &[u8], arena: &mut SendArena) -> bool {
-        let Path::Udp { socket, remote } = path else { return false };
-        let Some(local) = arena.sockets.local_of(socket) else { return false };
-        let Some(response) = self.config.standby_paths.answer(now, ufrag, local, remote, check) else { return false };
-        arena.send(path, &response);
-        true
+    /// Records the ICE check of a client whose room has its standby on this node. `None` for other checks.
+    fn receive_as_standby<'a>(
+        &self,
+        now: Instant,
+        ufrag: &[u8],
+        path: Path,
+        check: &'a [u8],
+        arena: &SendArena,
+    ) -> Option<StandbyCheck<'a>> {
+        let Path::Udp { socket, remote } = path else { return None };
+        let local = arena.sockets.local_of(socket)?;
+        self.config.standby_paths.receive(now, ufrag, local, remote, check)
     }
 
     /// Sends the transport's datagrams and processes its events.

@@ -3,7 +3,7 @@
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 
-from . import bad_timing, crash, drain, large_room, machine, migration, network_path, partition, regions, rolling, soak
+from . import bad_timing, crash, drain, large_room, machine, migration, network_path, newcomer, partition, regions, rolling, soak
 
 
 @dataclass(frozen=True)
@@ -69,4 +69,5 @@ SCENARIOS = (
         nodes=4,
         long=True,
     ),
+    Scenario(27, "newcomers join, publish and leave", newcomer.comes_and_goes, network=True, long=True),
 )
