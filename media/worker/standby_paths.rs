@@ -8,7 +8,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
 
-/// Time after its last check for which a path counts as open. libwebrtc checks every 2.5 s, or pauses for up to 5 s if it gets no answers.
+/// Time after its last check for which a path counts as open. libwebrtc checks every 2.5 s, or about every 3 s if it gets no answers.
 const PATH_LIFETIME: Duration = Duration::from_secs(10);
 /// Paths of one connection. A client has one for each of its interfaces and each of this node's addresses.
 const PATHS_MAX: usize = 8;
