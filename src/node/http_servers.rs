@@ -3,6 +3,7 @@
 use crate::config::{Config, ListenAddresses};
 use crate::http::listen::{ConnectionLimits, ServerPhase, Service, TcpMedia, serve};
 use crate::http::{HttpState, metrics_router, redirect, router};
+use socket2::SockRef;
 use starling_certificates::Certificates;
 use starling_turn::TurnServer;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -20,6 +21,9 @@ const HTTP_STOP_TIMEOUT: Duration = Duration::from_secs(2);
 const REQUESTS_TIMEOUT: Duration = Duration::from_secs(1);
 /// Interval of the checks whether they have ended.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// Connections that may wait to be accepted, as far as `net.core.somaxconn` allows. With the usual 128, the kernel delays or resets
+/// most connections of a crowd that resumes, or that arrives during a restart.
+const BACKLOG: i32 = 65_535;
 
 /// Reason why a port cannot be opened.
 #[derive(Debug, thiserror::Error)]
@@ -133,7 +137,7 @@ async fn bind(
             Some(listener) => listener.set_nonblocking(true).and_then(|()| TcpListener::from_std(listener)),
             None => TcpListener::bind(address).await,
         };
-        match bound {
+        match bound.and_then(with_long_backlog) {
             Ok(listener) => {
                 port = listener.local_addr().map_or(port, |address| address.port());
                 listeners.push(listener);
@@ -150,6 +154,12 @@ async fn bind(
     }
 
     if listeners.is_empty() { Err(ListenError::NoAddress) } else { Ok(listeners) }
+}
+
+/// Lets [`BACKLOG`] connections wait, also at a socket that an older process has opened.
+fn with_long_backlog(listener: TcpListener) -> std::io::Result<TcpListener> {
+    SockRef::from(&listener).listen(BACKLOG)?;
+    Ok(listener)
 }
 
 /// Whether the port is the cause, and not an address family that the machine lacks.
@@ -261,4 +271,28 @@ fn start(
         tasks.push(tokio::spawn(serve(listener, service.clone(), ConnectionLimits::default(), phase.subscribe())));
     }
     addresses
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tokio::net::TcpStream;
+
+    #[tokio::test]
+    async fn a_crowd_connects_before_the_node_accepts() {
+        let addresses = ListenAddresses { ips: vec![Ipv4Addr::LOCALHOST.into()], are_named: true };
+        let older = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("loopback");
+        let inherited_port = older.local_addr().expect("address").port();
+        let mut inherited = vec![older];
+
+        for port in [0, inherited_port] {
+            let listeners = bind(&addresses, "port", port, &mut inherited).await.expect("listeners");
+            let address = listeners[0].local_addr().expect("address");
+            let mut crowd = Vec::new();
+            while crowd.len() < 300 {
+                let connected = timeout(Duration::from_secs(10), TcpStream::connect(address)).await;
+                crowd.push(connected.expect("space in the backlog").expect("connection"));
+            }
+        }
+    }
 }
