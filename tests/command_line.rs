@@ -135,6 +135,17 @@ fn check_names_settings_that_do_not_work_with_a_bucket() {
 }
 
 #[test]
+fn check_warns_of_a_capacity_that_admits_nobody() {
+    let folder = Folder::new("capacity");
+    for (capacity, is_too_small) in [("4m", true), ("2,3Mbps", true), ("500m,100Mbps", false)] {
+        let file = folder.file("node.yaml", format!("keys: {{key: '{SECRET}'}}\ncapacity: {capacity}\n"));
+        let (is_accepted, output) = starling(&["config", "check", &file], &[]);
+        let warns = output.contains("warning: capacity: this node admits nobody, because a room needs 5m and 4Mbps");
+        assert!(is_accepted && warns == is_too_small, "{capacity}: {output}");
+    }
+}
+
+#[test]
 fn flags_of_livekit_server_are_accepted() {
     let arguments = ["--rtc.tcp_port", "7991", "--port=7990", "--redis-host", "redis:6379", "--turn.enabled", "--dev"];
     let (is_accepted, output) = starling(&[&["ports"], &arguments[..]].concat(), &[]);

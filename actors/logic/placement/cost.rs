@@ -133,6 +133,13 @@ impl Cost {
     }
 }
 
+/// The smallest capacity on which a room of unknown size is placed.
+#[must_use]
+pub fn smallest_capacity() -> Capacity {
+    let Cost { cpu_millicores, egress_mbps } = Cost::of_participants(0);
+    Capacity { cpu_millicores: cpu_millicores.ceil() as u32, egress_mbps: egress_mbps.ceil() as u32 }
+}
+
 #[cfg(test)]
 mod tests {
     use crate::cost::*;

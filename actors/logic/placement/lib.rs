@@ -34,6 +34,7 @@ mod standby;
 #[cfg(test)]
 mod tests;
 
+pub use crate::cost::smallest_capacity;
 pub use crate::effect::{
     AttachRefusal, Effect, LocateError, MessageRefusal, MoveCause, MoveRefusal, PlacementEvent, Table,
 };
