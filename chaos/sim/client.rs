@@ -24,7 +24,7 @@ pub(crate) struct Client {
     pub(crate) signal_node: usize,
     /// Requests so far, so that each has a number of its own.
     pub(crate) tries: u64,
-    /// The client has been connected at least once.
+    /// The client has been connected since the start, or since its latest removal.
     pub(crate) joined: bool,
     /// Time of the first check at which the connection did not work.
     pub(crate) bad_since: Option<u64>,

@@ -42,7 +42,8 @@ const FOUND: [(u64, &str); 23] = [
 /// Seeds with subrooms in `make test`. `make test-all` runs 20,000.
 const SUBROOM_SEEDS: u64 = 10;
 /// Like [`FOUND`], for plans with subrooms.
-const FOUND_WITH_SUBROOMS: [(u64, &str); 48] = [
+const FOUND_WITH_SUBROOMS: [(u64, &str); 49] = [
+    (681_661_271_889, "the invariant blamed a drain for the absence of a client that was removed during it"),
     (117_964_613_039, "the invariant took the cluster for settled while a decision was still on its way"),
     (649_368_039_330, "the invariant expected a removed client back before it could notice the removal"),
     (755_954_467_851, "the invariant expected the metadata of a participant who was removed before the answer arrived"),

@@ -115,6 +115,8 @@ impl World {
 
             if matches!(leave, Some((DisconnectReason::ParticipantRemoved, _))) {
                 self.judge_removal(client, node, sid);
+                // The time until a removed client joins again is no interruption.
+                self.clients[client].joined &= !is_current;
             } else if is_current && matches!(leave, Some((_, Action::Resume))) {
                 self.pause_client(client, REST_MS);
             } else if is_current && !self.had_two_hosts(room) {
