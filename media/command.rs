@@ -268,6 +268,9 @@ pub enum MediaCommand {
     },
     /// Sets how far video is reduced. It applies from each subscriber's next allocation on, and not to recorders or backhauls.
     Shed(Shedding),
+    /// Signalling waits for the CPU so long that clients will resume. For this time, a worker whose media are late anyway rests
+    /// between its turns.
+    YieldToSignalling(Duration),
     /// Replies with the last sample of each connected peer.
     LinkSamples {
         /// Receives them.

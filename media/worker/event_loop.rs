@@ -131,7 +131,13 @@ impl EventLoop {
     ) -> Instant {
         let mut now = Instant::now();
         let started = began.unwrap_or(now);
-        let traffic = self.core.finish_turn(now.saturating_duration_since(started), self.backlog.take());
+        let took = now.saturating_duration_since(started);
+        let traffic = self.core.finish_turn(took, self.backlog.take());
+        if let Some(rest) = self.core.rest_after_turn(took, now) {
+            std::thread::sleep(rest);
+            now = Instant::now();
+        }
+
         let pause_end = coalescing.finish_turn(started, traffic);
         let send_retry = (!self.arena.backlog.is_empty()).then(|| now + SEND_RETRY);
         let due = self.core.poll_timeout(coalescing.is_busy(now));

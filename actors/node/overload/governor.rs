@@ -17,6 +17,8 @@ const LAG_STRAINED: Duration = Duration::from_millis(15);
 const CONTROL_LAG_STRAINED: Duration = Duration::from_millis(50);
 const CONTROL_LAG_MAX: Duration = Duration::from_millis(300);
 const CONTROL_LAG_SEVERE: Duration = Duration::from_secs(1);
+/// Lag of signalling from which pongs are about to come too late. Their clients would resume, which adds to the lag.
+const CONTROL_LAG_STARVED: Duration = Duration::from_millis(500);
 /// Share of the previous lag below which a backlog is evidently shrinking.
 const SHRINKING: f64 = 0.7;
 /// Part of the process's CPU that the media workers must use for less video to make a difference.
@@ -92,6 +94,11 @@ impl Sample {
     pub(super) fn is_strained(&self) -> bool {
         let lags = self.pressure.lag >= LAG_STRAINED || self.control_lag >= CONTROL_LAG_STRAINED;
         self.utilisation() >= SATURATED && lags && self.gains_by_shedding()
+    }
+
+    /// Whether media leave signalling too little of the CPU to keep the sessions alive.
+    pub(super) fn starves_signalling(&self) -> bool {
+        self.cpu_share >= SATURATED && self.media_part >= MEDIA_PART_MIN && self.control_lag >= CONTROL_LAG_STARVED
     }
 
     fn utilisation(&self) -> f64 {

@@ -26,6 +26,8 @@ const INTERVAL: Duration = Duration::from_millis(200);
 const LIMIT_INTERVAL: Duration = Duration::from_secs(2);
 /// Time limit for the answer of a media worker.
 const WORKER_TIMEOUT: Duration = Duration::from_secs(1);
+/// Time for which media yield to signalling after it has starved. The next measurement may be seconds late.
+const YIELD_TIME: Duration = Duration::from_secs(5);
 /// Interval at which waiting joins are admitted.
 const QUEUE_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -100,6 +102,9 @@ impl Rooms {
             report(&governor, &sample, was_overloaded);
             apply(&context.media, governor.shedding(), &mut applied);
             self.overload.level.store(governor.shedding().level(), Ordering::Relaxed);
+            if sample.starves_signalling() {
+                yield_to_signalling(&context.media);
+            }
 
             let participants = sample.participants;
             let is_overloaded = governor.is_overloaded();
@@ -165,6 +170,13 @@ fn apply(media: &MediaPlane, shedding: Shedding, applied: &mut [Shedding]) {
         if *applied != shedding && media.send(worker, MediaCommand::Shed(shedding)).is_ok() {
             *applied = shedding;
         }
+    }
+}
+
+/// A worker whose queue is full gets the order after the next measurement, if it is still needed.
+fn yield_to_signalling(media: &MediaPlane) {
+    for worker in 0..media.worker_count() {
+        let _ = media.send(worker, MediaCommand::YieldToSignalling(YIELD_TIME));
     }
 }
 

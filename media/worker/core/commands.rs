@@ -62,6 +62,7 @@ impl WorkerCore {
             MediaCommand::Measure { reply } => drop(reply.send(self.load(arena))),
             MediaCommand::MeasurePressure { reply } => drop(reply.send(self.measure_pressure(now, arena))),
             MediaCommand::Shed(shedding) => self.shedding = shedding,
+            MediaCommand::YieldToSignalling(length) => self.pressure.yield_until(now + length),
             MediaCommand::LinkSamples { reply } => drop(reply.send(self.link_samples())),
             MediaCommand::Inspect { reply } => drop(reply.send(self.snapshot(arena))),
             MediaCommand::Impair { impairment } if self.config.test_switches => {

@@ -9,6 +9,8 @@ use std::time::{Duration, Instant};
 
 /// Backlog from which a worker skips video by itself. The control plane, which orders load shedding, may be just as late.
 const BEHIND_MAX: Duration = Duration::from_millis(150);
+/// Longest rest of a worker that yields to signalling. Its commands wait meanwhile.
+const REST_MAX: Duration = Duration::from_millis(500);
 
 /// Times of the turns since the last measurement, and the counters at that measurement.
 #[derive(Debug, Default)]
@@ -20,12 +22,25 @@ pub(super) struct PressureMeter {
     /// Time for which the datagrams that the latest turn left in a socket have waited.
     behind: Duration,
     totals: Pressure,
+    /// End of the time in which signalling needs more of the CPU.
+    yields_until: Option<Instant>,
 }
 
 impl PressureMeter {
     /// Whether video has to be skipped until the worker has caught up with its input.
     pub(super) fn is_far_behind(&self) -> bool {
         self.behind >= BEHIND_MAX
+    }
+
+    pub(super) fn yield_until(&mut self, until: Instant) {
+        self.yields_until = Some(until);
+    }
+
+    /// The rest after a turn. It leaves signalling about half of a full core, but never delays media that are on time.
+    fn rest(&self, took: Duration, now: Instant) -> Option<Duration> {
+        let is_late = self.behind.max(took) >= BEHIND_MAX;
+        let is_asked = self.yields_until.is_some_and(|until| now < until);
+        (is_late && is_asked).then(|| REST_MAX.min(took * 2 / 3))
     }
 
     /// Records a turn. Returns the longest time that its input may have waited.
@@ -40,6 +55,11 @@ impl PressureMeter {
 }
 
 impl WorkerCore {
+    /// The time for which the thread has to sleep after the turn that has just finished, if any.
+    pub(crate) fn rest_after_turn(&self, took: Duration, now: Instant) -> Option<Duration> {
+        self.pressure.rest(took, now)
+    }
+
     /// Sets the CPU time of the worker's thread, for the next measurement.
     pub(crate) fn set_cpu_time(&mut self, cpu: Duration) {
         self.pressure.cpu = cpu;
@@ -109,6 +129,25 @@ mod tests {
     #[test]
     fn worker_that_keeps_up_without_a_pause_has_no_lag() {
         assert_eq!(lags([Some(3); 30]), [10; 30]);
+    }
+
+    #[test]
+    fn worker_rests_only_while_it_is_asked_to_and_its_media_are_late() {
+        let now = crate::downtrack::testing::start();
+        let until = now + Duration::from_secs(5);
+        let rest = |meter: &PressureMeter, took_ms: u64, at: Instant| {
+            meter.rest(Duration::from_millis(took_ms), at).map(|rest| rest.as_millis())
+        };
+
+        let mut meter = PressureMeter::default();
+        assert_eq!(rest(&meter, 300, now), None);
+
+        meter.yield_until(until);
+        assert_eq!([30, 300, 3_000].map(|took| rest(&meter, took, now)), [None, Some(200), Some(500)]);
+        assert_eq!(rest(&meter, 300, until), None);
+
+        meter.finish_turn(BEHIND_MAX, Some(BEHIND_MAX));
+        assert_eq!(rest(&meter, 30, now), Some(20), "short turns behind a long backlog");
     }
 
     #[test]

@@ -225,3 +225,20 @@ fn small_excess_costs_little_video() {
     assert_eq!(shedding_after(false, &[(60, 0); 5]), steps(8));
     assert_eq!(shedding_after(false, &[(155, 0), (155, 0)]), steps(16));
 }
+
+#[test]
+fn signalling_starves_only_beside_media_on_a_full_node() {
+    let starved = Sample {
+        length: TICK,
+        participants: 1_000,
+        cpu_share: 1.0,
+        media_part: 0.83,
+        control_lag: Duration::from_millis(600),
+        has_joins: false,
+        pressure: Pressure::default(),
+    };
+    assert!(starved.starves_signalling());
+    assert!(!Sample { control_lag: Duration::from_millis(400), ..starved }.starves_signalling());
+    assert!(!Sample { cpu_share: 0.6, ..starved }.starves_signalling(), "a stall beside free cores");
+    assert!(!Sample { media_part: 0.2, ..starved }.starves_signalling(), "signalling fills the node by itself");
+}
