@@ -93,6 +93,7 @@ class Stage:
         meeting = Meeting(room, self.testbed.load_balancer.url, participants, self.flows)
         self.meetings.append(meeting)
         await meeting.open(layers=layers)
+        await asyncio.sleep(self.scenario.age_s)
         return meeting
 
     def empty_meeting(self, room: str) -> Meeting:

@@ -17,7 +17,7 @@ from .shell import OUTPUT, ROOT, TESTS, VENV, stream
 CHROMIUM = shutil.which("chromium") or "/usr/bin/chromium"
 PYTHON = str(VENV / "bin/python")
 CHAOS = {"smoke": (3, 3, 30), "returns": (2, 2, 12)}  # scenario: nodes, rooms, seconds
-GATE_FAILOVER = "1,5"
+GATE_FAILOVER = "1,3,5"
 PYTEST_NOTHING_CHOSEN = 5
 # pytest's totals of single files would hide the totals at the end.
 PYTEST_SUMMARY = r"^=* ?\d+ (passed|failed|skipped|error|deselected).* in [\d.]+s|^-+ generated xml|^=+ slowest durations|durations < .* hidden"

@@ -11,7 +11,8 @@ class Scenario:
     """`play` runs the scenario once and returns records. `network` gives it network namespaces and a NAT, `services` gives its
     nodes a service manager; with `once` one run has all repetitions; `long` scenarios are not part of the smoke run;
     `one_client_type` uses only the first type of client; `flags` are those of each node. `two_links` gives it `nodes` namespaces with
-    a private and a public link; in a scenario that `soaks`, nodes have no precedence over other processes."""
+    a private and a public link; in a scenario that `soaks`, nodes have no precedence over other processes. The meeting runs for
+    `age_s` seconds before the measurement begins."""
 
     number: int
     title: str
@@ -24,8 +25,12 @@ class Scenario:
     once: bool = False
     long: bool = False
     one_client_type: bool = False
+    age_s: float = 0
     flags: dict[str, tuple[str, ...]] = field(default_factory=dict)
 
+
+# By then, Chromium has given up its path to the standby twice, and has been sent the candidates again.
+AGED_S = 40
 
 SCENARIOS = (
     Scenario(1, "kill -9 of the host, WebSockets elsewhere", crash.host_without_websockets, network=True),
@@ -70,4 +75,13 @@ SCENARIOS = (
         long=True,
     ),
     Scenario(27, "newcomers join, publish and leave", newcomer.comes_and_goes, network=True, long=True),
+    Scenario(
+        28,
+        f"power loss of the host with the WebSockets, {AGED_S} s after the joins",
+        machine.fails("public", "private", websockets="host"),
+        two_links=True,
+        long=True,
+        age_s=AGED_S,
+    ),
+    Scenario(29, f"room migration, {AGED_S} s after the joins", migration.back_and_forth, network=True, once=True, long=True, age_s=AGED_S),
 )
