@@ -5,7 +5,7 @@
 
 use crate::codec::Candidate;
 pub use crate::codec::FIRST_LOCAL_PREFERENCE;
-use crate::sdp::parse::{MAX_BYTES, MAX_CANDIDATES};
+use crate::sdp::parse::MAX_BYTES;
 use std::fmt::Write as _;
 use std::net::IpAddr;
 
@@ -30,13 +30,12 @@ pub fn next_local_preference(previous: Option<u16>) -> u16 {
 }
 
 /// Returns the highest local preference among the candidates of an earlier local description, which the client returns
-/// in LiveKit's SyncState. Reads at most [`MAX_CANDIDATES`] candidates, and nothing if the text exceeds [`MAX_BYTES`].
+/// in LiveKit's SyncState. Reads nothing if the text exceeds [`MAX_BYTES`].
 #[must_use]
 pub fn highest_local_preference(sdp: &str) -> Option<u16> {
     let sdp = if sdp.len() > MAX_BYTES { "" } else { sdp };
     sdp.lines()
         .filter_map(|line| line.trim_end().strip_prefix("a=candidate:"))
-        .take(MAX_CANDIDATES)
         .filter_map(|value| value.split_ascii_whitespace().nth(3)?.parse::<u32>().ok())
         .map(|priority| ((priority >> 8) & 0xffff) as u16)
         .max()

@@ -25,9 +25,6 @@ pub(super) const MAX_RIDS: usize = 16;
 pub(super) const MAX_SSRCS: usize = 64;
 /// Members of one `a=ssrc-group`.
 pub(super) const MAX_GROUP_MEMBERS: usize = 8;
-/// Candidates of one description. The parser only counts them: the server takes the client's addresses from its ICE
-/// checks.
-pub(super) const MAX_CANDIDATES: usize = 1024;
 /// `a=rtcp-fb` lines of one format.
 pub(super) const MAX_FEEDBACK: usize = 16;
 /// `a=msid` lines of one section.
@@ -109,7 +106,6 @@ struct Reader {
     session_extensions: Vec<(u8, String)>,
     session_direction: Direction,
     bundle_only: Vec<usize>,
-    candidates: usize,
     other_fingerprint: bool,
     line: usize,
 }
@@ -175,10 +171,8 @@ impl Reader {
                 Ok(())
             }
             "group" => self.group(value),
-            "candidate" => {
-                self.candidates += 1;
-                at_most("candidates", self.candidates, MAX_CANDIDATES)
-            }
+            // The server takes the client's addresses from its ICE checks. A returned description gains candidates with its age.
+            "candidate" => Ok(()),
             _ if value.is_empty() && Direction::parse(key).is_some() => {
                 let direction = Direction::parse(key).unwrap_or_default();
                 match self.description.sections.last_mut() {

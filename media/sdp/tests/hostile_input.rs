@@ -22,9 +22,7 @@ fn descriptions_beyond_a_limit_are_refused() {
     let long = format!("v=0\na={}\n", "x".repeat(MAX_LINE_BYTES));
     assert!(matches!(parse(&long), Err(SdpError::Malformed { line: 2, .. })));
     let rtp = "v=0\nm=audio 9 RTP/SAVPF 111\na=mid:0\n";
-    for (line, count) in
-        [("a=extmap:1 urn:x\n", 65), ("a=candidate:1 1 udp 1 192.0.2.1 9 typ host\n", 1025), ("a=rtcp-fb:111 x\n", 17)]
-    {
+    for (line, count) in [("a=extmap:1 urn:x\n", 65), ("a=rtcp-fb:111 x\n", 17)] {
         assert!(matches!(parse(&(rtp.to_owned() + &line.repeat(count))), Err(SdpError::TooMany { .. })), "{line}");
     }
 

@@ -26,6 +26,15 @@ fn given_back(text: &str) -> String {
         .replace("a=msid-semantic: WMS *\r\n", "a=msid-semantic: WMS PA_x|s1 PA_x|s2\r\n")
 }
 
+#[test]
+fn description_with_the_repeated_candidates_of_a_day_is_continued() {
+    let line = |preference: u32| format!("a=candidate:1 1 udp {} 192.0.2.2 7882 typ host\r\n", preference << 8);
+    let candidates = line(1_088).repeat(4_800) + &line(1_152);
+    let last = format!("v=0\r\nm=audio 9 RTP/SAVPF 111\r\na=mid:0\r\n{candidates}");
+    assert_eq!(parse(&last).unwrap().sections.len(), 1);
+    assert_eq!(highest_local_preference(&last), Some(1_152));
+}
+
 /// Transport of the server that continues.
 fn next_local(last: &str) -> LocalTransport {
     let ice = IceCredentials { ufrag: "srv2".to_owned(), pwd: "another-server-another-server".to_owned() };
