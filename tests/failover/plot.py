@@ -26,10 +26,10 @@ FAULTS = {
     20: ("Host loses power", "WebSockets elsewhere"),
     21: ("Host loses power", "with the WebSockets"),
     26: ("Host loses power", "after a change of standby"),
-    24: ("Host loses power", "among 20 nodes; no NAT"),
+    24: ("Host loses power", "among 20 nodes"),
     22: ("Private link cut", "clients still reach the host"),
     23: ("Public link cut", "nodes still reach the host"),
-    8: ("Network partitioned", "for 10 s; no NAT"),
+    8: ("Network partitioned", "for 10 s"),
 }
 # Prefixes of the columns with times, and their keys in a row of the report.
 MEASURES = {"gap": "audio_gaps", "rtp": "rtp", "reconnected": "reconnected"}

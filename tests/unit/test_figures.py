@@ -59,7 +59,7 @@ def test_readme_quotes_its_sources():
     calls = stated(CALLS, r"caller misses at most ([\d.]+) s of sound when its node drains, ([\d.]+) s when it is killed, and ([\d.]+) s")
     killed = {"1", "2"}
     without_power = {"20", "21", "26"}
-    cut_off = {"8", "23"}
+    cut_off = {"23"}
 
     assert re.findall(r"(?<!!)\[([^\]]*\d[^\]]*)\]\((docs/[^)]*)\)", README) == [
         (span(column(rows(ROOMS), "Starling : LiveKit")), ROOMS),
