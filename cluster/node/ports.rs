@@ -2,9 +2,13 @@
 
 use super::error::JoinError;
 use crate::limits::PORT_ATTEMPTS;
+use socket2::SockRef;
 use std::io;
 use std::net::SocketAddr;
 use tokio::net::{TcpListener, UdpSocket};
+
+/// Connections that may wait to be accepted. All members of a large cluster connect to a new node at once.
+const BACKLOG: i32 = 4_096;
 
 /// Both sockets, and the address at which other nodes reach them.
 #[derive(Debug)]
@@ -38,7 +42,10 @@ async fn bind_both(listen: SocketAddr) -> io::Result<(UdpSocket, TcpListener)> {
         attempts -= 1;
         let udp = UdpSocket::bind(listen).await?;
         match TcpListener::bind(udp.local_addr()?).await {
-            Ok(tcp) => return Ok((udp, tcp)),
+            Ok(tcp) => {
+                SockRef::from(&tcp).listen(BACKLOG)?;
+                return Ok((udp, tcp));
+            }
             Err(error) if attempts == 0 => return Err(error),
             // The number is free for UDP only; try another one.
             Err(_) => {}

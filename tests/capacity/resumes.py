@@ -17,13 +17,13 @@ TWICE_FULL = 1.7
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--listeners", type=int, default=1_000)
-    parser.add_argument("--speakers", type=int, nargs="+", choices=(0, 1), default=[1], help="with 0, the one microphone is silent")
-    parser.add_argument("--load", type=float, default=TWICE_FULL, help="CPU that the listeners need, as a multiple of the node's")
+    parser.add_argument("--speakers", type=int, nargs="+", choices=(0, 1), default=[1, 0], help="with 0, the one microphone is silent")
+    parser.add_argument("--load", type=float, default=TWICE_FULL, help="CPU that admission charges for the listeners, as a multiple of the node's")
     arguments = parser.parse_args()
     if os.geteuid() != 0:
         parser.error("control groups need root")
 
-    print("| speakers | cores needed | cores given | calm after, s | resumes | dropped or joined again |\n|---|---|---|---|---|---|")
+    print("| speakers | cores charged | cores given | calm after, s | resumes | dropped or joined again |\n|---|---|---|---|---|---|")
     has_missed = False
     for speakers in arguments.speakers:
         with tempfile.TemporaryDirectory() as folder:

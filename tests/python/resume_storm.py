@@ -25,6 +25,8 @@ POLL_S = 4
 JOIN_MAX_S = 300
 # The node reports its CPU as an average, which has to forget the joins.
 SETTLE_S = 8
+# `SESSION_MILLICORES_MIN` of actors/node/overload/admission.rs
+SESSION_CORES_MIN = 0.000_2
 CONNECTED = 'livekit_participant_join_total{state="signal_connected"}'
 
 
@@ -61,7 +63,7 @@ async def await_calm(metrics_port: int, listeners: int) -> float | None:
 
 
 async def play(folder: Path, listeners: int, speakers: int, load: float) -> Storm:
-    """`load` is the CPU that the node needs before the storm, as a multiple of the CPU that it gets from then on."""
+    """`load` is the CPU that admission charges for the listeners before the storm, as a multiple of the CPU that the node gets from then on."""
     crowd = f"--preset audio --people {listeners} --rooms 1 --publishers 1 --speakers {speakers} --chat-interval 0 --join-rate 100 --duration 1h"
     metrics_port = free_port(socket.SOCK_STREAM)
     flags = ("--capacity", "64000m,100Gbps", "--set", f"prometheus.port={metrics_port}")
@@ -73,7 +75,7 @@ async def play(folder: Path, listeners: int, speakers: int, load: float) -> Stor
             with LoadTest(folder, f"ws://{front.address}", crowd) as test:
                 await until("all have joined", lambda: "measuring" in test.tail() and websockets(metrics_port)[0] == listeners, JOIN_MAX_S)
                 await asyncio.sleep(SETTLE_S)
-                needed_cores = metric(node, "starling_node_cpu_millicores") / 1000
+                needed_cores = max(metric(node, "starling_node_cpu_millicores") / 1000, listeners * SESSION_CORES_MIN)
                 cpu.set(needed_cores / load)
 
                 for connection in front.connections:

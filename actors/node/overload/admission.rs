@@ -25,6 +25,9 @@ const BURST_S: f64 = 0.2;
 const CHARGE_DECAY: Duration = Duration::from_secs(2);
 /// Least charge for a person, thousandths of a core.
 const PERSON_MILLICORES_MIN: f64 = 1.0;
+/// Least lasting charge for a participant, thousandths of a core. Silent listeners use a third of it. A node filled by that measure could
+/// neither resume all their sessions within a minute, nor forward a voice to them.
+const SESSION_MILLICORES_MIN: f64 = 0.2;
 /// Longest wait in the queue. LiveKit's SDKs wait 5 s for a WebSocket, and a signal node 6 s for the host.
 pub(super) const WAIT_MAX: Duration = Duration::from_secs(3);
 /// Longest pause of a join for a strained node. The rest of its wait is left for its turn, so that strain alone refuses nobody.
@@ -110,7 +113,8 @@ impl<T> Admission<T> {
         let passing = std::mem::take(&mut self.passing_ms) / length.as_secs_f64();
         let lasting =
             (usage.cpu_millicores - passing).max(usage.media_millicores * MEDIA_FACTOR).min(usage.cpu_millicores);
-        self.lasting_millicores = average(self.lasting_millicores, lasting);
+        let reserved = usage.participants as f64 * SESSION_MILLICORES_MIN;
+        self.lasting_millicores = average(self.lasting_millicores, lasting).max(reserved);
         let is_recent = |at: &Instant| now < *at + CAUTION_TIME;
         self.strained_at = usage.is_strained.then_some(now).or(self.strained_at.filter(is_recent));
         self.overloaded_at = usage.is_overloaded.then_some(now).or(self.overloaded_at.filter(is_recent));

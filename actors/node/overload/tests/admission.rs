@@ -88,6 +88,15 @@ fn new_rooms_are_refused_before_latecomers() {
 }
 
 #[test]
+fn silent_listeners_are_admitted_only_as_far_as_all_can_resume() {
+    let verdicts = [4_200, 4_300].map(|participants| {
+        let (mut admission, now) = node(Usage { participants, ..using(250.0) });
+        admission.join(1, now)
+    });
+    assert_eq!(verdicts, [Some(Verdict::Admitted), None]);
+}
+
+#[test]
 fn first_few_people_enter_a_node_that_is_busy_otherwise() {
     let (mut admission, now) = node(Usage { participants: 0, is_overloaded: true, ..using(1_000.0) });
     assert!(!admission.refuses_rooms());
