@@ -132,8 +132,13 @@ pub enum MediaCommand {
         /// SSRC of the subscription.
         ssrc: u32,
     },
-    /// Closes a peer and drops its state.
+    /// Closes a peer with a DTLS alert, and drops its state.
     ClosePeer {
+        /// The peer.
+        peer: PeerId,
+    },
+    /// Drops the peer of a client that will resume. After an alert, libwebrtc would close its data channels for good.
+    DropPeer {
         /// The peer.
         peer: PeerId,
     },

@@ -255,12 +255,13 @@ impl NodeContext {
         measured.collect()
     }
 
-    /// Removes a participant actor from the tables and closes its peers.
-    pub fn forget_participant(&self, id: ActorId) -> Option<ParticipantEntry> {
+    /// Removes a participant actor from the tables and ends its peers. A client that `may_resume` gets no DTLS alert.
+    pub fn forget_participant(&self, id: ActorId, may_resume: bool) -> Option<ParticipantEntry> {
         let (_, participant) = self.participants.remove(&id)?;
         for (peer, entry) in participant.peers.iter().filter_map(|peer| Some((*peer, self.peers.remove(*peer)?))) {
+            let command = if may_resume { MediaCommand::DropPeer { peer } } else { MediaCommand::ClosePeer { peer } };
             // `send` counts a command that a full worker refuses. The peer then ends by its consent timer.
-            let _ = self.send(entry.worker, MediaCommand::ClosePeer { peer });
+            let _ = self.send(entry.worker, command);
         }
 
         if let Some(room) = self.rooms.get(&participant.room) {

@@ -171,7 +171,7 @@ impl Actor for ParticipantActor {
         participant: &mut RunningParticipant,
     ) -> Result<(), ActorProcessingErr> {
         // The peers close first, because their DTLS alerts may need the relays.
-        participant.context.forget_participant(myself.get_id());
+        participant.context.forget_participant(myself.get_id(), participant.state.may_resume_elsewhere);
         // After a migration the next host uses the same relay, so its worker ends it.
         if !participant.migration.is_packed() {
             for connection in participant.state.relayed_connections() {

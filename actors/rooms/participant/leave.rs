@@ -22,6 +22,10 @@ impl ParticipantState {
             return;
         }
 
+        let is_sent_away =
+            self.departs_at.is_some() || action == Some(Action::Resume) || reason == DisconnectReason::ServerShutdown;
+        self.may_resume_elsewhere = is_sent_away && !self.has_fixed_address;
+
         if let Some(action) = action {
             self.send(signal::leave(reason, action));
         }

@@ -82,7 +82,7 @@ impl ParticipantState {
         transports.extend(subscriber.as_mut().map(|subscriber| &mut subscriber.transport));
 
         for transport in transports {
-            let command = MediaCommand::ClosePeer { peer: transport.peer };
+            let command = MediaCommand::DropPeer { peer: transport.peer };
             effects.push_back(ParticipantEffect::Media(Box::new(command)));
             next_generation(transport, || ids.sid(""));
             // A transport from another node has that node's certificate.

@@ -319,7 +319,7 @@ impl Supervisor {
             self.context.rooms.remove(&key);
             self.context.backhauls.remove_room(key);
             self.end_participants_of(key);
-        } else if let Some(entry) = self.context.forget_participant(id)
+        } else if let Some(entry) = self.context.forget_participant(id, false)
             && let Some(room) = self.context.rooms.get(&entry.room)
         {
             let _ = room.actor.cast(RoomMessage::from_endpoint(

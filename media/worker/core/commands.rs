@@ -21,6 +21,7 @@ impl WorkerCore {
             MediaCommand::SetChannels { peer, channels } => self.set_channels(now, peer, channels, arena),
             MediaCommand::Record { peer, capture } => self.record(now, peer, capture, arena),
             MediaCommand::ClosePeer { peer } => self.close_peer(peer, arena),
+            MediaCommand::DropPeer { peer } => self.drop_peer(peer),
             MediaCommand::SetReceivers { peer, extensions, sections } => {
                 self.set_receivers(now, peer, extensions, sections);
             }

@@ -120,6 +120,12 @@ impl WorkerCore {
         self.end_peer(index, None);
     }
 
+    pub(super) fn drop_peer(&mut self, peer: PeerId) {
+        if let Some(&index) = self.by_id.get(&peer) {
+            self.end_peer(index, None);
+        }
+    }
+
     /// Removes a peer. `end` is reported to the control plane; `None` if the control plane requested the removal.
     pub(super) fn end_peer(&mut self, index: usize, end: Option<PeerEnd>) {
         let Some(peer) = self.peers.try_remove(index) else { return };

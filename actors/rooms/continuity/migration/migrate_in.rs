@@ -126,7 +126,7 @@ impl RunningRoom {
                 self.context.datagram_relays.remove_peer(from, peer.theirs);
             }
             // An overloaded worker ends the peer when its consent expires (RFC 7675).
-            let _ = self.context.send(peer.worker, MediaCommand::ClosePeer { peer: peer.ours });
+            let _ = self.context.send(peer.worker, MediaCommand::DropPeer { peer: peer.ours });
         }
     }
 

@@ -208,6 +208,8 @@ pub(crate) struct ParticipantState {
     pub client_return: Option<ClientReturn>,
     /// The client was sent to another host. Its peers stay until this time.
     pub departs_at: Option<Instant>,
+    /// The session has ended here, but its client may continue it at another host with the same peer connections.
+    pub may_resume_elsewhere: bool,
     /// Peers whose datagrams another node relays.
     pub relayed_peers: BTreeMap<PeerId, RelayedPeer>,
     pub effects: VecDeque<ParticipantEffect>,
@@ -309,6 +311,7 @@ impl ParticipantState {
             allow_pause: start.allow_pause,
             client_return: None,
             departs_at: None,
+            may_resume_elsewhere: false,
             relayed_peers: BTreeMap::new(),
             effects: VecDeque::new(),
         }

@@ -61,7 +61,7 @@ fn connections_of_firefox_move_in_the_middle_of_a_resume() {
     let mut there = moved(&client);
     there.state.resume(1, back(), there.now);
     let seen = there.ask(Request::SyncState(sync_of(&sid, before)));
-    assert!(leave(&seen).is_none() && !media(&seen).contains(&"close"), "{seen:?}");
+    assert!(leave(&seen).is_none() && !media(&seen).contains(&"drop"), "{seen:?}");
 }
 
 #[test]

@@ -193,6 +193,7 @@ fn name(command: &MediaCommand) -> &'static str {
     match command {
         MediaCommand::OpenPeer { .. } => "open",
         MediaCommand::ClosePeer { .. } => "close",
+        MediaCommand::DropPeer { .. } => "drop",
         MediaCommand::SetRemote { .. } => "remote",
         MediaCommand::RestartIce { .. } => "restart",
         MediaCommand::SetReceivers { .. } => "receivers",

@@ -356,6 +356,7 @@ fn a_client_sent_to_another_host_keeps_its_peers_until_it_closes_them() {
 
     client.state.handle_media(MediaEvent::PeerEnded { peer: PUBLISHER, end: PeerEnd::Closed }, client.now);
     assert_eq!(client.seen(), ended);
+    assert!(client.state.may_resume_elsewhere, "a DTLS alert would close the client's data channels");
     let (mut client, ..) = publishing();
     leave(&mut client);
     assert_eq!(client.pass(RESUME_ELSEWHERE_GRACE), ended);
@@ -379,7 +380,7 @@ fn a_v1_client_back_from_another_host_gets_a_new_transport() {
     client.state.resume(2, back(), client.now);
     client.seen();
     let seen = tell(&mut client, Request::SyncState(sync_of(&sid, there.clone())));
-    assert_eq!(media(&seen), ["close", "open"], "{seen:?}");
+    assert_eq!(media(&seen), ["drop", "open"], "{seen:?}");
 
     let seen = tell(&mut client, offered(offer("cccc", Some("mic"))));
     assert_eq!(media(&seen)[..2], ["remote", "receivers"], "a new peer, which has no generation to restart: {seen:?}");
@@ -418,7 +419,7 @@ fn a_v0_client_back_from_another_host_gets_new_transports() {
         client.seen();
         let sync = lk::SyncState { offer: Some(told.clone()), ..Default::default() };
         let seen = tell(&mut client, Request::SyncState(sync));
-        assert_eq!(media(&seen), if is_lost { vec!["close", "close", "open", "open"] } else { vec![] }, "{seen:?}");
+        assert_eq!(media(&seen), if is_lost { vec!["drop", "drop", "open", "open"] } else { vec![] }, "{seen:?}");
         let offer = description(&client.pass(Duration::from_millis(50))).expect("our offer");
         assert!(offer.id > told.id && offer.sdp.contains("TR_50"));
     }
