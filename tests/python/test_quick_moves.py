@@ -1,16 +1,18 @@
 """A planned move loses no reliable message, also right after another move, or while a client resumes or leaves."""
 
 import asyncio
+import contextlib
+import json
 import random
 
 import pytest
 import requests
 from cutting_proxy import proxy
 from livekit import api, rtc
-from node import KEY, SECRET, token
+from node import KEY, SECRET, server_token, token
 from participant import Participant, joined, until
 
-from cluster import cluster_of, operate, rooms
+from cluster import cluster_of, operate, post, rooms
 
 pytestmark = pytest.mark.invariant
 
@@ -82,6 +84,24 @@ async def test_quick_moves_lose_and_double_nothing(moves, seed, single):
             assert cem.room.local_participant.sid == sid
             assert cem.events.count("reconnecting") >= moves // ROUND
             assert "reconnecting" not in ada.events + bob.events
+
+
+@pytest.mark.parametrize("single", [True, False], ids=["single", "dual"])
+async def test_channels_outlast_a_websocket_that_ends_in_the_middle_of_a_move(single):
+    chance = random.Random(1)
+    with cluster_of(*NAMES) as cluster:
+        entry = cluster.nodes["one"]
+        async with contextlib.AsyncExitStack() as stack:
+            path = await stack.enter_async_context(proxy(entry, "/rtc"))
+            ada = await stack.enter_async_context(joined(f"ws://{entry.address}", token(ROOM, "ada"), single))
+            others = [await stack.enter_async_context(joined(f"ws://{path.address}", token(ROOM, f"p{number}"), single)) for number in range(14)]
+            for text in map(str, range(8)):
+                await asyncio.sleep(2 * RESUME_SETTLE_S)
+                while path.connections:
+                    asyncio.get_running_loop().call_later(chance.uniform(0.003, 0.03), path.connections.pop().close)
+                await move(entry, chance.choice)
+                await ada.send_data(text)
+                await until(f"all have message {text}", lambda text=text: all(text in texts(other, "ada") for other in others), 30)
 
 
 @pytest.mark.gate
@@ -170,3 +190,25 @@ async def test_participant_who_leaves_during_a_move_is_gone_at_once():
                 await guest.leave()
                 await moving
                 await until("the guest is gone", lambda: not ada.room.remote_participants, 10)
+
+
+@pytest.mark.gate
+def test_room_that_was_deleted_after_a_move_stays_deleted_when_its_host_dies():
+    with cluster_of(*NAMES) as cluster:
+        entry = cluster.nodes["one"]
+        bearer = server_token(roomCreate=True)
+
+        def call(method: str, **body) -> dict:
+            status, answer = post(entry, f"/twirp/livekit.RoomService/{method}", bearer, body)
+            assert status == 200, answer
+            return json.loads(answer)
+
+        sids = {name: call("CreateRoom", name=name)["sid"] for name in map(str, range(12))}
+        for name in sids:
+            if rooms(entry)[name]["host"] != "three":
+                operate(entry, f"rooms/{name}/move", to="three")
+        for name in sids:
+            call("DeleteRoom", room=name)
+
+        cluster.nodes["three"].kill()
+        assert not {call("CreateRoom", name=name)["sid"] for name in sids} & set(sids.values())

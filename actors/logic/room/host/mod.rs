@@ -34,6 +34,8 @@ pub struct HostedRoom {
     /// The latest view, for the round trips to other nodes.
     view: Option<Arc<View>>,
     replicator: Replicator,
+    /// When the room came by a migration, whose source keeps a document of it for a while.
+    arrived_at: Option<Instant>,
     stage: stage::Stage,
     /// The latest migrations that were cancelled. A later one may have a lower epoch, if its directory node is new.
     cancelled: VecDeque<Epoch>,
@@ -58,6 +60,7 @@ impl HostedRoom {
     pub fn new(mut room: RoomState, me: MemberId, epoch: Epoch) -> Self {
         room.set_host(me.clone(), epoch.clone());
         Self {
+            arrived_at: room.arrived_at(),
             room,
             me,
             view: None,
@@ -206,6 +209,7 @@ impl HostedRoom {
         self.answer_finished_rpcs();
         if self.room.is_closed() {
             self.replicator.end();
+            self.drop_document_at_source(now);
         }
         self.replicate(now);
         self.report_standby_limit();

@@ -1,6 +1,7 @@
 //! Replication of the room's document to other nodes, and output commit: outputs wait until the standby has the changes on which they
 //! depend. Otherwise a caller could see the result of a change that is then lost with this host.
 
+use crate::continuity::replicas::DEPARTED_DOCUMENT_KEPT;
 use crate::continuity::replicator::ReplicatorEffect;
 use crate::continuity::wire::Message;
 use crate::effect::{RequestId, RoomEffect, RoomReply};
@@ -164,6 +165,17 @@ impl HostedRoom {
             *is_replicated = version <= self.replicator.acknowledged_version();
         }
         self.emit(output);
+    }
+
+    /// If this node died now, the source would take its document for that of a living room. The room does not record its source.
+    pub(super) fn drop_document_at_source(&mut self, now: Instant) {
+        if let Some((arrived_at, view)) = self.arrived_at.take().zip(self.view.clone())
+            && now < arrived_at + DEPARTED_DOCUMENT_KEPT
+        {
+            for other in view.living().filter(|member| member.id != view.me) {
+                self.apply_replicator_effect(ReplicatorEffect::Drop { to: other.id.clone() });
+            }
+        }
     }
 
     fn apply_replicator_effect(&mut self, effect: ReplicatorEffect) {

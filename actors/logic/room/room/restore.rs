@@ -30,6 +30,11 @@ const IN_FLIGHT_REPLAY_AGE: Duration = Duration::from_secs(1);
 const RESCUED_REPLAY_AGE: Duration = Duration::from_secs(3);
 
 impl RoomState {
+    /// When the room started here, if it came by a migration.
+    pub(crate) fn arrived_at(&self) -> Option<Instant> {
+        self.has_migrated.then_some(self.calendar.at)
+    }
+
     /// Turns a new room into the one that another node hosted. All participants are disconnected.
     #[must_use]
     pub fn restore(mut self, mut document: Document) -> Self {
