@@ -17,27 +17,20 @@ const LOG_WAIT: Duration = Duration::from_millis(500);
 
 /// A command whose further arguments go to ffmpeg, with pipes as its input and output.
 ///
+/// The kernel kills the process when the thread that has started it ends, and so when the node is killed. That takes util-linux's
+/// `setpriv`: asking for it here would fork the node, which stalls its media threads. Start it on a thread that outlives it.
+///
 /// # Errors
 /// [`io::ErrorKind::NotFound`] if ffmpeg is not installed.
 pub fn command() -> io::Result<Command> {
-    command_after("")
-}
-
-/// For an ffmpeg that reads files, which no closed pipe stops when the node is killed. The kernel kills it when the thread that has
-/// started it ends. That takes util-linux's `setpriv`: asking for it here would fork the node, which stalls its media threads.
-pub(crate) fn command_tied_to_thread() -> io::Result<Command> {
-    command_after("tie='setpriv --pdeathsig KILL'; $tie true 2>/dev/null && set -- $tie \"$@\";")
-}
-
-fn command_after(shell_code: &str) -> io::Result<Command> {
+    const TIE: &str = "tie='setpriv --pdeathsig KILL'; $tie true 2>/dev/null && set -- $tie \"$@\";";
     let folders = std::env::var_os("PATH").unwrap_or_else(|| "/usr/local/bin:/usr/bin:/bin".into());
     let program = std::env::split_paths(&folders).map(|folder| folder.join("ffmpeg")).find(|path| path.is_file());
     let program = program.ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, "ffmpeg is not installed"))?;
 
     // A lower limit that the node has stays in force.
-    let script = format!(
-        "ulimit -d {MEMORY_MAX_KIB} 2>/dev/null; PATH=$PATH:/usr/bin; {shell_code} exec nice -n {NICENESS} \"$@\""
-    );
+    let script =
+        format!("ulimit -d {MEMORY_MAX_KIB} 2>/dev/null; PATH=$PATH:/usr/bin; {TIE} exec nice -n {NICENESS} \"$@\"");
     let mut command = Command::new("/bin/sh");
     command.args(["-c", &script, "ffmpeg"]).arg(std::path::absolute(program)?).arg("-nostdin");
     command.stdin(Stdio::piped()).stdout(Stdio::piped());
@@ -123,10 +116,10 @@ mod tests {
     }
 
     #[test]
-    fn tied_ffmpeg_is_killed_when_its_thread_ends() {
+    fn ffmpeg_is_killed_when_its_thread_ends() {
         let start = || {
             let arguments = "-v error -progress pipe:1 -re -f lavfi -i anullsrc -t 20 -f null -".split(' ');
-            let mut child = command_tied_to_thread()?.args(arguments).spawn()?;
+            let mut child = command()?.args(arguments).spawn()?;
             child.stdout.as_mut().unwrap().read_exact(&mut [0]).map(|()| child)
         };
         let status = std::thread::spawn(start).join().unwrap().unwrap().wait().unwrap();

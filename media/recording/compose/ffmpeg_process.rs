@@ -3,7 +3,7 @@
 
 use super::OUTPUTS_FOLDER;
 use super::ffmpeg_task::{FfmpegTask, NULL_FORMAT, version_test};
-use crate::ffmpeg::{command_tied_to_thread, last_lines};
+use crate::ffmpeg::{command, last_lines};
 use std::fs::File;
 use std::io::{self, BufRead, BufReader};
 use std::path::Path;
@@ -98,7 +98,7 @@ fn ffmpeg(folder: &Path, task: &FfmpegTask, output: &str) -> Result<(), FfmpegEr
         std::fs::write(folder.join(path), text)?;
     }
 
-    let mut child = command_tied_to_thread()
+    let mut child = command()
         .map_err(|_| FfmpegError::Missing)?
         .args("-y -v warning -nostats -progress pipe:1 -filter_complex_threads 1".split(' '))
         .args(&task.arguments)
