@@ -106,6 +106,9 @@ cluster:
   # Whether a node that clients cannot use gives up its rooms until it works again; see docs/operating.md.
   # false = it only reports its fault.
   drain_on_fault: true
+  # Codes from the errors with which the node has refused the data_dir or bucket of another cluster, or an outdated data_dir;
+  # see docs/backup.md. Each code works once. Flag: --adopt.
+  adopt: []
 
 # How many nodes the cluster wants; see docs/scaling.md. Give all nodes the same policy.
 scaling:

@@ -14,7 +14,7 @@ const NODE_FILE: &str = "node.json";
 const MEMBERS_FILE: &str = "members.json";
 const LOCK_FILE: &str = "node.lock";
 /// Format of both JSON files. A file of another format is refused as corrupt.
-const FILE_VERSION: u32 = 1;
+pub(crate) const FILE_VERSION: u32 = 1;
 /// Largest accepted boot id (the year 5138). Higher ones come from a broken clock or file, and would leave no room for
 /// later processes.
 const BOOT_ID_MAX: u64 = 100_000_000_000_000;
@@ -236,7 +236,7 @@ impl SavedMembers {
     }
 }
 
-fn check_version(version: u32, path: &Path) -> Result<(), IdentityError> {
+pub(crate) fn check_version(version: u32, path: &Path) -> Result<(), IdentityError> {
     if version == FILE_VERSION { Ok(()) } else { Err(corrupt(path, format!("version {version} is not known"))) }
 }
 
@@ -249,7 +249,7 @@ fn io(path: &Path, action: &'static str) -> impl FnOnce(std::io::Error) -> Ident
     move |error| IdentityError::Io { path, action, error }
 }
 
-fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, IdentityError> {
+pub(crate) fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, IdentityError> {
     let file = match File::open(path) {
         Ok(file) => file,
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
@@ -265,7 +265,7 @@ fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, IdentityError> {
 }
 
 /// Replaces a file atomically: after a crash it has either the old or the new content.
-fn write<T: Serialize>(path: &Path, state: &T) -> Result<(), IdentityError> {
+pub(crate) fn write<T: Serialize>(path: &Path, state: &T) -> Result<(), IdentityError> {
     let bytes = serde_json::to_vec(state).map_err(|error| corrupt(path, error.to_string()))?;
     let draft = path.with_extension("json.draft");
     let mut file = File::create(&draft).map_err(io(&draft, "made"))?;

@@ -7,6 +7,7 @@
 mod clock;
 pub mod config;
 pub mod encryption;
+pub mod folder_record;
 mod gateway;
 pub mod identity;
 pub mod key;

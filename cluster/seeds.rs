@@ -35,6 +35,13 @@ impl Seeds {
         self.hosts.is_empty()
     }
 
+    /// Whether a seed is another node, or may be one because its name has no address.
+    #[must_use]
+    pub fn has_others(&self) -> bool {
+        let is_own = |host: &Host| !host.addresses.is_empty() && host.addresses.iter().all(|it| self.own.contains(it));
+        !self.hosts.values().all(is_own)
+    }
+
     /// Excludes an address that has turned out to be this node's.
     pub fn exclude(&mut self, own: SocketAddr) {
         if self.own.len() < JOIN_ADDRESSES_MAX {

@@ -21,6 +21,14 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "Clients cannot use {{ $labels.instance }}: {{ $labels.fault }}"
+      # StarlingCertificateExpires has the time that is left.
+      - alert: StarlingNodeProblem
+        expr: starling_node_problem{problem!="certificate_expires"} > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has a problem: {{ $labels.problem }}"
+          description: "`starling status` and the admin page say what to check"
       - alert: StarlingOverloaded
         expr: starling_node_shedding_level > 0
         for: 1m

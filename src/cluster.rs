@@ -13,8 +13,9 @@ use tokio::time::timeout;
 
 /// Time limit of a DNS lookup at the start.
 const RESOLVE_TIME: Duration = Duration::from_secs(3);
-/// Documentation address (RFC 5737), which the system would reach over the default route. Nothing is sent to it.
-const DEFAULT_ROUTE_TARGET: (Ipv4Addr, u16) = (Ipv4Addr::new(192, 0, 2, 1), 9);
+/// Documentation addresses (RFC 5737 and 3849), which the system would reach over its default routes. Nothing is sent to them.
+const DEFAULT_ROUTE_TARGETS: [IpAddr; 2] =
+    [IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1)), IpAddr::V6(Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 0, 0, 0, 1))];
 
 /// The name in `cluster.advertise` cannot be resolved.
 #[derive(Debug, thiserror::Error)]
@@ -73,8 +74,9 @@ impl ClusterAddresses {
             (None, None) => SocketAddr::new(local_address_towards(&config.cluster.seeds).await, port),
         };
 
-        let every =
-            if advertise.is_ipv4() { IpAddr::from(Ipv4Addr::UNSPECIFIED) } else { Ipv6Addr::UNSPECIFIED.into() };
+        // Other nodes may advertise addresses of the other family.
+        let is_ipv4_only = advertise.is_ipv4() && config.cluster.bind.parse() == Ok(Ipv4Addr::UNSPECIFIED);
+        let every = if is_ipv4_only { IpAddr::from(Ipv4Addr::UNSPECIFIED) } else { Ipv6Addr::UNSPECIFIED.into() };
         Ok(Self { listen: SocketAddr::new(bind.unwrap_or(every), port), advertise })
     }
 }
@@ -120,31 +122,46 @@ async fn resolve(name: &str, port: u16) -> Result<SocketAddr, AdvertiseError> {
     }
 
     match timeout(RESOLVE_TIME, lookup_host(with_port(name, port))).await {
-        Ok(Ok(mut addresses)) => addresses.next().ok_or_else(|| failed(None)),
+        Ok(Ok(addresses)) => {
+            let (local, others): (Vec<_>, Vec<_>) = addresses.partition(|it| is_own_name(name, *it));
+            let on_network = || local.first().map(|it| SocketAddr::new(default_address(), it.port()));
+            others.first().copied().or_else(on_network).ok_or_else(|| failed(None))
+        }
         Ok(Err(error)) => Err(failed(Some(error))),
         Err(_) => Err(failed(Some(std::io::ErrorKind::TimedOut.into()))),
     }
 }
 
-/// IP address that this machine uses to reach the first seed that can be resolved; without seeds [`default_address`].
-async fn local_address_towards(seeds: &[String]) -> IpAddr {
-    let mut targets: Vec<SocketAddr> = Vec::new();
-    for seed in seeds {
-        if let Ok(Ok(found)) = timeout(RESOLVE_TIME, lookup_host(seed)).await {
-            targets.extend(found);
-            break;
-        }
-    }
-    targets.into_iter().find_map(source_address).unwrap_or_else(default_address)
+/// Whether `HOST[:PORT]` has this address only because `/etc/hosts` maps the machine's own name to loopback, as Debian's does.
+fn is_own_name(name: &str, address: SocketAddr) -> bool {
+    let host = name.split(':').next().unwrap_or_default();
+    address.ip().is_loopback() && name.parse::<SocketAddr>().is_err() && !host.contains("localhost")
 }
 
-/// IP address of this machine on the default route; without a route any IPv4 address that is not loopback.
+/// IP address that this machine uses to reach the first seed to which it has a route; without one [`default_address`].
+async fn local_address_towards(seeds: &[String]) -> IpAddr {
+    for seed in seeds {
+        if let Ok(Ok(found)) = timeout(RESOLVE_TIME, lookup_host(seed)).await
+            && let Some(source) = found.filter(|target| !is_own_name(seed, *target)).find_map(source_address)
+        {
+            return source;
+        }
+    }
+    default_address()
+}
+
+/// IP address of this machine on the default route, or else any that other machines could reach. IPv4 comes first.
 #[must_use]
 pub fn default_address() -> IpAddr {
-    let outside = machine_addresses().into_iter().map(|(_, address)| address);
-    source_address(DEFAULT_ROUTE_TARGET.into())
-        .or_else(|| outside.into_iter().find(|address| address.is_ipv4() && !address.is_loopback()))
-        .unwrap_or_else(|| Ipv4Addr::LOCALHOST.into())
+    let routed = DEFAULT_ROUTE_TARGETS.into_iter().filter_map(|target| source_address(SocketAddr::new(target, 9)));
+    let mut others: Vec<IpAddr> = machine_addresses().into_iter().map(|(_, address)| address).collect();
+    others.sort_by_key(IpAddr::is_ipv6);
+
+    let is_usable = |address: &IpAddr| match address {
+        IpAddr::V4(address) => !address.is_loopback(),
+        IpAddr::V6(address) => !address.is_loopback() && !address.is_unicast_link_local(),
+    };
+    routed.chain(others).find(is_usable).unwrap_or_else(|| Ipv4Addr::LOCALHOST.into())
 }
 
 /// IP address that this machine uses to reach `target`. Connecting a UDP socket sends nothing.
@@ -215,11 +232,11 @@ mod tests {
     #[tokio::test]
     async fn advertised_address_is_configured_or_reaches_the_seed() {
         let (listen, advertised) = chosen(|config| config.cluster.advertise = "192.0.2.7".into()).await;
-        assert_eq!((listen.as_str(), advertised.as_str()), ("0.0.0.0:7946", "192.0.2.7:7946"));
+        assert_eq!((listen.as_str(), advertised.as_str()), ("[::]:7946", "192.0.2.7:7946"));
         let (listen, advertised) = chosen(|config| config.cluster.advertise = "[2001:db8::1]:9".into()).await;
         assert_eq!((listen.as_str(), advertised.as_str()), ("[::]:7946", "[2001:db8::1]:9"));
         let (listen, advertised) = chosen(|config| config.cluster.seeds = vec!["127.0.0.1:1".into()]).await;
-        assert_eq!((listen.as_str(), advertised.as_str()), ("0.0.0.0:7946", "127.0.0.1:7946"));
+        assert_eq!((listen.as_str(), advertised.as_str()), ("[::]:7946", "127.0.0.1:7946"));
     }
 
     #[test]

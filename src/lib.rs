@@ -25,8 +25,8 @@ mod turn;
 
 pub use cluster::{AdvertiseError, default_address};
 pub use machine::local_address::machine_addresses;
-pub use node::{ListenError, Node, StartError};
-pub use start_check::{has_program, start_errors, start_warnings};
+pub use node::{DataError, ListenError, Node, StartError};
+pub use start_check::{bucket_error, has_program, start_errors, start_warnings};
 
 /// Version of Starling.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");

@@ -172,14 +172,16 @@ pub fn rooms_config(
     };
 
     let data_dir = crate::cluster::data_dir(config);
-    let storage =
-        StorageConfig { bucket: Some(config.storage.clone()).filter(|url| !url.is_empty()), data_dir, directory };
+    let bucket = Some(config.storage.clone()).filter(|url| !url.is_empty());
+    let storage = StorageConfig { bucket, data_dir, directory, ..StorageConfig::default() };
 
     let objects = ObjectsConfig {
         uploads,
         keep_reports: config.report.keep,
         keep_content: config.report.content_retention(),
         keep_recordings: config.recording.keep,
+        has_disk_limit: config.recording.max_disk_mb > 0,
+        ..ObjectsConfig::default()
     };
     Ok(NodeConfig { rooms, egress, storage, objects, issuer: None })
 }

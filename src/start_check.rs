@@ -7,7 +7,7 @@ use crate::config::{Config, Logo, Warning};
 use crate::machine::local_address::machine_addresses;
 use crate::media::MediaConfig;
 use crate::node::ListenError;
-use crate::node::StartError;
+use crate::node::{StartError, StoredData};
 use crate::telemetry::log_filter;
 use rustix::fs::{Access, access};
 use starling_cluster::identity::{Identity, IdentityError};
@@ -15,7 +15,7 @@ use starling_cluster::member::{Capacity, Role};
 use starling_room_logic::{RoomSettings, check_auto_egress};
 use starling_storage::Store;
 use starling_webhooks::is_https;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 use std::path::Path;
@@ -29,7 +29,11 @@ pub fn start_errors(config: &Config) -> Vec<StartError> {
     let mut errors: Vec<StartError> = Vec::new();
     errors.extend(log_filter(config.log_filter()).err().map(StartError::Level));
     errors.extend(cluster::keys(config).err().map(StartError::ClusterKey));
-    errors.extend(data_dir_error(config).map(StartError::Identity));
+    match (data_dir_error(config), cluster::keys(config)) {
+        (Some(error), _) => errors.push(error.into()),
+        (None, Ok(keys)) => errors.extend(StoredData::read(config, keys.as_ref()).err().map(StartError::Data)),
+        (None, Err(_)) => {}
+    }
 
     // Opens no connection. Other URLs are invalid settings.
     let bucket = Some(&config.storage).filter(|url| url.starts_with("s3://")).map(|url| Store::bucket(url));
@@ -44,6 +48,19 @@ pub fn start_errors(config: &Config) -> Vec<StartError> {
     errors.extend(resolve_advertise(config).err().map(StartError::Advertise));
 
     errors
+}
+
+/// Tries the bucket with these variables of the service. Returns the reason why the node cannot use it.
+pub async fn bucket_error(config: &Config, variables: &BTreeMap<String, String>) -> Option<String> {
+    let check = async {
+        let bucket = Store::bucket_with(&config.storage, variables)?;
+        let data = StoredData::read(config, cluster::keys(config)?.as_ref())?;
+        bucket.check_owner(&data.claimant).await?;
+        Ok::<_, Box<dyn std::error::Error>>(bucket.check_writes().await?)
+    };
+
+    // The XML of a bucket's errors has line breaks.
+    check.await.err().map(|error| error.to_string().replace(['\r', '\n'], " "))
 }
 
 /// Settings with which a node starts, but does less than the operator expects.

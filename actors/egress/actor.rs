@@ -1,7 +1,7 @@
 //! The actor of the egress service: passes messages to [`EgressState`], and carries out the effects that it returns.
 
 use crate::archive;
-use crate::config::EgressConfig;
+use crate::config::{EgressConfig, Retention};
 use crate::disk_store::DiskStore;
 use crate::live::Composer;
 use crate::message::{EgressEvent, EgressMessage, EgressQuery, EgressRequest};
@@ -235,7 +235,12 @@ impl EgressService {
                 complete.into_iter().for_each(|(id, updated_at, node)| state.replicated(&id, updated_at, node));
             }
             EgressEvent::DiskUsageMeasured { disk_usage } => {
-                let excess = state.apply_retention(&self.retention, &disk_usage, now_ns);
+                // One node's clock or setting must not delete the only copy of a recording.
+                let objects = &self.shared.objects;
+                let recording = objects.agreed().map(|agreed| agreed.retention.recordings).unwrap_or_default();
+                let earliest_ns = objects.time().earliest_ms.saturating_mul(1_000_000);
+                let retention = Retention { recording, ..self.retention };
+                let excess = state.apply_retention(&retention, &disk_usage, earliest_ns);
                 self.free_space(excess, &disk_usage);
             }
             EgressEvent::SharedStoreScanned { found, is_leader } => {

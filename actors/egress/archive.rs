@@ -119,7 +119,7 @@ impl EgressService {
             expired.extend((excess > 0).then(|| id.to_owned()));
             excess = excess.saturating_sub(usage[id].result);
         }
-        tokio::spawn(async move { objects.expire(&expired).await });
+        tokio::spawn(async move { objects.give_up(&expired).await });
     }
 }
 

@@ -259,13 +259,15 @@ describe('texts and graphs', () => {
     expect([0, 340, 2_560, 100_000, 1_200_000].map(traffic)).toEqual(['0 Mbit/s', '340 kbit/s', '2.6 Mbit/s', '100 Mbit/s', '1.2 Gbit/s']);
   });
 
-  it('names the fault and the overload of a living node', () => {
+  it('names the fault, the problems and the overload of a living node', () => {
     const one = member('one', { state: 'draining', fault: { kind: 'media', why: 'a media thread is stuck', out_of_service: true } });
     const load = { ...IDLE, shedding: 'it sends no video' };
-    const nodes = { one, two: member('two', { load }), three: member('three', { load, state: 'left' }) };
+    const problems = [{ kind: 'disk_full', why: 'its disk is full' }];
+    const nodes = { one, two: member('two', { load, problems }), three: member('three', { load, problems, state: 'left' }) };
     expect(statusOf(one)).toBe('unusable');
     expect(alarms(cluster({ nodes, rooms: {} })).map(alarm => alarm.text)).toEqual([
       'Node one is out of service: a media thread is stuck',
+      'Node two has a problem: its disk is full',
       'Node two is overloaded: it sends no video',
     ]);
   });

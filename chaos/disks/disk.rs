@@ -23,6 +23,12 @@ pub(crate) enum Bug {
     ForgottenDeletions,
     /// No node takes a copy.
     NoCopies,
+    /// A node that finds no other one applies its own retention at once.
+    LoneRetention,
+    /// A node trusts its clock when it starts.
+    TrustedClock,
+    /// No node answers a request for its vote.
+    NoVotes,
 }
 
 /// The content of a file; missing pages are zero.

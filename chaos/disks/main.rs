@@ -2,6 +2,7 @@
 //!
 //! - `disk`, `database_files`, `object_files`: such a disk, as redb and object_store see it
 //! - `network`: the nodes, their views and their calls
+//! - `mistakes`: wrong clocks and settings
 //! - `world`: the requests and faults of one seed
 //! - `promises`: what was acknowledged, and the checks of it
 
@@ -9,6 +10,7 @@
 
 mod database_files;
 mod disk;
+mod mistakes;
 mod network;
 mod object_files;
 mod promises;
@@ -30,15 +32,18 @@ struct Arguments {
     /// A deliberate bug, which the checks have to find.
     #[arg(long)]
     bug: Option<Bug>,
+    /// Keep everything forever, with right clocks and settings on all nodes.
+    #[arg(long)]
+    no_mistakes: bool,
 }
 
 fn main() -> ExitCode {
-    let Arguments { from, seeds, bug } = Arguments::parse();
+    let Arguments { from, seeds, bug, no_mistakes } = Arguments::parse();
     let from = u64::from(from.unwrap_or_else(rand::random));
     let mut totals = Counts::new();
     let mut failed = 0;
     for seed in from..from.saturating_add(seeds) {
-        match simulate(seed, bug, seeds == 1) {
+        match simulate(seed, bug, !no_mistakes, seeds == 1) {
             Ok(counts) => counts.into_iter().for_each(|(name, count)| *totals.entry(name).or_default() += count),
             Err(violation) => {
                 failed += 1;

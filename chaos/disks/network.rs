@@ -1,6 +1,7 @@
 //! The processes of the nodes, their views of each other, and the calls between them.
 
 use crate::disk::{Bug, Disk};
+use crate::mistakes::Clock;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use rand::Rng;
@@ -8,7 +9,7 @@ use rand::rngs::StdRng;
 use starling_cluster::member::{LinkState, MemberId, NodeId, NodeMetadata, Role};
 use starling_cluster::messaging::{BoxFuture, CallError, CastError, ClusterHandle, IncomingMessage, Topic, Urgency};
 use starling_cluster::{SingleNode, View};
-use starling_objects::{CATALOG, Objects, ObjectsConfig, StorageCall, UploadLimits};
+use starling_objects::{CATALOG, Objects, ObjectsConfig, StorageCall};
 use starling_runtime::encoding::{decode, encode};
 use starling_storage::{Database, Storage, Store};
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,6 +23,7 @@ use tokio::time::{sleep, timeout};
 pub(crate) struct Process {
     pub objects: Arc<Objects>,
     pub tasks: JoinSet<()>,
+    pub clock: Clock,
     disk: Disk,
     view: watch::Sender<Arc<View>>,
 }
@@ -33,24 +35,30 @@ pub(crate) struct Network {
     /// The share of messages that are lost.
     pub loss: f64,
     pub random: StdRng,
+    /// Votes have a generator of their own, so that they do not change the course of a seed.
+    pub vote_random: StdRng,
 }
 
 impl Network {
-    pub(crate) fn start(network: &Arc<Mutex<Self>>, me: MemberId, disk: Disk, bucket: Option<Disk>) {
+    pub(crate) fn start(
+        network: &Arc<Mutex<Self>>,
+        me: MemberId,
+        disk: Disk,
+        bucket: Option<Disk>,
+        config: ObjectsConfig,
+        clock: Clock,
+    ) {
         let metadata = NodeMetadata { roles: [Role::Room, Role::Record].into(), ..NodeMetadata::new(me.clone()) };
         let view = watch::Sender::new(Arc::clone(&SingleNode::new(metadata).view().borrow()));
         let storage =
             Storage::simulated(Store::of(disk.clone()), Database::in_directory(disk.clone()), bucket.map(Store::of));
-        let config = ObjectsConfig {
-            uploads: UploadLimits { keep: Duration::ZERO, ..UploadLimits::default() },
-            ..ObjectsConfig::default()
-        };
         let handle = Handle { network: Arc::downgrade(network), me: me.clone(), view: view.subscribe() };
-        let objects = Objects::new(config, Arc::new(storage), Arc::new(handle));
+        let objects = clock.call(|| Objects::new(config, Arc::new(storage), Arc::new(handle)));
         let running = Arc::clone(&objects);
-        let tasks = JoinSet::from_iter([async move { running.run(Box::new(|| Box::pin(async { None }))).await }]);
+        let run = async move { running.run(Box::new(|| Box::pin(async { Some(Vec::new()) }))).await };
+        let tasks = JoinSet::from_iter([clock.run(run)]);
 
-        network.lock().processes.insert(me.node_id, Process { objects, tasks, disk, view });
+        network.lock().processes.insert(me.node_id, Process { objects, tasks, clock, disk, view });
     }
 
     /// Lets each node see the nodes that it can reach.
@@ -77,15 +85,15 @@ impl Network {
     fn deliver(&mut self, to: &MemberId, message: IncomingMessage) -> Option<()> {
         let process = self.processes.get_mut(&to.node_id)?;
         if message.topic == CATALOG {
-            process.objects.serve(message);
+            process.clock.call(|| process.objects.serve(message));
             return Some(());
         }
 
-        let call = decode::<BTreeMap<String, BTreeMap<String, StorageCall>>>(&message.body)
-            .ok()?
-            .remove("Storage")?
-            .remove("call")?;
-        let is_ignored = matches!(call, StorageCall::Keep { .. }) && process.disk.state().bug == Some(Bug::NoCopies);
+        let call = storage_call(&message.body)?;
+        let is_ignored = matches!(
+            (&call, process.disk.state().bug),
+            (StorageCall::Keep { .. }, Some(Bug::NoCopies)) | (StorageCall::Vote, Some(Bug::NoVotes))
+        );
         let objects = Arc::clone(&process.objects);
         let reply = message.reply?;
 
@@ -93,11 +101,19 @@ impl Network {
             return None;
         }
 
-        process.tasks.spawn(async move {
+        process.tasks.spawn(process.clock.run(async move {
             drop(reply.send(Ok(encode(&objects.answer(&message.from, call).await).unwrap_or_default())))
-        });
+        }));
         Some(())
     }
+
+    fn generator(&mut self, is_vote: bool) -> &mut StdRng {
+        if is_vote { &mut self.vote_random } else { &mut self.random }
+    }
+}
+
+fn storage_call(body: &Bytes) -> Option<StorageCall> {
+    decode::<BTreeMap<String, BTreeMap<String, StorageCall>>>(body).ok()?.remove("Storage")?.remove("call")
 }
 
 #[derive(Debug)]
@@ -109,12 +125,13 @@ struct Handle {
 
 impl Handle {
     /// The way of one message; `None` if it is lost.
-    async fn travel(&self, to: &MemberId) -> Option<()> {
-        let delay_ms = self.network.upgrade()?.lock().random.random_range(1..20);
+    async fn travel(&self, to: &MemberId, is_vote: bool) -> Option<()> {
+        let delay_ms = self.network.upgrade()?.lock().generator(is_vote).random_range(1..20);
         sleep(Duration::from_millis(delay_ms)).await;
         let network = self.network.upgrade()?;
         let network = &mut *network.lock();
-        (network.connects(&self.me, to) && !network.random.random_bool(network.loss)).then_some(())
+        let loss = network.loss;
+        (network.connects(&self.me, to) && !network.generator(is_vote).random_bool(loss)).then_some(())
     }
 }
 
@@ -142,13 +159,14 @@ impl ClusterHandle for Handle {
     ) -> BoxFuture<'a, Result<Bytes, CallError>> {
         let exchange = async move {
             let (reply, answer) = oneshot::channel();
-            self.travel(to).await?;
+            let is_vote = topic != CATALOG && storage_call(&body) == Some(StorageCall::Vote);
+            self.travel(to, is_vote).await?;
             self.network
                 .upgrade()?
                 .lock()
                 .deliver(to, IncomingMessage { from: self.me.clone(), topic, body, reply: Some(reply) })?;
             let answer = answer.await.ok()?.ok();
-            self.travel(to).await.and(answer)
+            self.travel(to, is_vote).await.and(answer)
         };
 
         Box::pin(

@@ -1,6 +1,7 @@
 //! The simulated disk as an object store.
 
 use crate::disk::Disk;
+use crate::mistakes::START_MS;
 use futures_util::stream::{BoxStream, StreamExt, TryStreamExt};
 use object_store::memory::InMemory;
 use object_store::path::Path;
@@ -75,5 +76,6 @@ impl ObjectStore for Disk {
 /// Replaces the real time of a write by its number.
 fn dated(meta: ObjectMeta) -> ObjectMeta {
     let number = meta.e_tag.as_ref().and_then(|tag| tag.trim_matches('"').parse().ok()).unwrap_or(0);
-    ObjectMeta { last_modified: (SystemTime::UNIX_EPOCH + Duration::from_secs(number)).into(), ..meta }
+    let start = SystemTime::UNIX_EPOCH + Duration::from_millis(START_MS.unsigned_abs());
+    ObjectMeta { last_modified: (start + Duration::from_millis(number)).into(), ..meta }
 }

@@ -1,11 +1,13 @@
 //! Requests, each of which is a promise once it is acknowledged. Only a fault that destroys its last copy excuses a broken one.
 
 use crate::disk::Disk;
+use crate::mistakes::{DAY_MS, START_MS};
 use bytes::Bytes;
 use futures_util::stream;
 use starling_objects::{Attendance, Description, EndedRecording, Entry, Objects, Person, Report};
 use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit::EgressInfo;
+use starling_runtime::clock;
 use starling_storage::{Database, Store};
 
 pub(crate) const TABLE: &str = "objects";
@@ -15,6 +17,8 @@ pub(crate) const TABLE: &str = "objects";
 pub(crate) enum Promise {
     /// A file, whose content is its key.
     File(String),
+    /// A file whose retention has passed.
+    Overdue(String),
     /// An entry without a file.
     Row(String),
     /// A report has the participant with this identity.
@@ -40,13 +44,25 @@ pub(crate) async fn stored_entries(disks: &[Disk]) -> Vec<Entry> {
 
 impl Promise {
     pub(crate) fn key(&self) -> &str {
-        let (Self::File(key) | Self::Row(key) | Self::Deleted(key) | Self::Attended(key, _) | Self::Erased(key, _)) =
-            self;
+        let (Self::File(key)
+        | Self::Overdue(key)
+        | Self::Row(key)
+        | Self::Deleted(key)
+        | Self::Attended(key, _)
+        | Self::Erased(key, _)) = self;
         key
     }
 
     pub(crate) fn entry(&self) -> Entry {
-        Entry::new(self.key().into(), Description { version: 1, ..Description::default() })
+        // The id of a file has the time of its upload.
+        let id = self.key().split_once("/FI_").and_then(|(_, id)| i64::from_str_radix(id.get(..8)?, 16).ok());
+        let kept_since_ms = id.unwrap_or_default() * 1_000;
+        Entry::new(self.key().into(), Description { version: 1, kept_since_ms, ..Description::default() })
+    }
+
+    /// The key of a file of this age.
+    pub(crate) fn file_key(step: usize, days: i64) -> String {
+        format!("uploads/{:032}/FI_{:08x}{step:012}/a.txt", 0, (START_MS - days * DAY_MS) / 1_000)
     }
 
     /// Makes the request; `None` unless it is acknowledged.
@@ -54,11 +70,15 @@ impl Promise {
         let id = self.entry().id;
         objects.complete().await.ok()?;
         match self {
-            Self::File(key) => {
+            Self::File(key) | Self::Overdue(key) => {
                 objects.put(self.entry(), &mut stream::iter([Ok(Bytes::from(key.clone()))])).await.ok().map(drop)
             }
             Self::Row(_) => {
-                let info = EgressInfo { egress_id: id, ..EgressInfo::default() };
+                let info = EgressInfo {
+                    egress_id: id,
+                    updated_at: clock::calendar().unix_ms * 1_000_000,
+                    ..EgressInfo::default()
+                };
                 objects.add_recordings(vec![EndedRecording { info, ..EndedRecording::default() }]).await.ok()
             }
             Self::Attended(_, identity) => {
@@ -84,7 +104,7 @@ impl Promise {
         let is_good = |bytes: &Bytes| match self {
             Self::File(key) => bytes == key,
             Self::Attended(..) | Self::Erased(..) => self.is_in(serde_json::from_slice(bytes).ok()),
-            Self::Row(_) | Self::Deleted(_) => true,
+            Self::Overdue(_) | Self::Row(_) | Self::Deleted(_) => true,
         };
         disks.iter().filter_map(|disk| disk.object(self.key())).filter(is_good).count()
     }
@@ -98,6 +118,7 @@ impl Promise {
                 false
             }
             Self::File(_) | Self::Attended(..) => self.copies(disks) > 0,
+            Self::Overdue(_) => false,
             Self::Row(_) => entries.next().is_some(),
             Self::Erased(_, identity) => entries
                 .any(|entry| entry.erased.contains(&Person::with_identity(ParticipantIdentity::from_ref(identity)))),
@@ -119,6 +140,7 @@ impl Promise {
 
         let verdict = match self {
             Self::Deleted(_) | Self::Erased(..) if is_served || copies > 0 => "has returned",
+            Self::Overdue(_) if is_served || copies > 0 => "outlasts its retention",
             Self::File(_) | Self::Attended(..) | Self::Row(_) if !is_served => "is lost",
             Self::File(_) | Self::Attended(..) if copies < wanted_copies => "has too few copies",
             _ => return Ok(()),

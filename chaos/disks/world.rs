@@ -1,6 +1,7 @@
 //! One seed: random requests and faults, a quiet time, and the checks.
 
 use crate::disk::{Bug, Disk, PAGE};
+use crate::mistakes::{Clock, DAY_MS, KEEP, SHORT_KEEP, START_MS, settings};
 use crate::network::Network;
 use crate::promises::{Promise, TABLE, stored_entries};
 use futures_util::FutureExt;
@@ -40,9 +41,14 @@ struct World {
     /// Keys of which a copy has been changed or cut.
     damaged: BTreeSet<String>,
     bug: Option<Bug>,
+    /// Whether the seed has retention, wrong clocks and wrong settings.
+    has_mistakes: bool,
+    clocks: Vec<Clock>,
+    /// The node whose file has a short retention.
+    misconfigured: Option<usize>,
 }
 
-pub(crate) fn simulate(seed: u64, bug: Option<Bug>, is_verbose: bool) -> Result<Counts, String> {
+pub(crate) fn simulate(seed: u64, bug: Option<Bug>, has_mistakes: bool, is_verbose: bool) -> Result<Counts, String> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_time()
         .start_paused(true)
@@ -54,14 +60,20 @@ pub(crate) fn simulate(seed: u64, bug: Option<Bug>, is_verbose: bool) -> Result<
         (0..random.random_range(1..=4)).filter_map(|number| NodeId::try_from(format!("n{number}")).ok()).collect();
     let [disks, snapshots] = [(); 2].map(|()| (0..=nodes.len()).map(|_| Disk::default()).collect());
     let loss = if random.random() { 0.0 } else { 0.05 };
-    let network =
-        Network { processes: BTreeMap::new(), apart: BTreeSet::new(), loss, random: StdRng::from_rng(&mut random) };
+    let network = Network {
+        processes: BTreeMap::new(),
+        apart: BTreeSet::new(),
+        loss,
+        random: StdRng::from_rng(&mut random),
+        vote_random: StdRng::seed_from_u64(!seed),
+    };
     let network = Arc::new(Mutex::new(network));
     let (requested, acknowledged, excused, damaged) = Default::default();
 
     let world = World {
         random,
         network,
+        clocks: nodes.iter().map(|_| Clock::default()).collect(),
         nodes,
         disks,
         snapshots,
@@ -72,13 +84,15 @@ pub(crate) fn simulate(seed: u64, bug: Option<Bug>, is_verbose: bool) -> Result<
         excused,
         damaged,
         bug,
+        has_mistakes,
+        misconfigured: None,
     };
     runtime.block_on(world.run(is_verbose))
 }
 
 impl World {
     async fn run(mut self, is_verbose: bool) -> Result<Counts, String> {
-        simulation::begin(clock::now(), 1_800_000_000_000);
+        simulation::begin(clock::now(), START_MS);
         let bucket_from = self.random.random_range(0..5 * STEPS).saturating_sub(STEPS / 2);
         let mut counts = Counts::new();
         for step in 0..STEPS {
@@ -86,7 +100,14 @@ impl World {
             let node = self.random.random_range(0..self.nodes.len());
             self.start_nodes(if step == 0 { 1.0 } else { 0.4 }).await;
 
-            let action = if self.random.random_ratio(3, 5) { self.request(node, step) } else { self.fault(node).await };
+            let action = if self.has_mistakes && self.random.random_ratio(1, 8) {
+                self.mistake(node)
+            } else if self.random.random_ratio(3, 5) {
+                self.request(node, step)
+            } else {
+                self.fault(node).await
+            };
+
             *counts.entry(action).or_default() += 1;
             if is_verbose {
                 let detail = if action == "request" { self.requested.last() } else { None };
@@ -139,6 +160,8 @@ impl World {
             (4..8, Some(Promise::Attended(key, _))) => Promise::Attended(key, step.to_string()),
             (6..8, _) => Promise::Attended(format!("reports/RM_{step:012}.json"), step.to_string()),
             (8.., _) => Promise::Row(format!("recordings/EG_{step:012}/result")),
+            _ if self.has_mistakes && self.random.random_ratio(1, 4) => Promise::Overdue(Promise::file_key(step, 200)),
+            _ if self.has_mistakes => Promise::File(Promise::file_key(step, 100)),
             _ => Promise::File(format!("uploads/{:032}/FI_{step:020}/a.txt", 0)),
         };
 
@@ -149,13 +172,37 @@ impl World {
 
         let objects = Arc::clone(&process.objects);
         self.requested.push(promise.clone());
-        process.tasks.spawn(async move {
+        process.tasks.spawn(process.clock.run(async move {
             if promise.request(&objects).await.is_some() && disk.has_power() {
                 acknowledged.lock().insert(promise);
             }
-        });
+        }));
 
         "request"
+    }
+
+    /// Ends the previous mistake, and makes another one. The settings of a single node are those of its cluster.
+    fn mistake(&mut self, node: usize) -> &'static str {
+        self.correct_mistake();
+        let kind = self.random.random_range(0..5);
+        if kind % 2 == 0 {
+            self.stop(node);
+        }
+
+        match kind {
+            0 | 1 => self.clocks[node].set_ahead(200 * DAY_MS),
+            2 | 3 => self.clocks[node].set_ahead(-200 * DAY_MS),
+            _ if self.nodes.len() > 1 => self.misconfigured = Some(node),
+            _ => return "nothing",
+        }
+        ["fast clock", "slow clock", "short retention"][kind / 2]
+    }
+
+    fn correct_mistake(&mut self) {
+        self.clocks.iter().for_each(|clock| clock.set_ahead(0));
+        if let Some(node) = self.misconfigured.take() {
+            self.stop(node);
+        }
     }
 
     async fn fault(&mut self, node: usize) -> &'static str {
@@ -284,12 +331,21 @@ impl World {
 
             let me = MemberId { node_id: self.nodes[node].clone(), boot_id: BootId::after(None, self.boots) };
             let bucket = if self.has_bucket { self.disks.last().cloned() } else { None };
-            Network::start(&self.network, me, disk, bucket);
+            let keep = match self.misconfigured {
+                _ if !self.has_mistakes => Duration::ZERO,
+                Some(wrong) if wrong == node => SHORT_KEEP,
+                _ => KEEP,
+            };
+
+            let has_others = self.nodes.len() > 1 && self.bug != Some(Bug::LoneRetention);
+            let config = settings(keep, has_others, self.bug != Some(Bug::TrustedClock));
+            Network::start(&self.network, me, disk, bucket, config, self.clocks[node].clone());
         }
     }
 
     /// Ends all faults. As the manual says, the operator then deletes damaged databases.
     async fn heal(&mut self) {
+        self.correct_mistake();
         for node in 0..self.nodes.len() {
             if !self.disks[node].has_power()
                 || self.objects(node).is_some_and(|it| it.storage.shared().is_some() != self.has_bucket)

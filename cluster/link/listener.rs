@@ -36,7 +36,7 @@ pub(crate) async fn listen(
     let limiter = Arc::new(Mutex::new(HandshakeLimiter::default()));
     loop {
         let (stream, from) = match listener.accept().await {
-            Ok(accepted) => accepted,
+            Ok((stream, from)) => (stream, SocketAddr::new(from.ip().to_canonical(), from.port())),
             Err(error) => {
                 tracing::warn!(%error, "cluster port cannot accept connections");
                 tokio::time::sleep(ACCEPT_RETRY).await;

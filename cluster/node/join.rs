@@ -10,6 +10,7 @@ use crate::limits::{
     JOIN_ROUND_TIMEOUT, JOIN_TIME_AFTER_WELCOME, SEED_ADDRESSES_MAX,
 };
 use crate::link::{GreetError, Links, Refusal, Welcome};
+use crate::member::{MemberState, Problem};
 use crate::metrics;
 use crate::seeds::Seeds;
 use crate::view::View;
@@ -61,6 +62,8 @@ pub(super) struct Joiner {
     advertised: BTreeMap<SocketAddr, SocketAddr>,
     /// Addresses of members that accepted this node. foca announces this node there whenever it has no other members.
     contacts: BTreeSet<SocketAddr>,
+    /// The reason why this node is alone although it has seeds.
+    pub(super) problem: watch::Sender<Option<Problem>>,
 }
 
 impl Joiner {
@@ -85,6 +88,7 @@ impl Joiner {
             last_results: BTreeMap::new(),
             advertised: BTreeMap::new(),
             contacts: BTreeSet::new(),
+            problem: watch::Sender::new(None),
         }
     }
 
@@ -138,6 +142,7 @@ impl Joiner {
     pub(super) fn continue_in_background(mut self) {
         tokio::spawn(async move {
             let mut has_joined = false;
+            let mut have_others_left = false;
             while self.views.has_changed().is_ok() {
                 has_joined |= !self.is_alone();
                 let pause = if self.is_alone() { JOIN_PAUSE_ALONE } else { JOIN_PAUSE_JOINED };
@@ -145,6 +150,12 @@ impl Joiner {
 
                 let alone = self.is_alone();
                 let verdict = evaluate(&self.run_round(alone).await);
+
+                // The seeds of the last node of a cluster that has shrunk are gone for good.
+                have_others_left = alone && (have_others_left || self.have_others_left());
+                let is_expected = !self.is_alone() || have_others_left || !self.seeds.has_others();
+                let problem = if verdict == Verdict::Accepted { Problem::NoGossip } else { Problem::NoSeed };
+                self.problem.send_replace((!is_expected).then_some(problem));
 
                 // A node that has already been a member meets a duplicate by gossip, which shows which process started
                 // first.
@@ -157,6 +168,12 @@ impl Joiner {
 
     fn is_alone(&self) -> bool {
         self.views.borrow().living().nth(1).is_none()
+    }
+
+    fn have_others_left(&self) -> bool {
+        let view = self.views.borrow();
+        let has = |state| view.members.values().any(|member| member.state == state);
+        has(MemberState::Left) && !has(MemberState::Dead)
     }
 
     async fn wait_for_others(&mut self, at_most: Duration) {

@@ -20,7 +20,7 @@ use crate::config::ClusterConfig;
 use crate::key::ClusterKeys;
 use crate::limits::{COMMANDS_QUEUED, JOIN_ADDRESSES_MAX, LEAVE_TIMEOUT, LINK_EVENTS_QUEUED};
 use crate::link::{LinkConfig, Links};
-use crate::member::{Health, Load, MediaAddresses, MemberId, NodeId, NodeMetadata, Role};
+use crate::member::{Health, Load, MediaAddresses, MemberId, NodeId, NodeMetadata, Problem, Role};
 use crate::messaging::{BoxFuture, CallError, CastError, ClusterHandle, MessageHandler, Topic, Urgency};
 use crate::metrics;
 use crate::node_metadata::{ChitchatMetadata, GossipConfig, MetadataGossip as _, encode};
@@ -58,6 +58,7 @@ struct Joined {
     links: Links,
     duplicate_id: DuplicateId,
     isolation: OnceLock<Option<Isolation>>,
+    seed_problem: watch::Receiver<Option<Problem>>,
 }
 
 impl Cluster {
@@ -82,7 +83,7 @@ impl Cluster {
             return Ok(Self(Kind::SingleNode(alone)));
         };
 
-        let ports = Ports::open(config.listen, config.advertise).await?;
+        let ports = Ports::open(config.listen, config.advertise)?;
         let (callers, caller_addresses) = watch::channel(BTreeSet::new());
         let (joined, joiner) = start_tasks(&config, keys, ports, handler, callers).await?;
         let cluster = Self(Kind::Joined(Arc::clone(&joined)));
@@ -115,6 +116,18 @@ impl Cluster {
     pub fn isolation_at_start(&self) -> Option<Isolation> {
         let Kind::Joined(joined) = &self.0 else { return None };
         *joined.isolation.get()?
+    }
+
+    /// The reason why this node is alone although it has seeds.
+    #[must_use]
+    pub fn seed_problem(&self) -> Option<Problem> {
+        let Kind::Joined(joined) = &self.0 else { return None };
+        *joined.seed_problem.borrow()
+    }
+
+    /// Publishes the problems that need an operator.
+    pub fn set_problems(&self, problems: BTreeSet<Problem>) {
+        self.change(|metadata| metadata.problems = problems);
     }
 
     /// Sets this node's load. It is published rounded, and at most once per [`crate::limits::LOAD_INTERVAL`].
@@ -286,7 +299,10 @@ async fn start_tasks(
     tracing::info!(node = %me, %address, cluster = config.name, "cluster port opened");
     let joiner =
         Joiner::new(config, address, saved, links.clone(), commands.downgrade(), views.clone(), duplicate_id.clone());
-    Ok((Arc::new(Joined { address, own, views, commands, links, duplicate_id, isolation: OnceLock::new() }), joiner))
+    let seed_problem = joiner.problem.subscribe();
+    let joined =
+        Joined { address, own, views, commands, links, duplicate_id, isolation: OnceLock::new(), seed_problem };
+    Ok((Arc::new(joined), joiner))
 }
 
 /// Records the address of a node that greets this one. While this node joins, such nodes may be its only contact to the

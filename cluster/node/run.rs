@@ -5,6 +5,7 @@
 use super::duplicate_id::DuplicateId;
 use super::error::JoinError;
 use super::membership_log::log_change;
+use super::ports::canonical;
 use super::saved_members;
 use crate::encryption::{Decryptor, Encryptor, Kind};
 use crate::heartbeats::{self, Heartbeats};
@@ -280,7 +281,7 @@ impl Core {
             }
             Kind::Chitchat => {
                 metrics::gossip("in", "chitchat", datagram.len());
-                port.deliver(Datagram { peer: from, payload: decrypted.payload.to_vec() });
+                port.deliver(Datagram { peer: canonical(from), payload: decrypted.payload.to_vec() });
             }
         }
     }

@@ -3,7 +3,9 @@
 //! The address is not encoded: chitchat's identity of a node contains it.
 
 use crate::limits::{LOAD_CPU_STEP, LOAD_EGRESS_STEP, LOAD_LAG_MS_MIN, MEDIA_ADDRESSES_MAX, METADATA_VALUE_BYTES_MAX};
-use crate::member::{Capacity, Fault, Health, Load, MediaAddresses, MemberId, NodeMetadata, RecordingLoad, Role};
+use crate::member::{
+    Capacity, Fault, Health, Load, MediaAddresses, MemberId, NodeMetadata, Problem, RecordingLoad, Role,
+};
 use std::collections::BTreeSet;
 use std::str::FromStr;
 
@@ -22,6 +24,8 @@ const CATALOG: &str = "cat";
 const INTEGRATIONS: &str = "int";
 const TELEPHONE: &str = "tel";
 const HEALTH: &str = "health";
+const PROBLEMS: &str = "prob";
+const PAUSE: &str = "pause";
 /// Written last and therefore received last: metadata counts as complete once this key is there.
 const READY: &str = "ready";
 
@@ -51,6 +55,8 @@ pub fn encode(metadata: &NodeMetadata) -> Result<Vec<(&'static str, String)>, Me
         (CAPACITY, format!("{cpu_millicores},{egress_mbps}")),
         (LOAD, format_load(quantised(metadata.load))),
         (HEALTH, format_health(metadata.health)),
+        (PROBLEMS, Vec::from_iter(metadata.problems.iter().map(|problem| problem.name())).join(",")),
+        (PAUSE, metadata.paused_since_ms.map(|since_ms| since_ms.to_string()).unwrap_or_default()),
         (DRAINING, format_flag(metadata.draining).to_owned()),
         (SUBROOMS, format_flag(metadata.runs_subrooms).to_owned()),
         (HEARTBEATS, format_flag(metadata.has_heartbeats).to_owned()),
@@ -94,6 +100,8 @@ pub fn decode<'a>(
             CAPACITY => assign(&mut metadata.capacity, capacity(value)),
             LOAD => assign(&mut metadata.load, load(value)),
             HEALTH => assign(&mut metadata.health, health(value)),
+            PROBLEMS => assign(&mut metadata.problems, Some(problems(value))),
+            PAUSE => value.is_empty() || assign(&mut metadata.paused_since_ms, value.parse().ok().map(Some)),
             DRAINING => assign(&mut metadata.draining, parse_flag(value)),
             SUBROOMS => assign(&mut metadata.runs_subrooms, parse_flag(value)),
             CATALOG => assign(&mut metadata.has_catalog, parse_flag(value)),
@@ -195,6 +203,11 @@ fn health(value: &str) -> Option<Health> {
     let name = parts.next()?;
     let fault = Fault::ALL.into_iter().find(|fault| fault.name() == name).unwrap_or(Fault::Unknown);
     Some(Health { fault: Some(fault), is_out_of_service: parse_flag(parts.next()?)? })
+}
+
+fn problems(value: &str) -> BTreeSet<Problem> {
+    let named = |name| Problem::ALL.into_iter().find(|problem| problem.name() == name).unwrap_or(Problem::Unknown);
+    value.split(',').filter(|name| !name.is_empty()).map(named).collect()
 }
 
 fn capacity(value: &str) -> Option<Capacity> {

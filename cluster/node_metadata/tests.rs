@@ -56,6 +56,8 @@ fn metadata(member: &MemberId) -> NodeMetadata {
         has_integrations: true,
         has_telephone: true,
         health: Health { fault: Some(Fault::PacketLoss), is_out_of_service: true },
+        problems: [crate::member::Problem::DiskFull, crate::member::Problem::NoFfmpeg].into(),
+        paused_since_ms: Some(1_800_000_000_000),
         ready: true,
         draining: false,
     }

@@ -2,6 +2,7 @@
 
 mod health;
 pub mod member;
+mod problem;
 pub mod view;
 
 pub use view::{ROUND_TRIP_MAX, View};

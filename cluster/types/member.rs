@@ -1,6 +1,7 @@
 //! Members of the cluster: identity, metadata, load, and state.
 
 pub use crate::health::{Fault, Health};
+pub use crate::problem::Problem;
 use serde::{Deserialize, Serialize};
 pub use starling_protocol::id::NodeId;
 use std::collections::BTreeSet;
@@ -214,6 +215,12 @@ pub struct NodeMetadata {
     /// Whether clients can use the node. Without a fault from nodes of earlier versions.
     #[serde(default)]
     pub health: Health,
+    /// The problems that need an operator. Empty from nodes of earlier versions.
+    #[serde(default)]
+    pub problems: BTreeSet<Problem>,
+    /// When the node last served before the whole cluster was off for months, milliseconds since the epoch.
+    #[serde(default)]
+    pub paused_since_ms: Option<i64>,
 }
 
 impl NodeMetadata {
@@ -237,6 +244,8 @@ impl NodeMetadata {
             ready: true,
             draining: false,
             health: Health::default(),
+            problems: BTreeSet::new(),
+            paused_since_ms: None,
         }
     }
 
@@ -333,6 +342,12 @@ impl Member {
             Some(metadata) if self.is_alive() => metadata.health,
             _ => Health::default(),
         }
+    }
+
+    /// The member's problems; none until its metadata has arrived, and after its end.
+    pub fn problems(&self) -> impl Iterator<Item = Problem> {
+        let metadata = if self.is_alive() { self.metadata.as_ref() } else { None };
+        metadata.into_iter().flat_map(|metadata| metadata.problems.iter().copied())
     }
 
     /// True if the member can run subrooms; false for earlier versions, and until its metadata has arrived.

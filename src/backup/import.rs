@@ -1,6 +1,7 @@
-//! Merges a backup into a running cluster. Later changes and deletions win, so it can be repeated.
+//! Merges a backup into a running cluster. Later changes and requested deletions win, so it can be repeated.
 
 use super::archive::{Counts, Item, Reader, damaged, invalid};
+use crate::erasure::Eraser;
 use bytes::Bytes;
 use futures_util::stream::BoxStream;
 use serde::Serialize;
@@ -27,6 +28,7 @@ pub(crate) struct Restored {
 
 pub(crate) async fn import(
     objects: &Objects,
+    eraser: &Eraser,
     tables: &[&dyn ExportedTable],
     keys: &KeyRing,
     input: BoxStream<'static, io::Result<Bytes>>,
@@ -43,7 +45,7 @@ pub(crate) async fn import(
         if let Some(table) = tables.iter().find(|table| name.starts_with(&format!("tables/{}/", table.name()))) {
             table.import(&reader.whole().await?).await?;
         } else if name.starts_with("entries/") {
-            add_object(objects, &mut reader, &mut result).await?;
+            add_object(objects, eraser, &mut reader, &mut result).await?;
         } else {
             return Err(invalid(&format!("the backup has {name:?}, which needs a later version")).into());
         }
@@ -56,7 +58,12 @@ pub(crate) async fn import(
     Ok(result)
 }
 
-async fn add_object(objects: &Objects, reader: &mut Reader<'_>, result: &mut Restored) -> Result<(), PutError> {
+async fn add_object(
+    objects: &Objects,
+    eraser: &Eraser,
+    reader: &mut Reader<'_>,
+    result: &mut Restored,
+) -> Result<(), PutError> {
     let entry: Entry = reader.json().await?;
     let id = entry.id.clone();
     let kind = entry.kind();
@@ -65,9 +72,15 @@ async fn add_object(objects: &Objects, reader: &mut Reader<'_>, result: &mut Res
     }
 
     let counted = usize::from(!kind.is_part() && !entry.is_deleted());
-    // Its deletion would be final, also after the operator has corrected the setting.
     if !entry.is_deleted() && objects.is_expired(&entry) {
         result.expired += counted;
+        return Ok(());
+    }
+
+    if let Some(tombstone) = objects.entry(&id).filter(|known| known.is_restorable)
+        && eraser.has_missed(&entry, tombstone.deleted_ms).await?
+    {
+        result.deleted += counted;
         return Ok(());
     }
 

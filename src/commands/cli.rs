@@ -22,7 +22,7 @@ use std::time::Duration;
 /// LiveKit-compatible video conferencing server.
 #[derive(Parser)]
 #[command(name = "starling", version = concat!(env!("CARGO_PKG_VERSION"), " (", env!("STARLING_COMMIT"), ")"))]
-#[command(about, args_conflicts_with_subcommands = true)]
+#[command(about, args_conflicts_with_subcommands = true, args_override_self = true)]
 pub(crate) struct Cli {
     #[command(subcommand)]
     pub(crate) command: Option<Command>,
@@ -204,6 +204,9 @@ pub(crate) struct Serve {
     /// hold the credentials.
     #[arg(long, value_name = "URL")]
     pub(crate) storage: Option<String>,
+    /// Use a data directory or bucket that the node has refused with this code; may be repeated.
+    #[arg(long, value_name = "CODE")]
+    pub(crate) adopt: Vec<String>,
     /// Address that other nodes use to reach this one.
     #[arg(long, value_name = "HOST[:PORT]")]
     pub(crate) advertise: Option<String>,
@@ -250,6 +253,7 @@ impl Serve {
         add("cluster.name", self.cluster_name.as_ref().map(quoted));
         add("cluster.port", self.cluster_port.map(|port| port.to_string()));
         add("cluster.advertise", self.advertise.as_ref().map(quoted));
+        add("cluster.adopt", (!self.adopt.is_empty()).then(|| serde_json::json!(self.adopt).to_string()));
         add("node_id", self.node_id.as_ref().map(quoted));
         add("data_dir", self.data_dir.as_ref().map(quoted));
         add("storage", self.storage.as_ref().map(quoted));

@@ -1,21 +1,20 @@
 //! Selects the command to run.
 
-use crate::commands::cli::{Cli, Command, ConfigCommand, TokenCommand};
+use crate::commands::cli::{Command, ConfigCommand, TokenCommand};
 use crate::commands::error::AnyError;
 use crate::commands::key_flags::new_api_key;
 use crate::commands::livekit_flags::with_settings;
 use crate::commands::output::println;
 use crate::commands::user::{self, UserCommand};
 use crate::commands::{
-    audit, autoscale, backup, config, integrations, load_test, meeting, objects, operate, query, recording, secrets,
-    serve, setup, status, stream, token,
+    audit, autoscale, backup, config, flag_order, integrations, load_test, meeting, objects, operate, query, recording,
+    secrets, serve, setup, status, stream, token,
 };
-use clap::Parser;
 use starling::http::clock::now_s;
 
 /// Runs the command that the arguments of this process name.
 pub(crate) fn run() -> Result<(), AnyError> {
-    let cli = Cli::parse_from(with_settings(std::env::args_os()));
+    let cli = flag_order::parse(with_settings(std::env::args_os()));
     match cli.command.unwrap_or(Command::Serve(Box::new(cli.serve))) {
         Command::Serve(arguments) => serve::run(&arguments),
         Command::Token { command: TokenCommand::Create(arguments) } => {

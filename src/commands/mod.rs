@@ -8,6 +8,7 @@ mod cli;
 mod config;
 pub(crate) mod dispatch;
 mod error;
+mod flag_order;
 mod integrations;
 mod key_flags;
 mod large_room_tables;

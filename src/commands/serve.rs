@@ -12,6 +12,7 @@ use starling::{Node, start_warnings, telemetry};
 use starling_protocol::keys::KeyRing;
 use std::io::{IsTerminal as _, Write as _};
 use std::net::SocketAddr;
+use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::time::Duration;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -39,16 +40,39 @@ pub(crate) fn run(arguments: &Serve) -> Result<(), AnyError> {
     let runtime = tokio::runtime::Builder::new_multi_thread().on_thread_start(give_way).enable_all().build()?;
     let result = runtime.block_on(run_node(config, inherited, arguments));
     runtime.shutdown_timeout(Duration::from_secs(1));
-    result
+    match result? {
+        Ending::Exit => Ok(()),
+        Ending::Restart => Err(restart()),
+    }
+}
+
+/// What the process does after its node has stopped.
+enum Ending {
+    Exit,
+    Restart,
+}
+
+/// Replaces this process by a new one with the same arguments. Returns only if that fails.
+fn restart() -> AnyError {
+    telemetry::flush_log();
+    let mut arguments = std::env::args_os();
+    let name = arguments.next().unwrap_or_default();
+    // An upgrade may have replaced the file.
+    let program = std::env::current_exe().ok().filter(|path| path.exists()).unwrap_or_else(|| "/proc/self/exe".into());
+
+    let mut command = std::process::Command::new(program);
+    command.arg0(name).args(arguments).env_remove("LISTEN_FDS").env_remove("LISTEN_PID");
+    format!("the node cannot restart: {}", command.exec()).into()
 }
 
 /// Starts the node and waits for signals: SIGHUP reads the configuration again, SIGTERM and SIGINT drain the node, and a
 /// second one ends the process at once.
-async fn run_node(config: Config, inherited: Inherited, arguments: &Serve) -> Result<(), AnyError> {
+async fn run_node(config: Config, inherited: Inherited, arguments: &Serve) -> Result<Ending, AnyError> {
     // A closed terminal sends SIGHUP too, which then has to end the process.
     let mut hangup = if std::io::stdin().is_terminal() { None } else { Some(signal(SignalKind::hangup())?) };
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
+    let started = config.clone();
     let mut running = config.clone();
 
     let node = tokio::select! {
@@ -76,8 +100,13 @@ async fn run_node(config: Config, inherited: Inherited, arguments: &Serve) -> Re
             error = node.node_id_taken() => {
                 tracing::error!(%error, "node stops because another node has its id");
                 fd_store::notify_stopping();
-                node.stop_as_duplicate().await;
+                node.stop_at_once().await;
                 return Err(error.into());
+            }
+            address = node.new_address(&started) => {
+                tracing::warn!(%address, "the machine has a new address: the node restarts to join its cluster with it");
+                node.stop_at_once().await;
+                return Ok(Ending::Restart);
             }
         }
     }
@@ -89,7 +118,7 @@ async fn run_node(config: Config, inherited: Inherited, arguments: &Serve) -> Re
     };
 
     tokio::select! {
-        () = leave => Ok(()),
+        () = leave => Ok(Ending::Exit),
         _ = terminate.recv() => Err("stopped by a second SIGTERM before the drain had ended".into()),
         _ = interrupt.recv() => Err("stopped by a second SIGINT before the drain had ended".into()),
     }

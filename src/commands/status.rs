@@ -102,12 +102,13 @@ fn state(member: &Value) -> String {
     }
 }
 
-/// Lines about a living member's fault and overload.
+/// Lines about a living member's fault, problems and overload.
 fn problems(member: &Value) -> impl Iterator<Item = String> {
     let has_ended = member["state"] == "dead" || member["state"] == "left";
     let fault = if member["fault"]["out_of_service"] == true { "is out of service" } else { "has a fault" };
     [(fault, &member["fault"]["why"]), ("is overloaded", &member["load"]["shedding"])]
         .into_iter()
+        .chain(list(&member["problems"]).iter().map(|problem| ("has a problem", &problem["why"])))
         .filter(move |(_, why)| !has_ended && !why.is_null())
         .map(|(what, why)| format!("{} {what}: {}\n", text(&member["node_id"]), text(why)))
 }

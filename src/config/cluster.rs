@@ -65,6 +65,9 @@ pub struct Cluster {
     pub takeover: bool,
     /// Whether a node that clients cannot use gives up its rooms; otherwise it only reports its fault.
     pub drain_on_fault: bool,
+    /// Codes from the errors with which the node has refused a data directory or a bucket; it then uses these.
+    #[serde(deserialize_with = "list")]
+    pub adopt: Vec<String>,
 }
 
 impl Default for Cluster {
@@ -85,6 +88,7 @@ impl Default for Cluster {
             mobile_handover: false,
             takeover: true,
             drain_on_fault: true,
+            adopt: Vec::new(),
         }
     }
 }

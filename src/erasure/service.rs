@@ -7,9 +7,11 @@ use futures_util::future::join_all;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use starling_backoff::Backoff;
+use starling_cluster::limits::CLOCK_SKEW_MS_MAX;
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{CallError, IncomingMessage, MessageHandler, Topic, Unreadable};
 use starling_node::Unavailable;
+use starling_objects::Entry;
 use starling_runtime::ids::Ids;
 use starling_runtime::node_calls::{answer, ids};
 use starling_runtime::{clock, encoding};
@@ -92,6 +94,13 @@ impl Eraser {
             return Err(Unavailable::new("the storage has not accepted the erasure"));
         }
         Ok(erasures.into_iter().map(|erasure| erasure.id).collect())
+    }
+
+    /// Whether an erasure would have covered an object, had retention not deleted it before.
+    pub(crate) async fn has_missed(&self, entry: &Entry, deleted_ms: i64) -> Result<bool, Unavailable> {
+        self.registry.complete().await?;
+        let since_ms = deleted_ms - CLOCK_SKEW_MS_MAX.cast_signed();
+        Ok(self.registry.table().entries().any(|it| it.at_ms >= since_ms && it.subject.covers_object(entry)))
     }
 
     /// Waits for all living nodes. Returns those that have not finished, each with the reason.

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use starling_integrations::bigbluebutton::{attendees_in, user_in};
 use starling_meeting::breakouts::main_room_or_self;
+use starling_objects::{Entry, Kind};
 use starling_protocol::subroom::public_name;
 use starling_protocol::{ParticipantIdentity, RoomName};
 use starling_room_logic::webhook_room_name;
@@ -24,15 +25,19 @@ pub(crate) enum Name<'a> {
     Identity(&'a str),
     /// A `userID` of BigBlueButton's API, on any device.
     User(&'a str),
+    /// A login, or a user id in any account.
+    Account(&'a str),
 }
 
 impl Name<'_> {
+    /// Identities and accounts have the same hashes as in the catalog of objects.
     fn digest(self) -> u64 {
         let (kind, text) = match self {
             Self::Room(room) => ("room ", room),
             Self::Sid(sid) => ("sid ", sid),
             Self::Identity(identity) => ("identity ", identity),
             Self::User(user) => ("user ", user),
+            Self::Account(account) => ("account ", account),
         };
         Sha256::new_with_prefix(kind).chain_update(text).finalize().first_chunk().copied().map_or(0, u64::from_be_bytes)
     }
@@ -77,6 +82,13 @@ impl Subject {
             || user_in(room, identity).is_some_and(|user| self.has(Name::User(user)) || self.has(Name::User(identity)))
     }
 
+    /// Whether the erasure would have deleted or changed this object.
+    pub(super) fn covers_object(&self, entry: &Entry) -> bool {
+        let sid = entry.id.split('-').next().unwrap_or_default();
+        let has_person = entry.people.iter().any(|person| self.0.contains(&person.digest()));
+        self.has_room(&entry.about.room) || self.has(Name::Sid(sid)) || has_person && entry.kind() != Kind::Recording
+    }
+
     pub(super) fn covers_journal_entry(&self, facts: &EventFacts) -> bool {
         let Some(room) = &facts.room else { return false };
         // The removal of a participant has the identity as its reason.
@@ -106,6 +118,7 @@ impl Subject {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use starling_objects::{Description, Person};
     use starling_protocol::livekit as lk;
 
     const LESSON: &str = "bbb-2f6a648294ddca030d181a3894e11774decaa45a-1";
@@ -117,6 +130,18 @@ mod tests {
             ..Default::default()
         };
         QueuedEvent { event, callback: None }
+    }
+
+    #[test]
+    fn a_subject_covers_the_objects_of_its_room_or_person() {
+        let about = Description { room: "board".into(), ..Description::default() };
+        let mut report = Entry::new("reports/RM_000000000000.json".into(), about);
+        report.people = vec![Person::with_identity(&"ada-1".into()), Person::with_account("password:ada")];
+        let covers = |name| Subject::from_iter([name]).covers_object(&report);
+
+        let own = [Name::Room("board"), Name::Sid(&report.id), Name::Identity("ada-1"), Name::Account("password:ada")];
+        assert_eq!(own.map(covers), [true; 4]);
+        assert_eq!([Name::Room("ada-1"), Name::Identity("bob"), Name::Account("board")].map(covers), [false; 3]);
     }
 
     #[test]

@@ -1,14 +1,18 @@
 //! The self-check: a node that clients cannot use goes out of service, and returns when it works again. See
 //! `docs/design/self-check.md`.
 //!
-//! `monitor` collects the evidence, and `prober` collects it for other nodes. All other files are pure.
+//! `monitor` collects the evidence, and `prober` collects it for other nodes. `problems` reports what needs an operator, but keeps
+//! the node in service; `address_watch` notices a new address. All other files are pure.
 
+pub(crate) mod address_watch;
 mod addresses;
 mod clock_check;
 mod isolation;
+mod lasting;
 mod monitor;
 mod prober;
 mod prober_choice;
+pub(crate) mod problems;
 mod reachability;
 mod report;
 #[cfg(test)]

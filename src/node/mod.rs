@@ -1,18 +1,24 @@
 //! One node: HTTP, the media plane, the cluster and the rooms, started in this order and stopped in reverse.
 #![expect(clippy::disallowed_methods, reason = "the boot id contains the time")]
 
+mod absence;
 pub(crate) mod http_servers;
 mod https_certificate;
 mod ingress;
 mod restart;
+mod stored_data;
 mod telephone;
 
 pub use http_servers::ListenError;
+pub use stored_data::DataError;
+pub(crate) use stored_data::StoredData;
 
 use crate::cluster::{self, AdvertiseError, ClusterAddresses};
 use crate::config::fingerprints::fingerprints;
 use crate::config::{Config, ConfigError};
 use crate::fd_store::{FdStore, Inherited};
+use crate::health::address_watch::AddressWatch;
+use crate::health::problems;
 use crate::http::HttpState;
 use crate::http::listen::TcpMedia;
 use crate::machine::capacity::{capacity, cores};
@@ -37,6 +43,7 @@ use starling_cluster::{Cluster, JoinError};
 use starling_integrations::bigbluebutton;
 use starling_media::worker::{MediaPlane, MediaStartError, TurnRequest};
 use starling_node::{ClusterConnection, DrainPlan, NodeConfig, Rooms};
+use starling_objects::ALONE_TIME;
 use starling_storage::GuardedClient;
 use starling_storage::StorageError;
 use starling_tables::Calls;
@@ -58,6 +65,8 @@ const ROOMS_STOP_TIMEOUT: Duration = Duration::from_secs(5);
 const SESSIONS_STOP_TIMEOUT: Duration = Duration::from_secs(3);
 /// Time for the receivers of webhooks to take the last events.
 const WEBHOOKS_STOP_TIMEOUT: Duration = Duration::from_secs(3);
+/// Time in which other nodes find a node that has neither seeds nor former members. Until then it applies no retention.
+const DISCOVERY_TIME: Duration = Duration::from_secs(12);
 
 /// Reason why a node does not start.
 #[derive(Debug, thiserror::Error)]
@@ -77,6 +86,9 @@ pub enum StartError {
     /// The shared storage cannot be used.
     #[error(transparent)]
     Storage(#[from] StorageError),
+    /// The stored data are another cluster's, or outdated.
+    #[error(transparent)]
+    Data(#[from] DataError),
     /// The media plane does not start.
     #[error(transparent)]
     Media(#[from] MediaStartError),
@@ -121,6 +133,7 @@ pub struct Node {
     http_servers: HttpServers,
     state: Arc<HttpState>,
     cluster: Cluster,
+    address: AddressWatch,
     rooms: Rooms,
     sessions_gone: mpsc::Receiver<()>,
     /// Tasks that publish the load, check and audit the node, advise on scaling and renew the certificate.
@@ -169,7 +182,9 @@ impl Node {
         let metrics = telemetry::metrics_handle();
         let cluster_keys = cluster::keys(&config)?;
         let identity = identity(&config)?;
-        let mut metadata = node_metadata(&config, &identity);
+        let data = StoredData::read(&config, cluster_keys.as_ref())?;
+        let mut metadata =
+            NodeMetadata { paused_since_ms: data.paused_since_ms(), ..node_metadata(&config, &identity) };
         let certificate = HttpsCertificate::load(&config, &identity.node_id)?;
         let mut ports = HttpPorts::open(&config, &mut inherited.listeners).await?;
         let rtmp = std::mem::take(&mut ports.rtmp);
@@ -191,7 +206,9 @@ impl Node {
         let tcp_media = turn_on_https.map(|turn| TcpMedia { ice: media.plane.clone(), turn });
         let http_servers = HttpServers::start(&state, ports, certificates, tcp_media, turn_server, store.is_some());
 
+        data.check_bucket().await?;
         let (cluster, connection, calls) = join_cluster(&config, cluster_keys, &http_servers, &mut metadata).await?;
+        accept_data(&data, &cluster, &mut rooms_config).await?;
         let turn_tasks = turn.map_or_else(JoinSet::new, |turn| {
             let https = http_servers.https_addresses.first().map(|https| (https.port(), media.plane.common_udp_port()));
             turn.serve(&cluster, &media.plane, urls_by_name(&config, certificates, https), &mut rooms_config)
@@ -243,6 +260,10 @@ impl Node {
         let mut tasks = start_tasks(&config, &state, &cluster, &rooms, &ingress, &telephone, metadata.capacity);
         let may_drain = config.cluster.drain_on_fault;
         tasks.push(tokio::spawn(health::run(cluster.clone(), media.plane, rooms.clone(), calls.health, may_drain)));
+        tasks.push(tokio::spawn(data.keep_recorded(Arc::clone(rooms.objects()))));
+
+        let address = AddressWatch::new(cluster.clone());
+        tasks.push(watch_problems(&config, &cluster, &address, &rooms, &certificate, &telephone));
         tasks.extend(certificate.renew(Arc::new(cluster.clone())));
         tracing::info!(node = %metadata.member, version = env!("CARGO_PKG_VERSION"), commit = crate::COMMIT, http = ?http_servers.http_addresses, https = ?http_servers.https_addresses, cluster = ?cluster.address(), "node started");
 
@@ -251,6 +272,7 @@ impl Node {
             http_servers,
             state,
             cluster,
+            address,
             rooms,
             sessions_gone,
             tasks,
@@ -346,14 +368,19 @@ impl Node {
         changed
     }
 
-    /// Waits until another living node has the same node id. This node then has to [stop](Self::stop_as_duplicate).
+    /// Waits until another living node has the same node id. This node then has to [stop](Self::stop_at_once).
     pub async fn node_id_taken(&self) -> JoinError {
         self.cluster.node_id_taken().await
     }
 
-    /// Stops and leaves nothing to a next process, so that the other node with the same id becomes a member again. The
-    /// rooms continue from their replicas.
-    pub async fn stop_as_duplicate(mut self) {
+    /// Waits until the machine has a new address, without which this node stays alone. It then has to
+    /// [stop](Self::stop_at_once), and to start again.
+    pub async fn new_address(&self, config: &Config) -> IpAddr {
+        self.address.replacement(config).await
+    }
+
+    /// Stops without a drain, and leaves nothing to a next process. The rooms continue from their replicas.
+    pub async fn stop_at_once(mut self) {
         self.store = None;
         self.shutdown().await;
     }
@@ -494,6 +521,24 @@ async fn join_cluster(
     ))
 }
 
+/// Checks the age of the stored data, and completes the settings of their retention. Leaves the cluster if they are outdated.
+async fn accept_data(data: &StoredData, cluster: &Cluster, config: &mut NodeConfig) -> Result<(), StartError> {
+    if let Err(error) = data.check_age(cluster).await {
+        cluster.leave().await;
+        return Err(error.into());
+    }
+
+    let has_others = cluster.isolation_at_start().is_some() || cluster.view().borrow().members.len() > 1;
+    config.storage.claimant = data.claimant.clone();
+    config.objects.last_time_ms = data.served_ms();
+    config.objects.alone_time = match cluster.address() {
+        None => Duration::ZERO,
+        Some(_) if has_others => ALONE_TIME,
+        Some(_) => DISCOVERY_TIME,
+    };
+    Ok(())
+}
+
 /// Starts the tasks that watch a serving node. Returns those that have to be aborted when it stops.
 fn start_tasks(
     config: &Config,
@@ -522,6 +567,26 @@ fn start_tasks(
         tokio::spawn(audit::watch(Arc::clone(state), rooms.clone())),
         tokio::spawn(advise(Arc::clone(state), cluster.clone())),
     ]
+}
+
+fn watch_problems(
+    config: &Config,
+    cluster: &Cluster,
+    address: &AddressWatch,
+    rooms: &Rooms,
+    certificate: &HttpsCertificate,
+    telephone: &Arc<Telephone>,
+) -> JoinHandle<()> {
+    let parts = problems::Parts {
+        cluster: cluster.clone(),
+        address: address.clone(),
+        storage: Arc::clone(&rooms.context().storage),
+        data_dir: cluster::data_dir(config),
+        certificates: certificate.certificates.clone(),
+        has_domain: certificate.issuer.is_some(),
+        telephone: Arc::clone(telephone),
+    };
+    tokio::spawn(parts.watch())
 }
 
 async fn advise(state: Arc<HttpState>, cluster: Cluster) {

@@ -290,6 +290,7 @@ pub const METRICS: &[Metric] = &[
     ),
     ("starling_node_fault", Gauge, &["fault"], "1 while this fault keeps clients from using the node"),
     ("starling_node_out_of_service", Gauge, &[], "1 while the node gives up its rooms because of a fault"),
+    ("starling_node_problem", Gauge, &["problem"], "1 while the node has this problem, which an operator has to solve"),
     ("starling_node_cordoned", Gauge, &[], "1 while an operator keeps new rooms away from this node"),
     ("starling_node_cpu_millicores", Gauge, &[], "CPU usage of this process, thousandths of a core"),
     ("starling_node_disk_bytes", Gauge, &[], "Size of the file system with the data directory"),
@@ -489,6 +490,12 @@ pub const METRICS: &[Metric] = &[
         Counter,
         &[],
         "Bytes copied from other nodes, and bytes of recordings uploaded to the shared storage",
+    ),
+    (
+        "starling_storage_deletions_total",
+        Counter,
+        &["reason"],
+        "Objects that this node has deleted from the cluster: request, retention, disk_limit, replaced",
     ),
     (
         "starling_storage_failures_total",

@@ -96,7 +96,7 @@ class Services:
         with self.lock:
             bucket = request.path.split("/")[1]
             application = rclone(self.application) if bucket == "ranges" else self.application
-            return (BUCKETS[bucket](request) or application)(environ, start_response)
+            return (BUCKETS.get(bucket, BUCKETS["meetings"])(request) or application)(environ, start_response)
 
 
 class Store:

@@ -80,6 +80,12 @@ impl Telephone {
         self.gateway.as_ref().map_or(0, |gateway| gateway.call_count())
     }
 
+    /// Whether this node fails to register an account.
+    #[must_use]
+    pub fn has_failed_registration(&self) -> bool {
+        self.gateway.iter().flat_map(|gateway| gateway.status().registrations).any(|account| account.error.is_some())
+    }
+
     /// Whether any node has a call in this room.
     #[must_use]
     pub fn has_calls_in(&self, room: &RoomName) -> bool {

@@ -21,7 +21,7 @@ impl Objects {
     pub fn answer<'a>(&'a self, from: &'a MemberId, call: StorageCall) -> BoxFuture<'a, StorageAnswer> {
         let promises_to_stay = match &call {
             StorageCall::List { folder } => folder == STAYING,
-            StorageCall::Read { .. } | StorageCall::Apply { .. } => false,
+            StorageCall::Read { .. } | StorageCall::Apply { .. } | StorageCall::Vote => false,
             StorageCall::Reserve { .. } | StorageCall::Release { .. } => false,
             _ => true,
         };
@@ -74,6 +74,7 @@ impl Objects {
                 self.reservations.lock().release(&id);
                 Ok(StorageAnswer::Done)
             }
+            StorageCall::Vote => Ok(StorageAnswer::Vote(self.own_vote())),
             StorageCall::List { folder } => self.list_for_older(&folder).await,
             StorageCall::Copy { key } => {
                 let entry = Some(found_entry(key, now_ms())).filter(Entry::is_valid).ok_or_else(unreadable)?;

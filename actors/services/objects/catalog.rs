@@ -14,8 +14,8 @@ use std::sync::Arc;
 
 /// Topic of the calls about the catalog.
 pub const CATALOG: Topic = Topic(0x0f00);
-/// Time for which a tombstone is kept. A disk that was away for longer brings its objects back.
-const TOMBSTONE_KEPT_MS: i64 = 90 * 24 * 3_600_000;
+/// Time for which a tombstone is kept. A disk that was away for longer would bring its objects back.
+pub const TOMBSTONE_KEPT_MS: i64 = 90 * 24 * 3_600_000;
 
 /// A place in a list: the time and the id of an entry.
 pub type Position = (i64, String);

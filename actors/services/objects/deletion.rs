@@ -18,6 +18,34 @@ const PARALLEL_DELETES: usize = 16;
 /// Entries that another node applies to its disk within the time of a call.
 const APPLIED_MAX: usize = 8;
 
+/// The cause of a deletion.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Reason {
+    Request,
+    Retention,
+    /// Its holders have given it up because of `recording.max_disk_mb`.
+    DiskLimit,
+    /// A later version of a transcript is stored.
+    Replaced,
+}
+
+impl Reason {
+    pub(crate) const ALL: [Self; 4] = [Self::Request, Self::Retention, Self::DiskLimit, Self::Replaced];
+
+    fn name(self) -> &'static str {
+        match self {
+            Self::Request => "request",
+            Self::Retention => "retention",
+            Self::DiskLimit => "disk_limit",
+            Self::Replaced => "replaced",
+        }
+    }
+
+    fn is_restorable(self) -> bool {
+        matches!(self, Self::Retention | Self::DiskLimit)
+    }
+}
+
 impl Objects {
     /// Deletes objects from the bucket and from all living nodes, with their connection logs and transcripts.
     ///
@@ -27,18 +55,28 @@ impl Objects {
         let parts: Vec<Entry> =
             entries.iter().flat_map(|it| Vec::from_iter(self.catalog().parts_of(&it.id).cloned())).collect();
         entries.splice(..0, parts);
-        self.bury(&entries).await?;
+        self.bury(&entries, Reason::Request).await?;
         self.store_catalog().await?;
         self.apply_everywhere(&entries).await
     }
 
     /// Deletes objects from the bucket and from this node, and announces their tombstones.
-    pub(crate) async fn bury(&self, entries: &[Entry]) -> Result<(), Unavailable> {
+    pub(crate) async fn bury(&self, entries: &[Entry], reason: Reason) -> Result<(), Unavailable> {
         let bury = |entry: Entry| async move {
             let _lock = self.lock(&entry.id).await;
+            // Another node may have deleted it meanwhile, or a backup may have brought it back.
+            let is_outdated = |known: Entry| known.is_deleted() || known.generation > entry.generation;
+            if reason.is_restorable() && self.entry(&entry.id).is_some_and(is_outdated) {
+                return Ok(());
+            }
+
             self.remove_from_bucket(&entry).await?;
             self.remove_own(&entry).await?;
-            self.apply(entry.deleted(now_ms()));
+            let now_ms = self.time().latest_ms;
+            self.apply(if reason.is_restorable() { entry.expired(now_ms) } else { entry.deleted(now_ms) });
+
+            tracing::info!(object = entry.id, reason = reason.name(), "object deleted");
+            metrics::counter!("starling_storage_deletions_total", "reason" => reason.name()).increment(1);
             Ok::<_, Unavailable>(())
         };
 
@@ -110,9 +148,12 @@ impl Objects {
         absent.chain(nodes.older().map(|node| node.node_id.as_str())).map(str::to_owned).collect()
     }
 
-    /// Deletes this node's copies because of its retention. An object goes with its last copy.
-    pub async fn expire(&self, ids: &[String]) {
-        for entry in ids.iter().filter_map(|id| self.entry(id)) {
+    /// Deletes this node's copies because of its disk limit. An object goes once two nodes, or the only one, have done so.
+    pub async fn give_up(&self, ids: &[String]) {
+        let nodes = self.nodes();
+        let held = ids.iter().filter_map(|id| self.entry(id)).filter(|entry| entry.is_held_by(self.name()));
+        for entry in held.filter(|entry| nodes.may_give_up(entry)) {
+            tracing::info!(object = entry.id, "this node's copy is deleted because of recording.max_disk_mb");
             self.apply(entry.claimed(self.name(), CopyState::Expired, now_ms()));
         }
         self.announce(ids).await;

@@ -37,9 +37,15 @@ pub struct Entry {
     /// The latest job for the transcript of a recording.
     #[serde(skip_serializing_if = "is_default")]
     pub transcript: Option<TranscriptJob>,
-    /// Time of the deletion, which is final; 0 before it. Times are milliseconds since the epoch.
+    /// Time of the deletion; 0 before it. Times are milliseconds since the epoch.
     #[serde(skip_serializing_if = "is_default")]
     pub deleted_ms: i64,
+    /// Retention has deleted the object, so that a backup may bring it back. Any other deletion is final.
+    #[serde(skip_serializing_if = "is_default")]
+    pub is_restorable: bool,
+    /// How often a backup has brought the object back.
+    #[serde(skip_serializing_if = "is_default")]
+    pub generation: u32,
 }
 
 /// Facts about an object. Of two descriptions, the greater one counts.
@@ -117,6 +123,12 @@ pub enum TranscriptState {
 pub struct Person(u64);
 
 impl Person {
+    /// The hash.
+    #[must_use]
+    pub fn digest(self) -> u64 {
+        self.0
+    }
+
     /// The person with exactly this identity.
     #[must_use]
     pub fn with_identity(identity: &ParticipantIdentity) -> Self {
@@ -184,7 +196,7 @@ pub(crate) enum CopyState {
     Accepted,
     /// The copy is gone or damaged.
     Missing,
-    /// The node has deleted its copy because of its retention.
+    /// The node has given up its copy because of its disk limit. Older versions also do so because of their retention.
     Expired,
 }
 
@@ -250,6 +262,16 @@ impl Entry {
         Self { id: self.id.clone(), key, deleted_ms: now_ms, ..Self::default() }
     }
 
+    /// The tombstone after the retention. It keeps the erasures, which a backup may lack.
+    pub(crate) fn expired(&self, now_ms: i64) -> Self {
+        Self { is_restorable: true, generation: self.generation, erased: self.erased.clone(), ..self.deleted(now_ms) }
+    }
+
+    /// The number of nodes that have given up their copies.
+    pub(crate) fn given_up(&self) -> usize {
+        self.claims.iter().filter(|claim| claim.state == CopyState::Expired).count()
+    }
+
     pub(crate) fn state_at(&self, holder: &str) -> Option<CopyState> {
         self.claims.iter().find(|claim| claim.holder == holder).map(|claim| claim.state)
     }
@@ -279,13 +301,31 @@ impl Entry {
         self.holders().filter(|holder| is_living(holder)).count() >= CLAIMS_MAX / 2
     }
 
-    pub(crate) fn merge(&mut self, other: Self) {
-        self.key = std::mem::take(&mut self.key).max(other.key);
-        if self.is_deleted() || other.deleted_ms != 0 {
-            *self = self.deleted(self.deleted_ms.max(other.deleted_ms));
+    /// Time of a deletion that no backup undoes.
+    fn finally_deleted_ms(&self) -> Option<i64> {
+        (self.is_deleted() && !self.is_restorable).then_some(self.deleted_ms)
+    }
+
+    /// Forgets an earlier generation, except for its erasures.
+    fn advance_to(&mut self, generation: u32) {
+        if self.generation < generation {
+            let id = std::mem::take(&mut self.id);
+            let erased = std::mem::take(&mut self.erased);
+            *self = Self { id, erased, generation, ..Self::default() };
+        }
+    }
+
+    pub(crate) fn merge(&mut self, mut other: Self) {
+        if let Some(deleted_ms) = self.finally_deleted_ms().max(other.finally_deleted_ms()) {
+            self.key = std::mem::take(&mut self.key).max(other.key);
+            *self = self.deleted(deleted_ms);
             return;
         }
 
+        self.advance_to(other.generation);
+        other.advance_to(self.generation);
+        self.deleted_ms = self.deleted_ms.max(other.deleted_ms);
+        self.key = std::mem::take(&mut self.key).max(other.key);
         self.about = std::mem::take(&mut self.about).max(other.about);
         self.content = self.content.max(other.content);
         self.transcript = self.transcript.max(other.transcript);
@@ -304,6 +344,10 @@ impl Entry {
         self.claims.sort_by(|one, other| other.cmp(one));
         self.claims.truncate(CLAIMS_MAX);
         self.claims.shrink_to_fit();
+
+        if self.is_deleted() {
+            *self = self.expired(self.deleted_ms);
+        }
     }
 }
 

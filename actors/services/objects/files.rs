@@ -4,14 +4,13 @@ use crate::entry::{Description, Entry, Person};
 use crate::keys::{Kind, room_folder, room_tag};
 use crate::quota::{QuotaError, Reservation};
 use crate::reservations::UploadSpace;
-use crate::service::{Objects, now_ms};
+use crate::service::Objects;
 use crate::writes::PutError;
 use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::stream::{self, BoxStream};
 use starling_protocol::{ParticipantIdentity, RoomName};
 use starling_runtime::calls::Unavailable;
-use starling_runtime::clock;
 use starling_runtime::ids::{Ids, is_sid};
 use starling_storage::ObjectPart;
 use std::io;
@@ -153,7 +152,7 @@ impl Objects {
 
         self.complete().await?;
 
-        let id = new_file_id();
+        let id = new_file_id(self.time().latest_ms);
         let person = Person::with_identity(ParticipantIdentity::from_ref(&new.person));
         let meeting_start_ms = new.meeting_start_ms.unwrap_or_default();
         let reservation = Reservation {
@@ -168,7 +167,7 @@ impl Objects {
         let mut space = UploadSpace::reserve(self, reservation).await?;
 
         // This node's clock may be behind that of the room's host.
-        let time_ms = now_ms().max(meeting_start_ms);
+        let time_ms = self.time().latest_ms.max(meeting_start_ms);
         let mut people = vec![Person::with_identity(&new.identity), person];
         people.sort_unstable();
         people.dedup();
@@ -280,8 +279,8 @@ fn sanitize_name(name: &str) -> Option<String> {
     (!name.is_empty()).then_some(name)
 }
 
-fn new_file_id() -> String {
-    let seconds = clock::calendar().unix_ms / 1_000;
+fn new_file_id(now_ms: i64) -> String {
+    let seconds = now_ms / 1_000;
     format!("{ID_PREFIX}{seconds:0TIME_DIGITS$x}{}", Ids::random().sid(""))
 }
 
@@ -294,6 +293,7 @@ pub(crate) fn uploaded_ms(key: &str) -> Option<i64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use starling_runtime::clock;
 
     #[test]
     fn names_become_valid_on_all_file_systems() {
@@ -319,7 +319,7 @@ mod tests {
 
     #[test]
     fn key_of_a_file_contains_its_upload_time() {
-        let key = format!("{}/{}/a.txt", room_folder(&"Besprechung".into()), new_file_id());
+        let key = format!("{}/{}/a.txt", room_folder(&"Besprechung".into()), new_file_id(clock::calendar().unix_ms));
         let age_ms = clock::calendar().unix_ms - uploaded_ms(&key).unwrap();
         assert!((0..2_000).contains(&age_ms), "{key}");
         assert_eq!(uploaded_ms("uploads/a/b/c"), None);

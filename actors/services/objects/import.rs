@@ -143,6 +143,8 @@ impl Objects {
         let _lock = self.lock(id).await;
         let known = self.entry(id);
         let entry = match known.clone() {
+            // A backup has brought it back, and its entry is on the way.
+            Some(entry) if entry.is_restorable && file.written_ms > entry.deleted_ms => None,
             Some(entry) if entry.is_deleted() && *source == Source::Bucket => {
                 // The failure is logged, and the next search tries again.
                 let _ = self.remove_from_bucket(&entry).await;

@@ -6,11 +6,13 @@
 //! - `service`: the state of a node
 //! - `own_copies`, `reads`, `writes`, `transfers`, `deletion`, `restore`: operations on objects of any kind
 //! - `repair`: the loop that compares disks with the catalog; `evacuation`: the same for a node that leaves
+//! - `agreement`: the time and retention on which nodes agree, without I/O; `retention` applies them
 //! - `import`: adds objects that the catalog lacks
 //! - `files`, `reports` with `report_json`, `recordings`, `transcripts`: the kinds
 //! - `quota`: decides whether a chat file fits; `reservations` asks the node that decides for its room
 //! - `wire`, `answers`: calls between nodes
 
+mod agreement;
 mod answers;
 mod catalog;
 mod deletion;
@@ -29,6 +31,7 @@ mod report_json;
 mod reports;
 mod reservations;
 mod restore;
+mod retention;
 mod service;
 #[cfg(test)]
 mod tests;
@@ -37,7 +40,8 @@ mod transfers;
 mod wire;
 mod writes;
 
-pub use catalog::{CATALOG, Catalog, Position};
+pub use agreement::{ALONE_TIME, Retention, Vote};
+pub use catalog::{CATALOG, Catalog, Position, TOMBSTONE_KEPT_MS};
 pub use entry::{Content, Description, Entry, Person, TranscriptJob, TranscriptState, user_of};
 pub use evacuation::{Evacuation, Unsecured};
 pub use files::{ChatFile, FileBody, FileError, NewFile, UploadLimits};

@@ -1,6 +1,7 @@
 //! Compares the files on this node's disk with their entries, and makes the claims true.
 
 use crate::entry::{BUCKET, Content, CopyState, Entry};
+use crate::keys::Kind;
 use crate::plan::{Measured, Verdict, judge};
 use crate::reads::Source;
 use crate::service::{CHUNK, Objects, Verified, now_ms};
@@ -71,7 +72,10 @@ impl Objects {
     /// The caller holds the lock. A damaged file stays until a good one replaces it: it may be the last.
     pub(crate) async fn check(&self, entry: Entry, depth: Depth) -> Result<(), Unavailable> {
         let claim = entry.state_at(self.name());
-        if entry.is_deleted() || claim == Some(CopyState::Expired) {
+        // Without a disk limit, the claim is from other settings or an older version, and the node takes the copy again.
+        let is_given_up =
+            claim == Some(CopyState::Expired) && self.config.has_disk_limit && entry.kind() == Kind::Recording;
+        if entry.is_deleted() || is_given_up {
             return self.remove_own(&entry).await;
         }
         let Some(content) = entry.content else { return Ok(()) };

@@ -1,5 +1,6 @@
 //! Decisions about the copies of an object, without I/O.
 
+use crate::deletion::Reason;
 use crate::entry::{BUCKET, CopyState, Entry};
 use crate::keys::Kind;
 use starling_cluster::View;
@@ -57,10 +58,8 @@ pub enum Shortage {
 pub(crate) enum Work {
     /// Give another node a copy.
     Copy,
-    /// Delete this node's copy. Each holder decides for itself, so that one wrong clock or setting deletes no object.
-    Expire,
     /// Delete the object.
-    Delete,
+    Delete(Reason),
 }
 
 /// The nodes of the cluster, as holders of copies.
@@ -100,7 +99,7 @@ impl Nodes {
     /// The other nodes that may take a copy, the best first. A node that had one comes first, so that a damaged file is replaced.
     pub(crate) fn targets(&self, entry: &Entry) -> Vec<MemberId> {
         let mut targets = self.ranked(entry);
-        targets.retain(|node| *node != self.view.me);
+        targets.retain(|node| *node != self.view.me && !has_given_up(entry, node));
         targets.sort_by_key(|node| entry.state_at(node.node_id.as_str()).is_none());
         targets
     }
@@ -117,7 +116,7 @@ impl Nodes {
         let may_be_unclaimed = entry.claims.is_empty() && self.older().next().is_some();
         if entry.content.is_none()
             || entry.is_held_by(BUCKET) && self.has_bucket
-            || is_expiring(entry)
+            || entry.given_up() >= COPIES
             || may_be_unclaimed
         {
             return None;
@@ -128,23 +127,24 @@ impl Nodes {
             let mut others = self.view.members.values().filter(has_not_left);
             others.any(|it| {
                 if it.is_alive() {
-                    can_hold(it, entry.kind()) && !entry.is_held_by(it.id.node_id.as_str())
+                    can_hold(it, entry.kind())
+                        && !entry.is_held_by(it.id.node_id.as_str())
+                        && !has_given_up(entry, &it.id)
                 } else {
                     true
                 }
             })
         };
 
+        let had_more = entry.claims.len() - entry.given_up() > 1;
         match entry.holders().filter(|holder| self.is_living(holder)).count() {
             0 => Some(Shortage::NoCopy),
-            copies if self.has_bucket || copies < COPIES && (entry.claims.len() > 1 || could_have_more()) => {
-                Some(Shortage::OneCopy)
-            }
+            copies if self.has_bucket || copies < COPIES && (had_more || could_have_more()) => Some(Shortage::OneCopy),
             _ => None,
         }
     }
 
-    /// `is_expired`: the retention has passed, by this node's clock and settings.
+    /// `is_expired`: the retention has passed, by the agreement of the nodes.
     pub(crate) fn work(&self, entry: &Entry, is_expired: bool) -> Option<Work> {
         let me = self.view.me.node_id.as_str();
         let may_return = |holder: &str| self.seen.contains_key(holder) || self.now < self.started + REBOOT_TIME;
@@ -152,26 +152,28 @@ impl Nodes {
             return None;
         }
 
-        if is_expired || is_expiring(entry) {
-            let decides = |holder: &str| {
-                entry.state_at(holder) != Some(CopyState::Accepted) && (may_return(holder) || !is_expired)
-            };
-            return match (entry.holders().any(|holder| holder != me && decides(holder)), entry.is_held_by(me)) {
-                (_, true) if !is_expired => None,
-                (true, true) => Some(Work::Expire),
-                (true, false) => None,
-                (false, _) => Some(Work::Delete),
-            };
+        if is_expired {
+            return Some(Work::Delete(Reason::Retention));
+        }
+
+        // A copy that is missing or damaged was not given up: that object is lost, and stays listed.
+        if entry.given_up() >= COPIES.min(entry.claims.len()).max(1) {
+            return entry.holders().next().is_none().then_some(Work::Delete(Reason::DiskLimit));
         }
 
         let counts = |holder: &&str| self.is_living(holder) || entry.kind() == Kind::Recording && may_return(holder);
         let has_others = self.living.len() > 1 && !self.has_bucket;
         (has_others && entry.is_held_by(me) && entry.holders().filter(counts).count() < COPIES).then_some(Work::Copy)
     }
+
+    /// Whether this node may give up its copy for space: not while it is the only one, and another node could take a second.
+    pub(crate) fn may_give_up(&self, entry: &Entry) -> bool {
+        entry.given_up() > 0 || entry.holders().nth(1).is_some() || self.targets(entry).is_empty()
+    }
 }
 
-fn is_expiring(entry: &Entry) -> bool {
-    entry.claims.iter().any(|claim| claim.state == CopyState::Expired)
+fn has_given_up(entry: &Entry, node: &MemberId) -> bool {
+    entry.state_at(node.node_id.as_str()) == Some(CopyState::Expired)
 }
 
 fn can_hold(member: &Member, kind: Kind) -> bool {

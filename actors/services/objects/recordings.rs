@@ -15,6 +15,7 @@ use starling_storage::{ObjectError, Store, failure};
 /// a node that was cut off never replaces the whole one.
 const COMPLETE_VERSIONS: i64 = 1 << 62;
 const VERSIONS_PER_SECOND: i64 = 1 << 42;
+const JUST_ENDED_MS: u64 = 24 * 3_600_000;
 
 /// A recording for the catalog.
 #[derive(Clone, Debug, Default)]
@@ -94,6 +95,9 @@ impl Objects {
 
         if is_kept {
             entry.about.kept_since_ms = i64::MAX;
+        } else if entry.about.kept_since_ms.abs_diff(now_ms()) < JUST_ENDED_MS {
+            // The clock that has dated it may be behind.
+            entry.about.kept_since_ms += self.clock_lag_ms();
         }
 
         let size = info.file_results.first().map(|file| file.size.unsigned_abs()).filter(|size| *size > 0);

@@ -1,14 +1,14 @@
 //! The repair: compares what this node's disk holds with the catalog, replaces lost copies, and applies the retention.
 
+use crate::deletion::Reason;
 use crate::entry::Entry;
-use crate::keys::{Kind, room_tag};
+use crate::keys::Kind;
 use crate::own_copies::Depth;
 use crate::plan::{Shortage, Work};
 use crate::service::{Objects, now_ms};
 use futures_util::future::BoxFuture;
 use starling_protocol::RoomName;
-use starling_runtime::clock::{self, millis};
-use std::collections::BTreeSet;
+use starling_runtime::clock;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
@@ -64,7 +64,7 @@ impl Objects {
         };
 
         Box::pin(async move {
-            tokio::join!(self.registry.run(), repair);
+            tokio::join!(self.registry.run(), repair, self.keep_agreed());
         })
     }
 
@@ -159,13 +159,18 @@ impl Objects {
         loop {
             let nodes = self.nodes();
             let mut short = [0_u32; 2];
+            let agreed = self.agreed();
             let mut deleted = String::new();
+            let mut cause = Reason::Request;
             let survey = |entry: &Entry| {
                 // Transcripts follow their recording in the order of ids, and go with it whatever has deleted it.
                 match (entry.kind(), entry.is_deleted()) {
-                    (Kind::Recording, true) => deleted.clone_from(&entry.id),
+                    (Kind::Recording, true) => {
+                        deleted.clone_from(&entry.id);
+                        cause = if entry.is_restorable { Reason::Retention } else { Reason::Request };
+                    }
                     (Kind::Transcript, false) if entry.id.split('-').next() == Some(&deleted) => {
-                        return Some((Work::Delete, entry.clone()));
+                        return Some((cause, entry.clone()));
                     }
                     _ => {}
                 }
@@ -174,66 +179,28 @@ impl Objects {
                     short[shortage as usize] += 1;
                 }
 
-                nodes
-                    .work(entry, self.is_expired(entry))
-                    .filter(|work| *work != Work::Copy)
-                    .map(|work| (work, entry.clone()))
+                match nodes.work(entry, agreed.is_some_and(|agreed| agreed.has_expired(entry)))? {
+                    Work::Delete(reason) => Some((reason, entry.clone())),
+                    Work::Copy => None,
+                }
             };
 
-            let expired = self.select(survey).await;
+            let due = self.select(survey).await;
             metrics::gauge!("starling_storage_objects_at_risk", "copies" => "0").set(short[0]);
             metrics::gauge!("starling_storage_objects_at_risk", "copies" => "1").set(short[1]);
             if short[1] > 0 {
                 self.needs_copies.notify_one();
             }
 
-            self.apply_retention(expired, running_rooms).await;
+            self.delete_due(due, running_rooms).await;
             // The round ends this wait too.
             let _ = timeout(self.round(), view.wait_for(|view| view.generation != nodes.view.generation)).await;
             sleep(ROUND / 50).await;
         }
     }
 
-    async fn apply_retention(&self, mut expired: Vec<(Work, Entry)>, running_rooms: &RunningRooms) {
-        if expired.iter().any(|(_, entry)| entry.kind() == Kind::File) {
-            // Files stay while their room runs. If a node does not answer, its rooms are unknown, so all files stay.
-            let running: Option<BTreeSet<u128>> = running_rooms().await.map(|all| all.iter().map(room_tag).collect());
-            expired.retain(|(_, it)| {
-                it.kind() != Kind::File || running.as_ref().is_some_and(|all| !all.contains(&it.room_tag()))
-            });
-        }
-
-        let own: Vec<String> = expired.extract_if(.., |it| it.0 == Work::Expire).map(|it| it.1.id).collect();
-        self.expire(&own).await;
-
-        // An object that cannot be deleted must not hold up the others. The failure is logged.
-        let first = now_ms().unsigned_abs() as usize % expired.len().max(1);
-        expired.rotate_left(first);
-        let _ = self.bury(&Vec::from_iter(expired.into_iter().map(|it| it.1))).await;
-    }
-
-    fn retention(&self, kind: Kind) -> Duration {
-        match kind {
-            Kind::Recording | Kind::Transcript => self.config.keep_recordings,
-            Kind::File => self.config.uploads.keep,
-            Kind::Report | Kind::Connections => self.config.keep_reports,
-        }
-    }
-
-    /// Whether the retention has passed, by this node's clock and settings.
-    pub fn is_expired(&self, entry: &Entry) -> bool {
-        self.expiry_ms(entry).is_some_and(|expiry_ms| expiry_ms <= now_ms())
-    }
-
-    /// The end of an object's retention; `None` if it is kept forever.
-    pub fn expiry_ms(&self, entry: &Entry) -> Option<i64> {
-        let keep = if entry.is_shared_content() { self.config.keep_content } else { self.retention(entry.kind()) };
-        (!keep.is_zero()).then(|| entry.about.kept_since_ms.saturating_add(millis(keep)))
-    }
-
     fn round(&self) -> Duration {
-        let times = [Kind::Recording, Kind::File, Kind::Report].map(|kind| self.retention(kind) / 2);
-        let times = times.into_iter().chain([self.config.keep_content / 2]);
-        times.filter(|time| !time.is_zero()).fold(ROUND, Duration::min).max(Duration::from_secs(1))
+        let half = self.config.retention().shortest().map_or(ROUND, |time| time / 2);
+        half.clamp(Duration::from_secs(1), ROUND)
     }
 }

@@ -173,7 +173,7 @@ impl Objects {
     pub(crate) async fn rewrite_report(&self, id: &str, new: Option<Report>) -> Result<(), Unavailable> {
         // A copy from an older node must not renew the retention.
         let ended_ms = new.as_ref().map(|it| it.ended_ms).filter(|it| (1..now_ms() - 3_600_000).contains(it));
-        let about = Description { kept_since_ms: ended_ms.unwrap_or_else(now_ms), ..Description::default() };
+        let about = Description { kept_since_ms: ended_ms.unwrap_or(self.time().latest_ms), ..Description::default() };
         let entry = self.entry(id).unwrap_or_else(|| Entry::new(report_key(id), about));
         if !entry.is_valid() || entry.is_deleted() || self.catalog().is_deleted(room_sid(id)) {
             return Ok(());

@@ -8,7 +8,8 @@ use futures_util::Stream;
 use std::io;
 
 impl Objects {
-    /// Stores an object where it belongs, unless the cluster has a good copy. Returns false if either side has deleted it.
+    /// Stores an object where it belongs, unless the cluster has a good copy. Returns false if either side has deleted it on
+    /// request. An object that retention has deleted comes back.
     ///
     /// # Errors
     /// [`PutError`].
@@ -19,8 +20,12 @@ impl Objects {
     ) -> Result<bool, PutError> {
         let id = entry.id.clone();
         let mut entry = entry.without_copies();
+        entry.generation = self.entry(&id).map_or(entry.generation, |known| known.generation);
         match self.entry(&id) {
-            Some(known) if known.is_deleted() => return Ok(false),
+            // This cluster's own retention decides.
+            _ if entry.is_restorable => return Ok(false),
+            Some(known) if known.is_restorable && !entry.is_deleted() => return self.revive(known, entry, body).await,
+            Some(known) if known.is_deleted() && !known.is_restorable => return Ok(false),
             Some(known) if entry.is_deleted() => return Ok(self.delete(vec![known]).await.map(|()| false)?),
             _ if entry.content.is_none() => {
                 self.registry.publish(entry.clone()).await;
@@ -38,6 +43,37 @@ impl Objects {
 
         self.write(entry, body).await?;
         drop(lock);
+        self.spread(&id).await?;
+        self.announce(&[id]).await;
+        Ok(true)
+    }
+
+    /// Stores an object as the generation after its tombstone.
+    async fn revive(
+        &self,
+        tombstone: Entry,
+        mut entry: Entry,
+        body: &mut (dyn Stream<Item = io::Result<Bytes>> + Send + Unpin),
+    ) -> Result<bool, PutError> {
+        let id = entry.id.clone();
+        if id.split_once('-').is_some_and(|(whole, _)| self.catalog().is_deleted(whole)) {
+            return Ok(false);
+        }
+
+        entry.generation = tombstone.generation.saturating_add(1);
+        // All nodes get the entry first, since those with the tombstone would delete the file.
+        self.registry.publish(entry.clone()).await;
+        if entry.content.is_none() {
+            return Ok(true);
+        }
+
+        let lock = self.lock(&id).await;
+        let entry = self.write(entry, body).await?;
+        drop(lock);
+        if tombstone.erased.iter().any(|person| !entry.erased.contains(person)) {
+            self.apply_erasures(entry).await?;
+        }
+
         self.spread(&id).await?;
         self.announce(&[id]).await;
         Ok(true)

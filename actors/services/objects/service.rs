@@ -1,5 +1,6 @@
 //! A node's access to the objects of the cluster.
 
+use crate::agreement::{Agreement, Retention};
 use crate::catalog::Catalog;
 use crate::entry::Entry;
 use crate::files::UploadLimits;
@@ -13,7 +14,7 @@ use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{ClusterHandle, IncomingMessage};
 use starling_protocol::livekit::EgressInfo;
 use starling_runtime::calls::Unavailable;
-use starling_runtime::clock;
+use starling_runtime::clock::{self, Calendar};
 use starling_runtime::node_calls::call_node;
 use starling_storage::{Storage, Store};
 use starling_tables::{PurgedTable, Registry, Replica, Table};
@@ -38,6 +39,23 @@ pub struct ObjectsConfig {
     pub keep_content: Duration,
     /// Recordings.
     pub keep_recordings: Duration,
+    /// Whether this node gives up copies of recordings for space.
+    pub has_disk_limit: bool,
+    /// Time after its start for which a node that finds no other one applies no retention.
+    pub alone_time: Duration,
+    /// The last time of day that the previous process has stored, milliseconds since the epoch.
+    pub last_time_ms: Option<i64>,
+}
+
+impl ObjectsConfig {
+    pub(crate) fn retention(&self) -> Retention {
+        Retention {
+            recordings: self.keep_recordings,
+            files: self.uploads.keep,
+            reports: self.keep_reports,
+            content: self.keep_content,
+        }
+    }
 }
 
 /// The last complete read of a file.
@@ -71,6 +89,7 @@ pub struct Objects {
     pub(crate) cluster: Arc<dyn ClusterHandle>,
     pub(crate) me: MemberId,
     pub(crate) registry: Registry<Catalog>,
+    pub(crate) agreement: Mutex<Agreement>,
     pub(crate) verified: Mutex<BTreeMap<String, Verified>>,
     pub(crate) reservations: Mutex<Reservations>,
     pub(crate) import: watch::Sender<Import>,
@@ -95,8 +114,14 @@ impl Objects {
     /// A service with an empty catalog.
     pub fn new(config: ObjectsConfig, storage: Arc<Storage>, cluster: Arc<dyn ClusterHandle>) -> Arc<Self> {
         let view = Arc::clone(&cluster.view().borrow());
+        let now = clock::calendar();
+        let trusted = Calendar { unix_ms: config.last_time_ms.unwrap_or(now.unix_ms), ..now };
+        let registry = Registry::new(Arc::clone(&cluster), &storage);
+        registry.limit_expiry(0);
+
         Arc::new(Self {
-            registry: Registry::new(Arc::clone(&cluster), &storage),
+            registry,
+            agreement: Mutex::new(Agreement::new(config.retention(), trusted, config.alone_time)),
             me: view.me.clone(),
             nodes: Mutex::new(Nodes::new(view, storage.shared().is_some(), clock::now())),
             storage,

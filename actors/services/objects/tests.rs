@@ -1,12 +1,13 @@
 //! Tests of the catalog and of the decisions about copies. `chaos/disks` runs the rest.
 
 use crate::catalog::Catalog;
+use crate::deletion::Reason;
 use crate::entry::{Content, CopyState, Description, Entry, Person};
 use crate::keys::{Kind, id_of, recording_key, report_key, room_folder};
 use crate::plan::{Nodes, Shortage, Verdict, Work, judge};
 use rand::prelude::*;
 use starling_cluster::SingleNode;
-use starling_cluster::member::{BootId, MemberId, NodeMetadata};
+use starling_cluster::member::{BootId, MemberId, NodeMetadata, Role};
 use starling_cluster::messaging::ClusterHandle;
 use starling_tables::Table;
 use std::sync::Arc;
@@ -26,7 +27,8 @@ fn recording(holders: &[&str]) -> Entry {
 fn nodes(living: &[&str], after_s: u64) -> Nodes {
     let views = living.iter().map(|name| {
         let id = MemberId { node_id: (*name).to_owned().try_into().unwrap(), boot_id: BootId::after(None, 1) };
-        (**SingleNode::new(NodeMetadata::new(id)).view().borrow()).clone()
+        let metadata = NodeMetadata { roles: [Role::Record].into(), ..NodeMetadata::new(id) };
+        (**SingleNode::new(metadata).view().borrow()).clone()
     });
     let view = views.reduce(|mut all, other| {
         all.members.extend(other.members);
@@ -50,7 +52,12 @@ fn changes_merge_to_the_same_entry_in_any_order() {
             entry.about.version = version;
             entry.about.time_ms = holder;
             [entry.people, entry.erased] = [person, erased].map(|it| vec![Person::named(&it.to_string())]);
-            if random.random_ratio(1, 100) { entry.deleted(version + 1) } else { entry }
+            entry.generation = u32::from(random.random_ratio(1, 40));
+            match random.random_range(0..100) {
+                0 => entry.deleted(version + 1),
+                1..5 => entry.expired(version + 1),
+                _ => entry,
+            }
         };
 
         let mut changes: Vec<Entry> = (0..30).map(&mut change).collect();
@@ -96,14 +103,30 @@ fn recordings_wait_for_a_reboot_but_not_for_an_emptied_disk() {
 }
 
 #[test]
-fn one_wrong_clock_expires_only_its_own_copy() {
-    let entry = recording(&["a", "b"]);
-    assert_eq!(nodes(&["c", "a", "b"], 999).work(&entry, true), None);
-    assert_eq!(nodes(&["a", "b"], 999).work(&entry, true), Some(Work::Expire));
-    let entry = entry.claimed("a", CopyState::Expired, 2);
-    assert_eq!(nodes(&["a", "b"], 999).work(&entry, true), None);
-    assert_eq!(
-        [false, true].map(|is_expired| nodes(&["b", "a"], 999).work(&entry, is_expired)),
-        [None, Some(Work::Delete)]
-    );
+fn copy_that_one_node_has_given_up_is_replaced_by_another() {
+    let entry = recording(&["a", "b"]).claimed("b", CopyState::Expired, 2);
+    let three = nodes(&["a", "b", "c"], 999);
+    assert_eq!((three.work(&entry, false), three.shortage(&entry)), (Some(Work::Copy), Some(Shortage::OneCopy)));
+}
+
+#[test]
+fn missing_copy_is_no_deletion() {
+    let three = nodes(&["a", "b", "c"], 999);
+    let entry = recording(&["a", "b"]).claimed("b", CopyState::Expired, 2);
+    let lost = entry.clone().claimed("a", CopyState::Missing, 3);
+    assert_eq!((three.work(&lost, false), three.shortage(&lost)), (None, Some(Shortage::NoCopy)));
+
+    let given_up = entry.claimed("a", CopyState::Expired, 3);
+    assert_eq!(three.work(&given_up, false), Some(Work::Delete(Reason::DiskLimit)));
+}
+
+#[test]
+fn only_a_deletion_by_retention_can_be_undone() {
+    let first = recording(&["a"]);
+    let restored = Entry { generation: 1, ..recording(&["b"]) };
+    for (tombstone, holders) in [(first.expired(5), vec!["b"]), (first.deleted(5), vec![])] {
+        let mut entry = first.clone();
+        [tombstone.clone(), restored.clone(), tombstone, first.clone()].into_iter().for_each(|it| entry.merge(it));
+        assert_eq!((entry.is_deleted(), Vec::from_iter(entry.holders())), (holders.is_empty(), holders));
+    }
 }

@@ -1,6 +1,7 @@
 //! Transcripts of recordings. The job is a field of the recording's entry, so every node has it. Each saved state is a new object, which
 //! replaces the earlier ones only once it is stored.
 
+use crate::deletion::Reason;
 use crate::entry::{Description, Entry, TranscriptJob, TranscriptState};
 use crate::keys::TRANSCRIPTS;
 use crate::reads::no_copy;
@@ -63,6 +64,6 @@ impl Objects {
         let key = format!("{TRANSCRIPTS}/{recording}-{version:014}{:08x}.json", crc32fast::hash(&bytes));
         let entry = Entry::new(key, Description { version, egress: String::new(), ..about });
         self.put(entry, &mut stream::iter([Ok(bytes)])).await?;
-        self.bury(&earlier).await
+        self.bury(&earlier, Reason::Replaced).await
     }
 }

@@ -1,5 +1,6 @@
 //! Requests between nodes about objects.
 
+use crate::agreement::Vote;
 use crate::quota::{QuotaError, Reservation};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -64,6 +65,8 @@ pub enum StorageCall {
         /// The file's id.
         id: String,
     },
+    /// Send the time and the retention of the receiver.
+    Vote,
 }
 
 /// A [`StorageCall`] as one of the calls that `relay::wire::Call` in `actors/node` lists, by whose name the receiver finds its storage.
@@ -100,6 +103,8 @@ pub enum StorageAnswer {
     Checksums(Vec<Option<u32>>),
     /// The decision about a reservation.
     Reserved(Result<(), QuotaError>),
+    /// The time and the retention of the node.
+    Vote(Vote),
 }
 
 pub(crate) fn to_json(value: &impl Serialize) -> Blob {

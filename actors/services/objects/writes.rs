@@ -46,7 +46,7 @@ impl Objects {
         let entry = self.write(entry, body).await?;
         drop(lock);
         if let Err(error) = self.secure(&entry.id).await {
-            self.registry.publish(entry.deleted(now_ms())).await;
+            self.registry.publish(entry.deleted(self.time().latest_ms)).await;
             return Err(error.into());
         }
         Ok(entry.bytes())

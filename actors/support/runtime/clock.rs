@@ -20,7 +20,8 @@ pub async fn due(at: Option<Instant>) {
 /// The time of day at this moment.
 pub fn calendar() -> Calendar {
     if let Some((start, unix_ms)) = crate::simulation::START.get() {
-        return Calendar { at: now(), unix_ms: unix_ms + millis(now() - start) };
+        let ahead_ms = crate::simulation::AHEAD_MS.get();
+        return Calendar { at: now(), unix_ms: unix_ms + millis(now() - start) + ahead_ms };
     }
     let unix = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     Calendar { at: now(), unix_ms: millis(unix) }

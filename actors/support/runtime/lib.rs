@@ -13,5 +13,6 @@ pub mod mailbox;
 pub mod node_calls;
 pub mod simulation;
 pub mod span;
+pub mod steady_clock;
 
 pub use starling_actor_types::{address, blob, bucket, encoding, ids, live_setting, stream_url};

@@ -5,6 +5,7 @@
 //! - `conditional`, `upload`: writes that depend on what is stored, and writes in parts
 //! - `destination`: uploads to the buckets of applications, through the guarded HTTP client of `destination_client`
 //! - `database`, `directory`: the file with this node's tables
+//! - `ownership`: decides whose data these are; `owned_bucket` applies that to every operation of a bucket
 //! - `probe`: tests whether a shared store creates objects atomically
 //! - `preparation`: runs that test at a node's start, and cleans up after a crash
 
@@ -14,6 +15,8 @@ mod destination;
 mod destination_client;
 mod directory;
 mod failures;
+mod owned_bucket;
+mod ownership;
 mod preparation;
 mod probe;
 mod s3_client;
@@ -26,9 +29,12 @@ pub use destination_client::{GuardedClient, UploadError, check_host, check_url};
 pub use directory::Directory;
 pub use failures::{failure, log_failure};
 pub use object_store::Error as ObjectError;
+pub use owned_bucket::BucketError;
+pub use ownership::{Claimant, ForeignData, KEY_MARK};
 pub use store::{ObjectInfo, ObjectPart, StorageError, Store};
 pub use upload::Upload;
 
+use owned_bucket::OwnedBucket;
 use std::path::PathBuf;
 use std::sync::OnceLock;
 
@@ -44,12 +50,16 @@ pub struct StorageConfig {
     pub data_dir: Option<PathBuf>,
     /// The directory for objects: `data_dir`, or the one that nodes in development mode share.
     pub directory: Option<PathBuf>,
+    /// This node's claim to the bucket.
+    pub claimant: Claimant,
 }
 
 /// A node's storage.
 #[derive(Debug, Default)]
 pub struct Storage {
     bucket: Option<Store>,
+    /// The same bucket, for its checks.
+    owned_bucket: Option<OwnedBucket>,
     directory: Option<Store>,
     folder: Option<Store>,
     database: Option<Database>,
@@ -60,12 +70,16 @@ pub struct Storage {
 impl Storage {
     /// # Errors
     /// [`StorageError`] for an invalid URL and an unusable folder.
-    pub fn open(StorageConfig { bucket, data_dir, directory }: StorageConfig) -> Result<Self, StorageError> {
+    pub fn open(config: StorageConfig) -> Result<Self, StorageError> {
+        let StorageConfig { bucket, data_dir, directory, claimant } = config;
         // A node moves only its own objects into a bucket.
         let directory = if bucket.is_some() { data_dir.clone() } else { directory };
         let folder = directory.as_ref().map(|it| it.join(FOLDER)).filter(|it| bucket.is_none() || it.exists());
+        let owned_bucket = bucket.as_deref().map(Store::bucket).transpose()?.map(|it| OwnedBucket::new(it, claimant));
+
         Ok(Self {
-            bucket: bucket.as_deref().map(Store::bucket).transpose()?,
+            bucket: owned_bucket.clone().map(Store::of),
+            owned_bucket,
             directory: directory.as_deref().map(Store::folder).transpose()?,
             folder: folder.as_deref().map(Store::folder).transpose()?,
             database: data_dir.as_deref().map(Database::new),
@@ -107,6 +121,15 @@ impl Storage {
     /// The shared store, if the probe has shown that it creates objects atomically.
     pub fn with_atomic_create(&self) -> Option<&Store> {
         if self.has_atomic_create.get() == Some(&true) { self.shared() } else { None }
+    }
+
+    /// Checks that the bucket works, and is still this cluster's.
+    ///
+    /// # Errors
+    /// [`BucketError`].
+    pub async fn check_bucket(&self) -> Result<(), BucketError> {
+        let Some(bucket) = &self.owned_bucket else { return Ok(()) };
+        bucket.check().await
     }
 
     /// Aborts running uploads before the node stops.

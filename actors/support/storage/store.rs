@@ -12,6 +12,7 @@ use object_store::path::Path;
 use object_store::prefix::PrefixStore;
 use object_store::{Error, GetOptions, GetRange, ObjectMeta, ObjectStore, ObjectStoreExt, RetryConfig, UpdateVersion};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::path::Path as FilePath;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -95,18 +96,30 @@ impl Store {
     /// # Errors
     /// [`StorageError`] for an invalid URL and invalid environment variables.
     pub fn bucket(url: &str) -> Result<Self, StorageError> {
+        Self::bucket_with(url, &BTreeMap::new())
+    }
+
+    /// Like [`Self::bucket`], with variables that override those of this process.
+    ///
+    /// # Errors
+    /// The same errors as [`Self::bucket`].
+    pub fn bucket_with(url: &str, variables: &BTreeMap<String, String>) -> Result<Self, StorageError> {
         let (bucket, prefix) = parse_url(url).ok_or_else(|| StorageError::Url(url.to_owned()))?;
         let unusable = |source| StorageError::Unusable { place: url.to_owned(), source };
         let prefix = Path::parse(prefix).map_err(|source| unusable(source.into()))?;
         let retries = RetryConfig { max_retries: RETRIES_MAX, retry_timeout: RETRY_TIME_MAX, ..RetryConfig::default() };
 
+        let mut builder = AmazonS3Builder::from_env();
+        for (name, value) in variables.iter().filter(|(name, _)| name.starts_with("AWS_")) {
+            if let Ok(key) = name.to_ascii_lowercase().parse() {
+                builder = builder.with_config(key, value);
+            }
+        }
+
         // Google Cloud Storage has no request that deletes several objects.
         // HTTP is only used if `AWS_ENDPOINT` names such a server.
-        let builder = AmazonS3Builder::from_env()
-            .with_disable_bulk_delete(true)
-            .with_bucket_name(bucket)
-            .with_allow_http(true)
-            .with_retry(retries);
+        let builder =
+            builder.with_disable_bulk_delete(true).with_bucket_name(bucket).with_allow_http(true).with_retry(retries);
         let store = LimitStore::new(crate::s3_client::build(builder).map_err(unusable)?, REQUESTS_MAX);
 
         Ok(Self::of(PrefixStore::new(store, prefix)))

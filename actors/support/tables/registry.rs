@@ -11,11 +11,12 @@ use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{CallError, ClusterHandle, IncomingMessage, Unreadable};
 use starling_runtime::calls::Unavailable;
 use starling_runtime::node_calls::{answer, other_nodes, silent};
+use starling_runtime::steady_clock::SteadyClock;
 use starling_runtime::{clock, encoding};
 use starling_storage::Storage;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
@@ -67,6 +68,9 @@ pub struct Registry<T> {
     started: Instant,
     /// Time for which entries are kept after they have expired.
     retention: Duration,
+    clock: Mutex<SteadyClock>,
+    /// The latest time by which entries expire.
+    expiry_limit_ms: AtomicI64,
     table: Mutex<Replica<T>>,
     exchange: Mutex<Exchange>,
     changes: watch::Sender<()>,
@@ -79,8 +83,17 @@ impl<T: Table> Registry<T> {
     }
 
     pub(crate) fn with(cluster: Arc<dyn ClusterHandle>, persistence: Persistence) -> Self {
-        let (table, exchange, changes) = Default::default();
-        Self { cluster, persistence, started: clock::now(), retention: Duration::ZERO, table, exchange, changes }
+        Self {
+            cluster,
+            persistence,
+            started: clock::now(),
+            retention: Duration::ZERO,
+            clock: Mutex::new(SteadyClock::new(clock::calendar())),
+            expiry_limit_ms: AtomicI64::new(i64::MAX),
+            table: Mutex::default(),
+            exchange: Mutex::default(),
+            changes: watch::Sender::default(),
+        }
     }
 
     /// Keeps each entry for this much longer than [`Table::has_expired`] does, for tables whose retention is a setting.
@@ -91,7 +104,13 @@ impl<T: Table> Registry<T> {
 
     /// The time for [`Table::has_expired`].
     pub fn expiry_time_ms(&self) -> i64 {
-        now_ms().saturating_sub(i64::try_from(self.retention.as_millis()).unwrap_or(i64::MAX))
+        let now_ms = self.clock.lock().read(clock::calendar()).earliest_ms;
+        now_ms.min(self.expiry_limit_ms.load(Ordering::Relaxed)).saturating_sub(clock::millis(self.retention))
+    }
+
+    /// Lets entries expire by no later time than this one, which other nodes have confirmed.
+    pub fn limit_expiry(&self, time_ms: i64) {
+        self.expiry_limit_ms.store(time_ms, Ordering::Relaxed);
     }
 
     /// Keeps the other nodes and the storage up to date, and never returns.

@@ -17,7 +17,7 @@ fn nothing_acknowledged_is_lost_and_nothing_deleted_returns() {
 
 fn assert_passes<const N: usize>(seeds: [u32; N]) {
     for seed in seeds {
-        let output = simulate(&format!("--from {seed} --seeds 1"));
+        let output = simulate(&format!("--from {seed} --seeds 1 --no-mistakes"));
         assert!(output.contains(", 0 failed"), "{output}");
     }
 }
@@ -44,9 +44,14 @@ fn missing_copy_that_a_failed_transfer_discovers_is_replaced() {
 
 #[test]
 fn each_check_finds_its_deliberate_bug() {
-    for (bug, verdict) in
-        [("no-sync", "is lost"), ("forgotten-deletions", "has returned"), ("no-copies", "too few copies")]
-    {
+    for (bug, verdict) in [
+        ("no-sync", "is lost"),
+        ("forgotten-deletions", "has returned"),
+        ("no-copies", "too few copies"),
+        ("lone-retention", "is lost"),
+        ("trusted-clock", "is lost"),
+        ("no-votes", "outlasts its retention"),
+    ] {
         assert!(
             (0..200).any(|seed| simulate(&format!("--from {seed} --seeds 1 --bug {bug}")).contains(verdict)),
             "{bug}"

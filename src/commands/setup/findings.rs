@@ -20,6 +20,8 @@ pub(crate) struct Facts {
     /// Media ports at addresses that browsers get from the node, but not from DNS.
     pub(crate) media_servers: Vec<Server>,
     pub(crate) clock: Option<Clock>,
+    /// The reason why the configured bucket cannot be used.
+    pub(crate) bucket_error: Option<String>,
 }
 
 /// One DNS name of the node.
@@ -130,7 +132,16 @@ pub(crate) fn findings(config: &Config, facts: &Facts) -> Vec<Finding> {
     findings.extend(facts.media_servers.iter().flat_map(ports));
     findings.extend(media_address(facts));
     findings.extend(facts.clock.as_ref().map(clock));
+    findings.extend(bucket(config, facts));
     findings
+}
+
+fn bucket(config: &Config, facts: &Facts) -> Option<Finding> {
+    let url = &config.storage;
+    (!url.is_empty()).then(|| match &facts.bucket_error {
+        Some(error) => problem(format!("Recordings and chat files are not stored in {url}: {error}")),
+        None => good(format!("{url} can be read and written.")),
+    })
 }
 
 fn list(addresses: &[IpAddr]) -> String {

@@ -13,7 +13,10 @@ pub(crate) enum Firewall {
 pub(crate) fn ports(config: &Config) -> Vec<(PortRange, &'static str)> {
     let tls = &config.tls;
     let http = if tls.is_on() { vec![tls.port, tls.redirect_port] } else { vec![config.port] };
-    let tcp = http.into_iter().chain([config.rtc.tcp_port, config.cluster.port]).chain(config.turn_tls_port());
+    let tcp = http
+        .into_iter()
+        .chain([config.rtc.tcp_port, config.cluster.port, config.ingress.rtmp_port])
+        .chain(config.turn_tls_port());
     let one = |port: u16| PortRange { first: port, last: port };
     let tcp = tcp.map(|port| (one(port), "tcp"));
     let udp = [config.rtc.udp_ports(), one(if tls.is_on() { tls.port } else { 0 }), one(config.cluster.port)];
@@ -91,6 +94,13 @@ mod tests {
         config.telephone.tls_port = 5061;
         let added = Vec::from_iter(Firewall::Ufw.commands(&config)[before..].iter().map(|words| words[2].clone()));
         assert_eq!(added, ["5060/udp", "5060/tcp", "5061/tcp", "10000:11999/udp"]);
+    }
+
+    #[test]
+    fn rtmp_port_is_open_once_configured() {
+        let mut config = Config::default();
+        config.ingress.rtmp_port = 1935;
+        assert!(Firewall::Ufw.commands(&config).iter().any(|words| words[2] == "1935/tcp"));
     }
 
     #[test]

@@ -258,7 +258,8 @@ fn print_next_machine(
 
 /// Prints the findings of the self-test, and returns the number of problems.
 fn test(file: &Path, patience: Duration) -> Result<usize, AnyError> {
-    let environment = file.parent().map(machine::service_variables).unwrap_or_default();
+    let variables = file.parent().map(machine::service_variables).unwrap_or_default();
+    let environment = variables.clone();
     let loaded = load(&Sources { yaml: Some(read_file(file)?), environment, ..Sources::default() });
     if let Some(error) = loaded.errors.first() {
         return Err(format!("{}: {error}", file.display()).into());
@@ -271,7 +272,7 @@ fn test(file: &Path, patience: Duration) -> Result<usize, AnyError> {
     let hint = if patience.is_zero() { "" } else { " (a new certificate takes up to a minute)" };
     println!("Browsers outside meet this{hint}:");
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let facts = runtime.block_on(probe::observe(&loaded.config, patience));
+    let facts = runtime.block_on(probe::observe(&loaded.config, &variables, patience));
     let findings = findings::findings(&loaded.config, &facts);
     for finding in &findings {
         println!("  {finding}");

@@ -1,5 +1,5 @@
 //! Observations of the self-test: DNS, ports, certificates and clocks. It contacts the addresses of the configured domains, and
-//! the configured certificate authority.
+//! the configured certificate authority and bucket.
 #![expect(clippy::disallowed_methods, reason = "the self-test measures clocks and waits for the node")]
 
 use super::findings::{Certificate, Clock, Domain, Facts, Place, Port, Server};
@@ -7,9 +7,10 @@ use super::tls_client::{self, TlsError};
 use axum::http::Uri;
 use futures_util::future::join_all;
 use starling::config::{Config, PortRange};
-use starling::{default_address, machine_addresses};
+use starling::{bucket_error, default_address, machine_addresses};
 use starling_certificates::validity_of;
 use starling_runtime::address::is_public;
+use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use tokio::net::{TcpStream, UdpSocket, lookup_host};
@@ -26,14 +27,15 @@ const CERTIFICATE_INTERVAL: Duration = Duration::from_millis(500);
 /// Most addresses of a domain that are contacted.
 const ADDRESSES_MAX: usize = 16;
 
-/// Observes everything. A certificate that this machine is still ordering is awaited for `patience`.
-pub(crate) async fn observe(config: &Config, patience: Duration) -> Facts {
+/// Observes everything. A certificate that this machine is still ordering is awaited for `patience`. `variables` are those of
+/// the service.
+pub(crate) async fn observe(config: &Config, variables: &BTreeMap<String, String>, patience: Duration) -> Facts {
     let machine: Vec<IpAddr> = machine_addresses().into_iter().map(|(_, address)| address).collect();
     let machine: Vec<IpAddr> = machine.into_iter().filter(|address| !is_local(*address)).collect();
     let configured = config.rtc.node_ips().unwrap_or_default();
     let media = if configured.is_empty() { machine.clone() } else { configured };
     let domains = join_all(names(config).into_iter().map(|name| domain(config, name, &machine, &media, patience)));
-    let (domains, clock) = tokio::join!(domains, clock(config));
+    let (domains, clock, bucket_error) = tokio::join!(domains, clock(config), bucket(config, variables));
     let in_dns =
         |address: &IpAddr| domains.iter().flat_map(|domain| &domain.servers).any(|server| server.address == *address);
 
@@ -43,7 +45,15 @@ pub(crate) async fn observe(config: &Config, patience: Duration) -> Facts {
     let media_servers =
         used.into_iter().filter(|address| !in_dns(address)).map(|address| media_server(config, address, &machine));
     let media_servers = join_all(media_servers).await;
-    Facts { machine, media, domains, media_servers, clock }
+    Facts { machine, media, domains, media_servers, clock, bucket_error }
+}
+
+async fn bucket(config: &Config, variables: &BTreeMap<String, String>) -> Option<String> {
+    if config.storage.is_empty() {
+        return None;
+    }
+    let checked = timeout(2 * ANSWER_TIMEOUT, bucket_error(config, variables)).await;
+    checked.unwrap_or_else(|_| Some("the service does not answer; check AWS_ENDPOINT_URL and the credentials".into()))
 }
 
 /// Observes the media ports of this machine at one of its addresses.

@@ -50,7 +50,7 @@ pub(super) async fn restore(
     }
 
     let input = body.into_data_stream().map_err(std::io::Error::other).boxed();
-    match import(state.node()?.objects(), &tables(&state).await?, &state.keys.get(), input).await {
+    match import(state.node()?.objects(), state.eraser()?, &tables(&state).await?, &state.keys.get(), input).await {
         Ok(restored) => record(&state, who, remote, "restore").and_then(|()| answer(restored)),
         Err(PutError::Body(error)) => Err(Refusal::Body(error.to_string())),
         Err(PutError::Storage(error)) => Err(error.into()),

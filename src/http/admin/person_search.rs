@@ -70,7 +70,7 @@ impl<'a> PersonData<'a> {
     }
 
     pub(super) fn subject(&self) -> Subject {
-        let names = [Name::Identity(self.name), Name::User(self.application_user())];
+        let names = [Name::Identity(self.name), Name::Account(self.name), Name::User(self.application_user())];
         self.identities().into_iter().map(Name::Identity).chain(names).collect()
     }
 

@@ -128,11 +128,12 @@ export interface Alarm {
 /** Time for which a mismatch on another node stays an alarm, milliseconds. */
 const MISMATCH_MS = 600_000;
 
-/** A living node's fault and overload. */
+/** A living node's fault, problems and overload. */
 export function nodeAlarms(member: Member): Alarm[] {
   const { node_id: node, fault, load } = member;
   const found: Alarm[] = [];
   if (fault) found.push({ text: `Node ${node} ${fault.out_of_service ? 'is out of service' : 'has a fault'}: ${fault.why}`, tone: 'bad', node });
+  for (const { why } of member.problems ?? []) found.push({ text: `Node ${node} has a problem: ${why}`, tone: 'bad', node });
   if (load?.shedding) found.push({ text: `Node ${node} is overloaded: ${load.shedding}`, tone: 'warn', node });
   return isAlive(member) ? found : [];
 }

@@ -3,7 +3,7 @@
 use super::name_of;
 use serde::{Deserialize, Serialize};
 use starling_cluster::View;
-use starling_cluster::member::{Health, Member, MemberState, NodeMetadata, RecordingLoad, Role};
+use starling_cluster::member::{Health, Member, MemberState, NodeMetadata, Problem, RecordingLoad, Role};
 use starling_node::LoadMinute;
 use utoipa::ToSchema;
 
@@ -187,6 +187,9 @@ pub(crate) struct MemberBody {
     cordoned: bool,
     /// The fault that keeps clients from using the node, if it has one.
     fault: Option<FaultBody>,
+    /// The problems of the node that need an operator.
+    #[schema(required = false)]
+    problems: Vec<ProblemBody>,
     /// Round trip from the responding node when their link was opened, milliseconds; absent if not measured.
     #[serde(skip_serializing_if = "Option::is_none")]
     round_trip_ms: Option<f64>,
@@ -207,6 +210,21 @@ impl FaultBody {
     fn of(health: Health) -> Option<Self> {
         let fault = health.fault?;
         Some(Self { kind: fault.name(), why: crate::health::describe(fault), out_of_service: health.is_out_of_service })
+    }
+}
+
+/// A problem that a node has found in itself. It goes on serving.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct ProblemBody {
+    /// The label of `starling_node_problem`, such as `disk_full` or `no_seed`.
+    kind: &'static str,
+    /// The problem in words.
+    why: &'static str,
+}
+
+impl ProblemBody {
+    fn of(problem: Problem) -> Self {
+        Self { kind: problem.name(), why: crate::health::problems::describe(problem) }
     }
 }
 
@@ -236,6 +254,7 @@ impl MemberBody {
             // A node becomes a member and ready at the same moment.
             cordoned: member.state == MemberState::Serving && metadata.is_some_and(|metadata| !metadata.ready),
             fault: FaultBody::of(member.health()),
+            problems: member.problems().map(ProblemBody::of).collect(),
             round_trip_ms: (!member.round_trip.is_zero()).then_some(member.round_trip.as_secs_f64() * 1_000.0),
         }
     }
