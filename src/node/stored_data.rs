@@ -12,7 +12,7 @@ use starling_cluster::limits::CLOCK_SKEW_MS_MAX;
 use starling_cluster::messaging::ClusterHandle;
 use starling_objects::Objects;
 use starling_runtime::clock;
-use starling_storage::{BucketError, Claimant, ForeignData, KEY_MARK, Store};
+use starling_storage::{BucketError, Claimant, Database, ForeignData, KEY_MARK, Store};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -75,6 +75,11 @@ impl StoredData {
         let mut folder = None;
         if let Some(path) = data_dir(config) {
             let mut record = FolderRecord::load(&path)?;
+            // The package starts a node with a key of its own, which `setup --join` replaces.
+            if !Database::was_written(&path) {
+                record.owners.clear();
+            }
+
             let foreign = |cause| DataError::Foreign { place: format!("data_dir {}", path.display()), cause };
             record.owners = claimant.claim(&record.owners).map_err(foreign)?;
             folder = Some((path, record));

@@ -152,6 +152,15 @@ def test_data_directory_follows_a_rotation_but_not_another_key():
 
 
 @pytest.mark.gate
+def test_data_directory_without_data_joins_another_cluster():
+    with cluster_of("one", args=FLAGS) as cluster:
+        own_key = ("--cluster-key-file", str(cluster.new_key("own.key")))
+        assert cluster.start("two", *own_key, seeds=[]).stop() == 0
+        cluster.start("two")
+        cluster.await_all()
+
+
+@pytest.mark.gate
 def test_disk_that_returns_after_100_days_is_refused():
     with cluster_of(args=FLAGS) as cluster:
         put_recording(folder_of(cluster, "old"), 1)

@@ -55,7 +55,13 @@ impl Database {
         Self::in_directory(folder.to_owned())
     }
 
-    /// The same on any disk.
+    /// Whether a row was ever written in this directory.
+    #[must_use]
+    pub fn was_written(folder: &Path) -> bool {
+        [FILE, MARKER_FILE, DAMAGED_FILE].iter().any(|name| folder.join(name).exists())
+    }
+
+    /// Like [`Self::new`], on any disk.
     pub fn in_directory(folder: impl Directory + 'static) -> Self {
         let file = Arc::new(Mutex::new(DatabaseFile { folder: Box::new(folder), open: None, rewritten: None }));
         Self { file, has_entries: Arc::default() }
