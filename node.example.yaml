@@ -292,7 +292,7 @@ recording:
   keep: 0s
   # Time for which the captured data is stored after its file was composed; 0s = as long as the file.
   keep_capture: 24h
-  # Disk space for recordings on this node, megabytes; above it, the oldest finished ones are deleted. 0 = no limit.
+  # Disk space for recordings on this node, megabytes; above it, the node gives up its copies of the oldest ones. 0 = no limit.
   # With a bucket, recordings leave the disk after keep_capture.
   max_disk_mb: 0
   # Recordings that this node captures at a time (0 = no limit), and free disk space that a new one needs, megabytes.
