@@ -192,7 +192,16 @@ tests:
       - {series: 'starling_node_fault{instance="one", fault="unreachable"}', values: '0x10 1x20'}
       - {series: 'starling_node_fault{instance="one", fault="wrong_clock"}', values: '0x30'}
       - {series: 'starling_node_shedding_level{instance="one"}', values: '0x10 4x20'}
+      - {series: 'starling_node_problem{instance="one", problem="no_seed"}', values: '0x10 1x20'}
     alert_rule_test:
+      - {eval_time: 3m, alertname: StarlingNodeProblem, exp_alerts: []}
+      - eval_time: 4m
+        alertname: StarlingNodeProblem
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: one, problem: no_seed}
+            exp_annotations:
+              summary: "one has a problem: no_seed"
+              description: "`starling status` and the admin page say what to check"
       - {eval_time: 2m, alertname: StarlingNodeUnusable, exp_alerts: []}
       - eval_time: 4m
         alertname: StarlingNodeUnusable

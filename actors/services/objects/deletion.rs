@@ -3,6 +3,7 @@
 use crate::entry::{BUCKET, CopyState, Entry, Person};
 use crate::keys::{Kind, parent, status_key};
 use crate::own_copies::Depth;
+use crate::plan::Reason;
 use crate::service::{CHUNK, Objects, now_ms};
 use crate::wire::{NodeCall, StorageAnswer, StorageCall, to_json};
 use futures_util::future::try_join_all;
@@ -17,34 +18,6 @@ use std::sync::Arc;
 const PARALLEL_DELETES: usize = 16;
 /// Entries that another node applies to its disk within the time of a call.
 const APPLIED_MAX: usize = 8;
-
-/// The cause of a deletion.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Reason {
-    Request,
-    Retention,
-    /// Its holders have given it up because of `recording.max_disk_mb`.
-    DiskLimit,
-    /// A later version of a transcript is stored.
-    Replaced,
-}
-
-impl Reason {
-    pub(crate) const ALL: [Self; 4] = [Self::Request, Self::Retention, Self::DiskLimit, Self::Replaced];
-
-    fn name(self) -> &'static str {
-        match self {
-            Self::Request => "request",
-            Self::Retention => "retention",
-            Self::DiskLimit => "disk_limit",
-            Self::Replaced => "replaced",
-        }
-    }
-
-    fn is_restorable(self) -> bool {
-        matches!(self, Self::Retention | Self::DiskLimit)
-    }
-}
 
 impl Objects {
     /// Deletes objects from the bucket and from all living nodes, with their connection logs and transcripts.

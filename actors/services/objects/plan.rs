@@ -1,6 +1,5 @@
 //! Decisions about the copies of an object, without I/O.
 
-use crate::deletion::Reason;
 use crate::entry::{BUCKET, CopyState, Entry};
 use crate::keys::Kind;
 use starling_cluster::View;
@@ -60,6 +59,34 @@ pub(crate) enum Work {
     Copy,
     /// Delete the object.
     Delete(Reason),
+}
+
+/// The cause of a deletion.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Reason {
+    Request,
+    Retention,
+    /// Its holders have given it up because of `recording.max_disk_mb`.
+    DiskLimit,
+    /// A later version of a transcript is stored.
+    Replaced,
+}
+
+impl Reason {
+    pub(crate) const ALL: [Self; 4] = [Self::Request, Self::Retention, Self::DiskLimit, Self::Replaced];
+
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Request => "request",
+            Self::Retention => "retention",
+            Self::DiskLimit => "disk_limit",
+            Self::Replaced => "replaced",
+        }
+    }
+
+    pub(crate) fn is_restorable(self) -> bool {
+        matches!(self, Self::Retention | Self::DiskLimit)
+    }
 }
 
 /// The nodes of the cluster, as holders of copies.

@@ -1,10 +1,9 @@
 //! The repair: compares what this node's disk holds with the catalog, replaces lost copies, and applies the retention.
 
-use crate::deletion::Reason;
 use crate::entry::Entry;
 use crate::keys::Kind;
 use crate::own_copies::Depth;
-use crate::plan::{Shortage, Work};
+use crate::plan::{Reason, Shortage, Work};
 use crate::service::{Objects, now_ms};
 use futures_util::future::BoxFuture;
 use starling_protocol::RoomName;

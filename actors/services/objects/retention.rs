@@ -1,9 +1,9 @@
 //! Collects the votes of other nodes, and deletes the objects whose retention has passed by all of them.
 
 use crate::agreement::{Vote, voters};
-use crate::deletion::Reason;
 use crate::entry::Entry;
 use crate::keys::{Kind, room_tag};
+use crate::plan::Reason;
 use crate::repair::RunningRooms;
 use crate::service::{Objects, now_ms};
 use crate::wire::{StorageAnswer, StorageCall};

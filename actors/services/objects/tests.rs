@@ -1,10 +1,9 @@
 //! Tests of the catalog and of the decisions about copies. `chaos/disks` runs the rest.
 
 use crate::catalog::Catalog;
-use crate::deletion::Reason;
 use crate::entry::{Content, CopyState, Description, Entry, Person};
 use crate::keys::{Kind, id_of, recording_key, report_key, room_folder};
-use crate::plan::{Nodes, Shortage, Verdict, Work, judge};
+use crate::plan::{Nodes, Reason, Shortage, Verdict, Work, judge};
 use rand::prelude::*;
 use starling_cluster::SingleNode;
 use starling_cluster::member::{BootId, MemberId, NodeMetadata, Role};

@@ -1,9 +1,9 @@
 //! Transcripts of recordings. The job is a field of the recording's entry, so every node has it. Each saved state is a new object, which
 //! replaces the earlier ones only once it is stored.
 
-use crate::deletion::Reason;
 use crate::entry::{Description, Entry, TranscriptJob, TranscriptState};
 use crate::keys::TRANSCRIPTS;
+use crate::plan::Reason;
 use crate::reads::no_copy;
 use crate::service::{Objects, now_ms};
 use bytes::Bytes;

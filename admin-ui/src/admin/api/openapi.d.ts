@@ -1445,6 +1445,8 @@ export interface components {
             http?: string | null;
             load?: components["schemas"]["LoadBody"] | null;
             node_id: string;
+            /** @description The problems of the node that need an operator. */
+            problems?: components["schemas"]["ProblemBody"][];
             /** @description Whether the node accepts new rooms; false while it is cordoned. */
             ready: boolean;
             region?: string | null;
@@ -1683,6 +1685,13 @@ export interface components {
             fits: boolean;
             node_id: string;
             rooms: components["schemas"]["PlannedBody"][];
+        };
+        /** @description A problem that a node has found in itself. It goes on serving. */
+        ProblemBody: {
+            /** @description The label of `starling_node_problem`, such as `disk_full` or `no_seed`. */
+            kind: string;
+            /** @description The problem in words. */
+            why: string;
         };
         /** @description Media quality of a room. */
         QualityBody: {
