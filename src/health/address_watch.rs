@@ -27,7 +27,9 @@ impl AddressWatch {
 
     /// Whether the machine no longer has the address.
     pub(crate) fn is_lost(&self) -> bool {
-        self.own.is_some_and(|ip| !is_of_machine(ip))
+        // The list is empty if it cannot be read, as at the limit of open files.
+        let all = machine_addresses();
+        self.own.is_some_and(|ip| !all.is_empty() && all.iter().all(|(_, own)| *own != ip))
     }
 
     /// Waits until the node is alone for lack of its address, and a restart would give it another one. Returns that.

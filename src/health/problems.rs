@@ -3,6 +3,7 @@
 use super::address_watch::AddressWatch;
 use super::lasting::Lasting;
 use crate::has_program;
+use rustix::fs::{Access, access};
 use starling_certificates::{Certificates, Validity};
 use starling_cluster::Cluster;
 use starling_cluster::member::{Problem, Role};
@@ -11,7 +12,9 @@ use starling_runtime::clock;
 use starling_storage::{BucketError, Storage, log_failure};
 use starling_telephone::Telephone;
 use std::collections::BTreeSet;
-use std::io::{self, ErrorKind};
+use std::fs::File;
+use std::io::{self, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,7 +27,6 @@ const BUCKET_INTERVAL: Duration = Duration::from_secs(10);
 const BUCKET_TIMEOUT: Duration = Duration::from_secs(10);
 /// Free space below which large chat files are refused.
 const FREE_BYTES_MIN: u64 = 50_000_000;
-const PROBE_FILE: &str = "write.probe";
 /// With less than this and a quarter of its validity left, a certificate should have been renewed.
 const RENEWED_BEFORE: Duration = Duration::from_secs(10 * 24 * 3_600);
 
@@ -150,13 +152,20 @@ fn is_overdue(validity: Validity) -> bool {
     left <= RENEWED_BEFORE.min(validity.end.saturating_sub(validity.start) / 4)
 }
 
-/// The file is not synced, so the check lets an idle disk rest.
+/// Writes a file without a name, so that nothing is left after a crash.
 fn check_disk(folder: &Path, free_bytes: u64) -> Option<Problem> {
-    let path = folder.join(PROBE_FILE);
-    let written: io::Result<()> = std::fs::write(&path, "test").and(std::fs::remove_file(&path));
-    match written.map_err(|error| error.kind()) {
-        Ok(()) => (free_bytes < FREE_BYTES_MIN).then_some(Problem::DiskFull),
-        Err(ErrorKind::StorageFull | ErrorKind::QuotaExceeded) => Some(Problem::DiskFull),
+    let written = match File::options().write(true).custom_flags(libc::O_TMPFILE).open(folder) {
+        Ok(mut file) => file.write_all(b"test"),
+        Err(error) if error.raw_os_error() == Some(libc::EOPNOTSUPP) => {
+            access(folder, Access::WRITE_OK).map_err(io::Error::from)
+        }
+        Err(error) => Err(error),
+    };
+
+    match written.map_err(|error| error.raw_os_error()) {
+        // The limit of open files is a fault of its own.
+        Ok(()) | Err(Some(libc::EMFILE | libc::ENFILE)) => (free_bytes < FREE_BYTES_MIN).then_some(Problem::DiskFull),
+        Err(Some(libc::ENOSPC | libc::EDQUOT)) => Some(Problem::DiskFull),
         Err(_) => Some(Problem::DiskUnwritable),
     }
 }
