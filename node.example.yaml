@@ -18,8 +18,8 @@ path_prefix: ""
 # Region of this node; clients and other nodes receive it.
 region: ""
 
-# Development mode (--dev): HTTP and media listen on loopback unless bind_addresses is set, the key devkey with the
-# secret `secret` is accepted if no keys are set, and /meet gets its tokens from the node. Never use it in production.
+# Development mode (--dev): HTTP listens on loopback and media also on one other address, unless bind_addresses is set; the key
+# devkey with the secret `secret` is accepted if no keys are set, and /meet gets its tokens from the node. Never use it in production.
 development: false
 
 # HTTPS and secure WebSockets, with a certificate from Let's Encrypt for `domain`, or with the one in `cert_file`. The HTTP port

@@ -4,6 +4,7 @@
 use crate::cluster;
 use crate::cluster::resolve_advertise;
 use crate::config::{Config, Logo, Warning};
+use crate::machine::capacity::capacity_problem;
 use crate::machine::local_address::machine_addresses;
 use crate::media::MediaConfig;
 use crate::node::ListenError;
@@ -11,7 +12,7 @@ use crate::node::{StartError, StoredData};
 use crate::telemetry::log_filter;
 use rustix::fs::{Access, access};
 use starling_cluster::identity::{Identity, IdentityError};
-use starling_cluster::member::{Capacity, Role};
+use starling_cluster::member::Role;
 use starling_room_logic::{RoomSettings, check_auto_egress};
 use starling_storage::Store;
 use starling_webhooks::is_https;
@@ -227,15 +228,6 @@ fn port_errors(config: &Config) -> Vec<StartError> {
         Some(ListenError::new(setting, address, error).into())
     });
     denied.collect()
-}
-
-/// The consequence of a `capacity` that is too small for a single room.
-fn capacity_problem(config: &Config) -> Option<String> {
-    let Capacity { cpu_millicores, egress_mbps } = starling_placement::smallest_capacity();
-    let lacks_cpu = config.capacity.cpu_millicores.is_some_and(|given| given < cpu_millicores);
-    let lacks_egress = config.capacity.egress_mbps.is_some_and(|given| given < egress_mbps);
-    (config.roles.contains(&Role::Room) && (lacks_cpu || lacks_egress))
-        .then(|| format!("this node admits nobody, because a room needs {cpu_millicores}m and {egress_mbps}Mbps"))
 }
 
 /// The error of filters that leave no address for media.

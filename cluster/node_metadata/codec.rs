@@ -22,6 +22,7 @@ const SUBROOMS: &str = "sub";
 const HEARTBEATS: &str = "beat";
 const CATALOG: &str = "cat";
 const INTEGRATIONS: &str = "int";
+const VOTES: &str = "vote";
 const TELEPHONE: &str = "tel";
 const HEALTH: &str = "health";
 const PROBLEMS: &str = "prob";
@@ -62,6 +63,7 @@ pub fn encode(metadata: &NodeMetadata) -> Result<Vec<(&'static str, String)>, Me
         (HEARTBEATS, format_flag(metadata.has_heartbeats).to_owned()),
         (CATALOG, format_flag(metadata.has_catalog).to_owned()),
         (INTEGRATIONS, format_flag(metadata.has_integrations).to_owned()),
+        (VOTES, format_flag(metadata.has_votes).to_owned()),
         (TELEPHONE, format_flag(metadata.has_telephone).to_owned()),
         (READY, format_flag(metadata.ready).to_owned()),
     ];
@@ -85,6 +87,7 @@ pub fn decode<'a>(
         has_heartbeats: false,
         has_catalog: false,
         has_integrations: false,
+        has_votes: false,
         ready: false,
         ..NodeMetadata::new(member.clone())
     };
@@ -105,6 +108,7 @@ pub fn decode<'a>(
             DRAINING => assign(&mut metadata.draining, parse_flag(value)),
             SUBROOMS => assign(&mut metadata.runs_subrooms, parse_flag(value)),
             CATALOG => assign(&mut metadata.has_catalog, parse_flag(value)),
+            VOTES => assign(&mut metadata.has_votes, parse_flag(value)),
             TELEPHONE => assign(&mut metadata.has_telephone, parse_flag(value)),
             INTEGRATIONS => assign(&mut metadata.has_integrations, parse_flag(value)),
             HEARTBEATS => assign(&mut metadata.has_heartbeats, parse_flag(value)),

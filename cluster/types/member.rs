@@ -205,6 +205,9 @@ pub struct NodeMetadata {
     /// The node has the meetings of applications, and the locks that hide guests. False from nodes of earlier versions.
     #[serde(default)]
     pub has_integrations: bool,
+    /// The node votes on retention. False from nodes of earlier versions.
+    #[serde(default)]
+    pub has_votes: bool,
     /// The node has a SIP port. False from nodes of earlier versions.
     #[serde(default)]
     pub has_telephone: bool,
@@ -240,6 +243,7 @@ impl NodeMetadata {
             has_heartbeats: true,
             has_catalog: true,
             has_integrations: true,
+            has_votes: true,
             has_telephone: false,
             ready: true,
             draining: false,

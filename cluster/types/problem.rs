@@ -30,6 +30,8 @@ pub enum Problem {
     CertificateExpires,
     /// The registration with a telephone provider fails.
     NotRegistered,
+    /// The configured capacity is too small for a single room.
+    NoCapacity,
     /// A problem that only a later version has.
     #[serde(other)]
     Unknown,
@@ -37,7 +39,7 @@ pub enum Problem {
 
 impl Problem {
     /// The problems that this version detects.
-    pub const ALL: [Self; 12] = [
+    pub const ALL: [Self; 13] = [
         Self::NoSeed,
         Self::NoGossip,
         Self::AddressLost,
@@ -50,6 +52,7 @@ impl Problem {
         Self::NoCertificate,
         Self::CertificateExpires,
         Self::NotRegistered,
+        Self::NoCapacity,
     ];
 
     /// Name in gossip, metrics and the admin API.
@@ -68,6 +71,7 @@ impl Problem {
             Self::NoCertificate => "no_certificate",
             Self::CertificateExpires => "certificate_expires",
             Self::NotRegistered => "not_registered",
+            Self::NoCapacity => "no_capacity",
             Self::Unknown => "unknown",
         }
     }

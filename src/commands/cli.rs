@@ -154,8 +154,8 @@ pub(crate) struct Serve {
     /// Accept unknown keys in the configuration file with a warning.
     #[arg(long)]
     pub(crate) disable_strict_config: bool,
-    /// Development mode: listen on loopback, accept devkey/secret if no keys are set, and give tokens to the meeting
-    /// page.
+    /// Development mode: listen on loopback (media also on one other address, unless --bind is given), accept devkey/secret
+    /// if no keys are set, and give tokens to the meeting page.
     #[arg(long)]
     pub(crate) dev: bool,
     /// HTTP and WebSocket port.

@@ -5,12 +5,14 @@ use clap::{ArgMatches, CommandFactory, FromArgMatches};
 use std::ffi::OsString;
 
 /// The flags of a node that have a name of their own, each with its setting.
-const NAMED: [(&str, &str); 19] = [
+const NAMED: [(&str, &str); 21] = [
     ("port", "port"),
     ("key_file", "key_file"),
     ("region", "region"),
     ("node_ip", "rtc.node_ip"),
     ("udp_port", "rtc.udp_port"),
+    ("udp_port", "rtc.port_range_start"),
+    ("udp_port", "rtc.port_range_end"),
     ("bind", "bind_addresses"),
     ("domain", "tls.domain"),
     ("dev", "development"),
@@ -81,7 +83,7 @@ mod tests {
         for (flag, setting) in NAMED {
             let value = if flag == "dev" { "" } else { "=1" };
             let settings = serve(&format!("starling --{}{value}", flag.replace('_', "-"))).settings().unwrap();
-            assert_eq!(settings[0].0, setting);
+            assert!(settings.iter().any(|(path, _)| path == setting), "{flag}");
         }
     }
 }

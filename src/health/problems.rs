@@ -40,6 +40,7 @@ pub(crate) struct Parts {
     pub(crate) certificates: Certificates,
     /// Whether the node orders its certificate.
     pub(crate) has_domain: bool,
+    pub(crate) lacks_capacity: bool,
     pub(crate) telephone: Arc<Telephone>,
 }
 
@@ -62,6 +63,7 @@ pub(crate) fn describe(problem: Problem) -> &'static str {
         Problem::NoCertificate => "it has not obtained a certificate; its log has the reason",
         Problem::CertificateExpires => "its certificate expires soon or has expired, and was not renewed",
         Problem::NotRegistered => "it cannot register with a telephone provider",
+        Problem::NoCapacity => "its capacity is too small for a single room; its log has the minimum",
         Problem::Unknown => "its log has the reason",
     }
 }
@@ -96,7 +98,7 @@ impl Parts {
         }
     }
 
-    fn found(&self) -> [Option<Problem>; 5] {
+    fn found(&self) -> [Option<Problem>; 6] {
         let view = Arc::clone(&self.cluster.view().borrow());
         let metadata = view.alive(&view.me).and_then(|me| me.metadata.as_ref());
         let stores = self.data_dir.is_some() || self.storage.shared().is_some();
@@ -112,6 +114,7 @@ impl Parts {
             self.address.is_lost().then_some(Problem::AddressLost),
             (composes && !has_program("ffmpeg")).then_some(Problem::NoFfmpeg),
             of_certificate,
+            self.lacks_capacity.then_some(Problem::NoCapacity),
             self.telephone.has_failed_registration().then_some(Problem::NotRegistered),
         ]
     }

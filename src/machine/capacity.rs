@@ -1,8 +1,8 @@
 //! Capacity of this machine where the operator did not set it: its cores, and the speed of the interface with the
 //! default route.
 
-use crate::config::ConfiguredCapacity;
-use starling_cluster::member::Capacity;
+use crate::config::{Config, ConfiguredCapacity};
+use starling_cluster::member::{Capacity, Role};
 use std::path::Path;
 
 /// Assumed speed of an interface that reports none, as most virtual ones do, megabits per second.
@@ -53,6 +53,15 @@ fn default_interface(routes: &str) -> Option<&str> {
         (destination == "00000000" && mask == "00000000").then_some((metric, interface))
     });
     defaults.min().map(|(_, interface)| interface)
+}
+
+/// The consequence of a `capacity` that is too small for a single room.
+pub(crate) fn capacity_problem(config: &Config) -> Option<String> {
+    let Capacity { cpu_millicores, egress_mbps } = starling_placement::smallest_capacity();
+    let lacks_cpu = config.capacity.cpu_millicores.is_some_and(|given| given < cpu_millicores);
+    let lacks_egress = config.capacity.egress_mbps.is_some_and(|given| given < egress_mbps);
+    (config.roles.contains(&Role::Room) && (lacks_cpu || lacks_egress))
+        .then(|| format!("this node admits nobody, because a room needs {cpu_millicores}m and {egress_mbps}Mbps"))
 }
 
 #[cfg(test)]

@@ -21,7 +21,7 @@ use crate::health::address_watch::AddressWatch;
 use crate::health::problems;
 use crate::http::HttpState;
 use crate::http::listen::TcpMedia;
-use crate::machine::capacity::{capacity, cores};
+use crate::machine::capacity::{capacity, capacity_problem, cores};
 use crate::media::{self, Media, MediaConfig};
 use crate::monitoring::{audit, load, member_events, resources, watchdog};
 use crate::node::http_servers::{HttpPorts, HttpServers};
@@ -584,6 +584,7 @@ fn watch_problems(
         data_dir: cluster::data_dir(config),
         certificates: certificate.certificates.clone(),
         has_domain: certificate.issuer.is_some(),
+        lacks_capacity: capacity_problem(config).is_some(),
         telephone: Arc::clone(telephone),
     };
     tokio::spawn(parts.watch())

@@ -20,6 +20,8 @@ from cluster import admin, cluster_of, command, get, metric, operate, post, room
 PART = 8 << 20
 LARGE = random.Random(1).randbytes(2 * PART + 1_000)
 LONG_S = 60
+# Objects without a retention.
+KEPT = ("live/tables/", "live/cluster.json")
 
 
 @pytest.fixture
@@ -106,7 +108,7 @@ def test_service_stores_serves_and_deletes_everything(store, room_name):
         assert ask(node, f"/files/{json.loads(body)['id']}", token(room_name, "bob"))[1] == LARGE
         until("the probe has deleted its objects", lambda: "which node composes" in node.tail(), LONG_S)
     with node_with(*store.args, *(word for name in ("upload", "report", "recording") for word in ("--set", f"{name}.keep=2s"))) as node:
-        until("all expired objects are deleted", lambda: all(key.startswith("live/tables/") for key in store.objects("live/")), LONG_S)
+        until("all expired objects are deleted", lambda: all(key.startswith(KEPT) for key in store.objects("live/")), LONG_S)
         assert metric(node, "starling_storage_failures_total") == 0, node.tail()
 
 

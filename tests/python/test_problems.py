@@ -30,6 +30,7 @@ TABLE = [
     ("clock", "its clock differs", "StarlingNodeUnusable", "wrong_clock"),
     ("seeds", "reaches none of its seeds", "StarlingNodeProblem", "no_seed"),
     ("ffmpeg", "ffmpeg is not installed", "StarlingNodeProblem", "no_ffmpeg"),
+    ("capacity", "too small for a single room", "StarlingNodeProblem", "no_capacity"),
     ("certificate", "its certificate expires soon or has expired", "StarlingCertificateExpires", None),
     ("provider", "cannot register with a telephone provider", "StarlingNodeProblem", "not_registered"),
 ]
@@ -102,6 +103,7 @@ def test_each_fault_is_named_everywhere(tmp_path):
         cluster.start("read-only", "--data-dir", read_only)
         cluster.start("clock", prefix=clock.prefix)
         cluster.start("ffmpeg", prefix=("env", "PATH=/nowhere"))
+        cluster.start("capacity", "--capacity", "1m,1Mbps")
         cluster.start("certificate", *old_certificate(tmp_path))
         cluster.start("provider", *(f"--set=telephone.{setting}" for setting in telephone))
         cluster.await_all(LONG_S)

@@ -79,11 +79,11 @@ impl Vote {
     }
 }
 
-/// The nodes whose votes this node needs: the next ones by id.
+/// The nodes whose votes this node needs: the next ones by id whose version has votes.
 pub(crate) fn voters(view: &View) -> Vec<MemberId> {
     let (before, after): (Vec<_>, Vec<_>) = view
         .living()
-        .filter(|member| member.id != view.me)
+        .filter(|member| member.id != view.me && member.metadata.as_ref().is_some_and(|it| it.has_votes))
         .map(|member| member.id.clone())
         .partition(|id| *id < view.me);
     after.into_iter().chain(before).take(VOTERS_MAX).collect()
@@ -105,10 +105,10 @@ impl Agreement {
         Self { retention, clock: SteadyClock::new(trusted), others: None, decides_alone_at: trusted.at + alone_time }
     }
 
-    /// Takes the answers of the voters. `has_voters` is also true if none has answered.
-    pub(crate) fn count(&mut self, votes: impl Iterator<Item = Vote>, has_voters: bool, now: Instant) {
+    /// Takes the answers of the voters. `has_others`: another node lives, even if none has answered.
+    pub(crate) fn count(&mut self, votes: impl Iterator<Item = Vote>, has_others: bool, now: Instant) {
         self.others = votes.reduce(Vote::and).map(|vote| (vote, now));
-        if has_voters {
+        if has_others {
             self.decides_alone_at = now + ALONE_TIME;
         }
     }

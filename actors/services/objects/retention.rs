@@ -7,7 +7,9 @@ use crate::plan::Reason;
 use crate::repair::RunningRooms;
 use crate::service::{Objects, now_ms};
 use crate::wire::{StorageAnswer, StorageCall};
+use starling_cluster::View;
 use starling_cluster::limits::CLOCK_SKEW_MS_MAX;
+use starling_cluster::member::MemberId;
 use starling_runtime::clock;
 use starling_runtime::node_calls::call_all;
 use starling_runtime::steady_clock::TimeBounds;
@@ -18,6 +20,11 @@ use tokio::time::timeout;
 const VOTE_INTERVAL: Duration = Duration::from_secs(60);
 /// The same after a voter has not answered.
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
+
+/// The voters of this node, and whether any other node lives.
+fn company(view: &View) -> (Vec<MemberId>, bool) {
+    (voters(view), view.living().nth(1).is_some())
+}
 
 impl Objects {
     /// The time and retention by which objects are deleted; `None` while this node waits for the votes of others.
@@ -54,23 +61,23 @@ impl Objects {
         let mut view = self.cluster.view();
         let mut pause = RETRY_PAUSE;
         loop {
-            let asked = voters(&view.borrow_and_update());
-            let answers = call_all(&asked, |node| async move {
+            let seen = company(&view.borrow_and_update());
+            let (asked, has_others) = &seen;
+            let answers = call_all(asked, |node| async move {
                 let Some(StorageAnswer::Vote(vote)) = self.call(node, StorageCall::Vote).await else { return None };
                 Some(vote)
             })
             .await;
 
             let votes = answers.answered.iter().map(|(_, vote)| *vote);
-            self.agreement.lock().count(votes, !asked.is_empty(), clock::now());
+            self.agreement.lock().count(votes, *has_others, clock::now());
             if let Some(agreed) = self.agreed() {
                 self.registry.limit_expiry(agreed.time_ms);
             }
 
-            // Older versions never answer.
             let wait = if answers.silent.is_empty() { VOTE_INTERVAL } else { pause };
             pause = if answers.silent.is_empty() { RETRY_PAUSE } else { VOTE_INTERVAL.min(2 * pause) };
-            if let Ok(Err(_)) = timeout(wait, view.wait_for(|view| voters(view) != asked)).await {
+            if let Ok(Err(_)) = timeout(wait, view.wait_for(|view| company(view) != seen)).await {
                 return;
             }
         }

@@ -175,12 +175,14 @@ impl<T: Table> Registry<T> {
         };
 
         let error = |_| {
-            let hint = " (if its data_dir has tables.redb.damaged, delete that and restore a backup)";
-            Unavailable::new(format!(
-                "this node has not read the {} yet{}",
-                T::NAME,
-                if self.persistence.lacks_source() { hint } else { "" }
-            ))
+            let hint = if self.persistence.lacks_source() {
+                " (if its data_dir has tables.redb.damaged, delete that and restore a backup)"
+            } else if self.persistence.shared.is_some() {
+                " (check its bucket with `starling status`)"
+            } else {
+                ""
+            };
+            Unavailable::new(format!("this node has not read the {} yet{hint}", T::NAME))
         };
         timeout(START_WAIT, waiting).await.map_err(error)
     }

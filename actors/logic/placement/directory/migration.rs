@@ -10,7 +10,7 @@ use crate::effect::{MessageRefusal, MoveCause, MoveRefusal, PlacementEvent};
 use crate::epoch::{Epoch, Located, RoomHints};
 use crate::limits::{COMMIT_TIMEOUT, HOPS_MAX, MOVES_MAX, MOVES_PER_SOURCE, PREPARE_TIMEOUT, TOO_LOW_MAX};
 use crate::message::{FreezeRefusal, Message, MoveRequest, PrepareRefusal};
-use starling_cluster_types::member::MemberId;
+use starling_cluster_types::member::{Member, MemberId, Role};
 use starling_protocol::RoomName;
 use starling_protocol::subroom::is_subroom;
 use std::collections::BTreeMap;
@@ -134,7 +134,7 @@ impl Directory {
             Some(member) if member.health().is_out_of_service => {
                 "it is out of service; `starling status` has the reason"
             }
-            Some(member) if !member.takes_rooms() => "it is not serving, cordoned, draining, or without the role",
+            Some(member) if !member.takes_rooms() => why_no_rooms(member),
             Some(_) if self.without_migration.contains(to) => "it does not support moves",
             Some(_) if self.failed.get(to).is_some_and(|until| context.now < *until) => {
                 "it did not answer a recent probe"
@@ -393,4 +393,14 @@ fn aborted(why: &str) -> MoveRefusal {
 fn answer(context: &mut Context<'_>, room: &RoomName, asker: (MemberId, u64), result: Result<Located, MoveRefusal>) {
     let (asker, request) = asker;
     context.send(&asker, Message::MoveAnswer { request, room: room.to_owned(), result });
+}
+
+/// The reason why a member takes no rooms.
+fn why_no_rooms(member: &Member) -> &'static str {
+    match &member.metadata {
+        Some(metadata) if metadata.draining => "it is draining",
+        Some(metadata) if !metadata.ready => "it is cordoned, or still starting",
+        Some(metadata) if !metadata.roles.contains(&Role::Room) => "it lacks the role room",
+        _ => "it is not serving",
+    }
 }
