@@ -204,7 +204,7 @@ async def test_erasing_a_person_removes_their_messages_and_deleting_a_meeting_it
         assert statuses() == [404, 200]
         series.ada.ask(node, "DELETE", f"meetings/{series.room}")
         assert statuses() == [404, 401]
-        assert by_token(host) == (401, 409)
+        assert by_token(host) == (403, 403), "the role has ended with its meeting"
         assert ask(node, f"/recordings/{ids[1]}", token("", "ops", {"roomRecord": True}))[0] == 200, "without erase, operators keep it"
 
 
