@@ -34,6 +34,12 @@ def all_files(cluster) -> dict[Path, bytes]:
     return stored(cluster.directory.name)
 
 
+def changed_since(cluster, before: dict[Path, bytes]) -> list[Path]:
+    """The files that are gone or different. Further copies do not count."""
+    now = all_files(cluster)
+    return [path for path, content in before.items() if now.get(path) != content]
+
+
 def set_back(folder: Path, days: int) -> None:
     """Makes a data directory look as if its node had stopped so many days ago."""
     record = json.loads((folder / "cluster.json").read_text())
@@ -60,14 +66,14 @@ def test_one_node_deletes_nothing(mistake, tmp_path):
             one.kill()
             one = cluster.start("one", *SHORT)
         time.sleep(ROUND_S)
-        assert all_files(cluster) == before
+        assert changed_since(cluster, before) == []
 
         # Neither does it without the others.
         for name in ("two", "three"):
             cluster.nodes[name].kill()
         until("the node is alone", lambda: metric(one, "starling_cluster_members", state="dead") == 2, LONG_S)
         time.sleep(ROUND_S)
-        assert all_files(cluster) == before
+        assert changed_since(cluster, before) == []
 
         one.kill()
         assert_served([cluster.start(name) for name in ("two", "three", "one")][0], objects)
