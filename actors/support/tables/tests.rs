@@ -108,6 +108,8 @@ fn only_changed_entries_are_written_and_expired_ones_leave_the_digest() {
 
 #[tokio::test(start_paused = true)]
 async fn a_bucket_keeps_what_is_acknowledged_while_nodes_compact_and_crash() {
+    // On other threads, a compaction would race with the writes, and lose on a busy machine.
+    starling_runtime::simulation::begin(starling_runtime::clock::now(), now_ms());
     for seed in 0..10 {
         let mut random = StdRng::seed_from_u64(seed);
         let bucket = Store::in_memory();
