@@ -45,7 +45,7 @@ fn rust_files(folder: &str) -> Vec<PathBuf> {
 const CRATE_FOLDERS: [&str; 6] = ["protocol", "cluster", "media", "actors", "src", "chaos"];
 
 /// Crates of a node, lowest first, each with those that it may use: only crates before it. All may use the first.
-const CRATES: [(&str, &str); 45] = [
+const CRATES: [(&str, &str); 46] = [
     ("protocol/backoff", ""),
     ("protocol/address", ""),
     ("protocol/slides", ""),
@@ -65,10 +65,11 @@ const CRATES: [(&str, &str); 45] = [
     ("actors/logic/types", "address cluster-types media-types protocol"),
     ("actors/logic/access", "actor-types protocol"),
     ("actors/logic/placement", "cluster-types protocol"),
+    ("actors/logic/jobs", "cluster-types placement"),
     ("actors/logic/scaling", "cluster-types"),
     ("actors/logic/meeting", "actor-types protocol"),
     ("actors/logic/room", "actor-types cluster-types media-types meeting placement protocol recording"),
-    ("actors/support/runtime", "actor-types cluster protocol"),
+    ("actors/support/runtime", "actor-types cluster jobs protocol"),
     ("actors/support/http-client", "protocol"),
     ("actors/services/certificates", "cluster http-client protocol runtime"),
     ("actors/support/storage", "actor-types http-client runtime"),
@@ -77,7 +78,7 @@ const CRATES: [(&str, &str); 45] = [
     ("actors/services/stored-meetings", "access cluster meeting protocol runtime storage tables"),
     ("actors/services/openid", "access http-client protocol"),
     ("actors/services/revocation", "cluster protocol runtime storage tables"),
-    ("actors/services/webhooks", "cluster http-client media-types protocol room-logic runtime storage tables"),
+    ("actors/services/webhooks", "cluster http-client jobs media-types protocol room-logic runtime storage tables"),
     ("actors/services/backhaul", "cluster media runtime"),
     (
         "actors/rooms",
@@ -86,7 +87,7 @@ const CRATES: [(&str, &str); 45] = [
     ("actors/services/streams", "http-client live recording runtime"),
     (
         "actors/egress",
-        "cluster http-client live media objects placement protocol recording room-logic rooms runtime speech storage streams webhooks",
+        "cluster http-client jobs live media objects placement protocol recording room-logic rooms runtime speech storage streams webhooks",
     ),
     ("actors/agents", "cluster media protocol room-logic rooms runtime"),
     (
@@ -98,15 +99,15 @@ const CRATES: [(&str, &str); 45] = [
     ("media/load", "crowd http-client protocol"),
     (
         "actors/gateways/integrations",
-        "cluster egress meeting node objects protocol room-logic runtime slides storage tables webhooks",
+        "cluster egress jobs meeting node objects protocol room-logic runtime slides storage tables webhooks",
     ),
     (
         "actors/gateways/ingress",
-        "client cluster live media node protocol recording room-logic rooms rtmp runtime tables",
+        "client cluster jobs live media node protocol recording room-logic rooms rtmp runtime tables",
     ),
     (
         "actors/gateways/telephone",
-        "certificates client cluster http-client node placement protocol room-logic runtime sip tables voice",
+        "certificates client cluster http-client jobs node protocol room-logic runtime sip tables voice",
     ),
     (".", ANY),
 ];
@@ -140,7 +141,7 @@ const STATE_MACHINES: [&str; 11] = [
 ];
 
 /// The code map's column "what it must not know", as paths that do not occur in the folder's code.
-const MUST_NOT_KNOW: [(&str, &[&str]); 72] = [
+const MUST_NOT_KNOW: [(&str, &[&str]); 73] = [
     ("protocol", &["starling_"]),
     ("protocol/address", EFFECTS),
     ("protocol/backoff", EFFECTS),
@@ -152,6 +153,7 @@ const MUST_NOT_KNOW: [(&str, &[&str]); 72] = [
     ("actors/logic/access", EFFECTS),
     ("actors/logic/room", EFFECTS),
     ("actors/logic/room/subjects", &["RoomState", "crate::room", "subroom"]),
+    ("actors/logic/jobs", EFFECTS),
     ("actors/logic/scaling", EFFECTS),
     ("actors/support/tables", &["axum", "starling_rooms::"]),
     ("actors/services/objects", &["axum", "starling_rooms::"]),

@@ -5,6 +5,7 @@ use crate::config::{EgressConfig, Retention};
 use crate::disk_store::DiskStore;
 use crate::live::Composer;
 use crate::message::{EgressEvent, EgressMessage, EgressQuery, EgressRequest};
+use crate::node_selection::{other_composers, replaceable_log_nodes};
 use crate::progress::RecordingWork;
 use crate::recorder::RecorderMessage;
 use crate::recorder::log::LogError;
@@ -16,12 +17,13 @@ use crate::speech::tap::Tap;
 use crate::state::EgressState;
 use ractor::{Actor, ActorId, ActorProcessingErr, ActorRef, SupervisionEvent};
 use serde_json::json;
-use starling_cluster::member::{Member, MemberId, RecordingLoad, Role};
+use starling_cluster::member::{RecordingLoad, Role};
 use starling_media::id::RoomKey;
 use starling_room_logic::EgressCommand;
 use starling_rooms::NodeContext;
 use starling_runtime::calls::respond;
-use std::collections::{BTreeMap, BTreeSet};
+use starling_runtime::clock;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -67,7 +69,7 @@ impl Actor for EgressActor {
 
         let mut state = EgressState::default();
         if let Some(disk_store) = disk_store.clone() {
-            state.load(archive::load(Arc::clone(&shared.objects), disk_store, myself.clone()).await?, now_ns());
+            state.load(archive::load(Arc::clone(&shared.objects), disk_store, myself.clone()).await?);
         }
 
         myself.send_interval(TICK_INTERVAL, || EgressMessage::Tick);
@@ -278,7 +280,7 @@ impl EgressService {
             EgressQuery::Stored { reply } => {
                 let has_bucket = self.shared.storage.shared().is_some();
                 let is_wanted = |it: &Recording| !has_bucket || it.awaits_upload(self.uploads.is_complete(&it.egress));
-                respond(reply, self.state.stored_here(now_ns(), is_wanted));
+                respond(reply, self.state.stored_here(clock::now(), is_wanted));
             }
             EgressQuery::Recorders { reply } => {
                 let actors = self.recorders.iter().map(|(id, recorder)| (id.clone(), recorder.actor.clone()));
@@ -302,11 +304,11 @@ impl EgressService {
             metrics::gauge!("starling_transcripts_pending").set(pending as f64);
         }
 
-        let (living, composing) = self.members();
-        self.state.update_members(&living, now_ns);
+        let reach = self.shared.reach.get();
+        self.state.follow_cluster(&reach);
         self.follow_catalog();
-        self.state.offer_compositions(&composing);
-        self.state.leave_log_nodes(&self.replaceable_log_nodes());
+        self.state.offer_compositions(&other_composers(&reach));
+        self.state.leave_log_nodes(&replaceable_log_nodes(&reach));
 
         let capture_slots = u32::try_from(self.capture.recordings).unwrap_or(u32::MAX);
         let stream_millicores = self.composer.streams.reservations().iter().map(|(_, millicores)| millicores).sum();
@@ -319,18 +321,6 @@ impl EgressService {
         self.replicate(myself);
         self.upload_to_shared_store();
         self.archive(myself);
-    }
-
-    /// All living nodes, and the other nodes that compose.
-    fn members(&self) -> (BTreeSet<MemberId>, BTreeSet<MemberId>) {
-        let view = self.shared.cluster.view();
-        let view = view.borrow();
-        let composes = |member: &&Member| {
-            let metadata = member.metadata.as_ref();
-            member.id != view.me && metadata.is_some_and(|it| it.roles.contains(&Role::Transcode) && !it.draining)
-        };
-        let composing = view.living().filter(composes).map(|member| member.id.clone()).collect();
-        (view.living().map(|member| member.id.clone()).collect(), composing)
     }
 
     /// Compositions that may run at the same time: one, if this node has the role `transcode` and a disk with space.

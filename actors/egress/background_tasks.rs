@@ -16,6 +16,7 @@ use crate::wire::{EgressAnswer, EgressCall};
 use crate::{replication, shared_store};
 use ractor::ActorRef;
 use starling_cluster::member::MemberId;
+use starling_jobs::policy::CAPTURES;
 use starling_protocol::livekit::EgressStatus;
 use starling_recording::compose::Progress;
 use starling_runtime::blob::Blob;
@@ -95,7 +96,7 @@ impl EgressService {
             return;
         }
 
-        let has_others = !replica_nodes(&self.shared.cluster.view().borrow(), &"".into(), &self.shared.me).is_empty();
+        let has_others = !replica_nodes(&self.shared.reach.get(), &"".into()).is_empty();
         let unreplicated = if has_others { self.state.unreplicated() } else { Vec::new() };
         let disk_store = if !unreplicated.is_empty() && !self.is_replicating { self.disk_store.clone() } else { None };
         let Some(disk_store) = disk_store else { return };
@@ -168,8 +169,8 @@ impl EgressService {
             uploads.is_scanning.store(false, Ordering::Release);
             let Some(found) = found else { return };
 
-            // The leader is the living node with the lowest id, so that one node continues the recordings of lost nodes.
-            let is_leader = shared.cluster.view().borrow().living().map(|member| &member.id).min() == Some(&shared.me);
+            // Only one node continues the recordings that no living node has.
+            let is_leader = shared.reach.get().is_first(&CAPTURES, "");
             let _ = myself.cast(EgressMessage::Event(EgressEvent::SharedStoreScanned { found, is_leader }));
         });
     }

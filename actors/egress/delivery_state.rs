@@ -249,7 +249,7 @@ mod tests {
         let stored = serde_json::to_vec(&state.recordings()["a"]).unwrap();
         let mut state = EgressState::default();
         state.set_slots(1);
-        state.load(vec![serde_json::from_slice(&stored).unwrap()], 20 * S);
+        state.load(vec![serde_json::from_slice(&stored).unwrap()]);
         state.tick(20 * S);
         assert_eq!(drive(&mut state, 20 * S), ["deliver a"]);
         assert_eq!(state.recordings()["a"].egress.file_results[1].location, "there");

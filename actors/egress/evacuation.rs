@@ -4,18 +4,17 @@
 use crate::api::Egress;
 use crate::message::{EgressMessage, EgressQuery};
 use crate::node_calls::call_node;
-use crate::node_selection::{is_available, replica_nodes};
+use crate::node_selection::{other_composers, replica_nodes};
 use crate::replication::replicate_to;
 use crate::stored_here::StoredHere;
 use crate::wire::{EgressAnswer, EgressCall};
-use starling_cluster::member::{MemberId, Role};
+use starling_cluster::member::MemberId;
 use starling_objects::Unsecured;
 use starling_protocol::RoomName;
 use starling_protocol::livekit as lk;
 use starling_runtime::blob::Blob;
 use starling_runtime::calls::ask;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 /// Recordings that are on a staying node: the version (`updated_at`) and that node, by id.
 #[derive(Debug, Default)]
@@ -24,8 +23,7 @@ pub struct RecordingEvacuation(BTreeMap<String, (i64, MemberId)>);
 impl Egress {
     /// The live streams of this node, if another one can take them. Their rooms' hosts move them.
     fn streams_to_hand_on(&self) -> usize {
-        let view = Arc::clone(&self.shared.cluster.view().borrow());
-        let has_other = view.living().any(|member| member.id != view.me && is_available(member, &[Role::Transcode]));
+        let has_other = !other_composers(&self.shared.reach.get()).is_empty();
         if has_other { self.composer.streams.reservations().len() } else { 0 }
     }
 
@@ -39,14 +37,14 @@ impl Egress {
 
         let shared = &self.shared;
         for StoredHere { egress, is_growing, holder } in stored {
-            let view = Arc::clone(&shared.cluster.view().borrow());
+            let reach = shared.reach.get();
             let is_done =
-                |(version, node): &(i64, MemberId)| *version == egress.updated_at && view.alive(node).is_some();
+                |(version, node): &(i64, MemberId)| *version == egress.updated_at && reach.view().alive(node).is_some();
             if !is_growing && done.0.get(&egress.egress_id).is_some_and(is_done) {
                 continue;
             }
 
-            let mut nodes = replica_nodes(&view, RoomName::from_ref(&egress.room_name), &shared.me);
+            let mut nodes = replica_nodes(&reach, RoomName::from_ref(&egress.room_name));
             nodes.sort_by_key(|node| holder.as_ref().is_none_or(|holder| holder.node_id != node.node_id));
 
             // A bucket gets everything but the open segment of a remote log by the service's uploads.

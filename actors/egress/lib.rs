@@ -52,6 +52,7 @@ mod speech;
 mod state;
 mod stored_here;
 mod synced_files;
+mod takeover_state;
 #[cfg(test)]
 mod tests;
 

@@ -7,9 +7,10 @@ use crate::recording::Recording;
 use crate::service::EgressService;
 use crate::wire::{EgressAnswer, EgressCall};
 use ractor::ActorRef;
-use starling_cluster::View;
-use starling_cluster::member::{LinkState, Member, MemberId, MemberState, Role};
-use starling_placement::{ranked, standby};
+use starling_cluster::member::{MemberId, Role};
+use starling_jobs::Reach;
+use starling_jobs::policy::{LOGS, REPLICAS, TRANSCODING};
+use starling_placement::standby;
 use starling_protocol::RoomName;
 use starling_protocol::livekit as lk;
 use starling_runtime::blob::Blob;
@@ -20,21 +21,26 @@ use std::sync::Arc;
 /// Error of a recording on a node with the role `record`, but without a folder for recordings.
 const NO_FOLDER: &str = "this node keeps no recordings: it has no data_dir";
 
-/// Whether a member is reachable, not draining, and has one of the roles.
-pub(crate) fn is_available(member: &Member, roles: &[Role]) -> bool {
-    let metadata = member.metadata.as_ref();
-    member.state == MemberState::Serving
-        && matches!(member.link, LinkState::Own | LinkState::Up)
-        && metadata.is_some_and(|metadata| !metadata.draining && roles.iter().any(|role| metadata.roles.contains(role)))
-}
-
 /// The nodes that can store replicas of a room's recordings, the best first: the room's standby if it has a recording role.
-pub(crate) fn replica_nodes(view: &View, room: &RoomName, me: &MemberId) -> Vec<MemberId> {
-    let is_candidate = |member: &Member| member.id != *me && is_available(member, &[Role::Record, Role::Transcode]);
-    let mut candidates = ranked(view, room, is_candidate);
-    let standby = standby(view, room, me);
+pub(crate) fn replica_nodes(reach: &Reach, room: &RoomName) -> Vec<MemberId> {
+    let mut candidates = reach.candidates(&REPLICAS, room);
+    candidates.retain(|candidate| candidate != reach.me());
+    let standby = standby(reach.view(), room, reach.me());
     candidates.sort_by_key(|candidate| Some(candidate) != standby.as_ref());
     candidates
+}
+
+/// The other nodes that accept compositions.
+pub(crate) fn other_composers(reach: &Reach) -> BTreeSet<MemberId> {
+    reach.candidates(&TRANSCODING, "").into_iter().filter(|node| node != reach.me()).collect()
+}
+
+/// The draining nodes, if another node can store logs in their place.
+pub(crate) fn replaceable_log_nodes(reach: &Reach) -> BTreeSet<MemberId> {
+    // This node sends its logs to others because it cannot store them.
+    let has_other = reach.candidates(&LOGS, "").iter().any(|node| node != reach.me());
+    let nodes = reach.possible_owners(&LOGS, "").into_iter();
+    nodes.filter(|node| has_other && reach.should_hand_over(&LOGS, node)).collect()
 }
 
 impl EgressService {
@@ -44,14 +50,6 @@ impl EgressService {
         let view = view.borrow();
         let metadata = view.members.get(&view.me.node_id).and_then(|member| member.metadata.as_ref());
         metadata.is_none_or(|metadata| metadata.roles.contains(&role))
-    }
-
-    /// The draining nodes, if another node can store logs in their place.
-    pub(crate) fn replaceable_log_nodes(&self) -> BTreeSet<MemberId> {
-        let view = Arc::clone(&self.shared.cluster.view().borrow());
-        let has_other = view.living().any(|member| member.id != view.me && is_available(member, &[Role::Record]));
-        let draining = view.living().filter(|member| has_other && member.state == MemberState::Draining);
-        draining.map(|member| member.id.clone()).collect()
     }
 
     /// The folder for a recording's log; `None` if this node does not store any, or its disk fails.
@@ -93,11 +91,8 @@ impl EgressService {
         let Some(egress) = self.state.recordings().get(&id).map(|recording| recording.egress.clone()) else { return };
         let shared = Arc::clone(&self.shared);
         tokio::spawn(async move {
-            let candidates = {
-                let view = shared.cluster.view();
-                let is_candidate = |member: &Member| member.id != shared.me && is_available(member, &[Role::Record]);
-                ranked(&view.borrow(), &egress.room_name, is_candidate)
-            };
+            let mut candidates = shared.reach.get().candidates(&LOGS, &egress.room_name);
+            candidates.retain(|candidate| *candidate != shared.me);
 
             let mut log_node = None;
             for member in candidates {

@@ -102,9 +102,6 @@ pub struct Recording {
     /// The node whose recording this replica is, or whose recorder writes the log that is stored here.
     #[serde(default, rename = "keeper", skip_serializing_if = "Option::is_none")]
     pub origin: Option<MemberId>,
-    /// When `origin` or `requested_by` was first missing among the living nodes, nanoseconds since the epoch.
-    #[serde(skip)]
-    pub node_lost_at: Option<i64>,
     /// The other node that composes it.
     #[serde(skip)]
     pub composing_node: Option<MemberId>,

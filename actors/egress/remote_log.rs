@@ -35,6 +35,7 @@ impl EgressState {
         let egress = keep_stopped(existing, egress);
         let is_changed = existing.is_none_or(|existing| !existing.has_remote_recorder() || existing.egress != egress);
         let recording = Recording { origin: Some(writer), ..Recording::new(Stage::Capturing, egress) };
+        self.takeovers.captures.restart_wait(&id);
         self.evict_oldest();
         self.recordings.insert(id.clone(), recording);
 
@@ -152,7 +153,7 @@ impl EgressState {
 #[cfg(test)]
 mod tests {
     use crate::remote_log::*;
-    use crate::tests::{ROOM, S, drive, info, member, status};
+    use crate::tests::{ROOM, S, drive, info, member, reach, status};
     use std::collections::BTreeSet;
 
     /// A host without the role `record`, and its log node. The recording starts at 100 s.
@@ -209,7 +210,7 @@ mod tests {
         host.stop("a", 110 * S);
         drive(&mut host, 110 * S);
         host.set_slots(1);
-        host.update_members(&BTreeSet::new(), 111 * S);
+        host.follow_cluster(&reach(&[], 111 * S));
         host.tick(111 * S);
         host.set_slots(1);
         assert_eq!(drive(&mut host, 111 * S), ["compose a"], "from the segments that were replicated");
@@ -218,14 +219,14 @@ mod tests {
     #[test]
     fn log_node_searches_for_the_recording_if_its_writer_stops() {
         let (_, mut log_node) = host_and_log_node();
-        let living = BTreeSet::from([member("ND_host")]);
-        log_node.update_members(&living, 101 * S);
-        log_node.update_members(&living, 120 * S);
+        let living = [member("ND_host")];
+        log_node.follow_cluster(&reach(&living, 101 * S));
+        log_node.follow_cluster(&reach(&living, 120 * S));
         assert!(log_node.store_remote_log(info("a"), member("ND_host")), "the recorder still runs");
 
-        log_node.update_members(&living, 140 * S);
+        log_node.follow_cluster(&reach(&living, 140 * S));
         assert_eq!(drive(&mut log_node, 140 * S), Vec::<String>::new());
-        log_node.update_members(&living, 170 * S);
+        log_node.follow_cluster(&reach(&living, 170 * S));
         assert_eq!(drive(&mut log_node, 170 * S), ["search a"]);
 
         log_node.search_finished("a", true, 171 * S);

@@ -21,7 +21,7 @@ pub(crate) async fn replicate(
     disk_store: &DiskStore,
     egress: &lk::EgressInfo,
 ) -> Option<MemberId> {
-    let nodes = replica_nodes(&shared.cluster.view().borrow(), RoomName::from_ref(&egress.room_name), &shared.me);
+    let nodes = replica_nodes(&shared.reach.get(), RoomName::from_ref(&egress.room_name));
     for node in nodes {
         if let Some(is_complete) = replicate_to(shared, disk_store, egress, &node, PARTS_MAX).await {
             return is_complete.then_some(node);

@@ -9,6 +9,7 @@ use futures_util::{StreamExt, stream};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use starling_cluster::member::MemberId;
+use starling_jobs::policy::COMPOSITIONS;
 use starling_objects::{Entry, status_key};
 use starling_protocol::livekit as lk;
 use starling_recording::log::SegmentName;
@@ -238,7 +239,7 @@ pub(crate) async fn delete(
 /// objects atomically there are no claims, and the cluster decides which node composes.
 pub(crate) async fn claim_composition(shared: &NodeContext, id: &str) -> Option<MemberId> {
     let store = shared.storage.with_atomic_create()?;
-    let is_alive = |member: &MemberId| shared.cluster.view().borrow().alive(member).is_some();
+    let is_alive = |member: &MemberId| shared.reach.get().loss(&COMPOSITIONS, member).is_none();
     let claimed = claim(store, id, &shared.me, is_alive).await;
     claimed.inspect_err(|error| log_failure("write", id, error)).ok().flatten()
 }

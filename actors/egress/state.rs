@@ -3,13 +3,14 @@
 use crate::effect::EgressEffect;
 use crate::progress::CompositionProgress;
 use crate::recording::{Recording, Stage, is_final, keep_stopped, mark_ending};
+use crate::takeover_state::Takeovers;
 use starling_cluster::member::{MemberId, RecordingLoad};
 use starling_media::id::RoomKey;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
 use starling_room_logic::cuts::has_cuts;
 use starling_room_logic::streams::stream_urls;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 
 /// Recorders of one recording that are replaced at once when they fail in a row. Further ones start with the next tick.
 const RECORDER_FAILURES_MAX: u32 = 5;
@@ -17,11 +18,6 @@ const RECORDER_FAILURES_MAX: u32 = 5;
 const FAILURE_STREAK_GAP_S: u32 = 60;
 /// Recordings in the memory of a node without a disk store. Beyond the limit the oldest finished one is dropped.
 const RECORDINGS_MAX: usize = 10_000;
-/// Time after which the other nodes are asked for a recording whose node is missing, or that this node's previous process was capturing.
-pub(crate) const NODE_LOST_AFTER_NS: i64 = 30_000_000_000;
-
-/// Interval at which the former host of a moved recording checks that it still has a node. A replica, which has more, takes over first.
-const MOVED_CHECK_NS: i64 = 50_000_000_000;
 
 /// State of all recordings of a node.
 #[derive(Debug, Default)]
@@ -32,8 +28,7 @@ pub(crate) struct EgressState {
     pub composing: BTreeMap<String, CompositionProgress>,
     /// Compositions that may run at the same time; 0 without the role `transcode`.
     pub slots: usize,
-    /// Recordings that the node's previous process was capturing, and when other nodes are asked for them.
-    orphans: Vec<(i64, String)>,
+    pub takeovers: Takeovers,
     /// With a disk store, only deletion removes a recording: its files would otherwise be neither listed nor deleted in time.
     has_disk_store: bool,
     pub effects: VecDeque<EgressEffect>,
@@ -65,14 +60,11 @@ impl EgressState {
     }
 
     /// Restores the recordings of the node's previous process.
-    pub(crate) fn load(&mut self, recordings: Vec<Recording>, now_ns: i64) {
+    pub(crate) fn load(&mut self, recordings: Vec<Recording>) {
         self.has_disk_store = true;
         for mut recording in recordings {
             let id = recording.egress.egress_id.clone();
             recording.announced = Some((recording.egress.status(), false));
-            if recording.stage == Stage::Capturing && !recording.has_remote_recorder() {
-                self.orphans.push((now_ns + NODE_LOST_AFTER_NS, id.clone()));
-            }
             self.recordings.insert(id, recording);
         }
 
@@ -81,18 +73,6 @@ impl EgressState {
 
     /// Called each second.
     pub(crate) fn tick(&mut self, now_ns: i64) {
-        let due = self.orphans.extract_if(.., |(at, _)| *at <= now_ns);
-        let due: Vec<String> = due.map(|(_, id)| id).collect();
-        for id in due {
-            let is_left = self
-                .recordings
-                .get(&id)
-                .is_some_and(|recording| recording.stage == Stage::Capturing && recording.room.is_none());
-            if is_left {
-                self.effects.push_back(EgressEffect::SearchNodes { id });
-            }
-        }
-
         self.update_remote_logs(now_ns);
         self.start_deliveries(now_ns);
     }
@@ -155,79 +135,6 @@ impl EgressState {
     pub(crate) fn replicated(&mut self, id: &str, updated_at: i64, node: MemberId) {
         if let Some(recording) = self.recordings.get_mut(id).filter(|recording| !recording.is_captured_here()) {
             recording.replicated = Some((updated_at, node));
-        }
-    }
-
-    /// Takes the living members of the cluster. If a recording's node stays missing, the other nodes are asked for the recording.
-    pub(crate) fn update_members(&mut self, living: &BTreeSet<MemberId>, now_ns: i64) {
-        for recording in self.recordings.values_mut() {
-            // A node that has restarted may have an empty disk.
-            recording.replicated.take_if(|(_, node)| !living.contains(node));
-            let has_failed = recording.egress.status() == EgressStatus::EgressFailed;
-            recording.origin.take_if(|origin| has_failed && !living.contains(origin));
-            // Without the lost node, the recording waits for a composer again.
-            recording.composing_node.take_if(|to| !living.contains(to));
-            recording.log_node.take_if(|to| !living.contains(to) && !recording.has_recorder);
-        }
-
-        for (id, recording) in self.recordings.iter().filter(|(_, recording)| recording.stage == Stage::Done) {
-            if let Some(to) = recording.requested_by.clone().filter(|to| living.contains(to)) {
-                self.effects.push_back(EgressEffect::SendResult { id: id.clone(), to });
-            }
-        }
-
-        self.announce_for_lost_nodes(living, now_ns);
-        self.check_moved(now_ns);
-        for (id, recording) in self
-            .recordings
-            .iter_mut()
-            .filter(|(_, recording)| recording.stage == Stage::Replica || recording.has_remote_recorder())
-        {
-            // A composed replica is as good as the original. A remote recorder that still runs renews the log, which resets the time.
-            let is_over = recording.egress.status() >= EgressStatus::EgressComplete;
-            let is_living = || recording.origin.as_ref().is_some_and(|origin| living.contains(origin));
-            if !recording.has_remote_recorder() && (is_over || is_living()) {
-                recording.node_lost_at = None;
-            } else if now_ns - *recording.node_lost_at.get_or_insert(now_ns) >= NODE_LOST_AFTER_NS {
-                recording.node_lost_at = Some(now_ns);
-                self.effects.push_back(EgressEffect::SearchNodes { id: id.clone() });
-            }
-        }
-    }
-
-    /// The next host of a moved recording may have died before any other node knew that it had it, or may never have got it.
-    fn check_moved(&mut self, now_ns: i64) {
-        for (id, recording) in self.recordings.iter_mut().filter(|(_, it)| it.is_open_elsewhere()) {
-            if now_ns - *recording.node_lost_at.get_or_insert(now_ns) >= MOVED_CHECK_NS {
-                recording.node_lost_at = Some(now_ns);
-                self.effects.push_back(EgressEffect::SearchNodes { id: id.clone() });
-            }
-        }
-    }
-
-    /// Result of [`EgressEffect::SearchNodes`].
-    pub(crate) fn search_finished(&mut self, id: &str, is_elsewhere: bool, now_ns: i64) {
-        let Some(recording) = self.recordings.get_mut(id) else { return };
-        // While another node has the recording, a replica remains a replica, as its own node may return.
-        let is_copy =
-            recording.stage == Stage::Replica && !is_final(&recording.egress) || recording.is_open_elsewhere();
-        let is_orphaned = recording.stage == Stage::Capturing || is_copy && !is_elsewhere;
-        if recording.room.is_none() && is_orphaned {
-            if !is_elsewhere && recording.is_stream_only() && recording.egress.status() < EgressStatus::EgressEnding {
-                recording.egress.error = "the stream was lost with the host of its room".into();
-            }
-
-            recording.end_capture(if is_elsewhere { Stage::MovedAway } else { Stage::Captured }, now_ns);
-            recording.origin = None;
-
-            // A stream has no composition whose end would be announced.
-            if recording.stage == Stage::Done {
-                self.publish_change(id, now_ns);
-            } else {
-                self.effects.push_back(EgressEffect::Save { id: id.into() });
-            }
-
-            self.start_compositions();
         }
     }
 

@@ -4,9 +4,10 @@ use crate::recording::{Recording, Stage, is_final};
 use crate::state::EgressState;
 use starling_cluster::member::MemberId;
 use starling_protocol::livekit as lk;
+use std::time::{Duration, Instant};
 
 /// A remote recorder renews its log each second. After this time without a renewal it has ended, or moved to another log node.
-const REMOTE_LOG_QUIET_NS: i64 = 3_000_000_000;
+const REMOTE_LOG_QUIET: Duration = Duration::from_secs(3);
 
 /// A recording that may be on this node only.
 #[derive(Debug)]
@@ -20,9 +21,10 @@ pub struct StoredHere {
 
 impl EgressState {
     /// The recordings for which `is_wanted` holds.
-    pub(crate) fn stored_here(&self, now_ns: i64, is_wanted: impl Fn(&Recording) -> bool) -> Vec<StoredHere> {
+    pub(crate) fn stored_here(&self, now: Instant, is_wanted: impl Fn(&Recording) -> bool) -> Vec<StoredHere> {
         let stored = |recording: &Recording| {
-            let is_renewed = recording.node_lost_at.is_none_or(|at| now_ns - at < REMOTE_LOG_QUIET_NS);
+            let quiet_since = self.takeovers.captures.orphaned_since(&recording.egress.egress_id);
+            let is_renewed = quiet_since.is_none_or(|since| now < since + REMOTE_LOG_QUIET);
             StoredHere {
                 egress: recording.egress.clone(),
                 is_growing: recording.has_recorder

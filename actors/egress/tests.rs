@@ -5,12 +5,15 @@ use crate::disk_store::DiskUsage;
 use crate::effect::EgressEffect;
 use crate::recording::{Composed, ComposedFile, Stage};
 use crate::state::EgressState;
-use starling_cluster::member::{BootId, MemberId};
+use starling_cluster::View;
+use starling_cluster::member::{BootId, MemberId, NodeMetadata};
+use starling_jobs::Reach;
 use starling_media::id::RoomKey;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
+use std::sync::LazyLock;
+use std::time::{Duration, Instant};
 
 pub(crate) const S: i64 = 1_000_000_000;
 pub(crate) const ROOM: RoomKey = RoomKey(7);
@@ -209,11 +212,11 @@ fn restarted_node_composes_recordings_that_no_other_node_continued() {
         .collect();
     let mut state = EgressState::default();
     state.set_slots(1);
-    state.load(saved, 10 * S);
-    state.tick(20 * S);
+    state.load(saved);
+    [10, 20].into_iter().for_each(|second| state.follow_cluster(&reach(&[], second * S)));
     assert_eq!(drive(&mut state, 20 * S), Vec::<String>::new());
 
-    state.tick(40 * S);
+    state.follow_cluster(&reach(&[], 40 * S));
     assert_eq!(drive(&mut state, 40 * S), ["search a", "search b"]);
     state.search_finished("a", true, 41 * S);
     state.search_finished("b", false, 41 * S);
@@ -248,6 +251,14 @@ pub(crate) fn member(name: &str) -> MemberId {
     MemberId { node_id: serde_json::from_value(name.into()).unwrap(), boot_id: BootId::after(None, 1) }
 }
 
+/// A cluster of this node and some others.
+pub(crate) fn reach(others: &[MemberId], now_ns: i64) -> Reach {
+    static START: LazyLock<Instant> = LazyLock::new(starling_runtime::clock::now);
+    let me = member("ND_me");
+    let members = others.iter().cloned().chain([me.clone()]).map(NodeMetadata::new);
+    Reach::new(View::of_serving(me, members).into(), *START + Duration::from_nanos(now_ns.unsigned_abs()))
+}
+
 #[test]
 fn waiting_recordings_are_offered_and_the_first_result_counts() {
     let mut origin = EgressState::default();
@@ -269,7 +280,7 @@ fn waiting_recordings_are_offered_and_the_first_result_counts() {
     assert_eq!(drive(&mut origin, 4 * S), ["offer b to ND_two"], "a node that refused receives the offer again");
 
     // The first node is lost: its recording is offered to the second one once that is free.
-    origin.update_members(&BTreeSet::from([two.clone()]), 5 * S);
+    origin.follow_cluster(&reach(std::slice::from_ref(&two), 5 * S));
     origin.offer_compositions(&BTreeSet::from([two]));
     assert_eq!(drive(&mut origin, 5 * S), Vec::<String>::new());
 
@@ -281,7 +292,7 @@ fn waiting_recordings_are_offered_and_the_first_result_counts() {
     assert_eq!(drive(&mut worker, 5 * S), ["compose b"]);
 
     worker.composed("b", Ok(composed()), 6 * S);
-    worker.update_members(&BTreeSet::from([one.clone()]), 6 * S);
+    worker.follow_cluster(&reach(std::slice::from_ref(&one), 6 * S));
     assert_eq!(drive(&mut worker, 6 * S), ["result b to ND_one"]);
 
     let result = worker.recordings()["b"].egress.clone();
@@ -293,7 +304,7 @@ fn waiting_recordings_are_offered_and_the_first_result_counts() {
     assert_eq!(status(&origin, "b"), EgressStatus::EgressComplete, "the first result counts");
 
     worker.result_delivered("b");
-    worker.update_members(&BTreeSet::from([one]), 9 * S);
+    worker.follow_cluster(&reach(&[one], 9 * S));
     assert_eq!(drive(&mut worker, 9 * S), Vec::<String>::new());
 }
 
@@ -303,11 +314,11 @@ fn replica_is_composed_once_no_other_node_has_the_recording() {
     state.set_slots(1);
     let origin = member("ND_one");
     state.store_replica(info("a"), origin.clone());
-    state.update_members(&BTreeSet::from([origin]), S);
-    state.update_members(&BTreeSet::new(), 2 * S);
+    state.follow_cluster(&reach(&[origin], S));
+    state.follow_cluster(&reach(&[], 2 * S));
     assert_eq!((drive(&mut state, 2 * S), state.has_original("a")), (vec![], false));
 
-    state.update_members(&BTreeSet::new(), 32 * S);
+    state.follow_cluster(&reach(&[], 32 * S));
     assert_eq!(drive(&mut state, 32 * S), ["search a"]);
     state.search_finished("a", false, 33 * S);
     assert_eq!((drive(&mut state, 33 * S), state.has_original("a")), (vec!["compose a".to_owned()], true));
@@ -324,7 +335,7 @@ fn segments_are_sent_again_to_a_node_that_has_restarted() {
     state.replicated("a", S, before.clone());
     assert_eq!(state.unreplicated(), []);
 
-    state.update_members(&BTreeSet::from([MemberId { boot_id: BootId::after(None, 2), ..before }]), 2 * S);
+    state.follow_cluster(&reach(&[MemberId { boot_id: BootId::after(None, 2), ..before }], 2 * S));
     assert_eq!(state.unreplicated().len(), 1);
 }
 
@@ -336,10 +347,10 @@ fn moved_recording_that_no_node_has_is_composed_by_its_former_host() {
     drive(&mut state, S);
     state.room_closed(ROOM, true, S);
     drive(&mut state, S);
-    state.update_members(&BTreeSet::new(), S);
+    state.follow_cluster(&reach(&[], S));
 
     for (at, is_elsewhere, expected) in [(51, true, &["search a"][..]), (101, false, &["search a", "compose a"])] {
-        state.update_members(&BTreeSet::new(), at * S);
+        state.follow_cluster(&reach(&[], at * S));
         state.search_finished("a", is_elsewhere, at * S);
         assert_eq!(drive(&mut state, at * S), expected);
     }
@@ -449,7 +460,7 @@ fn replica_of_a_stopped_recording_is_not_active_although_its_host_is_lost() {
         (EgressStatus::EgressEnding, "")
     );
 
-    [6, 36].into_iter().for_each(|second| state.update_members(&BTreeSet::new(), second * S));
+    [6, 36].into_iter().for_each(|second| state.follow_cluster(&reach(&[], second * S)));
     state.search_finished("a", false, 36 * S);
     assert_eq!(drive(&mut state, 36 * S), ["search a", "compose a"]);
     assert_eq!(state.recordings()["a"].egress.ended_at, 5 * S);

@@ -3,11 +3,10 @@
 use crate::control::PAUSED;
 use crate::effect::EgressEffect;
 use crate::live::is_stream_only;
-use crate::recording::{AnnouncedState, Stage};
+use crate::recording::AnnouncedState;
 use crate::report::reported;
 use crate::service::EgressService;
-use crate::state::{EgressState, NODE_LOST_AFTER_NS};
-use starling_cluster::member::MemberId;
+use crate::state::EgressState;
 use starling_media::id::RoomKey;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
@@ -15,7 +14,6 @@ use starling_runtime::clock;
 use starling_runtime::ids::Ids;
 use starling_runtime::journal::{EventFacts, EventKind};
 use starling_webhooks::requested_webhooks;
-use std::collections::BTreeSet;
 
 /// LiveKit's event for a change of the status.
 fn event_name(before: Option<AnnouncedState>, now: EgressStatus) -> &'static str {
@@ -70,21 +68,6 @@ impl EgressState {
             let room = recording.webhook_room;
             self.effects.push_back(EgressEffect::SendWebhook { event, egress, room });
         }
-    }
-
-    /// Sends the webhooks of compositions whose requesting node has been missing for [`NODE_LOST_AFTER_NS`].
-    pub(crate) fn announce_for_lost_nodes(&mut self, living: &BTreeSet<MemberId>, now_ns: i64) {
-        let mut lost = Vec::new();
-        for (id, recording) in self.recordings.iter_mut().filter(|(_, recording)| recording.stage == Stage::Done) {
-            if recording.requested_by.as_ref().is_none_or(|to| living.contains(to)) {
-                recording.node_lost_at = None;
-            } else if now_ns - *recording.node_lost_at.get_or_insert(now_ns) >= NODE_LOST_AFTER_NS {
-                recording.requested_by = None;
-                lost.push(id.clone());
-            }
-        }
-
-        lost.iter().for_each(|id| self.announce(id));
     }
 }
 

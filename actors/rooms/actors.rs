@@ -36,6 +36,7 @@ use starling_runtime::calls::ask;
 use starling_runtime::ids::{Ids, Numbers};
 use starling_runtime::inspection::InspectedActor;
 use starling_runtime::journal::Journal;
+use starling_runtime::reach::SharedReach;
 use starling_webhooks::Webhooks;
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;
@@ -101,7 +102,9 @@ impl RoomActors {
             PlacementSettings { rooms_max: config.limits.get().rooms, rebalance_percent: config.rebalance_percent };
         let me = cluster.view().borrow().me.clone();
         let numbers = Numbers::with_track_base(Ids::random().seed());
-        let webhooks = Arc::new(Webhooks::new(Arc::clone(&cluster), numbers.clone(), &objects.storage));
+        let reach = SharedReach::start(cluster.view());
+        let webhooks =
+            Arc::new(Webhooks::new(Arc::clone(&cluster), Arc::clone(&reach), numbers.clone(), &objects.storage));
         let backhauls = Backhauls::new(Arc::clone(&cluster), media.clone());
         let revocations = Revocations::start(Arc::clone(&cluster), &objects.storage).await;
 
@@ -109,6 +112,7 @@ impl RoomActors {
             config: Arc::new(config),
             media,
             cluster: Arc::clone(&cluster),
+            reach,
             journal: Arc::new(Journal::new(me.node_id.clone())),
             me,
             failures: Failures::default(),

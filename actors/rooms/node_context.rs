@@ -26,6 +26,7 @@ use starling_room_logic::{AgentCommand, AgentKind, EgressCommand, JoinError, Pen
 use starling_runtime::blob::Blob;
 use starling_runtime::ids::Numbers;
 use starling_runtime::journal::Journal;
+use starling_runtime::reach::SharedReach;
 use starling_storage::Storage;
 use starling_webhooks::Webhooks;
 use std::collections::{BTreeMap, BTreeSet};
@@ -60,6 +61,8 @@ pub struct NodeContext {
     pub me: MemberId,
     /// Messaging with other nodes.
     pub cluster: Arc<dyn ClusterHandle>,
+    /// Which nodes own jobs, and which are lost.
+    pub reach: Arc<SharedReach>,
     /// Recent events for operators.
     pub journal: Arc<Journal>,
     /// Counters of failed actors.

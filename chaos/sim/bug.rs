@@ -41,11 +41,25 @@ pub enum Bug {
     ReusesIndices,
     /// A subroom that has closed stays at its node.
     KeepsSubrooms,
+    /// No node takes the jobs of a dead one.
+    LeavesOrphans,
+    /// An owner that was replaced continues its job.
+    KeepsReplacedJobs,
+    /// An owner that was believed dead does not repeat its claim.
+    NeverRenews,
+    /// A node treats finished jobs as open.
+    RestartsFinishedJobs,
+    /// A node that stood still starts jobs from its old table.
+    IgnoresStall,
+    /// The smaller side of a partition takes jobs at once.
+    MinorityTakesJobs,
+    /// A draining node keeps its jobs.
+    KeepsJobsInDrain,
 }
 
 impl Bug {
-    /// All deliberate bugs.
-    pub const ALL: [Self; 18] = [
+    /// The deliberate bugs of rooms.
+    pub const OF_ROOMS: [Self; 18] = [
         Self::KeepsServing,
         Self::LosesAcknowledged,
         Self::KeepsGhosts,
@@ -64,6 +78,17 @@ impl Bug {
         Self::KeepsSources,
         Self::ReusesIndices,
         Self::KeepsSubrooms,
+    ];
+
+    /// The deliberate bugs of jobs.
+    pub const OF_JOBS: [Self; 7] = [
+        Self::LeavesOrphans,
+        Self::KeepsReplacedJobs,
+        Self::NeverRenews,
+        Self::RestartsFinishedJobs,
+        Self::IgnoresStall,
+        Self::MinorityTakesJobs,
+        Self::KeepsJobsInDrain,
     ];
 
     /// The name of the invariant that detects the bug.
@@ -86,6 +111,12 @@ impl Bug {
             Self::KeepsSources => "right sources",
             Self::ReusesIndices => "indices used once",
             Self::KeepsSubrooms => "parts end",
+            Self::LeavesOrphans => "jobs get an owner",
+            Self::KeepsReplacedJobs => "one owner",
+            Self::NeverRenews => "claims hold",
+            Self::RestartsFinishedJobs | Self::IgnoresStall => "finished jobs stay finished",
+            Self::MinorityTakesJobs => "minorities wait",
+            Self::KeepsJobsInDrain => "drains end",
         }
     }
 
@@ -100,7 +131,8 @@ impl FromStr for Bug {
     type Err = String;
 
     fn from_str(name: &str) -> Result<Self, String> {
-        let found = Self::ALL.into_iter().find(|bug| format!("{bug:?}") == name);
-        found.ok_or_else(|| format!("no such bug; there are {:?}", Self::ALL))
+        let all = [&Self::OF_ROOMS[..], &Self::OF_JOBS].concat();
+        let found = all.iter().copied().find(|bug| format!("{bug:?}") == name);
+        found.ok_or_else(|| format!("no such bug; there are {all:?}"))
     }
 }

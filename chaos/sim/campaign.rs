@@ -1,6 +1,7 @@
 //! Campaigns: many seeds on several threads, their statistics, and a short story of each failure.
 
 use crate::bug::Bug;
+use crate::jobs::JobReport;
 use crate::plan::{Plan, Report};
 use crate::violation::Violation;
 use std::sync::Mutex;
@@ -204,6 +205,11 @@ pub fn summary(outcome: &Outcome) -> String {
         format!("interruptions: {}", spread(&of.outages_ms)),
         format!("{} messages between nodes; {} seeds run twice and compared", of.messages, outcome.compared),
     ];
+
+    // Histories with jobs have no rooms, so only the lines about faults apply.
+    if of.jobs != JobReport::default() {
+        return format!("{}\n{}", lines[..2].join("\n"), of.jobs);
+    }
 
     let subrooms = (of.subrooms.started > 0).then(|| of.subrooms.to_string());
     lines.into_iter().chain(subrooms).collect::<Vec<_>>().join("\n")

@@ -11,7 +11,7 @@ use std::time::Instant;
 const USAGE: &str =
     "usage: sim --seeds N [--from M | --from random] [--threads T] [--once | --twice-one-in N] | --seed N [--tell]
        | --connections N: the fencing of SRTP indices, one short history per seed
-       --crowded, --balanced, --scaled, --usual, --applications, --subrooms: only such plans; --bug NAME: with a deliberate bug; --long: the complete story";
+       --crowded, --balanced, --scaled, --usual, --applications, --subrooms, --jobs: only such plans; --bug NAME: with a deliberate bug; --long: the complete story";
 
 /// Failures whose stories are printed.
 const STORIES_MAX: usize = 3;
@@ -45,6 +45,7 @@ fn run_command(arguments: &[String]) -> Result<bool, String> {
         (_, true, _) => Plan::balanced,
         (_, _, true) => Plan::of_seed,
         _ if has("--subrooms") => Plan::with_subrooms,
+        _ if has("--jobs") => Plan::with_jobs,
         _ if has("--scaled") => Plan::scaled,
         _ if has("--applications") => Plan::with_applications,
         _ => Plan::mixed,

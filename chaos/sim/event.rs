@@ -1,6 +1,7 @@
 //! Scheduled events of a simulated world, and faults that wait for a phase of a migration.
 
 use crate::actors::Answer;
+use crate::jobs::Service;
 use crate::payload::Payload;
 use starling_cluster_types::member::MemberId;
 use starling_placement::Epoch;
@@ -116,6 +117,8 @@ pub(crate) enum Event {
     Resume {
         node: usize,
     },
+    /// All nodes update their jobs.
+    Jobs(Service),
     /// A client checks its connection.
     ClientTick {
         client: usize,

@@ -82,6 +82,7 @@ impl World {
             Event::Move { number } => self.with_own_random(number, Self::move_random_room),
             Event::Heartbeats { node, boot } => self.heartbeat_step(node, boot),
             Event::OutOfService { node } => self.nodes[node].draining |= self.now < self.network.private_until[node],
+            Event::Jobs(service) => self.step_jobs(service),
             Event::HealPartition => self.heal_partition(),
             Event::EndDrain { node } => self.nodes[node].draining = false,
         }
@@ -124,6 +125,7 @@ impl World {
         self.accept_stale_epoch(node, &input);
         if let Input::View(view) = &input {
             self.distribute_view(node, view);
+            self.show_view_to_jobs(node, view);
         }
         if !matches!(input, Input::Tick | Input::View(_)) {
             self.trace(format_args!("node {node} <- {input:?}"));

@@ -11,7 +11,7 @@ use starling_placement::{Input, PlacementCore, PlacementSettings};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Time from a node's start until it is ready for rooms, milliseconds: by then it has joined the cluster.
-const READY_MS: u64 = 800;
+pub(crate) const READY_MS: u64 = 800;
 /// Time within which a duplicate, a process with the node id of another one, detects that and ends, milliseconds.
 const DUPLICATE_ENDS_MS: u64 = 5_000;
 
@@ -184,7 +184,7 @@ impl World {
     }
 
     fn schedule_healing(&mut self) {
-        let heals = self.now + self.random.random_range(500..15_000);
+        let heals = self.now + self.random.random_range(500..self.plan.partition_max_ms);
         let sides = self.network.side.clone();
         self.narrate(format_args!("partition {sides:?} until {heals}"));
         self.record_fault(heals, true);

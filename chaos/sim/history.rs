@@ -27,6 +27,9 @@ impl World {
             self.schedule(come + client as u64, Event::ClientTick { client });
         }
 
+        if let Some(service) = self.plan.jobs {
+            return self.run_jobs(service);
+        }
         if self.plan.balanced {
             return self.run_balanced();
         }

@@ -1,4 +1,4 @@
-//! Simulation of whole clusters in virtual time: placement cores, rooms with their replicas and subrooms, clients and applications, under late
+//! Simulation of whole clusters in virtual time: placement cores, rooms with their replicas and subrooms, clients, applications and jobs, under late
 //! views, delays, broken links, lost acknowledgements, crashes, pauses, partitions, duplicate nodes, drains, moves and
 //! load balancing. A seed determines the whole history. After the faults the cluster heals, and the invariants are
 //! checked.
@@ -27,6 +27,7 @@ mod fingerprint;
 mod heartbeats;
 mod history;
 mod invariant;
+mod jobs;
 mod late_replicas;
 mod media;
 mod membership;
@@ -53,6 +54,7 @@ pub use bug::Bug;
 pub use campaign::{Campaign, Failure, Outcome, shrink, summary};
 pub use command::command;
 pub use fencing::{FencingReport, ReusedIndex, simulate_fencing};
+pub use jobs::{JobReport, Service};
 pub use plan::{Plan, Report};
 pub use subroom_report::{PartCounts, SubroomReport};
 pub use violation::{BrokenInvariant, Violation};

@@ -7,7 +7,7 @@ use crate::node::Differs;
 use crate::world::World;
 use rand::Rng;
 use starling_cluster_types::View;
-use starling_cluster_types::member::{Capacity, LinkState, Load, Member, MemberState, NodeMetadata};
+use starling_cluster_types::member::{Capacity, LinkState, Load, Member, MemberState, NodeMetadata, Role};
 use starling_placement::Input;
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -232,13 +232,19 @@ impl World {
         member: starling_cluster_types::member::MemberId,
         seen: crate::node::SeenMetadata,
     ) -> NodeMetadata {
+        // The fourth node lacks the roles and ports for most jobs.
+        let takes_jobs = self.plan.jobs.is_some() && peer != 3;
+        let job_roles = takes_jobs.then_some([Role::Record, Role::Transcode]).into_iter().flatten();
         NodeMetadata {
+            roles: job_roles.chain([Role::Room]).collect(),
+            has_telephone: takes_jobs,
             capacity: self.capacity(peer),
             load: Load {
                 cpu_millicores: seen.participants * 2,
                 egress_mbps: if self.plan.crowded { seen.egress_mbps } else { seen.participants * PARTICIPANT_MBPS },
                 rooms: seen.rooms,
                 participants: seen.participants,
+                calls: u32::from(takes_jobs),
                 ..Load::default()
             },
             ready: seen.ready,

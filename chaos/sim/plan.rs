@@ -1,6 +1,7 @@
 //! The size of a simulated cluster, its faults, and the statistics of a history.
 
 use crate::bug::Bug;
+use crate::jobs::{JobReport, Service};
 use crate::subroom_report::SubroomReport;
 use std::collections::BTreeSet;
 
@@ -21,6 +22,8 @@ pub struct Plan {
     pub migration_faults: usize,
     /// Period in which faults and moves start.
     pub faults_ms: u64,
+    /// Longest partition.
+    pub partition_max_ms: u64,
     /// Time from the last fault until the cluster heals.
     pub unrest_ms: u64,
     /// Time within which all clients have to rejoin their rooms after the membership has healed.
@@ -37,6 +40,8 @@ pub struct Plan {
     pub heartbeats: bool,
     /// Applications use the server API.
     pub applications: bool,
+    /// The nodes run the jobs of this service instead of rooms.
+    pub jobs: Option<Service>,
     /// Sessions from which a room grows by subrooms; 0 = it does not.
     pub subroom_size: usize,
     /// Viewers that are listed to the other clients before they become active.
@@ -61,6 +66,7 @@ impl Default for Plan {
             moves: 8,
             migration_faults: 6,
             faults_ms: 25_000,
+            partition_max_ms: 15_000,
             unrest_ms: 8_000,
             converge_ms: 2_000,
             calm_ms: 3_000,
@@ -69,6 +75,7 @@ impl Default for Plan {
             scaled: false,
             heartbeats: true,
             applications: false,
+            jobs: None,
             subroom_size: 0,
             listed_max: 1_000,
             bug: None,
@@ -168,6 +175,8 @@ pub struct Report {
     pub calls_unavailable: u64,
     /// Events of rooms with subrooms.
     pub subrooms: SubroomReport,
+    /// Events of jobs.
+    pub jobs: JobReport,
 }
 
 impl Plan {
@@ -208,6 +217,23 @@ impl Plan {
         Self { faults, moves, migration_faults, subroom_size, listed_max, applications, ..usual }
     }
 
+    /// The plan of a seed for the jobs of one service. Half of these plans have few faults, and long partitions.
+    #[must_use]
+    pub fn with_jobs(seed: u64) -> Self {
+        let service = Service::ALL[usize::try_from(seed % 9).unwrap_or_default()];
+        let (faults, partition_max_ms) = if seed.is_multiple_of(2) { (14, 15_000) } else { (5, 60_000) };
+        Self {
+            jobs: Some(service),
+            clients: 0,
+            moves: 0,
+            migration_faults: 0,
+            faults,
+            faults_ms: 60_000,
+            partition_max_ms,
+            ..Self::of_seed(seed)
+        }
+    }
+
     /// The plan of a seed for a cluster that balances its loads.
     #[must_use]
     pub fn balanced(seed: u64) -> Self {
@@ -246,6 +272,7 @@ impl Report {
         self.faults.iter_mut().zip(other.faults).for_each(|(sum, of)| *sum += of);
         self.waiting = self.waiting.max(other.waiting);
         self.subrooms.add(other.subrooms);
+        self.jobs.add(other.jobs);
 
         let sums: [(&mut u64, u64); 34] = [
             (&mut self.unresponsive, other.unresponsive),

@@ -39,6 +39,9 @@ const FOUND: [(u64, &str); 23] = [
     (806_772_401_073, "the simulation overlooked a replaced replica once its replacement was dropped"),
 ];
 
+/// Seeds with jobs in `make test`: each service in each size of cluster. `make test-all` runs 20,000.
+const JOB_SEEDS: u64 = 45;
+
 /// Seeds with subrooms in `make test`. `make test-all` runs 20,000.
 const SUBROOM_SEEDS: u64 = 10;
 /// Like [`FOUND`], for plans with subrooms.
@@ -178,7 +181,7 @@ fn each_deliberate_bug_is_caught_by_the_invariant_that_is_for_it() {
     // The rarest violation occurs in one of ten histories.
     const SEEDS: u64 = 60;
 
-    for bug in Bug::ALL {
+    for bug in Bug::OF_ROOMS {
         let caught = (0..SEEDS).find_map(|seed| {
             let plan = if bug.needs_subrooms() { Plan::with_subrooms(seed) } else { Plan::of_seed(seed) };
             let violation = run(seed, &Plan { bug: Some(bug), ..plan }).err()?;
@@ -186,6 +189,40 @@ fn each_deliberate_bug_is_caught_by_the_invariant_that_is_for_it() {
         });
         let Some((seed, violation)) = caught else { panic!("{bug:?} is not detected in {SEEDS} histories") };
         println!("{bug:?} at seed {seed}: {violation}");
+    }
+}
+
+#[test]
+fn no_history_of_jobs_breaks_a_promise() {
+    let outcome = Campaign { plan: Plan::with_jobs, twice_one_in: TWICE_ONE_IN, ..Campaign::of(0, JOB_SEEDS) }.run();
+    assert_kept(&outcome);
+    let of = outcome.totals.jobs;
+    let counts = [of.finished, of.takeovers, of.handed_over, of.replaced, of.renewed];
+    assert!(counts.iter().all(|count| *count > JOB_SEEDS / 2), "too few faults had an effect: {of:?}");
+}
+
+#[test]
+fn seeds_with_jobs_that_once_broke_a_promise_keep_it() {
+    let found = [
+        (2_062, "a node whose drain ended while it was cut off took the registration"),
+        (977_155_869_236, "both sides of a partition took a job whose owner had died before it"),
+    ];
+    for (seed, what) in found {
+        println!("seed {seed}: {what}");
+        assert_kept(&Campaign { plan: Plan::with_jobs, twice_one_in: 0, ..Campaign::of(seed, 1) }.run());
+    }
+}
+
+#[test]
+fn each_deliberate_bug_of_jobs_is_caught_by_its_invariant() {
+    for bug in Bug::OF_JOBS {
+        let is_caught = |seed| {
+            let result = run(seed, &Plan { bug: Some(bug), ..Plan::with_jobs(seed) });
+            result.is_err_and(|violation| violation.broken.name() == bug.caught_by())
+        };
+        // A stall has an effect in one of 500 histories.
+        let mut seeds = if bug == Bug::IgnoresStall { 152..153 } else { 0..JOB_SEEDS };
+        assert!(seeds.any(is_caught), "{bug:?} is not detected");
     }
 }
 

@@ -13,7 +13,7 @@ pub enum BrokenInvariant {
     WrongPlace(String),
     /// A migration froze a room for too long, served an incomplete replica, or left something behind.
     Move(String),
-    /// A draining node kept a room that another node could host.
+    /// A draining node kept a room or a job that another node could take.
     NotDrained(String),
     /// A room was not placed although a node had capacity.
     NotPlaced(String),
@@ -49,6 +49,16 @@ pub enum BrokenInvariant {
     PartRemains(String),
     /// An SRTP index encrypted two packets.
     IndexReused(String),
+    /// A job had no owner long after healing.
+    NoOwner(String),
+    /// Two connected nodes ran a job for too long.
+    TwoOwners(String),
+    /// A node started a job whose end it could have received.
+    FinishedJobStarted(String),
+    /// A job ran, but the table or the provider did not show its owner.
+    ClaimLost(String),
+    /// A node on the smaller side of a partition took a job from the larger one.
+    MinorityTookJob(String),
 }
 
 impl BrokenInvariant {
@@ -79,6 +89,11 @@ impl BrokenInvariant {
             Self::WrongSource(_) => "right sources",
             Self::PartRemains(_) => "parts end",
             Self::IndexReused(_) => "indices used once",
+            Self::NoOwner(_) => "jobs get an owner",
+            Self::TwoOwners(_) => "one owner",
+            Self::FinishedJobStarted(_) => "finished jobs stay finished",
+            Self::ClaimLost(_) => "claims hold",
+            Self::MinorityTookJob(_) => "minorities wait",
         }
     }
 }

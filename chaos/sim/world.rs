@@ -5,6 +5,7 @@ use crate::applications::Application;
 use crate::client::Client;
 use crate::event::{Due, MigrationFault};
 use crate::fingerprint::Fingerprint;
+use crate::jobs::JobWorld;
 use crate::media::UsedIndices;
 use crate::network::Network;
 use crate::node::Node;
@@ -106,6 +107,7 @@ pub(crate) struct World {
     /// Subrooms that wait for the host of their root, by request.
     pub(crate) root_searches: BTreeMap<u64, RootSearch>,
     pub(crate) used_indices: UsedIndices,
+    pub(crate) jobs: JobWorld,
     /// Clients and applications send nothing any more.
     pub(crate) is_quiet: bool,
     /// No further external faults occur.
@@ -162,6 +164,7 @@ impl World {
             blank_restarts: BTreeMap::new(),
             root_searches: BTreeMap::new(),
             used_indices: UsedIndices::default(),
+            jobs: JobWorld::default(),
             is_quiet: false,
             healed: false,
             calm: false,

@@ -1,8 +1,9 @@
 //! The view of the cluster that this node publishes to the rest of the process.
 
-use crate::member::{Member, MemberId, NodeId};
+use crate::member::{LinkState, Member, MemberId, MemberState, NodeId, NodeMetadata};
 use serde::Serialize;
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 /// Longest round trip that deadlines allow for: that between opposite sides of the earth. A longer measurement shows a busy node, and
@@ -22,6 +23,21 @@ pub struct View {
 }
 
 impl View {
+    /// The view of a cluster whose members all serve, and are linked to `me`. It has no addresses.
+    #[must_use]
+    pub fn of_serving(me: MemberId, members: impl IntoIterator<Item = NodeMetadata>) -> Self {
+        let member = |metadata: NodeMetadata| Member {
+            id: metadata.member.clone(),
+            address: SocketAddr::from(([0, 0, 0, 0], 0)),
+            state: MemberState::Serving,
+            link: if metadata.member == me { LinkState::Own } else { LinkState::Up },
+            round_trip: Duration::ZERO,
+            metadata: Some(metadata),
+        };
+        let members = members.into_iter().map(|it| (it.member.node_id.clone(), member(it))).collect();
+        Self { me, generation: 1, members }
+    }
+
     /// The member with this node id and boot id, if it is alive.
     #[must_use]
     pub fn alive(&self, id: &MemberId) -> Option<&Member> {

@@ -23,9 +23,10 @@ CALLER = "+4917012345678"
 
 
 class TelephoneNetwork(contextlib.ExitStack):
-    """`account` changes the provider's settings, and `settings` the section `telephone`. `dns` has the records of a name server, as flags of dnsmasq."""
+    """`account` changes the provider's settings, and `settings` the section `telephone`. `dns` has the records of a name server, as flags of dnsmasq.
+    `habits` selects parts of `kamailio.cfg`."""
 
-    def __init__(self, nodes: int = 1, account: dict | None = None, args: tuple = (), dns: tuple = (), **settings) -> None:
+    def __init__(self, nodes: int = 1, account: dict | None = None, args: tuple = (), dns: tuple = (), habits: tuple = (), **settings) -> None:
         super().__init__()
         need("kamailio", "kamailio")
         self.spaces, self.ports = Namespaces(nodes + 2, "startel", "10.68.0"), count(5070, 10)
@@ -40,6 +41,7 @@ class TelephoneNetwork(contextlib.ExitStack):
             self.cluster = Cluster(args)
             self.folder = Path(self.cluster.directory.name)
             command = [shutil.which("kamailio"), "-DD", "-E", "-f", Path(__file__).with_name("kamailio.cfg"), "-l", self.provider, "-Y", self.folder]
+            command += [f"-A{habit}" for habit in habits]
             kamailio = Process([*self.spaces.prefix(-2), *command], self.folder / "kamailio.log", start_new_session=True)
             # Its workers may outlive a SIGTERM.
             self.callback(kamailio.process.wait)

@@ -130,6 +130,49 @@ async def test_call_outlasts_a_pause_of_its_node(number):
                 await until("the caller has left", lambda: not network.callers("maths"), 5)
 
 
+def is_answered(phone, number: str) -> bool:
+    try:
+        phone.dial(number)
+    except AssertionError:
+        return False
+    return True
+
+
+@pytest.mark.gate("short pause")
+@pytest.mark.parametrize("fault", ["short pause", "long pause", "drain", "partition"])
+async def test_callers_get_through_a_registrar_with_one_binding_after_a_fault_of_the_registered_node(fault):
+    with TelephoneNetwork(3, habits=("ONE_BINDING",)) as network:
+        first, second = network.phone(), network.phone("+49222")
+        await until("a call is answered", lambda: is_answered(first, network.number), 15)
+        node, *others = sorted(network.cluster.nodes.values(), key=lambda it: it.name != network.status()["registrations"][0]["node_id"])
+        await until("the node sends heartbeats", lambda: metric(node, "starling_node_telephone_calls"))
+
+        def is_registered_elsewhere() -> bool:
+            return any(metric(it, "starling_telephone_registered") for it in others)
+
+        if fault == "drain":
+            operate(node, f"nodes/{node.name}/drain")
+            await until("another node registers", is_registered_elsewhere)
+            await until("the node has removed its binding", lambda: not metric(node, "starling_telephone_registered"))
+        elif fault == "partition":
+            network.spaces.rules(network.spaces.names[node.number], "".join(f"ip saddr {it.ip} drop;" for it in others))
+            await until("another node registers", is_registered_elsewhere, 15)
+            network.spaces.heal()
+            await until("the other node gives way", lambda: not is_registered_elsewhere(), 15)
+        else:
+            node.process.send_signal(signal.SIGSTOP)
+            if fault == "short pause":
+                await asyncio.sleep(0.7)
+            else:
+                await until("another node registers", is_registered_elsewhere, 15)
+            node.process.send_signal(signal.SIGCONT)
+            await until("the other node gives way", lambda: not is_registered_elsewhere(), 15)
+
+        # The regular renewal would come after a minute.
+        await until("another call is answered", lambda: is_answered(second, network.number), 12)
+        assert [it["error"] for it in network.status()["registrations"]] == [None]
+
+
 async def test_call_is_taken_over_by_a_node_with_a_full_disk(tmp_path):
     with small_disk(tmp_path / "disk") as disk, TelephoneNetwork(2) as network:
         network.cluster.nodes["node1"].stop()

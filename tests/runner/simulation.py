@@ -15,6 +15,7 @@ CAMPAIGNS = {
     "20000 simulated clusters with failing disks": ["starling-disk-sim", "--seeds", "20000"],
     "10000 simulated clusters": [*CLUSTERS, "--seeds", "10000"],
     "20000 simulated clusters with subrooms": [*CLUSTERS, "--seeds", "20000", "--subrooms", "--twice-one-in", "100"],
+    "20000 simulated clusters with jobs": [*CLUSTERS, "--seeds", "20000", "--jobs", "--twice-one-in", "100"],
 }
 
 

@@ -3,14 +3,13 @@
 use super::composing_node::{Composer, FINISH_MAX};
 use super::{FeedBuffer, StreamUpdate};
 use crate::message::{EgressEvent, EgressMessage};
-use crate::node_selection::is_available;
 use crate::recorder::RecorderMessage;
 use crate::wire::{EgressAnswer, EgressCall, NodeCall};
 use parking_lot::Mutex;
 use ractor::ActorRef;
-use starling_cluster::member::{Member, MemberId, Role};
+use starling_cluster::member::MemberId;
+use starling_jobs::policy::TRANSCODING;
 use starling_live::{Demand, Record};
-use starling_placement::ranked;
 use starling_protocol::livekit as lk;
 use starling_room_logic::streams::{stream_result, stream_urls};
 use starling_rooms::NodeContext;
@@ -128,14 +127,7 @@ impl Link {
     }
 
     fn can_compose(&self, node: &MemberId) -> bool {
-        self.shared.cluster.view().borrow().alive(node).is_some_and(|member| is_available(member, &[Role::Transcode]))
-    }
-
-    /// Whether a node drains, and another one may take its streams.
-    fn is_replaceable(&self, node: &MemberId) -> bool {
-        let view = Arc::clone(&self.shared.cluster.view().borrow());
-        view.alive(node).and_then(|member| member.metadata.as_ref()).is_some_and(|metadata| metadata.draining)
-            && view.living().any(|member| is_available(member, &[Role::Transcode]))
+        self.shared.reach.get().is_candidate(&TRANSCODING, node)
     }
 
     /// Feeds a node until it has lost the stream, or should.
@@ -150,7 +142,9 @@ impl Link {
         let mut reported_cuts = None;
         self.egress.mark_changed();
 
-        while clock::now() < began + 10 * SEARCH_INTERVAL || !self.is_replaceable(node) {
+        while clock::now() < began + 10 * SEARCH_INTERVAL
+            || !self.shared.reach.get().should_hand_over(&TRANSCODING, node)
+        {
             ticks.tick().await;
             if self.egress.has_changed().unwrap_or(false) {
                 urls = destinations(self.egress.borrow_and_update().clone());
@@ -193,9 +187,9 @@ fn destinations(mut egress: lk::EgressInfo) -> Vec<(StreamUrl, bool)> {
 
 /// The living nodes with the role `transcode`. Those without participants come first.
 pub(crate) fn transcoders(shared: &NodeContext, id: &str) -> Vec<MemberId> {
-    let view = Arc::clone(&shared.cluster.view().borrow());
-    let has_role = |member: &Member| member.metadata.as_ref().is_some_and(|it| it.roles.contains(&Role::Transcode));
-    let mut nodes = ranked(&view, id, |member| member.is_alive() && has_role(member));
+    let reach = shared.reach.get();
+    let view = reach.view();
+    let mut nodes = reach.possible_owners(&TRANSCODING, id);
     nodes.sort_by_key(|node| {
         view.alive(node).and_then(|it| it.metadata.as_ref()).map(|it| it.load.participants > 0 || *node == view.me)
     });

@@ -228,8 +228,7 @@ fn output_updated(egress: &mut lk::EgressInfo, url: &StreamUrl, status: &OutputS
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tests::{ROOM, S, drive, info, member};
-    use std::collections::BTreeSet;
+    use crate::tests::{ROOM, S, drive, info, member, reach};
 
     /// An egress that is live at these URLs.
     fn live(urls: &[&str]) -> lk::EgressInfo {
@@ -251,7 +250,7 @@ mod tests {
             state.store_replica(live(&["rtmp://a/live/HIDDEN"]), member("ND_host"));
             assert!(!was_stopped || state.stop_copy("a", 2 * S));
 
-            [2, 32].into_iter().for_each(|second| state.update_members(&BTreeSet::new(), second * S));
+            [2, 32].into_iter().for_each(|second| state.follow_cluster(&reach(&[], second * S)));
             assert_eq!(drive(&mut state, 32 * S), ["search a"]);
             (0..2).for_each(|_| state.search_finished("a", false, 32 * S));
 

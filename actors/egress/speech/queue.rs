@@ -2,17 +2,18 @@
 //! of them has it. Only a partition lets two nodes run the same job, which costs requests but no text.
 
 use super::endpoint::Endpoint;
-use super::job::Job;
+use super::job;
 use crate::disk_store::DiskStore;
 use crate::live::transcoders;
 use crate::node_calls::call_node;
-use crate::node_selection::is_available;
 use crate::wire::{EgressAnswer, EgressCall};
 use futures_util::FutureExt;
+use futures_util::future::join_all;
 use parking_lot::Mutex;
-use starling_cluster::member::{MemberId, Role};
+use starling_cluster::member::MemberId;
+use starling_jobs::policy::TRANSCRIPTS;
+use starling_jobs::{Effect, Job, Jobs, Owner};
 use starling_objects::{TranscriptJob, TranscriptState};
-use starling_placement::ranked;
 use starling_rooms::NodeContext;
 use starling_runtime::calls::Unavailable;
 use starling_runtime::clock;
@@ -25,18 +26,39 @@ use std::time::{Duration, Instant};
 const ROUND: Duration = Duration::from_millis(500);
 /// Time between two checks that another node still has a job.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+/// Time for which the other nodes leave a job to the one that has composed the recording.
+const COMPOSER_LEAD: Duration = Duration::from_secs(1);
 /// Pause after a failure of the storage.
 const FAILURE_PAUSE: Duration = Duration::from_secs(60);
 
 /// The recording that this node transcribes, or is about to.
 pub(crate) type Claim = Arc<Mutex<Option<String>>>;
 
-/// This node's next look at a job.
-#[derive(Clone, Debug)]
-struct Turn {
-    at: Instant,
-    /// The node that had the job at the last look.
+/// This node's information about a pending transcript.
+#[derive(Debug)]
+struct Pending {
+    seen_at: Instant,
+    /// This node has composed the recording, and so has all segments.
+    has_tracks: bool,
+    /// The node that had the job at the last question.
     worker: Option<MemberId>,
+    /// The time of the next question to that node, or the end of a pause after a failure.
+    next_at: Instant,
+}
+
+impl Pending {
+    fn job<'a>(&'a self, id: &'a str) -> Job<'a> {
+        let owner = self.worker.as_ref().map_or(Owner::Nobody, |member| Owner::Claim { epoch: 0, member });
+        let wait = if self.has_tracks { Duration::ZERO } else { COMPOSER_LEAD };
+        Job { wait, is_local: self.has_tracks, ..Job::new(id, owner) }
+    }
+
+    fn set_worker(&mut self, worker: Option<MemberId>) {
+        // At random, so that two nodes which have yielded to each other do not collide again.
+        let pause = CHECK_INTERVAL.mul_f64(rand::random_range(0.5..1.5));
+        self.next_at = clock::now() + if worker.is_some() { pause } else { Duration::ZERO };
+        self.worker = worker;
+    }
 }
 
 #[derive(Debug)]
@@ -50,85 +72,78 @@ impl Queue {
     /// Runs as long as the node.
     pub(crate) async fn run(self, shared: Weak<NodeContext>) {
         self.clear_folder().await;
-        let mut turns: BTreeMap<String, Turn> = BTreeMap::new();
+        let mut jobs = Jobs::new(TRANSCRIPTS);
+        let mut pending = BTreeMap::new();
         loop {
             tokio::time::sleep(ROUND).await;
             let Some(shared) = shared.upgrade() else { return };
-            let pending = shared.objects.catalog().pending_transcripts().clone();
-            turns.retain(|id, _| pending.contains(id.as_str()));
+            self.read_catalog(&shared, &mut pending);
 
-            for id in &pending {
-                turns.entry(id.to_string()).or_insert_with(|| self.first_turn(&shared, id));
-            }
+            let reach = shared.reach.get();
+            let mut listed =
+                Vec::from_iter(pending.iter().filter(|(_, it)| it.worker.is_some() || it.next_at <= reach.now()));
+            listed.sort_by_key(|(_, it)| (!it.has_tracks, it.seen_at));
+            let effects = jobs.update(&reach, listed.into_iter().map(|(id, it)| it.job(id)));
 
-            let due = turns.iter_mut().filter(|(_, turn)| turn.at <= clock::now()).min_by_key(|(_, turn)| turn.at);
-            if let Some((id, turn)) = due
-                && self.can_work(&shared)
+            if let Some(id) = effects.into_iter().find_map(Effect::started)
+                && let Some(job) = pending.get_mut(&id)
+                && self.disk.is_writable()
             {
-                *turn = self.take_turn(&shared, id, turn.worker.take()).await;
+                *self.claim.lock() = Some(id.clone());
+                self.attempt(&shared, &id, job).await;
                 *self.claim.lock() = None;
+            } else if reach.is_candidate(&TRANSCRIPTS, reach.me()) {
+                check_workers(&shared, &mut pending).await;
             }
         }
     }
 
-    fn can_work(&self, shared: &NodeContext) -> bool {
-        let view = Arc::clone(&shared.cluster.view().borrow());
-        view.alive(&view.me).is_some_and(|me| is_available(me, &[Role::Transcode])) && self.disk.is_writable()
+    fn read_catalog(&self, shared: &NodeContext, pending: &mut BTreeMap<String, Pending>) {
+        let ids = shared.objects.catalog().pending_transcripts().clone();
+        pending.retain(|id, _| ids.contains(id.as_str()));
+
+        let now = clock::now();
+        for id in &ids {
+            let new = || Pending { seen_at: now, has_tracks: self.disk.has_tracks(id), worker: None, next_at: now };
+            pending.entry(id.to_string()).or_insert_with(new);
+        }
     }
 
-    /// The composing node comes first, since it has all segments. The others follow by rank, so that they rarely collide.
-    fn first_turn(&self, shared: &NodeContext, id: &str) -> Turn {
-        let nodes = ranked(&shared.cluster.view().borrow(), id, |member| is_available(member, &[Role::Transcode]));
-        let rank = nodes.iter().position(|node| *node == shared.me).unwrap_or(0) as u32;
-        let delay = if self.disk.has_tracks(id) { Duration::ZERO } else { ROUND * 2 * (rank + 1) };
-        Turn { at: clock::now() + delay, worker: None }
-    }
-
-    async fn take_turn(&self, shared: &NodeContext, id: &str, worker: Option<MemberId>) -> Turn {
-        let is_claiming = worker.is_none();
-        *self.claim.lock() = is_claiming.then(|| id.to_owned());
-        let mut asked = worker.map_or_else(|| transcoders(shared, id), |worker| vec![worker]);
-        asked.retain(|node| *node != shared.me);
-
-        let call = EgressCall::Transcribes { id: id.into() };
-        let answers = call_all(&asked, |node| call_node(shared, node, call.clone()).map(Some)).await.answered;
-        if let Some((worker, _)) = answers.into_iter().find(|(_, answer)| *answer == EgressAnswer::Done) {
-            return Turn {
-                at: clock::now() + CHECK_INTERVAL.mul_f64(rand::random_range(0.5..1.5)),
-                worker: Some(worker),
-            };
-        } else if !is_claiming {
-            return self.first_turn(shared, id);
+    /// Makes the transcript, unless another node does.
+    async fn attempt(&self, shared: &NodeContext, id: &str, job: &mut Pending) {
+        let mut others = transcoders(shared, id);
+        others.retain(|node| *node != shared.me);
+        job.set_worker(find_worker(shared, id, &others).await);
+        if job.worker.is_some() {
+            return;
         }
 
         // A library's panic must not end the transcripts of this node.
         let result = AssertUnwindSafe(self.transcribe(shared, id)).catch_unwind().await;
         self.clear_folder().await;
-        let Err(error) = result.unwrap_or_else(|_| Err(Unavailable::new("the job has crashed"))) else {
-            return self.first_turn(shared, id);
-        };
-        tracing::warn!(recording = id, %error, "transcript not stored");
-
-        Turn { at: clock::now() + FAILURE_PAUSE, worker: None }
+        if let Err(error) = result.unwrap_or_else(|_| Err(Unavailable::new("the job has crashed"))) {
+            tracing::warn!(recording = id, %error, "transcript not stored");
+            job.next_at = clock::now() + FAILURE_PAUSE;
+        }
     }
 
     async fn transcribe(&self, shared: &NodeContext, id: &str) -> Result<(), Unavailable> {
         shared.objects.complete().await?;
         let entry = shared.objects.entry(id).unwrap_or_default();
-        let job = entry.transcript.filter(|job| job.state == TranscriptState::Pending);
-        let (Some(job), Some(info), Some(recording)) = (job, &entry.egress(), self.disk.folder(id)) else {
+        let request = entry.transcript.filter(|it| it.state == TranscriptState::Pending);
+        let (Some(request), Some(info), Some(recording)) = (request, &entry.egress(), self.disk.folder(id)) else {
             return Ok(());
         };
 
         tracing::info!(recording = id, "transcript started");
         let folder = &self.disk.transcript_folder();
-        let is_complete = Job { shared, endpoint: &self.endpoint, info, recording, folder }.run().await?;
+        let is_complete = job::Job { shared, endpoint: &self.endpoint, info, recording, folder }.run().await?;
         let (state, result) =
             if is_complete { (TranscriptState::Complete, "complete") } else { (TranscriptState::Partial, "partial") };
         metrics::counter!("starling_transcripts_total", "result" => result).increment(1);
         tracing::info!(recording = id, result, "transcript finished");
 
-        shared.objects.set_transcript_job(id, TranscriptJob { state, ..job }).await
+        shared.objects.set_transcript_job(id, TranscriptJob { state, ..request }).await
     }
 
     async fn clear_folder(&self) {
@@ -137,4 +152,20 @@ impl Queue {
             tracing::warn!(%error, "temporary files of a transcript not deleted");
         }
     }
+}
+
+/// Asks whether the other nodes still have their jobs. A living node gives one up after a failure of its storage.
+async fn check_workers(shared: &NodeContext, pending: &mut BTreeMap<String, Pending>) {
+    let now = clock::now();
+    let check = async |(id, job): (&String, &mut Pending)| {
+        let worker = find_worker(shared, id, job.worker.as_slice()).await;
+        job.set_worker(worker);
+    };
+    join_all(pending.iter_mut().filter(|(_, it)| it.worker.is_some() && it.next_at <= now).map(check)).await;
+}
+
+async fn find_worker(shared: &NodeContext, id: &str, among: &[MemberId]) -> Option<MemberId> {
+    let call = EgressCall::Transcribes { id: id.into() };
+    let answers = call_all(among, |node| call_node(shared, node, call.clone()).map(Some)).await.answered;
+    answers.into_iter().find(|(_, answer)| *answer == EgressAnswer::Done).map(|(worker, _)| worker)
 }

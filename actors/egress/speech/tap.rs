@@ -4,10 +4,10 @@
 use super::sessions::{CaptionFeed, CaptionResults, CaptionSessions};
 use super::wanted::Wanted;
 use crate::live::transcoders;
-use crate::node_selection::is_available;
 use crate::recorder::{Peer, RecorderState};
 use crate::wire::{EgressAnswer, EgressCall, NodeCall};
-use starling_cluster::member::{MemberId, Role};
+use starling_cluster::member::MemberId;
+use starling_jobs::policy::TRANSCODING;
 use starling_media::codec::ExtensionIds;
 use starling_media::command::MediaCommand;
 use starling_media::id::RoomKey;
@@ -97,11 +97,11 @@ impl Tap {
             return Some(results);
         }
 
-        let view = Arc::clone(&self.shared.cluster.view().borrow());
+        let reach = self.shared.reach.get();
         let mut nodes = transcoders(&self.shared, &feed.session.to_string());
         nodes.sort_by_key(|node| {
-            let stays = view.alive(node).is_some_and(|member| is_available(member, &[Role::Transcode]));
-            (current.as_ref() == Some(node), !stays, *node != view.me)
+            let stays = reach.is_candidate(&TRANSCODING, node);
+            (current.as_ref() == Some(node), !stays, node != reach.me())
         });
 
         for node in nodes {

@@ -3,7 +3,7 @@
 use crate::error::IngressError;
 use crate::service::Ingress;
 use crate::table::Entry;
-use starling_cluster::member::MemberId;
+use starling_jobs::Jobs;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::ingress_state::Status;
 use starling_protocol::token::{Claims, VideoGrants};
@@ -74,24 +74,21 @@ impl Ingress {
         self.registry.publish(Entry { state_version: next_version(entry.state_version), state, node, ..entry }).await;
     }
 
-    /// Ends the senders of nodes that have died. The first living node does so for all. One that `has_just_started` may not have
-    /// met every node yet.
-    pub(crate) async fn end_lost_senders(&self, has_just_started: bool) {
-        let view = Arc::clone(&self.rooms.view().borrow());
-        let is_dead = |node: &MemberId| {
-            view.alive(node).is_none() && (!has_just_started || view.members.contains_key(&node.node_id))
-        };
-        let is_lost = |entry: &&Entry| entry.has_sender() && entry.node.as_ref().is_none_or(is_dead);
-        let lost: Vec<lk::IngressInfo> =
-            self.registry.table().entries().filter(is_lost).filter_map(Entry::whole).collect();
-        if lost.is_empty()
-            || view.living().map(|member| &member.id).min() != Some(&view.me)
-            || !self.registry.is_complete()
-        {
-            return;
+    /// The senders of lost nodes that fall to this node.
+    fn lost_senders(&self, jobs: &mut Jobs) -> Vec<lk::IngressInfo> {
+        if !self.registry.is_complete() {
+            return Vec::new();
         }
 
-        for mut info in lost {
+        let reach = self.rooms.context().reach.get();
+        let table = self.registry.table();
+        let effects = jobs.update(&reach, table.entries().filter_map(Entry::job));
+        effects.into_iter().filter_map(|effect| table.get(&effect.started()?)?.whole()).collect()
+    }
+
+    /// Ends the senders of nodes that are lost.
+    pub(crate) async fn end_lost_senders(&self, jobs: &mut Jobs) {
+        for mut info in self.lost_senders(jobs) {
             let state = info.state.get_or_insert_default();
             let was_publishing = state.status() == Status::EndpointPublishing;
             state.status = Status::EndpointError as i32;
@@ -169,10 +166,21 @@ impl Running {
             if entry.state.resource_id != self.state.resource_id {
                 return End::Stopped("another sender has connected with the same key".into());
             }
+            if entry.state.error == NODE_STOPPED {
+                self.renew().await;
+            }
 
             // The service has the other end.
             let _ = self.changes.changed().await;
         }
+    }
+
+    /// Corrects the end that another node has announced, because it believed this one dead.
+    async fn renew(&self) {
+        if self.state.status() == Status::EndpointPublishing {
+            self.announce("ingress_started");
+        }
+        self.report().await;
     }
 
     /// Publishes the state, unless another sender has connected.

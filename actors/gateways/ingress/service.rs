@@ -8,6 +8,8 @@ use crate::running::{End, NODE_STOPPED};
 use crate::table::{Entry, Table};
 use parking_lot::Mutex;
 use starling_cluster::messaging::Unreadable;
+use starling_jobs::Jobs;
+use starling_jobs::policy::INGRESSES;
 use starling_node::{ParticipantKey, Rooms};
 use starling_protocol::RoomName;
 use starling_protocol::limits::Limits;
@@ -34,8 +36,6 @@ const OF_ONE_ROOM_MAX: usize = 100;
 const SEARCH_INTERVAL: Duration = Duration::from_secs(1);
 /// Time in which the ends of sessions reach their hosts, and the alerts of these the clients.
 const CLOSING_TIME: Duration = Duration::from_millis(300);
-/// Time in which a starting node meets all others.
-const JOIN_TIME: Duration = Duration::from_secs(30);
 
 /// The ingresses of the cluster, and the senders and viewers at this node.
 #[derive(Debug)]
@@ -108,9 +108,9 @@ impl Ingress {
 
     async fn watch_senders(self: Arc<Self>) {
         let mut view = self.rooms.view();
-        let started = starling_runtime::clock::now();
+        let mut jobs = Jobs::new(INGRESSES);
         loop {
-            self.end_lost_senders(starling_runtime::clock::now() < started + JOIN_TIME).await;
+            self.end_lost_senders(&mut jobs).await;
             // Views of a large cluster change all the time.
             sleep(SEARCH_INTERVAL / 10).await;
             let _ = timeout(SEARCH_INTERVAL, view.changed()).await;

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::Topic;
+use starling_jobs::{Job, Owner};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::ingress_state::Status;
 use starling_tables::{Table as _, Version, all_but_latest};
@@ -43,6 +44,13 @@ impl Entry {
 
     pub(crate) fn has_sender(&self) -> bool {
         matches!(self.state.status(), Status::EndpointBuffering | Status::EndpointPublishing)
+    }
+
+    /// The job of receiving the stream, if a sender is connected.
+    pub(crate) fn job(&self) -> Option<Job<'_>> {
+        let owner = self.node.as_ref().map_or(Owner::Nobody, |member| Owner::Claim { epoch: 0, member });
+        let info = self.info.as_ref().filter(|_| self.has_sender())?;
+        Some(Job::new(&info.ingress_id, owner))
     }
 }
 

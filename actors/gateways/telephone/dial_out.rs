@@ -9,7 +9,7 @@ use crate::routing::fields::{check_durations, check_headers, duration};
 use crate::routing::numbers::{is_number, plain};
 use crate::service::Telephone;
 use crate::settings::Provider;
-use crate::shared::gateways;
+use starling_jobs::policy::CALLS;
 use starling_protocol::RoomName;
 use starling_protocol::livekit as lk;
 use starling_runtime::ids::Ids;
@@ -86,7 +86,7 @@ impl Telephone {
         // One node makes all calls of the page through one provider, so that their limit is exact.
         let (key, nodes_max) =
             if plan.page_calls_max.is_some() { (&plan.party.trunk_id, 1) } else { (&id, usize::MAX) };
-        for node in gateways(&self.shared.view(), key).iter().take(nodes_max) {
+        for node in self.shared.reach().candidates(&CALLS, key).iter().take(nodes_max) {
             started = self.ask(node, Request::Dial(plan.clone().into())).await;
             // A node that does not answer may have dialled.
             if !matches!(started, Err(TelephoneError::Full(_))) {

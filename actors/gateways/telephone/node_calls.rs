@@ -10,7 +10,7 @@ use crate::service::Telephone;
 use crate::shared::Shared;
 use serde::{Deserialize, Serialize};
 use starling_cluster::member::MemberId;
-use starling_cluster::messaging::{IncomingMessage, MessageHandler, Topic, Unreadable};
+use starling_cluster::messaging::{CallError, IncomingMessage, MessageHandler, Topic, Unreadable};
 use starling_runtime::node_calls::answer;
 use starling_tables::{Calls, Table as _};
 use std::sync::Arc;
@@ -25,9 +25,14 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(1);
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) enum Request {
     Dial(Box<DialPlan>),
-    Transfer { call: String, transfer: Box<Transfer> },
+    Transfer {
+        call: String,
+        transfer: Box<Transfer>,
+    },
     Adopt(Box<CallEntry>),
     Status,
+    /// The sender has removed its registration at the provider with this name. Released nodes cannot read it.
+    Unregistered(String),
 }
 
 /// Calls of other nodes about the two tables, and their requests.
@@ -44,6 +49,13 @@ pub fn divert_calls(rest: Arc<dyn MessageHandler>) -> (Arc<dyn MessageHandler>, 
 }
 
 impl Shared {
+    /// Sends a request that needs no result. Returns whether it has arrived, also at a node that cannot read it.
+    pub(crate) async fn notify(&self, node: &MemberId, request: &Request) -> bool {
+        let Ok(body) = serde_json::to_vec(request) else { return false };
+        let answer = self.rooms.context().cluster.call(node, TOPIC, body.into(), STATUS_TIMEOUT).await;
+        matches!(answer, Ok(_) | Err(CallError::Unreadable { .. }))
+    }
+
     /// Asks another node. Every answer has its status.
     pub(crate) async fn ask(&self, node: &MemberId, request: &Request) -> Result<GatewayStatus> {
         let silent = |error: &dyn std::fmt::Display| {
@@ -76,10 +88,11 @@ impl Telephone {
             Request::Dial(plan) => gateway.dial(*plan).await?,
             Request::Adopt(entry) => gateway.adopt(*entry).await.map_err(TelephoneError::NotReady)?,
             Request::Transfer { call, transfer } => {
-                if gateway.send_to_calls(|id, _| (id == call).then(|| Input::Transfer(transfer.clone()))) == 0 {
+                if gateway.send_to_calls(|id| (id == call).then(|| Input::Transfer(transfer.clone()))) == 0 {
                     return Err(TelephoneError::Unavailable("the call is moving to another node".into()));
                 }
             }
+            Request::Unregistered(provider) => gateway.receive_notice(&provider),
             Request::Status => {}
         }
 

@@ -10,11 +10,12 @@ use crate::settings::Settings;
 use crate::shared::Shared;
 use crate::threads::Runtimes;
 use parking_lot::Mutex;
-use starling_cluster::member::{Member, MemberId};
+use starling_cluster::member::MemberId;
+use starling_jobs::policy::CALLS;
 use starling_node::{ParticipantKey, Rooms};
 use starling_protocol::RoomName;
 use starling_runtime::calls::Unavailable;
-use starling_runtime::node_calls::{Answers, call_all, ids};
+use starling_runtime::node_calls::{Answers, call_all};
 use starling_tables::{Registry, Table as _};
 use std::sync::Arc;
 use std::time::Duration;
@@ -121,8 +122,8 @@ impl Telephone {
 
     /// The nodes with a SIP port.
     pub async fn gateways(&self) -> Answers<GatewayStatus> {
-        let has_port = |member: &&Member| member.metadata.as_ref().is_some_and(|it| it.has_telephone);
-        let nodes = ids(self.shared.view().living().filter(has_port));
+        let mut nodes = self.shared.reach().possible_owners(&CALLS, "");
+        nodes.sort();
         call_all(&nodes, |node| async move { self.ask(node, Request::Status).await.ok() }).await
     }
 
@@ -137,7 +138,7 @@ impl Telephone {
     pub async fn close(&self) {
         if let Some(gateway) = &self.gateway {
             self.shared.rooms.context().cluster.set_draining(true);
-            if gateway.send_to_calls(|_, _| Some(Input::Stop)) + gateway.status().registrations.len() > 0 {
+            if gateway.send_to_calls(|_| Some(Input::Stop)) + gateway.status().registrations.len() > 0 {
                 sleep(CLOSING_TIME).await;
             }
         }

@@ -3,8 +3,8 @@
 use crate::call_table::{CallEntry, CallTable};
 use crate::routing::Routing;
 use parking_lot::Mutex;
-use starling_cluster::View;
-use starling_cluster::member::{LinkState, MemberId};
+use starling_cluster::member::MemberId;
+use starling_jobs::Reach;
 use starling_node::Rooms;
 use starling_tables::Registry;
 use std::sync::Arc;
@@ -23,8 +23,8 @@ pub(crate) struct Shared {
 }
 
 impl Shared {
-    pub(crate) fn view(&self) -> Arc<View> {
-        Arc::clone(&self.rooms.view().borrow())
+    pub(crate) fn reach(&self) -> Reach {
+        self.rooms.context().reach.get()
     }
 
     /// Changes the table here at once, and at the other nodes without waiting for them.
@@ -33,12 +33,4 @@ impl Shared {
         let shared = Arc::clone(self);
         self.control.spawn(async move { shared.calls.publish(entry).await });
     }
-}
-
-/// The nodes that take calls, in the same order for one key at every node.
-pub(crate) fn gateways(view: &View, key: &str) -> Vec<MemberId> {
-    starling_placement::ranked(view, key, |member| {
-        matches!(member.link, LinkState::Own | LinkState::Up)
-            && member.metadata.as_ref().is_some_and(|it| it.has_telephone && !it.draining)
-    })
 }

@@ -45,6 +45,7 @@ pub use crate::message::{
     Registration,
 };
 pub use crate::preview::{obstacle, preview};
+pub use crate::rendezvous::rendezvous_weight;
 pub use crate::snapshot::{DirectoryEntry, HostedRoom, MovingRoom, PlacementSnapshot};
 pub use crate::standby::{ranked, standby, standby_for, witness};
 

@@ -40,6 +40,12 @@ pub(super) fn weight(node: NodeKey, room: RoomKey) -> u64 {
     mix(node.0 ^ room.0)
 }
 
+/// The weight of a node for a key, such as a room name. The greatest weight wins, then the greatest node id.
+#[must_use]
+pub fn rendezvous_weight(node: &NodeId, key: &str) -> u64 {
+    weight(NodeKey::of(node), RoomKey::of(key))
+}
+
 fn fnv1a64(bytes: &[u8]) -> u64 {
     bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3))
 }

@@ -41,8 +41,8 @@ impl Copies {
     }
 
     /// Removes and returns the events of nodes that are not living.
-    pub(crate) fn take_lost(&mut self, living: &[MemberId]) -> Vec<PendingWebhook> {
-        self.0.extract_if(.., |(from, _), _| !living.contains(from)).flat_map(|(_, (_, events))| events).collect()
+    pub(crate) fn take_lost(&mut self, is_sending: impl Fn(&MemberId) -> bool) -> Vec<PendingWebhook> {
+        self.0.extract_if(.., |(from, _), _| !is_sending(from)).flat_map(|(_, (_, events))| events).collect()
     }
 
     /// Nodes for which this one keeps events of a room with this name that was created before `created_ms`.

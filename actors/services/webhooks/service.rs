@@ -2,7 +2,7 @@
 
 use crate::attempts::Attempts;
 use crate::queue::{WebhookMessage, WebhookQueue};
-use crate::state::{Effects, Members, Outbox, Phase};
+use crate::state::{Effects, Outbox, Phase};
 use crate::table::{Entry, EventTable};
 use parking_lot::{Mutex, MutexGuard};
 use starling_cluster::member::MemberId;
@@ -12,6 +12,7 @@ use starling_runtime::clock;
 use starling_runtime::encoding::{decode, encode};
 use starling_runtime::ids::Numbers;
 use starling_runtime::node_calls::count_dropped;
+use starling_runtime::reach::SharedReach;
 use starling_storage::Storage;
 use starling_tables::Registry;
 use std::sync::Arc;
@@ -35,6 +36,7 @@ pub struct Webhooks {
     /// Events on their way to the sender.
     pub queue: WebhookQueue,
     pub(crate) cluster: Arc<dyn ClusterHandle>,
+    pub(crate) reach: Arc<SharedReach>,
     pub(crate) me: MemberId,
     pub(crate) registry: Arc<Registry<EventTable>>,
     /// Locked before the table.
@@ -47,7 +49,7 @@ pub struct Webhooks {
 impl Webhooks {
     /// No events yet. The [sender](crate::WebhookSender) reads the stored ones.
     #[must_use]
-    pub fn new(cluster: Arc<dyn ClusterHandle>, numbers: Numbers, storage: &Storage) -> Self {
+    pub fn new(cluster: Arc<dyn ClusterHandle>, reach: Arc<SharedReach>, numbers: Numbers, storage: &Storage) -> Self {
         let me = cluster.view().borrow().me.clone();
         // Unrelated nodes in development mode share a folder, and must not adopt each other's events.
         let is_own = storage.database().is_some() || storage.shared().is_some();
@@ -56,6 +58,7 @@ impl Webhooks {
         Self {
             queue: WebhookQueue::default(),
             cluster,
+            reach,
             outbox: Mutex::new(Outbox::new(me.clone())),
             me,
             registry,
@@ -129,19 +132,10 @@ impl Webhooks {
 
     /// Returns the entries to publish.
     pub(crate) fn reconcile(&self) -> Vec<Entry> {
-        let view = Arc::clone(&self.cluster.view().borrow());
-        let others = || view.living().filter(|it| it.id != self.me);
-        let members = Members {
-            living: others().map(|it| it.id.clone()).chain([self.me.clone()]).collect(),
-            released: others().filter(|it| it.predates_catalog()).map(|it| it.id.clone()).collect(),
-        };
-
         // The lock is held until the sender has the adopted events, so that an `OrderQuery` finds them in one of both places.
         let mut outbox = self.outbox();
-        // Regular calls show that the process is not frozen.
-        outbox.pause(clock::now());
         let Effects { entries, casts, adopted, yielded, unstored } =
-            outbox.reconcile(&self.registry.table(), &members, clock::now());
+            outbox.reconcile(&self.registry.table(), &self.reach.get());
         if !entries.is_empty() {
             self.registry.merge(entries.clone());
         }

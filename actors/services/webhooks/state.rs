@@ -2,7 +2,9 @@
 
 use crate::legacy::{BackupMessage, COPIES_MAX, Copies};
 use crate::table::{Entry, EventTable, State, Waiting};
-use starling_cluster::member::MemberId;
+use starling_cluster::member::{Member, MemberId};
+use starling_jobs::policy::WEBHOOKS;
+use starling_jobs::{Effect, Job, Jobs, Owner, Reach};
 use starling_media_types::id::RoomKey;
 use starling_protocol::RoomName;
 use starling_room_logic::PendingWebhook;
@@ -15,32 +17,20 @@ use std::time::{Duration, Instant};
 pub(crate) const WRITE_DELAY: Duration = Duration::from_millis(500);
 /// Time after the loss of a node in which the next hosts of its rooms claim their events.
 pub(crate) const FAILOVER_WAIT: Duration = Duration::from_secs(10);
-/// A gap between two reconciliations after which other nodes may have taken this one for dead.
-const STALL_MIN: Duration = Duration::from_millis(2_500);
-/// Time after such a gap in which the node learns what they have sent.
-pub(crate) const STALL_WAIT: Duration = Duration::from_secs(5);
 /// Size of the waiting events of all nodes, and of one event.
 pub(crate) const TABLE_BYTES_MAX: usize = 64 << 20;
 pub(crate) const EVENT_BYTES_MAX: usize = 700_000;
 
-/// The living members, this one included.
-#[derive(Debug)]
-pub(crate) struct Members {
-    pub(crate) living: Vec<MemberId>,
-    /// Members whose version lacks the table.
-    pub(crate) released: Vec<MemberId>,
+/// Whether a member still sends its events.
+fn is_sending(reach: &Reach, member: &MemberId) -> bool {
+    reach.loss(&WEBHOOKS, member).is_none()
 }
 
-impl Members {
-    /// The oldest process adopts events, so a node that joins does not change the choice.
-    fn adopter(&self) -> Option<&MemberId> {
-        self.living.iter().filter(|it| !self.released.contains(it)).min_by_key(|it| (it.boot_id, &it.node_id))
-    }
-
-    /// The node for copies while no other one has the table.
-    fn backup(&self) -> Option<&MemberId> {
-        if self.living.len() == self.released.len() + 1 { self.released.first() } else { None }
-    }
+/// The released node for copies, while no other node has the table.
+fn backup(reach: &Reach) -> Option<&MemberId> {
+    let mut others = reach.view().living().filter(|member| member.id != *reach.me());
+    let first = others.next().filter(|member| member.predates_catalog())?;
+    others.all(Member::predates_catalog).then_some(&first.id)
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -84,34 +74,20 @@ pub(crate) struct Outbox {
     /// Events that have left `own` since the last reconciliation.
     ended: BTreeMap<String, State>,
     last_queued_us: i64,
-    /// Senders of waiting events that are not living.
-    lost_since: BTreeMap<MemberId, Instant>,
-    awake_at: Option<Instant>,
-    paused_until: Option<Instant>,
+    jobs: Jobs,
 }
 
 impl Outbox {
     pub(crate) fn new(me: MemberId) -> Self {
-        let (copies, own, ended, lost_since) = Default::default();
         Self {
             me,
             phase: Phase::Starting,
-            copies,
-            own,
-            ended,
+            copies: Copies::default(),
+            own: BTreeMap::new(),
+            ended: BTreeMap::new(),
             last_queued_us: 0,
-            lost_since,
-            awake_at: None,
-            paused_until: None,
+            jobs: Jobs::new(WEBHOOKS),
         }
-    }
-
-    /// The end of the pause of a process that was frozen. Until then it sends nothing.
-    pub(crate) fn pause(&mut self, now: Instant) -> Option<Instant> {
-        if self.awake_at.replace(now).is_some_and(|at| at + STALL_MIN < now) {
-            self.paused_until = Some(now + STALL_WAIT);
-        }
-        self.paused_until.filter(|until| now < *until)
     }
 
     /// The sender has queued an event for these URLs.
@@ -160,15 +136,15 @@ impl Outbox {
     }
 
     /// Compares this node's events with the table.
-    pub(crate) fn reconcile(&mut self, table: &EventTable, members: &Members, now: Instant) -> Effects {
+    pub(crate) fn reconcile(&mut self, table: &EventTable, reach: &Reach) -> Effects {
         let mut effects = Effects::default();
-        self.adopt(table, members, now, &mut effects);
-        self.yield_events(table, members, &mut effects);
-        self.write_waiting(table, members, now, &mut effects);
+        self.adopt(table, reach, &mut effects);
+        self.yield_events(table, reach, &mut effects);
+        self.write_waiting(table, reach, &mut effects);
 
         for (id, state) in take(&mut self.ended) {
             let Some(known) = table.entry(&id).filter(|known| known.state != State::Done) else { continue };
-            if state == State::Done || known.sender == self.me || !members.living.contains(&known.sender) {
+            if state == State::Done || known.sender == self.me || !is_sending(reach, &known.sender) {
                 effects.entries.push(Entry {
                     state,
                     version: known.version + 1,
@@ -183,35 +159,34 @@ impl Outbox {
         effects
     }
 
-    fn adopt(&mut self, table: &EventTable, members: &Members, now: Instant, effects: &mut Effects) {
-        let mut lost: Vec<_> = table.waiting().filter(|(entry, _)| !members.living.contains(&entry.sender)).collect();
-        let senders: BTreeSet<&MemberId> = lost.iter().map(|(entry, _)| &entry.sender).collect();
-        let since = |sender: &MemberId| (sender.clone(), self.lost_since.get(sender).copied().unwrap_or(now));
-        self.lost_since = senders.into_iter().map(since).collect();
-
+    fn adopt(&mut self, table: &EventTable, reach: &Reach, effects: &mut Effects) {
         if self.phase != Phase::Stopping {
-            effects.adopted = self.copies.take_lost(&members.living);
+            effects.adopted = self.copies.take_lost(|member| is_sending(reach, member));
         }
 
-        if self.phase != Phase::Running || members.adopter() != Some(&self.me) {
+        let is_here = |id: &str| self.own.contains_key(id) || self.ended.contains_key(id);
+        let mut lost =
+            Vec::from_iter(table.waiting().filter(|(it, _)| !is_sending(reach, &it.sender) && !is_here(&it.id)));
+        lost.sort_by_key(|(entry, _)| entry.queued_us);
+        let starts = self.jobs.update(reach, lost.into_iter().map(|(entry, waiting)| job(entry, waiting)));
+        if self.phase != Phase::Running {
             return;
         }
 
-        lost.retain(|(entry, _)| !self.own.contains_key(&entry.id) && !self.ended.contains_key(&entry.id));
-        lost.sort_by_key(|(entry, _)| entry.queued_us);
-        for (entry, waiting) in lost {
-            if waiting.copied_to.as_ref().is_some_and(|backup| members.living.contains(backup)) {
-                self.end(&entry.id, State::HandedOver);
-            } else if !waiting.is_in_room || self.lost_since[&entry.sender] + FAILOVER_WAIT <= now {
+        for id in starts.into_iter().filter_map(Effect::started) {
+            let Some(waiting) = table.entry(&id).and_then(Entry::waiting) else { continue };
+            if waiting.copied_to.as_ref().is_some_and(|backup| is_sending(reach, backup)) {
+                self.end(&id, State::HandedOver);
+            } else {
                 effects.adopted.push(waiting.event.clone());
             }
         }
     }
 
     /// After a partition, two nodes may have one event. Running rooms keep theirs: only a delivery takes it out of their documents.
-    fn yield_events(&mut self, table: &EventTable, members: &Members, effects: &mut Effects) {
+    fn yield_events(&mut self, table: &EventTable, reach: &Reach, effects: &mut Effects) {
         let is_taken = |known: &Entry| match &known.state {
-            State::Waiting(it) => !it.is_in_room && known.sender != self.me && members.living.contains(&known.sender),
+            State::Waiting(it) => !it.is_in_room && known.sender != self.me && is_sending(reach, &known.sender),
             state => *state == State::Done,
         };
         let taken = self.own.extract_if(.., |id, own| !own.waiting.is_in_room && table.entry(id).is_some_and(is_taken));
@@ -220,18 +195,18 @@ impl Outbox {
         }
     }
 
-    fn write_waiting(&mut self, table: &EventTable, members: &Members, now: Instant, effects: &mut Effects) {
+    fn write_waiting(&mut self, table: &EventTable, reach: &Reach, effects: &mut Effects) {
         let mut bytes: usize = table.waiting().map(|(_, waiting)| waiting.size()).sum();
-        let backup = if self.own.len() <= COPIES_MAX { members.backup() } else { None };
+        let backup = if self.own.len() <= COPIES_MAX { backup(reach) } else { None };
         let is_stopping = self.phase == Phase::Stopping;
         for (id, OwnEvent { waiting, queued_at, queued_us, was_refused, .. }) in &mut self.own {
             waiting.copied_to = if waiting.is_in_room { None } else { backup.cloned() };
             let known = table.entry(id);
             let is_due = match known.map(|known| (&known.state, &known.sender)) {
                 Some((State::Waiting(stored), sender)) if *sender == self.me => **stored != *waiting,
-                Some((State::Waiting(_), sender)) => !is_stopping && !members.living.contains(sender),
+                Some((State::Waiting(_), sender)) => !is_stopping && !is_sending(reach, sender),
                 Some((state, _)) => *state == State::HandedOver,
-                None if waiting.is_in_room && !is_stopping && now < *queued_at + WRITE_DELAY => false,
+                None if waiting.is_in_room && !is_stopping && reach.now() < *queued_at + WRITE_DELAY => false,
                 None if waiting.size() > EVENT_BYTES_MAX || bytes + waiting.size() > TABLE_BYTES_MAX => {
                     effects.unstored += usize::from(!replace(was_refused, true));
                     false
@@ -253,6 +228,11 @@ impl Outbox {
             }
         }
     }
+}
+
+fn job<'a>(entry: &'a Entry, waiting: &Waiting) -> Job<'a> {
+    let wait = if waiting.is_in_room { FAILOVER_WAIT } else { Duration::ZERO };
+    Job { wait, ..Job::new(&entry.id, Owner::Claim { epoch: 0, member: &entry.sender }) }
 }
 
 /// The casts that update the copies at released nodes after a change.

@@ -1,9 +1,11 @@
 //! Outboxes of several nodes around one table.
 
 use crate::legacy::{BackupMessage, COPIES_MAX, Copies};
-use crate::state::{Effects, FAILOVER_WAIT, Members, Outbox, Phase, STALL_WAIT, WRITE_DELAY};
+use crate::state::{Effects, FAILOVER_WAIT, Outbox, Phase, WRITE_DELAY};
 use crate::table::{EventTable, State};
-use starling_cluster::member::{BootId, MemberId};
+use starling_cluster::View;
+use starling_cluster::member::{BootId, MemberId, MemberState, NodeMetadata};
+use starling_jobs::Reach;
 use starling_media_types::id::RoomKey;
 use starling_room_logic::PendingWebhook;
 use starling_tables::Table;
@@ -21,7 +23,8 @@ fn event(id: &str) -> PendingWebhook {
 
 struct Cluster {
     nodes: [Outbox; 3],
-    members: Members,
+    living: Vec<usize>,
+    released: Option<usize>,
     table: EventTable,
     now: Instant,
 }
@@ -31,8 +34,13 @@ impl Cluster {
     fn new() -> Self {
         let mut nodes = [0, 1, 2].map(|node| Outbox::new(member(node)));
         nodes.iter_mut().for_each(|node| node.phase = Phase::Running);
-        let members = Members { living: [0, 1, 2].map(member).into(), released: Vec::new() };
-        let mut cluster = Self { nodes, members, table: EventTable::default(), now: starling_runtime::clock::now() };
+        let mut cluster = Self {
+            nodes,
+            living: vec![0, 1, 2],
+            released: None,
+            table: EventTable::default(),
+            now: starling_runtime::clock::now(),
+        };
         cluster.add(0, ["z", "a"].map(event));
         cluster
     }
@@ -48,8 +56,19 @@ impl Cluster {
         ["x", "y"].into_iter().for_each(|url| self.nodes[node].delivered(id, url));
     }
 
+    fn reach(&self, node: usize) -> Reach {
+        let metadata =
+            |node| NodeMetadata { has_catalog: self.released != Some(node), ..NodeMetadata::new(member(node)) };
+        let mut view = View::of_serving(member(node), [0, 1, 2].map(metadata));
+        for (_, dead) in view.members.values_mut().enumerate().filter(|(node, _)| !self.living.contains(node)) {
+            dead.state = MemberState::Dead;
+        }
+        Reach::new(view.into(), self.now)
+    }
+
     fn step(&mut self, node: usize) -> Effects {
-        let effects = self.nodes[node].reconcile(&self.table, &self.members, self.now);
+        let reach = self.reach(node);
+        let effects = self.nodes[node].reconcile(&self.table, &reach);
         for entry in &effects.entries {
             self.table.merge(serde_json::from_str(&serde_json::to_string(entry).unwrap()).unwrap());
         }
@@ -62,7 +81,7 @@ impl Cluster {
     }
 
     fn set_living(&mut self, nodes: &[usize]) {
-        self.members.living = nodes.iter().copied().map(member).collect();
+        self.living = nodes.to_vec();
     }
 }
 
@@ -141,7 +160,8 @@ fn an_event_beyond_the_limit_is_reported_once_and_written_when_there_is_space() 
     let large = PendingWebhook { event: vec![0; 690_000].into(), ..event("") };
     cluster.add(0, (0..98).map(|number| PendingWebhook { id: format!("{number:02}"), ..large.clone() }));
     cluster.nodes[0].room_closed(ROOM);
-    let effects = cluster.nodes[0].reconcile(&cluster.table, &cluster.members, cluster.now);
+    let reach = cluster.reach(0);
+    let effects = cluster.nodes[0].reconcile(&cluster.table, &reach);
     effects.entries.into_iter().for_each(|entry| cluster.table.merge(entry));
     cluster.deliver(0, "00");
     assert_eq!((effects.unstored, cluster.step(0).unstored), (1, 0));
@@ -152,7 +172,7 @@ fn an_event_beyond_the_limit_is_reported_once_and_written_when_there_is_space() 
 fn a_released_node_gets_copies_while_no_other_has_the_table() {
     let mut cluster = Cluster::new();
     let mut copies = Copies::default();
-    cluster.members.released = vec![member(1)];
+    cluster.released = Some(1);
     assert_eq!(cluster.close(0).casts, []);
 
     cluster.set_living(&[0, 1]);
@@ -161,7 +181,10 @@ fn a_released_node_gets_copies_while_no_other_has_the_table() {
     for (to, message) in kept.into_iter().chain(cluster.step(0).casts) {
         assert!(to == member(1) && copies.receive(&member(0), message));
     }
-    assert_eq!([&[member(0)][..], &[], &[]].map(|living| copies.take_lost(living)), [vec![], vec![event("a")], vec![]]);
+    assert_eq!(
+        [true, false, false].map(|is_sending| copies.take_lost(|_| is_sending)),
+        [vec![], vec![event("a")], vec![]]
+    );
 
     cluster.set_living(&[1, 2]);
     assert_eq!((cluster.step(2).adopted, cluster.table.waiting().count()), (vec![], 0));
@@ -173,13 +196,4 @@ fn a_released_node_at_its_limit_can_update_its_copies_and_displaces_no_other() {
     let keep = |room| BackupMessage::Keep { room, events: vec![event("a")] };
     assert_eq!((0..2_000).filter(|room| copies.receive(&member(0), keep(*room))).count(), COPIES_MAX);
     assert!(copies.receive(&member(0), keep(0)) && copies.receive(&member(1), keep(0)));
-}
-
-#[test]
-fn a_process_that_was_frozen_pauses_once() {
-    let mut outbox = Outbox::new(member(0));
-    let start = starling_runtime::clock::now();
-    let at = |seconds| start + std::time::Duration::from_secs(seconds);
-    let until = Some(at(20) + STALL_WAIT);
-    assert_eq!([0, 1, 20, 22, 24, 25].map(|it| outbox.pause(at(it))), [None, None, until, until, until, None]);
 }

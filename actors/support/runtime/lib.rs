@@ -11,6 +11,7 @@ pub mod inspection;
 pub mod journal;
 pub mod mailbox;
 pub mod node_calls;
+pub mod reach;
 pub mod simulation;
 pub mod span;
 pub mod steady_clock;

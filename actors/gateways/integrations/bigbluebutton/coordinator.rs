@@ -10,8 +10,9 @@ use super::table::{Hook, Row};
 use futures_util::future::try_join_all;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use starling_cluster::member::MemberState;
 use starling_egress::EgressFilter;
+use starling_jobs::policy::MEETINGS;
+use starling_jobs::{Effect, Job, Jobs, Owner};
 use starling_meeting::breakouts::{ROOMS_MAX, room_name};
 use starling_meeting::method::{AttendanceMethod, SlidesMethod};
 use starling_node::RoomCall;
@@ -61,6 +62,7 @@ struct Coordinator {
 impl BigBlueButton {
     /// Runs a task for each meeting of this node, and never returns.
     pub(super) async fn coordinate_all(self: Arc<Self>) {
+        let mut jobs = Jobs::new(MEETINGS);
         let mut tasks = JoinSet::new();
         let mut running = BTreeMap::<String, AbortHandle>::new();
         for round in (0..DORMANT_ROUNDS).cycle() {
@@ -73,18 +75,18 @@ impl BigBlueButton {
 
             let recent_ms = now_ms() - REPORT_WAIT_MS;
             let is_due = |it: &&Meeting| round == 0 || it.ended_ms.is_none_or(|ended_ms| ended_ms > recent_ms);
-            let keys: Vec<_> = self
-                .registry
-                .table()
-                .unfinished()
-                .filter(is_due)
-                .map(|it| (it.id.clone(), it.key().to_owned()))
-                .collect();
+            let due: Vec<(String, String)> = {
+                let table = self.registry.table();
+                let waiting = table.unfinished().filter(is_due).filter(|it| !running.contains_key(&it.id));
+                waiting.map(|it| (it.id.clone(), it.key().to_owned())).collect()
+            };
 
-            for (id, key) in keys {
-                if !running.contains_key(&id) && self.coordinator(&key) == self.rooms.context().me {
-                    running.insert(id.clone(), tasks.spawn(Arc::clone(&self).coordinate(id)));
-                }
+            // The meetings of one course have one coordinator. Each task ends by itself when it is replaced.
+            let listed = due.iter().map(|(_, key)| Job::new(key, Owner::FirstInRank));
+            let effects = jobs.update(&self.rooms.context().reach.get(), listed);
+            let own: BTreeSet<String> = effects.into_iter().filter_map(Effect::started).collect();
+            for (id, _) in due.into_iter().filter(|(_, key)| own.contains(key)) {
+                running.insert(id.clone(), tasks.spawn(Arc::clone(&self).coordinate(id)));
             }
         }
     }
@@ -176,12 +178,6 @@ impl BigBlueButton {
         self.rooms.context().webhooks.send_callbacks(all).await;
 
         Ok(())
-    }
-
-    /// Whether this node may be on the smaller side of a partition.
-    pub(super) fn may_be_cut_off(&self) -> bool {
-        let view = self.view();
-        view.members.values().filter(|member| member.state == MemberState::Dead).count() >= view.living().count()
     }
 }
 

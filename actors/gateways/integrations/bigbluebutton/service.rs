@@ -5,14 +5,14 @@ use super::failure::Failure;
 use super::meeting::{Meeting, Stage, key};
 use super::request::Request;
 use super::table::{ApplicationMeetingTable, Row};
-use aws_lc_rs::digest::{SHA256, digest};
 use futures_util::future::try_join_all;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use starling_backoff::Backoff;
+use starling_cluster::Isolation;
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{IncomingMessage, MessageHandler, Topic, Unreadable};
-use starling_cluster::{Isolation, View};
+use starling_jobs::policy::MEETINGS;
 use starling_node::Rooms;
 use starling_protocol::keys::KeyRing;
 use starling_protocol::limits::Limits;
@@ -127,16 +127,15 @@ impl BigBlueButton {
         &self.registry
     }
 
-    pub(super) fn view(&self) -> Arc<View> {
-        Arc::clone(&self.rooms.view().borrow())
+    /// The node that decides about the meetings with a key.
+    pub(super) fn coordinator(&self, key: &str) -> MemberId {
+        let context = self.rooms.context();
+        context.reach.get().first(&MEETINGS, key).unwrap_or_else(|| context.me.clone())
     }
 
-    /// The node that decides about the meetings with a key, by rendezvous hashing.
-    pub(super) fn coordinator(&self, key: &str) -> MemberId {
-        let view = self.view();
-        let able = view.living().filter(|it| it.metadata.as_ref().is_some_and(|it| it.has_integrations));
-        let score = |id: &&MemberId| digest(&SHA256, format!("{}{key}", id.node_id).as_bytes()).as_ref().to_vec();
-        able.map(|it| &it.id).max_by_key(score).unwrap_or(&view.me).clone()
+    /// Whether this node may be on the smaller side of a partition.
+    pub(super) fn may_be_cut_off(&self) -> bool {
+        self.rooms.context().reach.get().in_doubt_since().is_some()
     }
 
     pub(super) fn coordinates(&self, meeting: &Meeting) -> bool {

@@ -23,7 +23,8 @@ pub(crate) struct MediaSockets {
 impl Gateway {
     /// Fails with the reason if the node takes no further call.
     pub(super) fn check_capacity(&self) -> Result<(), String> {
-        let view = self.shared.view();
+        let reach = self.shared.reach();
+        let view = reach.view();
         let calls = self.call_count();
         let limit = self.shared.routing.settings.calls_max;
 

@@ -4,7 +4,6 @@ mod admission;
 mod incoming;
 mod lookup;
 mod outgoing;
-mod reach;
 mod registrar;
 mod succession;
 mod transport;
@@ -116,8 +115,6 @@ pub(crate) struct Gateway {
     srv_answers: Mutex<lookup::SrvAnswers>,
     wrong_pins: Mutex<wrong_pins::WrongPins>,
     last_refusal: Mutex<Option<(i64, String)>>,
-    /// Time since which this node has not reached a majority.
-    in_minority_since: Mutex<Option<Instant>>,
 }
 
 impl Gateway {
@@ -129,7 +126,7 @@ impl Gateway {
     ) -> io::Result<Arc<Self>> {
         let Sockets { udp, tcp, tls, public_ip, rtp_ports, prompts, .. } = sockets;
         let certificate = Arc::new(Certificate::generate().map_err(io::Error::other)?);
-        let (routes, connections, calls, accounts, wrong_pins, last_refusal, in_minority_since) = Default::default();
+        let (routes, connections, calls, accounts, wrong_pins, last_refusal) = Default::default();
         let gateway = Arc::new(Self {
             shared,
             meetings,
@@ -149,7 +146,6 @@ impl Gateway {
             srv_answers: Mutex::default(),
             wrong_pins,
             last_refusal,
-            in_minority_since,
         });
         gateway.listen(tcp, tls)?;
         gateway.threads.sip.spawn(Arc::clone(&gateway).watch_cluster());
@@ -177,10 +173,9 @@ impl Gateway {
         Inbox { gateway: Arc::clone(self), tag: tag.into(), inputs }
     }
 
-    /// Sends an input to each call for whose id and epoch there is one. Returns the number of calls that have received it.
-    pub(crate) fn send_to_calls(&self, mut input: impl FnMut(&str, u32) -> Option<Input>) -> usize {
-        let send =
-            |route: &Route| route.inputs.try_send(route.call.as_ref().and_then(|(id, epoch)| input(id, *epoch))?).ok();
+    /// Sends an input to each call for whose id there is one. Returns the number of calls that have received it.
+    pub(crate) fn send_to_calls(&self, mut input: impl FnMut(&str) -> Option<Input>) -> usize {
+        let send = |route: &Route| route.inputs.try_send(route.call.as_ref().and_then(|(id, _)| input(id))?).ok();
         self.routes.lock().values().filter_map(send).count()
     }
 

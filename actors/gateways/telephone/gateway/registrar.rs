@@ -2,14 +2,16 @@
 
 use super::{Gateway, Inbox};
 use crate::call::message::Input;
+use crate::node_calls::Request;
 use crate::routing::numbers::covers;
 use crate::settings::Provider;
-use crate::shared::gateways;
 use serde::{Deserialize, Serialize};
 use starling_backoff::Backoff;
-use starling_cluster::member::{LinkState, MemberId};
+use starling_jobs::policy::REGISTRATIONS;
+use starling_jobs::{Effect, Job, Jobs, Owner};
 use starling_runtime::clock;
 use starling_sip::{Peer, Registration, Uri};
+use std::mem::take;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,10 +22,8 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 const LOOKUP_INTERVAL: Duration = Duration::from_secs(60);
 /// Interval of the checks whether the account is this node's, and whether its connection is open.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
-/// Checks between two renewals that come before their time.
-const DOUBT_CHECKS: u32 = 8;
-/// Longest wait of a starting node for the links and metadata of the others.
-const START_WAIT: Duration = Duration::from_secs(10);
+/// Checks between two attempts to replace a closed connection.
+const CONNECTION_CHECKS: u32 = 8;
 /// Checks between two keep-alives: 20 s, within which no NAT forgets a port.
 const KEEP_ALIVE_CHECKS: u32 = 80;
 
@@ -40,6 +40,20 @@ pub struct RegistrationStatus {
 pub(super) struct Account {
     servers: Vec<Peer>,
     pub(super) registration: Option<RegistrationStatus>,
+    has_notice: bool,
+}
+
+/// Whether this node registers an account.
+struct Ownership {
+    jobs: Jobs,
+    is_own: bool,
+}
+
+enum Change {
+    /// This node has got or lost the account.
+    Owner,
+    /// Another node may have registered, and many registrars keep only the latest binding.
+    Doubt,
 }
 
 impl Gateway {
@@ -50,16 +64,10 @@ impl Gateway {
         })
     }
 
-    /// The nodes that could register an account; none while this node is still meeting them.
-    fn rank(&self, provider: &Provider) -> Vec<MemberId> {
-        let view = self.shared.view();
-        let has_met_all = view.living().all(|member| member.metadata.is_some() && member.link != LinkState::Down);
-        let is_registered =
-            self.accounts.lock().get(&provider.name).is_some_and(|account| account.registration.is_some());
-        if has_met_all || is_registered || clock::now() > self.started + START_WAIT {
-            gateways(&view, &provider.name)
-        } else {
-            Vec::new()
+    /// Another node has removed its binding. Some registrars then remove this node's too.
+    pub(crate) fn receive_notice(&self, provider: &str) {
+        if let Some(account) = self.accounts.lock().get_mut(provider) {
+            account.has_notice = true;
         }
     }
 
@@ -68,12 +76,12 @@ impl Gateway {
         let account = Uri::of_server(&provider.server).unwrap_or_default().with_user(&provider.username);
         let mut registration = Registration::new(account, provider.credentials(), self.local(provider.transport));
         let mut inbox = self.open_inbox(&registration.tag, None);
-        let is_ours = || provider.register && self.rank(&provider).first() == Some(&self.shared.me);
+        let mut ownership = Ownership { jobs: Jobs::new(REGISTRATIONS), is_own: false };
+        self.follow_rank(&provider, &mut ownership).await;
 
         let mut registrar = None::<Peer>;
         let mut failures = 0;
         loop {
-            let was_ours = is_ours();
             let servers = self.resolve(&next_hop, provider.transport).await;
             if let Ok(servers) = &servers {
                 self.accounts.lock().entry(provider.name.clone()).or_default().servers =
@@ -83,7 +91,7 @@ impl Gateway {
             let server =
                 registrar.take().map_or_else(|| servers.map(|all| all[failures as usize % all.len()].clone()), Ok);
             let result = match server {
-                Ok(server) if was_ours => {
+                Ok(server) if ownership.is_own => {
                     registration.start(server.clone(), true, clock::now());
                     self.complete(&mut registration, &mut inbox)
                         .await
@@ -93,30 +101,65 @@ impl Gateway {
                 server => server.map(|_| LOOKUP_INTERVAL),
             };
             failures = if result.is_ok() { 0 } else { failures + 1 };
-            self.report(&provider, (was_ours || result.is_err()).then(|| result.clone().err()));
+            self.report(&provider, (ownership.is_own || result.is_err()).then(|| result.clone().err()));
 
-            let rank = self.rank(&provider);
-            for check in 1..=result.unwrap_or(RETRY.pause(failures)).div_duration_f32(CHECK_INTERVAL) as u32 {
-                sleep(CHECK_INTERVAL).await;
-                // A node that was cut off may have registered too, and many registrars keep only the latest binding.
-                let is_doubtful = |server: &Peer| !self.is_connected(server) || self.rank(&provider) != rank;
-                if is_ours() != was_ours || check % DOUBT_CHECKS == 0 && registrar.as_ref().is_some_and(is_doubtful) {
-                    break;
-                }
+            let pause = result.unwrap_or(RETRY.pause(failures));
+            self.await_next_request(&provider, &mut ownership, registrar.as_ref(), pause).await;
 
-                if let Some(server) = &registrar
-                    && check % KEEP_ALIVE_CHECKS == 0
-                {
-                    self.keep_alive(server);
-                }
-            }
-
-            if let Some(server) = registrar.take_if(|_| !is_ours()) {
+            if let Some(server) = registrar.take_if(|_| !ownership.is_own) {
                 registration.start(server, false, clock::now());
                 // If this fails, the binding expires.
                 let _ = self.complete(&mut registration, &mut inbox).await;
+                ownership.jobs.released(&provider.name);
             }
         }
+    }
+
+    /// Waits for the end of the pause, or until the account changes hands or its binding is in doubt.
+    async fn await_next_request(
+        self: &Arc<Self>,
+        provider: &Provider,
+        ownership: &mut Ownership,
+        registrar: Option<&Peer>,
+        pause: Duration,
+    ) {
+        let until = clock::now() + pause;
+        for check in (1_u32..).take_while(|_| clock::now() < until) {
+            sleep(CHECK_INTERVAL).await;
+            match (self.follow_rank(provider, ownership).await, registrar) {
+                (Some(Change::Owner), _) | (Some(Change::Doubt), Some(_)) => return,
+                (_, Some(server)) if check % CONNECTION_CHECKS == 0 && !self.is_connected(server) => return,
+                (_, Some(server)) if check % KEEP_ALIVE_CHECKS == 0 => self.keep_alive(server),
+                _ => {}
+            }
+        }
+    }
+
+    async fn follow_rank(&self, provider: &Provider, ownership: &mut Ownership) -> Option<Change> {
+        let Ownership { jobs, is_own } = ownership;
+        let reach = self.shared.reach();
+        if self.accounts.lock().get_mut(&provider.name).is_some_and(|account| take(&mut account.has_notice)) {
+            jobs.receive_notice(reach.now());
+        }
+
+        let job = Job { running: is_own.then_some(0), ..Job::new(&provider.name, Owner::FirstInRank) };
+        let mut change = None;
+        for effect in jobs.update(&reach, provider.register.then_some(job)) {
+            match effect {
+                Effect::Start { .. } | Effect::Replaced { .. } => {
+                    *is_own = matches!(effect, Effect::Start { .. });
+                    change = Some(Change::Owner);
+                }
+                Effect::Renew { .. } => change = Some(Change::Doubt),
+                Effect::Notify { id, to } => {
+                    if self.shared.notify(&to, &Request::Unregistered(id.clone())).await {
+                        jobs.notified(&id);
+                    }
+                }
+                Effect::HandOver { .. } => {}
+            }
+        }
+        change
     }
 
     async fn complete(

@@ -19,7 +19,8 @@ impl WebhookSender {
         let url = loggable(&key.receiver.url);
         let mut awaited_nodes = Vec::new();
         while let Some(step) = self.next(&key) {
-            let pause = self.webhooks.outbox().pause(clock::now());
+            // Other nodes may have sent the events of a process that stood still.
+            let pause = self.webhooks.reach.get().recovers_at();
             match pause.map_or(step, Step::WaitUntil) {
                 Step::WaitUntil(at) => tokio::time::sleep_until(at.into()).await,
                 Step::Send(entry) if entry.is_inherited => self.ask_previous_host(&key, &entry).await,

@@ -54,7 +54,8 @@ impl BigBlueButton {
 
     /// Checks that the cluster can hold a meeting, and adds its documents.
     async fn prepare(&self, mut meeting: Meeting, request: &Request, body: Bytes) -> Result<Meeting, Failure> {
-        if let Some(older) = self.view().living().find(|member| member.predates_integrations()) {
+        let reach = self.rooms.context().reach.get();
+        if let Some(older) = reach.view().living().find(|member| member.predates_integrations()) {
             return Err(Failure::unavailable(format!(
                 "node {} needs an upgrade to apply the settings of meetings",
                 older.id.node_id
