@@ -16,7 +16,7 @@ use starling_room_logic::{
 };
 use starling_runtime::live_setting::LiveSetting;
 use starling_storage::StorageConfig;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// LiveKit version that clients see. Above `1.13.6`, livekit-client publishes VP9 and AV1 as simulcast with rids.
@@ -136,7 +136,19 @@ pub fn rooms_config(
     rooms.mobile_handover = config.cluster.mobile_handover;
 
     let directory = storage_directory(config);
-    let folder = directory.as_ref().map(|directory| directory.join("recordings"));
+    let egress = egress_config(config, directory.as_deref());
+    rooms.transcribes = egress.transcription.is_some();
+    rooms.test_faults = config.test_switches;
+
+    let data_dir = crate::cluster::data_dir(config);
+    let bucket = Some(config.storage.clone()).filter(|url| !url.is_empty());
+    let storage = StorageConfig { bucket, data_dir, directory, ..StorageConfig::default() };
+
+    Ok(NodeConfig { rooms, egress, storage, objects: objects_config(config), issuer: None })
+}
+
+fn egress_config(config: &Config, directory: Option<&Path>) -> EgressConfig {
+    let folder = directory.map(|directory| directory.join("recordings"));
     let capture = CaptureLimits {
         recordings: config.recording.max_captures as usize,
         free_bytes: u64::from(config.recording.min_free_mb) * 1_000_000,
@@ -149,6 +161,18 @@ pub fn rooms_config(
         bytes: if config.storage.is_empty() { u64::from(config.recording.max_disk_mb) * 1_000_000 } else { 0 },
     };
 
+    EgressConfig {
+        transcription: config.transcription.endpoint(),
+        folder,
+        capture,
+        retention,
+        delivery: config.egress.delivery(config.development),
+        video_encoder: config.egress.video_encoder,
+        is_hls_public: config.egress.public_hls,
+    }
+}
+
+fn objects_config(config: &Config) -> ObjectsConfig {
     let ending = |text: &String| text.trim_start_matches('.').to_lowercase();
     let uploads = UploadLimits {
         bytes_max: u64::from(config.upload.max_size_mb) * 1_000_000,
@@ -157,33 +181,14 @@ pub fn rooms_config(
         keep: config.upload.keep,
     };
 
-    rooms.test_faults = config.test_switches;
-    let transcription = config.transcription.endpoint();
-    rooms.transcribes = transcription.is_some();
-
-    let egress = EgressConfig {
-        transcription,
-        folder,
-        capture,
-        retention,
-        delivery: config.egress.delivery(config.development),
-        video_encoder: config.egress.video_encoder,
-        is_hls_public: config.egress.public_hls,
-    };
-
-    let data_dir = crate::cluster::data_dir(config);
-    let bucket = Some(config.storage.clone()).filter(|url| !url.is_empty());
-    let storage = StorageConfig { bucket, data_dir, directory, ..StorageConfig::default() };
-
-    let objects = ObjectsConfig {
+    ObjectsConfig {
         uploads,
         keep_reports: config.report.keep,
         keep_content: config.report.content_retention(),
         keep_recordings: config.recording.keep,
         has_disk_limit: config.recording.max_disk_mb > 0,
         ..ObjectsConfig::default()
-    };
-    Ok(NodeConfig { rooms, egress, storage, objects, issuer: None })
+    }
 }
 
 /// Directory for recordings and objects: the data directory, or a temporary one in development mode.

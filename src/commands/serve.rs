@@ -46,7 +46,7 @@ pub(crate) fn run(arguments: &Serve) -> Result<(), AnyError> {
     }
 }
 
-/// What the process does after its node has stopped.
+/// The next step of the process after its node has stopped.
 enum Ending {
     Exit,
     Restart,

@@ -22,6 +22,7 @@ use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
 const INTERVAL: Duration = Duration::from_secs(2);
+const DISK_TIMEOUT: Duration = Duration::from_secs(10);
 /// Interval of the bucket's check while it succeeds. Each check is one request.
 const BUCKET_INTERVAL: Duration = Duration::from_secs(10);
 const BUCKET_TIMEOUT: Duration = Duration::from_secs(10);
@@ -124,8 +125,7 @@ impl Parts {
         loop {
             let folder = folder.clone();
             let store = store.clone();
-            let checked = tokio::task::spawn_blocking(move || check_disk(&folder, store.free_bytes())).await;
-            found.send_replace(checked.unwrap_or_default());
+            report_probe(move || check_disk(&folder, store.free_bytes()), found).await;
             sleep(INTERVAL).await;
         }
     }
@@ -150,6 +150,22 @@ impl Parts {
     }
 }
 
+/// Runs a probe of the disk to its end, so that a disk that hangs holds only one thread.
+async fn report_probe(
+    probe: impl FnOnce() -> Option<Problem> + Send + 'static,
+    found: &watch::Sender<Option<Problem>>,
+) {
+    let mut running = tokio::task::spawn_blocking(probe);
+    let result = match timeout(DISK_TIMEOUT, &mut running).await {
+        Ok(result) => result,
+        Err(_) => {
+            found.send_replace(Some(Problem::DiskUnwritable));
+            running.await
+        }
+    };
+    found.send_replace(result.unwrap_or(Some(Problem::DiskUnwritable)));
+}
+
 fn is_overdue(validity: Validity) -> bool {
     let left = validity.end.saturating_sub(Duration::from_millis(clock::calendar().unix_ms.unsigned_abs()));
     left <= RENEWED_BEFORE.min(validity.end.saturating_sub(validity.start) / 4)
@@ -170,5 +186,31 @@ fn check_disk(folder: &Path, free_bytes: u64) -> Option<Problem> {
         Ok(()) | Err(Some(libc::EMFILE | libc::ENFILE)) => (free_bytes < FREE_BYTES_MIN).then_some(Problem::DiskFull),
         Err(Some(libc::ENOSPC | libc::EDQUOT)) => Some(Problem::DiskFull),
         Err(_) => Some(Problem::DiskUnwritable),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn probe_that_panics_reports_an_unwritable_disk() {
+        let found = watch::Sender::new(None);
+        report_probe(|| panic!("a deliberate failure"), &found).await;
+        assert_eq!(*found.borrow(), Some(Problem::DiskUnwritable));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn probe_that_hangs_reports_an_unwritable_disk_until_it_returns() {
+        let found = watch::Sender::new(None);
+        let (release, released) = std::sync::mpsc::channel();
+        let observe = async {
+            tokio::time::advance(DISK_TIMEOUT).await;
+            found.subscribe().wait_for(|problem| *problem == Some(Problem::DiskUnwritable)).await.unwrap();
+            release.send(None).unwrap();
+        };
+
+        tokio::join!(report_probe(move || released.recv().unwrap(), &found), observe);
+        assert_eq!(*found.borrow(), None);
     }
 }

@@ -157,7 +157,7 @@ async fn bind(
 }
 
 /// Lets [`BACKLOG`] connections wait, also at a socket that an older process has opened.
-fn with_long_backlog(listener: TcpListener) -> std::io::Result<TcpListener> {
+pub(super) fn with_long_backlog<Listener: AsFd>(listener: Listener) -> std::io::Result<Listener> {
     SockRef::from(&listener).listen(BACKLOG)?;
     Ok(listener)
 }

@@ -1,130 +1,62 @@
 //! One node: HTTP, the media plane, the cluster and the rooms, started in this order and stopped in reverse.
-#![expect(clippy::disallowed_methods, reason = "the boot id contains the time")]
 
 mod absence;
+mod error;
 pub(crate) mod http_servers;
 mod https_certificate;
 mod ingress;
+mod join;
+mod media_start;
 mod restart;
 mod stored_data;
 mod telephone;
+mod watchers;
 
+pub use error::StartError;
 pub use http_servers::ListenError;
 pub use stored_data::DataError;
 pub(crate) use stored_data::StoredData;
 
-use crate::cluster::{self, AdvertiseError, ClusterAddresses};
+use crate::cluster::{self};
+use crate::config::Config;
 use crate::config::fingerprints::fingerprints;
-use crate::config::{Config, ConfigError};
 use crate::fd_store::{FdStore, Inherited};
 use crate::health::address_watch::AddressWatch;
-use crate::health::problems;
 use crate::http::HttpState;
 use crate::http::listen::TcpMedia;
-use crate::machine::capacity::{capacity, capacity_problem, cores};
-use crate::media::{self, Media, MediaConfig};
-use crate::monitoring::{audit, load, member_events, resources, watchdog};
 use crate::node::http_servers::{HttpPorts, HttpServers};
 use crate::node::https_certificate::HttpsCertificate;
 use crate::node::ingress::RunningIngress;
+use crate::node::join::{accept_data, identity, join_cluster, node_metadata};
+use crate::node::media_start::start_media;
+use crate::node::watchers::{start_tasks, watch_problems};
 use crate::reload::{ChangedSettings, adopt};
 use crate::room_backend::BoxFuture;
 use crate::rooms::{rooms_config, set_limits, webhook_urls};
-use crate::telemetry::LevelError;
-use crate::turn::port::TurnPort;
-use crate::turn::{BuiltInTurn, media_addresses, urls_by_name};
-use crate::{COMMIT, VERSION, health, telemetry};
-use starling_certificates::FileError;
-use starling_cluster::identity::{Identity, IdentityError};
-use starling_cluster::key::{ClusterKeys, KeyError};
-use starling_cluster::member::{Capacity, NodeMetadata};
+use crate::turn::{media_addresses, urls_by_name};
+use crate::{health, telemetry};
+use starling_cluster::identity::Identity;
+use starling_cluster::member::NodeMetadata;
 use starling_cluster::messaging::ClusterHandle;
 use starling_cluster::{Cluster, JoinError};
-use starling_integrations::bigbluebutton;
-use starling_media::worker::{MediaPlane, MediaStartError, TurnRequest};
-use starling_node::{ClusterConnection, DrainPlan, NodeConfig, Rooms};
-use starling_objects::ALONE_TIME;
+use starling_node::{DrainPlan, Rooms};
 use starling_storage::GuardedClient;
-use starling_storage::StorageError;
-use starling_tables::Calls;
 use starling_telephone::Telephone;
 use starling_webhooks::WebhookSender;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::timeout;
 
-/// Datagrams of TURN clients that may wait. Beyond it they are lost.
-const TURN_REQUESTS_MAX: usize = 4_096;
 /// Time limit for rooms to disconnect their clients.
 const ROOMS_STOP_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time limit for WebSockets to send the last messages and close.
 const SESSIONS_STOP_TIMEOUT: Duration = Duration::from_secs(3);
 /// Time for the receivers of webhooks to take the last events.
 const WEBHOOKS_STOP_TIMEOUT: Duration = Duration::from_secs(3);
-/// Time in which other nodes find a node that has neither seeds nor former members. Until then it applies no retention.
-const DISCOVERY_TIME: Duration = Duration::from_secs(12);
-
-/// Reason why a node does not start.
-#[derive(Debug, thiserror::Error)]
-pub enum StartError {
-    /// A setting is invalid.
-    #[error("configuration: {0}")]
-    Config(#[from] ConfigError),
-    /// The log level is unknown.
-    #[error("configuration: {0}")]
-    Level(#[from] LevelError),
-    /// The filters for media exclude all addresses.
-    #[error("rtc.interfaces and rtc.ips select no address of this machine, which has {machine}")]
-    NoMediaAddress {
-        /// Network interfaces with their addresses.
-        machine: String,
-    },
-    /// The shared storage cannot be used.
-    #[error(transparent)]
-    Storage(#[from] StorageError),
-    /// The stored data are another cluster's, or outdated.
-    #[error(transparent)]
-    Data(#[from] DataError),
-    /// The media plane does not start.
-    #[error(transparent)]
-    Media(#[from] MediaStartError),
-    /// The rooms do not start.
-    #[error("rooms cannot start")]
-    Rooms(#[from] starling_rooms::StartError),
-    /// The telephone service does not start.
-    #[error("the telephone service cannot start: {0}")]
-    Telephone(std::io::Error),
-    /// The cluster key cannot be read.
-    #[error(transparent)]
-    ClusterKey(#[from] KeyError),
-    /// The node has no id.
-    #[error(transparent)]
-    Identity(#[from] IdentityError),
-    /// The address for other nodes cannot be resolved.
-    #[error(transparent)]
-    Advertise(#[from] AdvertiseError),
-    /// The node cannot join its cluster.
-    #[error(transparent)]
-    Join(#[from] JoinError),
-    /// A port cannot be opened.
-    #[error(transparent)]
-    Listen(#[from] ListenError),
-    /// The certificate of the HTTPS port cannot be used.
-    #[error(transparent)]
-    Certificate(#[from] FileError),
-    /// Settings name servers that cannot be verified.
-    #[error("HTTPS is needed for {settings}, but {cause}")]
-    Roots {
-        /// Names of the settings.
-        settings: String,
-        /// The reason why there are no root certificates.
-        cause: starling_http_client::RootsError,
-    },
-}
 
 /// A running node. Dropping it without [`Node::shutdown`] stops it without disconnecting clients.
 #[derive(Debug)]
@@ -435,197 +367,11 @@ impl Node {
     }
 }
 
-/// The built-in TURN server before it serves: its relays need the view of the cluster.
-struct WaitingTurn {
-    built_in: BuiltInTurn,
-    port: TurnPort,
-    /// Datagrams that reach the media plane's common UDP port.
-    requests: mpsc::Receiver<TurnRequest>,
-}
-
-impl WaitingTurn {
-    /// Adds the server's URLs to those that rooms send to clients. Returns the tasks that serve `turn.udp_port`.
-    fn serve(
-        self,
-        cluster: &Cluster,
-        media: &MediaPlane,
-        urls_by_name: Vec<String>,
-        config: &mut NodeConfig,
-    ) -> JoinSet<()> {
-        let Self { built_in, port, requests } = self;
-        built_in.set_view(cluster.view());
-        built_in.serve_datagrams(requests, media.clone());
-        let urls = port.urls(&media_addresses(media)).into_iter().chain(urls_by_name);
-        config.rooms.ice_servers.extend(urls.map(|url| Arc::new(built_in.for_clients(url)) as _));
-        port.serve(&built_in.server)
-    }
-}
-
-/// Starts the media plane, and opens the ports of TURN if it is on.
-async fn start_media(config: &Config, ports: &HttpPorts) -> Result<(Media, Option<WaitingTurn>), StartError> {
-    let port = TurnPort::open(config).await?;
-    let (sender, requests) = mpsc::channel(TURN_REQUESTS_MAX);
-    let turn = config.has_turn().then(|| WaitingTurn { built_in: BuiltInTurn::new(config), port, requests });
-    let has_turn_on_https = config.has_turn_on_https();
-    let media_config = MediaConfig {
-        https: if has_turn_on_https { ports.https_addresses() } else { Vec::new() },
-        // Firewalls that let HTTP/3 pass let media on this port pass too.
-        common_udp_port: ports.https_addresses().first().map(SocketAddr::port),
-        turn_requests: has_turn_on_https.then_some(sender),
-        ..MediaConfig::new(config, cores(config.capacity))
-    };
-    Ok((media::start(&media_config).await?, turn))
-}
-
-/// Inboxes for the calls of other nodes that are not for the rooms.
-struct DivertedCalls {
-    ingress: Calls,
-    meetings: Calls,
-    logins: Calls,
-    audit: Calls,
-    health: Calls,
-    telephone: starling_telephone::Inboxes,
-    bigbluebutton: bigbluebutton::Inboxes,
-    erasure: crate::erasure::Inboxes,
-}
-
-/// Completes the metadata with the URL for browsers, and joins the cluster. Also returns the inboxes for other nodes' messages.
-async fn join_cluster(
-    config: &Config,
-    keys: Option<ClusterKeys>,
-    http_servers: &HttpServers,
-    metadata: &mut NodeMetadata,
-) -> Result<(Cluster, ClusterConnection, DivertedCalls), StartError> {
-    let addresses = ClusterAddresses::choose(config).await?;
-    metadata.http = url_for_browsers(config, http_servers, keys.is_some().then(|| addresses.advertise.ip()));
-    if keys.is_none() {
-        tracing::info!("no cluster key: this node is alone and opens no cluster port");
-    }
-
-    let (deliver, inbox) = starling_node::inbox();
-    let (deliver, ingress) = starling_ingress::divert_calls(deliver);
-    let (deliver, meetings) = starling_stored_meetings::divert_calls(deliver);
-    let (deliver, logins) = crate::ended_logins::divert_calls(deliver);
-    let (deliver, audit) = crate::audit::divert_calls(deliver);
-    let (deliver, health) = starling_tables::divert_calls(health::TOPIC, deliver);
-    let (deliver, bigbluebutton) = bigbluebutton::divert_calls(deliver);
-    let (deliver, telephone) = starling_telephone::divert_calls(deliver);
-    let (deliver, erasure) = crate::erasure::divert_calls(deliver);
-    let cluster = Cluster::start(cluster::cluster_config(config, keys, addresses, metadata.clone()), deliver).await?;
-    let connection = ClusterConnection { cluster: Arc::new(cluster.clone()), inbox };
-
-    Ok((
-        cluster,
-        connection,
-        DivertedCalls { ingress, meetings, logins, audit, health, telephone, bigbluebutton, erasure },
-    ))
-}
-
-/// Checks the age of the stored data, and completes the settings of their retention. Leaves the cluster if they are outdated.
-async fn accept_data(data: &StoredData, cluster: &Cluster, config: &mut NodeConfig) -> Result<(), StartError> {
-    if let Err(error) = data.check_age(cluster).await {
-        cluster.leave().await;
-        return Err(error.into());
-    }
-
-    let has_others = cluster.isolation_at_start().is_some() || cluster.view().borrow().members.len() > 1;
-    config.storage.claimant = data.claimant.clone();
-    config.objects.last_time_ms = data.served_ms();
-    config.objects.alone_time = match cluster.address() {
-        None => Duration::ZERO,
-        Some(_) if has_others => ALONE_TIME,
-        Some(_) => DISCOVERY_TIME,
-    };
-    Ok(())
-}
-
-/// Starts the tasks that watch a serving node. Returns those that have to be aborted when it stops.
-fn start_tasks(
-    config: &Config,
-    state: &Arc<HttpState>,
-    cluster: &Cluster,
-    rooms: &Rooms,
-    ingress: &RunningIngress,
-    telephone: &Arc<Telephone>,
-    capacity: Capacity,
-) -> Vec<JoinHandle<()>> {
-    tokio::spawn(resources::report(cluster::data_dir(config)));
-    tokio::spawn(watchdog::run(state.media.clone()));
-    tokio::spawn(member_events::watch(cluster.view(), rooms.clone()));
-    tokio::spawn(crate::http::admin::live::poll_cluster(Arc::clone(state)));
-
-    let reserved = Arc::clone(&ingress.reservations);
-    vec![
-        tokio::spawn(load::report(
-            cluster.clone(),
-            rooms.clone(),
-            state.media.clone(),
-            reserved,
-            Arc::clone(telephone),
-            capacity,
-        )),
-        tokio::spawn(audit::watch(Arc::clone(state), rooms.clone())),
-        tokio::spawn(advise(Arc::clone(state), cluster.clone())),
-    ]
-}
-
-fn watch_problems(
-    config: &Config,
-    cluster: &Cluster,
-    address: &AddressWatch,
-    rooms: &Rooms,
-    certificate: &HttpsCertificate,
-    telephone: &Arc<Telephone>,
-) -> JoinHandle<()> {
-    let parts = problems::Parts {
-        cluster: cluster.clone(),
-        address: address.clone(),
-        storage: Arc::clone(&rooms.context().storage),
-        data_dir: cluster::data_dir(config),
-        certificates: certificate.certificates.clone(),
-        has_domain: certificate.issuer.is_some(),
-        lacks_capacity: capacity_problem(config).is_some(),
-        telephone: Arc::clone(telephone),
-    };
-    tokio::spawn(parts.watch())
-}
-
-async fn advise(state: Arc<HttpState>, cluster: Cluster) {
-    state.admin.scaling.run(cluster.view()).await;
-}
-
-/// URL at which browsers reach this node; empty if no address of it is known.
-fn url_for_browsers(config: &Config, http_servers: &HttpServers, advertised: Option<IpAddr>) -> String {
-    let url = match config.admin.url.as_str() {
-        "" => cluster::http_url(&http_servers.http_addresses, advertised),
-        url => url.to_owned(),
-    };
-    if url.is_empty() { url } else { url + &config.path_prefix }
-}
-
 /// The drain before the node stops.
 fn drain_plan(config: &Config, keeps_websockets: bool) -> DrainPlan {
     let deadline = config.cluster.drain_deadline;
     let notice = Some(config.cluster.drain_notice);
     DrainPlan { deadline, notice, keeps_websockets, is_scale_in: false }
-}
-
-fn identity(config: &Config) -> Result<Identity, IdentityError> {
-    let now_ms = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis());
-    let wanted = (!config.node_id.is_empty()).then_some(config.node_id.as_str());
-    Identity::load(cluster::data_dir(config).as_deref(), wanted, u64::try_from(now_ms).unwrap_or(u64::MAX))
-}
-
-fn node_metadata(config: &Config, identity: &Identity) -> NodeMetadata {
-    NodeMetadata {
-        region: config.region.clone(),
-        version: format!("{VERSION}+{COMMIT}"),
-        roles: config.roles.iter().copied().collect(),
-        capacity: capacity(config.capacity),
-        has_telephone: config.telephone.port != 0,
-        ready: false,
-        ..NodeMetadata::new(identity.member())
-    }
 }
 
 #[cfg(test)]

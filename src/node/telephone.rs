@@ -1,5 +1,6 @@
 //! The telephone service of a node, and its ports.
 
+use super::http_servers::with_long_backlog;
 use super::{ListenError, StartError};
 use crate::config::{Config, ConfigError};
 use crate::http::HttpState;
@@ -44,11 +45,11 @@ pub(super) fn open(
     let plain = SocketAddr::new(ip, section.port);
     let secure = SocketAddr::new(ip, section.tls_port);
     let failed = |error| ListenError::new("telephone.port", plain, error);
-    let tls = (section.tls_port != 0).then(|| TcpListener::bind(secure)).transpose();
+    let tls = (section.tls_port != 0).then(|| TcpListener::bind(secure).and_then(with_long_backlog)).transpose();
 
     Ok(Some(Sockets {
         udp: UdpSocket::bind(plain).map_err(failed)?,
-        tcp: TcpListener::bind(plain).map_err(failed)?,
+        tcp: TcpListener::bind(plain).and_then(with_long_backlog).map_err(failed)?,
         tls: tls
             .map_err(|error| ListenError::new("telephone.tls_port", secure, error))?
             .map(|listener| (listener, certificates.clone())),

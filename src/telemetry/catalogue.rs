@@ -509,6 +509,7 @@ pub const METRICS: &[Metric] = &[
         &["copies"],
         "Recordings, chat files and reports of the cluster that have too few copies: 0, 1",
     ),
+    ("starling_storage_retention_rounds_total", Counter, &[], "Passes over all objects that apply the retention"),
     (
         "starling_tls_certificate_expiry_seconds",
         Gauge,

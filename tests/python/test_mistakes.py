@@ -3,7 +3,6 @@
 import json
 import os
 import shutil
-import time
 from pathlib import Path
 
 import pytest
@@ -18,8 +17,13 @@ from cluster import Cluster, admin, cluster_of, command, metric, until
 DAY_S = 24 * 3600
 KEEP = ("--set", "recording.keep=180d", "--set", "report.keep=180d", "--set", "upload.keep=180d")
 SHORT = tuple(flag.replace("180d", "1s") for flag in KEEP)
-# A node applies its retention every five seconds.
-ROUND_S = 6
+
+
+def await_retention(node) -> None:
+    """Waits for a whole round of the retention that begins after this call."""
+    rounds = "starling_storage_retention_rounds_total"
+    before = metric(node, rounds)
+    until("the node applies its retention", lambda: metric(node, rounds) >= before + 2, LONG_S)
 
 
 def log_of(node) -> str:
@@ -65,14 +69,14 @@ def test_one_node_deletes_nothing(mistake, tmp_path):
         else:
             one.kill()
             one = cluster.start("one", *SHORT)
-        time.sleep(ROUND_S)
+        await_retention(one)
         assert changed_since(cluster, before) == []
 
         # Neither does it without the others.
         for name in ("two", "three"):
             cluster.nodes[name].kill()
         until("the node is alone", lambda: metric(one, "starling_cluster_members", state="dead") == 2, LONG_S)
-        time.sleep(ROUND_S)
+        await_retention(one)
         assert changed_since(cluster, before) == []
 
         one.kill()
@@ -213,7 +217,7 @@ def test_single_node_outlasts_a_start_with_a_wrong_clock(tmp_path):
         await_copies(node, 1)
 
     clock.set_ahead(200 * DAY_S)
-    with Node(flags, clock.prefix):
-        time.sleep(ROUND_S)
+    with Node(flags, clock.prefix) as node:
+        await_retention(node)
     with Node(flags) as node:
         assert_served(node, objects)

@@ -192,6 +192,7 @@ impl Objects {
             }
 
             self.delete_due(due, running_rooms).await;
+            metrics::counter!("starling_storage_retention_rounds_total").increment(1);
             // The round ends this wait too.
             let _ = timeout(self.round(), view.wait_for(|view| view.generation != nodes.view.generation)).await;
             sleep(ROUND / 50).await;

@@ -9,7 +9,8 @@ use object_store::{
     CopyOptions, Error, GetOptions, GetResult, ListResult, MultipartUpload, ObjectMeta, ObjectStore,
     PutMultipartOptions, PutOptions, PutPayload, PutResult, Result,
 };
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
+use serde_json::json;
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -17,7 +18,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 /// The object with the marks of the cluster.
 const MARKER: &str = "cluster.json";
 
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default, Deserialize)]
 struct Marker {
     owners: Vec<String>,
 }
@@ -39,18 +40,23 @@ pub enum BucketError {
     Foreign(#[from] ForeignData),
 }
 
+fn changed_owners(stored: Option<&[u8]>, claimant: &Claimant) -> Result<Option<Vec<String>>, BucketError> {
+    let marker: Marker = match stored {
+        Some(bytes) => serde_json::from_slice(bytes).map_err(|_| BucketError::Damaged)?,
+        None => Marker::default(),
+    };
+    let owners = claimant.claim(&marker.owners)?;
+    Ok((owners != marker.owners).then_some(owners))
+}
+
 impl Store {
     /// Reads whose bucket this is. Returns the marks to store, if they have changed.
     ///
     /// # Errors
     /// [`BucketError`].
     pub async fn check_owner(&self, claimant: &Claimant) -> Result<Option<Vec<String>>, BucketError> {
-        let marker: Marker = match self.read_all(MARKER).await.map_err(BucketError::Unreadable)? {
-            Some((bytes, _)) => serde_json::from_slice(&bytes).map_err(|_| BucketError::Damaged)?,
-            None => Marker::default(),
-        };
-        let owners = claimant.claim(&marker.owners)?;
-        Ok((owners != marker.owners).then_some(owners))
+        let stored = self.read_all(MARKER).await.map_err(BucketError::Unreadable)?;
+        changed_owners(stored.as_ref().map(|(bytes, _)| bytes.as_ref()), claimant)
     }
 
     /// Writes an object below `probe` and deletes it.
@@ -93,14 +99,29 @@ impl OwnedBucket {
     }
 
     async fn claim(&self) -> Result<(), BucketError> {
-        let checked = self.0.bucket.check_owner(&self.0.claimant).await;
-        if !matches!(checked, Err(BucketError::Unreadable(_))) {
-            self.0.is_own.store(checked.is_ok(), Ordering::Relaxed);
+        let result = match self.0.bucket.check_owner(&self.0.claimant).await {
+            Ok(Some(_)) => self.write_marker().await,
+            checked => checked.map(drop),
+        };
+        match result {
+            Ok(()) | Err(BucketError::Unwritable(_)) => self.0.is_own.store(true, Ordering::Relaxed),
+            Err(BucketError::Damaged | BucketError::Foreign(_)) => self.0.is_own.store(false, Ordering::Relaxed),
+            Err(BucketError::Unreadable(_)) => {}
         }
+        result
+    }
 
-        let Some(owners) = checked? else { return Ok(()) };
-        let json = serde_json::to_vec(&Marker { owners }).unwrap_or_default();
-        self.0.bucket.replace(MARKER, json.into()).await.map_err(BucketError::Unwritable)
+    /// The write has a condition, because another cluster may be marking the bucket at the same time.
+    async fn write_marker(&self) -> Result<(), BucketError> {
+        let mut refusal = None;
+        let merge = |stored: Option<&[u8]>| {
+            let owners = changed_owners(stored, &self.0.claimant).map_err(|error| refusal = Some(error)).ok()??;
+            Some(json!({ "owners": owners }).to_string().into())
+        };
+
+        // After too many conflicts, the next check tries again.
+        self.0.bucket.merge(MARKER, merge).await.map_err(BucketError::Unwritable)?;
+        refusal.map_or(Ok(()), Err)
     }
 
     async fn objects(&self) -> Result<&dyn ObjectStore> {
@@ -167,6 +188,9 @@ impl ObjectStore for OwnedBucket {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use object_store::memory::InMemory;
+    use object_store::throttle::{ThrottleConfig, ThrottledStore};
+    use std::time::Duration;
 
     fn node(bucket: &Store, mark: &str, adopted: &[&str]) -> (OwnedBucket, Store) {
         let adopted = adopted.iter().map(ToString::to_string).collect();
@@ -187,6 +211,16 @@ mod tests {
         assert!(staging.replace("reports/a", "other".into()).await.is_err());
         assert!(staging.list("reports").await.is_err());
         assert_eq!(live.read_all("reports/a").await.unwrap().unwrap().0, "text");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_one_of_two_clusters_that_start_at_once_gets_an_unmarked_bucket() {
+        let slow = ThrottleConfig { wait_put_per_call: Duration::from_secs(1), ..ThrottleConfig::default() };
+        let bucket = Store::of(ThrottledStore::new(InMemory::new(), slow));
+        let [live, staging] = ["key-live", "key-staging"].map(|mark| node(&bucket, mark, &[]).0);
+
+        let results = tokio::join!(live.check(), staging.check());
+        assert!(matches!(results, (Ok(()), Err(BucketError::Foreign(_))) | (Err(BucketError::Foreign(_)), Ok(()))));
     }
 
     #[tokio::test]
