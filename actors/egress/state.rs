@@ -3,8 +3,9 @@
 use crate::effect::EgressEffect;
 use crate::progress::CompositionProgress;
 use crate::recording::{Recording, Stage, is_final, keep_stopped, mark_ending};
-use crate::takeover_state::Takeovers;
 use starling_cluster::member::{MemberId, RecordingLoad};
+use starling_jobs::Jobs;
+use starling_jobs::policy::{CAPTURES, COMPOSITIONS};
 use starling_media::id::RoomKey;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
@@ -18,6 +19,19 @@ const RECORDER_FAILURES_MAX: u32 = 5;
 const FAILURE_STREAK_GAP_S: u32 = 60;
 /// Recordings in the memory of a node without a disk store. Beyond the limit the oldest finished one is dropped.
 const RECORDINGS_MAX: usize = 10_000;
+
+/// The jobs of other nodes that this one may have to continue.
+#[derive(Debug)]
+pub(crate) struct Takeovers {
+    pub captures: Jobs,
+    pub compositions: Jobs,
+}
+
+impl Default for Takeovers {
+    fn default() -> Self {
+        Self { captures: Jobs::new(CAPTURES), compositions: Jobs::new(COMPOSITIONS) }
+    }
+}
 
 /// State of all recordings of a node.
 #[derive(Debug, Default)]

@@ -4,7 +4,7 @@ use crate::effect::EgressEffect;
 use crate::recording::{Recording, Stage, is_final};
 use crate::state::EgressState;
 use starling_cluster::member::MemberId;
-use starling_jobs::policy::{CAPTURES, COMPOSITIONS};
+use starling_jobs::policy::COMPOSITIONS;
 use starling_jobs::{Effect, Job, Jobs, Owner, Reach};
 use starling_protocol::livekit::EgressStatus;
 use std::collections::BTreeMap;
@@ -14,19 +14,6 @@ use std::time::Duration;
 const CAPTURE_WAIT: Duration = Duration::from_secs(30);
 /// Time after which the former host of a moved recording checks that it still has a node. A replica, which has more, takes over first.
 const MOVED_WAIT: Duration = Duration::from_secs(50);
-
-/// The jobs of other nodes that this one may have to continue.
-#[derive(Debug)]
-pub(crate) struct Takeovers {
-    pub captures: Jobs,
-    compositions: Jobs,
-}
-
-impl Default for Takeovers {
-    fn default() -> Self {
-        Self { captures: Jobs::new(CAPTURES), compositions: Jobs::new(COMPOSITIONS) }
-    }
-}
 
 fn claim_of(member: &MemberId) -> Owner<'_> {
     Owner::Claim { epoch: 0, member }

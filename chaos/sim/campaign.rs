@@ -1,7 +1,7 @@
 //! Campaigns: many seeds on several threads, their statistics, and a short story of each failure.
 
 use crate::bug::Bug;
-use crate::jobs::JobReport;
+use crate::jobs::report::JobReport;
 use crate::plan::{Plan, Report};
 use crate::violation::Violation;
 use std::sync::Mutex;

@@ -1,7 +1,7 @@
 //! Scheduled events of a simulated world, and faults that wait for a phase of a migration.
 
 use crate::actors::Answer;
-use crate::jobs::Service;
+use crate::jobs::service::Service;
 use crate::payload::Payload;
 use starling_cluster_types::member::MemberId;
 use starling_placement::Epoch;

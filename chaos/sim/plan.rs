@@ -1,7 +1,8 @@
 //! The size of a simulated cluster, its faults, and the statistics of a history.
 
 use crate::bug::Bug;
-use crate::jobs::{JobReport, Service};
+use crate::jobs::report::JobReport;
+use crate::jobs::service::Service;
 use crate::subroom_report::SubroomReport;
 use std::collections::BTreeSet;
 

@@ -5,7 +5,7 @@ use crate::applications::Application;
 use crate::client::Client;
 use crate::event::{Due, MigrationFault};
 use crate::fingerprint::Fingerprint;
-use crate::jobs::JobWorld;
+use crate::jobs::state::JobWorld;
 use crate::media::UsedIndices;
 use crate::network::Network;
 use crate::node::Node;

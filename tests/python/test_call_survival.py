@@ -140,12 +140,13 @@ def is_answered(phone, number: str) -> bool:
 
 @pytest.mark.gate("short pause")
 @pytest.mark.parametrize("fault", ["short pause", "long pause", "drain", "partition"])
-async def test_callers_get_through_a_registrar_with_one_binding_after_a_fault_of_the_registered_node(fault):
+async def test_registration_outlasts_a_fault_of_its_node(fault):
     with TelephoneNetwork(3, habits=("ONE_BINDING",)) as network:
         first, second = network.phone(), network.phone("+49222")
         await until("a call is answered", lambda: is_answered(first, network.number), 15)
         node, *others = sorted(network.cluster.nodes.values(), key=lambda it: it.name != network.status()["registrations"][0]["node_id"])
         await until("the node sends heartbeats", lambda: metric(node, "starling_node_telephone_calls"))
+        await asyncio.sleep(4)  # the renewals that follow the joins of the nodes would hide a lost binding
 
         def is_registered_elsewhere() -> bool:
             return any(metric(it, "starling_telephone_registered") for it in others)

@@ -49,8 +49,8 @@ impl Entry {
     /// The job of receiving the stream, if a sender is connected.
     pub(crate) fn job(&self) -> Option<Job<'_>> {
         let owner = self.node.as_ref().map_or(Owner::Nobody, |member| Owner::Claim { epoch: 0, member });
-        let info = self.info.as_ref().filter(|_| self.has_sender())?;
-        Some(Job::new(&info.ingress_id, owner))
+        let info = self.info.as_ref()?;
+        self.has_sender().then(|| Job::new(&info.ingress_id, owner))
     }
 }
 

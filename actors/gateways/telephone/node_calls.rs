@@ -49,9 +49,9 @@ pub fn divert_calls(rest: Arc<dyn MessageHandler>) -> (Arc<dyn MessageHandler>, 
 }
 
 impl Shared {
-    /// Sends a request that needs no result. Returns whether it has arrived, also at a node that cannot read it.
-    pub(crate) async fn notify(&self, node: &MemberId, request: &Request) -> bool {
-        let Ok(body) = serde_json::to_vec(request) else { return false };
+    /// Sends [`Request::Unregistered`]. Returns whether it has arrived, also at a node that cannot read it.
+    pub(crate) async fn report_unregistered(&self, node: &MemberId, provider: &str) -> bool {
+        let Ok(body) = serde_json::to_vec(&Request::Unregistered(provider.into())) else { return false };
         let answer = self.rooms.context().cluster.call(node, TOPIC, body.into(), STATUS_TIMEOUT).await;
         matches!(answer, Ok(_) | Err(CallError::Unreadable { .. }))
     }

@@ -1,8 +1,7 @@
 //! The promises of `docs/design/jobs.md`, judged by the true state of all nodes.
 
-use super::STEP_MS;
-use super::service::{Record, Service};
-use super::worker::ACCOUNT;
+use super::service::{ACCOUNT, Record, Service};
+use super::state::{Observations, STEP_MS};
 use crate::violation::{BrokenInvariant, Violation};
 use crate::world::World;
 use std::collections::BTreeMap;
@@ -17,19 +16,6 @@ const CALM_MS: u64 = 5_000;
 const END_KNOWN_MS: u64 = 4_000;
 /// Time in which a draining node hands its jobs over, milliseconds.
 const DRAIN_MAX_MS: u64 = 5_000;
-
-/// Conditions, each with the time since which it has held.
-#[derive(Debug, Default)]
-pub(super) struct Observations {
-    /// Two connected nodes run one job.
-    shared: BTreeMap<(String, usize, usize), u64>,
-    /// The first node serves, and the network would carry its messages to the second.
-    offers_news: BTreeMap<(usize, usize), u64>,
-    /// A node's table lists a job as finished.
-    finished: BTreeMap<(String, usize), u64>,
-    /// The last time at which all was well, and the number of faults until then.
-    healthy: Option<(u64, u64)>,
-}
 
 /// Replaces the conditions with those that hold now.
 fn observe<Key: Ord>(since: &mut BTreeMap<Key, u64>, holding: Vec<Key>, now: u64) {

@@ -4,6 +4,9 @@ use starling_cluster_types::member::MemberId;
 use starling_jobs::{Job, Owner, Policy, Status, policy};
 use std::time::Duration;
 
+/// The only job of [`Service::Registrations`].
+pub(super) const ACCOUNT: &str = "account";
+
 /// A service whose jobs are simulated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(missing_docs, reason = "the policies describe them")]

@@ -1,7 +1,7 @@
 //! A node's side of a service: it copies the table from other nodes, and performs the decisions of the job core.
 
-use super::STEP_MS;
-use super::service::{Record, Service};
+use super::service::{ACCOUNT, Record, Service};
+use super::state::{Process, STEP_MS, Worker};
 use crate::bug::Bug;
 use crate::fault::READY_MS;
 use crate::world::World;
@@ -9,12 +9,8 @@ use rand::Rng;
 use starling_cluster_types::View;
 use starling_cluster_types::member::{LinkState, MemberId};
 use starling_jobs::{Cause, Effect, Jobs, Policy, Reach, Status};
-use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
-/// The only job of [`Service::Registrations`].
-pub(super) const ACCOUNT: &str = "account";
 /// Jobs of a history. Those with even numbers last, and the others finish.
 const JOBS_MAX: usize = 16;
 /// One in this many steps of a node creates a job, and one in as many finishes a running one.
@@ -26,27 +22,6 @@ const LINKS_CLOSE_MS: u64 = 2_800;
 /// Longest time in which a provider removes a binding, milliseconds.
 const RELEASE_MAX_MS: u64 = 1_500;
 
-#[derive(Debug, Default)]
-pub(super) struct Worker {
-    view: Option<Arc<View>>,
-    /// Outlasts a restart, unless the disk is lost.
-    pub table: BTreeMap<String, Record>,
-    /// The epochs of the jobs that run here.
-    pub running: BTreeMap<String, u32>,
-    process: Option<Process>,
-}
-
-#[derive(Debug)]
-struct Process {
-    boot: u64,
-    reach: Reach,
-    jobs: Jobs,
-    stepped_at: u64,
-    sync_at: u64,
-    /// The time at which the provider answers the removal of the binding.
-    release_at: Option<u64>,
-}
-
 impl World {
     /// Passes a view to a node's jobs. The links of processes that have ended on a running machine are closed in it.
     pub(crate) fn show_view_to_jobs(&mut self, node: usize, view: &View) {
@@ -56,8 +31,11 @@ impl World {
 
         let mut view = view.clone();
         for (peer, ended) in self.nodes.iter().enumerate().filter(|(_, it)| !it.up && it.refused) {
-            let member = view.members.get_mut(&ended.node_id).filter(|_| self.network.same_side(node, peer));
-            member.into_iter().for_each(|member| member.link = LinkState::Closed);
+            if self.network.same_side(node, peer)
+                && let Some(member) = view.members.get_mut(&ended.node_id)
+            {
+                member.link = LinkState::Closed;
+            }
         }
         self.jobs.workers[node].view = Some(view.into());
     }
@@ -103,7 +81,11 @@ impl World {
         // A pause interrupts the join.
         let joined_at = this.ready_at.max(this.resumed_at + READY_MS) + STEP_MS;
         let is_due = worker.process.is_none() && this.runs(self.now) && this.held.is_empty() && self.now >= joined_at;
-        let Some(view) = worker.view.clone().filter(|_| is_due) else { return };
+        if !is_due {
+            return;
+        }
+
+        let Some(view) = worker.view.clone() else { return };
         if service == Service::Registrations {
             worker.table.entry(ACCOUNT.into()).or_default();
         }

@@ -2,7 +2,6 @@
 
 use super::{Gateway, Inbox};
 use crate::call::message::Input;
-use crate::node_calls::Request;
 use crate::routing::numbers::covers;
 use crate::settings::Provider;
 use serde::{Deserialize, Serialize};
@@ -152,7 +151,7 @@ impl Gateway {
                 }
                 Effect::Renew { .. } => change = Some(Change::Doubt),
                 Effect::Notify { id, to } => {
-                    if self.shared.notify(&to, &Request::Unregistered(id.clone())).await {
+                    if self.shared.report_unregistered(&to, &id).await {
                         jobs.notified(&id);
                     }
                 }
