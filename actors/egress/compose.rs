@@ -54,6 +54,11 @@ pub(crate) fn compose_recording(
         ..Composed::default()
     };
 
+    composed.gaps.extend(manifest.blank_tracks.iter().map(|sid| format!("{sid} sent no picture")));
+    if plan.composition.is_none() && has_turned(&manifest) {
+        composed.gaps.push("the camera was turned, but a track's file has only its first rotation".to_owned());
+    }
+
     let mut paths: Vec<PathBuf> = Vec::new();
     for (index, file) in plan.files.iter().enumerate() {
         let is_same = |other: &FileOutput| plan.composition.is_some() && other.file_type == file.file_type;
@@ -90,6 +95,14 @@ pub(crate) fn compose_recording(
         .map_or(Ok(()), |path| disk_store.set_result(&egress.egress_id, path))
         .map_err(|error| error.to_string())?;
     Ok(composed)
+}
+
+/// Whether the pieces of a track have more than one rotation.
+fn has_turned(manifest: &Manifest) -> bool {
+    let Some(first) = manifest.tracks.first().map(Track::first_rotation) else { return false };
+    let differs =
+        |track: &Track| track.first_rotation() != first || track.rotations.iter().any(|it| it.rotation != first);
+    manifest.tracks.iter().any(differs)
 }
 
 /// Composes the tracks if the plan has a layout. Otherwise the result is the file of the only track. Also returns the length in

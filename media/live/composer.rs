@@ -7,7 +7,7 @@ use crate::compositor::{Card, Compositor};
 use crate::decoding::Decoding;
 use crate::feed::{Demand, Feed, Record};
 use crate::mixer::{Mixer, SAMPLE_RATE};
-use crate::picture::{Picture, Size};
+use crate::picture::{Fitting, Picture, Size};
 use crate::scene::{Published, Room};
 use crate::track::Receiver;
 use starling_recording::Codec;
@@ -46,10 +46,10 @@ pub(crate) enum Input {
 
 #[derive(Debug, PartialEq)]
 pub(crate) enum Effect {
-    /// Start a decoder that scales to `size`, or decodes audio, and write the header to it.
+    /// Start a decoder for pictures, or without a fitting for audio, and write the header to it.
     StartDecoder {
         decoder: DecoderId,
-        size: Option<Size>,
+        fitting: Option<Fitting>,
         header: Vec<u8>,
     },
     Decode {
@@ -72,6 +72,12 @@ struct Track {
     channel: Channel,
     decoder: Option<DecoderId>,
     may_restart_at_us: i64,
+}
+
+impl Track {
+    const fn fitting(&self, size: Size) -> Fitting {
+        Fitting { size, rotation: self.receiver.rotation }
+    }
 }
 
 #[derive(Debug)]
@@ -129,13 +135,14 @@ impl Composer {
             self.wanted.iter().filter_map(|(sid, size)| Some((sid.clone(), (*size)?))).collect();
         let lacks_key = |(sid, size): &(&String, &Size)| {
             let track = self.tracks.get(*sid).filter(|track| !track.receiver.holds_frames());
-            track.is_some_and(|track| track.receiver.awaits_key || self.size_of(track) != Some(**size))
+            track
+                .is_some_and(|track| track.receiver.awaits_key || self.fitting_of(track) != Some(track.fitting(**size)))
         };
         Demand { key_frames: sizes.iter().filter(lacks_key).map(|(sid, _)| sid.clone()).collect(), sizes }
     }
 
-    fn size_of(&self, track: &Track) -> Option<Size> {
-        self.decoders.get(&track.decoder?)?.0.size
+    fn fitting_of(&self, track: &Track) -> Option<Fitting> {
+        self.decoders.get(&track.decoder?)?.0.fitting
     }
 
     pub(crate) fn handle(&mut self, input: Input, now_us: i64) {
@@ -253,15 +260,16 @@ impl Composer {
         self.tracks.retain(|sid, _| self.room.tracks.contains_key(sid));
     }
 
-    /// A decoder scales to the size of its tile, and is replaced at the first key frame after that has changed.
+    /// A decoder turns its video and scales it to its tile. It is replaced at the first key frame after either has changed.
     fn decode(&mut self, sid: &str, frame: &Frame, due_us: i64, now_us: i64) {
         let (Some(track), Some(&size)) = (self.tracks.get_mut(sid), self.wanted.get(sid)) else { return };
         let codec = track.receiver.codec;
+        let fitting = size.map(|size| track.fitting(size));
         let decoding = track.decoder.and_then(|decoder| self.decoders.get(&decoder)).map(|(decoding, _)| decoding);
         let is_usable = decoding.is_some_and(|decoding| decoding.codec == codec && !decoding.is_stuck());
 
         let may_start = frame.key && now_us >= track.may_restart_at_us;
-        if !is_usable || may_start && decoding.is_some_and(|decoding| decoding.size != size) {
+        if !is_usable || may_start && decoding.is_some_and(|decoding| decoding.fitting != fitting) {
             self.effects.extend(track.decoder.take().map(Effect::StopDecoder));
             let parameters = || codec.is_video().then(|| video_parameters(codec, &frame.data)).transpose().ok();
             let Some(parameters) = may_start.then(parameters).flatten() else { return };
@@ -270,10 +278,10 @@ impl Composer {
             let decoder = self.decoders_started;
             track.decoder = Some(decoder);
             track.may_restart_at_us = now_us + RESTART_US_MIN;
-            self.decoders.insert(decoder, (Decoding::new(sid.to_owned(), codec, size), track.channel));
+            self.decoders.insert(decoder, (Decoding::new(sid.to_owned(), codec, fitting), track.channel));
             let header = encoded_header(codec, parameters.as_ref());
 
-            self.effects.push_back(Effect::StartDecoder { decoder, size, header });
+            self.effects.push_back(Effect::StartDecoder { decoder, fitting, header });
         }
 
         if let Some((decoder, (decoding, _))) = track.decoder.and_then(|id| Some((id, self.decoders.get_mut(&id)?))) {
@@ -284,9 +292,9 @@ impl Composer {
     fn decoded(&mut self, decoder: DecoderId, at_us: i64, bytes: Vec<u8>) {
         let Some((decoding, channel)) = self.decoders.get_mut(&decoder) else { return };
         let Some(due_us) = decoding.due_us(at_us) else { return };
-        match decoding.size {
+        match decoding.fitting {
             None => self.mixer.add(due_us * SAMPLE_RATE / 1_000_000, &bytes, *channel),
-            Some(size) => {
+            Some(Fitting { size, .. }) => {
                 if let Some(picture) = Picture::new(size, bytes) {
                     self.compositor.add_picture(&decoding.track, due_us, picture);
                 }

@@ -1,6 +1,6 @@
 //! The composer's side of one decoder: what goes into it, and the time of what comes out.
 
-use crate::picture::Size;
+use crate::picture::Fitting;
 use starling_recording::Codec;
 use starling_recording::depacketize::{Frame, audio_us};
 use starling_recording::matroska::pipe::{FIRST_TRACK, frame_header};
@@ -17,16 +17,16 @@ pub(crate) struct Decoding {
     /// Sid of the track.
     pub(crate) track: String,
     pub(crate) codec: Codec,
-    /// Size to which it scales; `None` for audio.
-    pub(crate) size: Option<Size>,
+    /// `None` for audio.
+    pub(crate) fitting: Option<Fitting>,
     next_us: i64,
     /// Time of each frame on the decoder's timeline, and in the stream.
     pending: VecDeque<(i64, i64)>,
 }
 
 impl Decoding {
-    pub(crate) const fn new(track: String, codec: Codec, size: Option<Size>) -> Self {
-        Self { track, codec, size, next_us: 0, pending: VecDeque::new() }
+    pub(crate) const fn new(track: String, codec: Codec, fitting: Option<Fitting>) -> Self {
+        Self { track, codec, fitting, next_us: 0, pending: VecDeque::new() }
     }
 
     pub(crate) fn is_stuck(&self) -> bool {

@@ -7,7 +7,7 @@ use crate::feed::{Demand, Feed};
 use crate::ffmpeg::{self, VideoEncoder};
 use crate::flv::Tag;
 use crate::nut::NutReader;
-use crate::picture::{Picture, Size};
+use crate::picture::{Fitting, Picture};
 use parking_lot::Mutex;
 use starling_recording::compose::Composition;
 use starling_recording::ffmpeg::{Log, last_lines, start_error};
@@ -139,8 +139,8 @@ impl Shell {
             composer.handle(input, now_us());
             while let Some(effect) = composer.poll_effect() {
                 match effect {
-                    Effect::StartDecoder { decoder, size, header } => {
-                        if let Err(error) = self.start_decoder(decoder, size, header) {
+                    Effect::StartDecoder { decoder, fitting, header } => {
+                        if let Err(error) = self.start_decoder(decoder, fitting, header) {
                             tracing::warn!(%error, "decoder not started");
                             composer.handle(Input::DecoderEnded(decoder), now_us());
                         }
@@ -159,11 +159,11 @@ impl Shell {
         }
     }
 
-    fn start_decoder(&mut self, decoder: DecoderId, size: Option<Size>, header: Vec<u8>) -> io::Result<()> {
+    fn start_decoder(&mut self, decoder: DecoderId, fitting: Option<Fitting>, header: Vec<u8>) -> io::Result<()> {
         let (frames, waiting) = sync_channel::<Vec<u8>>(QUEUE_MAX);
         let inputs = self.inputs.clone();
         spawn(move || {
-            if let Err(error) = decode(decoder, size, header, waiting, &inputs) {
+            if let Err(error) = decode(decoder, fitting, header, waiting, &inputs) {
                 tracing::warn!(%error, "decoder failed");
             }
             inputs.send(Input::DecoderEnded(decoder))
@@ -177,12 +177,12 @@ impl Shell {
 /// Runs a decoder until its frames end.
 fn decode(
     decoder: DecoderId,
-    size: Option<Size>,
+    fitting: Option<Fitting>,
     header: Vec<u8>,
     frames: Receiver<Vec<u8>>,
     inputs: &SyncSender<Input>,
 ) -> io::Result<()> {
-    let (mut child, log) = ffmpeg::decoder(size)?;
+    let (mut child, log) = ffmpeg::decoder(fitting)?;
     let (Some(mut pipe), Some(output)) = (child.stdin.take(), child.stdout.take()) else { return Ok(()) };
     let (is_read, read) = sync_channel::<()>(0);
     let inputs = inputs.clone();

@@ -1,6 +1,6 @@
 //! The ffmpeg processes of a composition. No text of a user is among their arguments, and each ends when its input does.
 
-use crate::picture::Size;
+use crate::picture::Fitting;
 use serde::{Deserialize, Serialize};
 use starling_recording::compose::Composition;
 use starling_recording::ffmpeg::{Log, command, start_error};
@@ -77,16 +77,14 @@ fn start(arguments: &str) -> io::Result<(Child, Log)> {
 }
 
 /// Decodes Matroska into NUT: pictures of one size, or stereo samples.
-pub(crate) fn decoder(size: Option<Size>) -> io::Result<(Child, Log)> {
-    let output = size.map_or_else(
-        || "-c:a pcm_s16le -ac 2 -ar 48000".to_owned(),
-        |Size { width, height }| {
-            format!(
-                "-fps_mode passthrough -vf scale={width}:{height}:flags=bilinear:force_original_aspect_ratio=decrease:force_divisible_by=2,\
-                 pad={width}:{height}:(ow-iw)/2:(oh-ih)/2:color={BACKGROUND}:eval=frame -pix_fmt yuv420p -threads 1 -c:v rawvideo"
-            )
-        },
-    );
+pub(crate) fn decoder(fitting: Option<Fitting>) -> io::Result<(Child, Log)> {
+    let output = match fitting {
+        None => "-c:a pcm_s16le -ac 2 -ar 48000".to_owned(),
+        Some(Fitting { size, rotation }) => {
+            let filters = rotation.fitting_filters(size.width, size.height, "flags=bilinear:", BACKGROUND);
+            format!("-fps_mode passthrough -vf {filters} -pix_fmt yuv420p -threads 1 -c:v rawvideo")
+        }
+    };
 
     start(&format!(
         "{INPUT} -flags low_delay -max_pixels {PIXELS_MAX} -copyts -f matroska -i - {output} -write_index 0 -flush_packets 1 -f nut -"

@@ -1,6 +1,7 @@
 //! Pictures in I420: a plane of luma, and two of chroma with half the width and height.
 
 use serde::{Deserialize, Serialize};
+use starling_recording::Rotation;
 use starling_recording::layout::TileRect;
 
 /// Y, U and V of the background, which is that of recordings.
@@ -28,6 +29,13 @@ impl Size {
     const fn plane(self, index: usize) -> (usize, usize) {
         if index == 0 { (0, 1) } else { (self.pixels() / 4 * (3 + index), 2) }
     }
+}
+
+/// The form in which a decoder delivers a video.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Fitting {
+    pub(crate) size: Size,
+    pub(crate) rotation: Rotation,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,10 +1,10 @@
 //! The packets of one track, assembled into frames that a decoder can use.
 
 use crate::clock::TrackClock;
-use starling_recording::Codec;
 use starling_recording::depacketize::{Depacketizer, Frame};
 use starling_recording::reorder_buffer::{BufferOutput, ReorderBuffer};
 use starling_recording::rtp::{RtpPacket, Unwrapper};
+use starling_recording::{Codec, Rotation};
 
 /// Longest wait for a retransmission, and for the sender reports that relate a new video to its sound. The rest of the composer's delay is left for decoding.
 const REORDER_US: i64 = 250_000;
@@ -17,6 +17,8 @@ pub(crate) struct Receiver {
     pub(crate) clock: TrackClock,
     /// Whether frames are dropped until the next key frame, because they cannot be decoded.
     pub(crate) awaits_key: bool,
+    /// The rotation of the latest frames.
+    pub(crate) rotation: Rotation,
     unwrapper: Unwrapper,
     reorder_buffer: ReorderBuffer,
     depacketizer: Depacketizer,
@@ -30,6 +32,7 @@ impl Receiver {
             codec,
             clock: TrackClock::default(),
             awaits_key: codec.is_video(),
+            rotation: Rotation::None,
             unwrapper: Unwrapper::new(codec.clock_rate()),
             reorder_buffer: ReorderBuffer::new(REORDER_US).starting_at_once(),
             depacketizer: Depacketizer::new(codec),
@@ -41,8 +44,8 @@ impl Receiver {
     /// Continues with the packets of another recorder. They have new sequence numbers but the publisher's timestamps, so the
     /// clock stays valid. A new host needs seconds for its first sender reports, without which picture and sound come apart.
     pub(crate) fn continued(self) -> Self {
-        let Self { codec, clock, unwrapper, first_packet_at_us, .. } = self;
-        Self { clock, unwrapper, first_packet_at_us, ..Self::new(codec) }
+        let Self { codec, clock, rotation, unwrapper, first_packet_at_us, .. } = self;
+        Self { clock, rotation, unwrapper, first_packet_at_us, ..Self::new(codec) }
     }
 
     pub(crate) fn packet(&mut self, packet: &[u8], now_us: i64) {
@@ -78,6 +81,7 @@ impl Receiver {
                 }
                 BufferOutput::Packet(packet) if packet.payload.is_empty() => false,
                 BufferOutput::Packet(packet) => {
+                    self.rotation = packet.rotation.unwrap_or(self.rotation);
                     self.depacketizer.packet(packet.timestamp, packet.marker, &packet.payload, &mut frames).is_err()
                 }
             };

@@ -98,7 +98,7 @@ pub fn fuzz_remux(bytes: &[u8]) {
             }
         }
 
-        written += writer.finish().map_or(0, |end| end.rest.len());
+        written += writer.finish(track.span.to_us).map_or(0, |end| end.rest.len());
         // Generated silence is 50 packets per second of a few bytes each; 4096 bytes cover the file's headers.
         let bound = 4096 + 64 * bytes.len() as u64 + 2000 * (elapsed.as_secs() + 1);
         assert!(written as u64 <= bound, "{written} bytes of {} in {elapsed:?}", bytes.len());

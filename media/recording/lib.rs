@@ -20,9 +20,11 @@ pub mod manifest;
 pub mod matroska;
 pub mod remux;
 pub mod reorder_buffer;
+pub mod rotation;
 pub mod rtp;
 
 #[cfg(test)]
 mod testing;
 
 pub use codec::{Codec, Source};
+pub use rotation::Rotation;

@@ -2,6 +2,7 @@
 
 use crate::codec::{Codec, Source};
 use crate::layout::Layout;
+use crate::rotation::Rotation;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -48,6 +49,9 @@ pub struct Manifest {
     /// Sids of the participants who published these tracks, by the sid of the track.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub encrypted_by: BTreeMap<String, String>,
+    /// Sids of videos that were published for a while, but sent no picture that can be decoded.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub blank_tracks: BTreeSet<String>,
     /// Changes of the active speakers; each entry applies until the next one.
     pub speakers: Vec<SpeakerChange>,
     /// Layouts that were requested during the recording; each entry applies until the next one.
@@ -175,9 +179,31 @@ pub struct Track {
     pub muted: Vec<Span>,
     /// Packets that the recorder never received.
     pub lost_packets: u64,
+    /// Changes of a video's rotation; each entry applies until the next one. The file's pictures are as they were sent.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub rotations: Vec<RotationChange>,
+    /// Time of the last frame, if the video then stands still until its end.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub still_from_us: Option<i64>,
+}
+
+/// The rotation of a video from a time on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RotationChange {
+    /// Start in microseconds since the start of the recording.
+    pub from_us: i64,
+    /// The rotation.
+    pub rotation: Rotation,
 }
 
 impl Track {
+    /// The rotation of the first picture.
+    #[must_use]
+    pub fn first_rotation(&self) -> Rotation {
+        let first = self.rotations.first().filter(|first| first.from_us <= self.span.from_us);
+        first.map_or(Rotation::None, |first| first.rotation)
+    }
+
     /// Name of the track's file in the folder `tracks`.
     #[must_use]
     pub fn file_name(&self) -> String {
@@ -233,6 +259,7 @@ impl Manifest {
             tracks: Vec::new(),
             encrypted_tracks: BTreeSet::new(),
             encrypted_by: BTreeMap::new(),
+            blank_tracks: BTreeSet::new(),
             speakers: Vec::new(),
             layouts: Vec::new(),
             languages: Vec::new(),
@@ -260,7 +287,9 @@ impl Manifest {
         let spans = tracks.chain(self.participants.iter().map(|participant| &participant.span));
         let speakers = self.speakers.iter().map(|speakers| speakers.from_us);
         let layouts = self.layouts.iter().map(|change| change.from_us);
-        let others = speakers.chain(layouts).chain([self.duration_us]);
+        let turns = self.tracks.iter().flat_map(|track| &track.rotations).map(|change| change.from_us);
+        let stills = self.tracks.iter().filter_map(|track| track.still_from_us);
+        let others = speakers.chain(layouts).chain(turns).chain(stills).chain([self.duration_us]);
         spans.flat_map(|span| [span.from_us, span.to_us]).chain(others)
     }
 

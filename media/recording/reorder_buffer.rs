@@ -1,5 +1,6 @@
 //! A reorder buffer for the packets of one track. It reports packets that are missing for good.
 
+use crate::rotation::Rotation;
 use crate::rtp::RtpPacket;
 use std::collections::BTreeMap;
 
@@ -13,6 +14,8 @@ pub struct BufferedPacket {
     pub timestamp: i64,
     /// Marker bit.
     pub marker: bool,
+    /// As in [`RtpPacket`].
+    pub rotation: Option<Rotation>,
     /// Payload without padding.
     pub payload: Vec<u8>,
     arrival_us: i64,
@@ -63,9 +66,9 @@ impl ReorderBuffer {
     pub fn packet(&mut self, sequence: i64, timestamp: i64, packet: &RtpPacket<'_>, arrival_us: i64) {
         self.newest_us = self.newest_us.max(arrival_us);
         if self.next.is_none_or(|next| sequence >= next) {
-            let marker = packet.marker;
+            let RtpPacket { marker, rotation, .. } = *packet;
             let payload = packet.payload.to_vec();
-            self.waiting.entry(sequence).or_insert(BufferedPacket { timestamp, marker, payload, arrival_us });
+            self.waiting.entry(sequence).or_insert(BufferedPacket { timestamp, marker, rotation, payload, arrival_us });
         }
     }
 
@@ -113,7 +116,7 @@ mod tests {
         };
 
         for &(sequence, arrival_us) in packets {
-            let packet = RtpPacket { marker: false, sequence: 0, timestamp: 0, payload: &[] };
+            let packet = RtpPacket { marker: false, sequence: 0, timestamp: 0, rotation: None, payload: &[] };
             buffer.packet(sequence, sequence, &packet, arrival_us);
             drain(&mut buffer);
         }

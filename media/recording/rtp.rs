@@ -1,5 +1,7 @@
 //! RTP headers (RFC 3550 §5.1), and extended sequence numbers and timestamps that do not wrap around.
 
+use crate::rotation::{self, Rotation};
+
 /// A larger step between two sequence numbers means that the sender restarted its numbering, not that packets were lost
 /// (MAX_DROPOUT in RFC 3550 appendix A.1).
 const SEQUENCE_JUMP_MAX: u16 = 3000;
@@ -29,6 +31,8 @@ pub struct RtpPacket<'a> {
     pub sequence: u16,
     /// Timestamp in ticks of the codec's clock rate.
     pub timestamp: u32,
+    /// The rotation of the frame, which senders put into its last packet.
+    pub rotation: Option<Rotation>,
     /// Payload without padding; empty in padding-only packets.
     pub payload: &'a [u8],
 }
@@ -45,10 +49,18 @@ impl<'a> RtpPacket<'a> {
         }
 
         let mut payload = rest.get(4 * usize::from(fixed[0] & 0x0f)..).ok_or(PayloadError::Truncated)?;
+        let mut rotation = None;
         if fixed[0] & 0x10 != 0 {
             let (extension, rest) = payload.split_first_chunk::<4>().ok_or(PayloadError::Truncated)?;
             let words = usize::from(u16::from_be_bytes([extension[2], extension[3]]));
             payload = rest.get(4 * words..).ok_or(PayloadError::Truncated)?;
+
+            // A recorder's packets have no other extension, and use the one-byte form (RFC 8285 §4.2).
+            if let ([0xbe, 0xde, ..], [header, value, ..]) = (extension, &rest[..4 * words])
+                && *header == rotation::EXTENSION_ID << 4
+            {
+                rotation = Some(Rotation::of_extension(*value));
+            }
         }
 
         if fixed[0] & 0x20 != 0 {
@@ -61,6 +73,7 @@ impl<'a> RtpPacket<'a> {
             marker: fixed[1] & 0x80 != 0,
             sequence: u16::from_be_bytes([fixed[2], fixed[3]]),
             timestamp: u32::from_be_bytes([fixed[4], fixed[5], fixed[6], fixed[7]]),
+            rotation,
             payload,
         })
     }
@@ -131,7 +144,7 @@ mod tests {
     use proptest::prelude::*;
 
     fn packet(sequence: u16, timestamp: u32) -> RtpPacket<'static> {
-        RtpPacket { marker: false, sequence, timestamp, payload: &[] }
+        RtpPacket { marker: false, sequence, timestamp, rotation: None, payload: &[] }
     }
 
     #[test]
@@ -139,7 +152,16 @@ mod tests {
         let mut bytes = vec![0xb1, 0xe0, 0, 7, 0, 0, 0, 9, 1, 1, 1, 1];
         bytes.extend([2, 2, 2, 2, 0xbe, 0xde, 0, 1, 0x10, 5, 0, 0, 0xaa, 0xbb, 0, 0, 3]);
         let packet = RtpPacket::parse(&bytes).unwrap();
-        assert_eq!(packet, RtpPacket { marker: true, sequence: 7, timestamp: 9, payload: &[0xaa, 0xbb] });
+        assert_eq!(
+            packet,
+            RtpPacket {
+                marker: true,
+                sequence: 7,
+                timestamp: 9,
+                rotation: Some(Rotation::Quarter),
+                payload: &[0xaa, 0xbb]
+            }
+        );
         for end in 0..bytes.len() {
             let _ = RtpPacket::parse(&bytes[..end]);
         }

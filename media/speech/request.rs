@@ -51,12 +51,29 @@ pub fn to_samples(bytes: &[u8]) -> Vec<i16> {
 /// [`Failure::Invalid`] without a text, and for one that is too long for the sound.
 pub fn text(answer: &[u8], samples: usize) -> Result<String, Failure> {
     let answer: serde_json::Value = serde_json::from_slice(answer).map_err(|_| Failure::Invalid)?;
+    let text = join_segments(answer["text"].as_str().ok_or(Failure::Invalid)?);
     // whisper.cpp has this mark for silence.
-    let text = one_line(&answer["text"].as_str().ok_or(Failure::Invalid)?.replace("[BLANK_AUDIO]", ""));
+    let text = one_line(&text.replace("[BLANK_AUDIO]", ""));
     if text.chars().count() > EXTRA_LETTERS_MAX + samples / SAMPLES_PER_MS * LETTERS_PER_SECOND_MAX / 1_000 {
         return Err(Failure::Invalid);
     }
     Ok(if text.contains(char::is_alphanumeric) { text } else { String::new() })
+}
+
+/// whisper.cpp ends each segment with a line break, also inside a word. A segment that begins a word has a space of its own.
+fn join_segments(text: &str) -> String {
+    if !text.ends_with('\n') {
+        return text.to_owned();
+    }
+
+    let mut joined = String::new();
+    for line in text.lines() {
+        joined += line;
+        if line.ends_with(['.', '!', '?']) {
+            joined.push(' ');
+        }
+    }
+    joined
 }
 
 pub(crate) fn one_line(text: &str) -> String {

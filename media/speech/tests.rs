@@ -200,6 +200,7 @@ fn a_repetition_requests_only_gaps_and_never_loses_text() {
 fn answers_become_one_line_and_nonsense_is_refused() {
     let text = |answer: &str| request::text(answer.as_bytes(), 16_000);
     assert_eq!(text(r#"{"text": " a\n\nb\u0000"}"#).unwrap(), "a b");
+    assert_eq!(text(r#"{"text": " as antic\nipated\n by all.\nYes\n"}"#).unwrap(), "as anticipated by all. Yes");
     assert_eq!(text(r#"{"text": " ... [BLANK_AUDIO]"}"#).unwrap(), "");
     for answer in ["", "<html>", "[1]", r#"{"text": 5}"#, &format!(r#"{{"text": "{}"}}"#, "you ".repeat(99))] {
         assert_eq!(text(answer), Err(Failure::Invalid), "{answer}");

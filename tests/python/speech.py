@@ -112,6 +112,9 @@ async def transcript(node, info) -> dict:
     return await until("the transcript is finished", finished, COMPOSED_S)
 
 
+AZURE_PATH, AZURE_QUERY = "/openai/deployments/whisper", "api-version=2024-10-21"
+
+
 class MockEndpoint(ThreadingHTTPServer):
     """Gives the `answers` in turn, and repeats the last: a text, a status with a body, `HANG` or `DROP`."""
 
@@ -131,7 +134,8 @@ class MockEndpoint(ThreadingHTTPServer):
 
 class _Handler(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
-        assert (self.path, self.headers["Authorization"]) == ("/v1/audio/transcriptions", f"Bearer {API_KEY}")
+        found = (self.path, self.headers["Authorization"], self.headers["api-key"])
+        assert found in (("/v1/audio/transcriptions", f"Bearer {API_KEY}", None), (f"{AZURE_PATH}/audio/transcriptions?{AZURE_QUERY}", None, API_KEY))
         form = email.message_from_bytes(self.headers.as_bytes() + self.rfile.read(int(self.headers["Content-Length"])))
         fields = {part.get_param("name", header="Content-Disposition"): part.get_payload(decode=True) for part in form.get_payload()}
         with wave.open(io.BytesIO(fields.pop("file"))) as sound:

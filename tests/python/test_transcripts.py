@@ -7,7 +7,21 @@ from pathlib import Path
 import pytest
 from node import Node, admin_token, server_token, token
 from participant import until
-from speech import API_KEY, DROP, HANG, SENTENCE, MockEndpoint, composed, recorded, samples_of, speakers, transcript, transcript_file
+from speech import (
+    API_KEY,
+    AZURE_PATH,
+    AZURE_QUERY,
+    DROP,
+    HANG,
+    SENTENCE,
+    MockEndpoint,
+    composed,
+    recorded,
+    samples_of,
+    speakers,
+    transcript,
+    transcript_file,
+)
 from test_admin import run
 from test_recordings import COMPOSED_S, storage  # noqa: F401
 
@@ -88,7 +102,26 @@ async def test_an_older_recording_is_transcribed_on_request_and_both_expire(room
         await until("the transcript has expired", lambda: not copies(tmp_path))
 
 
-@pytest.mark.parametrize("setting", [f"url=https://me:{API_KEY}@127.0.0.1/v1", "url=localhost:8000", "language=English", "requests_max=0"])
+async def test_azure_gets_its_version_and_key_header_and_auto_is_passed_on(room_name, tmp_path):
+    with MockEndpoint(" As antic\nipated.\n") as endpoint:
+        url = f"http://127.0.0.1:{endpoint.server_port}{AZURE_PATH}?{AZURE_QUERY}"
+        with Node(("--data-dir", str(tmp_path), *endpoint.flags(url=url, language="auto"))) as node:
+            async with speakers(node, room_name, "ada") as (ada,), recorded(node, ada) as info:
+                await ada.say(samples_of(SENTENCE))
+            found = await transcript(node, await composed(node, info))
+    assert ([cue["text"] for cue in found["cues"]], endpoint.requests[0]["language"]) == (["As anticipated."], "auto")
+
+
+@pytest.mark.parametrize(
+    "setting",
+    [
+        f"url=https://me:{API_KEY}@127.0.0.1/v1",
+        f"url=https://127.0.0.1/v1?api-version=1&key={API_KEY}",
+        "url=localhost:8000",
+        "language=English",
+        "requests_max=0",
+    ],
+)
 def test_a_wrong_setting_is_refused_without_its_value(setting):
     node = Node(("--set", f"transcription.{setting}"), wait=False)
     try:

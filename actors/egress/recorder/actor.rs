@@ -16,6 +16,7 @@ use starling_media::id::RoomKey;
 use starling_media::packet::{rtcp, rtp};
 use starling_recording::layout::Layout;
 use starling_recording::log::{Epoch, Event};
+use starling_recording::rotation;
 use starling_room_logic::Selection;
 use starling_rooms::NodeContext;
 use starling_runtime::clock;
@@ -161,7 +162,8 @@ impl RunningRecorder {
         changes.events.iter().for_each(|event| self.log_event(event));
         if let Some(sections) = changes.sections {
             let peer = self.peer.id;
-            let extensions = ExtensionIds::default();
+            let extensions =
+                ExtensionIds { video_orientation: Some(rotation::EXTENSION_ID), ..ExtensionIds::default() };
             // `send` counts a refused command. Each change sends the complete table, so the next one repairs it.
             let _ = self.peer.shared.send(self.peer.worker, MediaCommand::SetSenders { peer, extensions, sections });
             self.send_preferences();

@@ -40,7 +40,7 @@ struct Track {
     source: Source,
     ssrc: u32,
     is_muted: bool,
-    /// Number in the log, and codec; `None` before the first packet.
+    /// Number in the log, and codec; `None` before the track is in the log.
     number: Option<(u16, LogCodec)>,
     loss: LossDetector,
     key_frame_requested_at: Duration,
@@ -146,6 +146,7 @@ impl RecorderState {
                 None => {
                     is_changed = true;
                     self.add(participant, facts);
+                    changes.events.extend(self.announce_screen(sid, facts));
                 }
             }
         }
@@ -198,6 +199,18 @@ impl RecorderState {
         self.tracks.insert(facts.info.sid.clone(), track);
     }
 
+    /// Other tracks enter the log with their first packet, but a still screen may never send one to this recorder.
+    fn announce_screen(&mut self, sid: &str, facts: &TrackFacts) -> Vec<Event> {
+        let payload =
+            PAYLOADS.iter().find(|payload| facts.codecs.first().is_some_and(|(codec, _)| *codec == payload.1));
+        match payload {
+            Some(payload) if facts.info.source() == TrackSource::ScreenShare => {
+                self.number(sid, payload.2).map(|(_, events)| events).unwrap_or_default()
+            }
+            _ => Vec::new(),
+        }
+    }
+
     /// Takes a packet. Returns the number of its track, and events that precede it in the log; `None` if its track is not recorded.
     pub(crate) fn on_packet(&mut self, ssrc: u32, pt: u8, sequence: u16, at: Duration) -> Option<(u16, Vec<Event>)> {
         let sid = self.by_ssrc.get(&ssrc)?;
@@ -210,11 +223,17 @@ impl RecorderState {
             return Some((number, Vec::new()));
         }
 
+        self.number(&sid.clone(), codec)
+    }
+
+    /// Gives a track its next number in the log. Returns that with the events.
+    fn number(&mut self, sid: &str, codec: LogCodec) -> Option<(u16, Vec<Event>)> {
+        let track = self.tracks.get_mut(sid)?;
         let number = self.numbers;
         self.numbers = number.checked_add(1)?;
         let before = track.number.replace((number, codec));
         let ended = before.map(|(track, _)| Event::Unpublished { track });
-        let sid = sid.clone();
+        let sid = sid.to_owned();
         let participant = track.participant.clone();
         let source = track.source;
         let published = Event::Published { track: number, sid, participant, codec, source };

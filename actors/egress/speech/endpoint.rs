@@ -20,7 +20,7 @@ const ANSWER_BYTES_MAX: usize = 256 * 1024;
 pub struct TranscriptionConfig {
     /// The URL that ends with `/audio/transcriptions`.
     pub url: Url,
-    /// Bearer token; empty = none.
+    /// Bearer token, or Azure's `api-key`; empty = none.
     pub api_key: Secret,
     /// Name of the model.
     pub model: String,
@@ -98,7 +98,14 @@ impl Endpoint {
         let TranscriptionConfig { url, api_key, model, .. } = &self.config;
         let post = self.client.post(url.clone()).body(request::body(&boundary, model, language, samples));
         let post = post.header(CONTENT_TYPE, format!("multipart/form-data; boundary={boundary}"));
-        let mut response = if api_key.is_empty() { post } else { post.bearer_auth(api_key.reveal()) }.send().await?;
+        let post = match url.query() {
+            _ if api_key.is_empty() => post,
+            // Only Azure's URLs have a query.
+            Some(_) => post.header("api-key", api_key.reveal()),
+            None => post.bearer_auth(api_key.reveal()),
+        };
+
+        let mut response = post.send().await?;
         let status = response.status();
         if status.is_server_error() || matches!(status, StatusCode::TOO_MANY_REQUESTS | StatusCode::REQUEST_TIMEOUT) {
             let seconds = response.headers().get(RETRY_AFTER).and_then(|it| it.to_str().ok()?.parse().ok());

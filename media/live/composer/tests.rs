@@ -44,7 +44,9 @@ impl Studio {
         self.composer.handle(input, self.now_us);
         while let Some(effect) = self.composer.poll_effect() {
             match effect {
-                Effect::StartDecoder { decoder, size, .. } => _ = self.decoders.insert(decoder, (size, 0)),
+                Effect::StartDecoder { decoder, fitting, .. } => {
+                    _ = self.decoders.insert(decoder, (fitting.map(|it| it.size), 0))
+                }
                 Effect::Decode { decoder, bytes } => {
                     let (size, count) = self.decoders.get_mut(&decoder).unwrap();
                     let value = bytes[bytes.len() - 1];

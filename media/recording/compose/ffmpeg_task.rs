@@ -7,6 +7,7 @@ use super::scene::{FRAME_RATE, Scene, Tile};
 use crate::layout::{Canvas, TileRect};
 use crate::manifest::{Manifest, Track};
 use crate::remux::TRACKS_FOLDER;
+use crate::rotation::Rotation;
 use std::fmt::Write as _;
 
 /// Most inputs of one mix. More inputs are first mixed in groups.
@@ -106,12 +107,14 @@ pub(super) fn render_scene(
         // Without -reinit_filter 0, ffmpeg restarts the whole filter graph when a publisher's picture size changes. -noaccurate_seek keeps
         // pictures from before the scene: the last of them is visible when the scene starts.
         arguments += "-threads 1 -reinit_filter 0 ";
-        if offset_us < 0 {
-            let _ = write!(arguments, "-noaccurate_seek -ss {} ", seconds(-offset_us));
+        let still_from_us = track.still_from_us.filter(|from_us| *from_us <= start_us);
+        let seek_us = still_from_us.unwrap_or(start_us) - track.span.from_us;
+        if seek_us > 0 {
+            let _ = write!(arguments, "-noaccurate_seek -ss {} ", seconds(seek_us));
         }
 
         let _ = write!(arguments, "-i {TRACKS_FOLDER}/{} ", track.file_name());
-        graph += &tile_filters(index, tile, offset_us, rate);
+        graph += &tile_filters(index, tile, offset_us, rate, still_from_us.is_some());
         count = index + 1;
     }
 
@@ -206,19 +209,21 @@ pub(super) fn version_test() -> FfmpegTask {
     FfmpegTask::new(arguments, NULL_FORMAT, "recordings need a working ffmpeg 4.4 or newer", 0)
 }
 
-/// The filters that scale a video into its tile and overlay it on the canvas.
-fn tile_filters(index: usize, tile: &Tile, offset_us: i64, frame_rate: i64) -> String {
+/// The filters that scale a video into its tile and overlay it on the canvas. `is_still`: its last frame precedes the scene.
+fn tile_filters(index: usize, tile: &Tile, offset_us: i64, frame_rate: i64, is_still: bool) -> String {
     let rect = tile.rect;
-    let (width, height) = (rect.width, rect.height);
-    let timing = if offset_us > 0 {
+    let fitting = tile.rotation.fitting_filters(rect.width, rect.height, "", BACKGROUND);
+    let timing = if is_still {
+        // Without a later frame, fps would drop all of them. The overlay repeats the last one before its start.
+        "null".to_owned()
+    } else if offset_us > 0 {
         format!("setpts=PTS+{}/TB,fps={frame_rate}", seconds(offset_us))
     } else {
         format!("fps={frame_rate}:start_time=0")
     };
 
     format!(
-        ";[{index}:v]scale={width}:{height}:force_original_aspect_ratio=decrease:force_divisible_by=2,\
-         pad={width}:{height}:(ow-iw)/2:(oh-ih)/2:color={BACKGROUND}:eval=frame,setsar=1,{timing}[tile{index}];\
+        ";[{index}:v]{fitting},{timing}[tile{index}];\
          [canvas{index}][tile{index}]overlay={}:{}:eof_action=repeat[canvas{}]",
         rect.x,
         rect.y,
@@ -310,7 +315,11 @@ pub(super) fn join(
 
 /// Copies a track into another container.
 pub(super) fn copy_track(track: &Track, format: &'static str) -> FfmpegTask {
-    let arguments = format!("-i {TRACKS_FOLDER}/{} -c copy -movflags +faststart", track.file_name());
+    let mut arguments = format!("-i {TRACKS_FOLDER}/{} -c copy -movflags +faststart", track.file_name());
+    if track.first_rotation() != Rotation::None {
+        // Newer versions of ffmpeg ignore this, and copy the rotation from the file's header.
+        let _ = write!(arguments, " -metadata:s:v rotate={}", track.first_rotation().counterclockwise_degrees());
+    }
     FfmpegTask::new(&arguments, format, "file of the track", track.span.to_us - track.span.from_us)
 }
 

@@ -184,6 +184,8 @@ fn at(path: &Path) -> impl FnOnce(io::Error) -> ComposeError + '_ {
 }
 
 #[cfg(test)]
+mod picture_tests;
+#[cfg(test)]
 mod tests;
 #[cfg(test)]
 mod version_tests;

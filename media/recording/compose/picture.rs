@@ -3,6 +3,7 @@
 use super::scene::to_frame;
 use crate::codec::Source;
 use crate::manifest::{Manifest, Participant, Track};
+use crate::rotation::Rotation;
 
 /// When a picture ends at most this long before the recording, it stays until the end. Participants do not all leave at once.
 const HELD_PICTURE_US_MAX: i64 = 1_000_000;
@@ -18,6 +19,8 @@ pub(super) struct Picture<'a> {
     pub(super) track: Option<usize>,
     pub(super) is_screen: bool,
     visible_ranges: Vec<(i64, i64)>,
+    /// Each rotation with its first frame.
+    rotations: Vec<(i64, Rotation)>,
 }
 
 impl Picture<'_> {
@@ -25,9 +28,15 @@ impl Picture<'_> {
         self.visible_ranges.iter().any(|(from, to)| (*from..*to).contains(&frame))
     }
 
-    /// Frames at which the picture appears or disappears.
+    pub(super) fn rotation_at(&self, frame: i64) -> Rotation {
+        let earlier = self.rotations.iter().take_while(|(from, _)| *from <= frame);
+        earlier.last().map_or(Rotation::None, |(_, rotation)| *rotation)
+    }
+
+    /// Frames at which the picture appears, turns or disappears.
     pub(super) fn changes(&self) -> impl Iterator<Item = i64> + '_ {
-        self.visible_ranges.iter().flat_map(|&(from, to)| [from, to])
+        let turns = self.rotations.iter().map(|(from, _)| *from);
+        self.visible_ranges.iter().flat_map(|&(from, to)| [from, to]).chain(turns)
     }
 }
 
@@ -57,6 +66,7 @@ fn video<'a>(manifest: &Manifest, index: usize, track: &'a Track) -> Picture<'a>
         track: Some(index),
         is_screen: track.source == Source::ScreenShare,
         visible_ranges: to_frames(without((track.span.from_us, end), muted)),
+        rotations: track.rotations.iter().map(|change| (to_frame(change.from_us), change.rotation)).collect(),
     }
 }
 
@@ -70,6 +80,7 @@ fn plate<'a>(manifest: &Manifest, index: usize, participant: &'a Participant, vi
         participant_sid: &participant.sid,
         track: None,
         is_screen: false,
+        rotations: Vec::new(),
         visible_ranges: to_frames(vec![present])
             .into_iter()
             .flat_map(|present| without(present, Vec::clone(&filmed)))

@@ -6,6 +6,7 @@ use super::composition::Composition;
 use super::picture::{Picture, pictures};
 use crate::layout::{Canvas, Layout, TileRect, tile_rects};
 use crate::manifest::Manifest;
+use crate::rotation::Rotation;
 
 /// Frames per second of the composed video.
 pub(super) const FRAME_RATE: i64 = 30;
@@ -36,6 +37,8 @@ pub struct Tile {
     pub track: Option<usize>,
     /// Position and size.
     pub rect: TileRect,
+    /// The turn that makes the video upright.
+    pub rotation: Rotation,
 }
 
 /// The scenes of a recording, which cover it without gaps; empty for [`Layout::AudioOnly`]. The composition's layout applies until the
@@ -99,8 +102,12 @@ fn tiles(pictures: &[Picture<'_>], speakers: &[(i64, &str)], frame: i64, layout:
     }
 
     let rects = tile_rects(layout, canvas, visible.len());
-    let tile =
-        |(picture, rect): (&&Picture<'_>, _)| Tile { participant: picture.participant, track: picture.track, rect };
+    let tile = |(picture, rect): (&&Picture<'_>, _)| Tile {
+        participant: picture.participant,
+        track: picture.track,
+        rect,
+        rotation: picture.rotation_at(frame),
+    };
     visible.iter().zip(rects).map(tile).collect()
 }
 
@@ -160,6 +167,8 @@ mod tests {
                 span,
                 muted: Vec::new(),
                 lost_packets: 0,
+                rotations: Vec::new(),
+                still_from_us: None,
             });
         }
 

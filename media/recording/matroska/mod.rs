@@ -5,6 +5,7 @@ pub mod pipe;
 
 use crate::codec::Codec;
 use crate::depacketize::VideoParameters;
+use crate::rotation::Rotation;
 use ebml::{append_id, append_long_size, element, unsigned};
 
 /// Longest cluster. Block times are 16-bit milliseconds relative to their cluster.
@@ -23,6 +24,7 @@ mod id {
     pub(super) const CLUSTER: u32 = 0x1f43_b675;
     pub(super) const CUES: u32 = 0x1c53_bb6b;
     pub(super) const SIMPLE_BLOCK: u32 = 0xa3;
+    pub(super) const BLOCK_GROUP: u32 = 0xa0;
 }
 
 /// Bytes to overwrite when a file is complete, such as its duration.
@@ -56,12 +58,20 @@ struct Cluster {
     start_ms: i64,
     begins_with_key: bool,
     body: Vec<u8>,
+    /// Offset of the last block in the body, and the length of its content.
+    last_block: (usize, usize),
 }
 
 impl Muxer {
     /// Starts a file. `parameters` come from the first key frame; audio has none.
     #[must_use]
     pub fn new(codec: Codec, parameters: Option<&VideoParameters>) -> Self {
+        Self::rotated(codec, parameters, Rotation::None)
+    }
+
+    /// Starts a file whose pictures players have to turn.
+    #[must_use]
+    pub fn rotated(codec: Codec, parameters: Option<&VideoParameters>, rotation: Rotation) -> Self {
         let mut out = Vec::new();
         element(&mut out, id::EBML, &ebml_header(codec));
         append_id(&mut out, id::SEGMENT);
@@ -71,7 +81,7 @@ impl Muxer {
 
         // The cues follow the clusters, so their position is patched in at the end.
         let info = info();
-        let tracks = tracks(codec, parameters);
+        let tracks = tracks(codec, parameters, rotation);
         let seek_bytes = seek_head([0; 3]).len() as u64;
         let info_at = seek_bytes;
         let tracks_at = info_at + info.len() as u64;
@@ -108,15 +118,33 @@ impl Muxer {
         let cluster = self.cluster.get_or_insert_with(|| {
             let mut body = Vec::new();
             unsigned(&mut body, 0xe7, time_ms.max(0) as u64);
-            Cluster { start_ms: time_ms, begins_with_key: is_key, body }
+            Cluster { start_ms: time_ms, begins_with_key: is_key, body, last_block: (0, 0) }
         });
 
         let [high, low] = ((time_ms - cluster.start_ms) as i16).to_be_bytes();
         let mut block = Vec::with_capacity(data.len() + 4);
         block.extend_from_slice(&[0x81, high, low, if is_key { 0x80 } else { 0 }]);
         block.extend_from_slice(data);
+        cluster.last_block = (cluster.body.len(), block.len());
         element(&mut cluster.body, id::SIMPLE_BLOCK, &block);
         self.end_ms = time_ms;
+    }
+
+    /// Lets the last frame last until `end_ms`; no frame may follow. Players end a file with its last frame, whatever the header says.
+    pub fn hold_last_frame(&mut self, end_ms: i64) {
+        let Some(Cluster { body, last_block: (at, length), .. }) = &mut self.cluster else { return };
+        let mut block = body.split_off(body.len() - *length);
+        body.truncate(*at);
+
+        // In a group, a reference to an earlier frame takes the place of the flag for key frames.
+        let is_key = std::mem::take(&mut block[3]) != 0;
+        let mut group = Vec::new();
+        element(&mut group, 0xa1, &block);
+        unsigned(&mut group, 0x9b, (end_ms - self.end_ms).max(1).unsigned_abs());
+        if !is_key {
+            element(&mut group, 0xfb, &(-1_i8).to_be_bytes());
+        }
+        element(body, id::BLOCK_GROUP, &group);
     }
 
     /// Bytes to append to the file.
@@ -207,7 +235,7 @@ fn info() -> Vec<u8> {
     out
 }
 
-fn tracks(codec: Codec, parameters: Option<&VideoParameters>) -> Vec<u8> {
+fn tracks(codec: Codec, parameters: Option<&VideoParameters>, rotation: Rotation) -> Vec<u8> {
     let mut track = Vec::new();
     unsigned(&mut track, 0xd7, 1);
     unsigned(&mut track, 0x73c5, 1);
@@ -232,6 +260,13 @@ fn tracks(codec: Codec, parameters: Option<&VideoParameters>) -> Vec<u8> {
         let mut video = Vec::new();
         unsigned(&mut video, 0xb0, u64::from(parameters.width));
         unsigned(&mut video, 0xba, u64::from(parameters.height));
+        if rotation != Rotation::None {
+            // A rectangular projection with a roll.
+            let mut projection = Vec::new();
+            unsigned(&mut projection, 0x7671, 0);
+            element(&mut projection, 0x7675, &f64::from(rotation.counterclockwise_degrees()).to_be_bytes());
+            element(&mut video, 0x7670, &projection);
+        }
         element(&mut track, 0xe0, &video);
     } else if matches!(codec, Codec::Pcmu | Codec::Pcma) {
         // WAVEFORMATEX: the format's tag, one channel, and 8,000 samples of one byte per second.

@@ -5,6 +5,7 @@ use super::{ebml_header, id, tracks};
 use crate::codec::Codec;
 use crate::depacketize::VideoParameters;
 use crate::layout::Canvas;
+use crate::rotation::Rotation;
 
 /// The size of an element that lasts until the pipe is closed.
 const UNKNOWN_SIZE: u64 = (1 << 56) - 1;
@@ -16,7 +17,7 @@ pub const SECOND_TRACK: u8 = 2;
 /// The header for one encoded track. `parameters` come from the first key frame; audio has none.
 #[must_use]
 pub fn encoded_header(codec: Codec, parameters: Option<&VideoParameters>) -> Vec<u8> {
-    header(&tracks(codec, parameters))
+    header(&tracks(codec, parameters, Rotation::None))
 }
 
 /// The header for I420 pictures, and stereo audio with 48,000 little-endian samples of 16 bits per second.

@@ -11,8 +11,8 @@ use std::path::Path;
 /// Number of the joined track, which gives its file a name that no piece has.
 const JOINED_NUMBER: u16 = u16::MAX;
 
-/// Returns a track whose file has all `pieces`, which are in the manifest's order; `None` if they have no frame. Between pieces, audio is
-/// silent and the picture stands still.
+/// Returns a track whose file has all `pieces`, which are in the manifest's order; `None` if they have no frame. Between pieces and
+/// until the end of the track, audio is silent and the picture stands still.
 ///
 /// # Errors
 /// When a file cannot be read or written, or the pieces have different codecs.
@@ -20,7 +20,11 @@ pub fn join_pieces(folder: &Path, pieces: &[Track]) -> Result<Option<Track>, Rem
     let mut pieces = pieces.to_vec();
     // During a partition, two recorders cover the same time.
     pieces.dedup_by(|later, earlier| later.span.to_us <= earlier.span.to_us);
-    let [first, _, ..] = &pieces[..] else { return Ok(pieces.pop()) };
+    let first = match &pieces[..] {
+        [] => return Ok(None),
+        [only] if only.codec.is_video() && only.rotations.is_empty() => return Ok(pieces.pop()),
+        [first, ..] => first,
+    };
     let differs = |other: &&Track| {
         other.codec != first.codec
             && ![other.codec, first.codec].iter().all(|it| matches!(it, Codec::Opus | Codec::Red))
@@ -30,6 +34,8 @@ pub fn join_pieces(folder: &Path, pieces: &[Track]) -> Result<Option<Track>, Rem
     }
 
     let (segments, mut scan) = scan_log(folder)?;
+    let ends = scan.tracks.values().filter(|(track, _)| track.sid == first.sid).map(|(track, _)| track.span.to_us);
+    let ended_us = ends.max().unwrap_or_default();
     let track = Track { number: JOINED_NUMBER, ..first.clone() };
     let path = folder.join(TRACKS_FOLDER).join(track.file_name());
     File::create(&path).map_err(at(&path))?;
@@ -41,7 +47,7 @@ pub fn join_pieces(folder: &Path, pieces: &[Track]) -> Result<Option<Track>, Rem
 
         // The next piece begins with a key frame, so it takes over where they overlap.
         let until_us = pieces.get(index + 1).map_or(i64::MAX, |next| next.span.from_us);
-        let writer = TrackWriter::new(piece.codec, clock).until(until_us);
+        let writer = TrackWriter::new(piece.codec, clock).until(until_us).for_players();
         let output = match outputs.pop_first() {
             Some((_, before)) => TrackOutput { writer: writer.after(before.writer), ..before },
             None => TrackOutput { writer, track: track.clone(), path: path.clone(), buffered: Vec::new() },
@@ -53,5 +59,5 @@ pub fn join_pieces(folder: &Path, pieces: &[Track]) -> Result<Option<Track>, Rem
         }
     }
 
-    outputs.pop_first().map_or(Ok(None), |(_, output)| output.finish())
+    outputs.pop_first().map_or(Ok(None), |(_, output)| output.finish(ended_us))
 }

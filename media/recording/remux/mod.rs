@@ -19,7 +19,7 @@ use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
-use track_writer::TrackWriter;
+use track_writer::{FinishedTrack, TrackWriter};
 
 /// Subfolder of a recording's folder with the segments of the log.
 pub const SEGMENTS_FOLDER: &str = "raw";
@@ -91,12 +91,27 @@ fn remux_tracks(folder: &Path, is_wanted: fn(Codec) -> bool) -> Result<Manifest,
         write_tracks(&read(segment)?, manifest.started_unix_us, &scan.pauses, &mut outputs)?;
     }
     for output in outputs.into_values() {
-        manifest.tracks.extend(output.finish()?);
+        manifest.blank_tracks.extend(is_shown_for_long(&output.track).then(|| output.track.sid.clone()));
+        // Silence after the last sound would only add to the work of mixing.
+        let span = output.track.span;
+        let ended_us = if output.track.codec.is_video() { span.to_us } else { span.from_us };
+        manifest.tracks.extend(output.finish(ended_us)?);
+    }
+    for track in &manifest.tracks {
+        manifest.blank_tracks.remove(&track.sid);
     }
 
     manifest.tracks.sort_by_key(|track| (track.span.from_us, track.epoch, track.number));
     write_atomically(&folder.join(MANIFEST_FILE), &manifest.to_json())?;
     Ok(manifest)
+}
+
+/// Whether a video was published and not muted for longer than its first key frame can take.
+fn is_shown_for_long(track: &crate::manifest::Track) -> bool {
+    const KEY_FRAME_US_MAX: i64 = 3_000_000;
+
+    let muted_us: i64 = track.muted.iter().map(|span| span.to_us - span.from_us).sum();
+    track.codec.is_video() && track.span.to_us - track.span.from_us - muted_us > KEY_FRAME_US_MAX
 }
 
 /// The first pass.
@@ -141,14 +156,15 @@ impl TrackOutput {
     }
 
     /// Completes the file and returns the track's manifest entry. When no frame of the track is decodable, deletes the file and returns `None`.
-    fn finish(mut self) -> Result<Option<crate::manifest::Track>, RemuxError> {
+    fn finish(mut self, ended_us: i64) -> Result<Option<crate::manifest::Track>, RemuxError> {
         self.append(0)?;
-        let Some(finished) = self.writer.finish() else {
+        let Some(finished) = self.writer.finish(ended_us) else {
             std::fs::remove_file(&self.path).map_err(at(&self.path))?;
             return Ok(None);
         };
         finish_file(&self.path, &finished.rest, &finished.patches).map_err(at(&self.path))?;
-        Ok(Some(crate::manifest::Track { span: finished.span, lost_packets: finished.lost_packets, ..self.track }))
+        let FinishedTrack { span, lost_packets, rotations, still_from_us, .. } = finished;
+        Ok(Some(crate::manifest::Track { span, lost_packets, rotations, still_from_us, ..self.track }))
     }
 }
 

@@ -1,6 +1,8 @@
 //! The first pass over a log: collects participants, tracks, clocks and gaps.
 
+use super::track_writer::STILL_US_MIN;
 use crate::clock::{ParticipantClock, TrackClock, TrackTimings, track_clocks};
+use crate::codec::Source;
 use crate::log::{Content, Event, Record, SegmentHeader};
 use crate::manifest::{
     DURATION_US_MAX, Gap, GapReason, LayoutChange, Manifest, Participant, Pause, Segment, Span, SpeakerChange, Track,
@@ -60,6 +62,9 @@ struct ScannedTrack {
     unwrapper: Unwrapper,
     times: TrackTimings,
     muted_since: Option<i64>,
+    /// Whether the track's span has its end.
+    has_ended: bool,
+    first_packet_us: Option<i64>,
 }
 
 #[derive(Debug, Default)]
@@ -107,6 +112,8 @@ impl LogScan {
         if self.epoch != epoch {
             let present = self.present.values_mut().filter(|participant| participant.epoch == self.epoch);
             present.for_each(|participant| participant.until_us = self.last_us);
+            let ended_us = self.last_us.max(self.closed_us);
+            self.tracks.values_mut().for_each(|scanned| scanned.end(ended_us));
         }
 
         self.epoch = epoch;
@@ -135,6 +142,7 @@ impl LogScan {
                 if let Some((scanned, packet)) = scanned.zip(RtpPacket::parse(bytes).ok()) {
                     let (_, timestamp) = scanned.unwrapper.packet(&packet, now_us);
                     scanned.times.packet(timestamp, now_us);
+                    scanned.first_packet_us.get_or_insert(now_us);
                 }
             }
             Content::SenderReport { ntp, timestamp } => self.sender_report(record.track, *ntp, *timestamp, now_us),
@@ -150,10 +158,14 @@ impl LogScan {
 
     /// Ends the pass; `None` when there was no segment.
     pub(crate) fn finish(self) -> Option<ScanResult> {
-        let Self { manifest, last_us, epoch, present, mut tracks, clocks, pauses, .. } = self;
+        let Self { manifest, last_us, closed_us, epoch, present, mut tracks, clocks, pauses, .. } = self;
         let mut manifest = manifest?;
+        manifest.logged_until_us = (!self.is_paused).then_some(last_us.max(closed_us));
+
+        // A still screen or a muted track sends nothing, but belongs to the recording.
+        let has_silent_track = closed_us - last_us >= STILL_US_MIN && tracks.values().any(|scanned| !scanned.has_ended);
+        let last_us = if has_silent_track { closed_us } else { last_us };
         manifest.duration_us = last_us;
-        manifest.logged_until_us = (!self.is_paused).then_some(last_us.max(self.closed_us));
 
         for participant in present.into_values() {
             // A participant who is absent from the last epoch left between the epochs.
@@ -162,8 +174,9 @@ impl LogScan {
         }
 
         for scanned in tracks.values_mut() {
-            scanned.end_mute(last_us);
+            scanned.end(last_us);
         }
+        continue_silent_tracks(&mut tracks);
 
         let mut track_clocks_by_key = BTreeMap::new();
         for ((epoch, participant), ScannedClock { round_trip_us, .. }) in &clocks {
@@ -215,6 +228,8 @@ impl LogScan {
                 if let Some(present) = self.present.remove(participant) {
                     manifest.participants[present.index].span.to_us = now_us;
                 }
+                let own = self.tracks.values_mut().filter(|scanned| scanned.track.participant == *participant);
+                own.for_each(|scanned| scanned.end(now_us));
             }
             Event::Published { track: number, sid, participant, codec, source } => {
                 let epoch = self.epoch;
@@ -230,10 +245,14 @@ impl LogScan {
                         span: Span { from_us: now_us, to_us: now_us },
                         muted: Vec::new(),
                         lost_packets: 0,
+                        rotations: Vec::new(),
+                        still_from_us: None,
                     },
                     unwrapper: Unwrapper::new(codec.clock_rate()),
                     times: TrackTimings::new(codec.clock_rate()),
                     muted_since: None,
+                    has_ended: false,
+                    first_packet_us: None,
                 });
             }
             Event::Encrypted { sid, participant } => {
@@ -247,9 +266,14 @@ impl LogScan {
                     scanned.muted_since.get_or_insert(now_us);
                 }
             }
-            Event::Unmuted { track } | Event::Unpublished { track } => {
+            Event::Unmuted { track } => {
                 if let Some(scanned) = self.tracks.get_mut(&(self.epoch, *track)) {
                     scanned.end_mute(now_us);
+                }
+            }
+            Event::Unpublished { track } => {
+                if let Some(scanned) = self.tracks.get_mut(&(self.epoch, *track)) {
+                    scanned.end(now_us);
                 }
             }
             Event::Speakers { participants } => add_speaker_change(manifest, participants, now_us),
@@ -279,9 +303,30 @@ impl LogScan {
 }
 
 impl ScannedTrack {
+    fn end(&mut self, now_us: i64) {
+        if !std::mem::replace(&mut self.has_ended, true) {
+            self.track.span.to_us = now_us;
+            self.end_mute(now_us);
+        }
+    }
+
     fn end_mute(&mut self, now_us: i64) {
         if let Some(from_us) = self.muted_since.take() {
             self.track.muted.push(Span { from_us, to_us: now_us });
+        }
+    }
+}
+
+/// A still screen sends nothing to the recorder that follows a move or a pause. Its earlier piece then lasts until the next packet.
+fn continue_silent_tracks(tracks: &mut BTreeMap<TrackKey, ScannedTrack>) {
+    let mut pieces: Vec<&mut ScannedTrack> = tracks.values_mut().collect();
+    pieces.sort_by(|one, other| one.track.sid.cmp(&other.track.sid));
+    for index in (1..pieces.len()).rev() {
+        let [earlier, later] = &mut pieces[index - 1..=index] else { continue };
+        if earlier.track.sid == later.track.sid && later.track.source == Source::ScreenShare {
+            let until_us = later.first_packet_us.unwrap_or(later.track.span.to_us);
+            earlier.track.span.to_us = earlier.track.span.to_us.max(until_us);
+            earlier.track.muted.extend(later.track.muted.iter().filter(|muted| muted.from_us < until_us));
         }
     }
 }

@@ -3,9 +3,10 @@
 use crate::clock::TrackClock;
 use crate::codec::Codec;
 use crate::depacketize::{Depacketizer, Frame, audio_us, video_parameters};
-use crate::manifest::Span;
+use crate::manifest::{RotationChange, Span};
 use crate::matroska::{Muxer, Patch};
 use crate::reorder_buffer::{BufferOutput, ReorderBuffer};
+use crate::rotation::Rotation;
 use crate::rtp::{RtpPacket, Unwrapper};
 
 /// An Opus packet with 20 ms of silence. Gaps are filled with it because some players skip them, so that later audio comes too early.
@@ -15,6 +16,12 @@ const SILENCE_US: i64 = 20_000;
 const REORDER_US: i64 = 2_000_000;
 /// Duration of the last video frame of a track.
 const LAST_FRAME_US: i64 = 33_000;
+
+/// Time without frames at the end of a track from which its last picture stays, or silence follows. A shorter one is the usual
+/// distance between the last frame and the notice of the end.
+pub(super) const STILL_US_MIN: i64 = 1_000_000;
+/// A shorter rotation is replaced by the next one, which bounds their number.
+const ROTATION_US_MIN: i64 = 500_000;
 
 /// Writes the media file of one track.
 #[derive(Debug)]
@@ -30,6 +37,9 @@ pub(crate) struct TrackWriter {
     awaits_key: bool,
     newest_us: i64,
     until_us: i64,
+    /// The rotation of the latest packets.
+    rotation: Rotation,
+    is_for_players: bool,
     file: Option<TrackFile>,
     lost_packets: u64,
 }
@@ -41,6 +51,7 @@ struct TrackFile {
     /// Start of the last frame, and end of all frames so far, both since the start of the file.
     last_ms: i64,
     end_us: i64,
+    rotations: Vec<RotationChange>,
 }
 
 /// The last bytes of a track's file, and values for the manifest.
@@ -50,6 +61,8 @@ pub(crate) struct FinishedTrack {
     pub(crate) patches: Vec<Patch>,
     pub(crate) span: Span,
     pub(crate) lost_packets: u64,
+    pub(crate) rotations: Vec<RotationChange>,
+    pub(crate) still_from_us: Option<i64>,
 }
 
 impl TrackWriter {
@@ -64,6 +77,8 @@ impl TrackWriter {
             awaits_key: codec.is_video(),
             newest_us: i64::MIN,
             until_us: i64::MAX,
+            rotation: Rotation::None,
+            is_for_players: false,
             file: None,
             lost_packets: 0,
         }
@@ -72,6 +87,11 @@ impl TrackWriter {
     /// Leaves out the frames from this time on.
     pub(crate) fn until(self, until_us: i64) -> Self {
         Self { until_us, ..self }
+    }
+
+    /// Puts the first rotation into the header. The inputs of a composition have none, or ffmpeg would copy it to the composed video.
+    pub(crate) fn for_players(self) -> Self {
+        Self { is_for_players: true, ..self }
     }
 
     /// Continues the file of another writer.
@@ -94,14 +114,26 @@ impl TrackWriter {
         self.file.as_mut().map(|file| file.muxer.take()).unwrap_or_default()
     }
 
-    /// Ends the file; `None` when no frame is decodable.
-    pub(crate) fn finish(mut self) -> Option<FinishedTrack> {
+    /// Ends the file of a track that was published until `ended_us`; `None` when no frame is decodable.
+    pub(crate) fn finish(mut self, ended_us: i64) -> Option<FinishedTrack> {
         self.reorder_buffer.finish();
         self.advance();
-        let file = self.file?;
+        let mut file = self.file?;
+
+        let length_us = ended_us - file.start_us;
+        let mut still_from_us = None;
+        if length_us - file.end_us >= STILL_US_MIN && self.codec.is_video() {
+            still_from_us = Some(file.start_us + file.last_ms * 1000);
+            file.end_us = length_us;
+            file.muxer.hold_last_frame(length_us / 1000);
+        } else if length_us - file.end_us >= STILL_US_MIN {
+            file.append_silence(self.codec, length_us);
+        }
+
         let (rest, patches) = file.muxer.finish(file.end_us / 1000);
         let span = Span { from_us: file.start_us, to_us: file.start_us + file.end_us };
-        Some(FinishedTrack { rest, patches, span, lost_packets: self.lost_packets })
+        let lost_packets = self.lost_packets;
+        Some(FinishedTrack { rest, patches, span, lost_packets, rotations: file.rotations, still_from_us })
     }
 
     fn advance(&mut self) {
@@ -115,6 +147,7 @@ impl TrackWriter {
                 // A padding-only packet belongs to no frame.
                 BufferOutput::Packet(packet) if packet.payload.is_empty() => {}
                 BufferOutput::Packet(packet) => {
+                    self.rotation = packet.rotation.unwrap_or(self.rotation);
                     let frames = &mut self.frames;
                     let result = self.depacketizer.packet(packet.timestamp, packet.marker, &packet.payload, frames);
                     self.awaits_key |= result.is_err() && self.codec.is_video();
@@ -145,14 +178,16 @@ impl TrackWriter {
             } else {
                 None
             };
-            let muxer = Muxer::new(self.codec, parameters.as_ref());
-            self.file = Some(TrackFile { muxer, start_us: at_us, last_ms: 0, end_us: 0 });
+            let rotation = if self.is_for_players { self.rotation } else { Rotation::None };
+            let muxer = Muxer::rotated(self.codec, parameters.as_ref(), rotation);
+            self.file = Some(TrackFile { muxer, start_us: at_us, last_ms: 0, end_us: 0, rotations: Vec::new() });
         }
 
         self.awaits_key = false;
         let Some(file) = &mut self.file else { return };
         let from_start_us = (at_us - file.start_us).max(0);
         if self.codec.is_video() {
+            file.rotate(file.start_us + from_start_us, self.rotation);
             file.append(from_start_us, from_start_us + LAST_FRAME_US, frame);
         } else {
             file.append_silence(self.codec, from_start_us);
@@ -166,6 +201,18 @@ impl TrackFile {
         self.last_ms = self.last_ms.max((from_us + 500) / 1000);
         self.muxer.frame(self.last_ms, frame.key, &frame.data);
         self.end_us = self.end_us.max(to_us);
+    }
+
+    fn rotate(&mut self, from_us: i64, rotation: Rotation) {
+        if rotation == self.rotations.last().map_or(Rotation::None, |last| last.rotation) {
+            return;
+        }
+
+        // The first entry stays, because a header may have its rotation.
+        match &mut self.rotations[..] {
+            [_, .., last] if from_us - last.from_us < ROTATION_US_MIN => last.rotation = rotation,
+            _ => self.rotations.push(RotationChange { from_us, rotation }),
+        }
     }
 
     /// Appends silence up to the next packet, rounded to 20 ms.

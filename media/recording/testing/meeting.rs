@@ -99,6 +99,20 @@ impl Meeting {
         }
     }
 
+    /// Adds a rotation to all packets of a track that arrive from this time on, as the lowest two bits of the header extension.
+    pub(crate) fn rotate(&mut self, track: u16, from_us: i64, quarters: u8) {
+        for (at_us, input) in &mut self.0 {
+            if let Input::Rtp(number, packet) = input
+                && *number == track
+                && *at_us >= from_us
+            {
+                let earlier = if packet[0] & 0x10 == 0 { 12..12 } else { 12..20 };
+                packet[0] |= 0x10;
+                packet.splice(earlier, [0xbe, 0xde, 0, 1, crate::rotation::EXTENSION_ID << 4, quarters, 0, 0]);
+            }
+        }
+    }
+
     /// Writes the inputs between two times into a recording's folder as one epoch.
     pub(crate) fn record(&self, folder: &Path, epoch: u32, from_us: i64, to_us: i64) {
         let mut inputs: Vec<_> = self.0.iter().collect();

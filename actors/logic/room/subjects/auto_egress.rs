@@ -33,7 +33,8 @@ impl AutoEgress {
         track_sid: &str,
         is_first: bool,
     ) -> Vec<Request> {
-        if !member.visible() || member.dependent {
+        let is_agent = member.info.kind() == lk::participant_info::Kind::Agent;
+        if !member.visible() || member.dependent && !is_agent {
             return Vec::new();
         }
 
