@@ -6,9 +6,9 @@ import shutil
 from pathlib import Path
 
 import pytest
-from node import Node
+from node import Node, token
 from test_buckets import store  # noqa: F401
-from test_objects import FLAGS, LONG_S, assert_served, await_copies, meet, put_recording, run, stored
+from test_objects import FLAGS, LONG_S, ask, assert_served, await_copies, meet, put_recording, run, stored
 from test_tables import folder_of
 from wrong_clock import WrongClock
 
@@ -141,6 +141,19 @@ def test_bucket_serves_one_cluster_until_another_adopts_it(store):  # noqa: F811
         one.kill()
         assert_served(staging.start("two", "--adopt", code_in(error)), objects)
         assert "belongs to another cluster" in live.refused("one", "--adopt", code_in(error))
+
+
+def test_status_names_objects_that_a_request_has_found_missing_from_the_bucket(store):  # noqa: F811
+    with cluster_of("one", args=(*FLAGS, *store.args)) as cluster:
+        one = cluster.nodes["one"]
+        [path, *_] = meet(one)
+        await_copies(one, 3)
+        for key in store.objects("live/uploads") | store.objects("live/reports"):
+            store.client.delete_object(Bucket=store.bucket, Key=key)
+
+        assert ask(one, path, token("board", "eve", {"roomRecord": True}))[0] == 503
+        until("the status says so", lambda: "none lacks a copy" not in command(one, "status").stdout, LONG_S)
+        until("the alert's metric says so", lambda: metric(one, "starling_storage_objects_at_risk", copies="0"), LONG_S)
 
 
 def test_data_directory_follows_a_rotation_but_not_another_key():

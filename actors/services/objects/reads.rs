@@ -78,7 +78,13 @@ impl Objects {
         };
         let Some(store) = store else { return Ok(None) };
 
-        store.read(&entry.key, from, PART_BYTES_MAX).await.map_err(|error| failure("read", &entry.key, &error))
+        let part =
+            store.read(&entry.key, from, PART_BYTES_MAX).await.map_err(|error| failure("read", &entry.key, &error))?;
+        if part.is_none() && *source == Source::Bucket && entry.is_held_by(BUCKET) {
+            // The bucket may have lost more, and its next comparison with the catalog may be hours away.
+            self.needs_import.notify_one();
+        }
+        Ok(part)
     }
 
     async fn may_serve(&self, entry: &Entry) -> bool {

@@ -5,6 +5,8 @@
 const MARKS_MAX: usize = 16;
 /// Beginning of the marks that come from a cluster key.
 pub const KEY_MARK: &str = "key-";
+/// Beginning of the entry that counts the adoptions. It is the first of a list.
+const ADOPTIONS: &str = "adoptions-";
 const CODE_LENGTH: usize = 8;
 
 /// A node's claim to a bucket or a data directory.
@@ -25,7 +27,7 @@ pub struct Claimant {
      name. For a test, use an empty place. If that cluster is gone for good, start once with --adopt {code}"
 )]
 pub struct ForeignData {
-    /// The value for `cluster.adopt`. It works for this owner only, so a copied configuration cannot take the data a second time.
+    /// The value for `cluster.adopt`. It names the owner and the number of adoptions, so it works once, even if this owner takes the data back.
     pub code: String,
 }
 
@@ -35,10 +37,16 @@ impl Claimant {
     /// # Errors
     /// [`ForeignData`] if none of them is this node's.
     pub fn claim(&self, found: &[String]) -> Result<Vec<String>, ForeignData> {
-        let Some(latest) = found.last() else { return Ok(self.marks.clone()) };
+        let adoptions: Option<u32> = found.first().and_then(|first| first.strip_prefix(ADOPTIONS)?.parse().ok());
+        let found = &found[usize::from(adoptions.is_some())..];
+        let Some(latest) = found.last() else { return Ok(counted(adoptions, self.marks.clone())) };
         if !self.marks.iter().chain(&self.former_marks).any(|mark| found.contains(mark)) {
-            let code: String = latest.rsplit('-').next().unwrap_or_default().chars().take(CODE_LENGTH).collect();
-            return if self.adopted.contains(&code) { Ok(self.marks.clone()) } else { Err(ForeignData { code }) };
+            let mut code: String = latest.rsplit('-').next().unwrap_or_default().chars().take(CODE_LENGTH).collect();
+            code.extend(adoptions.map(|count| format!("-{count}")));
+            if !self.adopted.contains(&code) {
+                return Err(ForeignData { code });
+            }
+            return Ok(counted(Some(adoptions.unwrap_or(0).saturating_add(1)), self.marks.clone()));
         }
 
         // During a rotation, other nodes may have only an earlier key.
@@ -47,8 +55,12 @@ impl Claimant {
         let added = self.marks.iter().filter(|mark| !found.contains(mark));
         let mut marks: Vec<String> = kept.chain(added).cloned().collect();
         marks.drain(..marks.len().saturating_sub(MARKS_MAX));
-        Ok(marks)
+        Ok(counted(adoptions, marks))
     }
+}
+
+fn counted(adoptions: Option<u32>, marks: Vec<String>) -> Vec<String> {
+    adoptions.map(|count| format!("{ADOPTIONS}{count}")).into_iter().chain(marks).collect()
 }
 
 #[cfg(test)]
@@ -80,8 +92,18 @@ mod tests {
 
         let successor = Claimant { adopted: list("01234567"), ..node("key-abcdefghij") };
         let adopted = successor.claim(&live).unwrap();
-        assert_eq!(adopted, list("key-abcdefghij"));
+        assert_eq!(adopted, list("adoptions-1 key-abcdefghij"));
         assert!(Claimant { marks: list("key-staging"), ..successor }.claim(&adopted).is_err());
+    }
+
+    #[test]
+    fn code_does_not_work_again_after_the_owner_has_taken_its_data_back() {
+        let staging = Claimant { adopted: list("live"), ..node("key-staging") };
+        let live = Claimant { adopted: list("staging-1"), ..node("key-live") };
+        let taken = staging.claim(&list("key-live")).unwrap();
+        let returned = live.claim(&taken).unwrap();
+        assert_eq!(staging.claim(&returned), Err(ForeignData { code: "live-2".into() }));
+        assert_eq!(live.claim(&returned), Ok(returned));
     }
 
     #[test]
