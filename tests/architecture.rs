@@ -82,7 +82,7 @@ const CRATES: [(&str, &str); 46] = [
     ("actors/services/backhaul", "cluster media runtime"),
     (
         "actors/rooms",
-        "backhaul cluster media meeting objects placement protocol revocation room-logic runtime storage webhooks",
+        "backhaul cluster jobs media meeting objects placement protocol revocation room-logic runtime storage webhooks",
     ),
     ("actors/services/streams", "http-client live recording runtime"),
     (

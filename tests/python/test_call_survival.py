@@ -9,9 +9,9 @@ from node import token
 from participant import joined, until
 from phones import Linphone
 from sdk_client import TONE_HZ
-from telephone_network import TelephoneNetwork
+from telephone_network import NUMBER, TelephoneNetwork
 from test_dial_in import dial_in, prompts, talk
-from test_recording_faults import fill_up, small_disk
+from test_recording_faults import fill_up, has_replica, small_disk
 
 from cluster import admin, members, metric, operate, rooms
 
@@ -224,3 +224,20 @@ async def test_call_stays_with_its_meeting_while_a_node_is_cut_off_and_after_its
                 await until("the call is listed", lambda node=node: admin(node, "telephone")["calls"][0]["state"] == "active")
                 await talk(ada, phone)
             assert [it["sid"] for it in network.callers("maths")] == [before["sid"]]
+
+
+async def test_standby_that_is_cut_off_neither_starts_the_room_nor_answers_calls():
+    with TelephoneNetwork(3, {"addresses": ["10.68.0.0/24"]}) as network:
+        nodes, spaces = network.cluster.nodes, network.spaces
+        network.ask("/twirp/livekit.RoomService/CreateRoom", "maths", name="maths")
+        room = await until("the room has a standby", lambda: (it := rooms(network.node)["maths"])["standby"] and it)
+        async with joined(f"ws://{nodes[room['host']].address}", token("maths", "ada")):
+            alone = nodes[room["standby"]]
+            others = [it for it in nodes.values() if it is not alone]
+            spaces.rules(spaces.names[alone.number], "".join(f"ip saddr {it.ip} drop;" for it in others))
+            await until("it takes the others for dead", lambda: all(members(alone)[it.name]["state"] == "dead" for it in others), 20)
+
+            phone = network.phone()
+            assert not is_answered(phone, f"sip:{NUMBER}@{alone.ip}") and "503" in phone.ended()
+            await until("a caller reaches the larger side", lambda: is_answered(phone, network.number), 12)
+            assert (metric(alone, "starling_node_rooms"), has_replica(alone, "maths")) == (0, True)

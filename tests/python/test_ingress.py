@@ -17,7 +17,7 @@ from test_agent_protocol import call
 from test_uploads import ProductionNode
 from test_webhooks import move, receiver
 
-from cluster import Cluster, metric, request, rooms
+from cluster import Cluster, cluster_of, metric, request, rooms
 
 pytestmark = pytest.mark.timeout(600)
 
@@ -260,3 +260,24 @@ async def test_every_node_knows_whether_a_whip_session_exists(room_name):
             return {request(node, method, resource)[0] for node in (a, b) for method in ("PATCH", "GET")}
 
         assert [statuses(), request(b, "DELETE", resource)[0], statuses()] == [{204}, 200, {404}]
+
+
+async def test_end_of_a_lost_sender_follows_its_undelivered_start(room_name):
+    with receiver() as hooks, cluster_of("c", "b", "a", args=(*ROOMY, *hooks.flags)) as cluster:
+        edge, other = cluster.nodes["b"], cluster.nodes["a"]
+        attempts = []
+        hooks.handler = lambda event: attempts.append(event.event) or 503
+        info = await create(other, room_name, "obs")
+        with sender(PLAIN, f"rtmp://{edge.port_address('rtmp')}/live/{info.stream_key}"):
+            await state(other, info, STATE.ENDPOINT_PUBLISHING)
+            # By then the nodes are old enough to adopt events.
+            await until("the start has been refused four times", lambda: attempts.count("ingress_started") >= 4)
+            edge.kill()
+            await state(other, info, STATE.ENDPOINT_ERROR)
+        hooks.handler = lambda _event: 200
+
+        def delivered() -> list[str]:
+            return [it.event for it in hooks.events if it.event.startswith("ingress")]
+
+        await until("both webhooks", lambda: len(delivered()) == 2, 60)
+        assert delivered() == ["ingress_started", "ingress_ended"]

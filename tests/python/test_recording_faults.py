@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import re
+import signal
 import subprocess
 import time
 
@@ -14,8 +15,9 @@ from test_agent_protocol import call
 from test_recordings import download, egress_api, over, probe
 from test_scale_in import SMALL
 from test_tables import folder_of
+from test_uploads import actor_states
 
-from cluster import cluster_of, operate, rooms
+from cluster import cluster_of, members, operate, rooms
 
 
 def heard_s(path) -> float:
@@ -44,6 +46,11 @@ def small_disk(folder):
         yield folder
     finally:
         subprocess.run(["umount", "--lazy", folder], check=True)
+
+
+def has_replica(node, room: str) -> bool:
+    """For a node that hosts no room."""
+    return room in actor_states(node)
 
 
 def fill_up(folder) -> None:
@@ -132,3 +139,22 @@ async def test_g711_is_recorded(codec, room_name, tmp_path):
                 download(node, info, tmp_path / "file")
                 assert 2.5 < heard_s(tmp_path / "file") < 5.5
             assert {"PCMU": "pcm_mulaw", "PCMA": "pcm_alaw"}[codec] in probe(tmp_path / "file")
+
+
+async def test_ended_meeting_does_not_return_from_a_standby_that_has_missed_its_end(room_name):
+    with cluster_of("one", "two", "three") as cluster:
+        call(cluster.nodes["one"], "CreateRoom", room_name, name=room_name)
+        room = await until("the room has a standby", lambda: (it := rooms(cluster.nodes["one"])[room_name])["standby"] and it)
+        host, standby = cluster.nodes[room["host"]], cluster.nodes[room["standby"]]
+        async with participants(host, room_name, True, "ada") as (ada,):
+            await ada.publish_audio()
+            await until("the standby has the room", lambda: has_replica(standby, room_name))
+            standby.process.send_signal(signal.SIGSTOP)
+            await until("the standby is dead", lambda: members(host)[standby.name]["state"] == "dead", 20)
+            call(host, "DeleteRoom", room_name)
+
+        standby.process.send_signal(signal.SIGCONT)
+        await until("the standby has dropped its replica", lambda: not has_replica(standby, room_name), 15)
+        host.kill()
+        await until("the host is dead", lambda: members(standby)[host.name]["state"] == "dead", 20)
+        assert room_name not in rooms(standby)

@@ -10,7 +10,10 @@ use starling_tables::{Table as _, Version, all_but_latest};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::hash::Hash;
+use std::time::Duration;
 
+/// Time in which the undelivered webhooks of a lost node are adopted, so that the end of its senders follows them.
+const ADOPTION_TIME: Duration = Duration::from_secs(1);
 /// Time for which a deletion is kept. A node that was down for longer brings the ingress back.
 const TOMBSTONE_MS: i64 = 90 * 24 * 3_600_000;
 /// Deletions that are kept; beyond them the oldest goes.
@@ -50,7 +53,7 @@ impl Entry {
     pub(crate) fn job(&self) -> Option<Job<'_>> {
         let owner = self.node.as_ref().map_or(Owner::Nobody, |member| Owner::Claim { epoch: 0, member });
         let info = self.info.as_ref()?;
-        self.has_sender().then(|| Job::new(&info.ingress_id, owner))
+        self.has_sender().then(|| Job { wait: ADOPTION_TIME, ..Job::new(&info.ingress_id, owner) })
     }
 }
 

@@ -3,7 +3,7 @@
 use starling_cluster_types::member::{NodeMetadata, Role};
 use std::time::Duration;
 
-/// The order of the members for a job. Released nodes use the same ones; with another, each of two nodes could leave a job to the other.
+/// The order of the members for a job. All nodes must use the same, or each of two nodes could leave a job to the other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Order {
     /// Rendezvous hashing, as for rooms.
@@ -23,6 +23,8 @@ pub struct Policy {
     pub is_able: fn(&NodeMetadata) -> bool,
     /// The order of the nodes that can.
     pub order: Order,
+    /// The order while a released node is a member, if that uses another.
+    pub released_order: Option<Order>,
     /// A draining node starts no jobs, and hands over those that it has.
     pub moves_in_drain: bool,
     /// A successor starts before the owner is declared dead.
@@ -40,6 +42,7 @@ pub struct Policy {
 const USUAL: Policy = Policy {
     is_able: |_| true,
     order: Order::Rendezvous,
+    released_order: None,
     moves_in_drain: true,
     acts_on_suspicion: false,
     minority_wait: Duration::from_secs(30),
@@ -51,12 +54,17 @@ const USUAL: Policy = Policy {
 /// Time in which a starting node meets all others. A needless takeover before it would disturb people.
 const JOIN_TIME: Duration = Duration::from_secs(30);
 
+/// Minority wait for jobs whose false takeover ends something that goes on. The entry of a call expires within this time.
+const LONG_MINORITY_WAIT: Duration = Duration::from_secs(300);
+
+/// The replica of a room whose host is lost, as long as no client asks for the room. Placement selects the next host.
+pub const ROOMS: Policy = Policy { minority_wait: LONG_MINORITY_WAIT, ..USUAL };
+
 /// Telephone calls. Callers notice each second, and a minority would pull them out of the majority's meetings.
 pub const CALLS: Policy = Policy {
     is_able: |node| node.has_telephone,
     acts_on_suspicion: true,
-    // The entry of a call expires within this time.
-    minority_wait: Duration::from_secs(300),
+    minority_wait: LONG_MINORITY_WAIT,
     unknown_wait: JOIN_TIME,
     // Longer than the phone has for its answer.
     retry: Duration::from_secs(40),
@@ -85,15 +93,21 @@ pub const WEBHOOKS: Policy = Policy {
 };
 
 /// The senders of ingresses. Their connections end with their node, so a successor only records and announces the end.
-pub const INGRESSES: Policy =
-    Policy { order: Order::LowestId, moves_in_drain: false, unknown_wait: JOIN_TIME, ..USUAL };
+pub const INGRESSES: Policy = Policy {
+    // The node that adopts the events of the lost one announces the end behind them.
+    order: Order::OldestProcess,
+    released_order: Some(Order::LowestId),
+    moves_in_drain: false,
+    minority_wait: LONG_MINORITY_WAIT,
+    unknown_wait: JOIN_TIME,
+    ..USUAL
+};
 
 /// Recordings whose capture has lost its node. A node with a replica continues them, once no other one reports that it does.
 pub const CAPTURES: Policy = Policy {
     order: Order::LowestId,
     moves_in_drain: false,
-    // A minority would announce a part of a recording as the whole.
-    minority_wait: Duration::from_secs(90),
+    minority_wait: LONG_MINORITY_WAIT,
     retry: Duration::from_secs(30),
     ..USUAL
 };

@@ -115,8 +115,14 @@ impl Reach {
 
     /// Whether this node has met the others since its start, has recovered from a stall, and does not wait as a minority.
     pub(crate) fn may_start_jobs(&self, policy: &Policy) -> bool {
-        let is_minority = self.contacts.values().flatten().any(|since| self.is_minority_against(policy, *since));
-        (self.has_met_all || self.now >= self.started_at + START_WAIT) && self.recovers_at().is_none() && !is_minority
+        let has_started = self.has_met_all || self.now >= self.started_at + START_WAIT;
+        has_started && self.recovers_at().is_none() && !self.is_minority(policy)
+    }
+
+    /// Whether this node is on the smaller side of a partition, and still leaves the jobs of a policy to the other.
+    #[must_use]
+    pub fn is_minority(&self, policy: &Policy) -> bool {
+        self.contacts.values().flatten().any(|since| self.is_minority_against(policy, *since))
     }
 
     /// The time since which this node may be cut off: the members that it has lost together are at least as many as those that it

@@ -27,6 +27,11 @@ impl Renewal {
         }
         self.seen = Some(seen);
 
+        // A renewal would take the job back from the larger side.
+        if reach.is_minority(policy) {
+            return false;
+        }
+
         let Some((_, last)) = self.due.take_if(|(first, _)| *first <= now) else { return false };
         if last > now {
             self.request(now + RELEASE_TIME);

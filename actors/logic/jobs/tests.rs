@@ -157,6 +157,22 @@ fn registration_is_renewed_after_a_pause_in_which_a_released_node_takes_it() {
 }
 
 #[test]
+fn minority_renews_no_registration_until_its_wait_is_over() {
+    let mut node = Node::among(3);
+    let mut jobs = Jobs::new(REGISTRATIONS);
+    let id = node.id_at(&REGISTRATIONS, 0);
+    let job = Job { running: Some(0), ..Job::new(&id, Owner::FirstInRank) };
+    jobs.update(&node.reach, [job]);
+    [1, 2].into_iter().for_each(|other| node.lose(other, LinkState::Down));
+
+    for _ in 0..30 {
+        assert_eq!(jobs.update(&node.reach, [job]), []);
+        node.wait(1);
+    }
+    assert_eq!(jobs.update(&node.reach, [job]), [Effect::Renew { id: id.clone() }]);
+}
+
+#[test]
 fn notice_of_a_release_is_repeated_until_the_owner_has_it() {
     let mut node = Node::among(2);
     let mut jobs = Jobs::new(REGISTRATIONS);
@@ -205,7 +221,8 @@ fn drain_offers_every_job_to_every_node_five_at_a_time() {
 
 #[test]
 fn orders_are_those_of_released_nodes() {
-    let node = Node::among(4);
+    let mut node = Node::among(4);
+    node.change(2, |member| member.metadata.as_mut().unwrap().has_votes = false);
     let order = |policy| node.reach.rank(&policy, "maths");
     assert_eq!(order(CALLS), starling_placement::ranked(&node.view, "maths", |_| true));
     assert_eq!(order(MEETINGS), [2, 3, 0, 1].map(member));

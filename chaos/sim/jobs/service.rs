@@ -69,7 +69,7 @@ impl Service {
         match self {
             Self::Captures => 30_000,
             Self::Webhooks => 10_000,
-            Self::Transcripts => 1_000,
+            Self::Transcripts | Self::Ingresses => 1_000,
             _ => 0,
         }
     }

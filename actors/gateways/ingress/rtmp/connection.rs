@@ -6,6 +6,7 @@ use crate::service::Ingress;
 use starling_protocol::livekit as lk;
 use starling_rtmp::{Event, Session};
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -18,6 +19,7 @@ use tokio::time::timeout;
 const STRANGERS_MAX: usize = 256;
 /// Time until the key, and longest silence afterwards.
 const TIMEOUT: Duration = Duration::from_secs(10);
+const LAST_CHANCE: Duration = Duration::from_millis(200);
 /// Messages that wait for the publisher. Beyond them the socket is not read.
 const INPUTS_MAX: usize = 16;
 const READ_BYTES: usize = 16 << 10;
@@ -90,14 +92,24 @@ impl Connection {
                 return Ok(event);
             }
 
-            let exchange = async {
-                self.socket.write_all(&self.session.take_output()).await?;
-                self.socket.read(&mut self.buffer).await
-            };
-            match timeout(TIMEOUT, exchange).await.map_err(|_| "the sender has sent nothing for 10 s")? {
+            match self.exchange().await? {
                 Ok(0) | Err(_) => return Ok(Event::Finished),
                 Ok(count) => self.session.receive(&self.buffer[..count]),
             }
+        }
+    }
+
+    /// Sends the pending bytes, and reads.
+    async fn exchange(&mut self) -> Result<std::io::Result<usize>, &'static str> {
+        let mut exchange = pin!(async {
+            self.socket.write_all(&self.session.take_output()).await?;
+            self.socket.read(&mut self.buffer).await
+        });
+
+        // After a pause of this process, the timer fires before the socket's data are noticed.
+        match timeout(TIMEOUT, &mut exchange).await {
+            Ok(result) => Ok(result),
+            Err(_) => timeout(LAST_CHANCE, &mut exchange).await.map_err(|_| "the sender has sent nothing for 10 s"),
         }
     }
 

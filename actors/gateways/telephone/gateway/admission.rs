@@ -1,6 +1,7 @@
 //! Whether the node takes another call, and the call's sockets.
 
 use super::Gateway;
+use starling_jobs::policy::REGISTRATIONS;
 use starling_node::StreamGuard;
 use std::net::{SocketAddr, UdpSocket};
 use std::sync::Arc;
@@ -24,6 +25,10 @@ impl Gateway {
     /// Fails with the reason if the node takes no further call.
     pub(super) fn check_capacity(&self) -> Result<(), String> {
         let reach = self.shared.reach();
+        if reach.is_minority(&REGISTRATIONS) {
+            return Err("the node is cut off from the others".into());
+        }
+
         let view = reach.view();
         let calls = self.call_count();
         let limit = self.shared.routing.settings.calls_max;

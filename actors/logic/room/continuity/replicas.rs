@@ -37,6 +37,8 @@ pub(crate) const QUIET_REPLICA_KEPT: Duration = Duration::from_secs(100);
 pub(crate) const DEPARTED_DOCUMENT_KEPT: Duration = Duration::from_secs(10);
 /// Interval between searches for expired replicas.
 pub(crate) const REPLICA_SWEEP_INTERVAL: Duration = Duration::from_secs(1);
+/// Sweeps in which a host is asked whether it still wants a replica, after its message that drops the replica may have been lost.
+const QUESTIONS: u8 = 3;
 /// Timeout for the replica of a migration. Shorter than that of the directory node, so that this node refuses in time.
 pub(crate) const MIGRATION_REPLICA_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// Replicas that this node awaits for migrations. Further migrations are refused.
@@ -115,6 +117,10 @@ struct Copy {
     is_wanting: bool,
     /// The room left this node with this document. It receives no changes.
     is_left: bool,
+    /// Whether the link to the host is up.
+    is_linked: bool,
+    /// Questions that are left; see [`QUESTIONS`].
+    questions: u8,
 }
 
 /// A replica that a migration needs.
@@ -286,6 +292,8 @@ impl Replicas {
             orphaned_at: None,
             is_wanting: false,
             is_left: false,
+            is_linked: true,
+            questions: 0,
         };
 
         if let Some(old) = self.replicas.insert(room.to_owned(), copy).filter(|old| old.host != *from) {
@@ -422,6 +430,8 @@ impl Replicas {
             orphaned_at: None,
             is_wanting: false,
             is_left: true,
+            is_linked: true,
+            questions: 0,
         };
         self.replicas.insert(room, copy);
         self.sweep_at.get_or_insert(now + REPLICA_SWEEP_INTERVAL);
@@ -480,6 +490,11 @@ impl Replicas {
     pub fn view_changed(&mut self, view: &View, now: Instant) {
         for (room, copy) in &mut self.replicas {
             let alive = view.alive(&copy.host).is_some_and(|host| host.link != LinkState::Unresponsive);
+            copy.is_linked = view.alive(&copy.host).is_some_and(|host| host.link == LinkState::Up);
+            if !copy.is_linked {
+                copy.questions = QUESTIONS;
+            }
+
             if alive {
                 copy.orphaned_at = None;
             } else if copy.orphaned_at.is_none() {
@@ -495,6 +510,16 @@ impl Replicas {
         }
     }
 
+    /// Takes the place of [`Self::view_changed`] while this node is on the smaller side of a partition. The replicas stay as they are: the
+    /// hosts probably run, and a room that started here without a client would announce the end of their meeting.
+    pub fn wait_for_hosts(&mut self, now: Instant) {
+        for copy in self.replicas.values_mut().filter(|copy| !copy.is_left) {
+            copy.heard_at = now;
+            copy.is_linked = false;
+            copy.questions = QUESTIONS;
+        }
+    }
+
     /// When to call [`Replicas::tick`].
     pub fn next_deadline(&self) -> Option<Instant> {
         let wanted = self.wanted.values().filter(|wanted| !wanted.is_there).map(|wanted| wanted.until);
@@ -503,7 +528,8 @@ impl Replicas {
 
     /// Drops expired replicas, and fails migrations whose replica did not arrive.
     pub fn tick(&mut self, now: Instant) {
-        if self.sweep_at.is_some_and(|at| at <= now) {
+        if let Some(at) = self.sweep_at.filter(|at| *at <= now) {
+            self.ask_hosts(now > at + REPLICA_SWEEP_INTERVAL);
             let ended = self.replicas.iter().filter(|(_, copy)| copy.ends_at() <= now);
             let ended: Vec<RoomName> = ended.map(|(room, _)| room.clone()).collect();
             ended.iter().for_each(|room| self.forget(room));
@@ -517,6 +543,23 @@ impl Replicas {
         let late = self.wanted.iter().filter(|(_, wanted)| !wanted.is_there && wanted.until <= now);
         let late: Vec<_> = late.map(|(room, wanted)| (room.clone(), wanted.epoch.clone())).collect();
         late.iter().for_each(|(room, epoch)| self.end_migration(room, epoch, true));
+    }
+
+    /// A host answers with [`Message::Drop`] if the room has ended or has another standby. Such a replica would otherwise bring the room
+    /// back when its host dies.
+    fn ask_hosts(&mut self, was_paused: bool) {
+        for (room, copy) in
+            self.replicas.iter_mut().filter(|(room, it)| !it.is_left && !self.wanted.contains_key(*room))
+        {
+            if was_paused {
+                copy.questions = QUESTIONS;
+            }
+            if copy.is_linked && copy.questions > 0 {
+                copy.questions -= 1;
+                let message = Message::KeepOnlyAsStandby { room: room.clone(), epoch: copy.epoch.clone() };
+                self.effects.push(ReplicaEffect::Send { to: copy.host.clone(), message });
+            }
+        }
     }
 
     /// Keeps a replaced replica for its room's new host, if there is space. Of several, the latest stays.

@@ -8,8 +8,10 @@ use crate::room::message::RoomMessage;
 use crate::session::Admission;
 use bytes::Bytes;
 use ractor::{Actor, ActorProcessingErr, ActorRef};
+use starling_cluster::View;
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{CastError, Unreadable, Urgency};
+use starling_jobs::policy::ROOMS;
 use starling_placement::Epoch;
 use starling_placement::Input;
 use starling_placement::PrepareRefusal;
@@ -51,6 +53,7 @@ pub(crate) struct RunningReplicaStore {
     receipts: Arc<AtomicUsize>,
     calls: Arc<AtomicUsize>,
     alarm: Alarm,
+    is_minority: bool,
 }
 
 impl Actor for ReplicaStoreActor {
@@ -70,7 +73,7 @@ impl Actor for ReplicaStoreActor {
         let replicas = Replicas::default();
         let early = EarlyMessages::default();
         let alarm = Alarm::default();
-        Ok(RunningReplicaStore { replicas, early, context, placement, receipts, calls, alarm })
+        Ok(RunningReplicaStore { replicas, early, context, placement, receipts, calls, alarm, is_minority: false })
     }
 
     async fn handle(
@@ -110,9 +113,12 @@ impl Actor for ReplicaStoreActor {
                 respond(reply, replica_store.replicas.held(name.as_ref(), now))
             }
             ReplicaStoreMessage::Describe { reply } => respond(reply, replica_store.replicas.describe(now)),
-            ReplicaStoreMessage::View(view) => replica_store.replicas.view_changed(&view, now),
+            ReplicaStoreMessage::View(view) => replica_store.follow_view(&view, now),
             ReplicaStoreMessage::Wake => {
                 replica_store.alarm.clear();
+                if replica_store.is_minority {
+                    replica_store.follow_view(replica_store.context.reach.get().view(), now);
+                }
                 replica_store.replicas.tick(now);
                 replica_store.forget_early(now);
             }
@@ -126,6 +132,15 @@ impl Actor for ReplicaStoreActor {
 }
 
 impl RunningReplicaStore {
+    fn follow_view(&mut self, view: &View, now: Instant) {
+        self.is_minority = self.context.reach.get().is_minority(&ROOMS);
+        if self.is_minority {
+            self.replicas.wait_for_hosts(now);
+        } else {
+            self.replicas.view_changed(view, now);
+        }
+    }
+
     /// Handles a message from another node: those of hosts go to the replicas, and all others to this node's rooms.
     fn hear(&mut self, from: MemberId, body: &Bytes) {
         let message = match decode::<Message>(body) {

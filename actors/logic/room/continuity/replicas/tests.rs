@@ -381,3 +381,26 @@ fn a_replica_with_a_later_epoch_reaches_the_new_host_before_its_own_host_is_know
         "a host needs no replica of its own"
     );
 }
+
+#[test]
+fn host_is_asked_about_a_replica_after_a_pause_and_after_a_partition() {
+    let now = crate::tests::now();
+    let question = || to("ND_a", Message::KeepOnlyAsStandby { room: "r".into(), epoch: epoch(1) });
+    let linked = View::of_serving(member("ND_b"), ["ND_a", "ND_b"].map(crate::tests::node_metadata));
+    let mut replicas = Replicas::default();
+    replicas.receive(&member("ND_a"), snapshot(1, 4), now).unwrap();
+    replicas.take_effects();
+
+    let sweep = |replicas: &mut Replicas, second| {
+        replicas.tick(now + Duration::from_secs(second));
+        replicas.take_effects()
+    };
+    assert_eq!([1, 10, 11, 12, 13].map(|second| sweep(&mut replicas, second).len()), [0, 1, 1, 1, 0]);
+
+    for second in 14..200 {
+        replicas.wait_for_hosts(now + Duration::from_secs(second));
+        assert_eq!(sweep(&mut replicas, second), []);
+    }
+    replicas.view_changed(&linked, now + Duration::from_secs(200));
+    assert_eq!(sweep(&mut replicas, 200), [question()]);
+}
