@@ -303,12 +303,13 @@ recording:
 # Transcripts of recordings and live captions, by an OpenAI-compatible endpoint.
 transcription:
   # The URL before /audio/transcriptions, such as http://127.0.0.1:8000/v1. Empty = off: no sound leaves the cluster.
+  # For Azure, add ?api-version=VERSION.
   url: ""
-  # Sent as a bearer token; empty = none.
+  # Sent as a bearer token, or to Azure as the header api-key; empty = none.
   api_key: ""
   # The endpoint's name of the model.
   model: whisper-1
-  # The spoken language unless a host chooses one, such as en. Empty = the endpoint detects it for each request.
+  # The spoken language unless a host chooses one, such as en. Empty = the endpoint detects it for each request; whisper.cpp needs auto for that.
   language: ""
   # Requests of one node at a time. Recordings use at most half of them.
   requests_max: 4
