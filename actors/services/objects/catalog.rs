@@ -4,7 +4,7 @@ use crate::entry::{Entry, TranscriptState};
 use crate::keys::{Kind, room_tag};
 use starling_cluster::messaging::Topic;
 use starling_protocol::RoomName;
-use starling_tables::Table;
+use starling_tables::{Table, all_but_latest};
 use std::borrow::Cow;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,6 +16,12 @@ use std::sync::Arc;
 pub const CATALOG: Topic = Topic(0x0f00);
 /// Time for which a tombstone is kept. A disk that was away for longer would bring its objects back.
 pub const TOMBSTONE_KEPT_MS: i64 = 90 * 24 * 3_600_000;
+/// Tombstones of expired reports that are kept. Without a limit, `report.keep` would not bound a node's memory, because
+/// each room would leave two tombstones for 90 days.
+pub(crate) const EXPIRED_REPORTS_MAX: usize = 10_000;
+/// Time by which such a tombstone must precede the latest one before it goes. When many reports expire at once, each node
+/// needs their tombstones until it has deleted its files.
+const EXPIRED_REPORT_KEPT_MIN_MS: i64 = 600_000;
 
 /// A place in a list: the time and the id of an entry.
 pub type Position = (i64, String);
@@ -147,6 +153,12 @@ impl Table for Catalog {
     }
 
     fn excess(&self) -> Vec<String> {
-        Vec::new()
+        let expired = || self.entries().filter(|entry| entry.is_only_expired_report());
+        let latest_ms = expired().map(|entry| entry.deleted_ms).max().unwrap_or_default();
+        let is_old = |entry: &Entry| entry.deleted_ms < latest_ms - EXPIRED_REPORT_KEPT_MIN_MS;
+
+        let mut excess = all_but_latest(expired().map(|entry| (entry.deleted_ms, &entry.id)), EXPIRED_REPORTS_MAX);
+        excess.retain(|id| self.entry(id).is_some_and(is_old));
+        excess
     }
 }

@@ -225,6 +225,12 @@ impl Entry {
         self.deleted_ms != 0
     }
 
+    /// Whether this tombstone records only that a report's retention has passed. If a node returns with the report after
+    /// the tombstone has gone, the retention deletes the report again.
+    pub(crate) fn is_only_expired_report(&self) -> bool {
+        self.is_restorable && self.generation == 0 && self.erased.is_empty() && self.kind().is_report()
+    }
+
     /// Length of the content.
     #[must_use]
     pub fn bytes(&self) -> u64 {

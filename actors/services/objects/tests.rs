@@ -1,6 +1,6 @@
 //! Tests of the catalog and of the decisions about copies. `chaos/disks` runs the rest.
 
-use crate::catalog::Catalog;
+use crate::catalog::{Catalog, EXPIRED_REPORTS_MAX};
 use crate::entry::{Content, CopyState, Description, Entry, Person};
 use crate::keys::{Kind, id_of, recording_key, report_key, room_folder};
 use crate::plan::{Nodes, Reason, Shortage, Verdict, Work, judge};
@@ -128,4 +128,44 @@ fn only_a_deletion_by_retention_can_be_undone() {
         [tombstone.clone(), restored.clone(), tombstone, first.clone()].into_iter().for_each(|it| entry.merge(it));
         assert_eq!((entry.is_deleted(), Vec::from_iter(entry.holders())), (holders.is_empty(), holders));
     }
+}
+
+fn report(number: usize) -> Entry {
+    held(report_key(&format!("RM_{number:012}")), &["a"])
+}
+
+fn excess_of(entries: impl Iterator<Item = Entry>) -> Vec<String> {
+    let mut catalog = Catalog::default();
+    entries.for_each(|entry| catalog.merge(entry));
+    catalog.excess()
+}
+
+/// As many tombstones as the limit allows, an hour after the epoch.
+fn expired_reports() -> impl Iterator<Item = Entry> {
+    (0..EXPIRED_REPORTS_MAX).map(|number| report(1_000 + number).expired(3_600_000))
+}
+
+#[test]
+fn expired_reports_beyond_the_limit_lose_their_tombstones() {
+    let oldest = report(1).expired(1);
+    assert_eq!(excess_of(expired_reports().skip(1).chain([oldest.clone()])), [""; 0]);
+    assert_eq!(excess_of(expired_reports().chain([oldest.clone()])), [oldest.id]);
+}
+
+#[test]
+fn reports_that_expire_together_keep_their_tombstones() {
+    let a_minute_earlier = report(1).expired(3_540_000);
+    assert_eq!(excess_of(expired_reports().chain([a_minute_earlier])), [""; 0]);
+}
+
+#[test]
+fn tombstones_that_the_retention_cannot_replace_have_no_limit() {
+    let erased = vec![Person::named("Ada")];
+    let kept = [
+        report(1).deleted(1),
+        Entry { erased, ..report(2) }.expired(1),
+        Entry { generation: 1, ..report(3) }.expired(1),
+        recording(&["a"]).expired(1),
+    ];
+    assert_eq!(excess_of(expired_reports().chain(kept)), [""; 0]);
 }
