@@ -17,6 +17,10 @@ use std::path::Path;
 use std::time::Duration;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
+/// Time after which an idle blocking thread ends. Tokio wakes these threads in turn, so with its default of 10 s the periodic
+/// checks of stored files would keep all threads of the largest burst alive, each with a heap of its own.
+const BLOCKING_THREAD_IDLE_MAX: Duration = Duration::from_secs(1);
+
 pub(crate) fn run(arguments: &Serve) -> Result<(), AnyError> {
     // Descriptors are inherited with the first numbers: take them before anything else opens one.
     let inherited = Inherited::take();
@@ -37,7 +41,11 @@ pub(crate) fn run(arguments: &Serve) -> Result<(), AnyError> {
 
     // The node starts on this thread, and so do the threads that need its priority.
     let give_way = priority::prefer_media();
-    let runtime = tokio::runtime::Builder::new_multi_thread().on_thread_start(give_way).enable_all().build()?;
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .on_thread_start(give_way)
+        .thread_keep_alive(BLOCKING_THREAD_IDLE_MAX)
+        .enable_all()
+        .build()?;
     let result = runtime.block_on(run_node(config, inherited, arguments));
     runtime.shutdown_timeout(Duration::from_secs(1));
     match result? {
