@@ -11,7 +11,7 @@ SEQUENCES ?= 2000
 
 UI_SOURCES := $(shell find admin-ui -type f -not -path '*/node_modules/*' -not -path '*/dist/*' 2>/dev/null)
 
-.PHONY: run package dist cluster test test-all bench bench-cluster bench-resumes bench-school bench-telephone capacity overload failover failure-plot quality conformance gallery animation reference chaos fmt lint node release aws-lc ui fuzz
+.PHONY: run package dist cluster test test-all bench bench-cluster bench-resumes bench-school bench-telephone capacity overload soak failover failure-plot quality conformance gallery animation reference chaos fmt lint node release aws-lc ui fuzz
 
 # The start page and a host's controls, without a login. Flags and a configuration file override these variables.
 run cluster: export STARLING_MEETINGS_ACCESS ?= open
@@ -91,6 +91,12 @@ overload: $(if $(STARLING_BINARY),,release)
 	tests/run --install-only
 	STARLING_BINARY="$(or $(STARLING_BINARY),$(CURDIR)/target/release/starling)" tests/.venv/bin/python tests/capacity/overload.py \
 	  $(if $(LIVEKIT_SERVER),--livekit $(LIVEKIT_SERVER)) $(ARGS)
+
+## runs three nodes for two hours through faults, and fails if their resources keep growing: make soak MINUTES=30; STARLING_BINARY=FILE skips the build
+soak: $(if $(STARLING_BINARY),,node)
+	tests/run --install-only
+	STARLING_BINARY="$(abspath $(or $(STARLING_BINARY),target/release/starling))" PYTHONPATH=tests/python tests/.venv/bin/python tests/soak/run.py \
+	  $(if $(filter command line,$(origin MINUTES)),--minutes $(MINUTES)) $(ARGS)
 
 ## measures what clients notice of failures, migrations and restarts: make failover RUNS=3 ONLY=1,2; STARLING_BINARY=FILE skips the build
 failover: $(if $(STARLING_BINARY),,ui)

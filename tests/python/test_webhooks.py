@@ -23,7 +23,7 @@ class Receiver:
     """Verifies events with LiveKit's SDK. While `is_down`, it answers every request with status 503. `handler` returns the status
     for any other event."""
 
-    def __init__(self, tls: ssl.SSLContext | None = None) -> None:
+    def __init__(self, tls: ssl.SSLContext | None = None, ip: str = "127.0.0.1") -> None:
         self.scheme = "https" if tls else "http"
         self.events: list = []
         self.is_down = False
@@ -50,14 +50,14 @@ class Receiver:
             def log_message(self, *_) -> None:
                 """Requests are not logged."""
 
-        self.server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+        self.server = ThreadingHTTPServer((ip, 0), Handler)
         if tls:
             self.server.socket = tls.wrap_socket(self.server.socket, server_side=True)
         threading.Thread(target=self.server.serve_forever, daemon=True).start()
 
     @property
     def url(self) -> str:
-        return f"{self.scheme}://127.0.0.1:{self.server.server_port}/livekit"
+        return f"{self.scheme}://{self.server.server_address[0]}:{self.server.server_port}/livekit"
 
     @property
     def flags(self) -> tuple[str, ...]:
