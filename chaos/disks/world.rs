@@ -9,7 +9,7 @@ use object_store::ObjectStoreExt;
 use parking_lot::Mutex;
 use rand::prelude::*;
 use starling_cluster::member::{BootId, MemberId, NodeId};
-use starling_objects::{Entry, Evacuation, Objects, Unsecured};
+use starling_objects::{Entry, Evacuation, Objects, Unsecured, VOTE_INTERVAL};
 use starling_runtime::{clock, simulation};
 use starling_storage::Database;
 use std::collections::{BTreeMap, BTreeSet};
@@ -345,6 +345,7 @@ impl World {
 
     /// Ends all faults. As the manual says, the operator then deletes damaged databases.
     async fn heal(&mut self) {
+        let had_slow_clock = self.clocks.iter().any(|clock| clock.ahead_ms() < 0);
         self.correct_mistake();
         for node in 0..self.nodes.len() {
             if !self.disks[node].has_power()
@@ -368,5 +369,10 @@ impl World {
         sleep(QUIET_TIME / 4).await;
         self.disks.iter().for_each(|disk| disk.state().names.retain(|name, _| !name.ends_with(".damaged")));
         sleep(QUIET_TIME).await;
+
+        // Its last vote holds back the retention until the next one.
+        if had_slow_clock {
+            sleep(VOTE_INTERVAL).await;
+        }
     }
 }

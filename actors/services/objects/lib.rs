@@ -50,6 +50,7 @@ pub use plan::Shortage;
 pub use quota::{QuotaError, Reservation};
 pub use recordings::EndedRecording;
 pub use repair::{CopyStatus, RunningRooms};
+pub use retention::VOTE_INTERVAL;
 pub use service::{Objects, ObjectsConfig};
 pub use starling_actor_types::connection_log::{ConnectionEvent, ConnectionLog, Sample};
 pub use starling_actor_types::report::{Act, Attendance, Report, TrackUse};

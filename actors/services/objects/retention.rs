@@ -17,7 +17,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::timeout;
 
-const VOTE_INTERVAL: Duration = Duration::from_secs(60);
+/// Interval at which a node asks for the votes of others.
+pub const VOTE_INTERVAL: Duration = Duration::from_secs(60);
 /// The same after a voter has not answered.
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
 

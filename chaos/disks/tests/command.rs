@@ -43,6 +43,12 @@ fn missing_copy_that_a_failed_transfer_discovers_is_replaced() {
 }
 
 #[test]
+fn retention_goes_on_once_a_slow_clock_is_corrected() {
+    let output = simulate("--from 3434504245 --seeds 1");
+    assert!(output.contains(", 0 failed"), "{output}");
+}
+
+#[test]
 fn each_check_finds_its_deliberate_bug() {
     for (bug, verdict) in [
         ("no-sync", "is lost"),
