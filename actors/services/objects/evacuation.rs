@@ -68,9 +68,12 @@ impl Objects {
 
             let has_target = |entry: &Entry| nodes.targets(entry).iter().any(|node| staying.contains(node));
             let ids = left.iter().filter(|entry| has_target(entry)).map(|entry| entry.id.clone()).collect();
-            done.0.extend(
-                self.copy_all(ids, true).await.into_iter().map(|(entry, node)| (entry.id, (entry.content, node))),
-            );
+            for (entry, node) in self.copy_all(ids, true).await {
+                // A node that could not read this version of a report has kept another one.
+                if self.entry(&entry.id).is_some_and(|now| now.content == entry.content || now.is_deleted()) {
+                    done.0.insert(entry.id, (entry.content, node));
+                }
+            }
 
             // Older nodes cannot store connection logs and transcripts, which must not prevent a rollback.
             left.retain(|it| !done.0.contains_key(&it.id) && (!it.kind().is_part() || has_target(it)));

@@ -232,10 +232,11 @@ impl Objects {
 
     async fn find_report(&self, entry: &Entry) -> Result<Option<(Report, Bytes)>, Unavailable> {
         let mut is_absent = entry.content.is_none();
+        let mut other_version = None;
         for source in self.sources(entry) {
             // The bucket and older nodes merge versions without the catalog.
-            let is_unchecked =
-                source == Source::Bucket || self.nodes().older().any(|it| source == Source::Node(it.clone()));
+            let is_bucket = source == Source::Bucket;
+            let is_unchecked = is_bucket || self.nodes().older().any(|it| source == Source::Node(it.clone()));
             let found = self.read_whole(entry, source).await;
             is_absent &= matches!(found, Ok(None));
 
@@ -246,11 +247,15 @@ impl Objects {
             if (is_good || is_unchecked)
                 && let Some(report) = parse(&entry.key, &bytes)
             {
-                return Ok(Some((report, bytes)));
+                if is_good || !is_bucket {
+                    return Ok(Some((report, bytes)));
+                }
+                // A node that does not use the bucket yet may have written a later version.
+                other_version = Some((report, bytes));
             }
         }
 
-        if is_absent { Ok(None) } else { Err(no_copy(entry)) }
+        if is_absent || other_version.is_some() { Ok(other_version) } else { Err(no_copy(entry)) }
     }
 
     pub(crate) async fn read_whole(&self, entry: &Entry, source: Source) -> Result<Option<Bytes>, Unavailable> {

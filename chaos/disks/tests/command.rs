@@ -49,6 +49,12 @@ fn retention_goes_on_once_a_slow_clock_is_corrected() {
 }
 
 #[test]
+fn drain_during_the_change_to_a_bucket_keeps_the_latest_version_of_a_report() {
+    let output = simulate("--from 1084531175 --seeds 1");
+    assert!(output.contains(", 0 failed"), "{output}");
+}
+
+#[test]
 fn each_check_finds_its_deliberate_bug() {
     for (bug, verdict) in [
         ("no-sync", "is lost"),
