@@ -99,8 +99,9 @@ pub fn fuzz_remux(bytes: &[u8]) {
         }
 
         written += writer.finish(track.span.to_us).map_or(0, |end| end.rest.len());
-        // Generated silence is 50 packets per second of a few bytes each; 4096 bytes cover the file's headers.
-        let bound = 4096 + 64 * bytes.len() as u64 + 2000 * (elapsed.as_secs() + 1);
+        // Generated silence is 50 packets per second, of 160 bytes in G.711 and a few in Opus; 4096 bytes cover the file's headers.
+        let bytes_per_second = if matches!(track.codec, Codec::Pcmu | Codec::Pcma) { 10_000 } else { 2000 };
+        let bound = 4096 + 64 * bytes.len() as u64 + bytes_per_second * (elapsed.as_secs() + 1);
         assert!(written as u64 <= bound, "{written} bytes of {} in {elapsed:?}", bytes.len());
     }
 }
