@@ -5,6 +5,8 @@
 
 use crate::entry::{Content, CopyState, Entry};
 use crate::keys::Kind;
+use crate::own_copies::Depth;
+use crate::repair::SCRUB_AGE;
 use crate::service::{CHUNK, Objects};
 use crate::wire::{STAYING, StorageAnswer, StorageCall};
 use starling_cluster::member::{MemberId, MemberState};
@@ -51,6 +53,11 @@ impl Objects {
 
         // Another version of a report stays here until the repair has merged it.
         let is_here = |it: &Entry| matches!(it.state_at(self.name()), Some(CopyState::Held(_) | CopyState::Accepted));
+
+        // A version that a slow clock has dated too early can hide behind an older claim of the same length.
+        let reports = self.select(|it| (it.kind().is_report() && self.is_scrub_due(it)).then(|| it.id.clone())).await;
+        let _ = self.check_all(&reports, Depth::Checksum(SCRUB_AGE)).await;
+
         let mut left = self.select(|it| (is_here(it) && !is_safe(it)).then(|| it.clone())).await;
         let mut lacks_target = false;
 

@@ -135,7 +135,7 @@ impl Objects {
         let failed = |error| failure("copy", &entry.key, &error);
         if entry.kind().is_report() {
             self.rewrite_report(id, None).await?;
-        } else if bucket.length(&entry.key).await.map_err(failed)? != Some(entry.bytes()) {
+        } else if !has_copy(bucket, &entry).await.map_err(failed)? {
             self.write(entry.clone(), &mut self.stream(&entry, Source::Disk)).await?;
         }
 
@@ -144,6 +144,17 @@ impl Objects {
         self.verified.lock().remove(id);
         disk.delete(&entry.key).await.map_err(failed)
     }
+}
+
+/// Whether the bucket has the entry's content. A node that has lost its catalog may have moved a damaged file there.
+async fn has_copy(bucket: &Store, entry: &Entry) -> Result<bool, ObjectError> {
+    if bucket.length(&entry.key).await? != Some(entry.bytes()) {
+        return Ok(false);
+    }
+
+    // The checksum of an imported file, which has version 0, proves nothing.
+    let Some(original) = entry.content.filter(|it| it.version > 0).and_then(|it| it.checksum) else { return Ok(true) };
+    Ok(checksum(bucket, &entry.key).await? == Some((entry.bytes(), original)))
 }
 
 pub(crate) async fn checksum(store: &Store, key: &str) -> Result<Option<Measured>, ObjectError> {

@@ -17,7 +17,7 @@ const SCRUBBED_MAX: usize = 200;
 /// Bytes that are verified in one round, on average.
 const SCRUBBED_BYTES: u64 = 50_000_000;
 /// Time after which an unchanged file is read again.
-const SCRUB_AGE: Duration = Duration::from_secs(7 * 24 * 3_600);
+pub(crate) const SCRUB_AGE: Duration = Duration::from_secs(7 * 24 * 3_600);
 
 /// Entries for each second that passes over all files wait after the start.
 const ENTRIES_PER_SECOND_OF_DELAY: usize = 20_000;
@@ -134,7 +134,7 @@ impl Objects {
         }
     }
 
-    fn is_scrub_due(&self, entry: &Entry) -> bool {
+    pub(crate) fn is_scrub_due(&self, entry: &Entry) -> bool {
         let verified = self.verified.lock().get(&entry.id).map(|it| it.at);
         entry.is_held_by(self.name()) && verified.is_none_or(|at| at + SCRUB_AGE <= clock::now())
     }

@@ -42,16 +42,29 @@ fn missing_copy_that_a_failed_transfer_discovers_is_replaced() {
     assert_passes([920_350_861]);
 }
 
-#[test]
-fn retention_goes_on_once_a_slow_clock_is_corrected() {
-    let output = simulate("--from 3434504245 --seeds 1");
+fn assert_passes_with_mistakes(seed: u32) {
+    let output = simulate(&format!("--from {seed} --seeds 1"));
     assert!(output.contains(", 0 failed"), "{output}");
 }
 
 #[test]
+fn retention_goes_on_once_a_slow_clock_is_corrected() {
+    assert_passes_with_mistakes(3_434_504_245);
+}
+
+#[test]
 fn drain_during_the_change_to_a_bucket_keeps_the_latest_version_of_a_report() {
-    let output = simulate("--from 1084531175 --seeds 1");
-    assert!(output.contains(", 0 failed"), "{output}");
+    assert_passes_with_mistakes(1_084_531_175);
+}
+
+#[test]
+fn drain_keeps_a_version_of_a_report_that_a_slow_clock_has_dated_too_early() {
+    assert_passes_with_mistakes(1_000_294_124);
+}
+
+#[test]
+fn good_copy_replaces_a_damaged_one_of_the_same_length_in_the_bucket() {
+    assert_passes_with_mistakes(1_000_285_754);
 }
 
 #[test]
