@@ -47,13 +47,14 @@ pub(crate) fn entries_of<T: Table>(table: &T, parts: &[u8]) -> Vec<T::Entry> {
 pub(crate) struct Transfer(Option<(MemberId, Instant)>);
 
 impl Transfer {
-    /// The parts that `from` has to send; `None` if it has to compare again after the present transfer.
+    /// The parts that `from` has to send; `None` if it has to compare again after another node's transfer.
     pub(crate) fn request(&mut self, from: &MemberId, theirs: &[u64], own: &[u64], now: Instant) -> Option<Vec<u8>> {
         let differing =
             (0..PARTS).zip(theirs.iter().zip(own)).filter(|(_, (theirs, own))| **theirs != 0 && theirs != own);
         let parts: Vec<u8> = differing.map(|(part, _)| part).collect();
         if !parts.is_empty() {
-            if self.0.as_ref().is_some_and(|(_, until)| now < *until) {
+            // A sender compares again only after its transfer has failed. Its ordinary changes would prolong that transfer forever.
+            if self.0.as_ref().is_some_and(|(sender, until)| sender != from && now < *until) {
                 return None;
             }
             self.0 = Some((from.clone(), now + TRANSFER_IDLE));
@@ -138,5 +139,18 @@ mod tests {
         let mut request = |from, now| transfer.request(&member(from), &[7], &[0], now);
         let answers = [request(1, now), request(2, now), request(2, now + TRANSFER_IDLE)];
         assert_eq!(answers, [Some(vec![0]), None, Some(vec![0])]);
+    }
+
+    #[test]
+    fn sender_of_a_failed_transfer_can_start_again() {
+        let sender = MemberId { node_id: "a".to_owned().try_into().unwrap(), boot_id: BootId::after(None, 1) };
+        let start = starling_runtime::clock::now();
+        let mut transfer = Transfer::default();
+        assert_eq!(transfer.request(&sender, &[1], &[2], start), Some(vec![0]));
+
+        // A batch has timed out, and the sender goes on with its ordinary changes.
+        let later = start + 10 * TRANSFER_IDLE;
+        transfer.received(&sender, false, later);
+        assert_eq!(transfer.request(&sender, &[1], &[2], later), Some(vec![0]));
     }
 }
