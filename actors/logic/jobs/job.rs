@@ -56,7 +56,7 @@ impl<'a> Job<'a> {
 /// The reason why a job lacks an owner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cause {
-    /// It has none on record.
+    /// No owner of the job is recorded.
     Unowned,
     /// The owner's heartbeats have stopped, or its link was closed. It may be alive.
     Suspicion,
