@@ -53,7 +53,7 @@ use crate::context::Context;
 use crate::directory::Directory;
 use crate::host::Host;
 use crate::host::migrate_out::DRAIN_REQUEST;
-use crate::limits::{FLOORS_MAX, NEEDED_TIME, ROOMS_MAX, TICK};
+use crate::limits::{EPOCH_SWEEP_INTERVAL, FLOORS_MAX, NEEDED_TIME, ROOMS_MAX, TICK};
 use crate::locator::{LocateQuery, Locator};
 use crate::lru_map::LruMap;
 use crate::membership::{Change, Membership};
@@ -90,6 +90,8 @@ pub struct PlacementCore {
     cluster: Membership,
     /// Greatest epoch counter recorded per room name, from messages and from own decisions (rule 2).
     floors: LruMap<u64>,
+    /// When the epochs of ended rooms are dropped next; `None` before the first input.
+    sweep_epochs_at: Option<Instant>,
     needed: LruMap<Instant>,
     stall_guard: StallGuard,
     roles: Roles,
@@ -127,6 +129,7 @@ impl PlacementCore {
             me,
             cluster: Membership::default(),
             floors: LruMap::new(FLOORS_MAX),
+            sweep_epochs_at: None,
             needed: LruMap::new(ROOMS_MAX),
             stall_guard: StallGuard::default(),
             roles,
@@ -138,6 +141,8 @@ impl PlacementCore {
 
     /// Handles one input and appends the resulting actions to `effects`.
     pub fn handle(&mut self, input: Input, now: Instant, effects: &mut Vec<Effect>) {
+        self.sweep_epochs(now);
+
         let is_tick = matches!(input, Input::Tick);
         let was_stalled = self.stall_guard.detect_stall(self.next_deadline(), now);
         let change = match &input {
@@ -170,6 +175,18 @@ impl PlacementCore {
         let is_busy = self.roles.is_busy() || self.stall_guard.is_recovering(now);
         let pending = if is_tick { None } else { self.tick_at };
         self.tick_at = is_busy.then(|| pending.unwrap_or(now + TICK));
+    }
+
+    /// Drops the epochs of rooms that ended long ago. Each registration renews those of running rooms. A stall of any
+    /// length causes only one sweep, so it drops none of them.
+    fn sweep_epochs(&mut self, now: Instant) {
+        if self.sweep_epochs_at.is_some_and(|at| now < at) {
+            return;
+        }
+
+        self.sweep_epochs_at = Some(now + EPOCH_SWEEP_INTERVAL);
+        self.floors.sweep();
+        self.roles.host.sweep_epochs();
     }
 
     /// Stores a view; returns the change of the living members, the directory nodes or the draining members.

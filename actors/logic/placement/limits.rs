@@ -147,6 +147,8 @@ pub const ATTACHES_MAX: usize = 1_024;
 /// Rooms with a recorded epoch. Beyond it the least recently updated one is dropped, and its next placement may get an
 /// epoch that a host refuses once (`EpochTooLow`).
 pub const FLOORS_MAX: usize = 100_000;
+/// The epoch of an ended room is kept for one to two of these intervals, which outlasts its redirects and replicas.
+pub const EPOCH_SWEEP_INTERVAL: Duration = Duration::from_mins(15);
 /// Room names with a recorded peak of participants. Beyond it the least recently updated one is dropped.
 pub const PEAKS_MAX: usize = 20_000;
 

@@ -10,12 +10,14 @@ pub(super) struct LruMap<V> {
     /// Rooms by the number of their last update, oldest first.
     order: BTreeMap<u64, RoomName>,
     touched: u64,
+    /// The number of the first update after the latest sweep.
+    swept: u64,
     limit: usize,
 }
 
 impl<V: Ord + Clone> LruMap<V> {
     pub(super) fn new(limit: usize) -> Self {
-        Self { values: BTreeMap::new(), order: BTreeMap::new(), touched: 0, limit }
+        Self { values: BTreeMap::new(), order: BTreeMap::new(), touched: 0, swept: 0, limit }
     }
 
     pub(super) fn get(&self, room: &RoomName) -> Option<&V> {
@@ -33,9 +35,9 @@ impl<V: Ord + Clone> LruMap<V> {
                 current.clone_from(value);
             }
 
-            // A room moves to the end of the order only if it is in the older half: an exact order is not worth the
-            // cost.
-            if self.touched - *touched < self.limit as u64 / 2 {
+            // A room moves to the end of the order only if it is in the older half, or the next sweep would drop it:
+            // an exact order is not worth the cost.
+            if *touched >= self.swept && self.touched - *touched < self.limit as u64 / 2 {
                 return;
             }
 
@@ -54,6 +56,15 @@ impl<V: Ord + Clone> LruMap<V> {
             self.values.remove(&oldest);
         }
     }
+
+    /// Drops the rooms that have not been updated since the previous sweep.
+    pub(super) fn sweep(&mut self) {
+        let updated = self.order.split_off(&self.swept);
+        for room in std::mem::replace(&mut self.order, updated).into_values() {
+            self.values.remove(&room);
+        }
+        self.swept = self.touched;
+    }
 }
 
 #[cfg(test)]
@@ -70,5 +81,19 @@ mod tests {
         recent.raise(&"d".into(), &1);
         assert_eq!((recent.len(), recent.get(&"c".into())), (3, None));
         assert_eq!(recent.get(&"a".into()), Some(&5));
+    }
+
+    #[test]
+    fn a_sweep_drops_rooms_without_an_update_since_the_last_one() {
+        let mut recent = LruMap::new(100);
+        recent.raise(&"ended".into(), &1);
+        recent.raise(&"running".into(), &2);
+        recent.sweep();
+        assert_eq!(recent.len(), 2);
+
+        recent.raise(&"running".into(), &2);
+        recent.sweep();
+        assert_eq!(recent.get(&"ended".into()), None);
+        assert_eq!(recent.get(&"running".into()), Some(&2));
     }
 }

@@ -130,6 +130,10 @@ impl Host {
         self.redirects.len()
     }
 
+    pub(super) fn sweep_epochs(&mut self) {
+        self.served.sweep();
+    }
+
     pub(super) fn next_deadline(&self) -> Option<Instant> {
         let register_at = if self.rooms.is_empty() { None } else { self.register_at };
         [register_at, self.outgoing_deadline(), self.prepared_deadline()].into_iter().flatten().min()

@@ -119,6 +119,28 @@ fn rule_2_a_host_refuses_lower_epochs_even_after_the_room_ended() {
 }
 
 #[test]
+fn rule_2_only_the_epochs_of_ended_rooms_expire() {
+    let [a, b, _] = three_nodes();
+    let mut host = TestNode::settled(&a, &[&b]);
+    for room in ["ended", "running"] {
+        host.receive(&b, Message::Assign { room: room.into(), epoch: epoch(5, &b), participants: 0, replica_at: None });
+        host.input(Input::RoomStarted { room: room.into(), epoch: epoch(5, &b) });
+    }
+    host.input(Input::RoomEnded { room: "ended".into() });
+
+    host.advance(15 * 60_000);
+    assert_eq!(host.snapshot().floors, 2);
+
+    host.stall(3 * 3_600_000);
+    host.input(Input::Tick);
+    assert_eq!(host.snapshot().floors, 1);
+
+    let stale = Message::Decision { room: "running".into(), winner: b.clone(), epoch: epoch(4, &b) };
+    host.receive(&b, stale);
+    assert_eq!(host.hosted_epoch("running"), Some(epoch(5, &b)));
+}
+
+#[test]
 fn rule_2_an_assignment_is_above_every_recorded_epoch() {
     let [a, b, c] = three_nodes();
     let room = room_of(&a, &[&a, &b, &c]);
