@@ -24,6 +24,7 @@ pub struct PendingRejoins {
 impl PendingRejoins {
     /// Adds a participant.
     pub fn add(&mut self, participant: ParticipantKey, now: Instant) {
+        self.remove_expired(now);
         while self.order.len() >= PENDING_MAX {
             self.remove_oldest();
         }
@@ -33,14 +34,18 @@ impl PendingRejoins {
 
     /// Removes a participant; returns whether the list had it.
     pub fn take(&mut self, participant: &ParticipantKey, now: Instant) -> bool {
-        while self.order.front().is_some_and(|(at, _)| now >= *at + PENDING_TIMEOUT) {
-            self.remove_oldest();
-        }
+        self.remove_expired(now);
         self.added_at.remove(participant).is_some()
     }
 
     pub(crate) fn was_added(&self, participant: &ParticipantKey, within: Duration, now: Instant) -> bool {
         self.added_at.get(participant).is_some_and(|at| now < *at + within)
+    }
+
+    fn remove_expired(&mut self, now: Instant) {
+        while self.order.front().is_some_and(|(at, _)| now >= *at + PENDING_TIMEOUT) {
+            self.remove_oldest();
+        }
     }
 
     fn remove_oldest(&mut self) {
@@ -87,6 +92,15 @@ mod tests {
         let later = now + PENDING_TIMEOUT / 2;
         rejoins.add(participant("ada"), later);
         assert!(rejoins.take(&participant("ada"), now + PENDING_TIMEOUT));
+    }
+
+    #[test]
+    fn list_from_which_nothing_is_taken_does_not_grow() {
+        let mut rejoins = PendingRejoins::default();
+        let now = Instant::now();
+        rejoins.add(participant("ada"), now);
+        rejoins.add(participant("bob"), now + PENDING_TIMEOUT);
+        assert_eq!((rejoins.order.len(), rejoins.added_at.len()), (1, 1));
     }
 
     #[test]
