@@ -133,6 +133,7 @@ impl Room {
             }
             Event::LayoutChanged { layout } => self.layout = layout,
             Event::RoundTrip { .. }
+            | Event::TileLayer { .. }
             | Event::Language { .. }
             | Event::Paused
             | Event::Closed

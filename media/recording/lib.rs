@@ -13,6 +13,7 @@ pub mod codec;
 pub mod compose;
 pub mod depacketize;
 pub mod ffmpeg;
+pub mod frame_index;
 pub mod fuzz;
 pub mod layout;
 pub mod log;

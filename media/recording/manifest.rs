@@ -1,6 +1,7 @@
 //! The manifest of a recording (`manifest.json`): participants, tracks, speakers and gaps. It can be rebuilt from the log segments.
 
 use crate::codec::{Codec, Source};
+use crate::frame_index::FrameIndex;
 use crate::layout::Layout;
 use crate::rotation::Rotation;
 use serde::{Deserialize, Serialize};
@@ -18,6 +19,13 @@ pub struct Span {
     pub from_us: i64,
     /// End of the interval, exclusive.
     pub to_us: i64,
+}
+
+impl Span {
+    /// Whether the intervals have a time in common.
+    pub(crate) const fn overlaps(self, other: Self) -> bool {
+        self.from_us < other.to_us && other.from_us < self.to_us
+    }
 }
 
 /// The contents of `manifest.json`.
@@ -43,6 +51,9 @@ pub struct Manifest {
     pub participants: Vec<Participant>,
     /// Tracks in the order of their start.
     pub tracks: Vec<Track>,
+    /// Smaller layers of cameras, each with the sid of its track.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub tile_layers: Vec<Track>,
     /// Sids of tracks that were not recorded, because they are encrypted end to end.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub encrypted_tracks: BTreeSet<String>,
@@ -71,6 +82,9 @@ pub struct Segment {
     pub number: u32,
     /// File size.
     pub bytes: u64,
+    /// Start in microseconds since the start of the recording.
+    #[serde(skip)]
+    pub from_us: i64,
     /// Byte ranges that could not be read.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub damaged: Vec<(u64, u64)>,
@@ -185,6 +199,9 @@ pub struct Track {
     /// Time of the last frame, if the video then stands still until its end.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub still_from_us: Option<i64>,
+    /// Key frames and stalls of a video.
+    #[serde(skip)]
+    pub frames: FrameIndex,
 }
 
 /// The rotation of a video from a time on.
@@ -257,6 +274,7 @@ impl Manifest {
             pauses: Vec::new(),
             participants: Vec::new(),
             tracks: Vec::new(),
+            tile_layers: Vec::new(),
             encrypted_tracks: BTreeSet::new(),
             encrypted_by: BTreeMap::new(),
             blank_tracks: BTreeSet::new(),
@@ -283,7 +301,8 @@ impl Manifest {
 
     /// All times that scenes and subtitles are computed from. They may be negative: the clocks of two recorders differ slightly.
     fn times(&self) -> impl Iterator<Item = i64> + '_ {
-        let tracks = self.tracks.iter().flat_map(|track| track.muted.iter().chain([&track.span]));
+        let tracks = self.tracks.iter().chain(&self.tile_layers);
+        let tracks = tracks.flat_map(|track| track.muted.iter().chain([&track.span]));
         let spans = tracks.chain(self.participants.iter().map(|participant| &participant.span));
         let speakers = self.speakers.iter().map(|speakers| speakers.from_us);
         let layouts = self.layouts.iter().map(|change| change.from_us);

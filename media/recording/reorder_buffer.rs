@@ -31,7 +31,7 @@ pub enum BufferOutput {
 }
 
 /// Orders packets by their sequence numbers.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct ReorderBuffer {
     /// Longest wait for a missing packet.
     wait_us: i64,

@@ -10,7 +10,7 @@ use crate::commands::status::{list, text};
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use starling_egress::PAUSED;
-use starling_recording::compose::{Canvas, Composition, Layout, compose};
+use starling_recording::compose::{Canvas, Composition, Layout, ThisMachine, compose};
 use starling_recording::remux::remux;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -111,9 +111,10 @@ fn compose_here(folder: &Path, layout: Layout, size: Canvas) -> Result<(), AnyEr
         println!("missing from {from:.3} to {to:.3} s: {}", gap.reason);
     }
 
-    let video = compose(folder, &manifest, &Composition::new(layout, size), |part| {
-        let suffix = if part.is_reused { " (reused)" } else { "" };
-        println!("{:3.0} % {}{suffix}", part.share * 100.0, part.title);
+    let video = compose(folder, &manifest, &Composition::new(layout, size), &ThisMachine, |part| {
+        let [from, to] = [part.span.from_us, part.span.to_us].map(|us| us as f64 / 1e6);
+        let suffix = if part.took.is_none() { " (reused)" } else { "" };
+        println!("{:3.0} % {from:.1} to {to:.1} s{suffix}", part.share * 100.0);
     })?;
     for track in &video.undecodable_tracks {
         println!("{track} is missing or incomplete: it could not be decoded");

@@ -61,7 +61,7 @@ def run_version(major: int, tests: str, reference: str) -> Result:
     without_names = [] if " ass " in filters else ["--skip", "picture_has_names"]
     name += ", which draws no names" if without_names else ""
     code, lines = stream(
-        [tests, "--show-output", *without_names, "compose::tests", "compose::picture_tests", "compose::version_tests"],
+        [tests, "--show-output", *without_names, "compose::tests", "compose::part_tests", "compose::picture_tests", "compose::version_tests"],
         hide=r"^(late by|----|    compose|successes|$)",
         **environment,
     )

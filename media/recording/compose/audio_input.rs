@@ -1,17 +1,31 @@
 //! Inputs of the audio mix, and the channels on which they are heard.
 
 use super::composition::{AudioMixing, Channel};
-use crate::manifest::{Manifest, Participant, Track};
+use crate::manifest::{Manifest, Participant, Span, Track};
 use crate::remux::TRACKS_FOLDER;
 
 /// An input of a mix.
 #[derive(Clone, Debug)]
 pub(super) struct AudioInput {
     pub(super) path: String,
-    pub(super) from_us: i64,
+    /// The interval of the recording that the file covers.
+    pub(super) span: Span,
+    pub(super) muted: Vec<Span>,
     /// Sid of the track; empty if the input is itself a mix.
     pub(super) track: String,
     pub(super) channel: Channel,
+}
+
+impl AudioInput {
+    /// Whether the input may have sound during `span`. Most microphones of a class are muted, and need no decoder.
+    pub(super) fn is_audible(&self, span: Span) -> bool {
+        /// Longest time by which the notice of a mute and the sound differ.
+        const NOTICE_US_MAX: i64 = 2_000_000;
+
+        let covers =
+            |muted: &Span| muted.from_us + NOTICE_US_MAX <= span.from_us && span.to_us + NOTICE_US_MAX <= muted.to_us;
+        self.span.overlaps(span) && !self.muted.iter().any(covers)
+    }
 }
 
 /// All audio tracks of a recording.
@@ -21,7 +35,8 @@ pub(super) fn audio_inputs(manifest: &Manifest, mixing: &AudioMixing) -> Vec<Aud
     tracks
         .map(|track: &Track| AudioInput {
             path: format!("{TRACKS_FOLDER}/{}", track.file_name()),
-            from_us: track.span.from_us,
+            span: track.span,
+            muted: track.muted.clone(),
             track: track.sid.clone(),
             channel: mixing.channel(&track.sid, publisher(manifest, track), &mut heard),
         })

@@ -8,6 +8,7 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader};
 use std::path::Path;
 use std::process::{Child, ExitStatus, Stdio};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
@@ -40,6 +41,9 @@ pub enum FfmpegError {
         /// Last lines of its log.
         log: String,
     },
+    /// ffmpeg has ended without an error, but has made no picture.
+    #[error("{0}: ffmpeg made no picture")]
+    NoPicture(String),
     /// ffmpeg reported no progress for [`PROGRESS_TIMEOUT`], or exceeded its time limit.
     #[error("{0}: ffmpeg made no progress or exceeded its time limit")]
     Stuck(String),
@@ -52,15 +56,22 @@ impl FfmpegError {
     }
 }
 
-/// Creates a part unless it exists from an earlier run. Returns its path and whether it existed.
-pub(super) fn create_part(folder: &Path, parts: &str, task: &FfmpegTask) -> Result<(String, bool), FfmpegError> {
-    let name = crc32fast::hash(task.arguments.join("\0").as_bytes());
-    let path = format!("{parts}/{name:08x}.{}", task.format);
-    let is_reused = folder.join(&path).exists();
-    if !is_reused {
-        run(folder, parts, task, &path)?;
+/// The installed version of ffmpeg, as it prints it.
+#[derive(Clone, Debug)]
+pub(super) struct FfmpegVersion(String);
+
+impl FfmpegVersion {
+    pub(super) fn installed() -> Result<Self, FfmpegError> {
+        let output = command().map_err(|_| FfmpegError::Missing)?.arg("-version").stdin(Stdio::null()).output()?;
+        Ok(Self(String::from_utf8_lossy(&output.stdout).into_owned()))
     }
-    Ok((path, is_reused))
+
+    /// The option that allows a variable frame rate. ffmpeg 5.1, with libavformat 59.27, has renamed it.
+    pub(super) fn frame_rate_mode_option(&self) -> &'static str {
+        let numbers = self.0.lines().find_map(|line| line.strip_prefix("libavformat")).unwrap_or_default();
+        let numbers: Vec<u32> = numbers.split('.').take(2).filter_map(|number| number.trim().parse().ok()).collect();
+        if numbers[..] < [59, 27][..] { "-vsync" } else { "-fps_mode" }
+    }
 }
 
 /// Runs a task with up to [`ATTEMPTS`] attempts. An incomplete output stays in the folder `parts`.
@@ -93,7 +104,20 @@ pub(super) fn check_version(folder: &Path) -> Result<(), FfmpegError> {
 }
 
 fn ffmpeg(folder: &Path, task: &FfmpegTask, output: &str) -> Result<(), FfmpegError> {
-    let log_path = folder.join(OUTPUTS_FOLDER).join("ffmpeg.log");
+    static RUNS: AtomicU64 = AtomicU64::new(0);
+
+    let outputs = folder.join(OUTPUTS_FOLDER);
+    let log_path = outputs.join(format!("ffmpeg.{}.log", RUNS.fetch_add(1, Ordering::Relaxed)));
+    let result = ffmpeg_with_log(folder, task, output, &log_path);
+    // The log of the latest failure stays for the operator.
+    let _ = match result {
+        Ok(()) => std::fs::remove_file(log_path),
+        Err(_) => std::fs::rename(log_path, outputs.join("ffmpeg.log")),
+    };
+    result
+}
+
+fn ffmpeg_with_log(folder: &Path, task: &FfmpegTask, output: &str, log_path: &Path) -> Result<(), FfmpegError> {
     for (path, text) in &task.texts {
         std::fs::write(folder.join(path), text)?;
     }
@@ -105,47 +129,50 @@ fn ffmpeg(folder: &Path, task: &FfmpegTask, output: &str) -> Result<(), FfmpegEr
         .args(["-f", task.format, output])
         .current_dir(folder)
         .stdin(Stdio::null())
-        .stderr(File::create(&log_path)?)
+        .stderr(File::create(log_path)?)
         .spawn()?;
 
     let time_limit = TIME_LIMIT + Duration::from_micros(task.length_us.unsigned_abs()) * TIME_LIMIT_PER_LENGTH;
-    let has_ended = watch(&mut child, time_limit);
-    if !has_ended {
+    let pictures = watch(&mut child, time_limit);
+    if pictures.is_none() {
         child.kill()?;
     }
 
     let status = child.wait()?;
-    if !has_ended {
-        return Err(FfmpegError::Stuck(task.title.clone()));
-    }
+    let pictures = pictures.ok_or_else(|| FfmpegError::Stuck(task.title.clone()))?;
     if !status.success() {
-        let log = last_lines(&std::fs::read(&log_path)?);
+        let log = last_lines(&std::fs::read(log_path)?);
         return Err(FfmpegError::Failed { title: task.title.clone(), status, log });
     }
-
-    std::fs::remove_file(log_path)?;
+    if task.needs_picture && pictures == 0 {
+        return Err(FfmpegError::NoPicture(task.title.clone()));
+    }
     Ok(())
 }
 
-/// Waits until the child closes its standard output. Returns false when the child stops reporting progress or exceeds `time_limit`.
-fn watch(child: &mut Child, time_limit: Duration) -> bool {
-    let Some(output) = child.stdout.take() else { return true };
+/// Waits until the child closes its standard output, and returns the number of its pictures. `None` when the child stops reporting
+/// progress or exceeds `time_limit`.
+fn watch(child: &mut Child, time_limit: Duration) -> Option<u64> {
+    let output = child.stdout.take()?;
     let until = Instant::now() + time_limit;
     let (lines, progress) = mpsc::sync_channel(1);
     std::thread::spawn(move || {
         // The thread ends with the child, which then closes its output.
-        for line in BufReader::new(output).lines() {
-            if line.is_err() || lines.send(()).is_err() {
+        for line in BufReader::new(output).lines().map_while(Result::ok) {
+            if lines.send(line).is_err() {
                 break;
             }
         }
     });
 
+    let mut pictures = 0;
     loop {
         match progress.recv_timeout(PROGRESS_TIMEOUT.min(until.saturating_duration_since(Instant::now()))) {
-            Ok(()) if Instant::now() < until => {}
-            Err(RecvTimeoutError::Disconnected) => return true,
-            Ok(()) | Err(RecvTimeoutError::Timeout) => return false,
+            Ok(line) if Instant::now() < until => {
+                pictures = line.strip_prefix("frame=").and_then(|count| count.trim().parse().ok()).unwrap_or(pictures);
+            }
+            Err(RecvTimeoutError::Disconnected) => return Some(pictures),
+            Ok(_) | Err(RecvTimeoutError::Timeout) => return None,
         }
     }
 }

@@ -1,7 +1,7 @@
-//! Composes the tracks of a recording into one video: encodes scenes one by one, mixes the audio, and joins both.
+//! Composes the tracks of a recording into one video: encodes its scenes and the pieces of its sound, and joins them.
 //!
-//! Each finished part is cached under a hash of its ffmpeg command until the composition is complete, so that a composition that was
-//! interrupted continues with the next part.
+//! Finished parts are kept until the composition is complete. They may come from an interrupted composition, from another node, or from
+//! the time when the recording still ran ([`compose_parts`]).
 
 mod audio_input;
 mod chapters;
@@ -9,11 +9,17 @@ mod composition;
 mod container;
 mod ffmpeg_process;
 mod ffmpeg_task;
+mod join;
 mod name_cards;
+mod parallel;
+mod part_encoder;
 mod parts;
 mod picture;
 mod scene;
+mod scene_task;
+mod sound;
 mod text;
+mod tile_source;
 mod webvtt;
 
 pub use crate::layout::{Canvas, Layout, LayoutError, TileRect, tile_rects};
@@ -21,22 +27,26 @@ pub use composition::{AudioMixing, AudioSource, Channel, Composition, Encoding, 
 pub use container::{Container, copy_track};
 pub use ffmpeg_process::FfmpegError;
 pub use name_cards::{name_area, name_card};
+pub use parallel::{Resources, ThisMachine};
+pub use part_encoder::parts_folder;
+pub use parts::is_part_name;
 pub use scene::{Scene, Tile, scenes};
 pub use webvtt::speaker_subtitles;
 
-use crate::manifest::Manifest;
-use audio_input::audio_inputs;
-use parts::PartEncoder;
+use crate::manifest::{Manifest, Span};
+use join::join;
+use parallel::encode_parts;
+use part_encoder::PartEncoder;
+use parts::{ARRIVAL_US_MAX, parts};
 use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 /// Subfolder of a recording's folder for composed files.
 pub const OUTPUTS_FOLDER: &str = "out";
-/// Most pictures in a preview.
-const PREVIEWS_MAX: i64 = 100;
-/// Shortest time between two preview pictures in seconds, the same as between key frames.
-const PREVIEW_S_MIN: i64 = 2;
+/// Share of the work for joining the parts.
+const JOIN_SHARE: f64 = 0.01;
 
 /// Reason why a recording cannot be composed.
 #[derive(Debug, thiserror::Error)]
@@ -55,17 +65,34 @@ pub enum ComposeError {
     /// The recording has no track that the layout shows, and no audio.
     #[error("recording has no track to compose")]
     NoTracks,
+    /// [`Resources::with_core`] has refused a core.
+    #[error("the composition was cancelled")]
+    Cancelled,
 }
 
 /// Progress of a composition after one more part.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Progress<'a> {
-    /// Description of the finished part.
-    pub title: &'a str,
+pub struct Progress {
+    /// The interval of the recording that the finished part has.
+    pub span: Span,
     /// Completed share of the work, from 0 to 1.
     pub share: f64,
-    /// Whether the part comes from an earlier, interrupted composition.
-    pub is_reused: bool,
+    /// Time for which the part had a core; `None` if it was encoded earlier or elsewhere.
+    pub took: Option<Duration>,
+}
+
+/// The parts that [`compose_parts`] encodes.
+#[derive(Clone, Copy, Debug)]
+pub enum PartSelection<'a> {
+    /// The parts of a running recording that later packets cannot change.
+    Settled {
+        /// Time up to which the track files are complete.
+        until_us: i64,
+        /// Names of parts that other nodes have.
+        except: &'a BTreeSet<String>,
+    },
+    /// The parts with these names, in this order.
+    Named(&'a [String]),
 }
 
 /// A finished composition.
@@ -87,102 +114,84 @@ pub fn compose(
     folder: &Path,
     manifest: &Manifest,
     composition: &Composition,
-    progress: impl FnMut(Progress<'_>),
+    resources: &dyn Resources,
+    mut progress: impl FnMut(Progress),
 ) -> Result<Composed, ComposeError> {
-    let Composition { layout, canvas, file_type, .. } = *composition;
-    let parts_folder = format!("{OUTPUTS_FOLDER}/parts-{layout}");
-    make_folder(&folder.join(&parts_folder))?;
-
-    let wants_names = composition.has_names && layout != Layout::AudioOnly;
-    let has_names = wants_names && ffmpeg_process::can_decode(folder, &ffmpeg_task::render_name(&parts_folder));
-    let composition = &Composition { has_names, ..composition.clone() };
-    let scenes = scenes(manifest, composition);
-
-    let audio_inputs = audio_inputs(manifest, &composition.audio_mixing);
-    if scenes.is_empty() && audio_inputs.is_empty() {
+    let encoder = PartEncoder::new(folder, manifest, composition)?;
+    let parts = parts(manifest, &encoder.composition, &encoder.version);
+    if parts.is_empty() {
         return Err(ComposeError::NoTracks);
     }
 
-    let mut parts =
-        PartEncoder::new(folder, &parts_folder, composition, manifest.duration_us, !scenes.is_empty(), progress);
+    let mut share = 0.0;
+    let files = encode_parts(&encoder, &parts, resources, |part, took| {
+        share += part.share * (1.0 - JOIN_SHARE);
+        progress(Progress { span: part.span, share, took });
+    })?;
 
-    let mut list = String::new();
-    for scene in &scenes {
-        let path = parts.scene(manifest, scene)?;
-        // ffmpeg resolves paths in the list relative to the list's folder.
-        let name = path.rsplit('/').next().unwrap_or_default();
-        list += &format!("file {name}\n");
+    let mut path = Err(ComposeError::Cancelled);
+    if files.len() == parts.len() {
+        resources.with_core(&mut || path = join(&encoder, &parts, &files));
     }
 
-    let audio = parts.mix(audio_inputs)?;
-    let list_path = format!("{parts_folder}/list");
-    write(&folder.join(&list_path), &list)?;
-
-    let list = (!scenes.is_empty()).then_some(&*list_path);
-    let chapters = chapters::metadata(&chapters::chapters(manifest), manifest.duration_us);
-    let chapters = (format!("{parts_folder}/{:08x}.chapters", crc32fast::hash(chapters.as_bytes())), chapters);
-    let joined = parts.join(&ffmpeg_task::join(list, audio.as_deref(), chapters, file_type, manifest.duration_us))?;
-    let undecodable_tracks = parts.undecodable_tracks;
-
-    let video = format!("{OUTPUTS_FOLDER}/{layout}.{}", file_type.ending());
-    if !scenes.is_empty() {
-        write_poster_and_preview(folder, &parts_folder, &joined, layout, canvas, manifest.duration_us)?;
-    }
-
-    write(&folder.join(format!("{OUTPUTS_FOLDER}/speakers.vtt")), &speaker_subtitles(manifest))?;
-    let path = folder.join(&video);
-
-    // Move the video last: if it exists, all other files are complete.
-    std::fs::rename(folder.join(joined), &path).map_err(at(&path))?;
-    let parts_folder = folder.join(parts_folder);
-    std::fs::remove_dir_all(&parts_folder).map_err(at(&parts_folder))?;
-    Ok(Composed { path, undecodable_tracks, lacks_names: wants_names && !has_names })
+    Ok(Composed {
+        path: path?,
+        undecodable_tracks: files.into_values().flat_map(|file| file.undecodable_tracks).collect(),
+        lacks_names: composition.has_names && composition.layout != Layout::AudioOnly && !encoder.composition.has_names,
+    })
 }
 
-/// Writes the poster, the preview pictures and their index.
-fn write_poster_and_preview(
+/// Encodes some parts into the [`parts_folder`], for a later [`compose`] on any node. Returns whether the selection is finished.
+///
+/// # Errors
+/// When a file cannot be written, or ffmpeg is missing or fails.
+pub fn compose_parts(
     folder: &Path,
-    parts: &str,
-    video: &str,
-    layout: Layout,
-    canvas: Canvas,
-    duration_us: i64,
-) -> Result<(), ComposeError> {
-    let duration_s = duration_us / 1_000_000 + 1;
-    let interval_s = PREVIEW_S_MIN.max((duration_s + PREVIEWS_MAX - 1) / PREVIEWS_MAX);
-    let count = (duration_s + interval_s - 1) / interval_s;
+    manifest: &Manifest,
+    composition: &Composition,
+    selection: PartSelection<'_>,
+    resources: &dyn Resources,
+    mut progress: impl FnMut(Progress),
+) -> Result<bool, ComposeError> {
+    let encoder = PartEncoder::new(folder, manifest, composition)?;
+    let mut parts = parts(manifest, &encoder.composition, &encoder.version);
+    match selection {
+        PartSelection::Settled { until_us, except } => {
+            parts.retain(|part| part.span.to_us + ARRIVAL_US_MAX <= until_us && !except.contains(&part.name));
+            parts.retain(|part| !encoder.has_reduced(part));
+        }
+        PartSelection::Named(names) => {
+            parts.retain(|part| names.contains(&part.name) && !encoder.has_reduced(part));
+            parts.sort_by_key(|part| names.iter().position(|name| *name == part.name));
+        }
+    }
 
-    ffmpeg_process::run(
-        folder,
-        parts,
-        &ffmpeg_task::poster(video, duration_us),
-        &format!("{OUTPUTS_FOLDER}/{layout}.jpg"),
-    )?;
+    let mut share = 0.0;
+    let files = encode_parts(&encoder, &parts, resources, |part, took| {
+        share += part.share;
+        progress(Progress { span: part.span, share, took });
+    })?;
+    Ok(files.len() == parts.len())
+}
 
-    let sprite = format!("{layout}-preview.jpg");
-    ffmpeg_process::run(
-        folder,
-        parts,
-        &ffmpeg_task::sprite(video, interval_s, count),
-        &format!("{OUTPUTS_FOLDER}/{sprite}"),
-    )?;
-
-    let index = webvtt::previews(&sprite, canvas, interval_s, count, duration_us);
-    write(&folder.join(format!("{OUTPUTS_FOLDER}/{layout}-preview.vtt")), &index)
+/// The time up to which all parts of a running recording are settled, if its track files are complete up to `until_us`.
+#[must_use]
+pub const fn settled_us(until_us: i64) -> i64 {
+    const PART_US: i64 = scene::PART_S * 1_000_000;
+    // A piece of the sound ends a little after its scenes.
+    (until_us - ARRIVAL_US_MAX - 1_000_000) / PART_US * PART_US
 }
 
 fn make_folder(path: &Path) -> Result<(), ComposeError> {
     std::fs::create_dir_all(path).map_err(at(path))
 }
 
-fn write(path: &Path, text: &str) -> Result<(), ComposeError> {
-    std::fs::write(path, text).map_err(at(path))
-}
-
 fn at(path: &Path) -> impl FnOnce(io::Error) -> ComposeError + '_ {
     |source| ComposeError::Io { path: path.to_owned(), source }
 }
 
+#[cfg(test)]
+mod part_tests;
 #[cfg(test)]
 mod picture_tests;
 #[cfg(test)]

@@ -45,10 +45,9 @@ pub(super) fn pictures(manifest: &Manifest, has_plates: bool) -> Vec<Picture<'_>
     let tracks = manifest.tracks.iter().enumerate().filter(|(_, track)| track.codec.is_video());
     let mut pictures: Vec<Picture<'_>> = tracks.map(|(index, track)| video(manifest, index, track)).collect();
     if has_plates {
-        let people =
-            manifest.participants.iter().enumerate().filter(|(_, participant)| has_sent(manifest, participant));
+        let people = manifest.participants.iter().enumerate();
         let plates: Vec<Picture<'_>> =
-            people.map(|(index, participant)| plate(manifest, index, participant, &pictures)).collect();
+            people.filter_map(|(index, participant)| plate(manifest, index, participant, &pictures)).collect();
         pictures.extend(plates);
     }
 
@@ -70,12 +69,18 @@ fn video<'a>(manifest: &Manifest, index: usize, track: &'a Track) -> Picture<'a>
     }
 }
 
-/// The plate of a participant, visible while no camera of the participant is.
-fn plate<'a>(manifest: &Manifest, index: usize, participant: &'a Participant, videos: &[Picture<'_>]) -> Picture<'a> {
+/// The plate of a participant, visible from the first track on while no camera of the participant is.
+fn plate<'a>(
+    manifest: &Manifest,
+    index: usize,
+    participant: &'a Participant,
+    videos: &[Picture<'_>],
+) -> Option<Picture<'a>> {
+    let from_us = first_sent_us(manifest, participant)?.max(participant.span.from_us);
     let cameras = videos.iter().filter(|video| video.participant == Some(index) && !video.is_screen);
     let filmed = cameras.flat_map(|camera| camera.visible_ranges.iter().copied()).collect();
-    let present = (participant.span.from_us, held(participant.span.to_us, manifest.duration_us));
-    Picture {
+    let present = (from_us, held(participant.span.to_us, manifest.duration_us));
+    Some(Picture {
         participant: Some(index),
         participant_sid: &participant.sid,
         track: None,
@@ -85,13 +90,14 @@ fn plate<'a>(manifest: &Manifest, index: usize, participant: &'a Participant, vi
             .into_iter()
             .flat_map(|present| without(present, Vec::clone(&filmed)))
             .collect(),
-    }
+    })
 }
 
-/// Whether the participant has sent sound or pictures, also encrypted ones. The others only watch, and there may be hundreds of them.
-fn has_sent(manifest: &Manifest, participant: &Participant) -> bool {
-    let recorded = manifest.tracks.iter().map(|track| &track.participant);
-    recorded.chain(manifest.encrypted_by.values()).any(|sid| *sid == participant.sid)
+/// When the participant first sent sound or pictures, also encrypted ones. The others only watch, and there may be hundreds of them.
+fn first_sent_us(manifest: &Manifest, participant: &Participant) -> Option<i64> {
+    let tracks = manifest.tracks.iter().filter(|track| track.participant == participant.sid);
+    let encrypts = manifest.encrypted_by.values().any(|sid| *sid == participant.sid);
+    tracks.map(|track| track.span.from_us).chain(encrypts.then_some(participant.span.from_us)).min()
 }
 
 /// End of a picture that would end at `to_us`.

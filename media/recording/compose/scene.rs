@@ -1,19 +1,22 @@
 //! Divides a composition into scenes. Within a scene the same videos are in the same tiles.
 //!
-//! Scenes are encoded separately, so that a crash loses at most one of them, and ffmpeg decodes only visible videos.
+//! Scenes are encoded separately: in parallel, and while the recording still runs. So a scene must not depend on anything that happens
+//! more than a few seconds after its end.
 
 use super::composition::Composition;
 use super::picture::{Picture, pictures};
 use crate::layout::{Canvas, Layout, TileRect, tile_rects};
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, Span};
 use crate::rotation::Rotation;
 
 /// Frames per second of the composed video.
 pub(super) const FRAME_RATE: i64 = 30;
 /// Shorter scenes are dropped, and the next scene starts in their place.
 const SCENE_FRAMES_MIN: i64 = FRAME_RATE;
-/// Longer scenes are split, which limits the work that a crash loses.
-const SCENE_FRAMES_MAX: i64 = 300 * FRAME_RATE;
+/// Scenes are split at the multiples of this, in seconds. Each split costs a start of ffmpeg, and the decoding since the last key frames.
+pub(super) const PART_S: i64 = 30;
+/// A split leaves at least this many frames on both sides.
+const SPLIT_FRAMES_MIN: i64 = 3 * FRAME_RATE;
 /// Shortest time for which a speaker stays in the large tile.
 const SPEAKER_US_MIN: i64 = 2_000_000;
 
@@ -26,6 +29,13 @@ pub struct Scene {
     pub to: i64,
     /// Visible pictures.
     pub tiles: Vec<Tile>,
+}
+
+impl Scene {
+    /// The interval of the recording that the scene shows.
+    pub(super) const fn span(&self) -> Span {
+        Span { from_us: self.from * 1_000_000 / FRAME_RATE, to_us: self.to * 1_000_000 / FRAME_RATE }
+    }
 }
 
 /// A picture and its position on the canvas.
@@ -126,10 +136,14 @@ fn leading_speakers(manifest: &Manifest) -> Vec<(i64, &str)> {
     leading
 }
 
-fn split(scene: Scene) -> impl Iterator<Item = Scene> {
+fn split(scene: Scene) -> Vec<Scene> {
+    const PART_FRAMES: i64 = PART_S * FRAME_RATE;
+
     let Scene { from, to, tiles } = scene;
-    let starts = (from..to).step_by(SCENE_FRAMES_MAX as usize);
-    starts.map(move |from| Scene { from, to: to.min(from + SCENE_FRAMES_MAX), tiles: tiles.clone() })
+    let splits = (from / PART_FRAMES..=to / PART_FRAMES).map(|number| number * PART_FRAMES);
+    let splits = splits.filter(|frame| (from + SPLIT_FRAMES_MIN..=to - SPLIT_FRAMES_MIN).contains(frame));
+    let borders: Vec<i64> = [from].into_iter().chain(splits).chain([to]).collect();
+    borders.windows(2).map(|pair| Scene { from: pair[0], to: pair[1], tiles: tiles.clone() }).collect()
 }
 
 pub(super) const fn to_frame(us: i64) -> i64 {
@@ -140,7 +154,8 @@ pub(super) const fn to_frame(us: i64) -> i64 {
 mod tests {
     use super::*;
     use crate::codec::{Codec, Source};
-    use crate::manifest::{LayoutChange, Participant, Span, SpeakerChange, Track};
+    use crate::frame_index::FrameIndex;
+    use crate::manifest::{LayoutChange, Participant, SpeakerChange, Track};
     use proptest::prelude::*;
 
     const S: i64 = 1_000_000;
@@ -169,6 +184,7 @@ mod tests {
                 lost_packets: 0,
                 rotations: Vec::new(),
                 still_from_us: None,
+                frames: FrameIndex::default(),
             });
         }
 
@@ -264,9 +280,18 @@ mod tests {
     }
 
     #[test]
-    fn long_scene_is_split() {
-        let starts: Vec<_> = plan(&manifest(&[("a", Source::Camera, 0, 700)], 700), Layout::Grid);
-        assert_eq!(starts, [(0, vec![0]), (300, vec![0]), (600, vec![0])]);
+    fn scenes_are_split_at_fixed_times_but_not_near_their_ends() {
+        let tracks = [("a", Source::Camera, 0, 122), ("b", Source::Camera, 40, 91)];
+        let starts: Vec<i64> = plan(&manifest(&tracks, 122), Layout::Grid).into_iter().map(|(from, _)| from).collect();
+        assert_eq!(starts, [0, 30, 40, 60, 91]);
+    }
+
+    #[test]
+    fn plate_appears_with_the_first_track_of_its_participant() {
+        let mut manifest = manifest(&[("a", Source::Camera, 0, 20), ("b", Source::Microphone, 10, 12)], 20);
+        manifest.tracks[1].codec = Codec::Opus;
+        manifest.participants[1].span = manifest.participants[0].span;
+        assert_eq!(plan_with_names(&manifest, Layout::Grid, true), [(0, vec![0], vec![]), (10, vec![0], vec![1])]);
     }
 
     proptest! {

@@ -6,8 +6,8 @@ use crate::log::Event;
 use crate::manifest::{Gap, GapReason};
 use crate::remux::{TRACKS_FOLDER, join_pieces, remux};
 use crate::testing::{Encoded, Meeting, Network, TemporaryFolder, encode, ffmpeg};
-use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::process::Command;
+use std::sync::atomic::{AtomicI32, Ordering};
 
 const S: i64 = 1_000_000;
 const MS: i64 = 1000;
@@ -65,7 +65,8 @@ pub(super) fn assert_in_time(found: &[i64], expected: &[i64]) {
 }
 
 pub(super) fn compose_quietly(folder: &Path, manifest: &Manifest, layout: Layout, size: &str) -> PathBuf {
-    let composed = compose(folder, manifest, &Composition::new(layout, size.parse().unwrap()), |_| {}).unwrap();
+    let composed =
+        compose(folder, manifest, &Composition::new(layout, size.parse().unwrap()), &ThisMachine, |_| {}).unwrap();
     assert_eq!(composed.undecodable_tracks, BTreeSet::new());
     composed.path
 }
@@ -125,6 +126,27 @@ fn audio_and_video_stay_in_sync_despite_wrong_clocks() {
     assert_eq!(beside, ["grid-preview.jpg", "grid-preview.vtt", "grid.jpg", "grid.mp4", "speakers.vtt"]);
 }
 
+/// One core for a number of parts.
+struct Cancelled(AtomicI32);
+
+impl Cancelled {
+    fn after(parts: i32) -> Self {
+        Self(parts.into())
+    }
+}
+
+impl Resources for Cancelled {
+    fn cores(&self) -> usize {
+        1
+    }
+
+    fn with_core(&self, work: &mut dyn FnMut()) {
+        if self.0.fetch_sub(1, Ordering::Relaxed) > 0 {
+            work();
+        }
+    }
+}
+
 #[test]
 fn composition_survives_a_new_recorder_a_resize_and_a_crash() {
     let folder = TemporaryFolder::new();
@@ -146,25 +168,18 @@ fn composition_survives_a_new_recorder_a_resize_and_a_crash() {
     // Interrupt the composition; the next one must reuse its finished parts.
     let speaker = Composition::new(Layout::Speaker, "160x90".parse().unwrap());
     let mut first = Vec::new();
-    let killed = catch_unwind(AssertUnwindSafe(|| {
-        compose(folder.path(), &manifest, &speaker, |part| {
-            first.push(part.title.to_owned());
-            if part.share > 0.5 {
-                resume_unwind(Box::new("killed"));
-            }
-        })
-    }));
-    assert!(killed.is_err() && !first.is_empty());
+    let cancelled = compose(folder.path(), &manifest, &speaker, &Cancelled::after(2), |part| first.push(part.span));
+    assert!(matches!(cancelled, Err(ComposeError::Cancelled)) && first.len() == 2);
 
     let mut reused = Vec::new();
     let mut shares = Vec::new();
-    let composed = compose(folder.path(), &manifest, &speaker, |part| {
-        reused.extend(part.is_reused.then(|| part.title.to_owned()));
+    let composed = compose(folder.path(), &manifest, &speaker, &ThisMachine, |part| {
+        reused.extend(part.took.is_none().then_some(part.span));
         shares.push(part.share);
     });
 
     assert_eq!(reused, first);
-    assert!(shares.is_sorted() && (0.99..=1.0).contains(shares.last().unwrap()), "{shares:?}");
+    assert!(shares.is_sorted() && (0.98..=1.0).contains(shares.last().unwrap()), "{shares:?}");
 
     let beeps = beep_times(&composed.unwrap().path);
     assert_in_time(&beeps, &[500 * MS, 1500 * MS, 2500 * MS, 3500 * MS, 5500 * MS, 6500 * MS]);
@@ -187,8 +202,14 @@ fn undecodable_tracks_are_left_out_and_others_are_unaffected() {
         std::fs::write(folder.path().join(TRACKS_FOLDER).join(track.file_name()), "no video").unwrap();
     }
 
-    let composed =
-        compose(folder.path(), &manifest, &Composition::new(Layout::Grid, "320x90".parse().unwrap()), |_| {}).unwrap();
+    let composed = compose(
+        folder.path(),
+        &manifest,
+        &Composition::new(Layout::Grid, "320x90".parse().unwrap()),
+        &ThisMachine,
+        |_| {},
+    )
+    .unwrap();
     assert_eq!(composed.undecodable_tracks, of_ada.iter().map(|track| track.sid.clone()).collect());
 
     let flashed = [500 * MS, 1500 * MS, 2500 * MS];
@@ -239,7 +260,7 @@ fn picture_has_names_and_a_plate_instead_of_a_camera() {
     assert!(corner.iter().max().unwrap() - corner.iter().min().unwrap() > 15, "the plate is coloured: {corner:?}");
 
     let composition = Composition { has_names: false, ..Composition::new(Layout::Grid, "640x180".parse().unwrap()) };
-    let video = compose(folder.path(), &manifest, &composition, |_| {}).unwrap().path;
+    let video = compose(folder.path(), &manifest, &composition, &ThisMachine, |_| {}).unwrap().path;
     assert!(brightest(&video, "640:180:0:0") < 70, "text in a video without names");
 }
 
@@ -258,7 +279,7 @@ fn participants_are_heard_on_the_channels_of_the_audio_mixing() {
 
     let heard = |audio_mixing, channel| {
         let composition = Composition { audio_mixing, ..Composition::new(Layout::AudioOnly, Canvas::DEFAULT) };
-        let path = compose(folder.path(), &manifest, &composition, |_| {}).unwrap().path;
+        let path = compose(folder.path(), &manifest, &composition, &ThisMachine, |_| {}).unwrap().path;
         let samples = ffmpeg(&format!("-i {} -af pan=mono|c0=c{channel} -ar 8000 -f s16le -", path.display()));
         let samples: Vec<i16> = samples.chunks_exact(2).map(|pair| i16::from_le_bytes([pair[0], pair[1]])).collect();
         onsets(samples.chunks(16).map(|part| part.iter().any(|sample| sample.unsigned_abs() > 3000)), 2000.0)
@@ -284,7 +305,7 @@ fn encoding_options_apply_to_the_video() {
     let encoding =
         Encoding { is_60_fps: true, profile: Some("baseline"), video_kbps_max: Some(50), ..Encoding::default() };
     let composition = Composition { encoding, ..Composition::new(Layout::Grid, "160x90".parse().unwrap()) };
-    let path = compose(folder.path(), &manifest, &composition, |_| {}).unwrap().path;
+    let path = compose(folder.path(), &manifest, &composition, &ThisMachine, |_| {}).unwrap().path;
 
     // `flash_times` takes 30 pictures for a second.
     let flashed: Vec<i64> = flash_times(&path, "140:80:10:5").into_iter().map(|time| time / 2).collect();

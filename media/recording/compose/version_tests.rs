@@ -13,7 +13,7 @@ use std::process::Command;
 const S: i64 = 1_000_000;
 
 /// The list of a file's `streams` or `chapters`.
-fn probe(file: &Path, section: &str) -> Vec<Value> {
+pub(super) fn probe(file: &Path, section: &str) -> Vec<Value> {
     let output =
         Command::new("ffprobe").args(["-v", "error", "-of", "json", &format!("-show_{section}")]).arg(file).output();
     let found: Value = serde_json::from_slice(&output.unwrap().stdout).unwrap();

@@ -17,7 +17,7 @@ pub struct Frame {
 }
 
 /// An incomplete frame.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct FrameAssembly {
     /// Whether the frame's first packet and all packets since have arrived.
     pub(super) is_intact: bool,

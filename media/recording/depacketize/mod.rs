@@ -22,7 +22,7 @@ use crate::rtp::PayloadError;
 use frame::FrameAssembly;
 
 /// Assembles the frames of one track.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Depacketizer {
     codec: Codec,
     assembly: FrameAssembly,

@@ -41,6 +41,18 @@ pub enum Event {
         /// Source.
         source: Source,
     },
+    /// A smaller layer of a published camera is captured too, for its tile in the composed video. It has a number of its own, and
+    /// ends like a track. Released versions skip this event, and so the layer's packets.
+    TileLayer {
+        /// Number of the layer in this epoch's log.
+        track: u16,
+        /// Sid of the camera.
+        sid: String,
+        /// Sid of the publisher.
+        participant: String,
+        /// Codec.
+        codec: Codec,
+    },
     /// A track ended.
     Unpublished {
         /// Number of the track.

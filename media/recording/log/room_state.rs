@@ -38,7 +38,7 @@ impl RoomState {
                 self.participants.remove(participant);
                 self.tracks.retain(|_, track| track.participant != *participant);
             }
-            Event::Published { track, participant, .. } => {
+            Event::Published { track, participant, .. } | Event::TileLayer { track, participant, .. } => {
                 let published_track =
                     PublishedTrack { participant: participant.clone(), published: event.clone(), muted: false };
                 self.tracks.insert(*track, published_track);

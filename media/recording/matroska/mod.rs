@@ -37,7 +37,7 @@ pub struct Patch {
 }
 
 /// Writes one track. Call [`Muxer::take`] at any time for the bytes written so far.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Muxer {
     is_video: bool,
     out: Vec<u8>,
@@ -53,7 +53,7 @@ pub struct Muxer {
     end_ms: i64,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Cluster {
     start_ms: i64,
     begins_with_key: bool,

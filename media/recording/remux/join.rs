@@ -1,11 +1,10 @@
 //! Joins the pieces of a track into one file. Each move of the room, failover and pause begins a new piece.
 
 use super::track_writer::TrackWriter;
-use super::{RemuxError, TRACKS_FOLDER, TrackOutput, at, read, scan_log, write_tracks};
+use super::{RemuxError, TrackOutput, read, scan_log, write_tracks};
 use crate::codec::Codec;
 use crate::manifest::Track;
 use std::collections::BTreeMap;
-use std::fs::File;
 use std::path::Path;
 
 /// Number of the joined track, which gives its file a name that no piece has.
@@ -37,8 +36,6 @@ pub fn join_pieces(folder: &Path, pieces: &[Track]) -> Result<Option<Track>, Rem
     let ends = scan.tracks.values().filter(|(track, _)| track.sid == first.sid).map(|(track, _)| track.span.to_us);
     let ended_us = ends.max().unwrap_or_default();
     let track = Track { number: JOINED_NUMBER, ..first.clone() };
-    let path = folder.join(TRACKS_FOLDER).join(track.file_name());
-    File::create(&path).map_err(at(&path))?;
 
     let mut outputs: BTreeMap<_, TrackOutput> = BTreeMap::new();
     for (index, piece) in pieces.iter().enumerate() {
@@ -50,7 +47,7 @@ pub fn join_pieces(folder: &Path, pieces: &[Track]) -> Result<Option<Track>, Rem
         let writer = TrackWriter::new(piece.codec, clock).until(until_us).for_players();
         let output = match outputs.pop_first() {
             Some((_, before)) => TrackOutput { writer: writer.after(before.writer), ..before },
-            None => TrackOutput { writer, track: track.clone(), path: path.clone(), buffered: Vec::new() },
+            None => TrackOutput::new(folder, writer, track.clone()),
         };
         outputs.insert(key, output);
 
@@ -59,5 +56,5 @@ pub fn join_pieces(folder: &Path, pieces: &[Track]) -> Result<Option<Track>, Rem
         }
     }
 
-    outputs.pop_first().map_or(Ok(None), |(_, output)| output.finish(ended_us))
+    outputs.pop_first().map_or(Ok(None), |(_, mut output)| output.finish(ended_us))
 }

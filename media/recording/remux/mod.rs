@@ -3,10 +3,12 @@
 //!
 //! The conversion can be repeated at any time with the same result.
 
+mod growing;
 mod join;
 pub(crate) mod scan;
 pub(crate) mod track_writer;
 
+pub use growing::GrowingRemux;
 pub use join::join_pieces;
 
 use crate::codec::Codec;
@@ -72,37 +74,54 @@ pub fn remux_audio(folder: &Path) -> Result<Manifest, RemuxError> {
 }
 
 fn remux_tracks(folder: &Path, is_wanted: fn(Codec) -> bool) -> Result<Manifest, RemuxError> {
-    let (segments, scan) = scan_log(folder)?;
-    let mut manifest = scan.manifest;
+    let (segments, mut scan) = scan_log(folder)?;
+    scan.tracks.retain(|_, (track, _)| is_wanted(track.codec));
 
-    let tracks = folder.join(TRACKS_FOLDER);
-    std::fs::create_dir_all(&tracks).map_err(at(&tracks))?;
-    let mut outputs = BTreeMap::new();
-    for (key, (track, clock)) in scan.tracks.into_iter().filter(|(_, (track, _))| is_wanted(track.codec)) {
-        let path = tracks.join(track.file_name());
-        File::create(&path).map_err(at(&path))?;
-        outputs.insert(
-            key,
-            TrackOutput { writer: TrackWriter::new(track.codec, clock), track, path, buffered: Vec::new() },
-        );
+    let manifest = write_segments(folder, scan, &segments, &mut BTreeMap::new())?;
+    write_atomically(&folder.join(MANIFEST_FILE), &manifest.to_json())?;
+    Ok(manifest)
+}
+
+/// The second pass: adds segments to the files of `outputs`, which gets the new tracks of `scan`. Completes the files and the manifest.
+fn write_segments(
+    folder: &Path,
+    scan: ScanResult,
+    segments: &[SegmentFile],
+    outputs: &mut BTreeMap<TrackKey, TrackOutput>,
+) -> Result<Manifest, RemuxError> {
+    let ScanResult { mut manifest, tracks, tile_layers, pauses } = scan;
+    let tracks_folder = folder.join(TRACKS_FOLDER);
+    std::fs::create_dir_all(&tracks_folder).map_err(at(&tracks_folder))?;
+    for (key, (track, clock)) in tracks {
+        if let Some(output) = outputs.get_mut(&key) {
+            output.writer.set_clock(clock);
+            output.track = track;
+        } else {
+            outputs.insert(key, TrackOutput::new(folder, TrackWriter::new(track.codec, clock), track));
+        }
     }
 
-    for segment in &segments {
-        write_tracks(&read(segment)?, manifest.started_unix_us, &scan.pauses, &mut outputs)?;
+    for segment in segments {
+        write_tracks(&read(segment)?, manifest.started_unix_us, &pauses, outputs)?;
     }
-    for output in outputs.into_values() {
-        manifest.blank_tracks.extend(is_shown_for_long(&output.track).then(|| output.track.sid.clone()));
+
+    for (key, output) in outputs {
         // Silence after the last sound would only add to the work of mixing.
         let span = output.track.span;
         let ended_us = if output.track.codec.is_video() { span.to_us } else { span.from_us };
-        manifest.tracks.extend(output.finish(ended_us)?);
+        let finished = output.finish(ended_us)?;
+        if tile_layers.contains(key) {
+            manifest.tile_layers.extend(finished);
+        } else {
+            manifest.blank_tracks.extend(is_shown_for_long(&output.track).then(|| output.track.sid.clone()));
+            manifest.tracks.extend(finished);
+        }
     }
     for track in &manifest.tracks {
         manifest.blank_tracks.remove(&track.sid);
     }
 
     manifest.tracks.sort_by_key(|track| (track.span.from_us, track.epoch, track.number));
-    write_atomically(&folder.join(MANIFEST_FILE), &manifest.to_json())?;
     Ok(manifest)
 }
 
@@ -120,19 +139,27 @@ fn scan_log(folder: &Path) -> Result<(Vec<SegmentFile>, ScanResult), RemuxError>
     let segments = segment_files(&raw).map_err(at(&raw))?;
     let mut scan = LogScan::default();
     for segment in &segments {
-        let bytes = read(segment)?;
-        let Ok(reader) = SegmentReader::new(&bytes) else { continue };
-        scan.segment(reader.header(), bytes.len() as u64);
-        for item in reader {
-            match item {
-                Item::Record(record) => scan.record(&record),
-                Item::Damaged(range) => scan.damaged(range.start, range.end),
-            }
-        }
+        scan_segment(&mut scan, segment)?;
     }
 
     let scan = scan.finish().ok_or(RemuxError::NoSegments(raw))?;
     Ok((segments, scan))
+}
+
+/// Adds a segment to the first pass, and returns its length.
+fn scan_segment(scan: &mut LogScan, segment: &SegmentFile) -> Result<u64, RemuxError> {
+    let bytes = read(segment)?;
+    let length = bytes.len() as u64;
+    let Ok(reader) = SegmentReader::new(&bytes) else { return Ok(length) };
+
+    scan.segment(reader.header(), length);
+    for item in reader {
+        match item {
+            Item::Record(record) => scan.record(&record),
+            Item::Damaged(range) => scan.damaged(range.start, range.end),
+        }
+    }
+    Ok(length)
 }
 
 /// A track and its media file.
@@ -142,29 +169,34 @@ struct TrackOutput {
     track: crate::manifest::Track,
     path: PathBuf,
     buffered: Vec<u8>,
+    /// Length of the file without the end that [`Self::finish`] has added.
+    appended: u64,
 }
 
 impl TrackOutput {
+    fn new(folder: &Path, writer: TrackWriter, track: crate::manifest::Track) -> Self {
+        let path = folder.join(TRACKS_FOLDER).join(track.file_name());
+        Self { writer, track, path, buffered: Vec::new(), appended: 0 }
+    }
+
     fn append(&mut self, bytes_min: usize) -> Result<(), RemuxError> {
         self.buffered.append(&mut self.writer.take());
         if self.buffered.len() >= bytes_min.max(1) {
-            let file = OpenOptions::new().append(true).open(&self.path);
-            file.and_then(|mut file| file.write_all(&self.buffered)).map_err(at(&self.path))?;
+            write_end(&self.path, self.appended, &self.buffered, &[]).map_err(at(&self.path))?;
+            self.appended += self.buffered.len() as u64;
             self.buffered.clear();
         }
         Ok(())
     }
 
-    /// Completes the file and returns the track's manifest entry. When no frame of the track is decodable, deletes the file and returns `None`.
-    fn finish(mut self, ended_us: i64) -> Result<Option<crate::manifest::Track>, RemuxError> {
+    /// Completes the file and returns the track's manifest entry; `None`, and no file, when no frame of the track is decodable. More
+    /// packets may follow, which replace the end of the file.
+    fn finish(&mut self, ended_us: i64) -> Result<Option<crate::manifest::Track>, RemuxError> {
         self.append(0)?;
-        let Some(finished) = self.writer.finish(ended_us) else {
-            std::fs::remove_file(&self.path).map_err(at(&self.path))?;
-            return Ok(None);
-        };
-        finish_file(&self.path, &finished.rest, &finished.patches).map_err(at(&self.path))?;
-        let FinishedTrack { span, lost_packets, rotations, still_from_us, .. } = finished;
-        Ok(Some(crate::manifest::Track { span, lost_packets, rotations, still_from_us, ..self.track }))
+        let Some(finished) = self.writer.clone().finish(ended_us) else { return Ok(None) };
+        write_end(&self.path, self.appended, &finished.rest, &finished.patches).map_err(at(&self.path))?;
+        let FinishedTrack { span, lost_packets, rotations, still_from_us, frames, .. } = finished;
+        Ok(Some(crate::manifest::Track { span, lost_packets, rotations, still_from_us, frames, ..self.track.clone() }))
     }
 }
 
@@ -197,8 +229,10 @@ fn read(segment: &SegmentFile) -> Result<Vec<u8>, RemuxError> {
     Ok(bytes)
 }
 
-fn finish_file(path: &Path, rest: &[u8], patches: &[Patch]) -> io::Result<()> {
-    let mut file = OpenOptions::new().write(true).open(path)?;
+/// Replaces the bytes of a file from the offset `from` on with `rest`.
+fn write_end(path: &Path, from: u64, rest: &[u8], patches: &[Patch]) -> io::Result<()> {
+    let mut file = OpenOptions::new().write(true).create(true).truncate(false).open(path)?;
+    file.set_len(from)?;
     file.seek(SeekFrom::End(0))?;
     file.write_all(rest)?;
     for patch in patches {

@@ -2,19 +2,20 @@
 
 use super::track_writer::STILL_US_MIN;
 use crate::clock::{ParticipantClock, TrackClock, TrackTimings, track_clocks};
-use crate::codec::Source;
+use crate::codec::{Codec, Source};
+use crate::frame_index::FrameIndex;
 use crate::log::{Content, Event, Record, SegmentHeader};
 use crate::manifest::{
     DURATION_US_MAX, Gap, GapReason, LayoutChange, Manifest, Participant, Pause, Segment, Span, SpeakerChange, Track,
 };
 use crate::rtp::{RtpPacket, Unwrapper};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Epoch of the recorder, and number of the track in it.
 pub(crate) type TrackKey = (u32, u16);
 
 /// State of the pass. Segments must be added in the order in which they were written.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct LogScan {
     manifest: Option<Manifest>,
     /// Epoch of the current segment, and its start on the recording's clock.
@@ -32,11 +33,12 @@ pub(crate) struct LogScan {
     /// Participants who have not left, by sid.
     present: BTreeMap<String, PresentParticipant>,
     tracks: BTreeMap<TrackKey, ScannedTrack>,
+    tile_layers: BTreeSet<TrackKey>,
     clocks: BTreeMap<(u32, String), ScannedClock>,
 }
 
 /// Index of a participant in the manifest, and the last epoch and time in which the participant was present.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct PresentParticipant {
     index: usize,
     epoch: u32,
@@ -56,7 +58,7 @@ impl Pauses {
     }
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct ScannedTrack {
     track: Track,
     unwrapper: Unwrapper,
@@ -67,7 +69,7 @@ struct ScannedTrack {
     first_packet_us: Option<i64>,
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct ScannedClock {
     clock: ParticipantClock,
     round_trip_us: Option<i64>,
@@ -79,6 +81,8 @@ pub(crate) struct ScanResult {
     /// Complete except for the tracks, which the second pass adds.
     pub(crate) manifest: Manifest,
     pub(crate) tracks: BTreeMap<TrackKey, (Track, TrackClock)>,
+    /// The tracks that are a smaller layer of another one.
+    pub(crate) tile_layers: BTreeSet<TrackKey>,
     pub(crate) pauses: Pauses,
 }
 
@@ -118,7 +122,7 @@ impl LogScan {
 
         self.epoch = epoch;
         self.is_paused = false;
-        manifest.segments.push(Segment { epoch, number, bytes, damaged: Vec::new() });
+        manifest.segments.push(Segment { epoch, number, bytes, from_us: self.segment_us, damaged: Vec::new() });
     }
 
     /// Adds a damaged byte range of the current segment.
@@ -158,7 +162,7 @@ impl LogScan {
 
     /// Ends the pass; `None` when there was no segment.
     pub(crate) fn finish(self) -> Option<ScanResult> {
-        let Self { manifest, last_us, closed_us, epoch, present, mut tracks, clocks, pauses, .. } = self;
+        let Self { manifest, last_us, closed_us, epoch, present, mut tracks, tile_layers, clocks, pauses, .. } = self;
         let mut manifest = manifest?;
         manifest.logged_until_us = (!self.is_paused).then_some(last_us.max(closed_us));
 
@@ -192,7 +196,7 @@ impl LogScan {
         let tracks = tracks
             .into_iter()
             .filter_map(|(key, scanned)| Some((key, (scanned.track, track_clocks_by_key.remove(&key)?))));
-        Some(ScanResult { manifest, tracks: tracks.collect(), pauses })
+        Some(ScanResult { manifest, tracks: tracks.collect(), tile_layers, pauses })
     }
 
     fn gap(&mut self, until_us: i64, reason: GapReason) {
@@ -206,6 +210,32 @@ impl LogScan {
         let Some(timestamp) = scanned.unwrapper.report(timestamp, now_us) else { return };
         let clock = self.clocks.entry((self.epoch, scanned.track.participant.clone())).or_default();
         scanned.times.report(timestamp, clock.clock.report(ntp, now_us), now_us);
+    }
+
+    fn add_track(&mut self, number: u16, sid: &str, participant: &str, codec: Codec, source: Source, now_us: i64) {
+        let epoch = self.epoch;
+        self.clocks.entry((epoch, participant.to_owned())).or_default();
+        self.tracks.entry((epoch, number)).or_insert_with(|| ScannedTrack {
+            track: Track {
+                sid: sid.to_owned(),
+                epoch,
+                number,
+                participant: participant.to_owned(),
+                codec,
+                source,
+                span: Span { from_us: now_us, to_us: now_us },
+                muted: Vec::new(),
+                lost_packets: 0,
+                rotations: Vec::new(),
+                still_from_us: None,
+                frames: FrameIndex::default(),
+            },
+            unwrapper: Unwrapper::new(codec.clock_rate()),
+            times: TrackTimings::new(codec.clock_rate()),
+            muted_since: None,
+            has_ended: false,
+            first_packet_us: None,
+        });
     }
 
     fn event(&mut self, event: &Event, now_us: i64) {
@@ -232,28 +262,11 @@ impl LogScan {
                 own.for_each(|scanned| scanned.end(now_us));
             }
             Event::Published { track: number, sid, participant, codec, source } => {
-                let epoch = self.epoch;
-                self.clocks.entry((epoch, participant.clone())).or_default();
-                self.tracks.entry((epoch, *number)).or_insert_with(|| ScannedTrack {
-                    track: Track {
-                        sid: sid.clone(),
-                        epoch,
-                        number: *number,
-                        participant: participant.clone(),
-                        codec: *codec,
-                        source: *source,
-                        span: Span { from_us: now_us, to_us: now_us },
-                        muted: Vec::new(),
-                        lost_packets: 0,
-                        rotations: Vec::new(),
-                        still_from_us: None,
-                    },
-                    unwrapper: Unwrapper::new(codec.clock_rate()),
-                    times: TrackTimings::new(codec.clock_rate()),
-                    muted_since: None,
-                    has_ended: false,
-                    first_packet_us: None,
-                });
+                self.add_track(*number, sid, participant, *codec, *source, now_us);
+            }
+            Event::TileLayer { track: number, sid, participant, codec } => {
+                self.add_track(*number, sid, participant, *codec, Source::Camera, now_us);
+                self.tile_layers.insert((self.epoch, *number));
             }
             Event::Encrypted { sid, participant } => {
                 manifest.encrypted_tracks.insert(sid.clone());

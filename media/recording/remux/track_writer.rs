@@ -3,6 +3,7 @@
 use crate::clock::TrackClock;
 use crate::codec::Codec;
 use crate::depacketize::{Depacketizer, Frame, audio_us, video_parameters};
+use crate::frame_index::FrameIndex;
 use crate::manifest::{RotationChange, Span};
 use crate::matroska::{Muxer, Patch};
 use crate::reorder_buffer::{BufferOutput, ReorderBuffer};
@@ -24,7 +25,7 @@ pub(super) const STILL_US_MIN: i64 = 1_000_000;
 const ROTATION_US_MIN: i64 = 500_000;
 
 /// Writes the media file of one track.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct TrackWriter {
     codec: Codec,
     clock: TrackClock,
@@ -44,7 +45,7 @@ pub(crate) struct TrackWriter {
     lost_packets: u64,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct TrackFile {
     muxer: Muxer,
     start_us: i64,
@@ -52,6 +53,7 @@ struct TrackFile {
     last_ms: i64,
     end_us: i64,
     rotations: Vec<RotationChange>,
+    frames: FrameIndex,
 }
 
 /// The last bytes of a track's file, and values for the manifest.
@@ -63,6 +65,7 @@ pub(crate) struct FinishedTrack {
     pub(crate) lost_packets: u64,
     pub(crate) rotations: Vec<RotationChange>,
     pub(crate) still_from_us: Option<i64>,
+    pub(crate) frames: FrameIndex,
 }
 
 impl TrackWriter {
@@ -92,6 +95,11 @@ impl TrackWriter {
     /// Puts the first rotation into the header. The inputs of a composition have none, or ffmpeg would copy it to the composed video.
     pub(crate) fn for_players(self) -> Self {
         Self { is_for_players: true, ..self }
+    }
+
+    /// Uses a clock that is based on more of the log for the following frames.
+    pub(crate) fn set_clock(&mut self, clock: TrackClock) {
+        self.clock = clock;
     }
 
     /// Continues the file of another writer.
@@ -133,7 +141,15 @@ impl TrackWriter {
         let (rest, patches) = file.muxer.finish(file.end_us / 1000);
         let span = Span { from_us: file.start_us, to_us: file.start_us + file.end_us };
         let lost_packets = self.lost_packets;
-        Some(FinishedTrack { rest, patches, span, lost_packets, rotations: file.rotations, still_from_us })
+        Some(FinishedTrack {
+            rest,
+            patches,
+            span,
+            lost_packets,
+            rotations: file.rotations,
+            still_from_us,
+            frames: file.frames,
+        })
     }
 
     fn advance(&mut self) {
@@ -171,16 +187,23 @@ impl TrackWriter {
             return;
         }
 
+        let is_key_picture = frame.key && self.codec.is_video();
+        let parameters = is_key_picture.then(|| video_parameters(self.codec, &frame.data).ok()).flatten();
         if self.file.is_none() {
-            let parameters = if self.codec.is_video() {
-                let Ok(parameters) = video_parameters(self.codec, &frame.data) else { return };
-                Some(parameters)
-            } else {
-                None
-            };
+            if self.codec.is_video() && parameters.is_none() {
+                return;
+            }
+
             let rotation = if self.is_for_players { self.rotation } else { Rotation::None };
             let muxer = Muxer::rotated(self.codec, parameters.as_ref(), rotation);
-            self.file = Some(TrackFile { muxer, start_us: at_us, last_ms: 0, end_us: 0, rotations: Vec::new() });
+            self.file = Some(TrackFile {
+                muxer,
+                start_us: at_us,
+                last_ms: 0,
+                end_us: 0,
+                rotations: Vec::new(),
+                frames: FrameIndex::default(),
+            });
         }
 
         self.awaits_key = false;
@@ -189,6 +212,8 @@ impl TrackWriter {
         if self.codec.is_video() {
             file.rotate(file.start_us + from_start_us, self.rotation);
             file.append(from_start_us, from_start_us + LAST_FRAME_US, frame);
+            let size = parameters.map(|parameters| (parameters.width, parameters.height));
+            file.frames.add(file.start_us + file.last_ms * 1000, size);
         } else {
             file.append_silence(self.codec, from_start_us);
             file.append(from_start_us, from_start_us + audio_us(self.codec, &frame.data), frame);

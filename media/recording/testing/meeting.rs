@@ -99,6 +99,30 @@ impl Meeting {
         }
     }
 
+    /// Turns a published track into a smaller layer of another one.
+    pub(crate) fn make_tile_layer(&mut self, layer: u16, of: u16) {
+        for (_, input) in &mut self.0 {
+            if let Input::Event(Event::Published { track, participant, codec, .. }) = input
+                && *track == layer
+            {
+                let participant = participant.clone();
+                let sid = format!("TR_{of}");
+                *input = Input::Event(Event::TileLayer { track: layer, sid, participant, codec: *codec });
+            }
+        }
+    }
+
+    /// Turns a published camera into a shared screen.
+    pub(crate) fn make_screen(&mut self, screen: u16) {
+        for (_, input) in &mut self.0 {
+            if let Input::Event(Event::Published { track, source, .. }) = input
+                && *track == screen
+            {
+                *source = Source::ScreenShare;
+            }
+        }
+    }
+
     /// Adds a rotation to all packets of a track that arrive from this time on, as the lowest two bits of the header extension.
     pub(crate) fn rotate(&mut self, track: u16, from_us: i64, quarters: u8) {
         for (at_us, input) in &mut self.0 {
