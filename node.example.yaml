@@ -299,6 +299,10 @@ recording:
   # Further recordings go to another node, or wait.
   max_captures: 0
   min_free_mb: 100
+  # Encode videos on spare cores while their meetings run, so that they are ready soon after the end.
+  compose_early: true
+  # Also capture the simulcast layer that fits each camera's tile. Composing is then faster, and the capture up to a third larger.
+  tile_layers: true
 
 # Transcripts of recordings and live captions, by an OpenAI-compatible endpoint.
 transcription:

@@ -4,7 +4,7 @@ use crate::config;
 use crate::config::{Config, ConfigError};
 use crate::turn::credentials::{TurnCredentials, TurnServer};
 use starling_cluster::member::NodeMetadata;
-use starling_egress::{CaptureLimits, EgressConfig, Retention};
+use starling_egress::{CaptureLimits, CompositionConfig, EgressConfig, Retention};
 use starling_media::codec::PlayoutDelay;
 use starling_node::NodeConfig;
 use starling_objects::{ObjectsConfig, UploadLimits};
@@ -165,6 +165,11 @@ fn egress_config(config: &Config, directory: Option<&Path>) -> EgressConfig {
         transcription: config.transcription.endpoint(),
         folder,
         capture,
+        composition: CompositionConfig {
+            cores: crate::machine::capacity::cores(config.capacity),
+            starts_early: config.recording.compose_early,
+            captures_tile_layers: config.recording.tile_layers,
+        },
         retention,
         delivery: config.egress.delivery(config.development),
         video_encoder: config.egress.video_encoder,

@@ -1,6 +1,7 @@
 //! The actor of the egress service: passes messages to [`EgressState`], and carries out the effects that it returns.
 
 use crate::archive;
+use crate::assist::Assistant;
 use crate::config::{EgressConfig, Retention};
 use crate::disk_store::DiskStore;
 use crate::live::Composer;
@@ -17,7 +18,7 @@ use crate::speech::tap::Tap;
 use crate::state::EgressState;
 use ractor::{Actor, ActorId, ActorProcessingErr, ActorRef, SupervisionEvent};
 use serde_json::json;
-use starling_cluster::member::{RecordingLoad, Role};
+use starling_cluster::member::RecordingLoad;
 use starling_media::id::RoomKey;
 use starling_room_logic::EgressCommand;
 use starling_rooms::NodeContext;
@@ -43,6 +44,7 @@ pub(crate) struct EgressArguments {
     pub shared: Arc<NodeContext>,
     pub config: EgressConfig,
     pub disk_store: Option<DiskStore>,
+    pub assistant: Option<Arc<Assistant>>,
     pub composer: Arc<Composer>,
     pub captions: Option<Arc<CaptionSessions>>,
     pub first_scan: watch::Sender<FirstScan>,
@@ -60,7 +62,8 @@ impl Actor for EgressActor {
     ) -> Result<EgressService, ActorProcessingErr> {
         let EgressArguments {
             shared,
-            config: EgressConfig { capture, retention, delivery, .. },
+            config: EgressConfig { capture, composition, retention, delivery, .. },
+            assistant,
             composer,
             first_scan,
             disk_store,
@@ -81,6 +84,8 @@ impl Actor for EgressActor {
         Ok(EgressService {
             shared,
             capture,
+            composition,
+            assistant,
             retention,
             delivery: Arc::new(delivery),
             composer,
@@ -206,9 +211,10 @@ impl EgressService {
                     let _ = recorder.actor.cast(RecorderMessage::RoundTrips(Arc::clone(&measured)));
                 }
             }
-            EgressEvent::CompositionProgress { id, share, is_reused } => {
-                state.composition_progress(&id, share, is_reused, now_ns);
+            EgressEvent::CompositionProgress { id, share, took } => {
+                state.composition_progress(&id, share, took, now_ns)
             }
+            EgressEvent::EarlyWorkAnswered { id, from, answer } => state.early_work_answered(&id, &from, answer),
             EgressEvent::Composed { id, result } => {
                 let outcome = if result.is_ok() { "done" } else { "failed" };
                 metrics::counter!("starling_recordings_composed_total", "result" => outcome).increment(1);
@@ -277,6 +283,7 @@ impl EgressService {
                 let streams = streams.map(|(id, _)| (id, RecordingWork::Composes { percent: 0, left_s: None }));
                 respond(reply, self.state.current_work().into_iter().chain(streams).collect());
             }
+            EgressQuery::Queue { reply } => respond(reply, self.state.backlog.waiting.clone()),
             EgressQuery::Stored { reply } => {
                 let has_bucket = self.shared.storage.shared().is_some();
                 let is_wanted = |it: &Recording| !has_bucket || it.awaits_upload(self.uploads.is_complete(&it.egress));
@@ -294,7 +301,8 @@ impl EgressService {
 
     /// Called each second.
     fn tick(&mut self, now_ns: i64, myself: &ActorRef<EgressMessage>) {
-        self.state.set_slots(self.slots());
+        let reach = self.shared.reach.get();
+        self.schedule_compositions(&reach, now_ns);
         self.state.tick(now_ns);
         self.composer.expire();
 
@@ -304,28 +312,26 @@ impl EgressService {
             metrics::gauge!("starling_transcripts_pending").set(pending as f64);
         }
 
-        let reach = self.shared.reach.get();
         self.state.follow_cluster(&reach);
         self.follow_catalog();
         self.state.offer_compositions(&other_composers(&reach));
         self.state.leave_log_nodes(&replaceable_log_nodes(&reach));
 
+        let cores = u32::try_from(self.composing_cores()).unwrap_or(u32::MAX);
         let capture_slots = u32::try_from(self.capture.recordings).unwrap_or(u32::MAX);
         let stream_millicores = self.composer.streams.reservations().iter().map(|(_, millicores)| millicores).sum();
         self.shared.recordings.send_replace(RecordingLoad {
             capture_slots,
             stream_millicores,
+            slots: cores,
+            cores,
+            assisting: self.assistant.as_ref().map_or(0, |assistant| assistant.running_jobs() as u32),
             ..self.state.workload()
         });
 
         self.replicate(myself);
         self.upload_to_shared_store();
         self.archive(myself);
-    }
-
-    /// Compositions that may run at the same time: one, if this node has the role `transcode` and a disk with space.
-    fn slots(&self) -> usize {
-        usize::from(self.has_role(Role::Transcode) && self.disk_store.as_ref().is_some_and(DiskStore::is_writable))
     }
 
     /// Sends a message to all recorders of a room.

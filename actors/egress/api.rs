@@ -1,13 +1,14 @@
 //! Interface of the egress service: recordings on any node, for the server API and operators.
 
 use crate::actor::{EgressActor, EgressArguments};
+use crate::assist::Assistant;
 use crate::config::{DeliveryConfig, EgressConfig};
 use crate::disk_store::DiskStore;
 use crate::hls::Followed;
 use crate::live::Composer;
 use crate::message::{EgressMessage, EgressQuery};
 use crate::node_calls::is_older;
-use crate::node_calls::{call_living_node, try_call_node};
+use crate::node_calls::{call_living_node, call_node, try_call_node};
 use crate::progress::RecordingWork;
 use crate::recorder::RecorderMessage;
 use crate::replication::replicate_to;
@@ -17,8 +18,9 @@ use crate::speech::queue::{Claim, Queue};
 use crate::speech::sessions::CaptionSessions;
 use crate::wire::{EgressAnswer, EgressCall};
 use futures_util::FutureExt;
+use futures_util::future::join_all;
 use ractor::{Actor, ActorRef, SpawnErr};
-use starling_cluster::member::MemberId;
+use starling_cluster::member::{Member, MemberId};
 use starling_objects::Entry;
 use starling_protocol::RoomName;
 use starling_protocol::livekit::EgressStatus;
@@ -98,6 +100,8 @@ pub struct Egress {
     pub(crate) shared: Arc<NodeContext>,
     pub(crate) service: ActorRef<EgressMessage>,
     pub(crate) disk_store: Option<DiskStore>,
+    /// `None` without a disk store.
+    pub(crate) assistant: Option<Arc<Assistant>>,
     pub(crate) composer: Arc<Composer>,
     pub(crate) followed: Arc<Followed>,
     /// `None` without an endpoint for transcriptions.
@@ -131,7 +135,13 @@ impl Egress {
             tokio::spawn(Queue { endpoint, disk, claim: Arc::clone(&transcript_claim) }.run(Arc::downgrade(&shared)));
         }
 
+        let assistant = match disk_store.clone() {
+            Some(disk) => Some(Assistant::new(disk, config.composition.cores, config.capture.free_bytes).await),
+            None => None,
+        };
+
         let arguments = EgressArguments {
+            assistant: assistant.clone(),
             captions: captions.clone(),
             shared: Arc::clone(&shared),
             config,
@@ -157,6 +167,7 @@ impl Egress {
             shared,
             service,
             disk_store,
+            assistant,
             composer,
             followed: Arc::default(),
             captions,
@@ -309,16 +320,24 @@ impl Egress {
         }
     }
 
-    /// The nodes that capture or compose each recording at present, by its id.
+    /// The nodes that capture or compose each recording at present, or at which it waits, by its id.
     pub async fn recording_work(&self) -> BTreeMap<String, Vec<(RecordingWork, String)>> {
-        let me = &self.shared.me;
-        let others = other_nodes(&*self.shared.cluster);
-        let calls = call_all(&others, |node| try_call_node(&self.shared, node, EgressCall::Work).map(Result::ok));
-        let own = self.answer_call(me, EgressCall::Work).await;
-        let answers = calls.await;
+        let view = Arc::clone(&self.shared.cluster.view().borrow());
+        // Released nodes publish no minutes of work.
+        let has_queue =
+            |member: &&Member| member.metadata.as_ref().is_some_and(|it| it.load.recordings.work_minutes > 0);
+        let queues = view.living().filter(has_queue).map(|member| (member.id.clone(), EgressCall::Queue));
+        let nodes = other_nodes(&*self.shared.cluster).into_iter().chain([self.shared.me.clone()]);
+
+        let ask = async |node: MemberId, call| match node == self.shared.me {
+            true => (self.answer_call(&node, call).await, node),
+            false => (call_node(&self.shared, &node, call).await, node),
+        };
+        let calls: Vec<_> =
+            nodes.map(|node| (node, EgressCall::Work)).chain(queues).map(|(node, call)| ask(node, call)).collect();
 
         let mut by_recording: BTreeMap<String, Vec<(RecordingWork, String)>> = BTreeMap::new();
-        for (member, answer) in [(me.clone(), own)].into_iter().chain(answers.answered) {
+        for (answer, member) in join_all(calls).await {
             let EgressAnswer::Work(recordings) = answer else { continue };
             for (id, work) in recordings {
                 by_recording.entry(id).or_default().push((work, member.node_id.to_string()));

@@ -1,6 +1,7 @@
 //! Work of the egress service that takes long: each function starts a task, which sends its result to the service as a message.
 //! Sending the message fails only while the node stops, when the result is no longer needed.
 
+use crate::assist::Exchange;
 use crate::compose::compose_recording;
 use crate::delivery::deliver;
 use crate::delivery_state::{Delivered, DeliveryFailure};
@@ -36,6 +37,7 @@ impl EgressService {
             return;
         };
 
+        let Some(assistant) = self.assistant.clone() else { return };
         let shared = Arc::clone(&self.shared);
         let delivery = Arc::clone(&self.delivery);
         let egress = recording.egress.clone();
@@ -55,16 +57,17 @@ impl EgressService {
 
             let service = myself.clone();
             let recording_id = id.clone();
-            let progress = move |Progress { share, is_reused, .. }: Progress<'_>| {
-                if is_reused {
+            let progress = move |Progress { share, took, .. }: Progress| {
+                if took.is_none() {
                     metrics::counter!("starling_recordings_parts_reused_total").increment(1);
                 }
                 let id = recording_id.clone();
-                let _ = service.cast(EgressMessage::Event(EgressEvent::CompositionProgress { id, share, is_reused }));
+                let _ = service.cast(EgressMessage::Event(EgressEvent::CompositionProgress { id, share, took }));
             };
 
-            let composed =
-                tokio::task::spawn_blocking(move || compose_recording(&disk_store, &delivery, &egress, progress)).await;
+            let exchange = Exchange::start(shared, assistant, egress.clone()).await;
+            let compose = move || compose_recording(&disk_store, &delivery, &egress, &*exchange, progress);
+            let composed = tokio::task::spawn_blocking(compose).await;
             let result = composed.unwrap_or_else(|error| Err(error.to_string()));
             let _ = myself.cast(EgressMessage::Event(EgressEvent::Composed { id, result }));
         });

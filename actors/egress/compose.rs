@@ -8,7 +8,7 @@ use crate::synced_files::{replace_file, sync_with_name};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::egress_info::Request;
 use starling_recording::Codec;
-use starling_recording::compose::{Composed as Video, Container, Progress, compose, copy_track};
+use starling_recording::compose::{Composed as Video, Container, Progress, Resources, compose, copy_track};
 use starling_recording::manifest::{Manifest, Track};
 use starling_recording::remux::{MANIFEST_FILE, TRACKS_FOLDER, join_pieces, remux};
 use starling_room_logic::file_name::media_ending;
@@ -24,11 +24,14 @@ pub(crate) fn compose_recording(
     disk_store: &DiskStore,
     delivery: &DeliveryConfig,
     egress: &lk::EgressInfo,
-    mut progress: impl FnMut(Progress<'_>),
+    resources: &dyn Resources,
+    mut progress: impl FnMut(Progress),
 ) -> Result<Composed, String> {
     let plan = Plan::of_request(egress.request.as_ref()).map_err(|error| error.to_string())?;
     let folder = disk_store.folder(&egress.egress_id).ok_or("not an egress id")?;
-    let mut manifest = remux(&folder).map_err(|error| error.to_string())?;
+    let mut remuxed = Err("the recording was deleted".to_owned());
+    resources.with_core(&mut || remuxed = remux(&folder).map_err(|error| error.to_string()));
+    let mut manifest = remuxed?;
     if manifest.tracks.is_empty()
         && manifest.encrypted_tracks.is_empty()
         && matches!(egress.request, Some(Request::TrackComposite(_)))
@@ -66,13 +69,13 @@ pub(crate) fn compose_recording(
             paths[earlier].clone()
         } else {
             // The first file has the pictures, and takes nearly all the time.
-            let progress = |part: Progress<'_>| {
+            let progress = |part: Progress| {
                 if index == 0 {
                     progress(part)
                 }
             };
 
-            let (video, duration_us) = compose_file(&folder, &plan, file, &manifest, progress)?;
+            let (video, duration_us) = compose_file(&folder, &plan, file, &manifest, resources, progress)?;
             composed.undecodable_tracks.extend(video.undecodable_tracks);
             composed.duration_ns = duration_us.saturating_mul(1_000);
             video.path
@@ -112,7 +115,8 @@ fn compose_file(
     plan: &Plan,
     file: &FileOutput,
     manifest: &Manifest,
-    progress: impl FnMut(Progress<'_>),
+    resources: &dyn Resources,
+    progress: impl FnMut(Progress),
 ) -> Result<(Video, i64), String> {
     let Some(composition) = &plan.composition_of(file) else {
         let track = join_pieces(folder, &manifest.tracks).map_err(|error| error.to_string())?;
@@ -122,7 +126,7 @@ fn compose_file(
         return Ok((video, track.span.to_us - track.span.from_us));
     };
 
-    let video = compose(folder, manifest, composition, progress).map_err(|error| error.to_string())?;
+    let video = compose(folder, manifest, composition, resources, progress).map_err(|error| error.to_string())?;
     if video.lacks_names {
         tracing::warn!(folder = %folder.display(), "the recording has no names in its pictures: ffmpeg was built without libass");
     }

@@ -8,6 +8,7 @@ use starling_cluster::member::MemberId;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 /// Attempts to compose a recording. Its segments are kept after the last one, so that an operator can retry.
 pub(crate) const ATTEMPTS_MAX: u32 = 3;
@@ -20,16 +21,18 @@ impl EgressState {
     }
 
     /// A running composition has finished a part.
-    pub(crate) fn composition_progress(&mut self, id: &str, share: f64, is_reused: bool, now_ns: i64) {
+    pub(crate) fn composition_progress(&mut self, id: &str, share: f64, took: Option<Duration>, now_ns: i64) {
         let Some((composing, recording)) = self.composing.get_mut(id).zip(self.recordings.get_mut(id)) else { return };
-        composing.update(share, is_reused, now_ns);
+        composing.update(share, took);
         recording.egress.details = composing.to_string();
         recording.egress.updated_at = now_ns;
     }
 
     /// A composition on this node has ended.
     pub(crate) fn composed(&mut self, id: &str, result: Result<Composed, String>, now_ns: i64) {
-        self.composing.remove(id);
+        if let Some(progress) = self.composing.remove(id).filter(|_| result.is_ok()) {
+            self.learn_cost(id, &progress);
+        }
         if let Some(recording) = self.recordings.get_mut(id) {
             match result {
                 Ok(composed) => recording.composed(composed, now_ns),

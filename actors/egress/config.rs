@@ -16,6 +16,8 @@ pub struct EgressConfig {
     pub folder: Option<PathBuf>,
     /// Limits of what this node stores.
     pub capture: CaptureLimits,
+    /// Cores and shortcuts of compositions.
+    pub composition: CompositionConfig,
     /// Retention of recordings.
     pub retention: Retention,
     /// Uploads of composed files.
@@ -26,6 +28,17 @@ pub struct EgressConfig {
     pub is_hls_public: bool,
     /// The endpoint for transcripts and captions; `None`: no sound leaves the cluster.
     pub transcription: Option<TranscriptionConfig>,
+}
+
+/// Settings of compositions.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct CompositionConfig {
+    /// Cores of this node.
+    pub cores: usize,
+    /// Whether the recordings that this node stores are encoded while they run.
+    pub starts_early: bool,
+    /// Whether recorders also capture the layer of each camera that fits its tile.
+    pub captures_tile_layers: bool,
 }
 
 /// Settings of uploads to the buckets of applications.

@@ -99,6 +99,11 @@ impl DiskStore {
         self.root.join(".transcript")
     }
 
+    /// The folder with a subfolder for each recording of which this node encodes parts as an assistant.
+    pub(crate) fn assistance_folder(&self) -> PathBuf {
+        self.root.join(".parts")
+    }
+
     pub(crate) fn delete_transcript_folder(&self) -> io::Result<()> {
         ignore_missing(std::fs::remove_dir_all(self.transcript_folder()))
     }

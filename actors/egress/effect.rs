@@ -36,6 +36,8 @@ pub(crate) enum EgressEffect {
     Save { id: String },
     /// Compose the recording on this node.
     Compose { id: String },
+    /// Ask a node, possibly this one, to encode the parts of a running recording.
+    EncodeEarly { id: String, to: MemberId },
     /// Upload the composed files that have no location yet.
     Deliver { id: String },
     /// Ask the other nodes whether one of them has continued the recording.

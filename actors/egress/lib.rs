@@ -6,6 +6,7 @@
 //! - `live`: feeds a stream to the node that composes it, and follows its destinations
 //! - `cuts`, `hls`: cut segments and images from a stream, and serve it as HLS on every node
 //! - `compose`, `gaps`, `delivery`: make the files of a recording, and upload them to the application's bucket
+//! - `scheduling`, `cores`, `assist`, `progress`: share the cores among compositions, encode parts early and on other nodes, and estimate the ends
 //! - `disk_store`, `shared_store`: recordings on this node's disk, and in the store that all nodes share
 //! - `replication`, `evacuation`, `fetch_segments`, `node_calls`, `node_answers`: segments and statuses on other nodes
 //! - `archive`, `archive_state`: hand recordings that have ended over to the catalog of objects
@@ -17,11 +18,13 @@ mod actor;
 mod api;
 mod archive;
 mod archive_state;
+mod assist;
 mod background_tasks;
 mod compose;
 mod composition_state;
 mod config;
 mod control;
+mod cores;
 mod cuts;
 mod delivery;
 mod delivery_state;
@@ -45,6 +48,7 @@ mod remote_log;
 mod replication;
 mod report;
 mod retention;
+mod scheduling;
 mod service;
 mod shared_store;
 mod shared_store_state;
@@ -60,7 +64,8 @@ mod webhooks;
 mod wire;
 
 pub use crate::api::{Egress, EgressError, EgressFilter};
-pub use crate::config::{CaptureLimits, DeliveryConfig, EgressConfig, Retention};
+pub use crate::assist::{AssistCall, EarlyProgress};
+pub use crate::config::{CaptureLimits, CompositionConfig, DeliveryConfig, EgressConfig, Retention};
 pub use crate::control::PAUSED;
 pub use crate::evacuation::RecordingEvacuation;
 pub use crate::hls::{HlsFile, HlsRequest};

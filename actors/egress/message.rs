@@ -1,5 +1,6 @@
 //! Messages to the egress service of a node.
 
+use crate::assist::EarlyProgress;
 use crate::delivery_state::Delivered;
 use crate::disk_store::DiskUsage;
 use crate::live::StreamUpdate;
@@ -48,8 +49,10 @@ pub enum EgressEvent {
     RecordingTransferred { id: String, to: MemberId },
     /// Round-trip times of participants, by sid.
     RoundTrips { measured: Arc<BTreeMap<String, Duration>> },
-    /// A part of a composition is ready. `is_reused`: an earlier attempt had made it.
-    CompositionProgress { id: String, share: f64, is_reused: bool },
+    /// A part of a composition is ready. `took` is `None` if it was encoded earlier or elsewhere.
+    CompositionProgress { id: String, share: f64, took: Option<Duration> },
+    /// An assistant has answered the request for early work; `None` if it has refused.
+    EarlyWorkAnswered { id: String, from: MemberId, answer: Option<EarlyProgress> },
     /// A composition has ended.
     Composed { id: String, result: Result<Composed, String> },
     /// News about a live stream.
@@ -108,6 +111,8 @@ pub enum EgressQuery {
     List { reply: RpcReplyPort<Vec<lk::EgressInfo>> },
     /// List the recordings that this node captures or composes.
     Work { reply: RpcReplyPort<Vec<(String, RecordingWork)>> },
+    /// List the recordings that wait for a composer.
+    Queue { reply: RpcReplyPort<Vec<(String, RecordingWork)>> },
     /// List the recordings on this disk that the bucket, if there is one, may lack.
     Stored { reply: RpcReplyPort<Vec<StoredHere>> },
     /// List the recorders of this node.

@@ -42,6 +42,14 @@ impl Egress {
                 let work = ask(&self.service, |reply| EgressMessage::Query(EgressQuery::Work { reply })).await;
                 EgressAnswer::Work(work.unwrap_or_default())
             }
+            (EgressCall::Queue, _) => {
+                let queue = ask(&self.service, |reply| EgressMessage::Query(EgressQuery::Queue { reply })).await;
+                EgressAnswer::Work(queue.unwrap_or_default())
+            }
+            (EgressCall::Assist { id, call }, _) => match &self.assistant {
+                Some(assistant) => assistant.answer(&self.shared, from, &id, call).await,
+                None => EgressAnswer::Nothing,
+            },
             (EgressCall::Stream { id, call }, _) => {
                 EgressAnswer::Stream(self.composer.answer(&self.shared, &id, call).await)
             }

@@ -44,6 +44,7 @@ impl EgressService {
                 EgressEffect::SendWebhook { event, egress, room } => self.send_webhook(event, *egress, room),
                 EgressEffect::Save { id } => self.save(&id).await,
                 EgressEffect::Compose { id } => self.compose(id, myself.clone()),
+                EgressEffect::EncodeEarly { id, to } => self.request_early_work(id, to, myself.clone()),
                 EgressEffect::Deliver { id } => self.deliver(id, myself.clone()),
                 EgressEffect::SearchNodes { id } => self.search_nodes(id, myself.clone()),
                 EgressEffect::RequestStatus { id } => self.request_status(id, myself.clone()),
@@ -146,7 +147,9 @@ impl EgressService {
             egress: updates.subscribe(),
         });
 
+        let composition = plan.composition.as_ref().filter(|_| self.composition.captures_tile_layers);
         let arguments = RecorderArguments {
+            canvas: composition.map(|composition| composition.canvas),
             link,
             shared: Arc::clone(&self.shared),
             service: myself.clone(),

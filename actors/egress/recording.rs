@@ -1,5 +1,6 @@
 //! State of one recording on this node.
 
+use crate::assist::EarlyWork;
 use crate::delivery_state::Delivery;
 use crate::live::is_stream_only;
 use serde::de::Error;
@@ -105,6 +106,9 @@ pub struct Recording {
     /// The other node that composes it.
     #[serde(skip)]
     pub composing_node: Option<MemberId>,
+    /// The parts that are encoded while it runs.
+    #[serde(skip)]
+    pub(crate) early: EarlyWork,
     /// The other node that requested the composition here and has not received the result.
     #[serde(default, rename = "made_for", skip_serializing_if = "Option::is_none")]
     pub requested_by: Option<MemberId>,

@@ -1,6 +1,7 @@
 //! The egress service of a node: its settings, the state of its recordings and its running recorders.
 
-use crate::config::{CaptureLimits, DeliveryConfig, Retention};
+use crate::assist::Assistant;
+use crate::config::{CaptureLimits, CompositionConfig, DeliveryConfig, Retention};
 use crate::disk_store::DiskStore;
 use crate::live::Composer;
 use crate::recorder::RecorderMessage;
@@ -31,6 +32,9 @@ pub(crate) struct Recorder {
 pub(crate) struct EgressService {
     pub shared: Arc<NodeContext>,
     pub capture: CaptureLimits,
+    pub composition: CompositionConfig,
+    /// `None` without a disk store.
+    pub assistant: Option<Arc<Assistant>>,
     pub retention: Retention,
     pub delivery: Arc<DeliveryConfig>,
     pub composer: Arc<Composer>,

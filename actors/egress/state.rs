@@ -1,7 +1,7 @@
 //! State machine of all recordings of a node: decides on recorders and replicas. Without I/O, so that tests need no clock or disk.
 
 use crate::effect::EgressEffect;
-use crate::progress::CompositionProgress;
+use crate::progress::{Backlog, CompositionProgress};
 use crate::recording::{Recording, Stage, is_final, keep_stopped, mark_ending};
 use starling_cluster::member::{MemberId, RecordingLoad};
 use starling_jobs::Jobs;
@@ -42,6 +42,7 @@ pub(crate) struct EgressState {
     pub composing: BTreeMap<String, CompositionProgress>,
     /// Compositions that may run at the same time; 0 without the role `transcode`.
     pub slots: usize,
+    pub backlog: Backlog,
     pub takeovers: Takeovers,
     /// With a disk store, only deletion removes a recording: its files would otherwise be neither listed nor deleted in time.
     has_disk_store: bool,
@@ -62,11 +63,14 @@ impl EgressState {
         let count = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
         let waiting =
             self.recordings.iter().filter(|(id, it)| it.awaits_composition() && !self.composing.contains_key(*id));
+        let waiting = waiting.count();
+        // The minutes are 0 only without any work, which tells this node from a released one.
+        let minutes_min = u32::from(waiting + self.composing.len() > 0);
         RecordingLoad {
             capturing: count(self.captures_except("")),
-            waiting: count(waiting.count()),
+            waiting: count(waiting),
             composing: count(self.composing.len()),
-            slots: count(self.slots),
+            work_minutes: ((self.backlog.work_s / 60.0).ceil() as u32).max(minutes_min),
             unstarted: count(self.recordings.values().filter(|recording| recording.awaits_log_node()).count()),
             waiting_stream_millicores: self.recordings.values().map(Recording::missing_millicores).sum(),
             ..RecordingLoad::default()

@@ -38,6 +38,7 @@ pub(crate) fn drive(state: &mut EgressState, now_ns: i64) -> Vec<String> {
             }
             EgressEffect::UpdateLayout { id } => seen.push(format!("layout {id}")),
             EgressEffect::Compose { id } => seen.push(format!("compose {id}")),
+            EgressEffect::EncodeEarly { id, to } => seen.push(format!("encode {id} early at {}", to.node_id)),
             EgressEffect::Deliver { id } => seen.push(format!("deliver {id}")),
             EgressEffect::OfferComposition { id, to } => seen.push(format!("offer {id} to {}", to.node_id)),
             EgressEffect::SendResult { id, to } => seen.push(format!("result {id} to {}", to.node_id)),

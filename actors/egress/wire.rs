@@ -1,5 +1,6 @@
 //! Requests between the egress services of two nodes. Each `rename` is the name that released nodes send.
 
+use crate::assist::{AssistCall, EarlyProgress};
 use crate::progress::RecordingWork;
 use crate::speech::sessions::{CaptionFeed, CaptionResults};
 use serde::{Deserialize, Serialize};
@@ -64,6 +65,10 @@ pub enum EgressCall {
     Transcribes { id: String },
     /// Make the captions of a room.
     Captions(CaptionFeed),
+    /// A request about the parts of a composition. Released nodes do not know it.
+    Assist { id: String, call: AssistCall },
+    /// List the recordings that wait for a composer. Released nodes do not know it.
+    Queue,
 }
 
 /// An [`EgressCall`] as one of the calls that `relay::wire::Call` in `actors/node` lists, by whose name the receiver finds its egress
@@ -97,6 +102,10 @@ pub enum EgressAnswer {
     Stream(StreamAnswer),
     /// The answer to [`EgressCall::Captions`].
     Captions(CaptionResults),
+    /// The answer to [`AssistCall::EncodeEarly`].
+    Early(EarlyProgress),
+    /// Names of the parts that an assistant has finished.
+    Parts(Vec<String>),
 }
 
 #[cfg(test)]

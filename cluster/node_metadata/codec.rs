@@ -245,6 +245,9 @@ fn format_load(load: Load) -> String {
         unstarted,
         stream_millicores,
         waiting_stream_millicores,
+        cores,
+        work_minutes,
+        assisting,
     } = recordings;
 
     let numbers = [
@@ -256,12 +259,13 @@ fn format_load(load: Load) -> String {
         .iter()
         .chain([&egress_kbps, &ffmpeg_millicores, &capture_slots, &unstarted, &noticing_participants, &refused_rooms])
         .chain([&stream_millicores, &waiting_stream_millicores, &u32::from(shedding), &calls])
+        .chain([&cores, &work_minutes, &assisting])
         .map(u32::to_string)
         .collect::<Vec<_>>()
         .join(",")
 }
 
-/// Parses a load. Earlier versions publish only the first 4, 6, 10, 11, 12, 16, 18 or 19 numbers.
+/// Parses a load. Earlier versions publish only the first 4, 6, 10, 11, 12, 16, 18, 19 or 20 numbers.
 fn load(value: &str) -> Option<Load> {
     let [cpu_millicores, egress_mbps, rooms, participants] = numbers(value)?;
     let [_, _, _, _, control_lag_ms, media_lag_ms] = numbers(value).unwrap_or_default();
@@ -269,6 +273,7 @@ fn load(value: &str) -> Option<Load> {
     let [.., ffmpeg_millicores] = numbers::<12>(value).unwrap_or_default();
     let [.., capture_slots, unstarted, noticing_participants, refused_rooms] = numbers::<16>(value).unwrap_or_default();
     let [.., stream_millicores, waiting_stream_millicores] = numbers::<18>(value).unwrap_or_default();
+    let [.., cores, work_minutes, assisting] = numbers::<23>(value).unwrap_or_default();
 
     let recordings = RecordingLoad {
         capturing,
@@ -280,6 +285,9 @@ fn load(value: &str) -> Option<Load> {
         unstarted,
         stream_millicores,
         waiting_stream_millicores,
+        cores,
+        work_minutes,
+        assisting,
     };
 
     let [.., egress_kbps] = numbers::<11>(value).unwrap_or_default();

@@ -135,6 +135,16 @@ pub struct RecordingLoad {
     /// Thousandths of a CPU core that streams of the node's rooms need, which no node has free.
     #[serde(default)]
     pub waiting_stream_millicores: u32,
+    /// Cores on which the node encodes parts of compositions; 0 without the role `transcode`, and from nodes of earlier versions.
+    #[serde(default)]
+    pub cores: u32,
+    /// Minutes of one core that the waiting and running compositions still need; at least 1 if there is any. 0 from nodes of earlier
+    /// versions.
+    #[serde(default)]
+    pub work_minutes: u32,
+    /// Recordings of which the node encodes parts early, or for another node. 0 from nodes of earlier versions.
+    #[serde(default)]
+    pub assisting: u32,
 }
 
 /// Consecutive UDP ports of the media workers at one IP address.

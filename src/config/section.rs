@@ -499,6 +499,10 @@ pub struct Recording {
     pub max_captures: u32,
     /// Free disk space that a new recording needs on this node, megabytes.
     pub min_free_mb: u32,
+    /// Whether videos are encoded on spare cores while their meetings run.
+    pub compose_early: bool,
+    /// Whether the simulcast layer that fits a camera's tile is captured besides the best one.
+    pub tile_layers: bool,
 }
 
 impl Default for Recording {
@@ -509,6 +513,8 @@ impl Default for Recording {
             max_disk_mb: 0,
             max_captures: 0,
             min_free_mb: 100,
+            compose_early: true,
+            tile_layers: true,
         }
     }
 }

@@ -133,7 +133,8 @@ async fn publish(
         ticks.tick().await;
         let recordings = rooms_here.recording_load();
         let reserved = recordings.stream_millicores.saturating_add(ingress.report());
-        meter.measure(read(media, &mut workers, recordings.composing > 0 || reserved > 0).await, Instant::now());
+        let has_children = recordings.composing > 0 || recordings.assisting > 0 || reserved > 0;
+        meter.measure(read(media, &mut workers, has_children).await, Instant::now());
 
         let (rooms, participants) = rooms_here.counts();
         let media_lag = workers.iter().map(|worker| worker.lag).max().unwrap_or_default();
@@ -181,7 +182,8 @@ fn export(load: &Load, subrooms: u32, control: Duration, media: Duration, worker
         metrics::histogram!("starling_node_lag_distribution_seconds", "of" => of).record(lag.as_secs_f64());
     }
 
-    let RecordingLoad { capturing, waiting, composing, .. } = load.recordings;
+    let RecordingLoad { capturing, waiting, composing, work_minutes, .. } = load.recordings;
+    metrics::gauge!("starling_recordings_work_seconds").set(f64::from(work_minutes) * 60.0);
     for (stage, count) in [("recording", capturing), ("waiting", waiting), ("composing", composing)] {
         metrics::gauge!("starling_recordings", "stage" => stage).set(f64::from(count));
     }

@@ -375,7 +375,24 @@ pub const METRICS: &[Metric] = &[
     ("starling_recordings", Gauge, &["stage"], "Recordings on this node: recording, waiting to be composed, composing"),
     ("starling_recordings_composed_total", Counter, &["result"], "Finished compositions: done, failed"),
     ("starling_recordings_copied_bytes_total", Counter, &[], "Bytes of recordings replicated to other nodes"),
-    ("starling_recordings_parts_reused_total", Counter, &[], "Parts of compositions reused from an interrupted run"),
+    (
+        "starling_recordings_parts_reused_total",
+        Counter,
+        &[],
+        "Parts of compositions that were encoded earlier or by another node",
+    ),
+    (
+        "starling_recordings_parts_assisted_total",
+        Counter,
+        &["kind"],
+        "Parts encoded as an assistant: early, for_other_node",
+    ),
+    (
+        "starling_recordings_work_seconds",
+        Gauge,
+        &[],
+        "Estimated time of one core for the recordings that wait or are being composed",
+    ),
     ("starling_transcripts_total", Counter, &["result"], "Finished transcripts of recordings: complete, partial"),
     ("starling_transcripts_pending", Gauge, &[], "Recordings of the cluster that wait for their transcripts"),
     (

@@ -6,17 +6,15 @@ use crate::recorder::log::{Log, LogError, LogTarget};
 use crate::recorder::message::RecorderMessage;
 use crate::recorder::peer::Peer;
 use crate::recorder::state::{Changes, RecorderState};
+use crate::recorder::tile_layers::TileLayers;
 use ractor::{Actor, ActorProcessingErr, ActorRef};
 use serde_json::json;
 use starling_cluster::member::Role;
 use starling_live::Record;
-use starling_media::codec::ExtensionIds;
-use starling_media::command::{MediaCommand, Preference};
 use starling_media::id::RoomKey;
 use starling_media::packet::{rtcp, rtp};
-use starling_recording::layout::Layout;
+use starling_recording::layout::{Canvas, Layout};
 use starling_recording::log::{Epoch, Event};
-use starling_recording::rotation;
 use starling_room_logic::Selection;
 use starling_rooms::NodeContext;
 use starling_runtime::clock;
@@ -41,6 +39,8 @@ pub(crate) struct RecorderArguments {
     pub id: String,
     pub selection: Selection,
     pub layout: Layout,
+    /// The size of the composed video, if the layers that fit its tiles are captured too.
+    pub canvas: Option<Canvas>,
     pub room: RoomKey,
     pub worker: usize,
     /// `None` without a file.
@@ -58,6 +58,8 @@ pub(crate) struct RunningRecorder {
     id: String,
     state: RecorderState,
     peer: Peer,
+    /// A peer subscribes to a track only once, so the smaller layers have their own.
+    tiles: Option<(TileLayers, Peer)>,
     /// `None` without a file, and while a blocking task writes it.
     log: Option<Log>,
     link: Option<RunningLink>,
@@ -76,19 +78,26 @@ impl Actor for RecorderActor {
         myself: ActorRef<RecorderMessage>,
         arguments: RecorderArguments,
     ) -> Result<RunningRecorder, ActorProcessingErr> {
-        let RecorderArguments { shared, service, id, selection, layout, room, worker, target, link, epoch } = arguments;
+        let RecorderArguments { shared, service, id, selection, layout, canvas, room, worker, target, link, epoch } =
+            arguments;
         let calendar = clock::calendar();
         let started_unix_us = u64::try_from(calendar.unix_ms).unwrap_or(0).saturating_mul(1_000);
         let epoch = Epoch { number: epoch, started_unix_us, salt: rand::random() };
         let log = target.map(|target| Log::begin(target, epoch, &id, &shared)).transpose()?;
-        let peer = Peer::open(shared, worker, room, calendar.at)?;
+        let open_peer = || Peer::open(Arc::clone(&shared), worker, room, calendar.at);
+        let peer = open_peer()?;
+        let tiles = match canvas.filter(|_| log.is_some() && layout != Layout::AudioOnly) {
+            Some(canvas) => Some((TileLayers::new(canvas, layout), open_peer()?)),
+            None => None,
+        };
         let started = calendar.at;
         let interval = if link.is_some() { LIVE_FLUSH_INTERVAL } else { FLUSH_INTERVAL };
 
         myself.send_interval(interval, || RecorderMessage::Flush);
         let state = RecorderState::new(selection, log.is_some());
         let link = link.map(|link| link.start(myself));
-        let mut recorder = RunningRecorder { service, id, state, peer, log, link, started, language: String::new() };
+        let mut recorder =
+            RunningRecorder { service, id, state, peer, tiles, log, link, started, language: String::new() };
         recorder.log_event(&Event::LayoutChanged { layout });
         Ok(recorder)
     }
@@ -118,10 +127,14 @@ impl Actor for RecorderActor {
                     }
                 }
             }
-            RecorderMessage::UpdateLayout { layout } => recorder.log_event(&Event::LayoutChanged { layout }),
+            RecorderMessage::UpdateLayout { layout } => {
+                recorder.log_event(&Event::LayoutChanged { layout });
+                recorder.tiles.iter_mut().for_each(|(layers, _)| layers.layout = layout);
+                recorder.update_tile_layers();
+            }
             RecorderMessage::Demand(demand) => {
                 recorder.state.set_demand(demand);
-                recorder.send_preferences();
+                recorder.peer.select_layers(recorder.state.wanted_layers());
             }
             RecorderMessage::Flush => {
                 recorder.drain_capture();
@@ -161,21 +174,20 @@ impl RunningRecorder {
         self.drain_capture();
         changes.events.iter().for_each(|event| self.log_event(event));
         if let Some(sections) = changes.sections {
-            let peer = self.peer.id;
-            let extensions =
-                ExtensionIds { video_orientation: Some(rotation::EXTENSION_ID), ..ExtensionIds::default() };
-            // `send` counts a refused command. Each change sends the complete table, so the next one repairs it.
-            let _ = self.peer.shared.send(self.peer.worker, MediaCommand::SetSenders { peer, extensions, sections });
-            self.send_preferences();
+            self.peer.subscribe(sections);
+            self.peer.select_layers(self.state.wanted_layers());
         }
+        self.update_tile_layers();
     }
 
-    fn send_preferences(&self) {
-        for (track, spatial_max) in self.state.wanted_layers() {
-            let peer = self.peer.id;
-            let preference = Preference { spatial_max, ..Preference::default() };
-            let _ = self.peer.shared.send(self.peer.worker, MediaCommand::SetPreference { peer, track, preference });
+    fn update_tile_layers(&mut self) {
+        let Some((layers, peer)) = &mut self.tiles else { return };
+        let Changes { events, sections } = layers.update(&self.state);
+        if let Some(sections) = sections {
+            peer.subscribe(sections);
+            peer.select_layers(layers.wanted_layers());
         }
+        events.iter().for_each(|event| self.write_event(event));
     }
 
     fn log_event(&mut self, event: &Event) {
@@ -199,21 +211,27 @@ impl RunningRecorder {
         others.any(|metadata| !metadata.draining && metadata.roles.contains(&Role::Record))
     }
 
-    /// Moves captured packets to the log.
+    /// Moves captured packets to the log, those of both peers in the order of their times.
     fn drain_capture(&mut self) {
-        let Self { state, peer, log, link, .. } = self;
+        let Self { state, peer, tiles, log, link, .. } = self;
         let mut writer = log.as_mut().map(Log::writer);
-        let (packets, lost) = peer.capture.take();
-        if lost > 0 {
-            metrics::counter!("starling_recorder_packets_lost_total").increment(lost);
-        }
+        let mut packets: Vec<_> = take_packets(peer).map(|(at, packet)| (at, packet, false)).collect();
+        let mut layers = tiles.as_mut().map(|(layers, peer)| {
+            packets.extend(take_packets(peer).map(|(at, packet)| (at, packet, true)));
+            layers
+        });
+        packets.sort_by_key(|(at, ..)| *at);
 
-        for (at, packet) in packets {
+        for (at, packet, is_tile_layer) in packets {
+            // A stream selects its own layers.
+            let link = link.as_ref().filter(|_| !is_tile_layer);
+            let layers = layers.as_deref_mut().filter(|_| is_tile_layer);
             if packet.get(1).is_some_and(|second| (64..96).contains(&(second & 0x7f))) {
                 // This node has written the RTCP packets, so they are valid.
                 let _ = rtcp::visit(packet, |item| {
                     if let rtcp::RtcpItem::SenderReport { ssrc, ntp, rtp, .. } = item
-                        && let Some(track) = state.track_number(ssrc)
+                        && let Some(track) =
+                            layers.as_ref().map_or_else(|| state.track_number(ssrc), |it| it.track_number(ssrc))
                     {
                         writer.iter_mut().for_each(|writer| writer.sender_report(track, ntp, rtp, at));
                         link.iter().for_each(|link| link.push(Record::SenderReport { track, ntp, timestamp: rtp }));
@@ -224,7 +242,10 @@ impl RunningRecorder {
             }
 
             let Ok(header) = rtp::parse(packet) else { continue };
-            let accepted = state.on_packet(header.ssrc, header.payload_type, header.sequence, at);
+            let accepted = match layers {
+                Some(layers) => layers.on_packet(state, header.ssrc, header.payload_type, header.sequence, at),
+                None => state.on_packet(header.ssrc, header.payload_type, header.sequence, at),
+            };
             let Some((track, events)) = accepted else { continue };
 
             if let Some(writer) = &mut writer {
@@ -248,8 +269,9 @@ impl RunningRecorder {
     /// When the log node or the disk does not store them. The recorder fails, and the next one selects another log node.
     async fn write_log(&mut self, is_over: bool) -> Result<(), LogError> {
         let now = clock::now().saturating_duration_since(self.started);
-        for ssrc in self.state.take_key_frame_requests(now) {
-            let _ = self.peer.shared.send(self.peer.worker, MediaCommand::RequestKeyFrame { peer: self.peer.id, ssrc });
+        self.peer.request_key_frames(self.state.take_key_frame_requests(now));
+        if let Some((layers, peer)) = &mut self.tiles {
+            peer.request_key_frames(layers.take_key_frame_requests(&self.state, now));
         }
 
         let Some(mut log) = self.log.take() else { return Ok(()) };
@@ -288,4 +310,12 @@ impl RunningRecorder {
 
         Ok(())
     }
+}
+
+fn take_packets(peer: &mut Peer) -> impl Iterator<Item = (Duration, &[u8])> {
+    let (packets, lost) = peer.capture.take();
+    if lost > 0 {
+        metrics::counter!("starling_recorder_packets_lost_total").increment(lost);
+    }
+    packets
 }

@@ -9,6 +9,7 @@ pub(crate) mod peer;
 pub(crate) mod state;
 #[cfg(test)]
 mod tests;
+mod tile_layers;
 
 pub(crate) use crate::recorder::actor::{RecorderActor, RecorderArguments};
 pub(crate) use crate::recorder::log::LogTarget;

@@ -1,9 +1,11 @@
 //! A peer in a media worker that has no client: packets for it are captured instead of sent.
 
 use ractor::ActorProcessingErr;
-use starling_media::command::MediaCommand;
-use starling_media::id::{PeerId, RoomKey};
+use starling_media::codec::{ExtensionIds, SendSection};
+use starling_media::command::{MediaCommand, Preference};
+use starling_media::id::{PeerId, RoomKey, TrackKey};
 use starling_media::worker::Capture;
+use starling_recording::rotation;
 use starling_rooms::NodeContext;
 use std::sync::Arc;
 use std::time::Instant;
@@ -27,6 +29,26 @@ impl Peer {
         let id = shared.numbers.peer();
         let capture = shared.media.record(worker, id, room, now)?;
         Ok(Self { shared, worker, id, capture })
+    }
+
+    /// Replaces the subscriptions. `send` counts a refused command; each change sends the complete table, so the next one repairs it.
+    pub(crate) fn subscribe(&self, sections: Vec<SendSection>) {
+        let extensions = ExtensionIds { video_orientation: Some(rotation::EXTENSION_ID), ..ExtensionIds::default() };
+        let _ = self.shared.send(self.worker, MediaCommand::SetSenders { peer: self.id, extensions, sections });
+    }
+
+    /// Limits each of these tracks to a spatial layer.
+    pub(crate) fn select_layers(&self, layers: impl Iterator<Item = (TrackKey, u8)>) {
+        for (track, spatial_max) in layers {
+            let preference = Preference { spatial_max, ..Preference::default() };
+            let _ = self.shared.send(self.worker, MediaCommand::SetPreference { peer: self.id, track, preference });
+        }
+    }
+
+    pub(crate) fn request_key_frames(&self, ssrcs: Vec<u32>) {
+        for ssrc in ssrcs {
+            let _ = self.shared.send(self.worker, MediaCommand::RequestKeyFrame { peer: self.id, ssrc });
+        }
     }
 }
 

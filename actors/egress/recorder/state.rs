@@ -8,7 +8,7 @@ use starling_protocol::livekit::TrackSource;
 use starling_recording::log::Event;
 use starling_recording::{Codec as LogCodec, Source};
 use starling_room_logic::{Roster, RosterParticipant, Selection, TrackFacts};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// Codecs that can be recorded, with the payload types of the recorder's subscriptions. RED is not among them: lost packets are
@@ -142,7 +142,10 @@ impl RecorderState {
 
         for (sid, (participant, facts)) in wanted {
             match self.tracks.get_mut(sid) {
-                Some(track) => changes.events.extend(track.mute(facts.info.muted)),
+                Some(track) => {
+                    changes.events.extend(track.mute(facts.info.muted));
+                    track.facts.clone_from(facts);
+                }
                 None => {
                     is_changed = true;
                     self.add(participant, facts);
@@ -151,7 +154,8 @@ impl RecorderState {
             }
         }
 
-        changes.sections = is_changed.then(|| self.tracks.values().map(Track::section).collect());
+        let section = |track: &Track| send_section(track.key, track.kind, track.ssrc);
+        changes.sections = is_changed.then(|| self.tracks.values().map(section).collect());
         changes
     }
 
@@ -215,7 +219,7 @@ impl RecorderState {
     pub(crate) fn on_packet(&mut self, ssrc: u32, pt: u8, sequence: u16, at: Duration) -> Option<(u16, Vec<Event>)> {
         let sid = self.by_ssrc.get(&ssrc)?;
         let track = self.tracks.get_mut(sid)?;
-        let codec = PAYLOADS.iter().find(|payload| payload.0 == pt)?.2;
+        let codec = log_codec(pt)?;
         track.loss.on_packet(sequence, at);
         self.packets += 1;
 
@@ -228,9 +232,8 @@ impl RecorderState {
 
     /// Gives a track its next number in the log. Returns that with the events.
     fn number(&mut self, sid: &str, codec: LogCodec) -> Option<(u16, Vec<Event>)> {
+        let number = self.next_number()?;
         let track = self.tracks.get_mut(sid)?;
-        let number = self.numbers;
-        self.numbers = number.checked_add(1)?;
         let before = track.number.replace((number, codec));
         let ended = before.map(|(track, _)| Event::Unpublished { track });
         let sid = sid.to_owned();
@@ -242,9 +245,33 @@ impl RecorderState {
         Some((number, ended.into_iter().chain([published]).chain(muted).collect()))
     }
 
+    /// A number in the log that is not used yet.
+    pub(super) fn next_number(&mut self) -> Option<u16> {
+        let number = self.numbers;
+        self.numbers = number.checked_add(1)?;
+        Some(number)
+    }
+
+    /// The videos other than screens, each with its sid and that of its participant.
+    pub(super) fn cameras(&self) -> impl Iterator<Item = (&str, &str, &TrackFacts)> {
+        let cameras = self.tracks.iter().filter(|(_, it)| it.kind == Kind::Video && it.source != Source::ScreenShare);
+        cameras.map(|(sid, track)| (sid.as_str(), track.participant.as_str(), &track.facts))
+    }
+
+    /// The number of tiles that a composition would show: one for each screen, and for each participant who has sent anything.
+    pub(super) fn pictures(&self) -> usize {
+        let sending = || self.tracks.values().filter(|track| track.number.is_some() || !track.is_muted);
+        let people: BTreeSet<&str> = sending().map(|track| track.participant.as_str()).collect();
+        people.len() + sending().filter(|track| track.source == Source::ScreenShare).count()
+    }
+
+    pub(super) fn key_frame_requested_at(&self, sid: &str) -> Option<Duration> {
+        self.tracks.get(sid).map(|track| track.key_frame_requested_at)
+    }
+
     /// The sid of a packet's track, and its codec.
     pub(crate) fn source_of(&self, ssrc: u32, pt: u8) -> Option<(&str, LogCodec)> {
-        Some((self.by_ssrc.get(&ssrc)?, PAYLOADS.iter().find(|payload| payload.0 == pt)?.2))
+        Some((self.by_ssrc.get(&ssrc)?, log_codec(pt)?))
     }
 
     /// Number of the track with this SSRC; `None` before its first packet.
@@ -303,30 +330,36 @@ impl Track {
         let (track, _) = self.number?;
         Some(if muted { Event::Muted { track } } else { Event::Unmuted { track } })
     }
+}
 
-    fn section(&self) -> SendSection {
-        let payloads = PAYLOADS.iter().filter(|payload| payload.1.kind() == self.kind);
-        let payload = |&(pt, codec, _): &(u8, Codec, LogCodec)| Payload {
-            pt,
-            rtx_pt: None,
-            codec,
-            fmtp: String::new(),
-            nack: false,
-            transport_cc: false,
-        };
+/// The subscription to a track.
+pub(super) fn send_section(track: TrackKey, kind: Kind, ssrc: u32) -> SendSection {
+    let payloads = PAYLOADS.iter().filter(|payload| payload.1.kind() == kind);
+    let payload = |&(pt, codec, _): &(u8, Codec, LogCodec)| Payload {
+        pt,
+        rtx_pt: None,
+        codec,
+        fmtp: String::new(),
+        nack: false,
+        transport_cc: false,
+    };
 
-        SendSection {
-            mid: String::new(),
-            track: self.key,
-            kind: self.kind,
-            ssrc: self.ssrc,
-            rtx_ssrc: self.ssrc | RTX_SSRC,
-            payloads: payloads.map(payload).collect(),
-            may_build_red: false,
-            playout_delay: None,
-            strips_trailers: false,
-        }
+    SendSection {
+        mid: String::new(),
+        track,
+        kind,
+        ssrc,
+        rtx_ssrc: ssrc | RTX_SSRC,
+        payloads: payloads.map(payload).collect(),
+        may_build_red: false,
+        playout_delay: None,
+        strips_trailers: false,
     }
+}
+
+/// The codec of a payload type of the recorder's subscriptions.
+pub(super) fn log_codec(pt: u8) -> Option<LogCodec> {
+    PAYLOADS.iter().find(|payload| payload.0 == pt).map(|payload| payload.2)
 }
 
 fn source(source: TrackSource) -> Source {

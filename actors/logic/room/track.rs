@@ -76,6 +76,12 @@ impl TrackFacts {
         let layer = (0..last).find(|layer| u64::from(sizes[*layer]) >= wanted && sizes[*layer] != sizes[layer + 1]);
         u8::try_from(layer.unwrap_or(last)).unwrap_or(2)
     }
+
+    /// Whether the publisher has announced more than one layer.
+    #[must_use]
+    pub fn has_layers(&self) -> bool {
+        legacy::layers(&self.info).len() > 1
+    }
 }
 
 /// LiveKit's stream name for a source. Camera and microphone share one, so that clients synchronise them.

@@ -70,6 +70,8 @@ pub(super) struct RecordingStatus {
     /// The name of LiveKit's `EgressStatus`.
     status: &'static str,
     percent: Option<u8>,
+    /// Estimated seconds until the file is composed.
+    left_s: Option<u32>,
     #[cfg_attr(test, ts(type = "TranscriptState | null"))]
     transcript: Option<TranscriptState>,
     details: String,
@@ -188,10 +190,7 @@ async fn status(State(state): State<Arc<HttpState>>, Path(id): Path<String>, uri
         EgressStatus::EgressEnding => rooms.recording_work().await.remove(&id).unwrap_or_default(),
         _ => Vec::new(),
     };
-    let percent = work.into_iter().find_map(|(work, _)| match work {
-        RecordingWork::Composes { percent, .. } => Some(percent),
-        RecordingWork::Records => None,
-    });
+    let (percent, left_s) = progress(&work);
     let file = info.file_results.first().filter(|file| !file.location.is_empty());
 
     // The player works without the title.
@@ -202,6 +201,7 @@ async fn status(State(state): State<Arc<HttpState>>, Path(id): Path<String>, uri
         parts,
         status: info.status().as_str_name(),
         percent,
+        left_s,
         transcript: transcript_state(&state, &info),
         details: info.details.clone(),
         started_at: info.started_at / 1_000_000,
@@ -209,6 +209,16 @@ async fn status(State(state): State<Arc<HttpState>>, Path(id): Path<String>, uri
         bytes: file.map(|file| file.size),
     };
     Ok(json(StatusCode::OK, &json!(answer)))
+}
+
+/// The composed share in percent, and the estimated seconds until the file is ready.
+fn progress(work: &[(RecordingWork, String)]) -> (Option<u8>, Option<u32>) {
+    let estimates = work.iter().filter_map(|(work, _)| match *work {
+        RecordingWork::Composes { percent, left_s } => Some((Some(percent), left_s)),
+        RecordingWork::Waits { left_s } => Some((None, left_s)),
+        RecordingWork::Records => None,
+    });
+    estimates.max().unwrap_or_default()
 }
 
 /// The recording with this id.

@@ -161,6 +161,8 @@ pub(crate) struct RecordingLoadBody {
     composing: u32,
     /// Most recordings that the node composes at a time; 0 without the role `transcode`.
     slots: u32,
+    /// Estimated minutes of one core that the waiting and running compositions still need. 0 from nodes of earlier versions.
+    work_minutes: u32,
 }
 
 /// A member. Its metadata is `null` until it arrives, and the last known if the member is unreachable.
@@ -299,7 +301,7 @@ fn describe_shedding(level: u8) -> Option<&'static str> {
 
 impl RecordingLoadBody {
     fn of(load: RecordingLoad) -> Self {
-        let RecordingLoad { capturing, waiting, composing, slots, .. } = load;
-        Self { capturing, waiting, composing, slots }
+        let RecordingLoad { capturing, waiting, composing, slots, work_minutes, .. } = load;
+        Self { capturing, waiting, composing, slots, work_minutes }
     }
 }

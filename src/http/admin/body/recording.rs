@@ -32,8 +32,9 @@ pub(crate) struct RecordingBody {
     recorder: Option<String>,
     /// Nodes that are composing the file.
     composers: Vec<String>,
-    /// Progress of the composition, and the expected rest of its duration.
+    /// Progress of the composition.
     composed_percent: Option<u8>,
+    /// Estimated seconds until the file is composed, also while the recording waits.
     left_s: Option<u32>,
     /// Reason of a failure.
     error: String,
@@ -113,6 +114,7 @@ impl RecordingBody {
                     body.composed_percent = (body.status == "ending").then_some(percent);
                     body.left_s = left_s;
                 }
+                RecordingWork::Waits { left_s } => body.left_s = body.left_s.or(left_s),
             }
         }
 
