@@ -44,7 +44,7 @@ impl Advisor {
             loads(&view).fold(0_u32, |sum, (_, load)| sum.saturating_add(of(&load.recordings)))
         };
         let unstarted = sum(|it| it.unstarted);
-        let waiting = sum(|it| it.waiting);
+        let minutes = sum(composition_minutes);
         let streams = sum(|it| it.waiting_stream_millicores);
 
         self.pools.retain(|name, _| policy.pools.contains_key(name));
@@ -55,7 +55,7 @@ impl Advisor {
                 were_rooms_refused: were_rooms_refused && rules.roles.contains(&Role::Room),
                 unstarted_recordings: if policy.grows_for(rules, Role::Record) { unstarted } else { 0 },
                 waiting_stream_millicores: if policy.grows_for(rules, Role::Transcode) { streams } else { 0 },
-                waiting_compositions: policy.grows_for(rules, Role::Transcode).then_some(waiting),
+                composition_minutes: if policy.grows_for(rules, Role::Transcode) { minutes } else { 0 },
                 time_zone: &policy.time_zone,
                 unix_ms,
             };
@@ -112,6 +112,14 @@ impl Advisor {
             pools: pools.collect(),
             nodes_without_pool: view.living().filter(has_no_pool).map(|member| member.id.node_id.clone()).collect(),
         })
+    }
+}
+
+/// The work for a node's compositions. Released nodes publish only their number, and each counts as a node's work for a quarter of an hour.
+fn composition_minutes(load: &RecordingLoad) -> u32 {
+    match load.work_minutes {
+        0 => load.waiting.saturating_add(load.composing).saturating_mul(15),
+        minutes => minutes,
     }
 }
 

@@ -5,6 +5,9 @@ use crate::schedule::TimeOfDay;
 use starling_cluster_types::member::Load;
 use std::fmt;
 
+/// Time in which the advised nodes finish the compositions that wait.
+const COMPOSED_WITHIN_MINUTES: f64 = 15.0;
+
 /// CPU and outgoing traffic, used or available.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct Resources {
@@ -49,8 +52,8 @@ pub(crate) struct NodeSize {
     pub(crate) resources: Resources,
     /// Recordings that a node captures at a time; 0 = no limit.
     pub(crate) capture_slots: f64,
-    /// Recordings that a node composes at a time.
-    pub(crate) composition_slots: f64,
+    /// Cores with which a node composes recordings.
+    pub(crate) composing_cores: f64,
 }
 
 /// The work that a pool has to carry.
@@ -62,8 +65,8 @@ pub(crate) struct Demand {
     pub(crate) growth: Resources,
     /// Recordings that run or wait for a node.
     pub(crate) recordings: u32,
-    /// Recordings that have been waiting for a composer, or in composition, for a while.
-    pub(crate) compositions: u32,
+    /// Minutes of one core that compositions have been needing for a while.
+    pub(crate) composition_minutes: u32,
 }
 
 /// A number of nodes, with its cause.
@@ -103,9 +106,10 @@ impl Demand {
         let nodes = at_least(share(f64::from(recordings) + f64::from(free), size.capture_slots));
 
         // Compositions can wait for a lost node's replacement, so they get no spare one.
-        let composers = at_least(share(self.compositions.into(), size.composition_slots));
+        let composers =
+            at_least(share(self.composition_minutes.into(), size.composing_cores * COMPOSED_WITHIN_MINUTES));
         load.or_more(nodes.saturating_add(spare), Cause::Recordings { recordings, free, nodes, spare })
-            .or_more(composers, Cause::Compositions(self.compositions))
+            .or_more(composers, Cause::Compositions { minutes: self.composition_minutes })
     }
 }
 
@@ -121,7 +125,7 @@ pub(crate) enum Resource {
 pub(crate) enum Cause {
     Load { resource: Resource, is_trend: bool, nodes: u32, target_percent: u32, spare: u32 },
     Recordings { recordings: u32, free: u32, nodes: u32, spare: u32 },
-    Compositions(u32),
+    Compositions { minutes: u32 },
     RefusedRooms,
     UnstartedRecordings,
     NewNode,
@@ -149,7 +153,9 @@ impl fmt::Display for Cause {
                 let free = counted(free, "free slot");
                 write!(formatter, "{recordings} and {free}: {}{}", counted(nodes, "node"), plus(spare))
             }
-            Self::Compositions(count) => write!(formatter, "{} to compose", counted(count, "recording")),
+            Self::Compositions { minutes } => {
+                write!(formatter, "{} of work on recordings", counted(minutes, "core-minute"))
+            }
             Self::RefusedRooms => formatter.write_str("rooms were refused for lack of capacity"),
             Self::UnstartedRecordings => formatter.write_str("recordings wait for a node that can store them"),
             Self::NewNode => formatter.write_str("a node has started"),

@@ -136,6 +136,6 @@ fn mean_size<'a>(nodes: impl Iterator<Item = &'a Node<'a>> + Clone) -> Option<No
             egress_kbps: mean(|node| node.capacity.egress_mbps) * 1_000.0,
         },
         capture_slots: if has_capture_limit { mean(|node| node.load.recordings.capture_slots) } else { 0.0 },
-        composition_slots: mean(|node| node.load.recordings.slots),
+        composing_cores: mean(|node| node.load.recordings.slots),
     })
 }

@@ -26,8 +26,8 @@ pub(crate) struct Observation<'a> {
     pub(crate) were_rooms_refused: bool,
     /// Recordings anywhere that wait for a node of this pool to store them.
     pub(crate) unstarted_recordings: u32,
-    /// Recordings anywhere that wait for a composer; `None` if this pool does not grow for them.
-    pub(crate) waiting_compositions: Option<u32>,
+    /// Minutes of one core that compositions anywhere need; 0 if this pool does not grow for them.
+    pub(crate) composition_minutes: u32,
     /// CPU of the live streams anywhere that wait for a node of this pool.
     pub(crate) waiting_stream_millicores: u32,
     pub(crate) time_zone: &'a TimeZone,
@@ -144,13 +144,13 @@ impl PoolAdvisor {
 
         let before = self.trend.front().map_or(used, |(_, before)| *before);
         let sum = |of: fn(&Load) -> u32, start: u32| pool.loads().map(of).fold(start, u32::saturating_add);
-        let backlog = seen.waiting_compositions.map_or(0, |waiting| sum(|load| load.recordings.composing, waiting));
-        let (_, Reverse(compositions), ()) = self.backlog.add(Reverse(backlog), (), COMPOSITION_PATIENCE, now);
+        let backlog = Reverse(seen.composition_minutes);
+        let (_, Reverse(composition_minutes), ()) = self.backlog.add(backlog, (), COMPOSITION_PATIENCE, now);
         self.demand = Demand {
             used: Resources { cpu_millicores: used.cpu_millicores + f64::from(seen.waiting_stream_millicores), ..used },
             growth: used.combine(before, |used, before| (used - before).max(0.0)),
             recordings: sum(|load| load.recordings.capturing, seen.unstarted_recordings),
-            compositions,
+            composition_minutes,
         };
     }
 

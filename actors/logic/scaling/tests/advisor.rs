@@ -189,8 +189,21 @@ fn recorders_grow_apart_from_rooms() {
     cluster.load("n1").recordings.waiting = 6;
     cluster.run(119);
     assert_eq!(cluster.pool("rec").wanted, 3, "a short queue ends before a machine boots");
-    assert_eq!((cluster.run(1).wanted, &*cluster.pool("rec").reason), (3, "6 recordings to compose"));
+    assert_eq!((cluster.run(1).wanted, &*cluster.pool("rec").reason), (3, "90 core-minutes of work on recordings"));
     assert_eq!(cluster.advice().nodes_without_pool, [id("stray")]);
+}
+
+#[test]
+fn compositions_get_nodes_by_their_minutes_of_work_and_not_by_their_number() {
+    let wanted = |work_minutes| {
+        let mut cluster = Cluster::new(1, |_| ());
+        let recordings = &mut cluster.load("n1").recordings;
+        recordings.slots = 8;
+        recordings.waiting = 30;
+        recordings.work_minutes = work_minutes;
+        cluster.run(121).wanted
+    };
+    assert_eq!([wanted(30), wanted(540)], [wanted(1), 5]);
 }
 
 #[test]
