@@ -26,7 +26,11 @@ describe('links to recordings', () => {
 });
 
 describe('progress', () => {
-  const status = (name: string, percent: number | null = null) => progressOf({ status: name, percent });
+  const status = (name: string, percent: number | null = null, left_s: number | null = null) => progressOf({ status: name, percent, left_s });
+  it('rounds the remaining time up to minutes', () => {
+    expect([0, 61].map(seconds => status('EGRESS_ENDING', null, seconds).minutesLeft)).toEqual([1, 2]);
+  });
+
   it("translates LiveKit's status", () => {
     expect(status('EGRESS_ACTIVE').state).toBe('recording');
     expect(status('EGRESS_ENDING', 40)).toEqual({ state: 'preparing', done: 0.4 });

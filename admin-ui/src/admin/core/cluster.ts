@@ -77,13 +77,14 @@ export interface Totals {
   /** Recorded rooms, recordings that wait for composition or are composed, and the capacity for compositions. */
   capturing: number;
   waiting: number;
+  work_minutes: number;
   composing: number;
   slots: number;
 }
 
 export function totals(cluster: Cluster): Totals {
   const sum: Totals = {
-    serving: 0, cordoned: 0, suspect: 0, draining: 0, drained: 0, unusable: 0, dead: 0, left: 0, rooms: 0, participants: 0, egress: 0, budget: 0, capturing: 0, waiting: 0, composing: 0, slots: 0,
+    serving: 0, cordoned: 0, suspect: 0, draining: 0, drained: 0, unusable: 0, dead: 0, left: 0, rooms: 0, participants: 0, egress: 0, budget: 0, capturing: 0, waiting: 0, work_minutes: 0, composing: 0, slots: 0,
   };
   for (const member of Object.values(cluster.nodes)) {
     const status = statusOf(member);
@@ -91,7 +92,7 @@ export function totals(cluster: Cluster): Totals {
     if (!isAlive(member)) continue;
     sum.egress += egressKbps(member);
     sum.budget += (member.capacity?.egress_mbps ?? 0) * 1000;
-    for (const what of ['capturing', 'waiting', 'composing', 'slots'] as const) sum[what] += member.load?.recordings?.[what] ?? 0;
+    for (const what of ['capturing', 'waiting', 'composing', 'slots', 'work_minutes'] as const) sum[what] += member.load?.recordings?.[what] ?? 0;
   }
   for (const room of Object.values(cluster.rooms)) {
     sum.rooms += 1;

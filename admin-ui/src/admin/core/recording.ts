@@ -13,6 +13,11 @@ export function workers({ recorder, composers }: Recording): string {
   return nodes.length ? `on ${nodes.join(', ')}` : '';
 }
 
+/** The expected end of a recording that waits for a composer. `details` has that of a running composition. */
+export function waitingTime({ composers, left_s }: Recording): string {
+  return left_s == null || composers?.length ? '' : `queued, ready in about ${Math.max(1, Math.ceil(left_s / 60))} min`;
+}
+
 export function recordingTone(recording: Recording): 'good' | 'warn' | 'bad' | 'accent' {
   if (isPaused(recording)) return 'warn';
   switch (recording.status) {

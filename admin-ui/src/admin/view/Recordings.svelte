@@ -2,7 +2,7 @@
 <script lang="ts">
   import { duration, size } from '../../meet/core/format';
   import { pathOf } from '../core/route';
-  import { isPaused, recordingTone, workers } from '../core/recording';
+  import { isPaused, recordingTone, waitingTime, workers } from '../core/recording';
   import { moment } from '../core/text';
   import { connection } from '../connection.svelte';
   import { Operation } from '../operation.svelte';
@@ -31,7 +31,7 @@
           <td><a href={pathOf({ view: 'room', name: recording.room })}>{recording.room}</a> <small>{recording.title}</small></td>
           <td>{recording.started_ms ? moment(recording.started_ms) : '–'}</td>
           <td class="number">{recording.started_ms ? duration((recording.ended_ms || Date.now()) - recording.started_ms) : '–'}</td>
-          <td><span class="state" data-tone={recordingTone(recording)}>{isPaused(recording) ? 'paused' : recording.status}</span> <small>{recording.error || [isPaused(recording) ? '' : recording.details, workers(recording)].filter(Boolean).join(' ')}</small>
+          <td><span class="state" data-tone={recordingTone(recording)}>{isPaused(recording) ? 'paused' : recording.status}</span> <small>{recording.error || [isPaused(recording) ? '' : recording.details, waitingTime(recording), workers(recording)].filter(Boolean).join(' ')}</small>
             {#if recording.composed_percent != null}<progress max="100" value={recording.composed_percent} aria-label="Progress of the composition"></progress>{/if}</td>
           <td>{#if recording.file}<a href={connection.origin + recording.file.location} target="_blank" rel="noopener">{recording.file.name}</a> <small title={recording.file.uploads?.join('\n')}>{size(recording.file.bytes)}{recording.file.uploads?.length ? ', uploaded' : ''}</small>{:else if !recording.streams?.length}–{/if}
             {#each recording.streams ?? [] as stream}<div>{stream.url} <small>{[stream.state, stream.error].filter(Boolean).join(': ')}</small></div>{/each}</td>

@@ -34,6 +34,7 @@
       </div>
     {/if}
     {#if sum.waiting}<div data-tone="warn" title="Recordings that wait to be composed"><dt>queued</dt><dd>{sum.waiting}</dd></div>{/if}
+    {#if sum.work_minutes}<div title="Minutes of one core that the recordings which have ended still need"><dt>work on recordings</dt><dd>{sum.work_minutes} <small>min</small></dd></div>{/if}
   </dl>
   <p class="source" role="status" data-phase={connection.phase}>
     {#if connection.phase === 'live'}Live from {source}{:else if connection.phase === 'reconnecting'}Reconnecting…{:else}Connecting…{/if}

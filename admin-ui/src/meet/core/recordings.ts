@@ -13,6 +13,8 @@ export interface SharedRecording {
   readonly state: RecordingState;
   /** Finished share of the preparation, 0 to 1; `undefined` before it has begun. */
   readonly done: number | undefined;
+  /** Estimated minutes until it can be watched. */
+  readonly minutesLeft?: number;
 }
 
 const PATH = /^\/r\/(EG_[A-Za-z0-9]{1,60})\/([A-Za-z0-9_-]{22})$/;
@@ -27,14 +29,14 @@ export function filePath(path: string, route = ''): string {
 }
 
 /** Translates LiveKit's status. */
-export function progressOf({ status, percent }: Pick<RecordingStatus, 'status' | 'percent'>): Omit<SharedRecording, 'path'> {
+export function progressOf({ status, percent, left_s }: Pick<RecordingStatus, 'status' | 'percent' | 'left_s'>): Omit<SharedRecording, 'path'> {
   const done = percent === null ? undefined : percent / 100;
   switch (status) {
     case 'EGRESS_STARTING':
     case 'EGRESS_ACTIVE':
       return { state: 'recording', done: undefined };
     case 'EGRESS_ENDING':
-      return { state: 'preparing', done };
+      return { state: 'preparing', done, ...(left_s == null ? {} : { minutesLeft: Math.max(1, Math.ceil(left_s / 60)) }) };
     case 'EGRESS_COMPLETE':
       return { state: 'ready', done: 1 };
     default:

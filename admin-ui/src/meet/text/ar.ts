@@ -308,6 +308,7 @@ export const ar: Texts = {
   recordingPart: 'الجزء {number}',
   recordingRunning: 'التسجيل جارٍ. يمكنك مشاهدته بعد انتهائه.',
   recordingPreparing: 'جارٍ المعالجة. قد يستغرق ذلك بضع دقائق.',
+  recordingReadyIn: 'جارٍ المعالجة. الوقت المتبقي تقريبًا: {time}.',
   recordingPrepared: 'جارٍ المعالجة: اكتمل {share}.',
   recordingFailed: 'تعذّرت معالجة التسجيل.',
   recordingGone: 'لم يعد هذا الرابط صالحًا، أو تم حذف التسجيل.',

@@ -294,6 +294,7 @@ export const de: Texts = {
   recordingPart: 'Teil {number}',
   recordingRunning: 'Die Aufzeichnung läuft. Du kannst sie ansehen, sobald sie beendet ist.',
   recordingPreparing: 'Wird verarbeitet. Das kann einige Minuten dauern.',
+  recordingReadyIn: 'Wird verarbeitet. Das dauert noch etwa {time}.',
   recordingPrepared: 'Wird verarbeitet: {share} abgeschlossen.',
   recordingFailed: 'Die Aufzeichnung konnte nicht verarbeitet werden.',
   recordingGone: 'Dieser Link gilt nicht mehr, oder die Aufzeichnung wurde gelöscht.',

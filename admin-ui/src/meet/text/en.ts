@@ -294,6 +294,7 @@ export const en = {
   recordingPart: 'Part {number}',
   recordingRunning: 'Recording in progress. You can watch it once it ends.',
   recordingPreparing: 'Processing. This may take a few minutes.',
+  recordingReadyIn: 'Processing. Ready in about {time}.',
   recordingPrepared: 'Processing: {share} complete.',
   recordingFailed: "The recording couldn't be processed.",
   recordingGone: 'This link is no longer valid, or the recording was deleted.',

@@ -294,6 +294,7 @@ export const es: Texts = {
   recordingPart: 'Parte {number}',
   recordingRunning: 'Grabación en curso. Podrás verla cuando termine.',
   recordingPreparing: 'Procesando. Puede tardar unos minutos.',
+  recordingReadyIn: 'Procesando. Estará lista en aproximadamente {time}.',
   recordingPrepared: 'Procesando: {share} completado.',
   recordingFailed: 'No se pudo procesar la grabación.',
   recordingGone: 'Este enlace ya no es válido o la grabación se ha eliminado.',

@@ -294,6 +294,7 @@ export const fr: Texts = {
   recordingPart: 'Partie {number}',
   recordingRunning: 'Enregistrement en cours. Vous pourrez le regarder une fois terminé.',
   recordingPreparing: 'Traitement en cours. Cela peut prendre quelques minutes.',
+  recordingReadyIn: 'Traitement en cours. Prêt dans environ {time}.',
   recordingPrepared: 'Traitement en cours : {share}.',
   recordingFailed: 'Impossible de traiter l’enregistrement.',
   recordingGone: 'Ce lien n’est plus valide, ou l’enregistrement a été supprimé.',

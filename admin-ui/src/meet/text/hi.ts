@@ -294,6 +294,7 @@ export const hi: Texts = {
   recordingPart: 'भाग {number}',
   recordingRunning: 'रिकॉर्डिंग जारी है। इसके खत्म होने पर आप इसे देख सकेंगे।',
   recordingPreparing: 'प्रोसेस हो रही है। इसमें कुछ मिनट लग सकते हैं।',
+  recordingReadyIn: 'प्रोसेस हो रही है। लगभग {time} में तैयार होगी।',
   recordingPrepared: 'प्रोसेस हो रही है: {share} पूरी हुई।',
   recordingFailed: 'रिकॉर्डिंग प्रोसेस नहीं हो सकी।',
   recordingGone: 'यह लिंक अब मान्य नहीं है या रिकॉर्डिंग मिटा दी गई है।',

@@ -294,6 +294,7 @@ export const ja: Texts = {
   recordingPart: 'パート {number}',
   recordingRunning: '録画中です。終了後に視聴できます。',
   recordingPreparing: '処理中です。数分かかることがあります。',
+  recordingReadyIn: '処理中です。あと約{time}で完了します。',
   recordingPrepared: '処理中：{share} 完了',
   recordingFailed: '録画を処理できませんでした。',
   recordingGone: 'このリンクは無効か、録画が削除されています。',

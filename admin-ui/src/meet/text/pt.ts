@@ -294,6 +294,7 @@ export const pt: Texts = {
   recordingPart: 'Parte {number}',
   recordingRunning: 'Gravação em andamento. Você poderá assistir quando ela terminar.',
   recordingPreparing: 'Processando. Isso pode levar alguns minutos.',
+  recordingReadyIn: 'Processando. Pronta em cerca de {time}.',
   recordingPrepared: 'Processando: {share} concluído.',
   recordingFailed: 'Não foi possível processar a gravação.',
   recordingGone: 'Este link não é mais válido ou a gravação foi excluída.',

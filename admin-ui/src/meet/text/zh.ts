@@ -294,6 +294,7 @@ export const zh: Texts = {
   recordingPart: '第 {number} 部分',
   recordingRunning: '正在录制，结束后即可观看。',
   recordingPreparing: '正在处理，可能需要几分钟。',
+  recordingReadyIn: '正在处理，大约还需 {time}。',
   recordingPrepared: '正在处理：已完成 {share}。',
   recordingFailed: '无法处理录制内容。',
   recordingGone: '此链接已失效，或录制内容已被删除。',
