@@ -1,39 +1,52 @@
-//! The composition benchmark: the speed of composing a recording, and the forwarding delay of a live room on the same
-//! machine with and without a composition, in turn.
+//! The composition benchmark: CPU, time, memory, size and quality of composed videos, beside a released version and one plain ffmpeg
+//! command. Also the forwarding delay of a live room on the same machine with and without a composition, in turn.
 #![expect(clippy::disallowed_methods, reason = "the benchmark measures real time")]
 
+use crate::compose_cases::{CLIP_S, Case};
 use crate::load::Window;
-use crate::process_usage::{self, children_cpu};
+use crate::process_usage::{self, children_cpu, tree_rss_kb, usage};
 use crate::results::{append, median};
 use crate::run::{Forwarder, Setting, measure};
 use clap::Args;
-use serde_json::json;
-use starling_recording::compose::{Canvas, Composition, Layout, OUTPUTS_FOLDER, compose};
-use starling_recording::manifest::Manifest;
-use starling_recording::remux::TRACKS_FOLDER;
+use starling_recording::compose::OUTPUTS_FOLDER;
+use starling_recording::manifest::{Manifest, Track};
+use starling_recording::remux::{MANIFEST_FILE, TRACKS_FOLDER};
 use std::error::Error;
+use std::fmt::Write as _;
 use std::fs;
-use std::path::PathBuf;
-use std::process::Command;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
-type Failure = Box<dyn Error + Send + Sync>;
-
-/// Participants of the recording, each with a camera of 1280 × 720 and a microphone.
-const PARTICIPANTS: usize = 4;
 /// Packets per second from the live room's publisher, and number of its subscribers.
 const RATE: u64 = 150;
 const SUBSCRIBERS: usize = 100;
 /// Length of each measured window in seconds.
 const WINDOW_S: f64 = 12.0;
+/// Time between two samples of a composition's memory.
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(20);
+/// The latest video in a recording's folder.
+const VIDEO: &str = "video.mp4";
 
 /// Options of the composition benchmark.
 #[derive(Args, Debug)]
 pub(crate) struct ComposeArguments {
-    /// Length of the recording in seconds.
-    #[arg(long, default_value_t = 60)]
+    /// Binary of the node.
+    #[arg(long, default_value = "target/release/starling")]
+    starling: PathBuf,
+    /// Binary of a released version to compare with.
+    #[arg(long)]
+    released: Option<PathBuf>,
+    /// Recordings to compose, separated by commas.
+    #[arg(long, value_delimiter = ',', default_value = "four,sixteen,slides")]
+    cases: Vec<Case>,
+    /// Length of each recording in seconds.
+    #[arg(long, default_value_t = CLIP_S)]
     seconds: u64,
+    /// Leaves out the plain ffmpeg command.
+    #[arg(long)]
+    no_plain: bool,
     /// Windows of the live room with and without a composition; 0 skips this measurement.
     #[arg(long, default_value_t = 3)]
     rounds: usize,
@@ -42,47 +55,150 @@ pub(crate) struct ComposeArguments {
     output: Option<PathBuf>,
 }
 
-/// A recording with track files, whose folder is deleted when this value is dropped.
-struct Recording {
-    folder: PathBuf,
-    manifest: Manifest,
-}
-
-impl Drop for Recording {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.folder);
-    }
+/// What one composition has cost.
+#[derive(Clone, Copy, Debug)]
+struct Cost {
+    cpu_s: f64,
+    /// The part of the CPU time that is not ffmpeg's.
+    own_cpu_s: f64,
+    clock_s: f64,
+    peak_mb: u64,
 }
 
 /// Runs the benchmark and prints the results.
 pub(crate) fn run(arguments: &ComposeArguments) -> Result<(), Box<dyn Error>> {
-    let recording = Recording::make(arguments.seconds)?;
-    let start = Instant::now();
-    let before = children_cpu();
-    recording.compose().map_err(|error| error as Box<dyn Error>)?;
+    let folder = std::env::temp_dir().join(format!("starling-compose-{}", std::process::id()));
+    fs::create_dir_all(&folder)?;
+    let text = measure_cases(arguments, &folder);
+    fs::remove_dir_all(&folder)?;
 
-    let wall = start.elapsed().as_secs_f64();
-    let cpu = (children_cpu() - before).as_secs_f64();
-    let seconds = arguments.seconds as f64;
-    let mut text = format!(
-        "\nComposition of {PARTICIPANTS} cameras of 720p30 into one of 1280x720, {seconds} s: {:.2} x realtime per core ({cpu:.1} s of CPU, \
-         {wall:.1} s by the clock). {}; load average {}.\n",
-        seconds / cpu,
-        process_usage::machine(),
-        process_usage::load_average(),
-    );
-
-    if arguments.rounds > 0 {
-        text += &measure_live_room(&recording, arguments.rounds)?;
-    }
-
+    let text = text?;
     println!("{text}");
     append(arguments.output.as_deref(), &text)?;
     Ok(())
 }
 
+fn measure_cases(arguments: &ComposeArguments, folder: &Path) -> Result<String, Box<dyn Error>> {
+    let mut text = format!(
+        "\nCompositions of {} s into 1280x720:\n\n\
+         | | by | CPU | of it outside ffmpeg | clock | memory | size | SSIM |\n|---|---|---|---|---|---|---|---|\n",
+        arguments.seconds
+    );
+    let mut live_room = String::new();
+
+    for &case in &arguments.cases {
+        let recording = folder.join("recording");
+        case.record(folder, &recording, arguments.seconds)?;
+        let mut add_row = |by: &str, Cost { cpu_s, own_cpu_s, clock_s, peak_mb }| {
+            let megabytes = fs::metadata(recording.join(VIDEO))?.len() as f64 / 1e6;
+            let ssim = similarity(case, &recording, arguments.seconds.min(CLIP_S))?;
+            let costs = format!("{cpu_s:.1} s | {own_cpu_s:.1} s | {clock_s:.1} s | {peak_mb} MB");
+            let _ = writeln!(text, "| {} | {by} | {costs} | {megabytes:.2} MB | {ssim:.4} |", case.title());
+            Ok::<_, Box<dyn Error>>(())
+        };
+
+        add_row("this version", compose(&arguments.starling, &recording, case.layout())?)?;
+        if let Some(released) = &arguments.released {
+            add_row("the release", compose(released, &recording, case.layout())?)?;
+        }
+        if !arguments.no_plain {
+            add_row(
+                "one ffmpeg command",
+                Cost { own_cpu_s: 0.0, ..run_measured(&mut plain_command(case, &recording)?)? },
+            )?;
+        }
+
+        if arguments.rounds > 0 && live_room.is_empty() {
+            live_room = measure_live_room(&arguments.starling, &recording, arguments.rounds)?;
+        }
+        fs::remove_dir_all(recording)?;
+    }
+
+    Ok(format!("{text}\n{}; load average {}.\n{live_room}", process_usage::machine(), process_usage::load_average()))
+}
+
+/// Composes a log from its start.
+fn compose(starling: &Path, recording: &Path, layout: &str) -> Result<Cost, Box<dyn Error>> {
+    for earlier in [OUTPUTS_FOLDER, TRACKS_FOLDER] {
+        let _ = fs::remove_dir_all(recording.join(earlier));
+    }
+    let cost = run_measured(Command::new(starling).args(["recording", "compose", "--layout", layout]).arg(recording))?;
+    fs::rename(recording.join(OUTPUTS_FOLDER).join(format!("{layout}.mp4")), recording.join(VIDEO))?;
+    Ok(cost)
+}
+
+fn run_measured(command: &mut Command) -> Result<Cost, Box<dyn Error>> {
+    let before = children_cpu();
+    let start = Instant::now();
+    let mut child = command.stdin(Stdio::null()).stdout(Stdio::null()).spawn()?;
+    let mut own_cpu_ns = 0;
+    let mut peak_kb = 0;
+    let status = loop {
+        own_cpu_ns = own_cpu_ns.max(usage(child.id()).cpu_ns);
+        peak_kb = peak_kb.max(tree_rss_kb(child.id()));
+        match child.try_wait()? {
+            Some(status) => break status,
+            None => std::thread::sleep(SAMPLE_INTERVAL),
+        }
+    };
+
+    if !status.success() {
+        return Err(format!("{} has ended with {status}", command.get_program().display()).into());
+    }
+    Ok(Cost {
+        cpu_s: (children_cpu() - before).as_secs_f64(),
+        own_cpu_s: own_cpu_ns as f64 / 1e9,
+        clock_s: start.elapsed().as_secs_f64(),
+        peak_mb: peak_kb / 1_000,
+    })
+}
+
+/// The filters that arrange the inputs `[tile0]` and so on.
+fn grid(side: usize) -> String {
+    let count = side * side;
+    let inputs: Vec<String> = (0..count).map(|index| format!("[tile{index}]")).collect();
+    let filter = if count == 1 { "null".to_owned() } else { format!("xstack=inputs={count}:grid={side}x{side}") };
+    inputs.concat() + &filter
+}
+
+/// One command that makes the video of the best layers with the same encoders, without names.
+fn plain_command(case: Case, recording: &Path) -> Result<Command, Box<dyn Error>> {
+    let manifest = Manifest::parse(&fs::read(recording.join(MANIFEST_FILE))?)?;
+    let (videos, sounds): (Vec<&Track>, Vec<&Track>) = manifest.tracks.iter().partition(|track| track.codec.is_video());
+    let mut command = Command::new("ffmpeg");
+    command.current_dir(recording).args(["-v", "error", "-y"]);
+    for track in videos.iter().chain(&sounds) {
+        command.arg("-i").arg(Path::new(TRACKS_FOLDER).join(track.file_name()));
+    }
+
+    let mut graph = String::new();
+    for index in 0..videos.len() {
+        let _ = write!(graph, "[{index}]scale=-2:{},fps=30[tile{index}];", 720 / case.side());
+    }
+    let _ = write!(graph, "{};amix=inputs={}:normalize=0", grid(case.side()), sounds.len());
+
+    let encoders = "-c:v libx264 -preset veryfast -crf 23 -g 60 -c:a aac -b:a 128k -ac 2 -movflags +faststart";
+    command.args(["-filter_complex", &graph]).args(encoders.split(' ')).arg(VIDEO);
+    Ok(command)
+}
+
+/// The SSIM of the video's first seconds, against the participants' pictures before they were encoded.
+fn similarity(case: Case, recording: &Path, seconds: u64) -> Result<f64, Box<dyn Error>> {
+    let count = case.side().pow(2);
+    let tiles: Vec<String> = (0..count).map(|index| format!("[tile{index}]")).collect();
+    let tiles = format!("{},scale=-2:{},fps=30,split={count}{}", case.picture(), 720 / case.side(), tiles.concat());
+    let graph = format!("{tiles};{}[original];[0:v]fps=30[video];[video][original]ssim=shortest=1", grid(case.side()));
+
+    let arguments =
+        ["-nostdin", "-i", VIDEO, "-filter_complex", &graph, "-an", "-t", &seconds.to_string(), "-f", "null", "-"];
+    let log = Command::new("ffmpeg").current_dir(recording).args(arguments).output()?.stderr;
+    let log = String::from_utf8_lossy(&log);
+    let figure = log.rsplit_once("All:").and_then(|(_, rest)| rest.split(' ').next()?.parse().ok());
+    Ok(figure.ok_or_else(|| format!("ffmpeg has measured no SSIM: {log}"))?)
+}
+
 /// Measures the live room alone and during a composition, in turn.
-fn measure_live_room(recording: &Recording, rounds: usize) -> Result<String, Box<dyn Error>> {
+fn measure_live_room(starling: &Path, recording: &Path, rounds: usize) -> Result<String, Box<dyn Error>> {
     let mut alone = Vec::new();
     let mut with = Vec::new();
     for _ in 0..rounds {
@@ -91,15 +207,15 @@ fn measure_live_room(recording: &Recording, rounds: usize) -> Result<String, Box
         let windows = std::thread::scope(|scope| {
             let composer = scope.spawn(|| {
                 while !is_over.load(Ordering::Relaxed) {
-                    recording.compose()?;
+                    compose(starling, recording, "grid").map_err(|error| error.to_string())?;
                 }
-                Ok::<_, Failure>(())
+                Ok::<_, String>(())
             });
 
             let windows = measure_window();
             is_over.store(true, Ordering::Relaxed);
             let composed = composer.join().unwrap_or_else(|_| Err("composition panicked".into()));
-            composed.map_err(|error| error as Box<dyn Error>).and(windows)
+            composed.map_err(Box::from).and(windows)
         })?;
         with.extend(windows);
     }
@@ -125,69 +241,4 @@ fn measure_window() -> Result<Vec<Window>, Box<dyn Error>> {
     let setting =
         Setting { rates: &[RATE], decrypting_subscribers: SUBSCRIBERS, seconds: WINDOW_S, stop_at_loss: false };
     Ok(measure(Forwarder::Starling, SUBSCRIBERS, setting)?)
-}
-
-impl Recording {
-    fn make(seconds: u64) -> Result<Self, Box<dyn Error>> {
-        let folder = std::env::temp_dir().join(format!("starling-compose-{}", std::process::id()));
-        fs::create_dir_all(folder.join(TRACKS_FOLDER))?;
-        let recording = Self { manifest: Manifest::parse(manifest(seconds).to_string().as_bytes())?, folder };
-        let tracks = recording.folder.join(TRACKS_FOLDER);
-        let picture = format!("testsrc2=s=1280x720:r=30:d={seconds}");
-        let sound = format!("sine=frequency=300:sample_rate=48000:duration={seconds}");
-
-        let video = "-c:v libvpx -deadline realtime -cpu-used 8 -b:v 1500k -g 300 -auto-alt-ref 0";
-        for (number, source, codec) in [(0, picture, video), (1, sound, "-c:a libopus -b:a 40k")] {
-            let path = tracks.join(format!("track-1-{number}.webm"));
-            let mut command = Command::new("ffmpeg");
-            command.args(["-nostdin", "-v", "error", "-f", "lavfi", "-i", &source]).args(codec.split(' ')).arg(&path);
-            if !command.status()?.success() {
-                return Err("ffmpeg cannot create a track file".into());
-            }
-            for person in 1..PARTICIPANTS {
-                fs::copy(&path, tracks.join(format!("track-1-{}.webm", 2 * person + number)))?;
-            }
-        }
-
-        Ok(recording)
-    }
-
-    fn compose(&self) -> Result<(), Failure> {
-        compose(&self.folder, &self.manifest, &Composition::new(Layout::Grid, Canvas::DEFAULT), |_| {})?;
-        Ok(fs::remove_dir_all(self.folder.join(OUTPUTS_FOLDER))?)
-    }
-}
-
-/// A manifest in which all participants are present during the whole recording.
-fn manifest(seconds: u64) -> serde_json::Value {
-    let to_us = seconds * 1_000_000;
-    let participant = |number: usize| {
-        let name = format!("person-{number}");
-        json!({ "sid": name, "identity": name, "name": name, "from_us": 0, "to_us": to_us })
-    };
-
-    let track = |number: usize| {
-        let (codec, source) = if number.is_multiple_of(2) { ("vp8", "camera") } else { ("opus", "microphone") };
-        json!({
-            "sid": format!("track-{number}"), "epoch": 1, "number": number, "participant": format!("person-{}", number / 2),
-            "codec": codec, "source": source, "from_us": 0, "to_us": to_us, "lost_packets": 0,
-        })
-    };
-
-    json!({
-        "version": 1, "started_unix_us": 0, "duration_us": to_us, "segments": [], "gaps": [], "speakers": [],
-        "participants": (0..PARTICIPANTS).map(participant).collect::<Vec<_>>(),
-        "tracks": (0..2 * PARTICIPANTS).map(track).collect::<Vec<_>>(),
-    })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn generated_manifest_is_valid() {
-        let manifest = Manifest::parse(manifest(5).to_string().as_bytes()).expect("the generated manifest must parse");
-        assert_eq!((manifest.tracks.len(), manifest.tracks[3].file_name().as_str()), (8, "track-1-3.webm"));
-    }
 }

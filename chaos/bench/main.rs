@@ -6,8 +6,10 @@
 
 mod backhaul;
 mod capture;
+mod clips;
 mod cluster;
 mod compose;
+mod compose_cases;
 mod join;
 mod killed_host;
 mod listeners;
@@ -59,7 +61,7 @@ enum Command {
     SimulatedCluster(cluster::SimulationArguments),
     /// Measures the CPU and memory that a node needs to record many rooms at once, and checks the recordings for gaps.
     Capture(capture::CaptureArguments),
-    /// Measures how fast a recording is composed, and how much a live room on the same machine slows down meanwhile.
+    /// Measures the cost and quality of compositions, and how much a live room on the same machine slows down meanwhile.
     Compose(compose::ComposeArguments),
     /// Measures the CPU of a live stream, beside one ffmpeg graph.
     Stream(stream::StreamArguments),

@@ -24,6 +24,15 @@ pub(crate) fn usage(pid: u32) -> Usage {
     Usage { cpu_ns, rss_kb }
 }
 
+/// Resident memory of a process and its children, kB.
+pub(crate) fn tree_rss_kb(pid: u32) -> u64 {
+    let threads = fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
+    let children: Vec<String> =
+        threads.filter_map(|thread| fs::read_to_string(thread.path().join("children")).ok()).collect();
+    let children = children.iter().flat_map(|list| list.split_whitespace()).filter_map(|child| child.parse().ok());
+    children.chain([pid]).map(|pid| usage(pid).rss_kb).sum()
+}
+
 /// Reads the CPU clock of a process. A sum over `/proc/PID/task` would lose the time of threads that end during a measurement.
 #[expect(unsafe_code, reason = "the CPU clock of another process has no safe wrapper")]
 fn cpu_ns(pid: u32) -> Option<u64> {

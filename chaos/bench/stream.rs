@@ -1,6 +1,7 @@
 //! The stream benchmark: the CPU of a live composition in real time, beside one ffmpeg graph that does the same to files.
 #![expect(clippy::disallowed_methods, reason = "the benchmark measures real time")]
 
+use crate::clips::{self, OPUS_BYTES, ffmpeg, ivf_frames, rtp_packet, vp8_payloads};
 use crate::process_usage::{self, children_cpu};
 use crate::results::append;
 use clap::Args;
@@ -10,15 +11,11 @@ use starling_recording::log::Event;
 use starling_recording::{Codec, Source};
 use std::error::Error;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::time::{Duration, Instant};
 
 const CAMERAS: u16 = 4;
 const CLIP_S: u64 = 10;
 const CAMERA: &str = "-f lavfi -i testsrc2=s=640x360:r=30:d=10,noise=alls=8:allf=t -c:v libvpx -deadline realtime -cpu-used 12 -b:v 500k -g 30";
-/// Packets of 160 bytes, one after the other.
-const MICROPHONE: &str = "-f lavfi -i anoisesrc=d=10:a=0.1:r=48000 -c:a libopus -b:a 64k -vbr off";
-const OPUS_BYTES: usize = 160;
 const GRAPH: &str = "-filter_complex [0][2][4][6]xstack=inputs=4:grid=2x2;[1][3][5][7]amix=inputs=4 -filter_complex_threads 1 \
     -c:v libx264 -preset superfast -tune zerolatency -threads 1 -profile:v main -g 60 -sc_threshold 0 -b:v 3000k -minrate 3000k \
     -maxrate 3000k -bufsize 3000k -nal-hrd cbr -c:a aac -aac_coder fast -ac 2 -b:a 128k -f null -";
@@ -48,8 +45,7 @@ pub(crate) fn run(arguments: &StreamArguments) -> Result<(), Box<dyn Error>> {
 
 fn measure(folder: &Path, loops: u64) -> Result<String, Box<dyn Error>> {
     ffmpeg(folder, &format!("{CAMERA} camera.ivf"))?;
-    ffmpeg(folder, &format!("{MICROPHONE} sound.ogg"))?;
-    ffmpeg(folder, "-i sound.ogg -map 0 -c copy -f data sound.opus")?;
+    clips::encode_sound(folder)?;
 
     let seconds = (loops * CLIP_S) as f64;
     let input = |file: &str| format!("-re -stream_loop {} -threads 1 -i {file} ", loops.saturating_sub(1));
@@ -72,13 +68,6 @@ fn measure(folder: &Path, loops: u64) -> Result<String, Box<dyn Error>> {
         process_usage::machine(),
         process_usage::load_average(),
     ))
-}
-
-fn ffmpeg(folder: &Path, arguments: &str) -> Result<(), Box<dyn Error>> {
-    let mut command = Command::new("ffmpeg");
-    let status =
-        command.args(["-nostdin", "-v", "error"]).args(arguments.split_whitespace()).current_dir(folder).status()?;
-    if status.success() { Ok(()) } else { Err(format!("ffmpeg {arguments} has failed").into()) }
 }
 
 /// A field of this process in `/proc`, counted from 0.
@@ -110,12 +99,10 @@ fn stream(folder: &Path, loops: u64) -> Result<(usize, Vec<u64>), Box<dyn Error>
     let mut sequence = 0;
     for step in 0..(loops * CLIP_S * 50) as usize {
         std::thread::sleep((start + Duration::from_millis(20) * step as u32).saturating_duration_since(Instant::now()));
-        records.extend(packets(CAMERAS, step, step * 960, false, &[sounds[step % sounds.len()]]));
+        records.extend(packets(CAMERAS, step, step * 960, false, sounds[step % sounds.len()]));
         if picture * 5 <= step * 3 {
-            let parts = pictures[picture % pictures.len()].chunks(1_200);
-            for (index, part) in parts.clone().enumerate() {
-                let is_last = index + 1 == parts.len();
-                records.extend(packets(0, sequence, picture * 3_000, is_last, &[&[u8::from(index == 0) << 4], part]));
+            for (payload, is_last) in vp8_payloads(pictures[picture % pictures.len()]) {
+                records.extend(packets(0, sequence, picture * 3_000, is_last, &payload));
                 sequence += 1;
             }
             picture += 1;
@@ -159,20 +146,7 @@ fn room() -> Vec<Record> {
 }
 
 /// The same packet of each person.
-fn packets(first_track: u16, sequence: usize, timestamp: usize, marker: bool, payload: &[&[u8]]) -> Vec<Record> {
-    let sequence = (sequence as u16).to_be_bytes();
-    let timestamp = (timestamp as u32).to_be_bytes();
-    let packet = [&[0x80, u8::from(marker) << 7][..], &sequence, &timestamp, &[0; 4], &payload.concat()].concat();
+fn packets(first_track: u16, sequence: usize, timestamp: usize, marker: bool, payload: &[u8]) -> Vec<Record> {
+    let packet = rtp_packet(sequence, timestamp, marker, payload);
     (first_track..first_track + CAMERAS).map(|track| Record::Rtp { track, packet: packet.clone() }).collect()
-}
-
-fn ivf_frames(file: &[u8]) -> Vec<&[u8]> {
-    let mut rest = file.get(32..).unwrap_or_default();
-    let next = || {
-        let (&[a, b, c, d, ..], after) = rest.split_first_chunk::<12>()?;
-        let (frame, after) = after.split_at_checked(u32::from_le_bytes([a, b, c, d]) as usize)?;
-        rest = after;
-        Some(frame)
-    };
-    std::iter::from_fn(next).collect()
 }
