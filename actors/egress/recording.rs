@@ -153,6 +153,9 @@ pub struct Recording {
     /// Updates of the layout or the destinations that the room has sent.
     #[serde(skip)]
     pub updates: u32,
+    /// Sids of the videos whose tiles in the live stream were empty for seconds.
+    #[serde(skip)]
+    pub blank_in_stream: BTreeSet<String>,
     /// All segment and image outputs have failed.
     #[serde(skip)]
     pub have_cuts_failed: bool,
@@ -291,7 +294,10 @@ impl Recording {
         self.stage = Stage::Done;
         self.delivery = None;
         self.egress.set_status(EgressStatus::EgressComplete);
-        self.egress.details = left_out;
+        let blank =
+            self.blank_in_stream.iter().map(|sid| format!("{sid} sent no picture for a part of the live stream"));
+        let notes: Vec<String> = [left_out].into_iter().filter(|text| !text.is_empty()).chain(blank).collect();
+        self.egress.details = notes.join("; ");
         hide_secrets(&mut self.egress);
     }
 }

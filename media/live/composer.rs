@@ -138,7 +138,9 @@ impl Composer {
             track
                 .is_some_and(|track| track.receiver.awaits_key || self.fitting_of(track) != Some(track.fitting(**size)))
         };
-        Demand { key_frames: sizes.iter().filter(lacks_key).map(|(sid, _)| sid.clone()).collect(), sizes }
+        let key_frames = sizes.iter().filter(lacks_key).map(|(sid, _)| sid.clone()).collect();
+        let blank = sizes.keys().filter(|sid| !self.compositor.has_picture(sid)).cloned().collect();
+        Demand { sizes, key_frames, blank }
     }
 
     fn fitting_of(&self, track: &Track) -> Option<Fitting> {

@@ -100,6 +100,10 @@ impl Compositor {
         }
     }
 
+    pub(crate) fn has_picture(&self, track: &str) -> bool {
+        self.videos.contains_key(track)
+    }
+
     pub(crate) fn add_picture(&mut self, track: &str, due_us: i64, picture: Picture) {
         let video = self.videos.entry(track.to_owned()).or_default();
         if video.waiting.len() < WAITING_MAX {

@@ -37,4 +37,7 @@ pub struct Demand {
     pub sizes: BTreeMap<String, Size>,
     /// Tracks that wait for a key frame.
     pub key_frames: BTreeSet<String>,
+    /// Visible tracks whose tile is empty. Released nodes name none.
+    #[serde(default)]
+    pub blank: BTreeSet<String>,
 }

@@ -18,8 +18,9 @@ use starling_runtime::node_calls::call_all;
 use starling_runtime::stream_url::StreamUrl;
 use starling_runtime::{clock, node_calls};
 use starling_streams::{CutsStatus, StreamAnswer, StreamCall};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
@@ -30,6 +31,8 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(3);
 const SEARCH_INTERVAL: Duration = Duration::from_secs(1);
 /// Time between two checks of the last uploads.
 const FINISH_INTERVAL: Duration = Duration::from_millis(200);
+/// Time after which a tile without a picture is named in the result. A key frame and a new decoder take less.
+const BLANK_AFTER: Duration = Duration::from_secs(5);
 
 /// The way from one recorder to its composing node.
 #[derive(Debug)]
@@ -130,6 +133,17 @@ impl Link {
         self.shared.reach.get().is_candidate(&TRANSCODING, node)
     }
 
+    /// `since` has the time from which each tile is blank; `None` once it is reported.
+    fn report_blank_tiles(&self, blank: &BTreeSet<String>, since: &mut BTreeMap<String, Option<Instant>>) {
+        let now = clock::now();
+        since.retain(|sid, _| blank.contains(sid));
+        for sid in blank {
+            if since.entry(sid.clone()).or_insert(Some(now)).take_if(|since| now >= *since + BLANK_AFTER).is_some() {
+                self.report(StreamUpdate::Blank(sid.clone()));
+            }
+        }
+    }
+
     /// Feeds a node until it has lost the stream, or should.
     async fn feed(&mut self, node: &MemberId, records: &Mutex<FeedBuffer>, recorder: &ActorRef<RecorderMessage>) {
         let mut ticks = tokio::time::interval(FEED_INTERVAL);
@@ -140,6 +154,7 @@ impl Link {
         let mut reported = Vec::new();
         let mut demanded = Demand::default();
         let mut reported_cuts = None;
+        let mut blank_since = BTreeMap::new();
         self.egress.mark_changed();
 
         while clock::now() < began + 10 * SEARCH_INTERVAL
@@ -158,6 +173,7 @@ impl Link {
                 _ => return,
             };
 
+            self.report_blank_tiles(&demand.blank, &mut blank_since);
             if demand != demanded {
                 demanded = demand;
                 let _ = recorder.cast(RecorderMessage::Demand(demanded.clone()));

@@ -15,6 +15,8 @@ use starling_streams::{CutsStatus, OutputState, OutputStatus, millicores};
 
 /// The start of `details` while no node composes a stream.
 const WAITING: &str = "waits for a node that streams";
+/// Most tracks that a result names as blank.
+const BLANK_TRACKS_MAX: usize = 20;
 
 /// News from a link.
 #[derive(Debug)]
@@ -25,6 +27,8 @@ pub enum StreamUpdate {
     Started,
     /// The state of the destinations, and what this link has last reported of the same node.
     Outputs { outputs: Vec<(StreamUrl, OutputStatus)>, earlier: Vec<(StreamUrl, OutputStatus)> },
+    /// The tile of the video with this sid has been empty for seconds.
+    Blank(String),
     /// The status of the segment and image outputs.
     Cuts(Box<CutsStatus>),
     /// Their status after the end of the egress; `None` if no node has them.
@@ -103,7 +107,10 @@ impl EgressState {
                 egress.details = verdict.errors;
                 recording.have_cuts_failed = verdict.has_failed;
             }
-            StreamUpdate::CutsFinished(_) => {}
+            StreamUpdate::Blank(sid) if recording.blank_in_stream.len() < BLANK_TRACKS_MAX => {
+                recording.blank_in_stream.insert(sid);
+            }
+            StreamUpdate::Blank(_) | StreamUpdate::CutsFinished(_) => {}
             StreamUpdate::Outputs { outputs, earlier } => {
                 if egress.details.starts_with(WAITING) {
                     egress.details.clear();
