@@ -107,6 +107,26 @@ fn tile_shows_the_smaller_layer_only_where_it_is_large_and_complete() {
 }
 
 #[test]
+fn screen_that_changes_its_size_and_shape_stays_whole() {
+    let white = |size: &str| encode(Codec::Vp8, &format!("color=white:s={size}:r=30:d=2"));
+    let later = |seconds: i64| move |frame: Encoded| Encoded { at_us: frame.at_us + seconds * S, ..frame };
+    let mut frames = white("320x180");
+    frames.extend(white("64x128").into_iter().map(later(2)));
+    frames.extend(white("640x360").into_iter().map(later(4)));
+
+    let folder = TemporaryFolder::new();
+    let mut meeting = Meeting::default();
+    meeting.join(0, "ada", 0);
+    meeting.publish(0, "ada", 1, Codec::Vp8, &frames, Network::default());
+    meeting.make_screen(1);
+    meeting.record(folder.path(), 1, 0, 6 * S);
+
+    let video = compose_quietly(folder.path(), &remux(folder.path()).unwrap(), Layout::Single, "320x180");
+    let is_white = |x| brightness(&video, x, 60).into_iter().map(|level| level > 200).collect::<Vec<_>>();
+    assert_eq!((is_white(160), is_white(20)), (vec![true; 6], vec![true, true, false, false, true, true]));
+}
+
+#[test]
 fn slides_have_few_frames_at_the_right_times_also_after_a_seek() {
     // Five frames per second, and the next slide every seven seconds.
     let slides = "color=s=160x90:r=5:d=44,geq=lum='30+25*floor(T/7)':cb=128:cr=128";

@@ -13,6 +13,7 @@ use crate::frame_index::STALL_US_MIN;
 use crate::layout::{Canvas, TileRect};
 use crate::manifest::{Manifest, Span, Track};
 use crate::remux::TRACKS_FOLDER;
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 /// Milliseconds between key frames: players seek to key frames, and previews decode only these.
@@ -22,7 +23,7 @@ const BACKGROUND: &str = "0x101010";
 /// x264's constant rate factor.
 const QUALITY: u8 = 23;
 /// The factor for a scene with few frames. x264 gives a frame more bits the longer it lasts.
-const SPARSE_QUALITY: u8 = 28;
+const SPARSE_QUALITY: u8 = 26;
 /// Drops a picture unless a block of 8 × 8 pixels differs from the last kept one by 4 levels on average, or 5 % of the blocks by 2.
 const UNCHANGED_FILTER: &str = "mpdecimate=hi=256:lo=128:frac=0.05";
 
@@ -80,7 +81,7 @@ pub(super) fn render_scene(manifest: &Manifest, scene: &Scene, composition: &Com
         graph += "[background];";
         for (index, (tile, track)) in videos.iter().enumerate() {
             arguments += &input(track, span);
-            let _ = write!(graph, "[{index}:v]{}[tile{index}];", tile_filters(tile, track, span, rate, is_sparse));
+            let _ = write!(graph, "[{index}:v]{}[tile{index}];", tile_filters(tile, track, span, rate));
         }
         graph += &stack_filter(videos.iter().map(|(tile, _)| tile.rect));
     }
@@ -145,7 +146,7 @@ fn input(track: &Track, scene: Span) -> String {
 }
 
 /// The filters that scale a video to its tile, and give its frames the times of the scene.
-fn tile_filters(tile: &Tile, track: &Track, scene: Span, rate: i64, is_sparse: bool) -> String {
+fn tile_filters(tile: &Tile, track: &Track, scene: Span, rate: i64) -> String {
     let mut filters = String::new();
     let offset_us = track.span.from_us - scene.from_us;
     if offset_us > 0 {
@@ -160,11 +161,14 @@ fn tile_filters(tile: &Tile, track: &Track, scene: Span, rate: i64, is_sparse: b
         let _ = write!(filters, "select='gte(t,-{})',", seconds(STALL_US_MIN));
     }
 
-    filters += &tile.rotation.fitting_filters(tile.rect.width, tile.rect.height, "", BACKGROUND);
-    filters += ",format=yuv420p";
-    if is_sparse {
-        let _ = write!(filters, ",{UNCHANGED_FILTER}");
-    }
+    let fitting = tile.rotation.fitting_filters(tile.rect.width, tile.rect.height, "", BACKGROUND) + ",format=yuv420p";
+    let sizes: BTreeSet<_> = track.frames.sizes(scene).collect();
+    filters += &match sizes.first() {
+        _ if track.source != Source::ScreenShare => fitting,
+        // mpdecimate cannot follow a change of the size. The first scale guards against one, and otherwise costs nothing.
+        Some((width, height)) if sizes.len() == 1 => format!("scale={width}:{height},{UNCHANGED_FILTER},{fitting}"),
+        _ => format!("{fitting},{UNCHANGED_FILTER}"),
+    };
 
     // Frames of all tiles at the same times keep the stack from making more pictures than the video needs.
     filters + &format!(",settb=1/{rate}")

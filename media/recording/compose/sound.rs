@@ -24,6 +24,8 @@ const FRAME_SAMPLES: i64 = 1_024;
 /// Frames before a piece, in which the Opus decoders and the encoder's rate control settle, and frames after it.
 const LEAD_IN_FRAMES: i64 = 16;
 const LEAD_OUT_FRAMES: i64 = 3;
+/// A shorter rest belongs to the piece before it.
+const LAST_PIECE_US_MIN: i64 = 2_000_000;
 
 /// A piece of the sound.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,7 +45,10 @@ pub(super) fn sound_pieces(composition: &Composition, duration_us: i64) -> Vec<S
     let hz = i64::from(composition.encoding.audio_hz.unwrap_or(AUDIO_HZ));
     let to_us = |frame: i64| frame * FRAME_SAMPLES * 1_000_000 / hz;
     let end = ((duration_us * hz / 1_000_000 + FRAME_SAMPLES / 2) / FRAME_SAMPLES).max(1);
-    let start_of = |number: i64| (number * PART_S * hz / FRAME_SAMPLES).min(end);
+    let start_of = |number: i64| match number * PART_S * hz / FRAME_SAMPLES {
+        start if number == 0 || to_us(end - start) >= LAST_PIECE_US_MIN => start,
+        _ => end,
+    };
 
     let piece = |number: i64| {
         let (from, to) = (start_of(number), start_of(number + 1));
