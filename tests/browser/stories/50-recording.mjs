@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { sleep, until } from '../lib/check.mjs';
-import { accessToken } from '../lib/token.mjs';
+import { egress } from '../lib/egress.mjs';
 
 // For each participant: the delay after each full second, the color of the flash, the pitch of the beep.
 const PARTICIPANTS = {
@@ -108,16 +108,6 @@ async function watch(video, phases) {
       return [name, { flashes, beeps: beepTimes[index], late: late(flashes), beepsLate: late(beepTimes[index]) }];
     }),
   );
-}
-
-/** Request to LiveKit's egress API. */
-async function egress(node, method, request) {
-  const token = accessToken({ room: '', identity: 'recorder', video: { roomRecord: true } });
-  const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json' };
-  const response = await fetch(`${node.url}/twirp/livekit.Egress/${method}`, { method: 'POST', headers, body: JSON.stringify(request) });
-  const answer = await response.json();
-  assert.equal(response.status, 200, JSON.stringify(answer));
-  return { answer, headers, token };
 }
 
 /** Plays a video from several positions, as a viewer who searches it. */
