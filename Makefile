@@ -11,7 +11,7 @@ SEQUENCES ?= 2000
 
 UI_SOURCES := $(shell find admin-ui -type f -not -path '*/node_modules/*' -not -path '*/dist/*' 2>/dev/null)
 
-.PHONY: run package dist cluster test test-all bench bench-cluster bench-resumes bench-school bench-telephone capacity overload soak failover failure-plot quality conformance gallery animation reference chaos fmt lint node release aws-lc ui fuzz
+.PHONY: run package dist cluster test test-all bench bench-cluster bench-resumes bench-school bench-lessons bench-telephone capacity overload soak failover failure-plot quality conformance gallery animation reference chaos fmt lint node release aws-lc ui fuzz
 
 # The start page and a host's controls, without a login. Flags and a configuration file override these variables.
 run cluster: export STARLING_MEETINGS_ACCESS ?= open
@@ -80,6 +80,12 @@ capacity: $(if $(STARLING_BINARY),,release)
 bench-school: $(if $(STARLING_BINARY),,release)
 	tests/run --install-only
 	STARLING_BINARY="$(or $(STARLING_BINARY),$(CURDIR)/target/release/starling)" PYTHONPATH=tests/python tests/.venv/bin/python tests/capacity/school.py $(ARGS)
+
+## measures how soon the videos of lessons that end together are ready: make bench-lessons ARGS="--lessons 1 --minutes 60"
+bench-lessons: ui
+	$(CARGO) build --release -p starling -p starling-chaos
+	tests/run --install-only
+	STARLING_BINARY="$(CURDIR)/target/release/starling" PYTHONPATH=tests/python:tests/quality tests/.venv/bin/python tests/capacity/lessons.py $(ARGS)
 
 ## measures a storm of resumes at an overloaded node; STARLING_BINARY=FILE skips the build
 bench-resumes: $(if $(STARLING_BINARY),,release)
