@@ -53,8 +53,8 @@ def part_of(path, area: str, folder):
 
 
 def assert_room(path, details: str, screen: str, folder, from_s: int = 0) -> None:
-    """The screen is in the large tile, and Ada's phone in the first small one."""
-    phone = changes(white_sides(part_of(path, "320:180:960:0", folder)))
+    """The screen is in the large tile, and Ada's phone in one of the small ones."""
+    phone = max((changes(white_sides(part_of(path, f"320:180:960:{y}", folder))) for y in (0, 180)), key=len)
     assert phone[-1:] == ["left"] and (from_s > TURN_S - 3 or phone[-2] == "top"), (path.name, phone)
     shown = white_sides(part_of(path, "960:540:0:90", folder))[-2 * (END_S - max(from_s, 3)) : -2]
     assert set(shown) == {"left"} or f"{screen} sent no picture" in details, (path.name, shown, details)
@@ -160,6 +160,6 @@ async def test_each_kind_of_egress_has_what_people_saw_and_heard(fault, room_nam
 
     assert infos["live"].status == api.EGRESS_COMPLETE, infos["live"]
     images = tmp_path / "images.nut"
-    subprocess.run(["ffmpeg", "-v", "error", "-r", "1", "-pattern_type", "glob", "-i", f"{tmp_path}/images/*.jp*g", "-c", "copy", images], check=True)
+    subprocess.run(["ffmpeg", "-v", "error", "-r", "1", "-i", tmp_path / "images/i_%05d.jpeg", "-c", "copy", images], check=True)
     for path in [*live, images]:
         assert_room(path, infos["live"].details if fault == "kill-composer" else "", tracks["screen"], tmp_path, from_s)
