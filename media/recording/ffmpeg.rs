@@ -23,6 +23,18 @@ const LOG_WAIT: Duration = Duration::from_millis(500);
 /// # Errors
 /// [`io::ErrorKind::NotFound`] if ffmpeg is not installed.
 pub fn command() -> io::Result<Command> {
+    command_with_niceness(NICENESS)
+}
+
+/// Like [`command`], at the priority of rooms: for the sound of a participant, which needs little CPU and must not lag.
+///
+/// # Errors
+/// As [`command`].
+pub fn urgent_command() -> io::Result<Command> {
+    command_with_niceness(0)
+}
+
+fn command_with_niceness(niceness: u8) -> io::Result<Command> {
     const TIE: &str = "tie='setpriv --pdeathsig KILL'; $tie true 2>/dev/null && set -- $tie \"$@\";";
     let folders = std::env::var_os("PATH").unwrap_or_else(|| "/usr/local/bin:/usr/bin:/bin".into());
     let program = std::env::split_paths(&folders).map(|folder| folder.join("ffmpeg")).find(|path| path.is_file());
@@ -30,7 +42,7 @@ pub fn command() -> io::Result<Command> {
 
     // A lower limit that the node has stays in force.
     let script =
-        format!("ulimit -d {MEMORY_MAX_KIB} 2>/dev/null; PATH=$PATH:/usr/bin; {TIE} exec nice -n {NICENESS} \"$@\"");
+        format!("ulimit -d {MEMORY_MAX_KIB} 2>/dev/null; PATH=$PATH:/usr/bin; {TIE} exec nice -n {niceness} \"$@\"");
     let mut command = Command::new("/bin/sh");
     command.args(["-c", &script, "ffmpeg"]).arg(std::path::absolute(program)?).arg("-nostdin");
     command.stdin(Stdio::piped()).stdout(Stdio::piped());
