@@ -1,10 +1,11 @@
 //! The receiving half of an RTMP server, without I/O: bytes go in, events and replies come out.
 //!
-//! `chunk` reassembles messages, `amf` reads and writes their values, `session` answers the commands of a publisher, and `h264` turns
-//! its pictures into RTP payloads.
+//! `chunk` reassembles messages, `amf` reads and writes their values, `session` answers the commands of a publisher, `enhanced` picks
+//! one of its tracks of each kind, and `h264` turns its pictures into RTP payloads.
 
 mod amf;
 mod chunk;
+mod enhanced;
 pub mod fuzz;
 pub mod h264;
 mod session;

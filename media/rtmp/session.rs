@@ -2,6 +2,7 @@
 
 use crate::amf::{self, Value};
 use crate::chunk::{self, ChunkReader, Message};
+use crate::enhanced::TrackFilter;
 use crate::{RtmpError, take, take_number, within};
 
 pub(crate) const HANDSHAKE_BYTES: usize = 1_536;
@@ -119,6 +120,7 @@ pub struct Session {
     /// Bytes of `input` that have been handled.
     handled: usize,
     chunks: ChunkReader,
+    tracks: TrackFilter,
     output: Vec<u8>,
     received: u32,
     acknowledged: u32,
@@ -214,9 +216,10 @@ impl Session {
             COMMAND => return self.command(&values(&body)?),
             AMF3_COMMAND => return self.command(&values(body.get(1..).unwrap_or_default())?),
             DATA if is_publishing => return Ok(metadata(&values(&body)?).map(Event::Metadata)),
-            AUDIO | VIDEO if is_publishing && !body.is_empty() => {
+            AUDIO | VIDEO if is_publishing => {
                 let kind = if kind == AUDIO { MediaKind::Audio } else { MediaKind::Video };
-                return Ok(Some(Event::Media(Media { kind, at_ms, body })));
+                let body = self.tracks.filter(kind, body)?;
+                return Ok(body.map(|body| Event::Media(Media { kind, at_ms, body })));
             }
             AGGREGATE => return Err(RtmpError::Unsupported("an aggregate message")),
             _ => {}

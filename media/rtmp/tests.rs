@@ -54,6 +54,50 @@ fn times_and_bodies_do_not_depend_on_how_tcp_cuts_the_bytes() {
     }
 }
 
+/// The bodies that remain of tags of one type.
+fn kept(kind: u8, tags: &[&[u8]]) -> Result<Vec<Vec<u8>>, RtmpError> {
+    let mut bytes = publish("key");
+    bytes.extend(tags.iter().flat_map(|tag| message(4, kind, tag)));
+    let bodies = play(&bytes, 4_096)?.into_iter().filter_map(|event| match event {
+        Event::Media(media) => Some(media.body),
+        _ => None,
+    });
+    Ok(bodies.collect())
+}
+
+#[test]
+fn only_the_first_sound_track_is_kept_and_becomes_plain_flv() {
+    let tags: [&[u8]; 7] = [
+        b"\xaf\x00A",
+        b"\x95\x00mp4a\x01second",
+        b"\x94mp4a\x01\x02channels",
+        b"\x91mp4aB",
+        b"\x95\x11mp4a\x01\0\0\x06second\x00\0\0\x01C",
+        b"\x95\x21.mp3\x00\0\0\x01DOpus\x01\0\0\x06second",
+        b"\x97\x02nan\x05\x01Opus\x00E",
+    ];
+    let expected: [&[u8]; 5] = [b"\xaf\x00A", b"\xaf\x01B", b"\xaf\x01C", b"\x2fD", b"\x91OpusE"];
+    assert_eq!(kept(8, &tags).unwrap(), expected);
+
+    let without_track_0: [&[u8]; 2] = [b"\x95\x01mp4a\x01A", b"\x95\x01mp4a\x02B"];
+    assert_eq!(kept(8, &without_track_0).unwrap(), [b"\xaf\x01A"]);
+    assert!(kept(8, &[b"\x95\x11mp4a\x00\0\0\x09short"]).is_err());
+}
+
+#[test]
+fn only_the_first_video_track_is_kept_and_becomes_plain_flv() {
+    let tags: [&[u8]; 6] = [
+        b"\x90avc1A",
+        b"\x96\x00hvc1\x01second",
+        b"\xd4avc1colours",
+        b"\x96\x01avc1\x00\0\0\x21B",
+        b"\xa3avc1C",
+        b"\x92avc1",
+    ];
+    let expected: [&[u8]; 3] = [b"\x17\0\0\0\0A", b"\x17\x01\0\0\x21B", b"\x27\x01\0\0\0C"];
+    assert_eq!(kept(9, &tags).unwrap(), expected);
+}
+
 #[test]
 fn each_limit_is_named_in_its_error() {
     let streams: Vec<u8> = (3..30).flat_map(|id| message(id, 0, &[0])).collect();
