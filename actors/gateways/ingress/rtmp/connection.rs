@@ -102,7 +102,8 @@ impl Connection {
     /// Sends the pending bytes, and reads.
     async fn exchange(&mut self) -> Result<std::io::Result<usize>, &'static str> {
         let mut exchange = pin!(async {
-            self.socket.write_all(&self.session.take_output()).await?;
+            // A sender that has closed the connection takes no acknowledgement, but the end of its stream may still be unread.
+            let _ = self.socket.write_all(&self.session.take_output()).await;
             self.socket.read(&mut self.buffer).await
         });
 

@@ -2,6 +2,7 @@
 
 use super::source::{Shape, Source};
 use super::tracks::Tracks;
+use super::transcoder::TOO_SLOW;
 use crate::error::IngressError;
 use crate::running::{End, Running};
 use crate::signalling::{Ended, Signalling};
@@ -34,6 +35,10 @@ const ATTEMPTS_MAX: u32 = 10;
 const LATE_TRACK_DELAY: Duration = Duration::from_millis(200);
 /// Wait for the room's reason after the connection has ended. A sender that was removed must not return.
 const REASON_WAIT: Duration = Duration::from_secs(2);
+/// Time after the end of the stream for which a transcoder may deliver nothing, before its backlog is lost.
+const BACKLOG_WAIT: Duration = Duration::from_secs(10);
+/// Time between the last packet and leaving the room, in which the host receives it and asks for lost ones.
+const LEAVE_DELAY: Duration = Duration::from_millis(200);
 const NO_CODEC: &str = "room.enabled_codecs lacks H.264 or Opus";
 
 pub(super) enum Input {
@@ -145,6 +150,8 @@ struct Publisher {
     release_at: Option<Instant>,
     /// The latest time of the sender, and when it was taken.
     latest: Option<(u32, Instant)>,
+    /// Time of the stream's end, or of the latest output of a transcoder since then.
+    finishing_at: Option<Instant>,
 }
 
 impl Publisher {
@@ -183,6 +190,7 @@ impl Publisher {
             held: None,
             release_at: None,
             latest: None,
+            finishing_at: None,
         })
     }
 
@@ -193,6 +201,8 @@ impl Publisher {
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
 
         loop {
+            let takes_media =
+                self.session.client.transport().is_connected() && self.held.is_none() && self.finishing_at.is_none();
             let step = tokio::select! {
                 end = running.superseded() => Err(Exit::Ended(end)),
                 message = self.signalling.next() => match message {
@@ -210,14 +220,21 @@ impl Publisher {
                     }
                     Ok(())
                 }
-                media = feed.next(), if self.session.client.transport().is_connected() && self.held.is_none() => {
-                    media.and_then(|media| self.handle_media(media, &feed.source, running))
-                }
+                media = feed.next(), if takes_media => match media {
+                    Ok(media) => self.handle_media(media, &feed.source, running),
+                    Err(Exit::Ended(End::Finished)) => {
+                        self.tracks.finish();
+                        self.finishing_at = Some(clock::now());
+                        Ok(())
+                    }
+                    Err(exit) => Err(exit),
+                },
                 () = sleep_until(self.release_at.unwrap_or(self.began).into()), if self.release_at.is_some() => {
                     self.release_at = None;
                     self.held.take().map_or(Ok(()), |(media, _)| self.handle_media(media, &feed.source, running))
                 }
                 encoded = self.tracks.encoded() => {
+                    self.finishing_at = self.finishing_at.map(|_| clock::now());
                     self.tracks.send_encoded(encoded, sender(&mut self.session, &mut self.outbox)).map_err(failed)
                 }
                 _ = ticks.tick() => {
@@ -300,6 +317,14 @@ impl Publisher {
         {
             let at_ms = at_ms.wrapping_add((now - since).as_millis() as u32);
             self.tracks.streams.report(at_ms, sender(&mut self.session, &mut self.outbox));
+        }
+
+        match self.finishing_at {
+            Some(at) if !self.tracks.is_transcoding() && now > at + LEAVE_DELAY => {
+                return Err(Exit::Ended(End::Finished));
+            }
+            Some(at) if now > at + BACKLOG_WAIT => return Err(failed(TOO_SLOW)),
+            _ => {}
         }
 
         if self.held.as_ref().is_some_and(|(_, since)| now > *since + SILENCE_MAX) {

@@ -24,9 +24,47 @@ pub(super) struct Tracks {
     requested_video: Option<VideoEncoding>,
     /// `None` if the pictures are passed on as they are.
     video: Option<VideoEncoding>,
-    /// Of audio and video, each from its first usable tag on.
-    transcoders: [Option<Transcoder>; 2],
+    /// Of audio and video.
+    transcoders: [Transcoders; 2],
     reservation: Option<(u32, Reservation)>,
+}
+
+/// The transcoders of one track.
+#[derive(Default)]
+struct Transcoders {
+    /// That of the present format, from its first usable tag on.
+    current: Option<Transcoder>,
+    /// That of the format before, until it has delivered its backlog.
+    previous: Option<Transcoder>,
+}
+
+impl Transcoders {
+    fn change_format(&mut self) {
+        if let Some(mut transcoder) = self.current.take() {
+            transcoder.finish();
+            self.previous = Some(transcoder);
+        }
+    }
+
+    async fn next(&mut self) -> Encoded {
+        if let Some(previous) = &mut self.previous {
+            match previous.next().await {
+                Encoded::Finished => {}
+                // The stream continues in its new format.
+                Encoded::Ended(reason) => tracing::warn!(reason, "RTMP media before a change of the format are lost"),
+                encoded => return encoded,
+            }
+            self.previous = None;
+            return Encoded::Finished;
+        }
+
+        let Some(current) = &mut self.current else { return pending().await };
+        let encoded = current.next().await;
+        if matches!(encoded, Encoded::Finished) {
+            self.current = None;
+        }
+        encoded
+    }
 }
 
 impl Tracks {
@@ -38,7 +76,7 @@ impl Tracks {
             audio: encoding::audio(info.audio.as_ref()).map_err(|error| error.to_string())?,
             requested_video: encoding::video(info.video.as_ref()).map_err(|error| error.to_string())?,
             video: None,
-            transcoders: [None, None],
+            transcoders: Default::default(),
             reservation: None,
         })
     }
@@ -51,8 +89,10 @@ impl Tracks {
         let video = if shape.has_video { self.requested_video.clone().or_else(like_source) } else { None };
         self.video = video.map(|video| video.fitted(source.size()));
 
-        for (index, transcoder) in self.transcoders.iter_mut().enumerate() {
-            transcoder.take_if(|_| before.formats[index] != shape.formats[index]);
+        for (index, transcoders) in self.transcoders.iter_mut().enumerate() {
+            if before.formats[index] != shape.formats[index] {
+                transcoders.change_format();
+            }
         }
 
         self.reserve(&running.service)?;
@@ -104,7 +144,7 @@ impl Tracks {
     /// Sends a tag, or passes it to its transcoder.
     pub(super) fn take(&mut self, media: &Media, source: &Source, send: impl FnMut(&[u8])) -> Result<(), String> {
         let index = usize::from(media.kind == MediaKind::Video);
-        if let Some(transcoder) = &mut self.transcoders[index] {
+        if let Some(transcoder) = &mut self.transcoders[index].current {
             return transcoder.write(media);
         }
 
@@ -121,19 +161,23 @@ impl Tracks {
         };
 
         let transcoder = self.transcoders[index]
+            .current
             .insert(started.map_err(|error| format!("cannot run ffmpeg, which RTMP needs: {error}"))?);
         source.configs[index].iter().chain(earlier).chain([media]).try_for_each(|tag| transcoder.write(tag))
     }
 
+    /// The stream has ended. The transcoders still deliver their backlog.
+    pub(super) fn finish(&mut self) {
+        self.transcoders.iter_mut().filter_map(|it| it.current.as_mut()).for_each(Transcoder::finish);
+    }
+
+    pub(super) fn is_transcoding(&self) -> bool {
+        self.transcoders.iter().any(|it| it.current.is_some() || it.previous.is_some())
+    }
+
     /// The next output of a transcoder. The future may be dropped at any time.
     pub(super) async fn encoded(&mut self) -> Encoded {
-        let [audio, video] = self.transcoders.each_mut().map(|transcoder| async move {
-            match transcoder {
-                Some(transcoder) => transcoder.next().await,
-                None => pending().await,
-            }
-        });
-
+        let [audio, video] = self.transcoders.each_mut().map(Transcoders::next);
         tokio::select! {
             encoded = audio => encoded,
             encoded = video => encoded,
@@ -148,6 +192,7 @@ impl Tracks {
                 self.streams.picture(layer, at_ms, &tag, send).map_err(|error| error.to_string())?
             }
             Encoded::Ended(reason) => return Err(reason),
+            Encoded::Finished => {}
         }
         Ok(())
     }

@@ -10,7 +10,8 @@ use starling_rtmp::h264::display_delay_ms;
 use starling_rtmp::{Media, MediaKind};
 use std::io::{self, BufReader, PipeReader, Read, Write};
 use std::process::{Child, Stdio};
-use std::sync::mpsc::{SyncSender, sync_channel};
+use std::sync::mpsc::{SyncSender, TrySendError, sync_channel};
+use std::time::Duration;
 use tokio::sync::mpsc;
 
 /// With these options a frame comes out before the next one goes in.
@@ -21,6 +22,9 @@ const WAITING_MAX: usize = 256;
 const ENCODED_MAX: usize = 64;
 /// 20 ms of mono samples at 8 kHz, from which the level is taken.
 const LEVEL_BYTES: usize = 320;
+/// Time between two checks whether ffmpeg has exited after closing its outputs.
+const EXIT_POLL: Duration = Duration::from_millis(10);
+pub(super) const TOO_SLOW: &str = "this node is too slow to transcode the stream";
 
 /// Output of ffmpeg.
 #[derive(Debug)]
@@ -39,11 +43,17 @@ pub(super) enum Encoded {
     },
     /// ffmpeg has ended, for this reason.
     Ended(String),
+    /// ffmpeg has ended after [`Transcoder::finish`], and has lost nothing.
+    Finished,
 }
 
 #[derive(Debug)]
 pub(super) struct Transcoder {
-    tags: SyncSender<Vec<u8>>,
+    /// `None` once the input has ended.
+    tags: Option<SyncSender<Vec<u8>>>,
+    open_outputs: usize,
+    /// The reason with which the latest output has closed.
+    failure: String,
     child: Option<Child>,
     log: Log,
     time: GaplessTime,
@@ -123,7 +133,10 @@ impl Transcoder {
             .into_iter()
             .zip(3..)
             .map(|(writer, child_fd)| FdMapping { parent_fd: io::PipeWriter::into(writer), child_fd });
-        let mut command = ffmpeg::command()?;
+        let mut command = match kind {
+            MediaKind::Audio => ffmpeg::urgent_command()?,
+            MediaKind::Video => ffmpeg::command()?,
+        };
         let log = Log::of(&mut command)?;
 
         command
@@ -136,8 +149,17 @@ impl Transcoder {
         let pipe = child.stdin.take();
         let (tags, waiting) = sync_channel::<Vec<u8>>(WAITING_MAX);
         let (output, encoded) = mpsc::channel(ENCODED_MAX);
-        let this =
-            Self { tags, child: Some(child), log, time: GaplessTime::new(start_ms), delay_ms: 0, output, encoded };
+        let this = Self {
+            tags: Some(tags),
+            open_outputs: outputs,
+            failure: String::new(),
+            child: Some(child),
+            log,
+            time: GaplessTime::new(start_ms),
+            delay_ms: 0,
+            output,
+            encoded,
+        };
 
         spawn(move || {
             pipe.map(|mut pipe| {
@@ -150,20 +172,43 @@ impl Transcoder {
 
     pub(super) fn write(&mut self, media: &Media) -> Result<(), String> {
         let at_ms = if media.is_config() { 0 } else { self.time.shorten(media.at_ms) };
-        match self.tags.try_send(media.flv_tag(at_ms)) {
-            Err(std::sync::mpsc::TrySendError::Full(_)) => Err("this node is too slow to transcode the stream".into()),
+        match self.tags.as_ref().map(|tags| tags.try_send(media.flv_tag(at_ms))) {
+            Some(Err(TrySendError::Full(_))) => Err(TOO_SLOW.into()),
             // The end of ffmpeg is among its outputs.
             _ => Ok(()),
         }
     }
 
-    /// The next output, with its time on the sender's timeline.
+    /// Ends the input. ffmpeg still transcodes the tags that wait.
+    pub(super) fn finish(&mut self) {
+        self.tags = None;
+    }
+
+    /// The next output, with its time on the sender's timeline. The future may be dropped at any time.
     pub(super) async fn next(&mut self) -> Encoded {
-        let mut encoded = self.encoded.recv().await.expect("the transcoder has a sender");
-        if let Encoded::Opus { at_ms, .. } | Encoded::Picture { at_ms, .. } = &mut encoded {
-            *at_ms = self.time.restore(*at_ms).wrapping_add_signed(self.delay_ms);
+        while self.open_outputs > 0 {
+            let mut encoded = self.encoded.recv().await.expect("the transcoder has a sender");
+            match &mut encoded {
+                Encoded::Opus { at_ms, .. } | Encoded::Picture { at_ms, .. } => {
+                    *at_ms = self.time.restore(*at_ms).wrapping_add_signed(self.delay_ms);
+                }
+                Encoded::Ended(reason) if self.tags.is_none() => {
+                    self.failure = std::mem::take(reason);
+                    self.open_outputs -= 1;
+                    continue;
+                }
+                _ => {}
+            }
+            return encoded;
         }
-        encoded
+
+        loop {
+            match self.child.as_mut().map(Child::try_wait) {
+                Some(Ok(None)) => tokio::time::sleep(EXIT_POLL).await,
+                Some(Ok(Some(status))) if status.success() => return Encoded::Finished,
+                _ => return Encoded::Ended(self.failure.clone()),
+            }
+        }
     }
 }
 
