@@ -1,6 +1,7 @@
 //! Uploads the files of a recording, and LiveKit's manifest, to the buckets of the request or of the configuration.
 
 use crate::config::DeliveryConfig;
+use crate::cuts::{ManifestPlace, add_lists, file_places};
 use crate::delivery_state::{Delivered, DeliveryFailure};
 use futures_util::future::join_all;
 use serde_json::{Value, json};
@@ -18,6 +19,12 @@ struct Object<'a> {
     index: usize,
     destination: &'a Destination,
     name: String,
+}
+
+impl<'a> Object<'a> {
+    fn manifest(index: usize, place: &'a ManifestPlace) -> Self {
+        Self { index, destination: &place.destination, name: place.name.clone() }
+    }
 }
 
 /// Makes one attempt for each file without a location. The manifests follow once all have one.
@@ -59,8 +66,14 @@ pub(crate) async fn deliver(
         egress.file_results[*index].location.clone_from(location);
     }
 
-    let manifests = manifests(&plan, &egress, &destinations);
-    let text = manifest(&egress).to_string();
+    let mut manifest = manifest(&egress);
+    let mut places = file_places(config, &plan, &egress);
+    if let Err(why) = add_lists(config, &plan, &egress, &mut manifest, &mut places).await {
+        return Delivered { failure: Some(DeliveryFailure::Unavailable(why)), ..delivered };
+    }
+
+    let text = manifest.to_string();
+    let manifests: Vec<_> = places.iter().enumerate().map(|(index, place)| Object::manifest(index, place)).collect();
     let uploads = manifests.iter().map(|object| (object, Content::Bytes(text.clone().into()), "application/json"));
     let Delivered { locations, failure, .. } = upload_all(uploads).await;
     delivered.manifest_location = locations.into_iter().next().map(|(_, location)| location).unwrap_or_default();
@@ -97,26 +110,6 @@ async fn upload<'a>(
     let outcome = if result.is_ok() { "done" } else { "failed" };
     metrics::counter!("starling_recordings_uploads_total", "result" => outcome).increment(1);
     (object, result)
-}
-
-/// The manifest goes into the folder of each uploaded file that wants one, once.
-fn manifests<'a>(plan: &Plan, egress: &lk::EgressInfo, destinations: &'a [Option<Destination>]) -> Vec<Object<'a>> {
-    let mut objects: Vec<Object<'a>> = Vec::new();
-    for (index, ((output, file), destination)) in
-        plan.files.iter().zip(&egress.file_results).zip(destinations).enumerate()
-    {
-        let Some(destination) = destination.as_ref() else { continue };
-        if !output.has_manifest {
-            continue;
-        }
-        let folder = file.filename.rsplit_once('/').map_or("", |(folder, _)| folder);
-        let name = format!("{folder}/{}.json", egress.egress_id);
-        if objects.iter().all(|other| other.name != name || other.destination.bucket != destination.bucket) {
-            objects.push(Object { index, destination, name });
-        }
-    }
-
-    objects
 }
 
 /// LiveKit's manifest, which leaves out empty fields.

@@ -1,6 +1,7 @@
 //! The cuts of one stream on its composing node, in one task.
 
 use super::bucket_playlist::BucketPlaylist;
+use super::manifests::{ManifestPlace, file_places};
 use super::served::{next_run, serve};
 use super::uploads::Uploader;
 use crate::config::DeliveryConfig;
@@ -11,7 +12,8 @@ use futures_util::future::{OptionFuture, join_all};
 use serde_json::{Value, json};
 use starling_protocol::livekit as lk;
 use starling_recording::compose::Encoding;
-use starling_room_logic::cuts::{Cuts, ImageOutput, split};
+use starling_room_logic::Plan;
+use starling_room_logic::cuts::ImageOutput;
 use starling_runtime::clock;
 use starling_streams::{CutStatus, CutsStatus, Cutter, OutputState};
 use std::time::Instant;
@@ -42,7 +44,10 @@ struct Work {
     frame_rate: u32,
     served: Option<(Cutter, watch::Sender<Window>, watch::Sender<CutStatus>)>,
     segments: Option<(Cutter, Uploader, BucketPlaylist, bool)>,
-    images: Vec<(Cutter, Uploader, ImageOutput)>,
+    /// Each with the prefix of its names.
+    images: Vec<(Cutter, Uploader, ImageOutput, String)>,
+    /// The manifests that the files of the egress will get; `None` if their folders depend on a track that is not published yet.
+    file_places: Option<Vec<ManifestPlace>>,
     manifest_location: watch::Sender<String>,
     finished_at: watch::Receiver<Option<Instant>>,
 }
@@ -51,11 +56,12 @@ impl RunningCuts {
     /// `cutter` subscribes to the stream. The numbers continue those of the egress.
     pub(crate) fn start(
         egress: lk::EgressInfo,
-        cuts: Cuts,
+        plan: &Plan,
         encoding: &Encoding,
         delivery: &DeliveryConfig,
         cutter: impl Fn() -> Option<Cutter>,
     ) -> Self {
+        let cuts = &plan.cuts;
         let frame_rate = encoding.frame_rate();
         let so_far = egress.segment_results.first().cloned().unwrap_or_default();
         let key_frames = (encoding.key_frame_ms.unwrap_or(2_000) * frame_rate / 1_000).max(1);
@@ -91,9 +97,11 @@ impl RunningCuts {
 
         let images = cuts.images.iter().zip(&egress.image_results).filter_map(|(output, result)| {
             let sums = CutStatus { count: result.image_count.unsigned_abs(), ..CutStatus::default() };
-            Some((cutter()?, uploader(output.bucket.as_ref(), sums)?, output.clone()))
+            Some((cutter()?, uploader(output.bucket.as_ref(), sums)?, output.clone(), result.filename_prefix.clone()))
         });
         let images: Vec<_> = images.collect();
+        let has_names = egress.file_results.iter().all(|file| !file.filename.is_empty());
+        let file_places = has_names.then(|| file_places(delivery, plan, &egress));
         let finished_at = watch::Sender::new(None);
         let manifest_location = watch::Sender::default();
 
@@ -101,7 +109,7 @@ impl RunningCuts {
             window: served.as_ref().map(|(_, window, _)| window.subscribe()),
             served: served.as_ref().map(|(.., status)| status.subscribe()),
             segments: segments.as_ref().map(|(_, uploader, ..)| uploader.status.subscribe()),
-            images: images.iter().map(|(_, uploader, _)| uploader.status.subscribe()).collect(),
+            images: images.iter().map(|(_, uploader, ..)| uploader.status.subscribe()).collect(),
             manifest_location: manifest_location.subscribe(),
             task: tokio::spawn(
                 Work {
@@ -110,6 +118,7 @@ impl RunningCuts {
                     served,
                     segments,
                     images,
+                    file_places,
                     manifest_location,
                     finished_at: finished_at.subscribe(),
                 }
@@ -150,7 +159,7 @@ impl Drop for RunningCuts {
 
 impl Work {
     async fn run(self) {
-        let Self { egress, frame_rate, served, segments, images, manifest_location, finished_at } = self;
+        let Self { egress, frame_rate, served, segments, images, file_places, manifest_location, finished_at } = self;
         let egress = &egress;
         let id = &egress.egress_id;
 
@@ -175,10 +184,9 @@ impl Work {
             Some(("playlists", vec![entry], has_manifest.then_some((uploader, playlist.names.folder))))
         });
 
-        let images = images.into_iter().map(|(cutter, uploader, output)| async move {
-            let entries = checked(id, &uploader.status, uploader.images(cutter, &output, egress).await)?;
-            let folder = split(&output.prefix(egress)).0.to_owned();
-            Some(("images", entries, output.has_manifest.then_some((uploader, folder))))
+        let images = images.into_iter().map(|(cutter, uploader, output, prefix)| async move {
+            let entries = checked(id, &uploader.status, uploader.images(cutter, &output, &prefix).await)?;
+            Some(("images", entries, output.has_manifest.then_some((uploader, prefix))))
         });
 
         let (_, segments, images) =
@@ -192,9 +200,8 @@ impl Work {
             places.extend(place);
         }
 
-        for (uploader, folder) in places.into_iter().rev() {
-            let location =
-                uploader.put(&format!("{folder}{id}.json"), manifest.to_string().into(), "application/json").await;
+        for (uploader, beside) in places.into_iter().rev() {
+            let location = uploader.manifest(id, &beside, &manifest, file_places.as_deref()).await;
             if let Some(location) = checked(id, &uploader.status, location) {
                 manifest_location.send_replace(location);
             }

@@ -4,7 +4,6 @@ use super::bucket_playlist::BucketPlaylist;
 use crate::service::now_ns;
 use bytes::Bytes;
 use serde_json::{Value, json};
-use starling_protocol::livekit as lk;
 use starling_room_logic::cuts::ImageOutput;
 use starling_room_logic::file_name::rfc_3339;
 use starling_storage::{Content, Destination};
@@ -126,7 +125,7 @@ impl Uploader {
         &self,
         cutter: Cutter,
         output: &ImageOutput,
-        egress: &lk::EgressInfo,
+        prefix: &str,
     ) -> Result<Vec<Value>, String> {
         let (push, mut queue) = self.queue::<(Vec<u8>, i64)>();
         let cutting =
@@ -135,7 +134,7 @@ impl Uploader {
         let uploading = async {
             let mut listed = Vec::new();
             while let Some(((image, taken_at), _share)) = queue.recv().await {
-                let name = output.name(egress, self.status.borrow().count, taken_at);
+                let name = output.name(prefix, self.status.borrow().count, taken_at);
                 let location = self.put(&name, image.into(), "image/jpeg").await?;
                 self.status.send_modify(|status| status.count += 1);
                 if listed.len() < LISTED_IMAGES_MAX {

@@ -75,8 +75,8 @@ impl Composer {
     }
 
     async fn start(&self, shared: &NodeContext, id: &str, egress: lk::EgressInfo) -> StreamAnswer {
-        let Ok(Plan { composition: Some(mut composition), cuts, .. }) = Plan::of_request(egress.request.as_ref())
-        else {
+        let plan = Plan::of_request(egress.request.as_ref());
+        let Ok(plan @ Plan { composition: Some(composition), cuts, .. }) = &plan else {
             return StreamAnswer::Refused("this version cannot read the request".to_owned());
         };
         let Some(free) = free_millicores(shared) else {
@@ -86,6 +86,7 @@ impl Composer {
             return StreamAnswer::Refused("it has no bucket in egress.storage".to_owned());
         }
 
+        let mut composition = composition.clone();
         if cuts.has_odd_interval() {
             composition.encoding.key_frame_ms.get_or_insert(1_000);
         }
@@ -94,7 +95,7 @@ impl Composer {
         let is_new = self.streams.find(id) == StreamAnswer::Unknown;
         let answer = self.streams.start(id, composition, free).await;
         if answer == StreamAnswer::Running && is_new && !cuts.is_empty() {
-            let cuts = RunningCuts::start(egress, cuts, &encoding, &self.delivery, || self.streams.cutter(id));
+            let cuts = RunningCuts::start(egress, plan, &encoding, &self.delivery, || self.streams.cutter(id));
             self.cuts.lock().insert(id.to_owned(), cuts);
         }
 

@@ -1,6 +1,6 @@
 //! Uploads to a bucket of an application, in S3, Google Cloud Storage or Azure.
 
-use crate::destination_client::{DestinationClient, UploadError};
+use crate::destination_client::{ANSWER_BYTES_MAX, DestinationClient, UploadError};
 use crate::store::Store;
 use bytes::Bytes;
 use object_store::aws::AmazonS3Builder;
@@ -53,8 +53,7 @@ impl Destination {
         content: Content<'_>,
         content_type: &'static str,
     ) -> Result<String, UploadError> {
-        let parts = self.prefix.split('/').chain(name.split('/')).filter(|part| !part.is_empty());
-        let key = parts.collect::<Vec<_>>().join("/");
+        let key = self.key(name);
         let result = self.put_into(&self.bucket, &key, content.clone(), content_type).await;
         if let Err(UploadError::Answer { region: Some(region), .. }) = &result
             && let Some(bucket) = self.bucket.in_region(region)
@@ -62,6 +61,48 @@ impl Destination {
             return self.put_into(&bucket, &key, content, content_type).await;
         }
         result
+    }
+
+    /// Reads an object, or about its first `bytes_max` bytes. Many applications allow only uploads.
+    ///
+    /// # Errors
+    /// [`UploadError`], which is a refusal if the object does not exist.
+    pub async fn read(&self, name: &str, bytes_max: usize) -> Result<Vec<u8>, UploadError> {
+        let key = self.key(name);
+        let result = self.read_from(&self.bucket, &key, bytes_max).await;
+        if let Err(UploadError::Answer { region: Some(region), .. }) = &result
+            && let Some(bucket) = self.bucket.in_region(region)
+        {
+            return self.read_from(&bucket, &key, bytes_max).await;
+        }
+        result
+    }
+
+    /// The URL of an object, which is the same for all credentials and spellings of its name.
+    #[must_use]
+    pub fn url(&self, name: &str) -> String {
+        location(&self.bucket, &self.key(name))
+    }
+
+    fn key(&self, name: &str) -> String {
+        let parts = self.prefix.split('/').chain(name.split('/')).filter(|part| !part.is_empty());
+        parts.collect::<Vec<_>>().join("/")
+    }
+
+    async fn read_from(&self, bucket: &Bucket, key: &str, bytes_max: usize) -> Result<Vec<u8>, UploadError> {
+        let client = DestinationClient::new(bucket, self.allowed.as_ref())?;
+        let (store, _) = open(bucket, client).map_err(|_| UploadError::Credentials)?;
+        let mut bytes = Vec::new();
+        for _ in 0..bytes_max.div_ceil(ANSWER_BYTES_MAX) {
+            let part = store.read(key, bytes.len() as u64, ANSWER_BYTES_MAX).await;
+            let Some(part) = part.map_err(|error| UploadError::of(&error))? else { break };
+            bytes.extend_from_slice(&part.bytes);
+            if bytes.len() as u64 >= part.length {
+                break;
+            }
+        }
+
+        Ok(bytes)
     }
 
     async fn put_into(

@@ -16,7 +16,7 @@ use std::time::Duration;
 use url::{Host, Url};
 
 /// Longest answer that is read, bytes.
-const ANSWER_BYTES_MAX: usize = 65_536;
+pub(crate) const ANSWER_BYTES_MAX: usize = 65_536;
 /// Longest error code of a provider.
 const CODE_BYTES_MAX: usize = 64;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);

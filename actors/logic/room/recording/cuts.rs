@@ -142,8 +142,30 @@ impl Cuts {
             }];
         }
 
-        let result = |it: &ImageOutput| lk::ImagesInfo { filename_prefix: it.prefix(info), ..Default::default() };
-        info.image_results = self.images.iter().map(result).collect();
+        let result = |filename_prefix| lk::ImagesInfo { filename_prefix, ..Default::default() };
+        info.image_results = self.image_prefixes(info).into_iter().map(result).collect();
+    }
+
+    /// The prefixes of the image outputs. One whose images would replace those of an earlier output gets `-2`, `-3` or `-4`.
+    fn image_prefixes(&self, egress: &lk::EgressInfo) -> Vec<String> {
+        let mut prefixes: Vec<String> = Vec::new();
+        for output in &self.images {
+            let is_taken = |prefix: &str| {
+                let mut earlier = self.images.iter().zip(&prefixes);
+                earlier.any(|(other, taken)| other.series(taken) == output.series(prefix))
+            };
+
+            let requested = output.prefix(egress);
+            let mut prefix = requested.clone();
+            let mut number = 1;
+            while is_taken(&prefix) {
+                number += 1;
+                prefix = format!("{requested}-{number}");
+            }
+            prefixes.push(prefix);
+        }
+
+        prefixes
     }
 }
 
@@ -244,22 +266,26 @@ impl ImageOutput {
         })
     }
 
-    /// The start of all names, with their folder.
-    #[must_use]
-    pub fn prefix(&self, egress: &lk::EgressInfo) -> String {
+    /// The values that are equal for two outputs whose images have the same names.
+    fn series<'a>(&self, prefix: &'a str) -> (Option<String>, &'a str, lk::ImageFileSuffix) {
+        (self.bucket.as_ref().map(|bucket| bucket.location("")), prefix.trim_start_matches('/'), self.suffix)
+    }
+
+    /// The requested start of all names, with their folder.
+    fn prefix(&self, egress: &lk::EgressInfo) -> String {
         let prefix = filled(&self.prefix, egress);
         if split(&prefix).1.is_empty() { prefix + &default_name(egress) } else { prefix }
     }
 
-    /// The name of an image in a bucket.
+    /// The name of an image in a bucket. `prefix` is that of the output's result.
     #[must_use]
-    pub fn name(&self, egress: &lk::EgressInfo, number: u64, taken_at_ns: i64) -> String {
+    pub fn name(&self, prefix: &str, number: u64, taken_at_ns: i64) -> String {
         let suffix = match self.suffix {
             lk::ImageFileSuffix::ImageSuffixIndex => format!("_{number:05}"),
             lk::ImageFileSuffix::ImageSuffixTimestamp => format!("_{}", timestamp(taken_at_ns)),
             lk::ImageFileSuffix::ImageSuffixNoneOverwrite => String::new(),
         };
-        format!("{}{suffix}.jpeg", self.prefix(egress))
+        format!("{prefix}{suffix}.jpeg")
     }
 }
 
@@ -314,6 +340,15 @@ mod tests {
             let names = plan.unwrap().cuts.segments.unwrap().names(&info);
             assert_eq!(format!("{}{} {}", names.folder, names.playlist, names.segment(3, 4_000)), expected);
         }
+    }
+
+    #[test]
+    fn image_outputs_with_the_same_names_get_numbers() {
+        let elsewhere = json!({"filenamePrefix": "r", "s3": {"bucket": "other"}});
+        let outputs =
+            json!([{"filenamePrefix": "r"}, {"filenamePrefix": "/{room_name}"}, elsewhere, {"filenamePrefix": "r"}]);
+        let (info, plan) = plan(json!({"imageOutputs": outputs}));
+        assert_eq!(plan.unwrap().cuts.image_prefixes(&info), ["r", "/r-2", "r", "r-3"]);
     }
 
     #[test]
