@@ -21,10 +21,12 @@ use std::collections::BTreeMap;
 pub struct RecordingEvacuation(BTreeMap<String, (i64, MemberId)>);
 
 impl Egress {
-    /// The live streams of this node, if another one can take them. Their rooms' hosts move them.
+    /// The live streams of this node, if another one can take them. Their rooms' hosts move them. Those that have ended
+    /// here count until their segments and images are uploaded.
     fn streams_to_hand_on(&self) -> usize {
         let has_other = !other_composers(&self.shared.reach.get()).is_empty();
-        if has_other { self.composer.streams.reservations().len() } else { 0 }
+        let running = if has_other { self.composer.streams.reservations().len() } else { 0 };
+        running + self.composer.ending_streams()
     }
 
     /// Copies the recordings that no staying node has, and returns the rest. With a bucket, it only counts those that are not uploaded.

@@ -2,13 +2,18 @@
 
 import asyncio
 import re
+import threading
 import time
 
 import pytest
 from livekit import api
+from node import BINARY
+from participant import until
+from released import releases_with
+from s3 import s3_server
 from s3_servers import minio
 from test_agent_protocol import call
-from test_hls import composite, copy_of, segments_at_least
+from test_hls import composite, copy_of, decoded_frames, segments_at_least
 from test_recordings import egress_api
 from test_streams import ROOMY, status, stop
 from test_uploads import target
@@ -47,3 +52,84 @@ async def test_segments_and_images_are_whole_or_name_their_gap(fault, room_name,
             assert (info.retry_count, playlist.count("#EXT-X-DISCONTINUITY\n")) == (1, 1), (info, playlist)
         else:
             assert length_s - 2 < listed_s < length_s + 5 and "DISCONTINUITY\n" not in playlist, (length_s, playlist)
+
+
+@pytest.mark.parametrize("fault", ["drain", "drain-and-kill"])
+async def test_draining_composer_uploads_what_waits_or_the_egress_names_the_loss(fault, room_name, tmp_path):
+    with s3_server() as store, cluster_of(args=(*ROOMY, "--set", "cluster.drain_notice=0s")) as cluster:
+        node = cluster.start("a", "--roles", "room")
+        for name in "xy":
+            cluster.start(name, "--roles", "transcode")
+        cluster.await_all()
+        call(node, "CreateRoom", room_name, name=room_name)
+        is_open = threading.Event()
+        is_open.set()
+        store.server.refuses = lambda _: not is_open.wait(50)
+
+        def composers() -> list[str]:
+            return admin(node, "recordings")["recordings"][0]["composers"]
+
+        async with egress_api(node) as egress:
+            segments = {"playlist_name": "all.m3u8", "segment_duration": 4, "s3": target(store)}
+            images = {"capture_interval": 1, "filename_prefix": "i/x", "s3": target(store)}
+            begun = await egress.start_room_composite_egress(composite(room_name, segment_outputs=[segments], image_outputs=[images]))
+            before = await status(egress, begun, segments_at_least(1))
+            started = time.monotonic()
+            (old,) = composers()
+
+            # A host keeps a composing node for 10 s at least, so several uploads wait when the other node continues.
+            is_open.clear()
+            cluster.nodes[old].ask_to_stop()
+            await until("the other node composes", lambda: len(found := composers()) == 1 and found != [old])
+            await asyncio.sleep(2)
+            if fault == "drain-and-kill":
+                cluster.nodes[old].kill()
+            is_open.set()
+            await status(egress, begun, lambda info: info.image_results[0].image_count >= 16)
+            length_s = before.segment_results[0].duration / 1e9 + time.monotonic() - started
+            info = await stop(egress, begun)
+        copy_of(store, "", tmp_path)
+
+    if fault == "drain-and-kill":
+        assert info.status == api.EGRESS_FAILED and "are missing" in info.error, info
+        return
+
+    assert (info.status, info.error, info.retry_count) == (api.EGRESS_COMPLETE, "", 1), info
+    playlist = (tmp_path / "all.m3u8").read_text()
+    listed_s = sum(map(float, re.findall(r"EXTINF:([\d.]+)", playlist)))
+    assert listed_s > length_s - 1 and playlist.count("#EXT-X-DISCONTINUITY\n") == 1, (length_s, playlist)
+    assert abs(decoded_frames(tmp_path / "all.m3u8") - 30 * listed_s) <= 2
+
+    # Each node takes its first image after 2 s.
+    names = sorted(path.name for path in tmp_path.rglob("*.jpeg"))
+    assert names == [f"x_{number:05}.jpeg" for number in range(info.image_results[0].image_count)]
+    assert listed_s - 4 <= len(names) <= listed_s, playlist
+
+
+@pytest.mark.parametrize("released", ["host", "old", "new"])
+@pytest.mark.parametrize("release", releases_with("starling.xz", among=("1fe9454",)))
+async def test_stream_with_images_leaves_a_draining_node_beside_a_released_one(release, released, room_name):
+    with s3_server() as store, cluster_of(args=(*ROOMY, "--set", "cluster.drain_notice=0s")) as cluster:
+
+        def start(name: str, role: str):
+            node = cluster.start(name, "--roles", role, binary=release.binary() if name == released else BINARY)
+            cluster.await_all()
+            return node
+
+        def images_at_least(count: int):
+            return lambda info: info.image_results[0].image_count >= count
+
+        host, old = start("host", "room"), start("old", "transcode")
+        call(host, "CreateRoom", room_name, name=room_name)
+        async with egress_api(host) as egress:
+            images = {"capture_interval": 1, "filename_prefix": "i/x", "s3": target(store)}
+            begun = await egress.start_room_composite_egress(composite(room_name, image_outputs=[images]))
+            await status(egress, begun, images_at_least(1))
+            await asyncio.to_thread(start, "new", "transcode")
+            assert await asyncio.to_thread(old.stop, 40) == 0
+            before = await status(egress, begun, lambda info: info.retry_count == 1)
+            await status(egress, begun, images_at_least(before.image_results[0].image_count + 3))
+            info = await stop(egress, begun)
+
+        assert (info.status, info.error) == (api.EGRESS_COMPLETE, ""), info
+        assert list(store.objects("i/x")) == [f"i/x_{number:05}.jpeg" for number in range(info.image_results[0].image_count)]

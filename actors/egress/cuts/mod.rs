@@ -16,4 +16,4 @@ mod uploads;
 
 pub(crate) use manifests::{ManifestPlace, add_lists, file_places};
 pub(crate) use results::{apply_status, finish_results};
-pub(crate) use running::RunningCuts;
+pub(crate) use running::{Ending, Handover, RunningCuts};

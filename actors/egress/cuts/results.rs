@@ -41,7 +41,8 @@ pub(crate) fn apply_status(egress: &mut lk::EgressInfo, cuts: &CutsStatus, now_n
 
     keep_or_replace(&mut egress.manifest_location, &cuts.manifest_location);
     let all = || cuts.served.iter().chain(&cuts.segments).chain(&cuts.images);
-    let errors: BTreeSet<&str> = all().map(|status| status.error.as_str()).filter(|error| !error.is_empty()).collect();
+    let errors = all().map(|status| status.error.as_str()).chain([cuts.loss.as_str()]);
+    let errors: BTreeSet<&str> = errors.filter(|error| !error.is_empty()).collect();
     Verdict {
         is_live: all().any(is_live),
         has_failed: all().next().is_some() && all().all(|status| status.state == OutputState::Failed),

@@ -3,19 +3,19 @@
 use super::bucket_playlist::BucketPlaylist;
 use super::manifests::{ManifestPlace, file_places};
 use super::served::{next_run, serve};
-use super::uploads::Uploader;
+use super::uploads::{Uploader, now_ns};
 use crate::config::DeliveryConfig;
 use crate::delivery::manifest;
 use crate::hls::Window;
-use crate::service::now_ns;
-use futures_util::future::{OptionFuture, join_all};
+use futures_util::FutureExt;
+use futures_util::future::{BoxFuture, OptionFuture, join_all};
 use serde_json::{Value, json};
 use starling_protocol::livekit as lk;
 use starling_recording::compose::Encoding;
 use starling_room_logic::Plan;
 use starling_room_logic::cuts::ImageOutput;
 use starling_runtime::clock;
-use starling_streams::{CutStatus, CutsStatus, Cutter, OutputState};
+use starling_streams::{CutStatus, CutsStatus, Cutter, OutputState, SegmentRun};
 use std::time::Instant;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -23,6 +23,20 @@ use tokio::task::JoinHandle;
 /// Default lengths of a segment: for low latency, and LiveKit's.
 const SERVED_SEGMENT_S: u32 = 2;
 const UPLOADED_SEGMENT_S: u32 = 4;
+/// Time for which the previous composing node may still compose. The times in the segments of this node begin after it.
+const OVERLAP_MS: u64 = 1_000;
+
+/// The final status at the previous composing node; `None` if that node hands nothing over.
+pub(crate) type Handover = BoxFuture<'static, Option<CutsStatus>>;
+
+/// Why the cuts of this node end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Ending {
+    /// The egress has ended: the playlists get their end, and the manifests follow.
+    Finish,
+    /// Another node continues after the segments and images that wait here.
+    HandOver,
+}
 
 /// Dropping it ends the uploads at once, so that they do not overwrite those of the next composing node.
 #[derive(Debug)]
@@ -33,8 +47,11 @@ pub(crate) struct RunningCuts {
     segments: Option<watch::Receiver<CutStatus>>,
     images: Vec<watch::Receiver<CutStatus>>,
     manifest_location: watch::Receiver<String>,
-    /// When the egress has ended.
-    finished_at: watch::Sender<Option<Instant>>,
+    loss: watch::Receiver<String>,
+    /// With the time at which it was first requested.
+    ending: watch::Sender<Option<(Ending, Instant)>>,
+    /// Whether a caller has received the final status.
+    is_reported: bool,
     task: JoinHandle<()>,
 }
 
@@ -49,16 +66,19 @@ struct Work {
     /// The manifests that the files of the egress will get; `None` if their folders depend on a track that is not published yet.
     file_places: Option<Vec<ManifestPlace>>,
     manifest_location: watch::Sender<String>,
-    finished_at: watch::Receiver<Option<Instant>>,
+    loss: watch::Sender<String>,
+    ending: watch::Receiver<Option<(Ending, Instant)>>,
+    handover: Option<Handover>,
 }
 
 impl RunningCuts {
-    /// `cutter` subscribes to the stream. The numbers continue those of the egress.
+    /// `cutter` subscribes to the stream. The numbers continue those of the handover, or else those of the egress.
     pub(crate) fn start(
         egress: lk::EgressInfo,
         plan: &Plan,
         encoding: &Encoding,
         delivery: &DeliveryConfig,
+        handover: Option<Handover>,
         cutter: impl Fn() -> Option<Cutter>,
     ) -> Self {
         let cuts = &plan.cuts;
@@ -85,13 +105,15 @@ impl RunningCuts {
 
         let segments = cuts.segments.as_ref().and_then(|output| {
             let segment_ms = segment_ms(output.duration_s.unwrap_or(UPLOADED_SEGMENT_S));
+            let runs = vec![SegmentRun { start_ns: egress.started_at, count, last_ms: segment_ms }];
             let playlist = BucketPlaylist {
                 names: output.names(&egress),
                 segment_ms,
-                earlier: count,
-                starts_ns: [egress.started_at, crate::service::now_ns()],
+                earlier: runs.clone(),
+                start_ns: now_ns(),
                 durations_ms: Vec::new(),
             };
+            let sums = CutStatus { runs, ..sums };
             Some((cutter()?, uploader(output.bucket.as_ref(), sums)?, playlist, output.has_manifest))
         });
 
@@ -102,7 +124,8 @@ impl RunningCuts {
         let images: Vec<_> = images.collect();
         let has_names = egress.file_results.iter().all(|file| !file.filename.is_empty());
         let file_places = has_names.then(|| file_places(delivery, plan, &egress));
-        let finished_at = watch::Sender::new(None);
+        let ending = watch::Sender::new(None);
+        let loss = watch::Sender::default();
         let manifest_location = watch::Sender::default();
 
         Self {
@@ -111,6 +134,8 @@ impl RunningCuts {
             segments: segments.as_ref().map(|(_, uploader, ..)| uploader.status.subscribe()),
             images: images.iter().map(|(_, uploader, ..)| uploader.status.subscribe()).collect(),
             manifest_location: manifest_location.subscribe(),
+            loss: loss.subscribe(),
+            is_reported: false,
             task: tokio::spawn(
                 Work {
                     egress,
@@ -120,21 +145,31 @@ impl RunningCuts {
                     images,
                     file_places,
                     manifest_location,
-                    finished_at: finished_at.subscribe(),
+                    loss,
+                    ending: ending.subscribe(),
+                    handover,
                 }
                 .run(),
             ),
-            finished_at,
+            ending,
         }
     }
 
-    /// The egress has ended: the playlists get their end, and the manifests follow.
-    pub(crate) fn finish(&self) {
-        self.finished_at.send_modify(|at| _ = at.get_or_insert_with(clock::now));
+    /// Returns the status. The caller repeats this until the status is final.
+    pub(crate) fn end(&mut self, ending: Ending) -> CutsStatus {
+        self.ending.send_modify(|known| _ = known.get_or_insert((ending, clock::now())));
+        let status = self.status();
+        self.is_reported = status.is_finished;
+        status
     }
 
-    pub(crate) fn finished_at(&self) -> Option<Instant> {
-        *self.finished_at.borrow()
+    pub(crate) fn ended_at(&self) -> Option<Instant> {
+        self.ending.borrow().map(|(_, at)| at)
+    }
+
+    /// Whether they have ended, and a caller still waits for their last uploads.
+    pub(crate) fn is_ending(&self) -> bool {
+        self.ended_at().is_some() && !self.is_reported
     }
 
     pub(crate) fn status(&self) -> CutsStatus {
@@ -147,6 +182,7 @@ impl RunningCuts {
             images: self.images.iter().map(read).collect(),
             manifest_location: self.manifest_location.borrow().clone(),
             is_finished,
+            loss: self.loss.borrow().clone(),
         }
     }
 }
@@ -159,24 +195,51 @@ impl Drop for RunningCuts {
 
 impl Work {
     async fn run(self) {
-        let Self { egress, frame_rate, served, segments, images, file_places, manifest_location, finished_at } = self;
+        let Self {
+            egress,
+            frame_rate,
+            served,
+            segments,
+            images,
+            file_places,
+            manifest_location,
+            loss,
+            ending,
+            handover,
+        } = self;
         let egress = &egress;
         let id = &egress.egress_id;
 
+        let age_ms = u64::try_from((now_ns() - egress.started_at) / 1_000_000).unwrap_or(0);
+        let earliest_ms = if handover.is_some() { age_ms + OVERLAP_MS } else { 0 };
+        let previous = async {
+            let previous = handover?.await?;
+            loss.send_replace(previous.loss.clone());
+            Some(previous)
+        };
+        let previous = &previous.shared();
+
         // A stream also ends when its encoder fails, and then another one continues it.
         let finished = || {
-            let mut finished_at = finished_at.clone();
-            async move { _ = finished_at.wait_for(Option::is_some).await }
+            let mut ending = ending.clone();
+            async move { matches!(ending.wait_for(Option::is_some).await.as_deref(), Ok(Some((Ending::Finish, _)))) }
         };
         let served = served.map(|(cutter, window, status)| async move {
             checked(id, &status, serve(cutter, frame_rate, &window, &status).await);
-            finished().await;
-            window.send_modify(|window| window.is_ended = true);
+            if finished().await {
+                window.send_modify(|window| window.is_ended = true);
+            }
         });
 
         let segments = segments.map(|(cutter, uploader, mut playlist, has_manifest)| async move {
-            checked(id, &uploader.status, uploader.segments(cutter, frame_rate, &mut playlist).await)?;
-            finished().await;
+            let previous = async { previous.clone().await?.segments };
+            let start_ms = earliest_ms.max(playlist.count() * u64::from(playlist.segment_ms));
+            let uploaded = uploader.segments(cutter, frame_rate, start_ms, &mut playlist, previous).await;
+            checked(id, &uploader.status, uploaded)?;
+            if !finished().await {
+                return None;
+            }
+
             let count = Some(playlist.count()).filter(|count| *count > 0)?;
             checked(id, &uploader.status, uploader.playlists(&playlist, true).await)?;
             let segments: Vec<Value> = (0..count).map(|number| json!({ "filename": playlist.path(number) })).collect();
@@ -184,14 +247,17 @@ impl Work {
             Some(("playlists", vec![entry], has_manifest.then_some((uploader, playlist.names.folder))))
         });
 
-        let images = images.into_iter().map(|(cutter, uploader, output, prefix)| async move {
-            let entries = checked(id, &uploader.status, uploader.images(cutter, &output, &prefix).await)?;
+        let images = images.into_iter().enumerate().map(|(index, (cutter, uploader, output, prefix))| async move {
+            let previous = async { previous.clone().await?.images.into_iter().nth(index) };
+            let entries = checked(id, &uploader.status, uploader.images(cutter, &output, &prefix, previous).await)?;
             Some(("images", entries, output.has_manifest.then_some((uploader, prefix))))
         });
 
-        let (_, segments, images) =
-            tokio::join!(OptionFuture::from(served), OptionFuture::from(segments), join_all(images));
-        finished().await;
+        let (_, _, segments, images) =
+            tokio::join!(previous.clone(), OptionFuture::from(served), OptionFuture::from(segments), join_all(images));
+        if !finished().await {
+            return;
+        }
 
         let mut manifest = manifest(&lk::EgressInfo { ended_at: now_ns(), file_results: Vec::new(), ..egress.clone() });
         let mut places = Vec::new();

@@ -1,11 +1,11 @@
 //! Uploads segments and images in their order. An upload is repeated until it succeeds, the bucket refuses it, or the queue is full.
 
 use super::bucket_playlist::BucketPlaylist;
-use crate::service::now_ns;
 use bytes::Bytes;
 use serde_json::{Value, json};
 use starling_room_logic::cuts::ImageOutput;
 use starling_room_logic::file_name::rfc_3339;
+use starling_runtime::clock;
 use starling_storage::{Content, Destination};
 use starling_streams::{CutStatus, Cutter, Segment};
 use std::sync::Arc;
@@ -22,6 +22,10 @@ const UPLOAD_TIMEOUT: Duration = Duration::from_secs(60);
 /// Images that the manifest lists.
 const LISTED_IMAGES_MAX: usize = 10_000;
 const PLAYLIST_TYPE: &str = "application/x-mpegurl";
+
+pub(super) fn now_ns() -> i64 {
+    clock::calendar().unix_ms.saturating_mul(1_000_000)
+}
 
 /// The way of one output to its bucket.
 #[derive(Debug)]
@@ -73,19 +77,34 @@ impl Uploader {
         (push, receiver)
     }
 
-    /// Uploads segments and playlists until the stream ends.
+    /// Waits for the final status of this output at the previous composing node, and continues its sums.
+    async fn continue_after(&self, previous: impl Future<Output = Option<CutStatus>>) {
+        let Some(previous) = previous.await else { return };
+        self.status.send_modify(|status| {
+            status.count = previous.count;
+            status.bytes = previous.bytes;
+            status.duration_ms = previous.duration_ms;
+            status.runs = previous.runs;
+        });
+    }
+
+    /// Uploads segments and playlists until the stream ends. The times in the first segment begin at `start_ms`.
     pub(super) async fn segments(
         &self,
         cutter: Cutter,
         frame_rate: u32,
+        start_ms: u64,
         playlist: &mut BucketPlaylist,
+        previous: impl Future<Output = Option<CutStatus>>,
     ) -> Result<(), String> {
         let (push, mut queue) = self.queue::<Segment>();
         let frames = (playlist.segment_ms * frame_rate).div_ceil(1_000);
-        let start_ms = playlist.earlier * u64::from(playlist.segment_ms);
         let cutting = cutter.segments(frames, start_ms, move |segment| push(segment.bytes.len(), segment));
 
         let uploading = async {
+            self.continue_after(previous).await;
+            playlist.earlier.clone_from(&self.status.borrow().runs);
+
             while let Some((Segment { bytes, frames }, _share)) = queue.recv().await {
                 let size = bytes.len() as u64;
                 let duration_ms = frames * 1_000 / frame_rate;
@@ -96,6 +115,7 @@ impl Uploader {
                     status.count = playlist.count();
                     status.bytes += size;
                     status.duration_ms += u64::from(duration_ms);
+                    status.runs = playlist.runs();
                 });
 
                 self.playlists(playlist, false).await?;
@@ -126,12 +146,15 @@ impl Uploader {
         cutter: Cutter,
         output: &ImageOutput,
         prefix: &str,
+        previous: impl Future<Output = Option<CutStatus>>,
     ) -> Result<Vec<Value>, String> {
         let (push, mut queue) = self.queue::<(Vec<u8>, i64)>();
         let cutting =
             cutter.images(output.interval_s * 1_000, output.size, move |image| push(image.len(), (image, now_ns())));
 
         let uploading = async {
+            self.continue_after(previous).await;
+
             let mut listed = Vec::new();
             while let Some(((image, taken_at), _share)) = queue.recv().await {
                 let name = output.name(prefix, self.status.borrow().count, taken_at);

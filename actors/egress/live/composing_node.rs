@@ -1,7 +1,8 @@
 //! Answers calls about streams, also those of this node's own recorders and viewers.
 
+use super::handover::handover;
 use crate::config::DeliveryConfig;
-use crate::cuts::RunningCuts;
+use crate::cuts::{Ending, RunningCuts};
 use parking_lot::Mutex;
 use starling_cluster::member::Role;
 use starling_protocol::livekit as lk;
@@ -11,12 +12,15 @@ use starling_runtime::clock;
 use starling_streams::{StreamAnswer, StreamCall, Streams};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// Time after the end of an egress in which its last uploads may succeed, and viewers can fetch its last parts.
 pub(super) const FINISH_MAX: Duration = Duration::from_secs(90);
 /// Longest wait for the next part, well within the timeout of a call.
 const PART_WAIT: Duration = Duration::from_secs(1);
+/// Time without a call of the next composing node after which the uploads of a handover end. That node is lost then, and a third one
+/// uses the same names.
+const HANDOVER_SILENCE_MAX: Duration = Duration::from_secs(10);
 
 /// The streams that this node composes, and their cuts.
 #[derive(Debug)]
@@ -25,11 +29,13 @@ pub(crate) struct Composer {
     delivery: Arc<DeliveryConfig>,
     /// By the id of the egress.
     cuts: Mutex<BTreeMap<String, RunningCuts>>,
+    /// The cuts of streams that another node continues, each with the time of that node's latest call.
+    handovers: Mutex<BTreeMap<String, (RunningCuts, Instant)>>,
 }
 
 impl Composer {
     pub(crate) fn new(streams: Streams, delivery: Arc<DeliveryConfig>) -> Self {
-        Self { streams, delivery, cuts: Mutex::default() }
+        Self { streams, delivery, cuts: Mutex::default(), handovers: Mutex::default() }
     }
 
     /// Ends the streams that nobody feeds, and drops the cuts of streams that have ended.
@@ -38,7 +44,14 @@ impl Composer {
         let is_running = |id: &str| self.streams.find(id) == StreamAnswer::Running;
         self.cuts
             .lock()
-            .retain(|id, cuts| cuts.finished_at().map_or_else(|| is_running(id), |at| clock::now() < at + FINISH_MAX));
+            .retain(|id, cuts| cuts.ended_at().map_or_else(|| is_running(id), |at| clock::now() < at + FINISH_MAX));
+        self.handovers.lock().retain(|_, (_, called_at)| clock::now() < *called_at + HANDOVER_SILENCE_MAX);
+    }
+
+    /// The number of streams that have ended here, and whose last uploads another node waits for.
+    pub(crate) fn ending_streams(&self) -> usize {
+        let finishing = self.cuts.lock().values().filter(|cuts| cuts.is_ending()).count();
+        finishing + self.handovers.lock().values().filter(|(cuts, _)| cuts.is_ending()).count()
     }
 
     pub(crate) async fn answer(&self, shared: &NodeContext, id: &str, call: StreamCall) -> StreamAnswer {
@@ -57,10 +70,11 @@ impl Composer {
                 self.streams.stop(id)
             }
             StreamCall::Finish => {
-                let status = self.cuts.lock().get(id).inspect(|cuts| cuts.finish()).map(RunningCuts::status);
+                let status = self.cuts.lock().get_mut(id).map(|cuts| cuts.end(Ending::Finish));
                 self.streams.stop(id);
                 status.map_or(StreamAnswer::Unknown, |status| StreamAnswer::Finishing(Box::new(status)))
             }
+            StreamCall::HandOver => self.hand_over(id),
             StreamCall::FindParts => window().map_or(StreamAnswer::Unknown, |_| StreamAnswer::Running),
             StreamCall::Parts { run, from } => {
                 let Some(mut window) = window() else { return StreamAnswer::Unknown };
@@ -70,11 +84,32 @@ impl Composer {
                 }
                 StreamAnswer::Parts(window.borrow().update(run, from))
             }
-            StreamCall::Start(egress) => self.start(shared, id, egress.read().unwrap_or_default()).await,
+            StreamCall::Start(egress) => self.start(shared, id, egress.read().unwrap_or_default(), None).await,
+            StreamCall::Continue { egress, from } => {
+                self.start(shared, id, egress.read().unwrap_or_default(), Some(&from)).await
+            }
         }
     }
 
-    async fn start(&self, shared: &NodeContext, id: &str, egress: lk::EgressInfo) -> StreamAnswer {
+    fn hand_over(&self, id: &str) -> StreamAnswer {
+        let running = self.cuts.lock().remove(id);
+        let mut handovers = self.handovers.lock();
+        handovers.extend(running.map(|cuts| (id.to_owned(), (cuts, clock::now()))));
+        let answer = handovers.get_mut(id).map_or(StreamAnswer::Unknown, |(cuts, called_at)| {
+            *called_at = clock::now();
+            StreamAnswer::Finishing(Box::new(cuts.end(Ending::HandOver)))
+        });
+
+        self.streams.stop(id);
+        answer
+    }
+
+    /// `from` is the id of the node that hands the stream over.
+    async fn start(&self, shared: &NodeContext, id: &str, egress: lk::EgressInfo, from: Option<&str>) -> StreamAnswer {
+        if self.handovers.lock().get(id).is_some_and(|(cuts, _)| cuts.is_ending()) {
+            return StreamAnswer::Refused("it still uploads the earlier part of the stream".to_owned());
+        }
+
         let plan = Plan::of_request(egress.request.as_ref());
         let Ok(plan @ Plan { composition: Some(composition), cuts, .. }) = &plan else {
             return StreamAnswer::Refused("this version cannot read the request".to_owned());
@@ -86,6 +121,11 @@ impl Composer {
             return StreamAnswer::Refused("it has no bucket in egress.storage".to_owned());
         }
 
+        let handover = from.and_then(|from| handover(shared, from, id));
+        if let (Some(from), None) = (from, &handover) {
+            return StreamAnswer::Refused(format!("it does not reach node {from}, which has the stream"));
+        }
+
         let mut composition = composition.clone();
         if cuts.has_odd_interval() {
             composition.encoding.key_frame_ms.get_or_insert(1_000);
@@ -95,7 +135,8 @@ impl Composer {
         let is_new = self.streams.find(id) == StreamAnswer::Unknown;
         let answer = self.streams.start(id, composition, free).await;
         if answer == StreamAnswer::Running && is_new && !cuts.is_empty() {
-            let cuts = RunningCuts::start(egress, plan, &encoding, &self.delivery, || self.streams.cutter(id));
+            let cuts =
+                RunningCuts::start(egress, plan, &encoding, &self.delivery, handover, || self.streams.cutter(id));
             self.cuts.lock().insert(id.to_owned(), cuts);
         }
 

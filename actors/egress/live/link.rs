@@ -8,9 +8,11 @@ use crate::wire::{EgressAnswer, EgressCall, NodeCall};
 use parking_lot::Mutex;
 use ractor::ActorRef;
 use starling_cluster::member::MemberId;
+use starling_cluster::messaging::ClusterHandle;
 use starling_jobs::policy::TRANSCODING;
 use starling_live::{Demand, Record};
 use starling_protocol::livekit as lk;
+use starling_room_logic::cuts::has_cuts;
 use starling_room_logic::streams::{stream_result, stream_urls};
 use starling_rooms::NodeContext;
 use starling_runtime::blob::Blob;
@@ -29,7 +31,7 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(3);
 /// Time between two searches for a node.
 const SEARCH_INTERVAL: Duration = Duration::from_secs(1);
 /// Time between two checks of the last uploads.
-const FINISH_INTERVAL: Duration = Duration::from_millis(200);
+pub(super) const FINISH_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The way from one recorder to its composing node.
 #[derive(Debug)]
@@ -97,7 +99,7 @@ impl Link {
         let nodes = transcoders(&self.shared, &self.id);
         let answers = call_all(&nodes, |node| self.call(node, StreamCall::Find)).await;
         let running = answers.answered.iter().filter(|(_, answer)| *answer == StreamAnswer::Running);
-        let running: Vec<&MemberId> = running.map(|(node, _)| node).collect();
+        let mut running: Vec<&MemberId> = running.map(|(node, _)| node).collect();
         let answering = answers.answered.iter().map(|(node, _)| node);
         let mut found = running.iter().copied().find(|node| self.can_compose(node));
         let mut refusal = None;
@@ -108,7 +110,23 @@ impl Link {
                 break;
             }
 
-            match self.call(node, StreamCall::Start(egress.clone())).await {
+            let mut answer = None;
+            if let Some(previous) = running.first()
+                && has_cuts(&self.egress.borrow())
+            {
+                let from = previous.node_id.to_string();
+                answer = self.call(node, StreamCall::Continue { egress: egress.clone(), from }).await;
+            }
+
+            if answer == Some(StreamAnswer::Running) {
+                // The new node ends the stream there.
+                running.remove(0);
+            } else if answer.is_none() {
+                // Released nodes do not answer `Continue`.
+                answer = self.call(node, StreamCall::Start(egress.clone())).await;
+            }
+
+            match answer {
                 Some(StreamAnswer::Running) => {
                     self.report(StreamUpdate::Started);
                     found = Some(node);
@@ -238,11 +256,19 @@ pub(crate) async fn call_node(
     if *node == shared.me {
         return Some(composer.answer(shared, id, call).await);
     }
+    call_other_node(&*shared.cluster, node, id, call).await
+}
 
+pub(super) async fn call_other_node(
+    cluster: &dyn ClusterHandle,
+    node: &MemberId,
+    id: &str,
+    call: StreamCall,
+) -> Option<StreamAnswer> {
     let call = NodeCall::Archive { call: EgressCall::Stream { id: id.to_owned(), call } };
-    let mut view = shared.cluster.view();
+    let mut view = cluster.view();
     tokio::select! {
-        answer = node_calls::call_node(&*shared.cluster, node, &call, CALL_TIMEOUT) => match answer {
+        answer = node_calls::call_node(cluster, node, &call, CALL_TIMEOUT) => match answer {
             Some(EgressAnswer::Stream(answer)) => Some(answer),
             _ => None,
         },

@@ -4,9 +4,11 @@
 //! - `link`: finds the composing node, and feeds it
 //! - `results`: what its answers mean for the egress
 //! - `composing_node`: this node's answers
+//! - `handover`: a new composing node waits for the last uploads of the previous one
 
 mod composing_node;
 mod feed;
+mod handover;
 mod link;
 mod results;
 

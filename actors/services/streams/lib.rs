@@ -19,5 +19,5 @@ pub use sender::resolve;
 pub use streams::{Streams, StreamsConfig, millicores};
 pub use transport_stream::Segment;
 pub use wire::{
-    CutStatus, CutsStatus, HlsPart, HlsRun, HlsUpdate, OutputState, OutputStatus, StreamAnswer, StreamCall,
+    CutStatus, CutsStatus, HlsPart, HlsRun, HlsUpdate, OutputState, OutputStatus, SegmentRun, StreamAnswer, StreamCall,
 };

@@ -11,6 +11,16 @@ pub enum StreamCall {
     Find,
     /// Compose it, according to this encoded `EgressInfo`.
     Start(Blob),
+    /// Like [`Self::Start`], for a stream with segments or images that another node still composes. Their numbers continue after those
+    /// of that node.
+    Continue {
+        /// The encoded `EgressInfo`.
+        egress: Blob,
+        /// The id of that node.
+        from: String,
+    },
+    /// End it here, and upload the segments and images that wait. The next composing node repeats this until they are uploaded.
+    HandOver,
     /// The next records, and all destinations.
     Feed {
         /// The records.
@@ -48,7 +58,7 @@ pub enum StreamAnswer {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         cuts: Option<Box<CutsStatus>>,
     },
-    /// The answer to [`StreamCall::Finish`].
+    /// The answer to [`StreamCall::Finish`] and [`StreamCall::HandOver`].
     Finishing(Box<CutsStatus>),
     /// The answer to [`StreamCall::Parts`].
     Parts(HlsUpdate),
@@ -93,8 +103,10 @@ pub struct CutsStatus {
     pub images: Vec<CutStatus>,
     /// Location of the first manifest.
     pub manifest_location: String,
-    /// Whether nothing is left to upload after [`StreamCall::Finish`].
+    /// Whether nothing is left to upload after [`StreamCall::Finish`] or [`StreamCall::HandOver`].
     pub is_finished: bool,
+    /// Why an earlier composing node has not uploaded everything; empty if no such loss is known.
+    pub loss: String,
 }
 
 /// The status of one such output. The sums include those of earlier composing nodes.
@@ -115,6 +127,19 @@ pub struct CutStatus {
     pub location: String,
     /// Location of the live playlist in a bucket.
     pub live_location: String,
+    /// The segments in a bucket by their encoders.
+    pub runs: Vec<SegmentRun>,
+}
+
+/// The consecutive segments of one encoder. All but the last have the same length.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SegmentRun {
+    /// Start of the first segment, nanoseconds since the epoch.
+    pub start_ns: i64,
+    /// Number of segments.
+    pub count: u64,
+    /// Length of the last segment.
+    pub last_ms: u32,
 }
 
 /// The next parts of the HLS that nodes serve.
