@@ -12,6 +12,7 @@ import pytest
 from livekit import api
 from node import Node, token
 from participant import participants
+from s3 import s3_server
 from s3_servers import Port, minio
 from test_agent_protocol import call
 from test_recordings import download, egress_api, only, over, probe
@@ -208,6 +209,44 @@ async def test_segments_and_images_reach_a_bucket_that_was_away_and_no_secret_is
         assert [image_size(tmp_path / name) for name in ("a/small_00001.jpeg", "b/latest.jpeg")] == ["mjpeg,160,90", "mjpeg,320,180"]
         manifest = json.loads(store.read(f"a/{info.egress_id}.json"))
         assert manifest["playlists"][0]["location"] == result.playlist_location and info.manifest_location.endswith(f"a/{info.egress_id}.json")
+
+
+@pytest.mark.parametrize("may_read", [True, False], ids=["readable", "write-only"])
+async def test_files_segments_and_images_in_one_folder_are_all_in_the_manifest(may_read, room_name, tmp_path):
+    with s3_server() as store, Node(ROOMY) as node:
+        store.server.refuses = lambda request: not may_read and request.method in ("GET", "HEAD")
+        call(node, "CreateRoom", room_name, name=room_name)
+        bucket = target(store)
+        images = [{"capture_interval": 1, "width": width, "filename_prefix": "a/x", "s3": bucket} for width in (160, 96)]
+        images.append({"capture_interval": 1, "filename_prefix": "b/x", "filename_suffix": "IMAGE_SUFFIX_TIMESTAMP", "s3": bucket})
+        segments = {"filename_prefix": "a/x", "segment_duration": 1, "s3": bucket}
+        files = [{"filepath": path, "s3": bucket} for path in ("a/x", "/a/x", "c/x")]
+        async with participants(node, room_name, True, "ada") as (ada,), egress_api(node) as egress:
+            await ada.publish_audio()
+            request = composite(room_name, file_outputs=files, segment_outputs=[segments], image_outputs=images)
+            begun = await egress.start_room_composite_egress(request)
+            await status(egress, begun, lambda info: info.image_results[0].image_count >= 2)
+            info = await stop(egress, begun)
+        store.server.refuses = lambda _: False
+        copy_of(store, "", tmp_path)
+
+    def read(folder: str, ending: str = "json") -> dict:
+        return json.loads((tmp_path / folder / f"{info.egress_id}.{ending}").read_text())
+
+    def names(pattern: str) -> list[str]:
+        return sorted(str(path.relative_to(tmp_path)) for path in tmp_path.rglob(pattern))
+
+    assert (info.status, info.error) == (COMPLETE, ""), info
+    assert [file["location"] for file in read("a")["files"]] == [file.location for file in info.file_results]
+    assert "h264" in probe(tmp_path / "a/x.mp4")
+    if may_read:
+        assert read("a") == read("b") == read("c") and not names("*.live.json")
+    lists = read("a", "json" if may_read else "live.json")
+    assert [segment["filename"] for segment in lists["playlists"][0]["segments"]] == names("*.ts")
+    assert sorted(image["filename"] for image in lists["images"]) == names("*.jpeg")
+    assert len(lists["images"]) == sum(result.image_count for result in info.image_results)
+    sizes = [image_size(tmp_path / f"{result.filename_prefix}_00001.jpeg") for result in info.image_results[:2]]
+    assert sizes == ["mjpeg,160,90", "mjpeg,96,54"]
 
 
 async def test_images_show_the_camera_undistorted_and_between_key_frames(room_name, tmp_path):
