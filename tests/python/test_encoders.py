@@ -1,15 +1,20 @@
 """Streams of encoders that change, jump in time, and send few key frames."""
 
 import asyncio
+import os
 import random
+import signal
+import subprocess
 from pathlib import Path
 
+import numpy as np
 import pytest
 from livekit import api
 from node import KEY, SECRET, Node, token
 from participant import joined, participants, until
 from rtmp_sender import AUDIO, DATA, VIDEO, encoded, rtmp_sender, text
-from test_ingress import OFFER, PLAIN, ROOMY, SDP, STATE, create, receives, sender, state
+from test_ingress import OFFER, PLAIN, ROOMY, SDP, STATE, create, ffmpeg_8, receives, sender, state
+from test_recordings import download, egress_api, over
 from test_webhooks import move
 
 from cluster import Cluster, request, rooms
@@ -17,6 +22,8 @@ from cluster import Cluster, request, rooms
 pytestmark = [pytest.mark.timeout(600), pytest.mark.alone(in_gate=False)]
 
 PART_S = 3
+# Silence after which a node disconnects a sender.
+TIMEOUT_S = 10
 SOUNDS = ["sine=r=44100,volume=4 -c:a aac", "sine=r=48000,volume=4 -ac 2 -c:a aac", "sine=r=44100,volume=4 -c:a libmp3lame"]
 STYLES = ["-tune zerolatency", "-tune zerolatency -x264-params cqm=jvt", "-bf 2"]
 
@@ -25,11 +32,135 @@ def pictures(height: int, style: str, seconds: int = PART_S) -> list:
     return encoded(f"testsrc2=s={height * 16 // 9}x{height}:r=15 -c:v libx264 -preset ultrafast -pix_fmt yuv420p -g 900 {style}", seconds)
 
 
+def children(node) -> list[int]:
+    return [int(pid) for it in Path(f"/proc/{node.pid}/task").glob("*/children") for pid in it.read_text().split()]
+
+
 def peak_memory_mb(node) -> list[int]:
     """Of each ffmpeg of the node."""
-    children = " ".join(it.read_text() for it in Path(f"/proc/{node.pid}/task").glob("*/children")).split()
-    lines = [line for pid in children for line in Path(f"/proc/{pid}/status").read_text().splitlines()]
+    lines = [line for pid in children(node) for line in Path(f"/proc/{pid}/status").read_text().splitlines()]
     return [int(line.split()[1]) >> 10 for line in lines if line.startswith("VmHWM")]
+
+
+def tone(hz: int, rate: int = 48_000) -> str:
+    return f"sine=f={hz}:r={rate},volume=4"
+
+
+def seconds_of_tone(path, hz: int) -> float:
+    command = ["ffmpeg", "-nostdin", "-v", "error", "-i", path, "-vn", "-ar", "8000", "-ac", "1", "-f", "s16le", "-"]
+    samples = np.frombuffer(subprocess.check_output(command), np.int16)
+    tenths = samples[: len(samples) // 800 * 800].reshape(-1, 800)
+    # A composition stretches sound a little to follow the sender's clock.
+    amplitudes = np.abs(np.fft.rfft(tenths))[:, round(hz * 0.097) : round(hz * 0.103) + 1].max(axis=1) / 400
+    return np.count_nonzero(amplitudes > 3_000) / 10
+
+
+def seconds_of_white(path) -> float:
+    command = ["ffmpeg", "-nostdin", "-v", "error", "-i", path, "-an", "-vf", "fps=10,crop=8:8,scale=1:1,format=gray", "-f", "rawvideo", "-"]
+    return np.count_nonzero(np.frombuffer(subprocess.check_output(command), np.uint8) > 200) / 10
+
+
+def colour(name: str, style: str) -> str:
+    return f"color={name}:s=320x180:r=15 -c:v libx264 -preset ultrafast -pix_fmt yuv420p -g 5 {style}"
+
+
+def resume(node, pid: int) -> None:
+    if pid in children(node):
+        os.kill(pid, signal.SIGCONT)
+
+
+async def record_sender(node, egress, info) -> str:
+    """Records an ingress until it leaves."""
+    await state(node, info, STATE.ENDPOINT_PUBLISHING)
+    request = api.ParticipantEgressRequest(room_name=info.room_name, identity="obs", advanced={"width": 320, "height": 180}, file_outputs=[{}])
+    return (await egress.start_participant_egress(request)).egress_id
+
+
+async def recorded_file(node, egress, egress_id: str, folder) -> Path:
+    info = await over(egress, egress_id)
+    assert info.status == api.EGRESS_COMPLETE, info
+    download(node, info, folder / "file.mp4")
+    return folder / "file.mp4"
+
+
+@pytest.mark.parametrize("second", ["-map 2:a", "-map 2:a -map 3:v"], ids=["sound", "sound-and-video"])
+async def test_only_the_first_tracks_of_enhanced_rtmp_enter_the_room(second, room_name, tmp_path):
+    inputs = ["color=black:s=320x180:r=15,drawbox=c=white:t=fill:enable=gte(t\\,4)", tone(440), tone(1_000), "color=black:s=160x90:r=15"]
+    source = "-v error -re " + " ".join(f"-f lavfi -i {each}" for each in inputs)
+    ffmpeg = ffmpeg_8()
+    with Node(ROOMY) as node:
+        info = await create(node, room_name, "obs")
+        async with participants(node, room_name, True, "ada") as (ada,), egress_api(node) as egress:
+            with sender(f"-map 0:v -map 1:a {second} -t 8 {PLAIN}", f"{info.url}/{info.stream_key}", ffmpeg, source):
+                egress_id = await record_sender(node, egress, info)
+                await until("most pictures arrive", lambda: ada.video.get("obs", {}).get("frames", 0) > 75, 15)
+                path = await recorded_file(node, egress, egress_id, tmp_path)
+
+    assert seconds_of_tone(path, 440) > 4 and seconds_of_tone(path, 1_000) == 0
+    assert abs(seconds_of_white(path) - 4) < 0.5
+
+
+@pytest.mark.parametrize("event", ["end", "format"])
+async def test_recording_has_the_backlog_of_lagging_transcoders(event, room_name, tmp_path):
+    first = encoded(f"{tone(440)} -c:a aac", 4) + encoded(colour("black", "-bf 2"), 4)
+    backlog = encoded(f"{tone(1_000)} -c:a aac", 2) + encoded(colour("white", "-bf 2"), 2)
+    other_format = encoded(f"{tone(2_000, 44_100)} -c:a libmp3lame", 2) + encoded(colour("black", "-bf 2 -x264-params cqm=jvt"), 2)
+    with Node(ROOMY) as node:
+        info = await create(node, room_name, "obs")
+        async with participants(node, room_name, True, "ada"), egress_api(node) as egress:
+            async with rtmp_sender(info) as obs:
+                _, egress_id = await asyncio.gather(obs.play(first), record_sender(node, egress, info))
+                transcoders = children(node)
+                assert len(transcoders) == 2
+                niceness = [os.getpriority(os.PRIO_PROCESS, pid) for pid in transcoders]
+
+                # The transcoders get no CPU from here until a second after the backlog's end.
+                for pid in transcoders:
+                    os.kill(pid, signal.SIGSTOP)
+                    asyncio.get_running_loop().call_later(3, resume, node, pid)
+                await obs.play(backlog, {AUDIO: 4_050, VIDEO: 4_050})
+                if event == "format":
+                    await obs.play(other_format, {AUDIO: 6_100, VIDEO: 6_100})
+            path = await recorded_file(node, egress, egress_id, tmp_path)
+        assert not (await state(node, info, STATE.ENDPOINT_INACTIVE)).error
+
+    found = [seconds_of_tone(path, 1_000), seconds_of_white(path), seconds_of_tone(path, 2_000)]
+    assert found == pytest.approx([2, 2, 2 if event == "format" else 0], abs=0.35)
+    assert min(niceness) < max(niceness), "sound goes before pictures"
+
+
+async def test_ingress_fails_if_its_backlog_is_lost(room_name):
+    with Node(ROOMY) as node:
+        info = await create(node, room_name, "obs")
+        async with rtmp_sender(info) as obs:
+            await obs.play(encoded(f"{tone(440)} -c:a aac", 2))
+            (transcoder,) = await until("ffmpeg runs", lambda: children(node))
+            os.kill(transcoder, signal.SIGSTOP)
+        assert "too slow" in (await state(node, info, STATE.ENDPOINT_ERROR)).error
+
+
+async def test_sender_outlasts_a_pause_of_the_node_but_not_its_own_silence(room_name):
+    sound = f"{tone(440)} -c:a aac"
+    first, rest = encoded(sound, 3), encoded(sound, 40)
+    with Node(ROOMY) as node:
+        info = await create(node, room_name, "obs")
+        async with rtmp_sender(info) as obs:
+            await obs.play(first)
+            await state(node, info, STATE.ENDPOINT_PUBLISHING)
+            node.process.send_signal(signal.SIGSTOP)
+            try:
+                await asyncio.sleep(TIMEOUT_S + 1)
+            finally:
+                node.process.send_signal(signal.SIGCONT)
+
+            # As after a pause of its machine, the node's timers fire before it has the next packet.
+            await asyncio.sleep(0.06)
+            playing = asyncio.create_task(obs.play(rest, {AUDIO: 3_100}))
+            async with joined(f"ws://{node.address}", token(room_name, "ada")) as ada:
+                await until("the sound continues", lambda: ada.audio.get("obs", {}).get("audible", 0) > 200)
+            assert not playing.done()
+            playing.cancel()
+            assert "sent nothing for 10 s" in (await state(node, info, STATE.ENDPOINT_ERROR)).error
 
 
 @pytest.mark.parametrize("seed", range(6))
