@@ -57,7 +57,21 @@ pub fn text(answer: &[u8], samples: usize) -> Result<String, Failure> {
     if text.chars().count() > EXTRA_LETTERS_MAX + samples / SAMPLES_PER_MS * LETTERS_PER_SECOND_MAX / 1_000 {
         return Err(Failure::Invalid);
     }
-    Ok(if text.contains(char::is_alphanumeric) { text } else { String::new() })
+    Ok(if has_words(&text) { text } else { String::new() })
+}
+
+/// Whisper describes other sounds than speech in brackets, as in `[Bell]` or `(music)`.
+fn has_words(text: &str) -> bool {
+    let mut depth = 0_usize;
+    for letter in text.chars() {
+        match letter {
+            '[' | '(' => depth += 1,
+            ']' | ')' => depth = depth.saturating_sub(1),
+            _ if depth == 0 && letter.is_alphanumeric() => return true,
+            _ => {}
+        }
+    }
+    false
 }
 
 /// whisper.cpp ends each segment with a line break, also inside a word. A segment that begins a word has a space of its own.

@@ -202,6 +202,8 @@ fn answers_become_one_line_and_nonsense_is_refused() {
     assert_eq!(text(r#"{"text": " a\n\nb\u0000"}"#).unwrap(), "a b");
     assert_eq!(text(r#"{"text": " as antic\nipated\n by all.\nYes\n"}"#).unwrap(), "as anticipated by all. Yes");
     assert_eq!(text(r#"{"text": " ... [BLANK_AUDIO]"}"#).unwrap(), "");
+    assert_eq!(text(r#"{"text": " [Bell]\n (soft music)\n"}"#).unwrap(), "");
+    assert_eq!(text(r#"{"text": " (laughs) Yes."}"#).unwrap(), "(laughs) Yes.");
     for answer in ["", "<html>", "[1]", r#"{"text": 5}"#, &format!(r#"{{"text": "{}"}}"#, "you ".repeat(99))] {
         assert_eq!(text(answer), Err(Failure::Invalid), "{answer}");
     }
