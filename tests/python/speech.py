@@ -102,14 +102,14 @@ def transcript_file(node, info, ending: str = "json") -> tuple[int, str, dict]:
     return get(node, f"/recordings/{info.egress_id}/transcript.{ending}", server_token(roomRecord=True))
 
 
-async def transcript(node, info) -> dict:
+async def transcript(node, info, seconds: float = COMPOSED_S) -> dict:
     """Waits for the end of the job."""
 
     def finished() -> dict | None:
         status, body, _ = transcript_file(node, info)
         return json.loads(body) if status == 200 and not json.loads(body)["pending"] else None
 
-    return await until("the transcript is finished", finished, COMPOSED_S)
+    return await until("the transcript is finished", finished, seconds)
 
 
 AZURE_PATH, AZURE_QUERY = "/openai/deployments/whisper", "api-version=2024-10-21"

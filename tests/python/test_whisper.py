@@ -1,6 +1,7 @@
-"""Two recorded human speakers through the Whisper server of docs/transcripts.md, and the CPU that the node needs.
+"""Recorded human speakers through the Whisper servers of docs/transcripts.md, and the CPU that the node needs.
 
 The speech and its texts are from Debian's pocketsphinx-testdata (a LibriVox reading) and asterisk-core-sounds-en (Allison Smith).
+The French and Russian sentences are from asterisk-core-sounds-fr and -ru.
 """
 
 import asyncio
@@ -22,6 +23,7 @@ from participant import until
 from process import Process
 from runner.install import install_packages
 from speech import RATE, SENTENCE, MockEndpoint, composed, recorded, samples_of, speakers, transcript
+from whisper_cpp import whisper_cpp
 
 from cluster import metric, operate
 
@@ -40,6 +42,12 @@ PROMPTS = {
 }
 TURNS = "bob ada ada bob bob bob ada bob ada ada".split()
 SILENCE_S = 8
+# The prompt "vm-nobox" of each speaker: its folder and its text.
+LANGUAGES = {
+    "ada": ("en_US_f_Allison", PROMPTS["vm-nobox"]),
+    "bob": ("fr_CA_f_June", "Vous ne pouvez répondre à ce message car l'expéditeur ne possède pas de boîte vocale"),
+    "cem": ("ru_RU_f_IvrvoiceRU", "Вы не можете ответить на это сообщение так как отправитель не имеет ящика голосовой почты"),
+}
 
 
 @pytest.fixture
@@ -132,6 +140,52 @@ async def test_whisper_gives_each_sentence_its_words_speaker_and_time(sentences,
     say(f"captions: {errors} errors in {total} words; {statistics.median(delays):.1f} s after a sentence ({min(delays):.1f} to {max(delays):.1f} s)")
     assert len(cem.captions) <= len(sentences), "silence has no caption"
     assert errors < 0.15 * total, cem.captions
+
+
+@pytest.fixture
+def languages() -> dict[str, np.ndarray]:
+    """The samples of each speaker of `LANGUAGES`."""
+    paths = {who: ASTERISK.parent / folder / "vm-nobox.g722" for who, (folder, _) in LANGUAGES.items()}
+    packages = [f"asterisk-core-sounds-{language}-g722" for language in ("en", "fr", "ru")]
+    if not all(path.exists() for path in paths.values()) and not install_packages(packages):
+        pytest.skip(f"needs {', '.join(packages)}")
+    return {who: samples_of(path) for who, path in paths.items()}
+
+
+@pytest.mark.timeout(1800)
+@pytest.mark.parametrize("options", [(), ("--max-len", "12")], ids=["sentences", "split-words"])
+async def test_whisper_cpp_detects_the_language_of_each_speaker(options, languages, room_name, tmp_path, say):
+    bell = (8_000 * np.sin(2 * np.pi * 440 * np.arange(2 * RATE) / RATE)).astype(np.int16)
+    with whisper_cpp(MODEL, tmp_path, *options) as url:
+        settings = (f"transcription.url={url}", "transcription.language=auto", "transcription.timeout=10m")
+        with Node(tuple(part for each in settings for part in ("--set", each))) as node:
+            async with speakers(node, room_name, *languages, "dan") as everyone, recorded(node, everyone[0]) as info:
+                for speaker, samples in zip(everyone, [*languages.values(), bell], strict=True):
+                    await speaker.say(samples, 1)
+            found = await transcript(node, await composed(node, info), 600)
+
+    assert found["missing"] == []
+    for who, (_, text) in LANGUAGES.items():
+        cues = [cue for cue in found["cues"] if cue["identity"] == who]
+        say(f"{word_errors(text, cues)} errors in {len(words(text))} words: {' '.join(cue['text'] for cue in cues)}")
+        assert word_errors(text, cues) <= 0.5 * len(words(text)), cues
+    assert [cue["text"] for cue in found["cues"] if cue["identity"] == "dan"] == [], "a tone has no text"
+
+
+@pytest.mark.timeout(1800)
+async def test_whisper_cpp_makes_captions_in_the_language_that_a_host_chooses(languages, room_name, tmp_path, say):
+    # Without a language, this server would translate into English.
+    with whisper_cpp(MODEL, tmp_path) as url, Node(("--set", f"transcription.url={url}")) as node:
+        async with speakers(node, room_name, "ada", "bob") as (ada, bob):
+            ada.request(node, "language", language="fr")
+            ada.request(node, "read", reads=True)
+            await bob.say(languages["bob"], 0)
+            end = time.time()
+            (caption,) = await until("the caption", lambda: ada.captions, 30)
+
+    text = LANGUAGES["bob"][1]
+    say(f"{caption['at'] - end:.1f} s after the sentence: {caption['text']}")
+    assert caption["identity"] == "bob" and word_errors(text, [caption]) <= 0.5 * len(words(text)), caption
 
 
 def cpu_s(node) -> float:
