@@ -22,6 +22,9 @@ from cluster import admin, cluster_of, command, operate, rooms
 
 pytestmark = pytest.mark.alone
 
+# The default of `cluster.drain_deadline`. A node that is killed earlier loses the uploads that wait.
+DRAIN_S = 60
+
 
 @pytest.mark.parametrize("fault", ["move", "drain", "kill", "drain-composer", "kill-composer"])
 async def test_segments_and_images_are_whole_or_name_their_gap(fault, room_name, tmp_path):
@@ -39,9 +42,8 @@ async def test_segments_and_images_are_whole_or_name_their_gap(fault, room_name,
             before_s, started = (await status(egress, begun, segments_at_least(2))).segment_results[0].duration / 1e9, time.monotonic()
             assert "pause of a live stream" in command(node, "recording", "pause", begun.egress_id).stderr
             victim = cluster.nodes[admin(node, "recordings")["recordings"][0]["composers"][0] if "composer" in fault else host]
-            await asyncio.to_thread(
-                {"move": lambda: operate(node, f"rooms/{room_name}/move"), "drain": victim.stop, "kill": victim.kill}[fault.split("-")[0]]
-            )
+            faults = {"move": lambda: operate(node, f"rooms/{room_name}/move"), "drain": lambda: victim.stop(DRAIN_S), "kill": victim.kill}
+            await asyncio.to_thread(faults[fault.split("-")[0]])
             await status(egress, begun, segments_at_least(12))
             length_s, info = before_s + time.monotonic() - started, await stop(egress, begun)
         copy_of(store, "", tmp_path)
@@ -126,7 +128,7 @@ async def test_stream_with_images_leaves_a_draining_node_beside_a_released_one(r
             begun = await egress.start_room_composite_egress(composite(room_name, image_outputs=[images]))
             await status(egress, begun, images_at_least(1))
             await asyncio.to_thread(start, "new", "transcode")
-            assert await asyncio.to_thread(old.stop, 40) == 0
+            assert await asyncio.to_thread(old.stop, DRAIN_S) == 0
             before = await status(egress, begun, lambda info: info.retry_count == 1)
             await status(egress, begun, images_at_least(before.image_results[0].image_count + 3))
             info = await stop(egress, begun)

@@ -74,6 +74,7 @@ impl Composer {
                 self.streams.stop(id);
                 status.map_or(StreamAnswer::Unknown, |status| StreamAnswer::Finishing(Box::new(status)))
             }
+            StreamCall::CanContinue => StreamAnswer::Running,
             StreamCall::HandOver => self.hand_over(id),
             StreamCall::FindParts => window().map_or(StreamAnswer::Unknown, |_| StreamAnswer::Running),
             StreamCall::Parts { run, from } => {

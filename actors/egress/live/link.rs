@@ -110,21 +110,19 @@ impl Link {
                 break;
             }
 
-            let mut answer = None;
-            if let Some(previous) = running.first()
-                && has_cuts(&self.egress.borrow())
-            {
-                let from = previous.node_id.to_string();
-                answer = self.call(node, StreamCall::Continue { egress: egress.clone(), from }).await;
-            }
-
-            if answer == Some(StreamAnswer::Running) {
-                // The new node ends the stream there.
-                running.remove(0);
-            } else if answer.is_none() {
-                // Released nodes do not answer `Continue`.
-                answer = self.call(node, StreamCall::Start(egress.clone())).await;
-            }
+            // `Start` must not follow a `Continue` that is only slow, because it would take the stream without a handover.
+            let needs_handover = !running.is_empty() && has_cuts(&self.egress.borrow());
+            let answer = if needs_handover && self.call(node, StreamCall::CanContinue).await.is_some() {
+                let from = running[0].node_id.to_string();
+                let answer = self.call(node, StreamCall::Continue { egress: egress.clone(), from }).await;
+                if answer == Some(StreamAnswer::Running) {
+                    // The new node ends the stream there.
+                    running.remove(0);
+                }
+                answer
+            } else {
+                self.call(node, StreamCall::Start(egress.clone())).await
+            };
 
             match answer {
                 Some(StreamAnswer::Running) => {

@@ -11,6 +11,8 @@ pub enum StreamCall {
     Find,
     /// Compose it, according to this encoded `EgressInfo`.
     Start(Blob),
+    /// Check whether the node has [`Self::Continue`]. Released nodes do not answer.
+    CanContinue,
     /// Like [`Self::Start`], for a stream with segments or images that another node still composes. Their numbers continue after those
     /// of that node.
     Continue {
