@@ -44,7 +44,7 @@ test:
 test-all:
 	tests/run --all $(ARGS)
 
-## measures rooms and forwarding, joins, large rooms, recordings and standbys, and writes target/bench.md: make bench LIVEKIT_SERVER=FILE
+## measures rooms and forwarding, joins, large rooms, recordings and standbys, and writes target/bench.md: make bench LIVEKIT_SERVER=FILE RELEASED=FILE
 bench: ui
 	$(CARGO) build --release -p starling -p starling-bench --features starling-bench/webrtc
 	target/release/starling-bench run $(ARGS)
@@ -53,7 +53,7 @@ bench: ui
 	target/release/starling-bench listeners --starling target/release/starling $(if $(LIVEKIT_SERVER),--livekit $(LIVEKIT_SERVER)) --output target/bench.md
 	target/release/starling-bench killed-host --starling target/release/starling --output target/bench.md
 	target/release/starling-bench capture --starling target/release/starling --output target/bench.md
-	target/release/starling-bench compose --output target/bench.md
+	target/release/starling-bench compose $(if $(RELEASED),--released $(RELEASED)) --output target/bench.md
 	target/release/starling-bench stream --output target/bench.md
 	target/release/starling-bench standby --starling target/release/starling --output target/bench.md
 

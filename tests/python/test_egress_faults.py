@@ -52,10 +52,17 @@ def part_of(path, area: str, folder):
     return part
 
 
+def assert_phone(sides: list[str], name: str) -> None:
+    """The picture turns, is hidden while the camera is muted, and returns."""
+    assert changes(sides) == ["top", "left"], (name, sides)
+    muted = sides[2 * (MUTE_S + 2 - END_S) : 2 * (UNMUTE_S - 2 - END_S)]
+    assert set(muted) == {"none"} and sides[-3] == "left", (name, sides)
+
+
 def assert_room(path, details: str, screen: str, folder, from_s: int = 0) -> None:
     """The screen is in the large tile, and Ada's phone in one of the small ones."""
-    phone = max((changes(white_sides(part_of(path, f"320:180:960:{y}", folder))) for y in (0, 180)), key=len)
-    assert phone[-1:] == ["left"] and (from_s > TURN_S - 3 or phone[-2] == "top"), (path.name, phone)
+    tiles = [white_sides(part_of(path, f"320:180:960:{y}", folder)) for y in (0, 180)]
+    assert_phone(max(tiles, key=lambda sides: len(changes(sides))), path.name)
     shown = white_sides(part_of(path, "960:540:0:90", folder))[-2 * (END_S - max(from_s, 3)) : -2]
     assert set(shown) == {"left"} or f"{screen} sent no picture" in details, (path.name, shown, details)
 
@@ -130,8 +137,10 @@ async def test_each_kind_of_egress_has_what_people_saw_and_heard(fault, room_nam
         phone.rotation = 0
         await at(MUTE_S)
         ada.microphone.mute()
+        phone.track.mute()
         await at(UNMUTE_S)
         ada.microphone.unmute()
+        phone.track.unmute()
         await at(END_S)
         await asyncio.gather(*(egress.stop_egress(api.StopEgressRequest(egress_id=info.egress_id)) for info in begun.values()))
 
@@ -155,7 +164,7 @@ async def test_each_kind_of_egress_has_what_people_saw_and_heard(fault, room_nam
 
     assert_room(tmp_path / "room", "", tracks["screen"], tmp_path)
     for name in ("participant", "pair"):
-        assert changes(white_sides(tmp_path / name)) == ["top", "left"], name
+        assert_phone(white_sides(tmp_path / name), name)
     assert white_sides(tmp_path / "screen")[0] == "left" and infos["screen"].file_results[0].duration > (END_S - 2) * 1e9
 
     assert infos["live"].status == api.EGRESS_COMPLETE, infos["live"]

@@ -26,7 +26,8 @@ class Camera:
 
     async def publish(self, person, source: int = rtc.TrackSource.SOURCE_CAMERA) -> str:
         video = rtc.VideoSource(WIDTH, HEIGHT)
-        sid = await person.publish_track(rtc.LocalVideoTrack.create_video_track("video", video), source=source, simulcast=False)
+        self.track = rtc.LocalVideoTrack.create_video_track("video", video)
+        sid = await person.publish_track(self.track, source=source, simulcast=False)
         picture = np.full((HEIGHT, WIDTH, 4), 100, dtype=np.uint8)
         picture[:, : WIDTH // 3] = 255
 

@@ -1,9 +1,11 @@
 //! Tests of the recorder's state machine.
 
 use crate::recorder::state::RecorderState;
+use crate::recorder::tile_layers::TileLayers;
 use starling_media::codec::Kind;
 use starling_media::id::TrackKey;
 use starling_protocol::livekit as lk;
+use starling_recording::layout::{Canvas, Layout};
 use starling_recording::log::Event;
 use starling_room_logic::{Roster, RosterParticipant, Selection, TrackFacts};
 use std::time::Duration;
@@ -120,4 +122,33 @@ fn key_frame_is_requested_after_loss_unmute_and_interval() {
         assert_eq!(state.take_key_frame_requests(ms(11_000)).len(), usize::from(!muted), "muted: {muted}");
     }
     assert!(state.take_key_frame_requests(ms(12_000)).is_empty());
+}
+
+#[test]
+fn second_layer_of_a_camera_follows_the_size_of_the_tiles() {
+    let class = |people: u64| {
+        let pupil = |key| {
+            let mut camera = track(key, Kind::Video, false);
+            let layer = |height| lk::VideoLayer { width: height * 16 / 9, height, ..Default::default() };
+            let layers = [180, 360, 720].map(layer).to_vec();
+            camera.info.codecs = vec![lk::SimulcastCodecInfo { layers, ..Default::default() }];
+            (camera.info.width, camera.info.height) = (1280, 720);
+            person(&format!("pupil-{key}"), vec![camera])
+        };
+        roster((1..=people).map(pupil).collect())
+    };
+    let mut state = RecorderState::new(EVERYTHING, true);
+    let mut layers = TileLayers::new(Canvas::DEFAULT, Layout::Grid);
+
+    for (people, expected) in [(1, vec![]), (16, vec![0; 16]), (4, vec![1; 4])] {
+        state.update_roster(&class(people));
+        layers.update(&state);
+        assert_eq!(layers.wanted_layers().map(|(_, layer)| layer).collect::<Vec<_>>(), expected);
+    }
+
+    let (number, events) = layers.on_packet(&mut state, 1, 96, 1, Duration::ZERO).expect("subscribed");
+    assert!(matches!(&events[..], [Event::TileLayer { sid, .. }] if sid == "TR_1"), "{events:?}");
+    state.update_roster(&class(1));
+    let alone = layers.update(&state);
+    assert_eq!((alone.events, alone.sections), (vec![Event::Unpublished { track: number }], Some(vec![])));
 }

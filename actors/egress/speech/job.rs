@@ -2,13 +2,11 @@
 
 use super::endpoint::Endpoint;
 use super::sound::{Sound, spooled};
-use crate::fetch_segments::fetch_missing_segments;
+use crate::fetch_segments::{fetch_missing_segments, link_segments};
 use futures_util::{StreamExt, stream};
 use starling_backoff::Backoff;
 use starling_objects::Objects;
 use starling_protocol::livekit as lk;
-use starling_recording::log::segment_files;
-use starling_recording::remux::SEGMENTS_FOLDER;
 use starling_rooms::NodeContext;
 use starling_runtime::calls::Unavailable;
 use starling_runtime::clock;
@@ -97,16 +95,7 @@ impl Job<'_> {
     }
 
     async fn read_sound(&self) -> io::Result<Sound> {
-        let own = self.recording.join(SEGMENTS_FOLDER);
-        let linked = self.folder.join(SEGMENTS_FOLDER);
-        let link = move || {
-            std::fs::create_dir_all(&linked)?;
-            let files = segment_files(&own).unwrap_or_default();
-            files
-                .iter()
-                .try_for_each(|it| std::fs::hard_link(&it.path, linked.join(it.path.file_name().unwrap_or_default())))
-        };
-        spawn_blocking(link).await??;
+        link_segments(self.recording.clone(), self.folder.to_owned()).await?;
 
         let fetch = || fetch_missing_segments(self.shared, &self.info.egress_id, self.folder);
         // The second round leaves out a node that has died in the first.
