@@ -294,9 +294,8 @@ impl Recording {
         self.stage = Stage::Done;
         self.delivery = None;
         self.egress.set_status(EgressStatus::EgressComplete);
-        let blank =
-            self.blank_in_stream.iter().map(|sid| format!("{sid} sent no picture for a part of the live stream"));
-        let notes: Vec<String> = [left_out].into_iter().filter(|text| !text.is_empty()).chain(blank).collect();
+        let notes: Vec<String> =
+            [left_out].into_iter().filter(|text| !text.is_empty()).chain(self.stream_faults()).collect();
         self.egress.details = notes.join("; ");
         hide_secrets(&mut self.egress);
     }

@@ -168,6 +168,7 @@ async def test_each_kind_of_egress_has_what_people_saw_and_heard(fault, room_nam
     assert white_sides(tmp_path / "screen")[0] == "left" and infos["screen"].file_results[0].duration > (END_S - 2) * 1e9
 
     assert infos["live"].status == api.EGRESS_COMPLETE, infos["live"]
+    assert ("the live stream was interrupted" in infos["live"].details) == (fault == "kill-composer"), infos["live"]
     images = tmp_path / "images.nut"
     subprocess.run(["ffmpeg", "-v", "error", "-r", "1", "-i", tmp_path / "images/i_%05d.jpeg", "-c", "copy", images], check=True)
     for path in [*live, images]:

@@ -53,6 +53,17 @@ impl Recording {
         plan.and_then(|plan| plan.composition).map_or(0, |composition| millicores(&composition))
     }
 
+    /// Texts for `details` about what its stream, segments and images lack.
+    pub(crate) fn stream_faults(&self) -> impl Iterator<Item = String> {
+        let interruptions = match self.egress.retry_count {
+            ..=0 => None,
+            1 => Some("the live stream was interrupted by a change of its composing node".to_owned()),
+            count => Some(format!("the live stream was interrupted by {count} changes of its composing node")),
+        };
+        let blank = |sid| format!("{sid} sent no picture for a part of the live stream");
+        interruptions.into_iter().chain(self.blank_in_stream.iter().map(blank))
+    }
+
     /// Ends all destinations. Without a file, nothing is left to do.
     pub(crate) fn finish_streams(&mut self, now_ns: i64) {
         let active = self.egress.stream_results.iter_mut().filter(|result| result.status() == Status::Active);
