@@ -149,12 +149,15 @@ mod tests {
     use crate::progress::*;
     use crate::recording::{Composed, Stage};
     use crate::tests::{S, info};
+    use starling_protocol::livekit as lk;
 
     #[test]
     fn estimate_counts_the_queue_early_work_and_the_measured_speed() {
         let mut state = EgressState::default();
         for (id, ended_s) in [("a", 3_600), ("b", 3_601), ("c", 3_602)] {
             let mut recording = Recording::new(Stage::Captured, info(id));
+            let request = lk::RoomCompositeEgressRequest::default();
+            recording.egress.request = Some(lk::egress_info::Request::RoomComposite(request));
             recording.egress.started_at = (ended_s - 3_600) * S;
             recording.egress.ended_at = ended_s * S;
             recording.early.encoded_us = if id == "c" { 3_000_000_000 } else { 0 };

@@ -17,6 +17,7 @@ from participant import until
 from prepared_media import prepare
 from test_agent_protocol import call
 from test_load_test import LoadTest
+from test_recorded_pictures import track_count
 from test_recordings import download, egress_api, probe
 
 from cluster import metric
@@ -33,7 +34,7 @@ async def teacher(node: Node, room: str, media: Path):
     command = [CHAOS, "publish", "--server", node.address, "--room", room, "--cameras", "1", "--screen", "--media", media]
     process = await asyncio.create_subprocess_exec(*command, stdout=asyncio.subprocess.DEVNULL)
     try:
-        await until("the teacher has published", lambda: sum(len(it["tracks"]) for it in call(node, "ListParticipants", room)["participants"]) == 3, 60)
+        await until("the teacher has published", lambda: track_count(node, room) == 3, 60)
         yield
     finally:
         process.terminate()
@@ -77,7 +78,8 @@ async def measure(node: Node, lessons: int, seconds: float, folder: Path) -> boo
         lengths.append(probe(folder / "video.mp4")["duration"])
 
     early = metric(node, "starling_recordings_parts_assisted_total", kind="early")
-    print(f"{lessons} lessons of {seconds:.0f} s: first video after {ready[0][0]:.0f} s, last after {ready[-1][0]:.0f} s; {early:.0f} parts were encoded early.")
+    print(f"{lessons} lessons of {seconds:.0f} s: first video after {ready[0][0]:.0f} s, last after {ready[-1][0]:.0f} s.")
+    print(f"{early:.0f} parts were encoded early.")
     print(f"Videos of {min(lengths):.1f} to {max(lengths):.1f} s. The meeting's sound: {sound}. Load average {os.getloadavg()[0]:.1f}.")
     return min(lengths) > seconds - 2 and sound["loss_percent"] == 0
 

@@ -13,9 +13,8 @@ from participant import joined, until
 from phones import tone_seconds
 from s3_servers import minio
 from stream_servers import Nginx
-from test_agent_protocol import call
 from test_hls import copy_of
-from test_recorded_pictures import SMALL, Camera, changes, white_sides
+from test_recorded_pictures import SMALL, Camera, changes, track_count, white_sides
 from test_recordings import download, egress_api, over
 from test_streams import ROOMY, status
 from test_uploads import target
@@ -115,7 +114,7 @@ async def test_each_kind_of_egress_has_what_people_saw_and_heard(fault, room_nam
         phone, screen = Camera(90), Camera()
         tracks = {"camera": await phone.publish(ada), "microphone": await ada.publish_audio(hz=ADA_HZ)}
         tracks["screen"] = await screen.publish(sam, rtc.TrackSource.SOURCE_SCREENSHARE)
-        await until("the room has the tracks", lambda: sum(len(each["tracks"]) for each in call(node, "ListParticipants", room_name)["participants"]) == 3)
+        await until("the room has the tracks", lambda: track_count(node, room_name) == 3)
         begun = await start_all(egress, room_name, tracks, server.url("lesson"), store)
         started = time.monotonic()
 

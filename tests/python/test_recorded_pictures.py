@@ -80,6 +80,10 @@ async def results(node, egress, ids: list[str], folder) -> list[tuple]:
     return [(info, folder / info.egress_id) for info in infos]
 
 
+def track_count(node, room: str) -> int:
+    return sum(len(each["tracks"]) for each in call(node, "ListParticipants", room)["participants"])
+
+
 async def await_track(node, room: str) -> None:
     await until("the room has the track", lambda: call(node, "GetParticipant", room, identity="ada")["tracks"])
 

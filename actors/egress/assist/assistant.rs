@@ -94,7 +94,7 @@ impl Assistant {
             EgressAnswer::Parts(names) => Some(names),
             _ => None,
         };
-        call_all(nodes, |node| list(node)).await.answered
+        call_all(nodes, list).await.answered
     }
 
     /// Where a part of this assistant is, if it is finished.

@@ -7,7 +7,7 @@ use starling_media::id::TrackKey;
 use starling_protocol::livekit as lk;
 use starling_recording::layout::{Canvas, Layout};
 use starling_recording::log::Event;
-use starling_room_logic::{Roster, RosterParticipant, Selection, TrackFacts};
+use starling_room_logic::{Roster, RosterParticipant, Selection, TrackFacts, legacy};
 use std::time::Duration;
 
 const EVERYTHING: Selection = Selection::Room { audio: true, video: true };
@@ -130,9 +130,9 @@ fn second_layer_of_a_camera_follows_the_size_of_the_tiles() {
         let pupil = |key| {
             let mut camera = track(key, Kind::Video, false);
             let layer = |height| lk::VideoLayer { width: height * 16 / 9, height, ..Default::default() };
-            let layers = [180, 360, 720].map(layer).to_vec();
-            camera.info.codecs = vec![lk::SimulcastCodecInfo { layers, ..Default::default() }];
-            (camera.info.width, camera.info.height) = (1280, 720);
+            legacy::set_layers(&mut camera.info, [180, 360, 720].map(layer).to_vec());
+            camera.info.width = 1280;
+            camera.info.height = 720;
             person(&format!("pupil-{key}"), vec![camera])
         };
         roster((1..=people).map(pupil).collect())
