@@ -156,6 +156,9 @@ pub struct Recording {
     /// Sids of the videos whose tiles in the live stream were empty for seconds.
     #[serde(skip)]
     pub blank_in_stream: BTreeSet<String>,
+    /// Seconds of the live stream for which sound came too late.
+    #[serde(skip)]
+    pub late_in_stream_s: u32,
     /// All segment and image outputs have failed.
     #[serde(skip)]
     pub have_cuts_failed: bool,

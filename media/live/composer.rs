@@ -140,7 +140,7 @@ impl Composer {
         };
         let key_frames = sizes.iter().filter(lacks_key).map(|(sid, _)| sid.clone()).collect();
         let blank = sizes.keys().filter(|sid| !self.compositor.has_picture(sid)).cloned().collect();
-        Demand { sizes, key_frames, blank }
+        Demand { sizes, key_frames, blank, late_sound_s: self.mixer.late_s() }
     }
 
     fn fitting_of(&self, track: &Track) -> Option<Fitting> {

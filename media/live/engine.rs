@@ -6,8 +6,9 @@ use crate::compositor::Card;
 use crate::feed::{Demand, Feed};
 use crate::ffmpeg::{self, VideoEncoder};
 use crate::flv::Tag;
+use crate::frame_queue::{FrameQueue, RawFrame};
 use crate::nut::NutReader;
-use crate::picture::{Fitting, Picture};
+use crate::picture::Fitting;
 use parking_lot::Mutex;
 use starling_recording::compose::Composition;
 use starling_recording::ffmpeg::{Log, last_lines, start_error};
@@ -19,7 +20,7 @@ use std::path::PathBuf;
 use std::process::{Child, ChildStdin};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
+use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -53,9 +54,6 @@ struct Shared {
     is_stopped: AtomicBool,
 }
 
-/// Time, picture and samples.
-type RawFrame = (u64, Arc<Picture>, Vec<u8>);
-
 impl Engine {
     /// Starts the encoder. `folder` is the engine's own, for temporary files.
     ///
@@ -85,6 +83,7 @@ impl Engine {
             let shared = Arc::clone(&engine.shared);
             let composer = Composer::new(composition);
             spawn(move || {
+                let frames = FrameQueue::new(frames);
                 Shell { inputs, frames, cards, decoders: BTreeMap::new() }.run(composer, &received, &shared)
             })?;
 
@@ -116,7 +115,7 @@ fn spawn<T>(work: impl FnOnce() -> T + Send + 'static) -> io::Result<()> {
 
 struct Shell {
     inputs: SyncSender<Input>,
-    frames: SyncSender<RawFrame>,
+    frames: FrameQueue,
     cards: SyncSender<Card>,
     decoders: BTreeMap<DecoderId, SyncSender<Vec<u8>>>,
 }
@@ -130,7 +129,9 @@ impl Shell {
             let wait = u64::try_from(composer.deadline_us() - now_us()).ok().map(Duration::from_micros);
             let input = wait.and_then(|wait| inputs.recv_timeout(wait).ok()).unwrap_or(Input::Tick);
             if matches!(input, Input::Tick) {
-                *shared.demand.lock() = composer.demand();
+                let mut demand = composer.demand();
+                demand.late_sound_s = demand.late_sound_s.saturating_add(self.frames.dropped_s());
+                *shared.demand.lock() = demand;
                 if shared.is_stopped.load(Ordering::Relaxed) {
                     ends_us = ends_us.min(now_us() + DELAY_US);
                 }
@@ -150,7 +151,7 @@ impl Shell {
                     Effect::StopDecoder(decoder) => drop(self.decoders.remove(&decoder)),
                     Effect::DrawCard(card) => drop(self.cards.try_send(card)),
                     Effect::Encode { at_ms, picture, pcm } => {
-                        if let Err(TrySendError::Disconnected(_)) = self.frames.try_send((at_ms, picture, pcm)) {
+                        if !self.frames.push(at_ms, picture, &pcm) {
                             return;
                         }
                     }
@@ -205,8 +206,8 @@ fn decode(
 
 fn write_frames(mut pipe: ChildStdin, header: &[u8], frames: &Receiver<RawFrame>) -> io::Result<()> {
     pipe.write_all(header)?;
-    for (at_ms, picture, pcm) in frames {
-        for (track, bytes) in [(SECOND_TRACK, &*pcm), (FIRST_TRACK, picture.bytes())] {
+    for RawFrame { at_ms, picture, sound } in frames {
+        for (track, at_ms, bytes) in [(SECOND_TRACK, sound.at_ms, &*sound.pcm), (FIRST_TRACK, at_ms, picture.bytes())] {
             pipe.write_all(&frame_header(track, at_ms, true, bytes.len()))?;
             pipe.write_all(bytes)?;
         }

@@ -30,7 +30,7 @@ pub enum Record {
     Event(Event),
 }
 
-/// Sizes and key frames that the composer needs, by the sids of the video tracks.
+/// Sizes and key frames that the composer needs, by the sids of the video tracks, and what its stream lacks.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Demand {
     /// Sizes of the visible tracks.
@@ -40,4 +40,7 @@ pub struct Demand {
     /// Visible tracks whose tile is empty. Released nodes name none.
     #[serde(default)]
     pub blank: BTreeSet<String>,
+    /// Seconds so far for which sound came too late. Released nodes count none.
+    #[serde(default)]
+    pub late_sound_s: u32,
 }

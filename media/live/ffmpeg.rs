@@ -3,7 +3,7 @@
 use crate::picture::Fitting;
 use serde::{Deserialize, Serialize};
 use starling_recording::compose::Composition;
-use starling_recording::ffmpeg::{Log, command, start_error};
+use starling_recording::ffmpeg::{Log, command, start_error, urgent_command};
 use starling_recording::layout::{Canvas, TileRect};
 use std::io;
 use std::path::Path;
@@ -49,11 +49,10 @@ impl VideoEncoder {
     /// # Errors
     /// The reason why this machine cannot.
     pub fn try_out(self) -> Result<(), String> {
-        let command = ffmpeg(&format!(
-            "-f lavfi -i color=s=320x180 -frames:v 1 -fps_mode cfr {} -b:v 1M -f null -",
-            self.arguments()
-        ));
-        let output = command.and_then(|mut command| command.output()).map_err(|error| start_error(&error))?;
+        let arguments =
+            format!("-f lavfi -i color=s=320x180 -frames:v 1 -fps_mode cfr {} -b:v 1M -f null -", self.arguments());
+        let output = command().and_then(|command| ffmpeg(command, &arguments).output());
+        let output = output.map_err(|error| start_error(&error))?;
         let log = String::from_utf8_lossy(&output.stderr);
 
         output
@@ -64,14 +63,13 @@ impl VideoEncoder {
     }
 }
 
-fn ffmpeg(arguments: &str) -> io::Result<Command> {
-    let mut command = command()?;
+fn ffmpeg(mut command: Command, arguments: &str) -> Command {
     command.args(["-v", "error", "-filter_threads", "1"]).args(arguments.split(' '));
-    Ok(command)
+    command
 }
 
-fn start(arguments: &str) -> io::Result<(Child, Log)> {
-    let mut command = ffmpeg(arguments)?;
+fn start(command: Command, arguments: &str) -> io::Result<(Child, Log)> {
+    let mut command = ffmpeg(command, arguments);
     let log = Log::of(&mut command)?;
     Ok((command.spawn()?, log))
 }
@@ -86,9 +84,12 @@ pub(crate) fn decoder(fitting: Option<Fitting>) -> io::Result<(Child, Log)> {
         }
     };
 
-    start(&format!(
+    let arguments = format!(
         "{INPUT} -flags low_delay -max_pixels {PIXELS_MAX} -copyts -f matroska -i - {output} -write_index 0 -flush_packets 1 -f nut -"
-    ))
+    );
+
+    // A late picture is still shown, but late sound is lost.
+    start(if fitting.is_some() { command()? } else { urgent_command()? }, &arguments)
 }
 
 /// Encodes raw Matroska into FLV, at a constant bit rate.
@@ -103,12 +104,13 @@ pub(crate) fn encoder(composition: &Composition, encoder: VideoEncoder) -> io::R
     let audio_kbps = encoding.audio_kbps.unwrap_or(128);
     let audio_hz = encoding.audio_hz.unwrap_or(48_000);
 
-    start(&format!(
+    let arguments = format!(
         "{INPUT} -f matroska -i - -fps_mode cfr -r {rate} -af aresample=async=1 {} -threads {threads} -profile:v {profile} -bf 0 -g {key_frames} \
          -b:v {kbps}k -minrate {kbps}k -maxrate {kbps}k -bufsize {kbps}k -c:a aac -aac_coder fast -b:a {audio_kbps}k -ar {audio_hz} \
          -flvflags no_duration_filesize+no_sequence_end -flush_packets 1 -f flv -",
         encoder.arguments()
-    ))
+    );
+    start(command()?, &arguments)
 }
 
 /// The file from which [`card`] reads its subtitles.
@@ -118,12 +120,13 @@ pub(crate) const CARD_FILE: &str = "card.ass";
 pub(crate) fn card(folder: &Path, canvas: Canvas, area: TileRect, is_opaque: bool) -> io::Result<Command> {
     let (colour, format, alpha) = if is_opaque { (BACKGROUND, "yuv420p", 0) } else { ("black@0", "yuva420p", 1) };
     let TileRect { x, y, width, height } = area;
-    let mut command = ffmpeg(&format!(
+    let arguments = format!(
         "-f lavfi -i color=c={colour}:s={}x{},format={format},ass={CARD_FILE}:alpha={alpha},crop={width}:{height}:{x}:{y} \
          -frames:v 1 -pix_fmt {format} -f rawvideo -",
         canvas.width(),
         canvas.height()
-    ))?;
+    );
+    let mut command = ffmpeg(command()?, &arguments);
     command.current_dir(folder);
 
     Ok(command)

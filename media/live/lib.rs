@@ -15,6 +15,7 @@ mod engine;
 mod feed;
 mod ffmpeg;
 pub mod flv;
+mod frame_queue;
 mod mixer;
 mod nut;
 mod picture;

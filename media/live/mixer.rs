@@ -15,11 +15,21 @@ pub(crate) struct Mixer {
     /// Number of the first sample of `sums`.
     position: i64,
     sums: VecDeque<[i32; 2]>,
+    /// Samples of the mix for which something came too late, and the number after the last of them.
+    late: i64,
+    late_until: i64,
 }
 
 impl Mixer {
     /// Adds little-endian stereo samples, the first of which has the number `from`. Those that are too late are dropped.
     pub(crate) fn add(&mut self, from: i64, pcm: &[u8], channel: Channel) {
+        let late_until = (from + pcm.len() as i64 / 4).min(self.position);
+        let late = late_until - from.max(self.late_until);
+        if late > 0 {
+            self.late += late;
+            self.late_until = late_until;
+        }
+
         let samples = (from - self.position..).zip(pcm.as_chunks::<4>().0);
         for (index, [a, b, c, d]) in samples.filter(|(index, _)| (0..AHEAD_MAX).contains(index)) {
             let left = i32::from(i16::from_le_bytes([*a, *b]));
@@ -37,6 +47,11 @@ impl Mixer {
             let sum = &mut self.sums[index];
             *sum = [sum[0].saturating_add(left), sum[1].saturating_add(right)];
         }
+    }
+
+    /// Whole seconds of the mix for which sound came too late.
+    pub(crate) fn late_s(&self) -> u32 {
+        u32::try_from(self.late / SAMPLE_RATE).unwrap_or(u32::MAX)
     }
 
     /// The mix up to the sample `until`, with silence where there was nothing.
@@ -74,6 +89,19 @@ mod tests {
         mixer.add(1, &pcm(&[7, 7, 1, 1]), Channel::Left);
         mixer.add(AHEAD_MAX + 2, &pcm(&[7, 7]), Channel::Both);
         assert_eq!((mixer.take(4), mixer.sums.len()), (pcm(&[31, 240, 0, 0]), 0));
+    }
+
+    #[test]
+    fn late_sound_counts_once_for_all_tracks() {
+        let seconds = |count: usize| vec![0; count * 4 * SAMPLE_RATE as usize];
+        let mut mixer = Mixer::default();
+        mixer.add(0, &seconds(1), Channel::Both);
+        mixer.take(4 * SAMPLE_RATE);
+        assert_eq!(mixer.late_s(), 0);
+
+        mixer.add(2 * SAMPLE_RATE, &seconds(3), Channel::Left);
+        mixer.add(2 * SAMPLE_RATE, &seconds(3), Channel::Right);
+        assert_eq!(mixer.late_s(), 2);
     }
 
     #[test]

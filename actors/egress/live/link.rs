@@ -171,6 +171,7 @@ impl Link {
         let mut demanded = Demand::default();
         let mut reported_cuts = None;
         let mut blank_since = BTreeMap::new();
+        let mut late_sound_s = None;
         self.egress.mark_changed();
 
         while clock::now() < began + 10 * SEARCH_INTERVAL
@@ -190,6 +191,11 @@ impl Link {
             };
 
             self.report_blank_tiles(&demand.blank, &mut blank_since);
+            let before_s = late_sound_s.replace(demand.late_sound_s).unwrap_or(demand.late_sound_s);
+            if demand.late_sound_s > before_s {
+                self.report(StreamUpdate::LateSound { seconds: demand.late_sound_s - before_s });
+            }
+
             if demand != demanded {
                 demanded = demand;
                 let _ = recorder.cast(RecorderMessage::Demand(demanded.clone()));

@@ -29,6 +29,8 @@ pub enum StreamUpdate {
     Outputs { outputs: Vec<(StreamUrl, OutputStatus)>, earlier: Vec<(StreamUrl, OutputStatus)> },
     /// The tile of the video with this sid has been empty for seconds.
     Blank(String),
+    /// More sound has come too late for the mix.
+    LateSound { seconds: u32 },
     /// The status of the segment and image outputs.
     Cuts(Box<CutsStatus>),
     /// Their status after the end of the egress; `None` if no node has them.
@@ -60,8 +62,10 @@ impl Recording {
             1 => Some("the live stream was interrupted by a change of its composing node".to_owned()),
             count => Some(format!("the live stream was interrupted by {count} changes of its composing node")),
         };
+        let late_s = self.late_in_stream_s;
+        let late = (late_s > 0).then(|| format!("{late_s} s of sound came too late for the live stream"));
         let blank = |sid| format!("{sid} sent no picture for a part of the live stream");
-        interruptions.into_iter().chain(self.blank_in_stream.iter().map(blank))
+        interruptions.into_iter().chain(late).chain(self.blank_in_stream.iter().map(blank))
     }
 
     /// Ends all destinations. Without a file, nothing is left to do.
@@ -120,6 +124,9 @@ impl EgressState {
             }
             StreamUpdate::Blank(sid) if recording.blank_in_stream.len() < BLANK_TRACKS_MAX => {
                 recording.blank_in_stream.insert(sid);
+            }
+            StreamUpdate::LateSound { seconds } => {
+                recording.late_in_stream_s = recording.late_in_stream_s.saturating_add(seconds);
             }
             StreamUpdate::Blank(_) | StreamUpdate::CutsFinished(_) => {}
             StreamUpdate::Outputs { outputs, earlier } => {
@@ -280,6 +287,25 @@ mod tests {
             });
             assert_eq!(Vec::from_iter(webhooks), [("egress_ended", expected, !was_stopped)]);
         }
+    }
+
+    #[test]
+    fn result_names_what_the_stream_lacks() {
+        let mut state = EgressState::default();
+        state.record(ROOM, 0, live(&["rtmp://a/live/k"]), false, 0, S);
+        let late = |seconds| StreamUpdate::LateSound { seconds };
+        for update in [late(1), StreamUpdate::Started, StreamUpdate::Blank("TR_1".into()), late(2)] {
+            state.stream_updated("a", update, 2 * S);
+        }
+
+        let recording = state.recordings.get_mut("a").unwrap();
+        recording.finish_streams(3 * S);
+        let expected = [
+            "the live stream was interrupted by a change of its composing node",
+            "3 s of sound came too late for the live stream",
+            "TR_1 sent no picture for a part of the live stream",
+        ];
+        assert_eq!(recording.egress.details, expected.join("; "));
     }
 
     #[test]
