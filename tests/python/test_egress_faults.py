@@ -2,8 +2,10 @@
 
 import asyncio
 import contextlib
+import json
 import subprocess
 import time
+from datetime import datetime
 
 import numpy as np
 import pytest
@@ -23,6 +25,7 @@ from cluster import admin, cluster_of, operate, rooms
 
 pytestmark = [pytest.mark.alone, pytest.mark.timeout(400)]
 
+SIZE = api.EncodingOptions(width=640, height=360)
 ADA_HZ, AGENT_HZ = 400, 1000
 # Seconds from the start of the egresses.
 SCREEN_STANDS_S, FAULT_S, AGENT_JOINS_S, TURN_S, MUTE_S, UNMUTE_S, END_S = 4, 7, 15, 18, 22, 27, 32
@@ -60,9 +63,9 @@ def assert_phone(sides: list[str], name: str) -> None:
 
 def assert_room(path, details: str, screen: str, folder, from_s: int = 0) -> None:
     """The screen is in the large tile, and Ada's phone in one of the small ones."""
-    tiles = [white_sides(part_of(path, f"320:180:960:{y}", folder)) for y in (0, 180)]
+    tiles = [white_sides(part_of(path, f"160:90:480:{y}", folder)) for y in (0, 90)]
     assert_phone(max(tiles, key=lambda sides: len(changes(sides))), path.name)
-    shown = white_sides(part_of(path, "960:540:0:90", folder))[-2 * (END_S - max(from_s, 3)) : -2]
+    shown = white_sides(part_of(path, "480:270:0:44", folder))[-2 * (END_S - max(from_s, 3)) : -2]
     assert set(shown) == {"left"} or f"{screen} sent no picture" in details, (path.name, shown, details)
 
 
@@ -76,13 +79,14 @@ async def start_all(egress, room: str, tracks: dict[str, str], url: str, store) 
     file = {"advanced": SMALL, "file_outputs": [api.EncodedFileOutput()]}
     pair = api.TrackCompositeEgressRequest(room_name=room, video_track_id=tracks["camera"], audio_track_id=tracks["microphone"], **file)
     requests = {
-        "room": composite(file_outputs=[api.EncodedFileOutput()]),
+        "room": composite(advanced=SIZE, file_outputs=[api.EncodedFileOutput()]),
         "sound": composite(audio_only=True, file_outputs=[api.EncodedFileOutput(file_type=api.EncodedFileType.OGG)]),
         "participant": egress.start_participant_egress(api.ParticipantEgressRequest(room_name=room, identity="ada", **file)),
         "pair": egress.start_track_composite_egress(pair),
         "screen": track("screen"),
         "microphone": track("microphone"),
         "live": composite(
+            advanced=SIZE,
             stream_outputs=[api.StreamOutput(urls=[url])],
             segment_outputs=[{"playlist_name": "all.m3u8", "segment_duration": 2, "s3": target(store)}],
             image_outputs=[{"capture_interval": 1, "filename_prefix": "images/i", "s3": target(store)}],
@@ -106,9 +110,10 @@ async def test_each_kind_of_egress_has_what_people_saw_and_heard(fault, room_nam
         cluster.await_all()
         node = cluster.nodes["a"]
         egress = await stack.enter_async_context(egress_api(node))
+        people = await stack.enter_async_context(contextlib.AsyncExitStack())
 
         def join(identity: str, *grants: dict, **claims):
-            return stack.enter_async_context(joined(f"ws://{node.address}", token(room_name, identity, *grants, **claims)))
+            return people.enter_async_context(joined(f"ws://{node.address}", token(room_name, identity, *grants, **claims)))
 
         ada, sam = await join("ada"), await join("sam")
         phone, screen = Camera(90), Camera()
@@ -142,6 +147,7 @@ async def test_each_kind_of_egress_has_what_people_saw_and_heard(fault, room_nam
         phone.track.unmute()
         await at(END_S)
         await asyncio.gather(*(egress.stop_egress(api.StopEgressRequest(egress_id=info.egress_id)) for info in begun.values()))
+        await people.aclose()
 
         infos = {"live": await over(egress, begun["live"].egress_id)}
         if fault == "kill-composer":
@@ -168,7 +174,11 @@ async def test_each_kind_of_egress_has_what_people_saw_and_heard(fault, room_nam
 
     assert infos["live"].status == api.EGRESS_COMPLETE, infos["live"]
     assert ("the live stream was interrupted" in infos["live"].details) == (fault == "kill-composer"), infos["live"]
+    listed = json.loads((tmp_path / "images" / f"{begun['live'].egress_id}.json").read_text())["images"]
+    times = [datetime.fromisoformat(image["timestamp"]).timestamp() for image in listed]
+    assert np.allclose(np.diff(times), 1, atol=0.2), times
+
     images = tmp_path / "images.nut"
-    subprocess.run(["ffmpeg", "-v", "error", "-r", "1", "-i", tmp_path / "images/i_%05d.jpeg", "-c", "copy", images], check=True)
+    subprocess.run(["ffmpeg", "-v", "error", "-framerate", "1", "-i", tmp_path / "images/i_%05d.jpeg", "-c", "copy", images], check=True)
     for path in [*live, images]:
         assert_room(path, infos["live"].details if fault == "kill-composer" else "", tracks["screen"], tmp_path, from_s)

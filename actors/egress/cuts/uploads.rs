@@ -149,8 +149,10 @@ impl Uploader {
         previous: impl Future<Output = Option<CutStatus>>,
     ) -> Result<Vec<Value>, String> {
         let (push, mut queue) = self.queue::<(Vec<u8>, i64)>();
-        let cutting =
-            cutter.images(output.interval_s * 1_000, output.size, move |image| push(image.len(), (image, now_ns())));
+        let cutting = cutter.images(output.interval_s * 1_000, output.size, move |image, age| {
+            let taken_at = now_ns() - i64::try_from(age.as_nanos()).unwrap_or(0);
+            push(image.len(), (image, taken_at))
+        });
 
         let uploading = async {
             self.continue_after(previous).await;

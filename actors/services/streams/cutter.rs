@@ -5,6 +5,7 @@ use crate::stream::Tags;
 use crate::transport_stream::{Segment, TsSplitter};
 use starling_live::flv::{FlvWriter, Tag};
 use starling_recording::ffmpeg::{Log, command, start_error};
+use starling_runtime::clock;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::process::{Child, Command};
@@ -67,7 +68,8 @@ impl Cutter {
         splitter.finish().map_or(Ok(()), take)
     }
 
-    /// Makes a JPEG in each interval. A side of 0 follows from the other one.
+    /// Makes a JPEG in each interval. A side of 0 follows from the other one. `take` also gets the age of the picture, which grows while
+    /// ffmpeg lags.
     ///
     /// # Errors
     /// If ffmpeg fails or lags, and the error of `take`.
@@ -75,7 +77,7 @@ impl Cutter {
         mut self,
         interval_ms: u32,
         size: (u32, u32),
-        mut take: impl FnMut(Vec<u8>) -> Result<(), String>,
+        mut take: impl FnMut(Vec<u8>, Duration) -> Result<(), String>,
     ) -> Result<(), String> {
         let scale = match size {
             (0, 0) => "iw:ih".to_owned(),
@@ -88,7 +90,10 @@ impl Cutter {
 
         let mut due_ms = FIRST_IMAGE_MS;
         let mut pictures = Vec::new();
+        let mut first = None;
+        let mut shown_at = clock::now();
         while let Some(tag) = next(&mut self.receiver).await? {
+            let (first_ms, first_at) = *first.get_or_insert_with(|| (tag.at_ms(), clock::now()));
             if tag.is_key_frame() {
                 pictures.clear();
             } else if !tag.is_picture() || !(1..DECODED_MAX).contains(&pictures.len()) {
@@ -97,15 +102,16 @@ impl Cutter {
 
             // Times are rounded, and a key frame is the cheapest image.
             let late_ms = tag.at_ms().saturating_add(2).checked_sub(due_ms);
+            shown_at = first_at + Duration::from_millis(tag.at_ms().saturating_sub(first_ms).into());
             pictures.push(tag);
             if let Some(late_ms) = late_ms {
                 due_ms = due_ms.saturating_add((late_ms + 1).next_multiple_of(interval_ms.max(1)));
-                take(self.image_of_last(&pictures, &scale).await?)?;
+                take(self.image_of_last(&pictures, &scale).await?, clock::now().saturating_duration_since(shown_at))?;
             }
         }
 
         if due_ms == FIRST_IMAGE_MS && !pictures.is_empty() {
-            take(self.image_of_last(&pictures, &scale).await?)?;
+            take(self.image_of_last(&pictures, &scale).await?, clock::now().saturating_duration_since(shown_at))?;
         }
         Ok(())
     }
