@@ -72,6 +72,8 @@ impl FromStr for Layout {
 
     fn from_str(name: &str) -> Result<Self, LayoutError> {
         let found = Self::ALL.into_iter().find(|layout| layout.to_string() == name);
+        // The name in requests.
+        let found = found.or((name == "single-speaker").then_some(Self::Single));
         found.ok_or_else(|| LayoutError::Layout(name.to_owned()))
     }
 }

@@ -43,9 +43,9 @@ pub(crate) enum RecordingCommand {
     Compose {
         /// Directory of the recording: its segments are in `raw`, the video is written to `out`.
         folder: PathBuf,
-        /// Arrangement of the videos: grid, speaker, single or audio-only.
-        #[arg(long, default_value = "grid")]
-        layout: Layout,
+        /// Arrangement of the videos throughout: grid, speaker, single or audio-only. Without it, the recorded layouts apply.
+        #[arg(long)]
+        layout: Option<Layout>,
         /// Width and height of the video, pixels.
         #[arg(long, default_value = "1280x720", value_name = "WIDTHxHEIGHT")]
         size: Canvas,
@@ -101,8 +101,12 @@ fn start(room: &str, flags: &ApiFlags, now_s: fn() -> i64) -> Result<(), AnyErro
     Ok(())
 }
 
-fn compose_here(folder: &Path, layout: Layout, size: Canvas) -> Result<(), AnyError> {
-    let manifest = remux(folder)?;
+fn compose_here(folder: &Path, layout: Option<Layout>, size: Canvas) -> Result<(), AnyError> {
+    let mut manifest = remux(folder)?;
+    if layout.is_some() {
+        manifest.layouts.clear();
+    }
+
     let seconds = manifest.duration_us as f64 / 1e6;
     println!("{seconds:.1} s, {} participants, {} tracks", manifest.participants.len(), manifest.tracks.len());
 
@@ -111,7 +115,8 @@ fn compose_here(folder: &Path, layout: Layout, size: Canvas) -> Result<(), AnyEr
         println!("missing from {from:.3} to {to:.3} s: {}", gap.reason);
     }
 
-    let video = compose(folder, &manifest, &Composition::new(layout, size), &ThisMachine, |part| {
+    let composition = Composition::new(layout.unwrap_or(Layout::Grid), size);
+    let video = compose(folder, &manifest, &composition, &ThisMachine, |part| {
         let [from, to] = [part.span.from_us, part.span.to_us].map(|us| us as f64 / 1e6);
         let suffix = if part.took.is_none() { " (reused)" } else { "" };
         println!("{:3.0} % {from:.1} to {to:.1} s{suffix}", part.share * 100.0);

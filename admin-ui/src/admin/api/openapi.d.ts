@@ -1707,7 +1707,7 @@ export interface components {
         RecordingBody: {
             /**
              * Format: int32
-             * @description Progress of the composition, and the expected rest of its duration.
+             * @description Progress of the composition.
              */
             composed_percent?: number | null;
             /** @description Nodes that are composing the file. */
@@ -1723,7 +1723,10 @@ export interface components {
             error: string;
             file?: components["schemas"]["RecordingFile"] | null;
             id: string;
-            /** Format: int32 */
+            /**
+             * Format: int32
+             * @description Estimated seconds until the file is composed, also while the recording waits.
+             */
             left_s?: number | null;
             /** @description Node that stores the captured data while the room is recorded. */
             recorder?: string | null;
@@ -1774,6 +1777,11 @@ export interface components {
              * @description Captured recordings that wait to be composed.
              */
             waiting: number;
+            /**
+             * Format: int32
+             * @description Estimated minutes of one core that the waiting and running compositions still need. 0 from nodes of earlier versions.
+             */
+            work_minutes: number;
         };
         /** @description Recordings of the cluster, the newest first. */
         RecordingsBody: {
