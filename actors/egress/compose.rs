@@ -2,7 +2,7 @@
 
 use crate::config::DeliveryConfig;
 use crate::disk_store::DiskStore;
-use crate::gaps::{described, outer_gaps};
+use crate::gaps::{described, missing_pictures, outer_gaps};
 use crate::recording::{Composed, ComposedFile};
 use crate::synced_files::{replace_file, sync_with_name};
 use starling_protocol::livekit as lk;
@@ -57,7 +57,10 @@ pub(crate) fn compose_recording(
         ..Composed::default()
     };
 
-    composed.gaps.extend(manifest.blank_tracks.iter().map(|sid| format!("{sid} sent no picture")));
+    composed.gaps.extend(missing_pictures(&manifest));
+    if manifest.tracks.is_empty() && matches!(egress.request, Some(Request::Participant(_))) {
+        composed.gaps.push("the participant sent none of the requested tracks".to_owned());
+    }
     if plan.composition.is_none() && has_turned(&manifest) {
         composed.gaps.push("the camera was turned, but a track's file has only its first rotation".to_owned());
     }

@@ -63,6 +63,9 @@ pub struct Manifest {
     /// Sids of videos that were published for a while, but sent no picture that can be decoded.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub blank_tracks: BTreeSet<String>,
+    /// Sids of videos whose first picture reached a recorder late or never, each with the time until then.
+    #[serde(skip)]
+    pub picture_waits: Vec<(String, Span)>,
     /// Changes of the active speakers; each entry applies until the next one.
     pub speakers: Vec<SpeakerChange>,
     /// Layouts that were requested during the recording; each entry applies until the next one.
@@ -278,6 +281,7 @@ impl Manifest {
             encrypted_tracks: BTreeSet::new(),
             encrypted_by: BTreeMap::new(),
             blank_tracks: BTreeSet::new(),
+            picture_waits: Vec::new(),
             speakers: Vec::new(),
             layouts: Vec::new(),
             languages: Vec::new(),

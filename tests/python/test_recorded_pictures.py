@@ -1,12 +1,13 @@
 """Recordings show what people saw: phones upright, still screens until their end, and agents."""
 
 import asyncio
+import re
 import subprocess
 
 import numpy as np
 import pytest
 from livekit import api, rtc
-from node import token
+from node import BINARY, Node, token
 from participant import joined, until
 from stream_servers import Nginx
 from test_agent_protocol import call
@@ -41,12 +42,21 @@ class Camera:
         return sid
 
 
+def thumbnails(path) -> np.ndarray:
+    """Grey pictures of 64x36, twice a second."""
+    command = ["ffmpeg", "-nostdin", "-v", "error", "-i", path, "-vf", "fps=2,scale=64:36,format=gray", "-f", "rawvideo", "-"]
+    return np.frombuffer(subprocess.run(command, capture_output=True, check=True).stdout, np.uint8).reshape(-1, 36, 64)
+
+
+def white_share(path) -> float:
+    """In the last second."""
+    return (thumbnails(path)[-2] > 220).mean()
+
+
 def white_sides(path) -> list[str]:
     """The side of the video that is white, twice a second."""
-    command = ["ffmpeg", "-nostdin", "-v", "error", "-i", path, "-vf", "fps=2,scale=64:36,format=gray", "-f", "rawvideo", "-"]
-    frames = np.frombuffer(subprocess.run(command, capture_output=True, check=True).stdout, np.uint8).reshape(-1, 36, 64)
     sides = []
-    for frame in frames:
+    for frame in thumbnails(path):
         rows, columns = np.nonzero(frame > 220)
         if len(rows) < 100:
             sides.append("none")
@@ -162,6 +172,55 @@ async def test_recording_names_a_screen_that_has_sent_no_picture(node, room_name
         await asyncio.sleep(4)
         [(info, _)] = await results(node, egress, [begun.egress_id], tmp_path)
     assert info.details == f"{track} sent no picture"
+
+
+async def test_recording_names_a_still_screen_at_its_start_and_after_a_pause(node, room_name, tmp_path):
+    async with joined(f"ws://{node.address}", token(room_name, "ada")) as ada, egress_api(node) as egress:
+        screen = Camera()
+        track = await screen.publish(ada, rtc.TrackSource.SOURCE_SCREENSHARE)
+        await await_track(node, room_name)
+        await ada.publish_audio()
+        screen.is_sending = False
+        await asyncio.sleep(1)
+        request = api.RoomCompositeEgressRequest(room_name=room_name, advanced=SMALL, file_outputs=[api.EncodedFileOutput()])
+        begun = await egress.start_room_composite_egress(request)
+        for seconds, screen.is_sending in ((4, False), (2, True), (3, False)):
+            await asyncio.sleep(seconds)
+        for action, seconds in (("pause", 1), ("resume", 4)):
+            await asyncio.to_thread(operate, node, f"recordings/{begun.egress_id}/{action}")
+            await asyncio.sleep(seconds)
+        [(info, _)] = await results(node, egress, [begun.egress_id], tmp_path)
+
+    missing = rf"{track} sent no picture for [345]\.\d s"
+    assert re.fullmatch(rf"{missing} at 0:00; {missing} after the pause at 0:\d\d, and may be outdated", info.details), info.details
+
+
+async def test_file_of_a_participant_names_that_it_has_no_track(node, room_name, tmp_path):
+    async with joined(f"ws://{node.address}", token(room_name, "ada")) as ada, egress_api(node) as egress:
+        await Camera().publish(ada, rtc.TrackSource.SOURCE_SCREENSHARE)
+        await await_track(node, room_name)
+        request = api.ParticipantEgressRequest(room_name=room_name, identity="ada", advanced=SMALL, file_outputs=[api.EncodedFileOutput()])
+        begun = await egress.start_participant_egress(request)
+        await asyncio.sleep(2)
+        [(info, _)] = await results(node, egress, [begun.egress_id], tmp_path)
+    assert info.details == "the participant sent none of the requested tracks"
+
+
+async def test_operator_composes_again_in_another_layout(room_name, tmp_path):
+    with Node(("--data-dir", str(tmp_path / "data"))) as node:
+        url = f"ws://{node.address}"
+        async with joined(url, token(room_name, "ada")) as ada, joined(url, token(room_name, "bob")) as bob, egress_api(node) as egress:
+            await Camera().publish(ada)
+            await Camera().publish(bob)
+            await until("the room has the tracks", lambda: track_count(node, room_name) == 2)
+            request = api.RoomCompositeEgressRequest(room_name=room_name, layout="grid", advanced=SMALL, file_outputs=[api.EncodedFileOutput()])
+            begun = await egress.start_room_composite_egress(request)
+            await asyncio.sleep(4)
+            [(_, grid)] = await results(node, egress, [begun.egress_id], tmp_path)
+
+    folder = tmp_path / "data/recordings" / begun.egress_id
+    subprocess.run([BINARY, "recording", "compose", folder, "--layout", "single-speaker", "--size", "320x180"], check=True)
+    assert [white_share(path) for path in (grid, folder / "out/single.mp4")] == pytest.approx([1 / 6, 1 / 3], abs=0.05)
 
 
 async def test_automatic_egress_records_an_agent(node, room_name, tmp_path):

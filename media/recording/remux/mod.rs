@@ -13,7 +13,7 @@ pub use join::join_pieces;
 
 use crate::codec::Codec;
 use crate::log::{Content, Item, SEGMENT_BYTES_MAX, SegmentFile, SegmentReader, segment_files};
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, Span};
 use crate::matroska::Patch;
 use crate::rtp::RtpPacket;
 use scan::{LogScan, Pauses, ScanResult, TrackKey};
@@ -113,7 +113,11 @@ fn write_segments(
         if tile_layers.contains(key) {
             manifest.tile_layers.extend(finished);
         } else {
-            manifest.blank_tracks.extend(is_shown_for_long(&output.track).then(|| output.track.sid.clone()));
+            let wait = Span { to_us: finished.as_ref().map_or(span.to_us, |track| track.span.from_us), ..span };
+            if is_shown_for_long(&output.track, wait) {
+                manifest.blank_tracks.insert(output.track.sid.clone());
+                manifest.picture_waits.push((output.track.sid.clone(), wait));
+            }
             manifest.tracks.extend(finished);
         }
     }
@@ -125,12 +129,12 @@ fn write_segments(
     Ok(manifest)
 }
 
-/// Whether a video was published and not muted for longer than its first key frame can take.
-fn is_shown_for_long(track: &crate::manifest::Track) -> bool {
+/// Whether a video was not muted within `span` for longer than its first key frame can take.
+fn is_shown_for_long(track: &crate::manifest::Track, span: Span) -> bool {
     const KEY_FRAME_US_MAX: i64 = 3_000_000;
 
-    let muted_us: i64 = track.muted.iter().map(|span| span.to_us - span.from_us).sum();
-    track.codec.is_video() && track.span.to_us - track.span.from_us - muted_us > KEY_FRAME_US_MAX
+    let muted_us: i64 = track.muted.iter().map(|muted| (muted.to_us.min(span.to_us) - muted.from_us).max(0)).sum();
+    track.codec.is_video() && span.to_us - span.from_us - muted_us > KEY_FRAME_US_MAX
 }
 
 /// The first pass.
