@@ -5,7 +5,6 @@ use crate::stream::Tags;
 use crate::transport_stream::{Segment, TsSplitter};
 use starling_live::flv::{FlvWriter, Tag};
 use starling_recording::ffmpeg::{Log, command, start_error};
-use starling_runtime::clock;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::process::{Child, Command};
@@ -90,10 +89,7 @@ impl Cutter {
 
         let mut due_ms = FIRST_IMAGE_MS;
         let mut pictures = Vec::new();
-        let mut first = None;
-        let mut shown_at = clock::now();
         while let Some(tag) = next(&mut self.receiver).await? {
-            let (first_ms, first_at) = *first.get_or_insert_with(|| (tag.at_ms(), clock::now()));
             if tag.is_key_frame() {
                 pictures.clear();
             } else if !tag.is_picture() || !(1..DECODED_MAX).contains(&pictures.len()) {
@@ -102,28 +98,30 @@ impl Cutter {
 
             // Times are rounded, and a key frame is the cheapest image.
             let late_ms = tag.at_ms().saturating_add(2).checked_sub(due_ms);
-            shown_at = first_at + Duration::from_millis(tag.at_ms().saturating_sub(first_ms).into());
             pictures.push(tag);
             if let Some(late_ms) = late_ms {
                 due_ms = due_ms.saturating_add((late_ms + 1).next_multiple_of(interval_ms.max(1)));
-                take(self.image_of_last(&pictures, &scale).await?, clock::now().saturating_duration_since(shown_at))?;
+                let (image, age) = self.image_of_last(&pictures, &scale).await?;
+                take(image, age)?;
             }
         }
 
         if due_ms == FIRST_IMAGE_MS && !pictures.is_empty() {
-            take(self.image_of_last(&pictures, &scale).await?, clock::now().saturating_duration_since(shown_at))?;
+            let (image, age) = self.image_of_last(&pictures, &scale).await?;
+            take(image, age)?;
         }
         Ok(())
     }
 
-    async fn image_of_last(&self, pictures: &[Tag], scale: &str) -> Result<Vec<u8>, String> {
+    async fn image_of_last(&self, pictures: &[Tag], scale: &str) -> Result<(Vec<u8>, Duration), String> {
         let mut writer = self.tags.writer();
         let last = pictures.len() - 1;
         let file = pictures.iter().map(|tag| writer.write(tag)).collect::<Vec<_>>().concat();
         let arguments = format!(
             "-an -frames:v 1 -vf trim=start_frame={last},scale={scale} -threads 1 -c:v mjpeg -q:v 3 -f image2pipe"
         );
-        timeout(TIMEOUT, convert(&arguments, file)).await.map_err(|_| TOO_SLOW)?
+        let image = timeout(TIMEOUT, convert(&arguments, file)).await.map_err(|_| TOO_SLOW)??;
+        Ok((image, self.tags.age(&pictures[last])))
     }
 
     async fn copy(mut self, format: &str, mut take: impl FnMut(&[u8]) -> Result<(), String>) -> Result<(), String> {

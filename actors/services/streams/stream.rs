@@ -12,7 +12,7 @@ use starling_runtime::blob::Blob;
 use starling_runtime::clock;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use tokio::sync::{broadcast, watch};
 
 /// Tags by which a destination may lag: 13 s of the default stream.
@@ -26,6 +26,8 @@ pub(crate) struct Tags(Arc<Mutex<TagsState>>);
 
 #[derive(Debug)]
 struct TagsState {
+    /// The time from which those of the tags count.
+    started_at: Instant,
     headers: Vec<Tag>,
     /// The reason once the encoder has ended.
     channel: Result<broadcast::Sender<Tag>, String>,
@@ -41,6 +43,12 @@ impl Tags {
     /// A writer that has the headers so far.
     pub(crate) fn writer(&self) -> FlvWriter {
         FlvWriter::new(self.0.lock().headers.clone())
+    }
+
+    /// The time since a tag was composed.
+    pub(crate) fn age(&self, tag: &Tag) -> Duration {
+        let composed_at = self.0.lock().started_at + Duration::from_millis(tag.at_ms().into());
+        clock::now().saturating_duration_since(composed_at)
     }
 
     fn handle(&self, event: EngineEvent) {
@@ -76,7 +84,7 @@ impl Stream {
         folder: PathBuf,
     ) -> Result<Self, String> {
         let channel = Ok(broadcast::Sender::new(LAG_TAGS_MAX));
-        let tags = Tags(Arc::new(Mutex::new(TagsState { headers: Vec::new(), channel })));
+        let tags = Tags(Arc::new(Mutex::new(TagsState { started_at: clock::now(), headers: Vec::new(), channel })));
         let millicores = crate::millicores(&composition);
         let output = tags.clone();
         let engine = Engine::start(composition, encoder, folder, move |event| output.handle(event))?;

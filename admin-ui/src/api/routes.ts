@@ -288,7 +288,11 @@ parts: Array<string> | null,
 /**
  * The name of LiveKit's `EgressStatus`.
  */
-status: string, percent: number | null, transcript: TranscriptState | null, details: string,
+status: string, percent: number | null,
+/**
+ * Estimated seconds until the file is composed.
+ */
+left_s: number | null, transcript: TranscriptState | null, details: string,
 /**
  * Milliseconds since the epoch.
  */
