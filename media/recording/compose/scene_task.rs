@@ -22,6 +22,8 @@ const KEY_FRAME_MS: u32 = 2_000;
 const BACKGROUND: &str = "0x101010";
 /// x264's constant rate factor.
 const QUALITY: u8 = 23;
+/// The factor for a scene whose videos all come from smaller layers. Their artefacts are not scaled away, and would cost bits.
+const TILE_LAYER_QUALITY: u8 = 24;
 /// The factor for a scene with few frames. x264 gives a frame more bits the longer it lasts.
 const SPARSE_QUALITY: u8 = 26;
 /// Drops a picture unless a block of 8 × 8 pixels differs from the last kept one by 4 levels on average, or 5 % of the blocks by 2.
@@ -46,6 +48,8 @@ pub(super) fn encode_scene(
     if is_sparse(manifest, scene) {
         let _ = write!(encoder, " -crf {SPARSE_QUALITY} {} vfr", version.frame_rate_mode_option());
         let _ = write!(encoder, " -force_key_frames expr:gte(t*{rate}+0.5,n_forced*{distance})");
+    } else if has_only_tile_layers(manifest, scene) {
+        let _ = write!(encoder, " -crf {TILE_LAYER_QUALITY}");
     } else {
         let _ = write!(encoder, " -crf {QUALITY}");
     }
@@ -114,6 +118,12 @@ pub(super) fn render_scene(manifest: &Manifest, scene: &Scene, composition: &Com
 /// Whether the scene shows only screens and plates, which rarely change.
 fn is_sparse(manifest: &Manifest, scene: &Scene) -> bool {
     scene.tiles.iter().filter_map(|tile| tile.track).all(|track| manifest.tracks[track].source == Source::ScreenShare)
+}
+
+/// Whether no tile is drawn from its track's best layer.
+fn has_only_tile_layers(manifest: &Manifest, scene: &Scene) -> bool {
+    let mut sources = scene.tiles.iter().filter_map(|tile| tile_source(manifest, tile, scene.span()));
+    sources.all(|source| manifest.tile_layers.iter().any(|layer| std::ptr::eq(layer, source)))
 }
 
 /// Pictures per second of the video. Scenes count frames of [`FRAME_RATE`] in any case.
