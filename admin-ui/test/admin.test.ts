@@ -21,7 +21,7 @@ import {
   type Cluster,
 } from '../src/admin/core/cluster';
 
-const RECORDINGS = { capturing: 3, waiting: 2, composing: 1, slots: 1 };
+const RECORDINGS = { capturing: 3, waiting: 2, composing: 1, slots: 1, work_minutes: 0 };
 const IDLE = {
   cpu_millicores: 0,
   egress_mbps: 0,

@@ -94,7 +94,12 @@ function composeReleased(folder) {
     execFileSync('tar', ['-xf', path.join(RELEASED, release, 'data.tar.xz'), '-C', path.join(folder, release)]);
     const recordings = path.join(folder, release, 'data/recordings');
     const ids = readdirSync(recordings).filter(name => name.startsWith('EG_'));
-    return ids.map(id => execFileSync(BINARY, ['recording', 'compose', path.join(recordings, id)], { encoding: 'utf8' }).trim().split('\n').at(-1));
+    return ids.map(id =>
+      execFileSync(BINARY, ['recording', 'compose', path.join(recordings, id)], { encoding: 'utf8' })
+        .trim()
+        .split('\n')
+        .at(-1),
+    );
   });
 }
 
