@@ -57,8 +57,9 @@ impl Rotation {
     pub fn fitting_filters(self, width: u32, height: u32, scale_options: &str, background: &str) -> String {
         let is_sideways = matches!(self, Self::Quarter | Self::ThreeQuarters);
         let (width, height) = if is_sideways { (height, width) } else { (width, height) };
+        // Without eval=frame, ffmpeg 4 fits a picture of a new shape into the area of the previous one.
         format!(
-            "scale={width}:{height}:{scale_options}force_original_aspect_ratio=decrease:force_divisible_by=2,\
+            "scale={width}:{height}:eval=frame:{scale_options}force_original_aspect_ratio=decrease:force_divisible_by=2,\
              pad={width}:{height}:(ow-iw)/2:(oh-ih)/2:color={background}:eval=frame,{}setsar=1",
             self.filters()
         )

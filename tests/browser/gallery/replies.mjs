@@ -20,7 +20,7 @@ const node = (node_id, more = {}) => ({
     participants: 41,
     control_lag_ms: 1,
     media_lag_ms: 2,
-    recordings: { capturing: 1, waiting: 0, composing: 1, slots: 2 },
+    recordings: { capturing: 1, waiting: 0, composing: 1, slots: 2, work_minutes: 4 },
   },
   rooms: 3,
   http: `https://${node_id}.example.org`,
