@@ -88,7 +88,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--lessons", type=int, default=6)
     parser.add_argument("--minutes", type=float, default=5)
-    parser.add_argument("--node", default=BINARY, help="binary of the node, such as a released one")
+    parser.add_argument("--node", type=os.path.abspath, default=BINARY, help="binary of the node, such as a released one")
     parser.add_argument("--set", action="append", default=[], metavar="SETTING=VALUE")
     arguments = parser.parse_args()
 
