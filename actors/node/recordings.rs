@@ -104,7 +104,10 @@ impl Rooms {
             .call(RoomName::from_ref(&info.room_name), RoomCall::OrderRecording { id: id.into(), order: control })
             .await?
         {
-            RoomAnswer::Nothing | RoomAnswer::Refused(CallRefusal::NoRoom) => Err(EgressError::Unknown),
+            // It has just ended, or its room was lost or is being merged after a partition.
+            RoomAnswer::Nothing | RoomAnswer::Refused(CallRefusal::NoRoom) => {
+                Err(Unavailable::new("the recording's room does not have it at present").into())
+            }
             RoomAnswer::Refused(refusal) => Err(EgressError::Refused(refusal)),
             _ => {
                 if is_stop {
