@@ -2,12 +2,11 @@
 
 use crate::disk_store::{DiskStore, DiskUsage};
 use crate::message::{EgressEvent, EgressMessage};
-use crate::recording::{Recording, Stage, is_final};
+use crate::recording::{Recording, Stage, final_status, is_final};
 use crate::service::{EgressService, now_ns};
 use ractor::ActorRef;
 use starling_objects::{EndedRecording, Objects, Person};
 use starling_protocol::ParticipantIdentity;
-use starling_protocol::livekit as lk;
 use starling_room_logic::hide_secrets;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,11 +16,6 @@ use tokio::task::{JoinError, spawn_blocking};
 const BATCH_MAX: usize = 2_000;
 /// Age up to which a recording that enters the catalog is transcribed. An upgrade must not send a whole archive to the endpoint.
 const TRANSCRIBED_AGE_NS: i64 = 600_000_000_000;
-
-/// The catalog's status of a recording that cannot change any more.
-pub(crate) fn final_status(objects: &Objects, id: &str) -> Option<lk::EgressInfo> {
-    objects.catalog().get(id)?.egress().filter(is_final)
-}
 
 /// Reads the recordings that the service needs at once. Archived ones that still have segments follow as an event, so that the time of
 /// a start does not grow with the archive.

@@ -30,7 +30,9 @@ impl EgressState {
 
     /// A composition on this node has ended.
     pub(crate) fn composed(&mut self, id: &str, result: Result<Composed, String>, now_ns: i64) {
-        if let Some(progress) = self.composing.remove(id).filter(|_| result.is_ok()) {
+        if let Some(progress) = self.composing.remove(id)
+            && result.is_ok()
+        {
             self.learn_cost(id, &progress);
         }
         if let Some(recording) = self.recordings.get_mut(id) {

@@ -38,7 +38,8 @@ pub(crate) fn missing_pictures(manifest: &Manifest) -> impl Iterator<Item = Stri
         let is_earlier = |track: &Track| track.sid == *sid && track.span.from_us < wait.from_us;
         let is_held = manifest.tracks.iter().any(|track| is_earlier(track) && track.span.to_us >= wait.to_us);
         let follows_pause = manifest.pauses.iter().any(|pause| (pause.at_us - wait.from_us).abs() < RESUMED_US_MAX);
-        let (length, start) = (length(*wait), start(*wait));
+        let length = length(*wait);
+        let start = start(*wait);
         match (is_held, follows_pause) {
             (false, _) => Some(format!("{sid} sent no picture for {length} at {start}")),
             (true, true) => {

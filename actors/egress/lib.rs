@@ -6,7 +6,7 @@
 //! - `live`: feeds a stream to the node that composes it, and follows its destinations
 //! - `cuts`, `hls`: cut segments and images from a stream, and serve it as HLS on every node
 //! - `compose`, `gaps`, `delivery`: make the files of a recording, and upload them to the application's bucket
-//! - `scheduling`, `cores`, `assist`, `progress`: share the cores among compositions, encode parts early and on other nodes, and estimate the ends
+//! - `scheduling`, `cores`, `assist`, `progress`, `backlog_state`: share the cores among compositions, encode parts early and on other nodes, and estimate the ends
 //! - `disk_store`, `shared_store`: recordings on this node's disk, and in the store that all nodes share
 //! - `replication`, `evacuation`, `fetch_segments`, `node_calls`, `node_answers`: segments and statuses on other nodes
 //! - `archive`, `archive_state`: hand recordings that have ended over to the catalog of objects
@@ -20,6 +20,7 @@ mod archive;
 mod archive_state;
 mod assist;
 mod background_tasks;
+mod backlog_state;
 mod compose;
 mod composition_state;
 mod config;

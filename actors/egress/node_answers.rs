@@ -1,10 +1,10 @@
 //! Answers to requests of other nodes' egress services.
 
 use crate::api::Egress;
-use crate::archive::final_status;
 use crate::disk_store::{DiskStore, read_part};
 use crate::message::{EgressMessage, EgressQuery, EgressRequest};
 use crate::node_calls::is_older;
+use crate::recording::final_status;
 use crate::wire::{EgressAnswer, EgressCall};
 use starling_cluster::limits::BODY_BYTES_MAX;
 use starling_cluster::member::MemberId;

@@ -147,7 +147,7 @@ impl EgressService {
             egress: updates.subscribe(),
         });
 
-        let composition = plan.composition.as_ref().filter(|_| self.composition.captures_tile_layers);
+        let composition = if self.composition.captures_tile_layers { plan.composition.as_ref() } else { None };
         let arguments = RecorderArguments {
             canvas: composition.map(|composition| composition.canvas),
             link,

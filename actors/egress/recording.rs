@@ -7,6 +7,7 @@ use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
 use starling_cluster::member::MemberId;
 use starling_media::id::RoomKey;
+use starling_objects::Objects;
 use starling_protocol::json;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
@@ -308,6 +309,11 @@ impl Recording {
 pub(crate) fn is_final(info: &lk::EgressInfo) -> bool {
     info.status() >= EgressStatus::EgressComplete
         && (info.status() != EgressStatus::EgressFailed || is_stream_only(info))
+}
+
+/// The catalog's status of a recording that cannot change any more.
+pub(crate) fn final_status(objects: &Objects, id: &str) -> Option<lk::EgressInfo> {
+    objects.catalog().get(id)?.egress().filter(is_final)
 }
 
 #[cfg(test)]

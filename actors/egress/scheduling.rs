@@ -42,7 +42,10 @@ impl EgressService {
     pub(crate) fn composing_cores(&self) -> usize {
         let can_compose =
             self.has_role(Role::Transcode) && self.disk_store.as_ref().is_some_and(|disk| disk.is_writable());
-        self.assistant.as_ref().filter(|_| can_compose).map_or(0, |assistant| assistant.cores.total)
+        match &self.assistant {
+            Some(assistant) if can_compose => assistant.cores.total,
+            _ => 0,
+        }
     }
 
     /// Compositions that may run at present. One more starts only for a spare core, so that other nodes can take the rest.

@@ -89,7 +89,7 @@ fn metadata_has_the_keys_that_released_nodes_read() {
     let text: Vec<String> = pairs.iter().map(|(key, value)| format!("{key}={value}")).collect();
     assert_eq!(
         text.join(" "),
-        "http=http://10.0.0.1:7880 media=10.0.0.1@7882-7883,2001:db8::1@7882-7882 roles=room,transcode region=eu, west=1 ver=0.1.0 cap=4000,1000 load=350,20,3,17,0,64,5,2,1,1,18432,900,8,4,6,7,900,400,3,2 health=packet_loss,1 prob=disk_full,no_ffmpeg pause=1800000000000 drain=0 sub=1 beat=1 cat=1 int=1 vote=1 tel=1 ready=1"
+        "http=http://10.0.0.1:7880 media=10.0.0.1@7882-7883,2001:db8::1@7882-7882 roles=room,transcode region=eu, west=1 ver=0.1.0 cap=4000,1000 load=350,20,3,17,0,64,5,2,1,1,18432,900,8,4,6,7,900,400,3,2,4,75,3 health=packet_loss,1 prob=disk_full,no_ffmpeg pause=1800000000000 drain=0 sub=1 beat=1 cat=1 int=1 vote=1 tel=1 ready=1"
     );
 }
 

@@ -1,11 +1,11 @@
 //! This node as an assistant: answers the requests of the nodes that capture or compose recordings, and deletes what they no longer need.
 
-use crate::archive::final_status;
 use crate::assist::AssistCall;
 use crate::assist::job::{Job, Wanted, divisible_composition};
 use crate::cores::Cores;
 use crate::disk_store::{DiskStore, read_part};
 use crate::node_calls::call_node;
+use crate::recording::final_status;
 use crate::wire::{EgressAnswer, EgressCall};
 use parking_lot::Mutex;
 use starling_cluster::member::MemberId;
@@ -99,7 +99,7 @@ impl Assistant {
 
     /// Where a part of this assistant is, if it is finished.
     pub(super) fn part_path(&self, id: &str, name: &str) -> Option<PathBuf> {
-        self.job(id).filter(|_| is_part_name(name)).map(|job| job.parts_folder().join(name))
+        if is_part_name(name) { Some(self.job(id)?.parts_folder().join(name)) } else { None }
     }
 
     /// The number of jobs that may run ffmpeg at present.

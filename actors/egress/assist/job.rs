@@ -149,7 +149,8 @@ impl Job {
     /// The latest request, while its lease lasts.
     fn request(&self) -> Option<(MemberId, Wanted)> {
         let state = self.state.lock();
-        state.request.clone().filter(|_| !state.is_discarded && clock::now() < state.renewed_at + LEASE)
+        let is_leased = !state.is_discarded && clock::now() < state.renewed_at + LEASE;
+        if is_leased { state.request.clone() } else { None }
     }
 }
 

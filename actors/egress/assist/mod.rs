@@ -4,16 +4,17 @@
 //! complete, and the composing node fetches them by name. That node encodes whatever it does not find, so a lost assistant costs only time.
 //!
 //! - `assistant`, `job`: answer the requests, and encode
-//! - `early_state`: chooses the assistant of a running recording
+//! - `early_state`, `early_work`: choose the assistant of a running recording, and repeat the request
 //! - `exchange`: the composing node's search for parts and assistants
 
 mod assistant;
 mod early_state;
+mod early_work;
 mod exchange;
 mod job;
 
 pub(crate) use assistant::Assistant;
-pub(crate) use early_state::EarlyWork;
+pub(crate) use early_work::EarlyWork;
 pub(crate) use exchange::Exchange;
 
 use crate::cores::has_idle_core;

@@ -86,9 +86,11 @@ impl Actor for RecorderActor {
         let log = target.map(|target| Log::begin(target, epoch, &id, &shared)).transpose()?;
         let open_peer = || Peer::open(Arc::clone(&shared), worker, room, calendar.at);
         let peer = open_peer()?;
-        let tiles = match canvas.filter(|_| log.is_some() && layout != Layout::AudioOnly) {
-            Some(canvas) => Some((TileLayers::new(canvas, layout), open_peer()?)),
-            None => None,
+        let tiles = match canvas {
+            Some(canvas) if log.is_some() && layout != Layout::AudioOnly => {
+                Some((TileLayers::new(canvas, layout), open_peer()?))
+            }
+            _ => None,
         };
         let started = calendar.at;
         let interval = if link.is_some() { LIVE_FLUSH_INTERVAL } else { FLUSH_INTERVAL };
@@ -224,8 +226,8 @@ impl RunningRecorder {
 
         for (at, packet, is_tile_layer) in packets {
             // A stream selects its own layers.
-            let link = link.as_ref().filter(|_| !is_tile_layer);
-            let layers = layers.as_deref_mut().filter(|_| is_tile_layer);
+            let link = if is_tile_layer { None } else { link.as_ref() };
+            let layers = if is_tile_layer { layers.as_deref_mut() } else { None };
             if packet.get(1).is_some_and(|second| (64..96).contains(&(second & 0x7f))) {
                 // This node has written the RTCP packets, so they are valid.
                 let _ = rtcp::visit(packet, |item| {

@@ -2,6 +2,9 @@
 
 use crate::layout::{Canvas, Layout};
 
+/// Subfolder of a recording's folder for composed files.
+pub const OUTPUTS_FOLDER: &str = "out";
+
 /// How a recording is composed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Composition {

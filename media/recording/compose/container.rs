@@ -1,6 +1,8 @@
 //! Copies the file of a track into another container, without decoding it.
 
-use super::{ComposeError, OUTPUTS_FOLDER, at, ffmpeg_process, ffmpeg_task, make_folder};
+use super::composition::OUTPUTS_FOLDER;
+use super::error::{ComposeError, at, make_folder};
+use super::{ffmpeg_process, ffmpeg_task};
 use crate::manifest::Track;
 use std::path::{Path, PathBuf};
 

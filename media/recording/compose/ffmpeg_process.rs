@@ -1,7 +1,7 @@
 //! Runs ffmpeg with a time limit. Output files appear only when they are complete.
 #![expect(clippy::disallowed_methods, reason = "time limits of child processes need the real clock")]
 
-use super::OUTPUTS_FOLDER;
+use super::composition::OUTPUTS_FOLDER;
 use super::ffmpeg_task::{FfmpegTask, NULL_FORMAT, version_test};
 use crate::ffmpeg::{command, last_lines};
 use std::fs::File;

@@ -1,10 +1,11 @@
 //! Joins the parts of a composition without decoding them, and writes the files that accompany the video.
 
-use super::composition::Composition;
+use super::composition::{Composition, OUTPUTS_FOLDER};
+use super::error::{ComposeError, at};
 use super::part_encoder::{PartEncoder, PartFile};
 use super::parts::{Content, Part};
 use super::webvtt::{self, speaker_subtitles};
-use super::{ComposeError, OUTPUTS_FOLDER, at, chapters, ffmpeg_process, ffmpeg_task, sound};
+use super::{chapters, ffmpeg_process, ffmpeg_task, sound};
 use crate::layout::{Canvas, Layout};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;

@@ -7,6 +7,7 @@ mod audio_input;
 mod chapters;
 mod composition;
 mod container;
+mod error;
 mod ffmpeg_process;
 mod ffmpeg_task;
 mod join;
@@ -23,8 +24,9 @@ mod tile_source;
 mod webvtt;
 
 pub use crate::layout::{Canvas, Layout, LayoutError, TileRect, tile_rects};
-pub use composition::{AudioMixing, AudioSource, Channel, Composition, Encoding, FileType};
+pub use composition::{AudioMixing, AudioSource, Channel, Composition, Encoding, FileType, OUTPUTS_FOLDER};
 pub use container::{Container, copy_track};
+pub use error::ComposeError;
 pub use ffmpeg_process::FfmpegError;
 pub use name_cards::{name_area, name_card};
 pub use parallel::{Resources, ThisMachine};
@@ -39,36 +41,11 @@ use parallel::encode_parts;
 use part_encoder::PartEncoder;
 use parts::{ARRIVAL_US_MAX, parts};
 use std::collections::BTreeSet;
-use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// Subfolder of a recording's folder for composed files.
-pub const OUTPUTS_FOLDER: &str = "out";
 /// Share of the work for joining the parts.
 const JOIN_SHARE: f64 = 0.01;
-
-/// Reason why a recording cannot be composed.
-#[derive(Debug, thiserror::Error)]
-pub enum ComposeError {
-    /// A file operation failed.
-    #[error("{}: {source}", path.display())]
-    Io {
-        /// The file or folder.
-        path: PathBuf,
-        /// The error of the operating system.
-        source: io::Error,
-    },
-    /// ffmpeg failed in every attempt.
-    #[error(transparent)]
-    Ffmpeg(#[from] FfmpegError),
-    /// The recording has no track that the layout shows, and no audio.
-    #[error("recording has no track to compose")]
-    NoTracks,
-    /// [`Resources::with_core`] has refused a core.
-    #[error("the composition was cancelled")]
-    Cancelled,
-}
 
 /// Progress of a composition after one more part.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -180,14 +157,6 @@ pub const fn settled_us(until_us: i64) -> i64 {
     const PART_US: i64 = scene::PART_S * 1_000_000;
     // A piece of the sound ends a little after its scenes.
     (until_us - ARRIVAL_US_MAX - 1_000_000) / PART_US * PART_US
-}
-
-fn make_folder(path: &Path) -> Result<(), ComposeError> {
-    std::fs::create_dir_all(path).map_err(at(path))
-}
-
-fn at(path: &Path) -> impl FnOnce(io::Error) -> ComposeError + '_ {
-    |source| ComposeError::Io { path: path.to_owned(), source }
 }
 
 #[cfg(test)]

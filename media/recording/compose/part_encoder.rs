@@ -1,14 +1,14 @@
 //! Encodes one part. If ffmpeg fails, the tracks are tested one by one, and those that it cannot decode are left out.
 
 use super::audio_input::AudioInput;
-use super::composition::{Channel, Composition};
+use super::composition::{Channel, Composition, OUTPUTS_FOLDER};
+use super::error::{ComposeError, make_folder};
 use super::ffmpeg_process::{self, FfmpegError, FfmpegVersion};
-use super::ffmpeg_task::FfmpegTask;
+use super::ffmpeg_task::{self, FfmpegTask};
 use super::parts::{Content, Part};
 use super::scene::{Scene, Tile};
 use super::scene_task::{encode_scene, render_scene};
 use super::sound::{MIX_INPUTS_MAX, encode_mix, mix_group, render_mix};
-use super::{ComposeError, OUTPUTS_FOLDER, ffmpeg_task, make_folder};
 use crate::layout::Layout;
 use crate::manifest::{Manifest, Span};
 use std::collections::BTreeSet;

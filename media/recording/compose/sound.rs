@@ -51,7 +51,8 @@ pub(super) fn sound_pieces(composition: &Composition, duration_us: i64) -> Vec<S
     };
 
     let piece = |number: i64| {
-        let (from, to) = (start_of(number), start_of(number + 1));
+        let from = start_of(number);
+        let to = start_of(number + 1);
         let first = (from - LEAD_IN_FRAMES).max(0);
         // The encoder begins with one frame of its own.
         let frames = (from - first + 1) as usize..(to - first + 1) as usize;

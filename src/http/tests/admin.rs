@@ -18,7 +18,7 @@ async fn cluster_and_rooms_have_the_documented_fields() {
         "capacity": {"cpu_millicores": 2000, "egress_mbps": 1000},
         "load": {"cpu_millicores": 0, "egress_mbps": 0, "egress_kbps": 0, "rooms": 4, "participants": 0, "control_lag_ms": 0, "media_lag_ms": 0,
             "shedding_level": 0, "shedding": null,
-            "recordings": {"capturing": 0, "waiting": 0, "composing": 0, "slots": 0}},
+            "recordings": {"capturing": 0, "waiting": 0, "composing": 0, "slots": 0, "work_minutes": 0}},
         "rooms": 4, "http": "http://127.0.0.1:7880", "ready": true, "cordoned": false, "fault": null, "problems": [],
     }]});
     assert_eq!(ask("cluster").await, (200, cluster));
