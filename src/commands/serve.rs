@@ -17,9 +17,9 @@ use std::path::Path;
 use std::time::Duration;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-/// Time after which an idle blocking thread ends. Tokio wakes these threads in turn, so with its default of 10 s the periodic
-/// checks of stored files would keep all threads of the largest burst alive, each with a heap of its own.
-const BLOCKING_THREAD_IDLE_MAX: Duration = Duration::from_secs(1);
+/// Time after which an idle blocking thread ends. Tokio wakes these threads in turn, so one file operation for each thread within this
+/// time keeps all threads of the largest burst alive, each with a heap of its own. At one second, a busy node kept 30 threads and 18 MB.
+const BLOCKING_THREAD_IDLE_MAX: Duration = Duration::from_millis(50);
 
 pub(crate) fn run(arguments: &Serve) -> Result<(), AnyError> {
     // Descriptors are inherited with the first numbers: take them before anything else opens one.

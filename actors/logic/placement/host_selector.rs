@@ -10,9 +10,8 @@
 use crate::cost::{Cost, expected_participants};
 use crate::epoch::RoomHints;
 use crate::ledger::{Ledger, weight};
-use crate::limits::PEAKS_MAX;
-use crate::lru_map::LruMap;
 use crate::membership::Membership;
+use crate::peaks::Peaks;
 use crate::standby::may_know;
 use rand::rngs::SmallRng;
 use rand::seq::SliceRandom;
@@ -30,7 +29,7 @@ pub(super) struct HostSelector {
     /// Charges for the participants that new subrooms have yet to receive. These count in the comparison of members, but not against
     /// a capacity: idle nodes would refuse a burst of subrooms.
     growth: Ledger,
-    peaks: LruMap<u32>,
+    peaks: Peaks,
 }
 
 struct Candidate<'a> {
@@ -48,14 +47,14 @@ impl HostSelector {
             random: SmallRng::seed_from_u64(seed),
             ledger: Ledger::default(),
             growth: Ledger::default(),
-            peaks: LruMap::new(PEAKS_MAX),
+            peaks: Peaks::default(),
         }
     }
 
     /// Records the number of participants in a room of this name.
     pub(super) fn record_participants(&mut self, room: &RoomName, participants: u32) {
         if participants > 0 {
-            self.peaks.raise(room, &participants);
+            self.peaks.raise(room, participants);
         }
     }
 
@@ -66,7 +65,7 @@ impl HostSelector {
 
     /// Participants that a host of this room is charged for.
     pub(super) fn participants(&self, room: &RoomName, hints: &RoomHints) -> u32 {
-        expected_participants(room, hints, self.peaks.get(room).copied())
+        expected_participants(room, hints, self.peaks.get(room))
     }
 
     /// Returns the charge for a room that the host did not take.

@@ -25,6 +25,7 @@ mod membership;
 mod message;
 mod operator_moves;
 mod orphan_reports;
+mod peaks;
 mod preview;
 mod redirects;
 mod rendezvous;

@@ -149,7 +149,7 @@ pub const ATTACHES_MAX: usize = 1_024;
 pub const FLOORS_MAX: usize = 100_000;
 /// The epoch of an ended room is kept for one to two of these intervals, which outlasts its redirects and replicas.
 pub const EPOCH_SWEEP_INTERVAL: Duration = Duration::from_mins(15);
-/// Room names with a recorded peak of participants. Beyond it the least recently updated one is dropped.
+/// Later room names for which the peak of participants of a name is kept at least. It is dropped after twice as many.
 pub const PEAKS_MAX: usize = 20_000;
 
 /// Interval at which pending deadlines are checked.
