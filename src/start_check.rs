@@ -185,8 +185,7 @@ fn turn_warning(config: &Config) -> Option<Warning> {
             "not opened, because it needs turn.domain, and turn.cert_file or turn.external_tls".to_owned(),
         )
     } else if let Some(error) = config.turn_certificate_files().and_then(|files| files.load().err()) {
-        let error = error.to_string().replacen("tls.cert_file ", "turn.cert_file ", 1);
-        ("turn.tls_port", format!("no TURN over TLS: {}", error.replacen("tls.key_file ", "turn.key_file ", 1)))
+        ("turn.tls_port", format!("no TURN over TLS: {error}"))
     } else if !config.has_turn() {
         ("turn.enabled", "no TURN, because it needs turn.udp_port, turn.tls_port or HTTPS".to_owned())
     } else {

@@ -45,7 +45,7 @@ impl Credentials {
         }))
     }
 
-    /// The name and value of the header that answers a 401 or 407.
+    /// The name and value of the header that answers a 401 or 407. A refused password is not sent again: providers lock the account.
     pub(crate) fn answer(&self, request: &Message, refusal: &Message) -> Option<(&'static str, String)> {
         let (asking, answering) = match refusal.code() {
             _ if self.username.is_empty() => return None,
@@ -54,7 +54,11 @@ impl Credentials {
             _ => return None,
         };
 
-        refusal.all(asking).find_map(|challenge| {
+        let is_new = |challenge: &&str| {
+            field(challenge, "stale").is_some_and(|value| value.eq_ignore_ascii_case("true"))
+                || request.all(answering).all(|sent| field(sent, "realm") != field(challenge, "realm"))
+        };
+        refusal.all(asking).filter(is_new).find_map(|challenge| {
             let mut value = format!("Digest username={}, uri={}", quoted(&self.username), quoted(&request.uri));
             for name in ["realm", "nonce", "opaque"] {
                 value.extend(field(challenge, name).map(|text| format!(", {name}={}", quoted(&text))));

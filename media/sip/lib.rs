@@ -2,28 +2,34 @@
 //!
 //! - `message`, `address`: the syntax
 //! - `digest`: challenges and their answers
-//! - `sdp`, `negotiation`: session descriptions, offers and answers
+//! - `sdp`, `crypto`, `negotiation`: session descriptions, their keys, offers and answers
 //! - `transaction`: retransmissions
 //! - `dialog`: one call
 //! - `registration`: one account at a registrar
 
 mod address;
+mod crypto;
 mod dialog;
 pub mod digest;
 pub mod fuzz;
+#[cfg(test)]
+mod habit_tests;
 mod message;
 mod negotiation;
 mod registration;
+#[cfg(test)]
+mod registration_tests;
 mod sdp;
 #[cfg(test)]
 mod tests;
 mod transaction;
 
 pub use address::{Local, NameAddr, Peer, Transport, Uri};
+pub use crypto::SrtpFormat;
 pub use dialog::{ALLOW, Dialog, DialogEvent, DialogState, End, Invitation};
 pub use message::{Headers, MESSAGE_BYTES_MAX, Message, ParseError, Status, check_header};
 pub use negotiation::{Agreement, Encryption, MediaPolicy, Negotiation};
-pub use registration::Registration;
+pub use registration::{Refusal, Registration};
 pub use sdp::Codec;
 
 /// The keys of a keypad, in the order of their event codes (RFC 4733 §3.2).

@@ -1,9 +1,10 @@
 //! Requests and responses (RFC 3261 §7).
 
-use crate::address::{NameAddr, parameter, split_unquoted};
+use crate::address::{NameAddr, Transport, Uri, parameter, split_unquoted};
 use serde::{Deserialize, Serialize};
+use starling_address::is_public;
 use std::fmt::Write as _;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 
 /// Largest message with its body.
 pub const MESSAGE_BYTES_MAX: usize = 16 * 1_024;
@@ -256,6 +257,28 @@ impl Message {
 
     pub(crate) fn remove(&mut self, name: &str) {
         self.headers.retain(|(own, _)| !own.eq_ignore_ascii_case(name));
+    }
+
+    pub(crate) fn without_authorization(mut self) -> Self {
+        self.remove("Authorization");
+        self.remove("Proxy-Authorization");
+        self
+    }
+
+    /// The address at which the sender of a datagram listens: the port is that in `Via`, unless it has `rport` (RFC 3261 §18.2.2).
+    /// A private address there that differs from the source shows a NAT, which has opened only the source port.
+    #[must_use]
+    pub fn reply_address(&self, source: SocketAddr) -> SocketAddr {
+        let via = self.list("Via").next().filter(|via| self.status.is_none() && parameter(via, "rport").is_none());
+        let sent_by = via.and_then(|via| Uri::of_server(via.split(';').next()?.split_whitespace().last()?));
+        let is_behind_nat =
+            |uri: &Uri| uri.bare_host().parse().is_ok_and(|ip: IpAddr| ip != source.ip() && !is_public(ip));
+        match sent_by {
+            Some(uri) if !is_behind_nat(&uri) => {
+                SocketAddr::new(source.ip(), uri.port.unwrap_or(Transport::Udp.default_port()))
+            }
+            _ => source,
+        }
     }
 
     /// Notes a request's source in its first `Via`, from which a phone behind a NAT learns its address (RFC 3581).

@@ -1,12 +1,12 @@
 //! The parts of a telephone's session description that a call uses (RFC 8866).
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
+use crate::crypto::Crypto;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 
-pub(crate) const SUITE: &str = "AES_CM_128_HMAC_SHA1_80";
 const SECTIONS_MAX: usize = 16;
+/// Length of the summary of a description, which goes into a call's entry and into a response.
+const SUMMARY_CHARS_MAX: usize = 200;
 
 /// Codec of a call. Its value is its payload type in offers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -52,8 +52,8 @@ pub(crate) struct Section<'a> {
     pub(crate) formats: Vec<&'a str>,
     pub(crate) ip: Option<IpAddr>,
     pub(crate) direction: &'a str,
-    /// Tag and key of the first supported `a=crypto`.
-    pub(crate) crypto: Option<(u32, [u8; 30])>,
+    /// The values of `a=crypto`.
+    cryptos: Vec<&'a str>,
     rtpmaps: Vec<(u8, &'a str, u32)>,
 }
 
@@ -78,6 +78,36 @@ impl Section<'_> {
         let maps = self.payload_types().filter_map(|number| self.rtpmaps.iter().find(|map| map.0 == number));
         maps.filter(|map| map.1.eq_ignore_ascii_case("telephone-event")).map(|map| (map.0, map.2))
     }
+
+    /// The supported payload types; `None` for key presses.
+    pub(crate) fn formats(&self) -> impl Iterator<Item = (u8, Option<Codec>)> {
+        let codecs = self.codecs().map(|(number, codec)| (number, Some(codec)));
+        codecs.chain(self.events().map(|(number, _)| (number, None)))
+    }
+
+    /// The first supported key, with the longer tag if there is a choice.
+    pub(crate) fn crypto(&self) -> Option<Crypto> {
+        self.cryptos.iter().filter_map(|value| Crypto::parse(value)).min_by_key(|crypto| crypto.format.has_short_tag)
+    }
+
+    fn summary(&self) -> String {
+        let name = |number: u8| match self.rtpmaps.iter().find(|map| map.0 == number) {
+            Some((_, name, _)) => (*name).to_owned(),
+            None => self.codecs().find(|it| it.0 == number).map_or_else(|| number.to_string(), |it| it.1.name().into()),
+        };
+        let suites = self.cryptos.iter().filter_map(|value| value.split_whitespace().nth(1));
+        let names: Vec<String> = self.payload_types().map(name).chain(suites.map(String::from)).collect();
+        format!("{} over {} with {}", self.kind, self.protocol, names.join(", "))
+    }
+}
+
+/// The protocols, codecs and suites of a description, without its keys.
+pub(crate) fn summary(text: &str) -> String {
+    let sections: Vec<String> = parse(text).iter().flatten().map(Section::summary).collect();
+    if sections.is_empty() {
+        return "no media".into();
+    }
+    sections.join("; ").chars().filter(|it| !it.is_control()).take(SUMMARY_CHARS_MAX).collect()
 }
 
 pub(crate) fn parse(text: &str) -> Option<Vec<Section<'_>>> {
@@ -101,7 +131,7 @@ pub(crate) fn parse(text: &str) -> Option<Vec<Section<'_>>> {
         } else if let Some(map) = line.strip_prefix("a=rtpmap:") {
             section.rtpmaps.extend(rtpmap(map));
         } else if let Some(value) = line.strip_prefix("a=crypto:") {
-            section.crypto = section.crypto.or_else(|| crypto(value));
+            section.cryptos.push(value);
         } else if let Some(direction @ ("sendrecv" | "sendonly" | "recvonly" | "inactive")) = line.strip_prefix("a=") {
             section.direction = direction;
         }
@@ -113,11 +143,4 @@ pub(crate) fn parse(text: &str) -> Option<Vec<Section<'_>>> {
 fn rtpmap(value: &str) -> Option<(u8, &str, u32)> {
     let mut words = value.split([' ', '/']).filter(|word| !word.is_empty());
     Some((words.next()?.parse().ok()?, words.next()?, words.next()?.parse().ok()?))
-}
-
-/// Keys with an MKI or with session parameters change the packets' format, and are skipped.
-fn crypto(value: &str) -> Option<(u32, [u8; 30])> {
-    let [tag, SUITE, key] = value.split_whitespace().collect::<Vec<_>>()[..] else { return None };
-    let key = key.strip_prefix("inline:").filter(|key| !key.contains(':'))?.split('|').next()?;
-    Some((tag.parse().ok()?, STANDARD.decode(key).ok()?.try_into().ok()?))
 }

@@ -6,17 +6,17 @@ use crate::*;
 use rand::{Rng, SeedableRng, rngs::StdRng};
 use std::time::{Duration, Instant};
 
-struct Pair {
-    sides: [Dialog; 2],
-    now: Instant,
-    events: [Vec<DialogEvent>; 2],
+pub(crate) struct Pair {
+    pub(crate) sides: [Dialog; 2],
+    pub(crate) now: Instant,
+    pub(crate) events: [Vec<DialogEvent>; 2],
     sent: Vec<Message>,
     rings: bool,
 }
 
 impl Pair {
     #[expect(clippy::disallowed_methods, reason = "a base for virtual time")]
-    fn calling(headers: &[(&str, &str)]) -> Self {
+    pub(crate) fn calling(headers: &[(&str, &str)]) -> Self {
         let mut caller = dialog(1, 2);
         let now = Instant::now();
         let address = NameAddr { name: "A \"<b>\"".into(), uri: "sip:a@example.org".into() };
@@ -25,7 +25,7 @@ impl Pair {
         Self { sides: [caller, dialog(2, 1)], now, events: Default::default(), sent: Vec::new(), rings: false }
     }
 
-    fn established(headers: &[(&str, &str)]) -> Self {
+    pub(crate) fn established(headers: &[(&str, &str)]) -> Self {
         let mut pair = Self::calling(headers);
         pair.run(1, |_| true);
         pair.sides[1].answer(Headers::new(), pair.now);
@@ -34,7 +34,7 @@ impl Pair {
     }
 
     /// Both sides send before either receives. `passes` may change or drop a message.
-    fn run(&mut self, seconds: u32, mut passes: impl FnMut(&mut Message) -> bool) {
+    pub(crate) fn run(&mut self, seconds: u32, mut passes: impl FnMut(&mut Message) -> bool) {
         for _ in 0..seconds * 10 {
             self.now += Duration::from_millis(100);
             let mut flying = Vec::new();
@@ -63,7 +63,7 @@ impl Pair {
         self.sent.iter().filter(|it| it.method == method && it.code() == code).count()
     }
 
-    fn are_established(&self) -> [bool; 2] {
+    pub(crate) fn are_established(&self) -> [bool; 2] {
         self.sides.each_ref().map(Dialog::is_established)
     }
 }

@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 const RESEND: Backoff = Backoff::from_millis(500, 4_000);
 /// Timers B, F and H.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(32);
-/// A proxy and a server may each ask for the password, and one nonce may be stale.
-const CHALLENGES_MAX: u8 = 3;
+/// A proxy and a server may each ask for the password, before and after a 491, and one nonce may be stale.
+const REPEATS_MAX: u8 = 6;
 
 /// A request that awaits its response, or the final response to an INVITE that awaits its ACK.
 #[derive(Debug)]
@@ -21,12 +21,12 @@ pub(crate) struct Transaction {
     pub(crate) deadline: Option<Instant>,
     pub(crate) send_at: Option<Instant>,
     sent: u32,
-    challenges: u8,
+    repeats: u8,
 }
 
 impl Transaction {
     pub(crate) fn new(peer: Peer, message: Message, now: Instant) -> Self {
-        Self { peer, message, deadline: Some(now + TIMEOUT), send_at: Some(now), sent: 0, challenges: 0 }
+        Self { peer, message, deadline: Some(now + TIMEOUT), send_at: Some(now), sent: 0, repeats: 0 }
     }
 
     pub(crate) fn poll_transmit(&mut self, now: Instant) -> Option<(Peer, Message)> {
@@ -58,19 +58,29 @@ impl Transaction {
         message
     }
 
-    /// The same request in a new transaction.
+    /// The same request in a new transaction. It is challenged again, because a nonce may be valid only once.
     pub(crate) fn repeated(&self, local: Local, sequence: u32, at: Instant) -> Option<Self> {
-        let message = self.renewed(local, sequence);
-        (self.challenges < CHALLENGES_MAX)
-            .then(|| Self { challenges: self.challenges + 1, ..Self::new(self.peer.clone(), message, at) })
+        self.followed_by(self.renewed(local, sequence).without_authorization(), at)
     }
 
-    /// Adds the answer to a challenge; `None` for other responses.
-    pub(crate) fn authorized(mut self, refusal: &Message, credentials: &Credentials) -> Option<Self> {
+    /// The request with the answer to a challenge; `None` for other responses, and if the password was refused.
+    pub(crate) fn authorized(
+        &self,
+        local: Local,
+        sequence: u32,
+        refusal: &Message,
+        credentials: &Credentials,
+        now: Instant,
+    ) -> Option<Self> {
         let (name, value) = credentials.answer(&self.message, refusal)?;
-        self.message.remove(name);
-        self.message.headers.push((name.into(), value));
-        Some(self)
+        let mut message = self.renewed(local, sequence);
+        message.remove(name);
+        self.followed_by(message.with(name, value), now)
+    }
+
+    fn followed_by(&self, message: Message, at: Instant) -> Option<Self> {
+        (self.repeats < REPEATS_MAX)
+            .then(|| Self { repeats: self.repeats + 1, ..Self::new(self.peer.clone(), message, at) })
     }
 
     /// A CANCEL, or the ACK of a failure: both belong to the INVITE's transaction.

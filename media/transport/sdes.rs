@@ -1,4 +1,4 @@
-//! SRTP whose keys are in the session description (RFC 4568), as telephones use it: `AES_CM_128_HMAC_SHA1_80`.
+//! SRTP whose keys are in the session description (RFC 4568), as telephones use it: `AES_CM_128_HMAC_SHA1_80` or `_32`.
 
 use super::srtp::{Keys, RtpEncryptor, Srtp, SrtpProfile};
 use crate::packet::EncryptRtp;
@@ -9,6 +9,7 @@ use crate::packet::rtp::FIXED_HEADER_LENGTH;
 pub struct SdesSrtp {
     srtp: Srtp,
     encryptor: RtpEncryptor,
+    mki_bytes: usize,
 }
 
 impl SdesSrtp {
@@ -18,7 +19,18 @@ impl SdesSrtp {
         let keys =
             |both: &[u8; 30]| Keys::new(SrtpProfile::Aes128CmSha1_80, &std::array::from_fn(|at| both[at]), &both[16..]);
         let srtp = Srtp::new((keys(remote), keys(local)));
-        Self { encryptor: srtp.encryptor(), srtp }
+        Self { encryptor: srtp.encryptor(), srtp, mki_bytes: 0 }
+    }
+
+    /// Uses tags of 32 bits in both directions.
+    pub const fn shorten_tags(&mut self) {
+        self.srtp.inbound_rtp.shorten_tag();
+        self.encryptor.cipher.shorten_tag();
+    }
+
+    /// Expects a master key identifier of this length in received packets.
+    pub const fn expect_mki(&mut self, bytes: usize) {
+        self.mki_bytes = bytes;
     }
 
     /// Encrypts a packet that has only the fixed header.
@@ -29,7 +41,11 @@ impl SdesSrtp {
 
     /// Decrypts a packet in place, and returns its length without the tag.
     pub fn decrypt(&mut self, packet: &mut [u8], header_length: usize) -> Option<usize> {
-        self.srtp.decrypt_rtp(packet, header_length).ok()
+        // The MKI stands before the tag, which does not cover it (RFC 3711 §3.1).
+        let tag_at = packet.len().checked_sub(self.encryptor.overhead())?;
+        packet.copy_within(tag_at.., tag_at.checked_sub(self.mki_bytes)?);
+        let length = packet.len() - self.mki_bytes;
+        self.srtp.decrypt_rtp(&mut packet[..length], header_length).ok()
     }
 
     /// The highest received index of a source. Packets do not carry its rollover counter.

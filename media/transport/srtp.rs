@@ -85,7 +85,7 @@ impl Keys {
 /// for each packet.
 #[derive(Debug)]
 pub struct RtpEncryptor {
-    cipher: Cipher,
+    pub(super) cipher: Cipher,
 }
 
 impl EncryptRtp for RtpEncryptor {
@@ -178,7 +178,7 @@ impl Sources {
 /// SRTP of one transport: keys of both directions and all receive state.
 #[derive(Debug)]
 pub(super) struct Srtp {
-    inbound_rtp: Cipher,
+    pub(super) inbound_rtp: Cipher,
     inbound_rtcp: Cipher,
     outbound_rtcp: Cipher,
     outbound: Keys,

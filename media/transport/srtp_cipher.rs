@@ -11,6 +11,7 @@ use super::srtp::SrtpProfile;
 
 const GCM_TAG: usize = 16;
 const SHA1_TAG: usize = 10;
+const SHORT_SHA1_TAG: u8 = 4;
 const RTCP_HEADER: usize = 8;
 const RTCP_TRAILER: usize = 4;
 
@@ -28,8 +29,8 @@ pub(super) enum Purpose {
 pub(super) enum Cipher {
     /// AEAD_AES_128_GCM, by ring: its keys can be prefetched, while aws-lc-rs hides them behind a pointer.
     Gcm { key: LessSafeKey, salt: [u8; 12] },
-    /// AES_CM_128_HMAC_SHA1_80.
-    Cm { key: EncryptingKey, salt: [u8; 14], authentication: HmacSha1 },
+    /// AES_CM_128_HMAC_SHA1_80, or its variant with a shorter tag.
+    Cm { key: EncryptingKey, salt: [u8; 14], tag_length: u8, authentication: HmacSha1 },
 }
 
 impl std::fmt::Debug for Cipher {
@@ -82,8 +83,15 @@ impl Cipher {
                 derive_key(&master, salt, label + 1, &mut authentication);
                 derive_key(&master, salt, label + 2, &mut session_salt);
                 let authentication = HmacSha1::new_from_slice(&authentication).expect("HMAC takes keys of any length");
-                Self::Cm { key: counter_mode(&session), salt: session_salt, authentication }
+                Self::Cm { key: counter_mode(&session), salt: session_salt, tag_length: SHA1_TAG as u8, authentication }
             }
+        }
+    }
+
+    /// Turns a cipher for RTP into AES_CM_128_HMAC_SHA1_32. RTCP keeps its tag in that suite (RFC 4568 §6.2.2).
+    pub(super) const fn shorten_tag(&mut self) {
+        if let Self::Cm { tag_length, .. } = self {
+            *tag_length = SHORT_SHA1_TAG;
         }
     }
 
@@ -91,7 +99,7 @@ impl Cipher {
     pub(super) const fn tag_length(&self) -> usize {
         match self {
             Self::Gcm { .. } => GCM_TAG,
-            Self::Cm { .. } => SHA1_TAG,
+            Self::Cm { tag_length, .. } => *tag_length as usize,
         }
     }
 
@@ -104,10 +112,10 @@ impl Cipher {
                     .expect("a packet is shorter than the AEAD's limit");
                 tag.copy_from_slice(sealed.as_ref());
             }
-            Self::Cm { key, salt, authentication } => {
+            Self::Cm { key, salt, authentication, .. } => {
                 apply_counter_mode(key, cm_iv(salt, ssrc, index), payload);
                 let rollover = ((index >> 16) as u32).to_be_bytes();
-                tag.copy_from_slice(&sha1_tag(authentication, &[header, payload, &rollover]));
+                tag.copy_from_slice(&sha1_tag(authentication, &[header, payload, &rollover])[..tag.len()]);
             }
         }
     }
@@ -119,11 +127,11 @@ impl Cipher {
                 key.open_in_place(gcm_nonce(salt, ssrc, index), Aad::from(header), sealed)
                     .map_err(|_| SrtpError::Unauthenticated)?;
             }
-            Self::Cm { key, salt, authentication } => {
-                let at = sealed.len().checked_sub(SHA1_TAG).ok_or(SrtpError::TooShort(sealed.len()))?;
+            Self::Cm { key, salt, authentication, .. } => {
+                let at = sealed.len().checked_sub(self.tag_length()).ok_or(SrtpError::TooShort(sealed.len()))?;
                 let (payload, tag) = sealed.split_at_mut(at);
                 let rollover = ((index >> 16) as u32).to_be_bytes();
-                check(&sha1_tag(authentication, &[header, payload, &rollover]), tag)?;
+                check(&sha1_tag(authentication, &[header, payload, &rollover])[..tag.len()], tag)?;
                 apply_counter_mode(key, cm_iv(salt, ssrc, index), payload);
             }
         }
@@ -154,7 +162,7 @@ impl Cipher {
                 packet.extend_from_slice(tag.as_ref());
                 packet.extend_from_slice(&trailer);
             }
-            Self::Cm { key, salt, authentication } => {
+            Self::Cm { key, salt, authentication, .. } => {
                 apply_counter_mode(key, cm_iv(salt, ssrc, index), &mut packet[payload]);
                 packet.extend_from_slice(&trailer);
                 let tag = sha1_tag(authentication, &[packet]);
@@ -173,7 +181,7 @@ impl Cipher {
                 key.open_in_place(gcm_nonce(salt, ssrc, index), Aad::from(aad), sealed)
                     .map_err(|_| SrtpError::Unauthenticated)?;
             }
-            Self::Cm { key, salt, authentication } => {
+            Self::Cm { key, salt, authentication, .. } => {
                 let (message, tag) = packet.split_at_mut(plain + RTCP_TRAILER);
                 check(&sha1_tag(authentication, &[message]), tag)?;
                 apply_counter_mode(key, cm_iv(salt, ssrc, index), &mut message[RTCP_HEADER..plain]);

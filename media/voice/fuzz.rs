@@ -1,7 +1,7 @@
 //! Entry point for fuzzers.
 
 use crate::Line;
-use starling_sip::{Agreement, Codec, Peer, Transport};
+use starling_sip::{Agreement, Codec, Peer, SrtpFormat, Transport};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 pub(crate) const PHONE: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1)), 4_000);
@@ -15,8 +15,9 @@ pub(crate) fn line(codec: Codec, key: Option<[u8; 30]>, index: Option<(u32, u64)
         received,
         is_held: false,
         keys: key.zip(key),
+        srtp_format: SrtpFormat::default(),
     };
-    Line::new(agreement, Peer::new(Transport::Udp, PHONE), index)
+    Line::new(agreement, Peer::new(Transport::Udp, PHONE), Vec::new(), index)
 }
 
 /// Reads the bytes as the RTP packets of a phone, each after one byte with its length, and decodes them.

@@ -4,6 +4,10 @@ use crate::{FRAME, Frame, RATE};
 use starling_sip::KEYS;
 use std::collections::VecDeque;
 
+/// The keys row by row, and the two tones of each.
+pub(crate) const LAYOUT: &str = "123A456B789C*0#D";
+pub(crate) const ROW_HERTZ: [u16; 4] = [697, 770, 852, 941];
+pub(crate) const COLUMN_HERTZ: [u16; 4] = [1_209, 1_336, 1_477, 1_633];
 const WAITING_MAX: usize = 256;
 /// Frames of a press. Its end is then sent three times, and a pause follows.
 const PRESSED: u32 = 6;
@@ -25,8 +29,8 @@ impl Press {
     }
 
     pub(crate) fn tone(&self) -> Frame {
-        let place = "123A456B789C*0#D".find(self.key).unwrap_or(0);
-        tone([[697, 770, 852, 941][place / 4], [1_209, 1_336, 1_477, 1_633][place % 4]], 7_000.0, self.age)
+        let place = LAYOUT.find(self.key).unwrap_or(0);
+        tone([ROW_HERTZ[place / 4], COLUMN_HERTZ[place % 4]], 7_000.0, self.age)
     }
 }
 

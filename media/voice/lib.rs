@@ -7,17 +7,24 @@
 
 mod codec;
 pub mod fuzz;
+mod key_events;
+#[cfg(test)]
+mod key_tests;
+mod key_tones;
 mod keypad;
 mod line;
 mod mixer;
 mod playout;
 mod prompts;
 #[cfg(test)]
+mod source_tests;
+mod sources;
+#[cfg(test)]
 mod tests;
 
 pub use codec::{Decoder, Encoder, SILENT_BYTES_MAX};
 pub use keypad::ringback;
-pub use line::Line;
+pub use line::{Dropped, Line};
 pub use mixer::Mixer;
 pub use prompts::{Prompt, Prompts};
 pub use starling_sip::Codec;

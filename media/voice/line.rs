@@ -1,32 +1,63 @@
 //! RTP to and from one phone.
 
 use crate::codec::Encoder;
+use crate::key_events::KeyEvents;
+use crate::key_tones::KeyTones;
 use crate::keypad::Keypad;
 use crate::playout::Playout;
+use crate::sources::Sources;
 use crate::{FRAME, Frame};
+use ipnet::IpNet;
 use starling_media::packet::rtp;
 use starling_media::transport::sdes::SdesSrtp;
-use starling_sip::{Agreement, KEYS, Peer};
-use std::collections::VecDeque;
-use std::net::SocketAddr;
+use starling_sip::{Agreement, Peer};
+use std::net::{IpAddr, SocketAddr};
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 /// Frames without a packet after which the phone may send from another port.
 const RELEARN_FRAMES: u32 = 25;
-/// Presses that are remembered, because their packets repeat and may be reordered.
-const PRESSES_MAX: usize = 8;
+/// Dropped packets in a row that are reported. Fewer are late ones of a previous source or key, or those of a port scanner.
+const DROPS_REPORTED: u32 = 50;
+/// Payload types that phones send unasked: comfort noise, and RTCP at the port of RTP (RFC 5761 §4).
+const COMFORT_NOISE: u8 = 13;
+const RTCP: RangeInclusive<u8> = 64..=95;
+
+/// Reason why the phone's packets are not used.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Dropped {
+    /// They come from an address that does not belong to the call.
+    Stranger(IpAddr),
+    /// The session descriptions do not have this payload type.
+    PayloadType(u8),
+    /// The key in the phone's description does not fit them.
+    Undecryptable,
+}
+
+impl std::fmt::Display for Dropped {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Stranger(ip) => write!(formatter, "RTP from {ip} is dropped: add it to the trunk's addresses"),
+            Self::PayloadType(number) => write!(formatter, "RTP with the unknown payload type {number} is dropped"),
+            Self::Undecryptable => formatter.write_str("RTP is dropped, because it cannot be decrypted"),
+        }
+    }
+}
 
 /// The media of a call on the phone's side.
 #[derive(Debug)]
 pub struct Line {
     pub(crate) agreement: Agreement,
-    peer: Peer,
-    /// The source of the phone's packets, which differs from its description behind a NAT.
-    source: Option<SocketAddr>,
+    sources: Sources,
     srtp: Option<SdesSrtp>,
     playout: Option<Playout>,
-    presses: VecDeque<(u32, u8)>,
+    key_events: KeyEvents,
+    /// `None` once the phone has sent an event: it then needs no tones, and an echo could be taken for one.
+    key_tones: Option<KeyTones>,
+    tone_key: Option<char>,
     silent_frames: u32,
+    drops: u32,
+    dropped: Option<Dropped>,
     encoder: Encoder,
     keypad: Keypad,
     /// New at each node, so that no SRTP index is used twice with the call's key.
@@ -37,10 +68,10 @@ pub struct Line {
 }
 
 impl Line {
-    /// A line to the phone behind a signalling peer. `received` is [`Self::received`] of the call's previous node.
+    /// A line to the phone behind a signalling peer, whose provider has these networks. `received` is [`Self::received`] of the call's previous node.
     #[must_use]
-    pub fn new(agreement: Agreement, peer: Peer, received: Option<(u32, u64)>) -> Self {
-        let mut srtp = agreement.keys.map(|(local, remote)| SdesSrtp::new(&local, &remote));
+    pub fn new(agreement: Agreement, peer: Peer, networks: Vec<IpNet>, received: Option<(u32, u64)>) -> Self {
+        let mut srtp = srtp_of(&agreement);
         if let Some((srtp, (ssrc, index))) = srtp.as_mut().zip(received) {
             srtp.continue_after(ssrc, index);
         }
@@ -48,12 +79,15 @@ impl Line {
         Self {
             encoder: Encoder::new(agreement.codec.1),
             agreement,
-            peer,
-            source: None,
+            sources: Sources::new(peer, networks),
             srtp,
             playout: None,
-            presses: VecDeque::new(),
+            key_events: KeyEvents::default(),
+            key_tones: Some(KeyTones::default()),
+            tone_key: None,
             silent_frames: 0,
+            drops: 0,
+            dropped: None,
             keypad: Keypad::default(),
             ssrc: rand::random(),
             index: rand::random_range(1..30_000),
@@ -64,16 +98,16 @@ impl Line {
 
     /// Applies a later negotiation.
     pub fn update(&mut self, agreement: Agreement, peer: Peer) {
-        if agreement.keys != self.agreement.keys {
-            self.srtp = agreement.keys.map(|(local, remote)| SdesSrtp::new(&local, &remote));
+        if (agreement.keys, agreement.srtp_format) != (self.agreement.keys, self.agreement.srtp_format) {
+            self.srtp = srtp_of(&agreement);
         }
         if agreement.codec.1 != self.encoder.codec {
             self.encoder = Encoder::new(agreement.codec.1);
         }
 
-        self.source.take_if(|_| agreement.remote != self.agreement.remote);
+        self.sources.last.take_if(|_| agreement.remote != self.agreement.remote);
         self.agreement = agreement;
-        self.peer = peer;
+        self.sources.peer = peer;
         self.silent_frames = 0;
     }
 
@@ -90,48 +124,80 @@ impl Line {
         self.silent_frames * Duration::from_millis(20)
     }
 
-    /// Handles a datagram, and returns a newly pressed key. Only the call's own addresses are heard, or a stranger could divert its sound.
-    pub fn handle(&mut self, from: SocketAddr, datagram: &mut [u8]) -> Option<char> {
-        // A phone behind a NAT and a proxy shows its address only by its first packet.
-        let is_hidden = !self.peer.may_name(self.agreement.remote.ip()) && !self.agreement.is_held;
-        let is_related = self.srtp.is_some()
-            || [self.agreement.remote.ip(), self.peer.source.ip()].contains(&from.ip())
-            || self.source.map_or(is_hidden, |source| source.ip() == from.ip());
-        let is_free = self.source.is_none_or(|source| source == from || self.silent_frames >= RELEARN_FRAMES);
-        let header = rtp::parse(datagram).ok()?;
+    /// The latest reason for which many packets were dropped.
+    #[must_use]
+    pub const fn dropped(&self) -> Option<Dropped> {
+        self.dropped
+    }
 
-        if from != self.agreement.remote && !(is_related && is_free) {
-            return None;
+    /// Handles a datagram, and returns a newly pressed key.
+    pub fn handle(&mut self, from: SocketAddr, datagram: &mut [u8]) -> Option<char> {
+        self.receive(from, datagram).unwrap_or_else(|reason| {
+            self.drops = self.drops.saturating_add(1);
+            // Keys with an unknown number are a few packets between others.
+            if self.drops >= DROPS_REPORTED || matches!(reason, Dropped::PayloadType(_)) && self.dropped.is_none() {
+                self.dropped = Some(reason);
+                self.drops = 0;
+            }
+            None
+        })
+    }
+
+    fn receive(&mut self, from: SocketAddr, datagram: &mut [u8]) -> Result<Option<char>, Dropped> {
+        let header = match rtp::parse(datagram) {
+            Ok(header) if !RTCP.contains(&header.payload_type) => header,
+            _ => return Ok(None),
+        };
+        if !self.sources.admits(from, &self.agreement, self.silent_frames >= RELEARN_FRAMES) {
+            return Err(Dropped::Stranger(from.ip()));
         }
 
-        let (_, codec) = *self.agreement.received.iter().find(|(number, _)| *number == header.payload_type)?;
         let length = match &mut self.srtp {
-            Some(srtp) => srtp.decrypt(datagram, header.length)?,
+            Some(srtp) => srtp.decrypt(datagram, header.length).ok_or(Dropped::Undecryptable)?,
             None => datagram.len(),
         };
-        let payload = &datagram[header.payload(&datagram[..length]).ok().filter(|range| !range.is_empty())?];
+        let payload = &datagram[header.payload(&datagram[..length]).unwrap_or_default()];
+        // Empty packets keep a NAT open, and have an unknown type on purpose (RFC 6263 §4.6).
+        if payload.is_empty() || header.payload_type == COMFORT_NOISE {
+            return Ok(None);
+        }
+        let format = self.agreement.received.iter().find(|(number, _)| *number == header.payload_type);
+        let (_, codec) = *format.ok_or(Dropped::PayloadType(header.payload_type))?;
 
-        self.source = Some(from);
+        self.sources.last = Some(from);
         self.silent_frames = 0;
+        self.drops = 0;
         if let Some(codec) = codec {
             self.playout.take_if(|playout| playout.ssrc != header.ssrc || playout.decoder.codec != codec);
             self.playout.get_or_insert_with(|| Playout::new(header.ssrc, codec)).push(header.timestamp, payload);
-            return None;
+            return Ok(None);
         }
 
-        let press = Some((header.timestamp, payload[0])).filter(|press| !self.presses.contains(press))?;
-        self.presses.truncate(PRESSES_MAX - 1);
-        self.presses.push_front(press);
-        KEYS.chars().nth(press.1.into())
+        self.key_tones = None;
+        let rate = self.agreement.event.map_or(self.agreement.codec.1.clock_rate(), |(_, rate)| rate);
+        Ok(self.key_events.handle(header.timestamp, header.marker, payload, rate))
     }
 
-    /// The caller's next frame. Music on hold is not passed on.
+    /// The caller's next frame. Music on hold and the tones of keys are not passed on.
     pub fn pull(&mut self) -> Frame {
         self.silent_frames = self.silent_frames.saturating_add(1);
-        match self.playout.as_mut().map(Playout::pull) {
+        let frame = match self.playout.as_mut().map(Playout::pull) {
             Some(frame) if !self.agreement.is_held => frame,
             _ => [0; FRAME],
+        };
+
+        let Some(tones) = &mut self.key_tones else { return frame };
+        let key = tones.push(&frame);
+        // A line may echo the tones that it receives.
+        if key.is_some() && !self.keypad.is_busy() {
+            self.tone_key = key;
         }
+        if tones.is_pressed() { [0; FRAME] } else { frame }
+    }
+
+    /// The key whose tone has started in the last frame.
+    pub const fn take_tone_key(&mut self) -> Option<char> {
+        self.tone_key.take()
     }
 
     /// Queues keys for the phone; `w` waits half a second.
@@ -150,8 +216,7 @@ impl Line {
         let ticks = self.encoder.codec.clock_rate() / 50;
         self.timestamp = self.timestamp.wrapping_add(ticks);
         let press = self.keypad.advance();
-        let to =
-            self.source.or_else(|| Some(self.agreement.remote).filter(|remote| self.peer.may_name(remote.ip())))?;
+        let to = self.sources.destination(&self.agreement)?;
         let event = press.as_ref().zip(self.agreement.event);
         let (is_first, number, timestamp) = match event {
             Some((press, (number, _))) => (press.age == 0, number, self.timestamp.wrapping_sub(press.age * ticks)),
@@ -177,4 +242,14 @@ impl Line {
         }
         Some(to)
     }
+}
+
+fn srtp_of(agreement: &Agreement) -> Option<SdesSrtp> {
+    let (local, remote) = agreement.keys?;
+    let mut srtp = SdesSrtp::new(&local, &remote);
+    srtp.expect_mki(agreement.srtp_format.mki_bytes.into());
+    if agreement.srtp_format.has_short_tag {
+        srtp.shorten_tags();
+    }
+    Some(srtp)
 }

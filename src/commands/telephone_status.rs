@@ -32,6 +32,9 @@ pub(crate) fn lines(telephone: &Value, now_s: i64) -> String {
     let calls = list(&telephone["calls"]);
     let shown = calls.iter().take(calls.iter().filter(|call| call["state"] != "hangup").count() + ENDED_SHOWN_MAX);
     let fields = ["id", "node_id", "direction", "trunk", "number", "room", "state", "media", "reason"];
+    let warned = shown.clone().filter(|call| call["warning"].as_str().is_some_and(|warning| !warning.is_empty()));
+    lines.extend(warned.map(|call| format!("call {}: {}", text(&call["id"]), text(&call["warning"]))));
+
     let rows: Vec<Vec<String>> = shown.map(|call| fields.map(|field| text(&call[field])).into()).collect();
     if !rows.is_empty() {
         lines.push(

@@ -65,7 +65,7 @@ impl Tls {
     pub fn files(&self) -> Option<CertificateFiles> {
         let certificate = self.cert_file.clone().into();
         let key = self.key_file.clone().into();
-        (!self.cert_file.is_empty()).then_some(CertificateFiles { certificate, key })
+        (!self.cert_file.is_empty()).then_some(CertificateFiles { section: "tls", certificate, key })
     }
 
     /// Key for external account binding, if the section has a valid one.

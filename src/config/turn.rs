@@ -61,6 +61,10 @@ impl Config {
     pub fn turn_certificate_files(&self) -> Option<CertificateFiles> {
         let certificate = self.turn.cert_file.clone().into();
         let key = self.turn.key_file.clone().into();
-        (self.turn_tls_port().is_some() && !self.turn.external_tls).then_some(CertificateFiles { certificate, key })
+        (self.turn_tls_port().is_some() && !self.turn.external_tls).then_some(CertificateFiles {
+            section: "turn",
+            certificate,
+            key,
+        })
     }
 }

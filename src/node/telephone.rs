@@ -6,13 +6,16 @@ use crate::config::{Config, ConfigError};
 use crate::http::HttpState;
 use crate::http::meetings::dial_in::DialIn;
 use crate::machine::capacity::cores;
+use starling_access::derived_keys::derive;
 use starling_certificates::Certificates;
 use starling_cluster::member::MediaAddresses;
 use starling_node::Rooms;
-use starling_telephone::{Inboxes, Settings, Sockets, Telephone};
+use starling_telephone::{Inboxes, Provider, Settings, Sockets, Telephone};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::sync::Arc;
 use tokio::task::JoinSet;
+
+const MARK_CHARS: usize = 8;
 
 /// Opens the SIP ports; `None` if they are closed.
 pub(super) fn open(
@@ -23,6 +26,10 @@ pub(super) fn open(
     let section = &config.telephone;
     if section.port == 0 {
         return Ok(None);
+    }
+
+    for files in section.providers.iter().filter_map(Provider::certificate_files) {
+        files.load().map_err(|error| ConfigError::Telephone(error.to_string()))?;
     }
 
     let is_local = config.development && config.bind_addresses.is_empty();
@@ -68,11 +75,13 @@ pub(super) fn start(
     tasks: &mut JoinSet<()>,
 ) -> Result<Arc<Telephone>, StartError> {
     let section = &state.telephone_settings;
+    let mark = state.keys.get().first().map(|(_, secret)| derive(secret.reveal(), "SIP contact"));
     let settings = Settings {
         providers: section.providers.clone(),
         calls_max: section.calls_max.into(),
         limits: state.limits.clone(),
         allowed: state.allowed_addresses.clone(),
+        cluster_mark: mark.map(|mark| mark.reveal().chars().take(MARK_CHARS).collect()).unwrap_or_default(),
     };
 
     let meetings = Arc::new(DialIn { state: Arc::downgrade(state), rooms: rooms.clone() });

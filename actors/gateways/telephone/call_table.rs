@@ -80,6 +80,8 @@ pub struct CallSummary {
     pub started_ms: i64,
     /// Why the call has ended, or cannot move to another node.
     pub reason: String,
+    /// Why packets of the phone were dropped.
+    pub warning: String,
     /// The response with which it has failed.
     pub status: Option<Status>,
     /// Id and result of the latest transfer.

@@ -9,7 +9,7 @@ use crate::routing::fields::{check_durations, check_headers, duration};
 use crate::routing::numbers::{is_number, plain};
 use crate::service::Telephone;
 use crate::settings::Provider;
-use starling_jobs::policy::CALLS;
+use starling_jobs::policy::{CALLS, REGISTRATIONS};
 use starling_protocol::RoomName;
 use starling_protocol::livekit as lk;
 use starling_runtime::ids::Ids;
@@ -83,10 +83,16 @@ impl Telephone {
         let id = plan.party.call_id.clone();
         let mut started = Err(TelephoneError::NotReady("no node takes calls: set telephone.port".into()));
 
-        // One node makes all calls of the page through one provider, so that their limit is exact.
-        let (key, nodes_max) =
-            if plan.page_calls_max.is_some() { (&plan.party.trunk_id, 1) } else { (&id, usize::MAX) };
-        for node in self.shared.reach().candidates(&CALLS, key).iter().take(nodes_max) {
+        // Many providers take calls only from the node that has registered. One node makes all calls of the page through one provider,
+        // so that their limit is exact.
+        let reach = self.shared.reach();
+        let nodes = match self.shared.routing.settings.registered_account(&plan.next_hop, &plan.credentials) {
+            Some(provider) => reach.candidates(&REGISTRATIONS, &provider.name),
+            None if plan.page_calls_max.is_some() => reach.candidates(&CALLS, &plan.party.trunk_id),
+            None => reach.candidates(&CALLS, &id),
+        };
+        let nodes_max = if plan.page_calls_max.is_some() { 1 } else { usize::MAX };
+        for node in nodes.iter().take(nodes_max) {
             started = self.ask(node, Request::Dial(plan.clone().into())).await;
             // A node that does not answer may have dialled.
             if !matches!(started, Err(TelephoneError::Full(_))) {

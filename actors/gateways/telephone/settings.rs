@@ -2,6 +2,7 @@
 
 use crate::routing::numbers::network;
 use serde::{Deserialize, Serialize};
+use starling_certificates::CertificateFiles;
 use starling_protocol::keys::Secret;
 use starling_protocol::limits::Limits;
 use starling_runtime::address::AllowedAddresses;
@@ -21,6 +22,19 @@ pub struct Settings {
     pub limits: LiveSetting<Limits>,
     /// The addresses that trunks and transfers of the API may have.
     pub allowed: AllowedAddresses,
+    /// A token that all nodes of this cluster share, by which they know each other's bindings at a registrar.
+    pub cluster_mark: String,
+}
+
+impl Settings {
+    /// The registered account that a call to this server with this user name uses, also through a trunk of the API.
+    pub(crate) fn registered_account(&self, next_hop: &Uri, credentials: &Credentials) -> Option<&Provider> {
+        self.providers.iter().find(|provider| {
+            provider.register
+                && provider.next_hop().is_some_and(|own| own.host.eq_ignore_ascii_case(&next_hop.host))
+                && provider.credentials().username == credentials.username
+        })
+    }
 }
 
 /// An account at a provider or an exchange.
@@ -45,7 +59,13 @@ pub struct Provider {
     pub auth_username: String,
     /// The account's password.
     pub password: Secret,
-    /// Addresses and networks from which its calls come, besides those of the server.
+    /// The certificate with which the node identifies itself over TLS, followed by those of its issuers.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub cert_file: String,
+    /// Its private key.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub key_file: String,
+    /// Addresses and networks from which its calls and their media come, besides those of the server.
     pub addresses: Vec<String>,
     /// Use of SRTP.
     pub encryption: Encryption,
@@ -71,6 +91,8 @@ impl Default for Provider {
             username,
             auth_username,
             password,
+            cert_file: String::new(),
+            key_file: String::new(),
             addresses,
             encryption: Encryption::Disable,
             headers,
@@ -100,6 +122,8 @@ impl Provider {
             ),
             (has_server || !self.addresses.is_empty(), "server or addresses must name the source of its calls"),
             (!self.register || has_server && !self.username.is_empty(), "register needs server and username"),
+            (self.cert_file.is_empty() == self.key_file.is_empty(), "cert_file and key_file belong together"),
+            (self.cert_file.is_empty() || self.transport == Transport::Tls, "cert_file needs transport: tls"),
             (
                 self.addresses.iter().all(|it| network(it).is_some()),
                 "addresses must be IP addresses or networks such as 192.0.2.0/24",
@@ -116,6 +140,16 @@ impl Provider {
         let wrong = checks.into_iter().find(|(is_valid, _)| !is_valid).map(|(_, rule)| rule.to_owned());
 
         wrong.or_else(|| self.headers.iter().find_map(|(name, value)| check_header(name, value).err()))
+    }
+
+    /// The files of its client certificate, if it has one.
+    #[must_use]
+    pub fn certificate_files(&self) -> Option<CertificateFiles> {
+        (!self.cert_file.is_empty()).then(|| CertificateFiles {
+            section: "telephone.providers",
+            certificate: self.cert_file.clone().into(),
+            key: self.key_file.clone().into(),
+        })
     }
 
     pub(crate) fn credentials(&self) -> Credentials {

@@ -1,4 +1,4 @@
-//! The certificate in the files of `tls.cert_file` and `tls.key_file`.
+//! The certificate in the files of the settings `cert_file` and `key_file`.
 
 use crate::certificate::{Certificate, PemError};
 use crate::resolver::Certificates;
@@ -18,6 +18,8 @@ const FILE_BYTES_MAX: u64 = 1024 * 1024;
 /// Paths of the two files.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CertificateFiles {
+    /// The section with the two settings, for errors.
+    pub section: &'static str,
     /// Certificate of this server, followed by those of its issuers.
     pub certificate: PathBuf,
     /// Its private key.
@@ -31,7 +33,7 @@ pub enum FileError {
     #[error("cannot read {setting} {path}: {source}", path = path.display())]
     Read {
         /// Setting with the path.
-        setting: &'static str,
+        setting: String,
         /// The file.
         path: PathBuf,
         /// Error of the system.
@@ -41,15 +43,17 @@ pub enum FileError {
     #[error("cannot read {setting} {path}: {source}", path = path.display())]
     Encoding {
         /// Setting with the path.
-        setting: &'static str,
+        setting: String,
         /// The file.
         path: PathBuf,
         /// Place and cause.
         source: EncodingError,
     },
     /// Other users have access to the private key.
-    #[error("tls.key_file {path} has mode {mode:03o}, but other users must have no access: chmod 600 {path}", path = path.display())]
+    #[error("{setting} {path} has mode {mode:03o}, but other users must have no access: chmod 600 {path}", path = path.display())]
     KeyMode {
+        /// Setting with the path.
+        setting: String,
         /// The file.
         path: PathBuf,
         /// Permission bits of the file.
@@ -59,15 +63,17 @@ pub enum FileError {
     #[error("{setting} {path} cannot be used: {source}", path = path.display())]
     Content {
         /// Setting with the path.
-        setting: &'static str,
+        setting: String,
         /// The file.
         path: PathBuf,
         /// Cause.
         source: PemError,
     },
     /// Clients would refuse the certificate.
-    #[error("the certificate in tls.cert_file {path} has expired {days} days ago: renew it", path = path.display())]
+    #[error("the certificate in {setting} {path} has expired {days} days ago: renew it", path = path.display())]
     Expired {
+        /// Setting with the path.
+        setting: String,
         /// The file.
         path: PathBuf,
         /// Whole days since the end of its validity.
@@ -91,11 +97,15 @@ impl CertificateFiles {
         self.certificate(&self.read()?, unix_time())
     }
 
+    fn setting(&self, name: &str) -> String {
+        format!("{}.{name}", self.section)
+    }
+
     fn read(&self) -> Result<Content, FileError> {
-        let chain = read("tls.cert_file", &self.certificate)?.0;
-        let (key, mode) = read("tls.key_file", &self.key)?;
+        let chain = read(self.setting("cert_file"), &self.certificate)?.0;
+        let (key, mode) = read(self.setting("key_file"), &self.key)?;
         if mode & 0o007 != 0 {
-            return Err(FileError::KeyMode { path: self.key.clone(), mode });
+            return Err(FileError::KeyMode { setting: self.setting("key_file"), path: self.key.clone(), mode });
         }
         Ok(Content { chain, key })
     }
@@ -103,17 +113,19 @@ impl CertificateFiles {
     fn certificate(&self, content: &Content, now: Duration) -> Result<Certificate, FileError> {
         let certificate = Certificate::from_pem(&content.chain, &content.key).map_err(|source| {
             let (setting, path) = match source {
-                PemError::Key => ("tls.key_file", &self.key),
-                PemError::Chain | PemError::Mismatch => ("tls.cert_file", &self.certificate),
+                PemError::Key => (self.setting("key_file"), &self.key),
+                PemError::Chain | PemError::Mismatch => (self.setting("cert_file"), &self.certificate),
             };
             FileError::Content { setting, path: path.clone(), source }
         })?;
 
         match now.checked_sub(certificate.validity.end) {
             None => Ok(certificate),
-            Some(since) => {
-                Err(FileError::Expired { path: self.certificate.clone(), days: since.as_secs() / (24 * 3_600) })
-            }
+            Some(since) => Err(FileError::Expired {
+                setting: self.setting("cert_file"),
+                path: self.certificate.clone(),
+                days: since.as_secs() / (24 * 3_600),
+            }),
         }
     }
 
@@ -153,7 +165,7 @@ impl CertificateFiles {
 }
 
 /// Text and permission bits of a file.
-fn read(setting: &'static str, path: &Path) -> Result<(String, u32), FileError> {
+fn read(setting: String, path: &Path) -> Result<(String, u32), FileError> {
     let read = || {
         let file = File::open(path)?;
         let mode = file.metadata()?.permissions().mode() & 0o777;
@@ -162,7 +174,8 @@ fn read(setting: &'static str, path: &Path) -> Result<(String, u32), FileError> 
         Ok((bytes, mode))
     };
 
-    let (bytes, mode) = read().map_err(|source| FileError::Read { setting, path: path.to_owned(), source })?;
+    let (bytes, mode) =
+        read().map_err(|source| FileError::Read { setting: setting.clone(), path: path.to_owned(), source })?;
     let text = decode(&bytes).map_err(|source| FileError::Encoding { setting, path: path.to_owned(), source })?;
     Ok((text, mode))
 }

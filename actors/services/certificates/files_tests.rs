@@ -18,7 +18,8 @@ impl Folder {
     fn new(name: &str) -> (Self, CertificateFiles) {
         let folder = std::env::temp_dir().join(format!("starling-certificates-{name}-{}", std::process::id()));
         fs::create_dir_all(&folder).expect("folder");
-        let files = CertificateFiles { certificate: folder.join("cert.pem"), key: folder.join("key.pem") };
+        let files =
+            CertificateFiles { section: "tls", certificate: folder.join("cert.pem"), key: folder.join("key.pem") };
         (Self(folder), files)
     }
 }

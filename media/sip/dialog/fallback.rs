@@ -1,6 +1,7 @@
-//! An outgoing call tries the server's next address when one is silent, unreachable or unavailable (RFC 3263 §4.3).
+//! An outgoing call tries the server's next address when one is silent, unreachable or unavailable (RFC 3263 §4.3), and
+//! plain RTP when SRTP is refused.
 
-use super::Dialog;
+use super::{Dialog, End};
 use crate::address::Peer;
 use crate::message::Message;
 use crate::transaction::Transaction;
@@ -28,11 +29,21 @@ impl Dialog {
         self.state.peer = peer;
         self.state.sequence += 1;
         self.is_proceeding = false;
-        let mut again = invite.renewed(self.local, self.state.sequence);
-        again.remove("Authorization");
-        again.remove("Proxy-Authorization");
-        self.send(again, now);
+        self.send(invite.renewed(self.local, self.state.sequence).without_authorization(), now);
         self.limit_wait(now);
+    }
+
+    /// Repeats a refused INVITE without SRTP if that is allowed, and otherwise ends the call.
+    pub(super) fn handle_refused_offer(&mut self, invite: &Transaction, now: Instant) {
+        if !self.state.negotiation.give_up_srtp() {
+            let policy = &self.state.negotiation.policy;
+            return self.end(End::NoMedia(format!("the other side refuses the offer of {policy}")));
+        }
+
+        self.state.sequence += 1;
+        let again = invite.renewed(self.local, self.state.sequence).without_authorization();
+        let body = self.state.negotiation.offer();
+        self.send(Message { body, ..again }, now);
     }
 
     /// Ends the call at an address that was only slow. Returns whether the response is from one.

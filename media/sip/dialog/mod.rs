@@ -1,6 +1,7 @@
 //! One call from its INVITE to its BYE. `requests` handles those of the other side, `responses` the answers to our own.
 
 mod fallback;
+mod probe;
 mod requests;
 mod responses;
 
@@ -66,8 +67,8 @@ pub enum End {
     HungUp,
     /// The INVITE failed, or the other side no longer has the call.
     Failed(Status),
-    /// The two sides have no codec or encryption in common.
-    NoMedia,
+    /// The two sides have no codec or encryption in common. The text names the media of both.
+    NoMedia(String),
     /// The other side has not acknowledged our answer.
     NoAck,
 }
@@ -87,6 +88,8 @@ pub enum DialogEvent {
     Reinvited(Status),
     /// The result of a transfer.
     Transferred(Status),
+    /// The other side has not confirmed the call after [`Dialog::probe`].
+    ProbeFailed(Status),
     /// The call is over.
     Ended(End),
 }
@@ -197,6 +200,7 @@ impl Dialog {
         self.state.to = invitation.to.to_string();
         self.state.target = invitation.uri;
         self.stage = Stage::Calling;
+        self.state.negotiation.prefer_srtp();
         self.send_offer(invitation.headers, now);
         self.limit_wait(now);
     }
@@ -212,14 +216,6 @@ impl Dialog {
     fn send_offer(&mut self, headers: Headers, now: Instant) {
         let request = self.next_request("INVITE").with_all(headers).with_sdp(self.state.negotiation.offer());
         self.send(self.with_contact(request), now);
-    }
-
-    /// Asks whether the other side still has the call, and ends it if not.
-    pub fn probe(&mut self, now: Instant) {
-        if self.is_established() && self.requests.is_empty() {
-            let request = self.next_request("OPTIONS");
-            self.send(request, now);
-        }
     }
 
     /// Asks the other side to call this URI instead (RFC 3515).

@@ -2,8 +2,9 @@
 
 use super::{ALLOW, Dialog, DialogEvent, End, INTERVAL_MIN_S, Stage, session_timer};
 use crate::KEYS;
-use crate::address::{Peer, value_of};
+use crate::address::{Peer, quoted, value_of};
 use crate::message::{Headers, Message, Status};
+use crate::sdp;
 use crate::transaction::Transaction;
 use std::time::Instant;
 
@@ -21,7 +22,10 @@ impl Dialog {
         state.follow_contact(&invite);
 
         if let Some(refusal) = self.refusal_of(&invite) {
-            self.end(if refusal.code() == 488 { End::NoMedia } else { End::Failed(Status::of(refusal.code())) });
+            self.end(match refusal.code() {
+                488 => End::NoMedia(self.mismatch(&invite)),
+                code => End::Failed(Status::of(code)),
+            });
             return self.respond(&peer, refusal, now);
         }
 
@@ -46,7 +50,16 @@ impl Dialog {
         if session_timer(request).is_some_and(|(seconds, _)| seconds < INTERVAL_MIN_S) {
             return Some(response(422).with("Min-SE", INTERVAL_MIN_S));
         }
-        self.state.negotiation.clone().answer(request.sdp()?).is_none().then(|| response(488))
+        self.state.negotiation.clone().answer(request.sdp()?).is_none().then(|| {
+            // RFC 3261 §20.43.
+            response(488).with("Warning", format!("305 starling {}", quoted(&self.mismatch(request))))
+        })
+    }
+
+    /// Names the media of an unusable offer or answer, and the allowed ones.
+    pub(super) fn mismatch(&self, message: &Message) -> String {
+        let theirs = sdp::summary(message.sdp().unwrap_or_default());
+        format!("the other side offers {theirs}, and the trunk allows {}", self.state.negotiation.policy)
     }
 
     /// Accepts an INVITE or UPDATE.
@@ -56,7 +69,7 @@ impl Dialog {
             response = response.with_sdp(answer);
             self.events.push_back(DialogEvent::Negotiated);
         } else if request.method == "INVITE" {
-            response = response.with_sdp(self.state.negotiation.offer());
+            response = response.with_sdp(self.state.negotiation.full_offer());
             self.awaits_answer = true;
         }
 

@@ -1,5 +1,6 @@
 //! Responses to our own requests.
 
+use super::probe::is_probe;
 use super::{Dialog, DialogEvent, DialogState, End, REPLIES_MAX, Stage, session_timer};
 use crate::address::{Peer, parameter};
 use crate::message::{Headers, Message, Status};
@@ -39,17 +40,17 @@ impl Dialog {
         }
 
         // Another node may have used higher numbers in an attempt to take over.
-        let is_outdated = code == 500 && request.message.tag("To").is_some() && response.method != "OPTIONS";
+        let is_outdated = code == 500 && request.message.tag("To").is_some() && !is_probe(&response.method);
         if is_outdated {
             self.skip_numbers();
         }
 
-        let again = |at| request.repeated(self.local, self.state.sequence + 1, at);
+        let sequence = self.state.sequence + 1;
         let again = match code {
             _ if matches!(self.stage, Stage::Cancelling { .. }) => None,
-            _ if is_outdated => again(now),
-            491 => again(now + Duration::from_millis(rand::random_range(200..2_000))),
-            _ => again(now).and_then(|again| again.authorized(response, &self.state.credentials)),
+            _ if is_outdated => request.repeated(self.local, sequence, now),
+            491 => request.repeated(self.local, sequence, now + Duration::from_millis(rand::random_range(200..2_000))),
+            _ => request.authorized(self.local, sequence, response, &self.state.credentials, now),
         };
 
         if let Some(again) = again {
@@ -70,7 +71,7 @@ impl Dialog {
                 self.fallbacks.clear();
                 self.events.push_back(DialogEvent::Ringing);
             }
-            if response.sdp().is_some_and(|early| self.state.negotiation.accept(early)) {
+            if response.sdp().is_some_and(|early| self.state.negotiation.accept_response(early)) {
                 self.events.push_back(DialogEvent::Negotiated);
             }
         }
@@ -132,11 +133,16 @@ impl Dialog {
 
     pub(super) fn apply_answer(&mut self, message: &Message, now: Instant) {
         let had_answer = self.agreement().is_some();
-        if message.sdp().map_or(had_answer, |answer| self.state.negotiation.accept(answer)) {
+        let is_usable = match message.sdp() {
+            None => had_answer,
+            Some(answer) if message.status.is_some() => self.state.negotiation.accept_response(answer),
+            Some(answer) => self.state.negotiation.accept(answer),
+        };
+        if is_usable {
             self.events.push_back(DialogEvent::Negotiated);
         } else {
             self.bye(Headers::new(), now);
-            self.end(End::NoMedia);
+            self.end(End::NoMedia(self.mismatch(message)));
         }
     }
 
@@ -152,15 +158,15 @@ impl Dialog {
 
     pub(super) fn handle_failure(&mut self, request: &Transaction, status: Status, now: Instant) {
         match (request.message.method.as_str(), &self.stage) {
+            ("INVITE", Stage::Calling) if matches!(status.0, 488 | 606) => self.handle_refused_offer(request, now),
             ("INVITE", Stage::Calling) => match self.fallbacks.pop_front() {
                 Some(peer) if matches!(status.0, 408 | 503) => self.fall_back(peer, request, now),
                 _ => self.end(End::Failed(status)),
             },
             ("REFER", _) => self.events.push_back(DialogEvent::Transferred(status)),
             // No BYE follows: another node may have the call by now.
-            ("INVITE" | "OPTIONS", Stage::Established) if matches!(status.0, 408 | 481) => {
-                self.end(End::Failed(status))
-            }
+            ("INVITE", Stage::Established) if matches!(status.0, 408 | 481) => self.end(End::Failed(status)),
+            (method, Stage::Established) if is_probe(method) => self.handle_probe_failure(method, status, now),
             ("INVITE", Stage::Established) => self.events.push_back(DialogEvent::Reinvited(status)),
             _ => {}
         }

@@ -61,6 +61,8 @@ struct CallBody {
     started_ms: i64,
     /// Why the call has ended, or cannot move to another node.
     reason: String,
+    /// Why packets of the phone were dropped; empty if none were.
+    warning: String,
 }
 
 /// SIP ports, registrations and telephone calls.
@@ -80,6 +82,7 @@ pub(super) async fn telephone(_: Viewer, State(state): State<Arc<HttpState>>) ->
         media: call.media,
         started_ms: call.started_ms,
         reason: call.reason,
+        warning: call.warning,
     });
 
     let mut body = TelephoneBody {

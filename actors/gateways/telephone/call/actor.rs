@@ -54,7 +54,8 @@ pub(crate) struct CallActor {
 }
 
 impl CallActor {
-    pub(crate) fn new(gateway: &Arc<Gateway>, call: Call, sockets: MediaSockets) -> Self {
+    pub(crate) fn new(gateway: &Arc<Gateway>, mut call: Call, sockets: MediaSockets) -> Self {
+        call.networks = gateway.networks_around(call.dialog.state().peer.source.ip());
         let now = clock::now();
         let phase = (now - gateway.started).as_nanos() % FRAME_TIME.as_nanos();
         Self {
@@ -271,6 +272,15 @@ impl CallActor {
                 call = summary.id,
                 reason = self.call.summary.reason,
                 "the drain waits for a telephone call"
+            );
+        }
+
+        if summary.warning != self.call.summary.warning {
+            tracing::warn!(
+                call = self.call.summary.id,
+                trunk = self.call.summary.trunk,
+                "{}",
+                self.call.summary.warning
             );
         }
 

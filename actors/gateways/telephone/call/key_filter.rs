@@ -1,4 +1,4 @@
-//! Some phones report each key both in RTP and by SIP INFO. It counts once.
+//! Some phones report each key in several ways: as an RTP event, by SIP INFO, or as a tone. It counts once.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -11,23 +11,26 @@ const KEYS_MAX: usize = 64;
 pub(super) enum KeySource {
     Rtp,
     Info,
+    Tone,
 }
 
-/// Recent keys whose copy may still arrive.
+/// Recent keys whose copies may still arrive, each with the sources that have reported it.
 #[derive(Default)]
-pub(super) struct KeyFilter(VecDeque<(char, KeySource, Instant)>);
+pub(super) struct KeyFilter(VecDeque<(char, Vec<KeySource>, Instant)>);
 
 impl KeyFilter {
     /// Returns false for the copy of an earlier key.
     pub(super) fn admit(&mut self, key: char, source: KeySource, now: Instant) -> bool {
         self.0.retain(|(.., at)| now < *at + COPY_WAIT);
-        let original = self.0.iter().position(|(earlier, from, _)| *earlier == key && *from != source);
-        if let Some(at) = original {
-            self.0.remove(at);
-        } else if self.0.len() < KEYS_MAX {
-            self.0.push_back((key, source, now));
+        let original = self.0.iter_mut().find(|(earlier, sources, _)| *earlier == key && !sources.contains(&source));
+        if let Some((_, sources, _)) = original {
+            sources.push(source);
+            return false;
         }
-        original.is_none()
+        if self.0.len() < KEYS_MAX {
+            self.0.push_back((key, vec![source], now));
+        }
+        true
     }
 }
 
@@ -44,6 +47,7 @@ mod tests {
             ("111122##", "riirriri", "112#"),
             ("112#112#", "rrrriiii", "112#"),
             ("1123##", "riirri", "123#"),
+            ("11111", "triri", "11"),
             ("12222222222222221", "rrrrrrrrrrrrrrrri", "12222222222222221"),
         ] {
             let mut filter = KeyFilter::default();
@@ -51,7 +55,12 @@ mod tests {
             let mut sources = sources.chars();
             let admitted = keys.chars().filter(|key| {
                 now += Duration::from_millis(200);
-                filter.admit(*key, if sources.next() == Some('r') { KeySource::Rtp } else { KeySource::Info }, now)
+                let source = match sources.next() {
+                    Some('r') => KeySource::Rtp,
+                    Some('t') => KeySource::Tone,
+                    _ => KeySource::Info,
+                };
+                filter.admit(*key, source, now)
             });
             assert_eq!(String::from_iter(admitted), expected);
         }

@@ -10,6 +10,7 @@ use super::record::{Options, Record, SeatRecord};
 use super::seat::Seat;
 use crate::call_table::{CallStage, CallSummary};
 use crate::routing::dispatch::Party;
+use ipnet::IpNet;
 use starling_client::Certificate;
 use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit::DisconnectReason as Reason;
@@ -55,6 +56,8 @@ pub(crate) struct Call {
     pub(super) party: Party,
     pub(super) seat: Option<Seat>,
     pub(super) line: Option<Line>,
+    /// The networks of the provider, from which RTP may come.
+    pub(super) networks: Vec<IpNet>,
     pub(super) mixer: Mixer,
     pub(super) effects: VecDeque<Effect>,
     options: Options,
@@ -98,6 +101,7 @@ impl Call {
             party,
             seat: None,
             line: None,
+            networks: Vec::new(),
             mixer: Mixer::default(),
             effects: VecDeque::new(),
             options,
@@ -335,6 +339,10 @@ impl Call {
             None => [0; FRAME],
         };
 
+        if let Some(key) = self.line.as_mut().and_then(Line::take_tone_key) {
+            self.handle_key(key, KeySource::Tone, due);
+        }
+
         let mut spoken = if self.line.is_some() || self.pin.is_none() { self.mixer.pull() } else { [0; FRAME] };
         if self.transfer.as_ref().is_some_and(|(transfer, _)| transfer.plays_ringback) {
             heard = [0; FRAME];
@@ -360,6 +368,12 @@ impl Call {
         }
 
         self.summary.was_answered |= self.dialog.is_established();
+        // The first reason stays, or a flood from changing addresses would write the call's entry again and again.
+        if self.summary.warning.is_empty()
+            && let Some(dropped) = self.line.as_ref().and_then(Line::dropped)
+        {
+            self.summary.warning = dropped.to_string();
+        }
         match self.pin.as_mut().and_then(|pin| pin.poll(now)) {
             Some(pin) if pin.is_empty() => self.ask_again("the caller has entered no PIN", now),
             Some(pin) => self.effects.push_back(Effect::CheckPin(pin)),

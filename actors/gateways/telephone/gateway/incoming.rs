@@ -2,6 +2,7 @@
 #![expect(deprecated, reason = "applications still set media_encryption")]
 
 use super::Gateway;
+use super::wrong_pins::Attempt;
 use crate::call::actor::CallActor;
 use crate::call::message::Input;
 use crate::call::record::Options;
@@ -216,7 +217,9 @@ impl Gateway {
                 .map(|room| party.claims_of_guest(room.into())),
             None => None,
         };
-        self.wrong_pins.lock().attempt(&party.trunk_id, &party.number, claims.is_none(), clock::now())?;
+        let attempt =
+            Attempt { trunk: &party.trunk_id, number: &party.number, digits: pin.len(), is_wrong: claims.is_none() };
+        self.wrong_pins.lock().attempt(&attempt, clock::now())?;
 
         Ok(claims.map(Box::new))
     }

@@ -1,6 +1,7 @@
 //! The SIP side of a node: its ports, and the calls and registrations behind them.
 
 mod admission;
+mod connect;
 mod incoming;
 mod lookup;
 mod outgoing;

@@ -24,9 +24,17 @@ impl Gateway {
             page_calls_max,
         } = plan;
 
+        let settings = &self.shared.routing.settings;
         let peers =
             self.resolve(&next_hop, transport).await.map_err(|reason| TelephoneError::Sip(Status(503, reason)))?;
-        let mut peers = self.shared.routing.settings.allowed_peers(&next_hop, peers)?;
+        let mut peers = settings.allowed_peers(&next_hop, peers)?;
+
+        // The other servers of a provider may not know the registration.
+        let registrar = settings.registered_account(&next_hop, &credentials).and_then(|it| self.registrar_of(it));
+        if let Some(registrar) = registrar.filter(|it| it.transport == transport) {
+            peers.retain(|peer| peer.address != registrar.address);
+            peers.insert(0, registrar);
+        }
 
         // The lock makes the count and the call's first entry one step.
         let _counting = self.shared.counting.lock();

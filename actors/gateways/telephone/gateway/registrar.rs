@@ -2,14 +2,15 @@
 
 use super::{Gateway, Inbox};
 use crate::call::message::Input;
-use crate::routing::numbers::covers;
+use crate::routing::numbers::{covers, network};
 use crate::settings::Provider;
+use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 use starling_backoff::Backoff;
 use starling_jobs::policy::REGISTRATIONS;
 use starling_jobs::{Effect, Job, Jobs, Owner};
 use starling_runtime::clock;
-use starling_sip::{Peer, Registration, Uri};
+use starling_sip::{Peer, Refusal, Registration, Uri};
 use std::mem::take;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -17,6 +18,12 @@ use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
 const RETRY: Backoff = Backoff::from_secs(2, 120);
+/// Providers lock an account, or block its address, after five to ten wrong passwords in ten minutes.
+const PASSWORD_RETRY: Backoff = Backoff::from_secs(120, 1_800);
+/// Longest wait for another binding to go. Its holder may remove it before it expires.
+const OCCUPIED_RETRY: Duration = Duration::from_secs(15);
+/// A larger network, such as 0.0.0.0/0 on a trunk with a password, does not name a provider.
+const PREFIX_BITS_MIN: u8 = 8;
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 const LOOKUP_INTERVAL: Duration = Duration::from_secs(60);
 /// Interval of the checks whether the account is this node's, and whether its connection is open.
@@ -38,6 +45,8 @@ pub struct RegistrationStatus {
 #[derive(Debug, Default)]
 pub(super) struct Account {
     servers: Vec<Peer>,
+    /// The server that has this node's binding.
+    registrar: Option<Peer>,
     pub(super) registration: Option<RegistrationStatus>,
     has_notice: bool,
 }
@@ -46,6 +55,30 @@ pub(super) struct Account {
 struct Ownership {
     jobs: Jobs,
     is_own: bool,
+}
+
+/// Reason why an attempt has failed.
+enum Failure {
+    Refused(Refusal),
+    Network(String),
+}
+
+impl Failure {
+    /// The pause after this number of failures in a row, and of refused passwords among them.
+    fn pause(&self, failures: u32, wrong_passwords: u32) -> Duration {
+        match self {
+            Self::Refused(Refusal::Password(_)) => PASSWORD_RETRY.pause(wrong_passwords),
+            Self::Refused(Refusal::Occupied { expires, .. }) => OCCUPIED_RETRY.min(*expires + Duration::from_secs(1)),
+            _ => RETRY.pause(failures),
+        }
+    }
+
+    fn text(&self) -> String {
+        match self {
+            Self::Refused(refusal) => refusal.to_string(),
+            Self::Network(reason) => reason.clone(),
+        }
+    }
 }
 
 enum Change {
@@ -63,6 +96,27 @@ impl Gateway {
         })
     }
 
+    /// The networks of the providers and trunks that have this address. Their media servers may send from any of them.
+    pub(crate) fn networks_around(&self, ip: IpAddr) -> Vec<IpNet> {
+        let mut networks = Vec::new();
+        for provider in self.providers_at(ip) {
+            networks.extend(provider.addresses.iter().filter_map(|text| network(text)));
+            let accounts = self.accounts.lock();
+            let servers = accounts.get(&provider.name).into_iter().flat_map(|account| &account.servers);
+            networks.extend(servers.map(|server| IpNet::from(server.source.ip())));
+        }
+
+        let table = self.shared.routing.registry.table();
+        let trunks = table.inbound().filter(|trunk| covers(&trunk.allowed_addresses, ip));
+        networks.extend(trunks.flat_map(|trunk| &trunk.allowed_addresses).filter_map(|text| network(text)));
+        networks.retain(|network| network.prefix_len() >= PREFIX_BITS_MIN);
+        IpNet::aggregate(&networks)
+    }
+
+    pub(super) fn registrar_of(&self, provider: &Provider) -> Option<Peer> {
+        self.accounts.lock().get(&provider.name)?.registrar.clone()
+    }
+
     /// Another node has removed its binding. Some registrars then remove this node's too.
     pub(crate) fn receive_notice(&self, provider: &str) {
         if let Some(account) = self.accounts.lock().get_mut(provider) {
@@ -73,13 +127,15 @@ impl Gateway {
     pub(super) async fn keep_account(self: Arc<Self>, provider: Provider) {
         let Some(next_hop) = provider.next_hop() else { return };
         let account = Uri::of_server(&provider.server).unwrap_or_default().with_user(&provider.username);
-        let mut registration = Registration::new(account, provider.credentials(), self.local(provider.transport));
+        let mark = &self.shared.routing.settings.cluster_mark;
+        let mut registration = Registration::new(account, provider.credentials(), self.local(provider.transport), mark);
         let mut inbox = self.open_inbox(&registration.tag, None);
         let mut ownership = Ownership { jobs: Jobs::new(REGISTRATIONS), is_own: false };
         self.follow_rank(&provider, &mut ownership).await;
 
         let mut registrar = None::<Peer>;
         let mut failures = 0;
+        let mut wrong_passwords = 0;
         loop {
             let servers = self.resolve(&next_hop, provider.transport).await;
             if let Ok(servers) = &servers {
@@ -97,12 +153,19 @@ impl Gateway {
                         .inspect(|_| registrar = Some(server))
                         .map(|lifetime| lifetime / 2)
                 }
-                server => server.map(|_| LOOKUP_INTERVAL),
+                server => server.map(|_| LOOKUP_INTERVAL).map_err(Failure::Network),
             };
             failures = if result.is_ok() { 0 } else { failures + 1 };
-            self.report(&provider, (ownership.is_own || result.is_err()).then(|| result.clone().err()));
+            wrong_passwords = match &result {
+                Ok(_) => 0,
+                Err(Failure::Refused(Refusal::Password(_))) => wrong_passwords + 1,
+                Err(_) => wrong_passwords,
+            };
+            self.accounts.lock().entry(provider.name.clone()).or_default().registrar.clone_from(&registrar);
+            let error = result.as_ref().err().map(Failure::text);
+            self.report(&provider, (ownership.is_own || error.is_some()).then_some(error));
 
-            let pause = result.unwrap_or(RETRY.pause(failures));
+            let pause = result.unwrap_or_else(|failure| failure.pause(failures, wrong_passwords));
             self.await_next_request(&provider, &mut ownership, registrar.as_ref(), pause).await;
 
             if let Some(server) = registrar.take_if(|_| !ownership.is_own) {
@@ -165,7 +228,7 @@ impl Gateway {
         self: &Arc<Self>,
         registration: &mut Registration,
         inbox: &mut Inbox,
-    ) -> Result<Duration, String> {
+    ) -> Result<Duration, Failure> {
         let exchange = async {
             loop {
                 registration.poll_transmit(clock::now()).inspect(|(peer, message)| self.send(peer, message));
@@ -174,19 +237,17 @@ impl Gateway {
                     () = clock::due(registration.poll_timeout()) => None,
                 };
                 if let Some(Input::Unreachable(_, reason)) = input {
-                    return Err(reason);
+                    return Err(Failure::Network(reason));
                 }
 
                 if let Some(Input::Sip(_, response)) = input
                     && let Some(result) = registration.handle(&response, clock::now())
                 {
-                    let hint =
-                        if matches!(response.code(), 401 | 403 | 407) { ": check username and password" } else { "" };
-                    return result.map_err(|status| format!("the server answers {status}{hint}"));
+                    return result.map_err(Failure::Refused);
                 }
             }
         };
-        timeout(ANSWER_TIMEOUT, exchange).await.map_err(|_| "the server does not answer")?
+        timeout(ANSWER_TIMEOUT, exchange).await.map_err(|_| Failure::Network("the server does not answer".into()))?
     }
 
     /// `outcome` is `None` if the account is not this node's, and otherwise has the error.

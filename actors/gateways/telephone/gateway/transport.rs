@@ -1,23 +1,22 @@
 //! SIP over UDP, TCP and TLS.
 
 use super::Gateway;
+use super::connect::{Stream, explain};
 use crate::call::message::Input;
 use parking_lot::Mutex;
 use starling_certificates::Certificates;
-use starling_http_client::tls_client;
 use starling_runtime::clock;
 use starling_sip::{MESSAGE_BYTES_MAX, Message, ParseError, Peer, Transport};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpSocket, UdpSocket};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, UdpSocket};
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
-use tokio_rustls::rustls::pki_types::ServerName;
-use tokio_rustls::{TlsAcceptor, TlsConnector};
+use tokio_rustls::TlsAcceptor;
 
 const CONNECTIONS_MAX: usize = 4_096;
 /// Connections from unknown addresses that have not started a call. Each has [`IO_TIMEOUT`] to do so.
@@ -27,9 +26,6 @@ const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(30);
 const WAITING_MESSAGES_MAX: usize = 1_024;
 /// RFC 5626 §3.5.1.
 const PING: &[u8] = b"\r\n\r\n";
-
-trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
-impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 
 #[derive(Debug, Default)]
 pub(super) struct Connections {
@@ -67,7 +63,7 @@ impl Gateway {
             if let Ok((length, source)) = socket.recv_from(&mut datagram).await
                 && let Ok((message, _)) = Message::parse(&datagram[..length], true)
             {
-                self.receive(Peer::new(Transport::Udp, source), message);
+                self.receive(Peer::new(Transport::Udp, message.reply_address(source)), message);
             }
         }
     }
@@ -87,10 +83,11 @@ impl Gateway {
             let (sender, outgoing) = mpsc::channel(WAITING_MESSAGES_MAX);
             let _ = open.entry((to.transport, to.address)).or_insert(sender).try_send(message.clone());
             let gateway = Arc::clone(self);
-            let peer = Peer { source: to.address, ..to.clone() };
-            self.threads
-                .sip
-                .spawn(async move { gateway.run_connection(&peer, gateway.connect(&peer), outgoing, None).await });
+            let to = to.clone();
+            self.threads.sip.spawn(async move {
+                let peer = Peer { source: to.address, ..to.clone() };
+                gateway.run_connection(&peer, gateway.connect(&to), outgoing, None).await;
+            });
         }
     }
 
@@ -102,18 +99,6 @@ impl Gateway {
 
     pub(super) fn is_connected(&self, to: &Peer) -> bool {
         to.transport == Transport::Udp || self.connections.open.lock().contains_key(&(to.transport, to.address))
-    }
-
-    async fn connect(&self, to: &Peer) -> io::Result<Box<dyn Stream>> {
-        let socket = if self.bound.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
-        socket.bind(SocketAddr::new(self.bound.ip(), 0))?;
-        socket.set_nodelay(true)?;
-        let stream = socket.connect(to.address).await?;
-        if to.transport == Transport::Tcp {
-            return Ok(Box::new(stream));
-        }
-        let name = ServerName::try_from(to.name.clone()).unwrap_or_else(|_| to.address.ip().into());
-        Ok(Box::new(TlsConnector::from(Arc::new(tls_client())).connect(name, stream).await?))
     }
 
     async fn accept_connections(self: Arc<Self>, listener: TcpListener, tls: Option<TlsAcceptor>) {
@@ -156,38 +141,54 @@ impl Gateway {
         mut outgoing: mpsc::Receiver<Message>,
         stranger: Option<Arc<()>>,
     ) {
-        let Err(error) =
-            async { self.exchange(peer, timeout(IO_TIMEOUT, opening).await??, &mut outgoing, stranger).await }.await;
+        let mut failed = BTreeSet::new();
+        let Err(error) = async {
+            self.exchange(peer, timeout(IO_TIMEOUT, opening).await??, &mut outgoing, &mut failed, stranger).await
+        }
+        .await;
         tracing::debug!(peer = %peer.source, %error, "SIP connection ended");
         outgoing.close();
         self.connections.open.lock().retain(|_, connection| !connection.is_closed());
 
         while let Ok(unsent) = outgoing.try_recv() {
-            if let Some(route) = self.routes.lock().get(unsent.tag("From").unwrap_or_default()) {
-                let reason = format!("no connection to {}: {error}", peer.address);
-                let _ = route.inputs.try_send(Input::Unreachable(peer.address, reason));
-            }
+            failed.extend(unsent.tag("From").map(String::from));
+        }
+        let routes = self.routes.lock();
+        for route in failed.iter().filter_map(|tag| routes.get(tag)) {
+            let reason = format!("no connection to {}: {}", peer.address, explain(&error));
+            let _ = route.inputs.try_send(Input::Unreachable(peer.address, reason));
         }
     }
 
+    /// `unanswered` has the tags of the messages that were sent before anything was received. With TLS 1.3, a server refuses the
+    /// client's certificate only then.
     async fn exchange(
         self: &Arc<Self>,
         peer: &Peer,
         mut stream: Box<dyn Stream>,
         outgoing: &mut mpsc::Receiver<Message>,
+        unanswered: &mut BTreeSet<String>,
         mut stranger: Option<Arc<()>>,
     ) -> io::Result<std::convert::Infallible> {
         let mut received = Vec::new();
         let mut chunk = vec![0; 4_096];
+        let mut has_received = false;
         let opened = clock::now();
         loop {
             let bytes = tokio::select! {
                 biased;
                 () = clock::due(stranger.as_ref().map(|_| opened + IO_TIMEOUT)) => return Err(io::ErrorKind::TimedOut.into()),
-                Some(message) = outgoing.recv() => message.encode(),
+                Some(message) = outgoing.recv() => {
+                    if !has_received && unanswered.len() < WAITING_MESSAGES_MAX {
+                        unanswered.extend(message.tag("From").map(String::from));
+                    }
+                    message.encode()
+                }
                 () = sleep(KEEP_ALIVE_INTERVAL) => PING.to_vec(),
                 length = stream.read(&mut chunk) => {
                     received.extend(Some(&chunk[..length?]).filter(|read| !read.is_empty()).ok_or(io::ErrorKind::UnexpectedEof)?);
+                    has_received = true;
+                    unanswered.clear();
                     let pong = if received == PING { b"\r\n".to_vec() } else { Vec::new() };
                     while let Some(message) = take_message(&mut received)? {
                         let has_call = self.receive(peer.clone(), message);

@@ -55,7 +55,7 @@ impl RoutingTable {
         self.trunks().filter_map(|item| if let Item::Inbound(trunk) = item { Some(&**trunk) } else { None })
     }
 
-    pub(super) fn outbound(&self) -> impl Iterator<Item = &lk::SipOutboundTrunkInfo> {
+    pub(crate) fn outbound(&self) -> impl Iterator<Item = &lk::SipOutboundTrunkInfo> {
         self.trunks().filter_map(|item| if let Item::Outbound(trunk) = item { Some(&**trunk) } else { None })
     }
 

@@ -1011,6 +1011,8 @@ export interface components {
             /** @description `dialing`, `ringing`, `pin`, `automation`, `active` or `hangup`. */
             state: string;
             trunk: string;
+            /** @description Why packets of the phone were dropped; empty if none were. */
+            warning: string;
         };
         /** @description Capacity of a node. */
         CapacityBody: {

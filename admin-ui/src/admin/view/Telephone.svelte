@@ -85,7 +85,12 @@
               <td>{call.trunk || '–'}</td>
               <td>{call.room || '–'}</td>
               <td>{call.node_id}</td>
-              <td>{call.media || '–'}</td>
+              <td>
+                {call.media || '–'}
+                {#if call.warning}
+                  <div data-tone="bad">{call.warning}</div>
+                {/if}
+              </td>
               <td>{STATES[call.state] ?? call.state}{call.reason && `: ${call.reason}`}</td>
             </tr>
           {/each}

@@ -1,6 +1,6 @@
 //! A call's reactions to its room and to its dialog.
 
-use super::limits::NOT_RINGING;
+use super::limits::{NOT_RINGING, PROBE_AFTER};
 use super::{Call, Custody};
 use crate::call::key_filter::KeySource;
 use crate::call::message::Effect;
@@ -77,7 +77,7 @@ impl Call {
                 self.summary.media = format!("{}{}", agreement.codec.1.name(), agreement.keys.map_or("", |_| ", SRTP"));
                 match &mut self.line {
                     Some(line) => line.update(agreement, peer),
-                    None => self.line = Some(Line::new(agreement, peer, self.received)),
+                    None => self.line = Some(Line::new(agreement, peer, self.networks.clone(), self.received)),
                 }
             }
             DialogEvent::Key(key) => self.handle_key(key, KeySource::Info, now),
@@ -87,12 +87,12 @@ impl Call {
             DialogEvent::Reinvited(_) if matches!(self.custody, Custody::Trial { .. }) => self.take_custody(),
             DialogEvent::Reinvited(_) => {}
             DialogEvent::Transferred(status) => self.finish_transfer(status, now),
+            DialogEvent::ProbeFailed(_) if self.line.as_ref().is_some_and(|line| line.silence() < PROBE_AFTER) => {}
+            DialogEvent::ProbeFailed(status) => self.dialog.abandon(status),
             DialogEvent::Ended(end) => {
                 let (reason, status) = match end {
                     End::HungUp => ("the other side has hung up".into(), None),
-                    End::NoMedia => {
-                        ("the other side offers no allowed codec or encryption".into(), Some(Status::of(488)))
-                    }
+                    End::NoMedia(reason) => (reason, Some(Status::of(488))),
                     End::NoAck => {
                         ("no ACK has arrived: check telephone.address and the firewall".into(), Some(Status::of(408)))
                     }

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 const RINGING_MAX: Duration = Duration::from_secs(180);
 const DURATION_MAX: Duration = Duration::from_secs(24 * 3_600);
 /// Time without RTP after which the phone is asked whether it still has the call. Some send nothing while they are muted.
-const PROBE_AFTER: Duration = Duration::from_secs(30);
+pub(super) const PROBE_AFTER: Duration = Duration::from_secs(30);
 
 /// Why a call ends if its INVITE or `ringing_timeout` expires before any progress.
 pub(super) const NOT_RINGING: &str = "the phone has not begun to ring: check the trunk's address and the firewall";
