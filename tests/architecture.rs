@@ -87,7 +87,7 @@ const CRATES: [(&str, &str); 46] = [
     ("actors/services/streams", "http-client live recording runtime"),
     (
         "actors/egress",
-        "cluster http-client jobs live media objects placement protocol recording room-logic rooms runtime speech storage streams webhooks",
+        "cluster http-client jobs live media meeting objects placement protocol recording room-logic rooms runtime speech storage streams webhooks",
     ),
     ("actors/agents", "cluster media protocol room-logic rooms runtime"),
     (
@@ -99,7 +99,7 @@ const CRATES: [(&str, &str); 46] = [
     ("media/load", "crowd http-client protocol"),
     (
         "actors/gateways/integrations",
-        "cluster egress jobs meeting node objects protocol room-logic runtime slides storage tables webhooks",
+        "cluster egress jobs meeting node objects protocol recording room-logic runtime slides storage tables webhooks",
     ),
     (
         "actors/gateways/ingress",

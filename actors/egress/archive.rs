@@ -1,5 +1,6 @@
 //! The exchange between the egress service and the catalog of objects.
 
+use crate::attachments::attach;
 use crate::disk_store::{DiskStore, DiskUsage};
 use crate::message::{EgressEvent, EgressMessage};
 use crate::recording::{Recording, Stage, final_status, is_final};
@@ -84,10 +85,19 @@ impl EgressService {
         let myself = myself.clone();
 
         tokio::spawn(async move {
+            let files = disk.clone();
             let described = spawn_blocking(move || {
-                Vec::from_iter(ended.into_iter().map(|it| describe(it, disk.as_ref(), transcribes)))
+                Vec::from_iter(ended.into_iter().map(|it| describe(it, files.as_ref(), transcribes)))
             });
             let ended = described.await.unwrap_or_default();
+
+            // First, because an application stores the list that it gets once the recording is in the catalog.
+            if let Some(disk) = &disk {
+                for recording in &ended {
+                    attach(&objects, disk, recording).await;
+                }
+            }
+
             let versions = ended.iter().map(|it| (it.info.egress_id.clone(), it.info.updated_at)).collect();
             // A failure is logged, and the next tick tries again.
             let versions = objects.add_recordings(ended).await.map_or(Vec::new(), |()| versions);

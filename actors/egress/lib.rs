@@ -19,6 +19,7 @@ mod api;
 mod archive;
 mod archive_state;
 mod assist;
+mod attachments;
 mod background_tasks;
 mod backlog_state;
 mod compose;

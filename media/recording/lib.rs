@@ -6,7 +6,7 @@
 //! ```
 //!
 //! A recorder does not parse payloads. Depacketizing, muxing and composing run later, on any node with free capacity, and can be
-//! repeated. Only [`ffmpeg`], [`log::LogFolder`], [`remux::remux`] and [`compose::compose`] use files and processes; all other code is pure.
+//! repeated. Only [`ffmpeg`], [`previews`], [`log::LogFolder`], [`remux::remux`] and [`compose::compose`] use files and processes; all other code is pure.
 
 pub mod clock;
 pub mod codec;
@@ -19,6 +19,7 @@ pub mod layout;
 pub mod log;
 pub mod manifest;
 pub mod matroska;
+pub mod previews;
 pub mod remux;
 pub mod reorder_buffer;
 pub mod rotation;

@@ -9,6 +9,7 @@ mod config;
 pub(crate) mod dispatch;
 mod error;
 mod flag_order;
+mod import;
 mod integrations;
 mod key_flags;
 mod large_room_tables;

@@ -2,6 +2,7 @@
 //! machine.
 
 use crate::commands::admin_client::encode_segment;
+use crate::commands::import::{self, ImportFlags};
 use crate::commands::list_flags::ListFlags;
 use crate::commands::operate::{post, print_answer, run as request};
 use crate::commands::operator_cli::ApiFlags;
@@ -39,6 +40,8 @@ pub(crate) enum RecordingCommand {
     Retry(OneRecording),
     /// Delete a finished recording on all reachable nodes.
     Delete(OneRecording),
+    /// Import the recordings of a BigBlueButton server, so that Moodle or Greenlight keep them; needs ffmpeg. It can be repeated.
+    Import(ImportFlags),
     /// Compose a captured recording into a video on this machine; needs ffmpeg. Parts of an interrupted run are reused.
     Compose {
         /// Directory of the recording: its segments are in `raw`, the video is written to `out`.
@@ -80,6 +83,7 @@ pub(crate) fn run(command: &RecordingCommand, now_s: fn() -> i64) -> Result<(), 
         RecordingCommand::Resume(recording) => one(recording, "resume", "is recording again"),
         RecordingCommand::Retry(recording) => one(recording, "retry", "is being tried again"),
         RecordingCommand::Delete(recording) => one(recording, "delete", "is deleted"),
+        RecordingCommand::Import(flags) => import::run(flags, now_s),
         RecordingCommand::Compose { folder, layout, size } => compose_here(folder, *layout, *size),
     }
 }

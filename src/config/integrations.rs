@@ -13,6 +13,10 @@ pub struct Integrations {
     pub bigbluebutton: KeyRing,
     /// Secrets of Jitsi's tokens, by application id; empty = Jitsi's links are off.
     pub jitsi: KeyRing,
+    /// New and imported recordings of BigBlueButton's API start protected: a link from the application opens the player once, in one browser.
+    pub protect_recordings: bool,
+    /// The player of those recordings offers no download.
+    pub hide_downloads: bool,
 }
 
 impl Integrations {

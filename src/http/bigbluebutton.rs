@@ -32,6 +32,8 @@ static LARGE_BODIES: Semaphore = Semaphore::const_new(1);
 pub(super) struct Welcome {
     open: bool,
     messages: Vec<String>,
+    /// The public chat becomes a part of the recording.
+    records_chat: bool,
 }
 
 pub(super) fn router() -> Router<Arc<HttpState>> {
@@ -144,6 +146,9 @@ fn response(result: Result<Answer, Failure>) -> Response {
     let no_store = (header::CACHE_CONTROL, "no-store");
     let (status, xml) = match result {
         Ok(Answer::Redirect(url)) => return (StatusCode::FOUND, [(header::LOCATION, &*url), no_store]).into_response(),
+        Ok(Answer::Json(json)) => {
+            return ([(header::CONTENT_TYPE, "application/json"), no_store], json).into_response();
+        }
         Ok(Answer::Xml(xml)) => (StatusCode::OK, xml),
         // Some clients take every failure with status 200 for "not found".
         Err(failure) if failure.is_temporary() => (StatusCode::SERVICE_UNAVAILABLE, failure.to_xml()),
@@ -160,8 +165,10 @@ async fn welcome(
     let grants = caller.grants();
     let service = state.application_of(&grants.room)?.ok_or(Refusal::Unknown("meeting"))?;
     let messages = service.welcome(&grants).await?;
-    Ok(json(
-        StatusCode::OK,
-        &serde_json::json!(Welcome { open: messages.is_some(), messages: messages.unwrap_or_default() }),
-    ))
+    let welcome = Welcome {
+        open: messages.is_some(),
+        messages: messages.unwrap_or_default(),
+        records_chat: service.records_chat(&grants.room),
+    };
+    Ok(json(StatusCode::OK, &serde_json::json!(welcome)))
 }

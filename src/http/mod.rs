@@ -4,6 +4,7 @@ mod access;
 pub(crate) mod admin;
 mod agents;
 mod assets;
+mod attachments;
 mod backlog;
 mod bigbluebutton;
 mod client_address;
@@ -20,6 +21,7 @@ mod files;
 mod http2;
 mod ingress_state;
 mod json_body;
+mod link_signer;
 pub(crate) mod listen;
 mod login_attempts;
 mod logins;
@@ -77,6 +79,7 @@ pub fn router(state: Arc<HttpState>) -> Router {
         .merge(egress::router())
         .merge(watch::router())
         .merge(transcript_files::router())
+        .merge(attachments::router())
         .merge(whip::router())
         .merge(files::router())
         .route("/meet", get(assets::meet))

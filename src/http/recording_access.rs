@@ -8,7 +8,7 @@
 //! | of the owner | a day has passed, or the owner stops sharing any page of the meeting |
 
 use super::clock;
-use super::recording_link::{self, RECORDING_LINKS};
+use super::recording_link::{self, RECORDING_LINKS, SAME_LINK_S, short_expiry};
 use super::refusal::Refusal;
 use super::state::HttpState;
 use starling_access::derived_keys::derive_all;
@@ -19,8 +19,6 @@ use starling_stored_meetings::{Share, StoredMeeting};
 
 /// Longest validity of a plain link, seconds: 366 days.
 pub(super) const VALIDITY_MAX_S: i64 = 366 * 24 * 3_600;
-/// Time for which [`short_link`] stays the same, seconds. It is then valid for as long again.
-const SAME_LINK_S: i64 = 12 * 3_600;
 /// Stands for all plain links of a recording in the table of withdrawn links. No link to a meeting has this id.
 const PLAIN_LINKS: &str = "recording";
 
@@ -31,8 +29,7 @@ pub(super) fn lasting_link(state: &HttpState, subject: &str) -> Result<String, R
 
 /// A link for up to a day, which is the same at all nodes.
 pub(super) fn short_link(state: &HttpState, subject: &str) -> Result<String, Refusal> {
-    let expires_at = u32::try_from((clock::now_s() / SAME_LINK_S + 2) * SAME_LINK_S).unwrap_or(u32::MAX);
-    Ok(recording_link::encode(subject, expires_at, &state.link_secret(None, RECORDING_LINKS)?))
+    Ok(recording_link::encode(subject, short_expiry(clock::now_s()), &state.link_secret(None, RECORDING_LINKS)?))
 }
 
 pub(super) fn is_link(state: &HttpState, link: &str, subject: &str) -> bool {

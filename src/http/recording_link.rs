@@ -13,6 +13,13 @@ use starling_protocol::keys::{KeyRing, Secret};
 /// Purpose of the derived keys that sign links.
 pub(super) const RECORDING_LINKS: &str = "starling recording link";
 const CODE_BYTES: usize = 12;
+/// Time for which [`short_expiry`] stays the same, seconds. A link is then valid for as long again.
+pub(super) const SAME_LINK_S: i64 = 12 * 3_600;
+
+/// The expiry of a link for up to a day, which is the same at all nodes.
+pub(super) fn short_expiry(now_s: i64) -> u32 {
+    u32::try_from((now_s / SAME_LINK_S + 2) * SAME_LINK_S).unwrap_or(u32::MAX)
+}
 
 /// Text of a link to a recording, valid until `expires_at` (Unix time, seconds).
 pub(super) fn encode(id: &str, expires_at: u32, secret: &Secret) -> String {

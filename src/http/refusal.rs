@@ -30,6 +30,9 @@ pub(crate) enum Refusal {
     /// The request has no token, or the token lacks the grant.
     #[error("permissions denied")]
     Permission,
+    /// The link is that of a protected recording, and the browser has not come from its application.
+    #[error("the recording is protected: open it in the application that lists it")]
+    Protected,
     /// The access policy has refused the request.
     #[error(transparent)]
     Denied(#[from] Denial),
@@ -126,7 +129,7 @@ impl Refusal {
             Self::Denied(denial) => denial_status(denial),
             Self::NoRoom | Self::Limit(_) | Self::Parameters(_) => StatusCode::BAD_REQUEST,
             Self::Room(error) => StatusCode::from_u16(error.status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR),
-            Self::Grant { .. } | Self::AdminRole(_) => StatusCode::FORBIDDEN,
+            Self::Grant { .. } | Self::AdminRole(_) | Self::Protected => StatusCode::FORBIDDEN,
             Self::TooManyAttempts | Self::Egress(EgressError::TooMany) => StatusCode::TOO_MANY_REQUESTS,
             Self::Unknown(_) | Self::NoFile(_) => StatusCode::NOT_FOUND,
             Self::Unreadable => StatusCode::BAD_GATEWAY,

@@ -2,6 +2,7 @@
 
 use super::admin::state::AdminState;
 use super::ingress_state::IngressState;
+use super::link_signer::LinkSigner;
 use super::meetings::state::MeetingState;
 use super::passwords::Passwords;
 use super::public_name::configured_origins;
@@ -197,6 +198,8 @@ impl HttpState {
             client,
             isolation,
             auditor: self.audit_trail.clone(),
+            signer: Arc::new(LinkSigner(self.keys.clone())),
+            protects_recordings: self.integrations.protect_recordings,
         };
         self.bigbluebutton.get_or_init(|| BigBlueButton::start(rooms, options, inboxes, tasks));
     }

@@ -196,6 +196,7 @@ ADMIN_API = [
     *admin(READERS, "GET", "reports reports/{sid} reports/{sid}/participants/{identity}"),
     *admin(READERS, "GET", "nodes/{node}/actors nodes/{node}/actors/{actor}"),
     *admin(OPERATOR, "GET", "backup"),
+    *admin(OPERATOR, "POST", "imports imports/check"),
     *admin(OPERATOR, "POST", "restore files/{id}/delete reports/{sid}/delete meetings/{room}/delete meetings/{room}/erase people/{identity}/erase"),
     *admin(OPERATOR, "POST", "users/{user}/offboard"),
     *admin(OPERATOR, "POST", " ".join(f"nodes/{{node}}/{verb}" for verb in ("cordon", "uncordon", "drain", "undrain", "forget", "roles"))),

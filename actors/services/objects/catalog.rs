@@ -1,7 +1,7 @@
 //! The table of all objects, with indexes by time and by room.
 
 use crate::entry::{Entry, TranscriptState};
-use crate::keys::{Kind, room_tag};
+use crate::keys::{ATTACHMENT_MARK, Kind, room_tag};
 use starling_cluster::messaging::Topic;
 use starling_protocol::RoomName;
 use starling_tables::{Table, all_but_latest};
@@ -65,10 +65,15 @@ impl Catalog {
         &self.pending_transcripts
     }
 
-    /// The connection logs of a report, or the transcripts of a recording.
+    /// The connection logs of a report, or the transcripts and attachments of a recording.
     pub fn parts_of(&self, sid: &str) -> impl Iterator<Item = &Entry> + use<'_> {
         let prefix = format!("{sid}-");
         self.after(&prefix).take_while(move |entry| entry.id.starts_with(&prefix)).filter(|entry| !entry.is_deleted())
+    }
+
+    /// The versions of a recording's transcript, the oldest first.
+    pub(crate) fn transcripts_of(&self, recording: &str) -> impl Iterator<Item = &Entry> + use<'_> {
+        self.parts_of(recording).filter(|entry| !entry.id.contains(ATTACHMENT_MARK))
     }
 
     /// The entries whose ids come after this one.

@@ -11,6 +11,9 @@ pub(crate) const TRANSCRIPTS: &str = "transcripts";
 pub(crate) const CONTENT: &str = "content";
 /// End of the id of the part with a room's chat, notes and polls.
 pub(crate) const CONTENT_PART: &str = "-sharedcontent";
+/// Stands between the id of a recording and the name of an attachment. It sorts before the versions of a transcript, of which
+/// released nodes read the last one.
+pub(crate) const ATTACHMENT_MARK: &str = "-00";
 pub(crate) const RECORDINGS: &str = "recordings";
 
 /// The kind of an object, which follows from its id.
@@ -24,7 +27,7 @@ pub enum Kind {
     Report,
     /// `RM_…-…`: a part of a report: the connections that one host has logged, or the room's shared content.
     Connections,
-    /// `EG_…-…`: one version of the transcript of a recording.
+    /// `EG_…-…`: one version of the transcript of a recording, or an attachment.
     Transcript,
 }
 

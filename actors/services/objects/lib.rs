@@ -8,12 +8,13 @@
 //! - `repair`: the loop that compares disks with the catalog; `evacuation`: the same for a node that leaves
 //! - `agreement`: the time and retention on which nodes agree, without I/O; `retention` applies them
 //! - `import`: adds objects that the catalog lacks
-//! - `files`, `reports` with `report_json`, `recordings`, `transcripts`: the kinds
+//! - `files`, `reports` with `report_json`, `recordings`, `transcripts`, `attachments`: the kinds
 //! - `quota`: decides whether a chat file fits; `reservations` asks the node that decides for its room
 //! - `wire`, `answers`: calls between nodes
 
 mod agreement;
 mod answers;
+mod attachments;
 mod catalog;
 mod deletion;
 mod entry;
@@ -41,6 +42,7 @@ mod wire;
 mod writes;
 
 pub use agreement::{ALONE_TIME, Retention, Vote};
+pub use attachments::{CaptionTrack, Captions, Chat, ChatMessage, Previews, Timeline};
 pub use catalog::{CATALOG, Catalog, Position, TOMBSTONE_KEPT_MS};
 pub use entry::{Content, Description, Entry, Person, TranscriptJob, TranscriptState, user_of};
 pub use evacuation::{Evacuation, Unsecured};

@@ -42,6 +42,18 @@ impl Objects {
         Err(no_copy(entry))
     }
 
+    /// All bytes of a small object, from the first place whose copy matches the checksum.
+    pub(crate) async fn read_verified(&self, entry: &Entry) -> Option<Bytes> {
+        for source in self.sources(entry) {
+            if let Ok(Some(bytes)) = self.read_whole(entry, source).await
+                && entry.content.and_then(|it| it.checksum).is_none_or(|it| it == crc32fast::hash(&bytes))
+            {
+                return Some(bytes);
+            }
+        }
+        None
+    }
+
     /// All places, those with a claim first: a claim may be on its way, and older nodes make none.
     pub(crate) fn sources(&self, entry: &Entry) -> Vec<Source> {
         let view = self.nodes().view;

@@ -14,7 +14,7 @@ use starling_actor_types::connection_log::ConnectionLog;
 use starling_actor_types::report::Report;
 use starling_actor_types::shared_content::SharedContent;
 use starling_cluster::member::MemberId;
-use starling_protocol::ParticipantIdentity;
+use starling_protocol::{ParticipantIdentity, RoomName};
 use starling_runtime::calls::Unavailable;
 use starling_runtime::node_calls::other_nodes;
 use starling_storage::{Store, failure, log_failure};
@@ -92,6 +92,15 @@ impl Objects {
         let Some(part) = self.catalog().get(&format!("{sid}{CONTENT_PART}")).cloned() else { return Ok(None) };
         let report = self.without_erased(&part.id, self.read_report(&part).await?.0);
         Ok(report.content.map(|content| (*content, self.expiry_ms(&part))))
+    }
+
+    /// Deletes the chat, notes and polls that the rooms with this name have kept.
+    ///
+    /// # Errors
+    /// As [`Self::delete`].
+    pub async fn delete_shared_content(&self, room: &RoomName) -> Result<(), Unavailable> {
+        let kept: Vec<Entry> = self.catalog().of_room(room).filter(|it| it.is_shared_content()).cloned().collect();
+        if kept.is_empty() { Ok(()) } else { self.delete(kept).await }
     }
 
     /// An entry for a backup. That of a report comes with its bytes, because they can change.

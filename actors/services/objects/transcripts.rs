@@ -26,7 +26,7 @@ impl Objects {
     pub fn transcript_state(&self, recording: &str) -> Option<TranscriptState> {
         let catalog = self.catalog();
         // A transcript that was found after the loss of the catalog may be unfinished.
-        let found = || catalog.parts_of(recording).next().map(|_| TranscriptState::Partial);
+        let found = || catalog.transcripts_of(recording).next().map(|_| TranscriptState::Partial);
         catalog.get(recording)?.transcript.map(|job| job.state).or_else(found)
     }
 
@@ -38,14 +38,10 @@ impl Objects {
         let mut tried = Vec::new();
         loop {
             // The job may replace a version while it is being read.
-            let next = self.catalog().parts_of(recording).filter(|it| !tried.contains(*it)).last().cloned();
+            let next = self.catalog().transcripts_of(recording).filter(|it| !tried.contains(*it)).last().cloned();
             let Some(entry) = next else { return tried.first().map_or(Ok(None), |entry| Err(no_copy(entry))) };
-            for source in self.sources(&entry) {
-                if let Ok(Some(bytes)) = self.read_whole(&entry, source).await
-                    && entry.content.and_then(|it| it.checksum).is_none_or(|it| it == crc32fast::hash(&bytes))
-                {
-                    return Ok(Some(bytes));
-                }
+            if let Some(bytes) = self.read_verified(&entry).await {
+                return Ok(Some(bytes));
             }
 
             tried.push(entry);
@@ -59,7 +55,7 @@ impl Objects {
     pub async fn write_transcript(&self, recording: &str, bytes: Bytes) -> Result<(), Unavailable> {
         let about = self.catalog().get(recording).map(|entry| entry.about.clone());
         let about = about.ok_or_else(|| Unavailable::new("the recording was deleted"))?;
-        let earlier: Vec<Entry> = self.catalog().parts_of(recording).cloned().collect();
+        let earlier: Vec<Entry> = self.catalog().transcripts_of(recording).cloned().collect();
         let version = earlier.iter().map(|it| it.about.version + 1).fold(now_ms(), i64::max);
         let key = format!("{TRANSCRIPTS}/{recording}-{version:014}{:08x}.json", crc32fast::hash(&bytes));
         let entry = Entry::new(key, Description { version, egress: String::new(), ..about });

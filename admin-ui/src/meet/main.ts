@@ -322,7 +322,7 @@ function showFarewell(session: LiveSession | undefined, reason: string | undefin
 /** Whether an application's meeting has ended. If so, the page shows that. */
 async function hasEnded(): Promise<boolean> {
   const state = page.managed && arrival.token ? await readWelcome(arrival.token) : undefined;
-  welcome = state?.messages ?? welcome;
+  if (state) welcome = state.records_chat ? [...state.messages, t('chatRecorded')] : state.messages;
   if (state?.open === false) showFarewell(undefined, 'ROOM_CLOSED');
   return state?.open === false;
 }

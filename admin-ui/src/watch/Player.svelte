@@ -1,9 +1,11 @@
-<!-- A finished recording with its chapters and transcript. -->
+<!-- A finished recording with its chapters, transcript and chat. -->
 <script lang="ts">
   import type { RecordingStatus } from '../api/routes';
   import { duration, size } from '../meet/core/format';
   import { currentLocale, t } from '../meet/text';
+  import { basePath } from '../shared/base-path';
   import Icon from '../shared/controls/Icon.svelte';
+  import Chat from './Chat.svelte';
   import { type Chapter, loadChapters } from './chapters';
   import Transcript from './Transcript.svelte';
 
@@ -43,7 +45,20 @@
 <div class="player">
   <!-- svelte-ignore a11y_media_has_caption -->
   <!-- biome-ignore lint/a11y/useMediaCaption: only recordings with a transcript have captions. -->
-  <video src={file} controls playsinline preload="metadata" aria-label={title} ontimeupdate={() => (time = video.currentTime)} bind:this={video}>
+  <video
+    src={file}
+    controls
+    controlslist={status.hides_download ? 'nodownload' : undefined}
+    playsinline
+    preload="metadata"
+    aria-label={title}
+    oncontextmenu={event => status.hides_download && event.preventDefault()}
+    ontimeupdate={() => (time = video.currentTime)}
+    bind:this={video}
+  >
+    {#each status.captions as { path, language, label } (path)}
+      <track kind="captions" {label} srclang={language} src={basePath + path}>
+    {/each}
     {#key subtitles}
       {#if subtitles}
         <track kind="captions" label={t('captions')} src={subtitles} {@attach showTrack}>
@@ -51,7 +66,10 @@
     {/key}
   </video>
   {#if status.transcript}
-    <Transcript {file} {time} {jump} {onrepeat} onsubtitles={url => (subtitles = url)} />
+    <Transcript {file} {time} {jump} {onrepeat} offersFiles={!status.hides_download} onsubtitles={url => (subtitles = url)} />
+  {/if}
+  {#if status.has_chat}
+    <Chat {file} {time} {jump} />
   {/if}
   {#if chapters.length > 0}
     <nav class="chapters" aria-label={t('chapters')}>
@@ -65,7 +83,9 @@
   {/if}
 </div>
 <footer>
-  <a class="secondary" href={file} download><Icon name="file" />{t('download')} ({size(status.bytes ?? 0, currentLocale())})</a>
+  {#if !status.hides_download}
+    <a class="secondary" href={file} download><Icon name="file" />{t('download')} ({size(status.bytes ?? 0, currentLocale())})</a>
+  {/if}
   {#if status.details}
     <small>{status.details}</small>
   {/if}

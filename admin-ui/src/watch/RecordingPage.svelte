@@ -11,16 +11,17 @@
 
   const path = location.pathname.slice(basePath.length);
   let status = $state.raw<RecordingStatus>();
-  let isGone = $state(false);
+  let refusal = $state<'recordingGone' | 'recordingProtected'>();
   const progress = $derived(status && progressOf(status));
-  const title = $derived(isGone ? t('recordingGone') : status && t('recordingOf', { room: status.title || status.room }));
+  const title = $derived(refusal ? t(refusal) : status && t('recordingOf', { room: status.title || status.room }));
 
   async function follow(): Promise<void> {
     for (let waited = 0; ; waited += nextWait(waited)) {
       const response = await fetch(basePath + filePath(path, '/status'), { cache: 'no-store' }).catch(() => undefined);
-      isGone = response?.status === 401 || response?.status === 404;
+      if (response?.status === 401 || response?.status === 404) refusal = 'recordingGone';
+      if (response?.status === 403) refusal = 'recordingProtected';
       if (response?.ok) status = (await response.json()) as RecordingStatus;
-      if (isGone || progress?.state === 'ready' || progress?.state === 'failed') return;
+      if (refusal || progress?.state === 'ready' || progress?.state === 'failed') return;
       await new Promise(resolve => setTimeout(resolve, nextWait(waited)));
     }
   }
@@ -34,7 +35,7 @@
   <main class="watch">
     <header><Brand /></header>
     <h1>{title}</h1>
-    {#if status && progress && !isGone}
+    {#if status && progress && !refusal}
       {#if status.parts && status.parts.length > 1}
         <nav class="parts">
           {#each status.parts as part, index (part)}

@@ -4,6 +4,7 @@
   import { duration } from '../meet/core/format';
   import { nextWait } from '../meet/core/recordings';
   import { t } from '../meet/text';
+  import { showCurrentRow } from './current-row';
   import { linesOf, search, transcriptUrl } from './transcript-lines';
 
   interface Props {
@@ -12,11 +13,12 @@
     time: number;
     jump: (at: number) => void;
     onrepeat: (() => unknown) | undefined;
+    offersFiles: boolean;
     /** Receives another URL whenever there are more subtitles. */
     onsubtitles: (url: string) => void;
   }
 
-  let { file, time, jump, onrepeat, onsubtitles }: Props = $props();
+  let { file, time, jump, onrepeat, offersFiles, onsubtitles }: Props = $props();
   let transcript = $state.raw<TranscriptFile>();
   let isUnreachable = $state(false);
   let repeats = $state(0);
@@ -63,17 +65,15 @@
     return () => stop.abort();
   });
 
-  // Only the list scrolls, and not while the user reads in it.
   $effect(() => {
-    const row = current && list?.querySelector<HTMLElement>('[aria-current]');
-    if (row && list && !list.matches(':hover, :has(:focus-visible)')) list.scrollTop = row.offsetTop - list.clientHeight / 3;
+    if (current) showCurrentRow(list);
   });
 </script>
 
 <section class="transcript" aria-label={t('transcript')}>
   <header>
     <h2>{t('transcript')}</h2>
-    {#each transcript?.cues.length ? ['TXT', 'VTT', 'JSON'] : [] as format (format)}
+    {#each offersFiles && transcript?.cues.length ? ['TXT', 'VTT', 'JSON'] : [] as format (format)}
       {@const label = t('transcriptDownload', { format })}
       <a href={transcriptUrl(file, format.toLowerCase())} download title={label} aria-label={label}>{format}</a>
     {/each}

@@ -11,6 +11,7 @@ mod change_request;
 mod changes;
 mod consistency;
 mod erasure;
+mod imports;
 pub(crate) mod live;
 mod live_feed;
 mod live_health;
@@ -98,6 +99,8 @@ fn api() -> OpenApiRouter<Arc<HttpState>> {
         .routes(routes!(erasure::erase_person))
         .routes(routes!(backup::backup))
         .routes(routes!(backup::restore))
+        .routes(routes!(imports::check))
+        .routes(routes!(imports::import))
         .routes(routes!(consistency::storage))
         .routes(routes!(consistency::settings))
         .routes(routes!(meetings::meetings))

@@ -4,7 +4,7 @@ use super::past::bodies::{PastList, PastMeeting, ShareRequest};
 use super::{
     attendance, join, links, live_preview, login, own_meetings, refusal, session, settings, telephone, watch_link,
 };
-use crate::http::{bigbluebutton, files, other_nodes, watch};
+use crate::http::{attachments, bigbluebutton, files, other_nodes, watch};
 use starling_access::Role;
 use starling_objects::TranscriptState;
 use starling_typescript::TypeScript;
@@ -46,6 +46,7 @@ fn typescript_is_up_to_date() {
     // Recordings and streams
     types.add::<watch::RecordingLink>();
     types.add::<watch::RecordingStatus>();
+    types.add::<attachments::RecordedChat>();
     types.add::<watch_link::WebinarStream>();
 
     types.check("routes");

@@ -1,8 +1,10 @@
 //! Recordings and live streams for people without an account: the links with which they watch, the player page, and the progress until the file is ready.
 
 mod hls;
+mod protection;
 
 pub(super) use super::egress_facts::is_served;
+pub(super) use protection::{playback, published};
 
 use super::access::{public_url, query};
 use super::assets;
@@ -10,8 +12,9 @@ use super::clock;
 use super::door::recordings::check_recording;
 use super::door::{Permitted, ReadRecording};
 use super::json_body::read_json;
+use super::link_signer::subject;
 use super::meetings::watch_link::watch_path;
-use super::recording_access::{VALIDITY_MAX_S, is_link, is_unshared, opens};
+use super::recording_access::{VALIDITY_MAX_S, is_unshared, opens, short_link};
 use super::recording_link::{self, RECORDING_LINKS};
 use super::refusal::Refusal;
 use super::response::{json, open_to_pages, preflight};
@@ -29,7 +32,7 @@ use axum::routing::{get, post};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use starling_egress::{EgressFilter, RecordingWork};
-use starling_integrations::bigbluebutton::Playback;
+use starling_integrations::bigbluebutton::{Playback, Purpose};
 use starling_objects::TranscriptState;
 use starling_protocol::RoomName;
 use starling_protocol::livekit as lk;
@@ -67,6 +70,12 @@ pub(super) struct RecordingStatus {
     title: Option<String>,
     /// Paths of all files of an application's recording.
     parts: Option<Vec<String>>,
+    /// Imported captions.
+    captions: Vec<CaptionFile>,
+    /// Whether `/recordings/ID/chat` exists.
+    has_chat: bool,
+    /// `integrations.hide_downloads` applies.
+    hides_download: bool,
     /// The name of LiveKit's `EgressStatus`.
     status: &'static str,
     percent: Option<u8>,
@@ -81,6 +90,15 @@ pub(super) struct RecordingStatus {
     bytes: Option<i64>,
 }
 
+/// A WebVTT file for the player.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+struct CaptionFile {
+    path: String,
+    language: String,
+    label: String,
+}
+
 /// Routes, also for pages that continue here and have another origin.
 pub(super) fn router() -> Router<Arc<HttpState>> {
     Router::new()
@@ -91,6 +109,7 @@ pub(super) fn router() -> Router<Arc<HttpState>> {
         .route("/hls/{id}/{file}", get(hls::file).options(preflight))
         .route("/recordings/{id}/links", post(create).options(preflight))
         .route("/recordings/{id}/status", get(status).options(preflight))
+        .route("/recordings/{id}/tickets/{ticket}", get(protection::ticket))
         .layer(from_fn(open_to_pages))
 }
 
@@ -106,14 +125,6 @@ struct LinkRequest {
 pub(super) async fn has_link(state: &HttpState, uri: &Uri, id: &str) -> Result<bool, Refusal> {
     let Some(link) = query(uri).remove("link") else { return Ok(false) };
     opens(state, &link, id).await
-}
-
-/// The recording of an application to which the parameter `link` leads.
-pub(super) async fn playback(state: &HttpState, uri: &Uri, id: &str) -> Result<Option<Playback>, Refusal> {
-    let Some(link) = query(uri).remove("link").filter(|link| !is_link(state, link, id)) else { return Ok(None) };
-    state.services()?;
-    let Some(service) = state.bigbluebutton.get() else { return Ok(None) };
-    Ok(service.playback(id, &link).await?)
 }
 
 /// The last part of a new link, and its expiry.
@@ -178,9 +189,14 @@ async fn create(
 
 /// Progress of a recording.
 /// `GET /recordings/{id}/status?link=…`: `{"room": "weekly-board", "status": "EGRESS_ENDING", "percent": 40, …}`.
-async fn status(State(state): State<Arc<HttpState>>, Path(id): Path<String>, uri: Uri) -> Result<Response, Refusal> {
-    let (title, parts) = playback(&state, &uri, &id).await?.map(|it| (it.title, it.parts)).unzip();
-    if title.is_none() && !has_link(&state, &uri, &id).await? {
+async fn status(
+    State(state): State<Arc<HttpState>>,
+    Path(id): Path<String>,
+    uri: Uri,
+    headers: HeaderMap,
+) -> Result<Response, Refusal> {
+    let playback = playback(&state, &uri, &headers, &id).await?;
+    if playback.is_none() && !has_link(&state, &uri, &id).await? {
         return Err(Refusal::Permission);
     }
 
@@ -195,10 +211,14 @@ async fn status(State(state): State<Arc<HttpState>>, Path(id): Path<String>, uri
 
     // The player works without the title.
     let meeting = state.stored_meetings().await.ok().and_then(|stored| stored.get(RoomName::from_ref(&info.room_name)));
+    let title = playback.as_ref().map(|it| it.title.clone());
     let answer = RecordingStatus {
         room: RoomName::from(&info.room_name),
         title: title.or_else(|| meeting?.title_when(info.started_at / 1_000_000).map(str::to_owned)),
-        parts,
+        parts: playback.as_ref().map(|it| it.parts.iter().map(|part| it.path(part)).collect()),
+        captions: playback.as_ref().map(|it| caption_files(&state, &id, it)).transpose()?.unwrap_or_default(),
+        has_chat: rooms.node().is_some_and(|node| node.objects().has_chat(&id)),
+        hides_download: playback.is_some() && state.integrations.hide_downloads,
         status: info.status().as_str_name(),
         percent,
         left_s,
@@ -209,6 +229,16 @@ async fn status(State(state): State<Arc<HttpState>>, Path(id): Path<String>, uri
         bytes: file.map(|file| file.size),
     };
     Ok(json(StatusCode::OK, &json!(answer)))
+}
+
+fn caption_files(state: &HttpState, id: &str, playback: &Playback) -> Result<Vec<CaptionFile>, Refusal> {
+    let link = short_link(state, &subject(id, Purpose::TextTracks, ""))?;
+    let file = |((language, label), number): (&(String, String), usize)| CaptionFile {
+        path: format!("/recordings/{id}/tracks/{link}/{number}.vtt"),
+        language: language.clone(),
+        label: label.clone(),
+    };
+    Ok(playback.captions.iter().zip(1..).map(file).collect())
 }
 
 /// The composed share in percent, and the estimated seconds until the file is ready.

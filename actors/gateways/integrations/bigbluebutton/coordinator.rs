@@ -323,6 +323,11 @@ impl Coordinator {
                 .await?;
         }
 
+        if meeting.settings().may_record {
+            let is_recorded = !self.service.egresses(&meeting).await?.is_empty();
+            self.service.delete_chats(&meeting, is_recorded).await?;
+        }
+
         self.service
             .save(Meeting { stage: Stage::Reported, participants: callbacks::people(&reports).len(), ..meeting })
             .await;
@@ -350,6 +355,7 @@ impl Coordinator {
             }
 
             // Greenlight asks for the recording before it answers the callback.
+            meeting.is_protected = meeting.is_protected.max(self.service.first_protection());
             self.service.save(meeting.clone()).await;
         }
 

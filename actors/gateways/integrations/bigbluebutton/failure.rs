@@ -28,6 +28,12 @@ impl Failure {
         Self::new(UNAVAILABLE, message)
     }
 
+    /// The `messageKey`.
+    #[must_use]
+    pub fn key(&self) -> &str {
+        &self.key
+    }
+
     /// Whether the call may succeed if it is repeated.
     #[must_use]
     pub fn is_temporary(&self) -> bool {

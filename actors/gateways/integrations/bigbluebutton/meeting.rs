@@ -1,7 +1,7 @@
 //! One meeting, from its `create` to the deletion of its recording. Copies that have merged the same changes are equal.
 
 use super::failure::Failure;
-use super::request::{Request, hash};
+use super::request::{PARAMETERS_BYTES_MAX, Request, hash};
 use super::settings::{Settings, random_key};
 use super::xml::Xml;
 use aws_lc_rs::digest::SHA256;
@@ -10,6 +10,7 @@ use starling_meeting::application_rooms::{KEY_DIGITS, ROOM_PREFIX, id_of_room};
 use starling_protocol::RoomName;
 use starling_tables::Version;
 use std::collections::BTreeMap;
+use std::hash::{Hash, Hasher};
 
 /// Length of an id or a name.
 const TEXT_CHARS_MAX: usize = 256;
@@ -50,6 +51,42 @@ pub(super) struct Meeting {
     pub(super) participants: usize,
     /// The files of the recording, in their order. A restart of all nodes begins another one.
     pub(super) parts: Vec<Part>,
+    /// The recording plays only after a ticket from the application.
+    #[serde(skip_serializing_if = "Added::is_unset")]
+    pub(super) is_protected: Added<(Version, bool)>,
+    #[serde(skip_serializing_if = "Added::is_unset")]
+    pub(super) imported: Added<Option<Imported>>,
+}
+
+/// A field that released nodes lack. Nodes compare their tables by hashes, so it counts in the hash only if it is set.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(transparent)]
+pub(super) struct Added<T>(pub(super) T);
+
+impl<T: Default + PartialEq> Added<T> {
+    fn is_unset(&self) -> bool {
+        self.0 == T::default()
+    }
+}
+
+impl<T: Default + PartialEq + Hash> Hash for Added<T> {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        if !self.is_unset() {
+            self.0.hash(hasher);
+        }
+    }
+}
+
+/// The facts about a recording from a BigBlueButton server.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Imported {
+    /// The `recordID` that the application has stored.
+    pub(super) record_id: String,
+    /// The `type` of its playback format.
+    pub(super) format: String,
+    /// The language and the label of each track of captions.
+    pub(super) captions: Vec<(String, String)>,
 }
 
 /// The values that never change.
@@ -101,16 +138,25 @@ pub fn is_meeting_room(room: &RoomName) -> bool {
     id_of_room(room).is_some()
 }
 
+pub(super) fn player_path(egress_id: &str, playback_key: &str) -> String {
+    format!("/r/{egress_id}/{playback_key}")
+}
+
+pub(super) fn check_names(external_id: &str, name: &str) -> Result<(), Failure> {
+    if [external_id, name].iter().any(|text| text.chars().count() > TEXT_CHARS_MAX) {
+        return Err(Failure::invalid(format!("meetingID and name may have {TEXT_CHARS_MAX} characters")));
+    }
+    if external_id.contains(|letter: char| letter == ',' || letter.is_control()) {
+        return Err(Failure::invalid("meetingID must not contain commas or control characters"));
+    }
+    Ok(())
+}
+
 impl Meeting {
     pub(super) fn read(request: &Request, created_ms: i64) -> Result<Self, Failure> {
         let external_id = request.required("meetingID")?;
         let name = request.get("name").unwrap_or(external_id);
-        if [external_id, name].iter().any(|text| text.chars().count() > TEXT_CHARS_MAX) {
-            return Err(Failure::invalid(format!("meetingID and name may have {TEXT_CHARS_MAX} characters")));
-        }
-        if external_id.contains(|letter: char| letter == ',' || letter.is_control()) {
-            return Err(Failure::invalid("meetingID must not contain commas or control characters"));
-        }
+        check_names(external_id, name)?;
 
         Ok(Self {
             id: format!("{}-{created_ms}", key(&request.application, external_id)),
@@ -130,6 +176,22 @@ impl Meeting {
 
     pub(super) fn key(&self) -> &str {
         self.id.get(..KEY_DIGITS).unwrap_or_default()
+    }
+
+    /// The `recordID` by which the application knows the recording.
+    pub(super) fn record_id(&self) -> &str {
+        self.imported.0.as_ref().map_or(&self.id, |imported| &imported.record_id)
+    }
+
+    /// Refuses metadata that have outgrown the parameters of a call.
+    pub(super) fn check_metadata(&self) -> Result<(), Failure> {
+        let size = |(name, (_, value)): (&String, &(Version, Option<String>))| {
+            "&meta_".len() + name.len() + value.as_ref().map_or(0, String::len)
+        };
+        if self.metadata.iter().map(size).sum::<usize>() > PARAMETERS_BYTES_MAX {
+            return Err(Failure::invalid(format!("the metadata of a recording may have {PARAMETERS_BYTES_MAX} bytes")));
+        }
+        Ok(())
     }
 
     /// Each meeting has a room of its own, so no token leads into a later meeting with the same `meetingID`.
@@ -161,7 +223,7 @@ impl Meeting {
     }
 
     pub(super) fn playback_path(&self, part: &Part) -> String {
-        format!("/r/{}/{}", part.egress_id, self.origin.playback_key)
+        player_path(&part.egress_id, &self.origin.playback_key)
     }
 
     pub(super) fn start_ms(&self) -> i64 {
@@ -184,6 +246,8 @@ impl Meeting {
         keep_greater(&mut self.is_unpublished, other.is_unpublished);
         keep_greater(&mut self.participants, other.participants);
         keep_greater(&mut self.parts, other.parts);
+        keep_greater(&mut self.is_protected, other.is_protected);
+        keep_greater(&mut self.imported, other.imported);
         self.started_ms = earlier(self.started_ms, other.started_ms);
         self.ended_ms = earlier(self.ended_ms, other.ended_ms);
 

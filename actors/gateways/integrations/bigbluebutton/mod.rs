@@ -5,6 +5,7 @@
 //! - `meeting`, `table`: the rows that every node has; `service` shares them, and chooses each meeting's coordinator
 //! - `calls`: the API; `auditor`: the calls that the audit trail records; `room`: the room of a meeting
 //! - `lifetime`, `callbacks`, `events`: when a meeting ends and what the application receives; `coordinator` carries that out
+//! - `playback`, `signer`: the links to recordings; `import`: the recordings of a former server
 //! - `erasure`: removes a meeting from the table, and a person from callbacks
 
 mod auditor;
@@ -16,22 +17,29 @@ mod documents;
 mod erasure;
 mod events;
 mod failure;
+mod import;
 mod lifetime;
 mod meeting;
+mod playback;
 mod request;
 mod restrictions;
 mod room;
 mod service;
 mod settings;
+mod signer;
 mod table;
 #[cfg(test)]
 mod tests;
 mod xml;
 
 pub use auditor::{Auditor, Change};
-pub use calls::{Answer, Playback, version};
+pub use calls::{Answer, version};
 pub use erasure::{attendees_in, user_in, without_attendees};
 pub use failure::Failure;
+pub use import::{ImportState, OldMeeting, OldRecording};
 pub use meeting::is_meeting_room;
+pub use playback::Playback;
 pub use request::{PARAMETERS_BYTES_MAX, Request};
 pub use service::{BigBlueButton, Inboxes, Options, divert_calls};
+pub use settings::plain_text;
+pub use signer::{Purpose, Signer};

@@ -101,18 +101,7 @@ impl Request {
     /// The values of `meta_*`, by names in lower case, which become names of XML elements.
     pub(super) fn metadata(&self) -> Result<BTreeMap<String, String>, Failure> {
         let named = self.parameters.iter().filter_map(|(name, value)| Some((name.strip_prefix("meta_")?, value)));
-        named
-            .map(|(name, value)| {
-                let is_element = name.starts_with(|first: char| first.is_ascii_alphabetic())
-                    && name.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_.".contains(letter));
-                let error = || {
-                    Failure::invalid(format!(
-                        "meta_{name}: a name starts with a letter, and has letters, digits, - _ and ."
-                    ))
-                };
-                is_element.then(|| (name.to_ascii_lowercase(), value.clone())).ok_or_else(error)
-            })
-            .collect()
+        named.map(|(name, value)| Ok((metadata_name(name)?, value.clone()))).collect()
     }
 
     fn parsed<T>(&self, name: &str, rule: &str, parse: impl Fn(&str) -> Option<T>) -> Result<Option<T>, Failure> {
@@ -120,6 +109,14 @@ impl Request {
             .map(|text| parse(text).ok_or_else(|| Failure::invalid(format!("{name} must be {rule}"))))
             .transpose()
     }
+}
+
+/// The name of a value of the metadata in lower case, if it can be that of an XML element.
+pub(super) fn metadata_name(name: &str) -> Result<String, Failure> {
+    let is_element = name.starts_with(|first: char| first.is_ascii_alphabetic())
+        && name.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_.".contains(letter));
+    let rule = "a name starts with a letter, and has letters, digits, - _ and .";
+    is_element.then(|| name.to_ascii_lowercase()).ok_or_else(|| Failure::invalid(format!("meta_{name}: {rule}")))
 }
 
 /// A hash in hexadecimal digits.

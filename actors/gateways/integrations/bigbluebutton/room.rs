@@ -75,8 +75,14 @@ impl BigBlueButton {
             }
         }
 
+        let mut tags = settings.restrictions.tags.clone();
+        if settings.may_record {
+            // For the chat beside the recording. It is deleted if nobody records.
+            tags.insert("starling.keep_content".into(), "true".into());
+        }
+
         join.claims.room_config = Some(json!({
-            "tags": settings.restrictions.tags,
+            "tags": tags,
             "maxParticipants": limit,
             // The coordinator closes the room before this time.
             "departureTimeout": (settings.empty_minutes + 1) * 60,
@@ -103,6 +109,12 @@ impl BigBlueButton {
             self.registry.publish(Row::Meeting(Meeting { used_ms: now_ms(), ..meeting }.into())).await;
         }
         Ok(Some(messages))
+    }
+
+    /// Whether the public chat of a room becomes a part of its meeting's recording.
+    pub fn records_chat(&self, room: &RoomName) -> bool {
+        let meeting = id_of_room(room).and_then(|id| self.get(id));
+        meeting.is_some_and(|meeting| meeting.room() == *room && meeting.settings().may_record)
     }
 
     /// Ends the meeting of a main room that is about to be closed.

@@ -2,8 +2,9 @@
 
 use super::auditor::Auditor;
 use super::failure::Failure;
-use super::meeting::{Meeting, Stage, key};
+use super::meeting::{Added, Meeting, Stage, key};
 use super::request::Request;
+use super::signer::Signer;
 use super::table::{ApplicationMeetingTable, Row};
 use futures_util::future::try_join_all;
 use parking_lot::Mutex;
@@ -21,7 +22,7 @@ use starling_runtime::clock;
 use starling_runtime::live_setting::LiveSetting;
 use starling_runtime::node_calls::{answer, other_nodes};
 use starling_storage::GuardedClient;
-use starling_tables::{Calls, ExportedTable, Registry, Table};
+use starling_tables::{Calls, ExportedTable, Registry, Table, Version};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
@@ -67,6 +68,10 @@ pub struct Options {
     pub isolation: Option<Isolation>,
     /// The audit trail.
     pub auditor: Arc<dyn Auditor>,
+    /// Signs the links to previews, captions and protected recordings.
+    pub signer: Arc<dyn Signer>,
+    /// `integrations.protect_recordings`.
+    pub protects_recordings: bool,
 }
 
 /// A request to another node.
@@ -136,6 +141,20 @@ impl BigBlueButton {
     /// Whether this node may be on the smaller side of a partition.
     pub(super) fn may_be_cut_off(&self) -> bool {
         self.rooms.context().reach.get().in_doubt_since().is_some()
+    }
+
+    /// Fails while the cluster has a released node, which would ignore this feature.
+    pub(super) fn require_upgraded(&self, feature: &str) -> Result<(), Unavailable> {
+        let reach = self.rooms.context().reach.get();
+        let older = reach.view().living().find(|member| member.metadata.as_ref().is_some_and(|it| !it.has_votes));
+        older.map_or(Ok(()), |it| {
+            Err(Unavailable::new(format!("node {} needs an upgrade for {feature}", it.id.node_id)))
+        })
+    }
+
+    /// The protection with which a recording is first listed. Any call of `updateRecordings` has a later version.
+    pub(super) fn first_protection(&self) -> Added<(Version, bool)> {
+        Added(((0, 0), self.options.protects_recordings))
     }
 
     pub(super) fn coordinates(&self, meeting: &Meeting) -> bool {

@@ -107,7 +107,8 @@ fn addresses(request: &Request, names: &[&str]) -> Result<Vec<String>, Failure> 
 }
 
 /// The text of some HTML, with its line breaks and the addresses of its links. Pages show the result as text.
-pub(super) fn plain_text(html: &str) -> String {
+#[must_use]
+pub fn plain_text(html: &str) -> String {
     let mut parts = html.split('<');
     let mut text = parts.next().unwrap_or_default().to_owned();
     let mut link = None;

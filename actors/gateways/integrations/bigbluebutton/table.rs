@@ -49,6 +49,8 @@ pub(super) struct ApplicationMeetingTable {
     unfinished: BTreeSet<String>,
     /// Ids of the meetings that have not ended.
     open: BTreeSet<String>,
+    /// The `recordID` and the id of each imported recording.
+    imported: BTreeSet<(String, String)>,
 }
 
 impl Row {
@@ -77,6 +79,26 @@ impl ApplicationMeetingTable {
     /// The meetings with a key, the oldest first.
     pub(super) fn of_key<'a>(&'a self, key: &'a str) -> impl Iterator<Item = &'a Meeting> {
         self.after(key).take_while(move |meeting| meeting.key() == key)
+    }
+
+    /// The meetings with a `recordID`, of any application. One without its time names all meetings of one `meetingID`.
+    pub(super) fn with_record_id<'a>(&'a self, record_id: &'a str) -> impl Iterator<Item = &'a Meeting> {
+        let is_named = move |(own, _): &&(String, String)| {
+            own.strip_prefix(record_id).is_some_and(|time| time.is_empty() || time.starts_with('-'))
+        };
+        let imported = self.imported.range((record_id.to_owned(), String::new())..).take_while(is_named);
+        self.of_key(record_id).chain(self.get(record_id)).chain(imported.filter_map(|(_, id)| self.get(id)))
+    }
+
+    /// Removes a row from the indexes, and returns it.
+    fn take(&mut self, id: &str) -> Option<Row> {
+        self.unfinished.remove(id);
+        self.open.remove(id);
+        let row = self.rows.remove(id)?;
+        if let Some(imported) = row.meeting().and_then(|meeting| meeting.imported.0.as_ref()) {
+            self.imported.remove(&(imported.record_id.clone(), id.to_owned()));
+        }
+        Some(row)
     }
 
     /// The open meeting with a key. If both sides of a partition have created one, people join the older one.
@@ -149,15 +171,13 @@ impl Table for ApplicationMeetingTable {
 
     fn merge(&mut self, row: Row) {
         let id = Self::id(&row).into_owned();
-        self.unfinished.remove(&id);
-        self.open.remove(&id);
-
-        let merged = match (self.rows.remove(&id), row) {
+        let merged = match (self.take(&id), row) {
             (known, Row::Meeting(other)) => {
                 let mut meeting = if let Some(Row::Meeting(known)) = known { known } else { Box::default() };
                 meeting.merge(*other);
                 self.unfinished.extend((meeting.stage < Stage::Closed).then(|| id.clone()));
                 self.open.extend((meeting.stage == Stage::Open).then(|| id.clone()));
+                self.imported.extend(meeting.imported.0.as_ref().map(|it| (it.record_id.clone(), id.clone())));
                 Row::Meeting(meeting)
             }
             (Some(Row::Hook(known)), Row::Hook(other)) => Row::Hook(known.max(other)),
@@ -167,9 +187,7 @@ impl Table for ApplicationMeetingTable {
     }
 
     fn remove(&mut self, id: &str) {
-        self.rows.remove(id);
-        self.unfinished.remove(id);
-        self.open.remove(id);
+        self.take(id);
     }
 
     fn excess(&self) -> Vec<String> {

@@ -9,9 +9,17 @@ pub(super) struct Xml(String);
 impl Xml {
     /// Adds an element with a text. Characters that XML cannot represent are left out.
     pub(super) fn text(self, name: &str, text: impl Display) -> Self {
-        let is_forbidden =
-            |letter: char| letter < ' ' && !"\t\n\r".contains(letter) || matches!(letter, '\u{fffe}' | '\u{ffff}');
-        self.child(name, Self(quick_xml::escape::escape(text.to_string().replace(is_forbidden, "")).into_owned()))
+        self.child(name, Self(escaped(text)))
+    }
+
+    /// Adds an element with attributes and a text.
+    pub(super) fn described(mut self, name: &str, attributes: &[(&str, &dyn Display)], text: impl Display) -> Self {
+        self.0.extend(["<", name]);
+        for (attribute, value) in attributes {
+            self.0.extend([" ", attribute, "=\"", &escaped(value), "\""]);
+        }
+        self.0.extend([">", &escaped(text), "</", name, ">"]);
+        self
     }
 
     pub(super) fn child(mut self, name: &str, content: Self) -> Self {
@@ -32,4 +40,10 @@ impl Xml {
     pub(super) fn response(self, code: &str) -> String {
         format!("<response><returncode>{code}</returncode>{}</response>\n", self.0)
     }
+}
+
+fn escaped(text: impl Display) -> String {
+    let is_forbidden =
+        |letter: char| letter < ' ' && !"\t\n\r".contains(letter) || matches!(letter, '\u{fffe}' | '\u{ffff}');
+    quick_xml::escape::escape(text.to_string().replace(is_forbidden, "")).into_owned()
 }

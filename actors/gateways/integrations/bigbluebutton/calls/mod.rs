@@ -5,8 +5,6 @@ mod join;
 mod meetings;
 mod recordings;
 
-pub use recordings::Playback;
-
 use super::failure::Failure;
 use super::request::Request;
 use super::service::BigBlueButton;
@@ -19,6 +17,8 @@ use futures_util::future::BoxFuture;
 pub enum Answer {
     /// A document.
     Xml(String),
+    /// The answer of a call that has no XML.
+    Json(String),
     /// The address to which a browser goes.
     Redirect(String),
 }
@@ -51,6 +51,9 @@ impl BigBlueButton {
                 "sendChatMessage" => self.send_chat(request).await,
                 "end" => self.end(request).await,
                 "getRecordings" => self.recordings(request).await,
+                "getRecordingTextTracks" => {
+                    return Ok(Answer::Json(self.recording_text_tracks(request).await?.to_string()));
+                }
                 "publishRecordings" => self.publish_recordings(request).await,
                 "updateRecordings" => self.update_recordings(request).await,
                 "deleteRecordings" => self.delete_recordings(request).await,

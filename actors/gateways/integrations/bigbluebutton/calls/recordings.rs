@@ -1,15 +1,17 @@
-//! The calls about recordings, and the links with which they play.
+//! The calls about recordings.
 
 use crate::bigbluebutton::auditor::Change;
 use crate::bigbluebutton::failure::Failure;
-use crate::bigbluebutton::meeting::{Meeting, Stage, key};
-use crate::bigbluebutton::request::{PARAMETERS_BYTES_MAX, Request, is_same};
+use crate::bigbluebutton::meeting::{Added, Meeting, Stage, key};
+use crate::bigbluebutton::playback::TextTrack;
+use crate::bigbluebutton::request::Request;
 use crate::bigbluebutton::service::{BigBlueButton, now_ms};
 use crate::bigbluebutton::table::Row;
 use crate::bigbluebutton::xml::Xml;
+use serde_json::{Value, json};
 use starling_cluster::Isolation;
 use starling_egress::EgressError;
-use starling_meeting::application_rooms::id_of_room;
+use starling_meeting::breakouts::{ROOMS_MAX, room_name};
 use starling_runtime::calls::Unavailable;
 use starling_tables::next_version;
 use std::sync::Arc;
@@ -21,21 +23,15 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(600);
 /// Time after a power cut in which the other nodes return, if they still exist.
 const MEMBERS_WAIT: Duration = Duration::from_secs(900);
 
-/// A published recording, for its player.
-#[derive(Debug)]
-pub struct Playback {
-    /// Its name in the application.
-    pub title: String,
-    /// Paths of the players of all its files.
-    pub parts: Vec<String>,
-}
-
 impl BigBlueButton {
     pub(super) async fn recordings(&self, request: &Request) -> Result<Xml, Failure> {
         self.rooms.objects().complete().await?;
         self.require_current()?;
         let is_settled = |id: &&str| {
-            self.registry.table().get(id).is_some_and(|it| it.stage >= Stage::Closed || !it.parts.is_empty())
+            let table = self.registry.table();
+            table
+                .with_record_id(id)
+                .any(|it| it.record_id() == *id && (it.stage >= Stage::Closed || !it.parts.is_empty()))
         };
         if self.may_be_cut_off() && !request.list("recordID").iter().all(is_settled) {
             return Err(Failure::unavailable("a recording may be on the nodes that this one does not reach"));
@@ -62,7 +58,7 @@ impl BigBlueButton {
 
         let mut items = Vec::new();
         for meeting in page {
-            items.push(recording(meeting, &request.base_url));
+            items.push(self.recording(meeting, &request.base_url)?);
             tokio::task::consume_budget().await;
         }
 
@@ -72,7 +68,7 @@ impl BigBlueButton {
     }
 
     /// Fails on a node that has started alone: it may lack recordings, or have deleted ones.
-    fn require_current(&self) -> Result<(), Unavailable> {
+    pub(in crate::bigbluebutton) fn require_current(&self) -> Result<(), Unavailable> {
         let reason = match self.options.isolation.zip(self.registry.time_unconfirmed()) {
             Some((Isolation::NeverJoined, _)) => "this node lists no recordings until one of its seeds answers",
             Some((Isolation::MembersAway, time)) if time < MEMBERS_WAIT => {
@@ -95,11 +91,7 @@ impl BigBlueButton {
 
         let table = self.registry.table();
         let ids = std::collections::BTreeSet::from_iter(ids);
-        ids.iter()
-            .flat_map(|id| table.of_key(id).chain(table.get(id)))
-            .filter(|it| !it.parts.is_empty())
-            .cloned()
-            .collect()
+        ids.iter().flat_map(|id| table.with_record_id(id)).filter(|it| !it.parts.is_empty()).cloned().collect()
     }
 
     /// The wanted meetings with a recording. Other calls run meanwhile.
@@ -118,7 +110,7 @@ impl BigBlueButton {
     }
 
     /// Leaves out the files that an operator or the retention has deleted, and returns whether one remains.
-    fn keep_existing(&self, meeting: &mut Meeting) -> bool {
+    pub(in crate::bigbluebutton) fn keep_existing(&self, meeting: &mut Meeting) -> bool {
         meeting.parts.retain(|part| !self.rooms.objects().catalog().is_deleted(&part.egress_id));
         !meeting.parts.is_empty()
     }
@@ -142,8 +134,10 @@ impl BigBlueButton {
         let text = request.required("recordID")?;
         let ids = request.list("recordID");
         let find = |id: &str| {
-            let meeting =
-                self.get(id).filter(|it| it.origin.application == request.application && !it.parts.is_empty());
+            let is_named = |it: &&Meeting| {
+                it.record_id() == id && it.origin.application == request.application && !it.parts.is_empty()
+            };
+            let meeting = self.registry.table().with_record_id(id).find(is_named).cloned();
             meeting.ok_or_else(|| Failure::new("notFound", format!("there is no recording {id}")))
         };
         if ids.is_empty() { vec![text] } else { ids }.into_iter().map(find).collect()
@@ -169,30 +163,22 @@ impl BigBlueButton {
 
     pub(super) async fn update_recordings(&self, request: &Request) -> Result<Xml, Failure> {
         let changes = request.metadata()?;
-        let mut rows = Vec::new();
-        if request.is_on("protect")? {
-            return Err(Failure::new(
-                "unsupportedSetting",
-                "this server cannot apply protect=true; unpublish the recording instead",
-            ));
+        let protects = request.flag("protect")?;
+        if protects == Some(true) {
+            self.require_upgraded("protected recordings")?;
         }
 
+        let mut rows = Vec::new();
         for mut meeting in self.named(request)? {
             for (name, value) in &changes {
                 let known = meeting.metadata.entry(name.clone()).or_default();
                 *known = (next_version(known.0), Some(value.clone()).filter(|value| !value.is_empty()));
             }
+            meeting.check_metadata()?;
 
-            let sizes = meeting
-                .metadata
-                .iter()
-                .map(|(name, (_, value))| name.len() + 6 + value.as_ref().map_or(0, String::len));
-            if sizes.sum::<usize>() > PARAMETERS_BYTES_MAX {
-                return Err(Failure::invalid(format!(
-                    "the metadata of a recording may have {PARAMETERS_BYTES_MAX} bytes"
-                )));
+            if let Some(protects) = protects {
+                meeting.is_protected = Added((next_version(meeting.is_protected.0.0), protects));
             }
-
             rows.push(Row::Meeting(meeting.into()));
         }
 
@@ -211,29 +197,68 @@ impl BigBlueButton {
                     Err(error) => return Err(Failure::unavailable(error)),
                 }
             }
+            self.delete_chats(meeting, false).await?;
         }
 
         self.store(&Vec::from_iter(meetings.into_iter().map(tombstone))).await?;
         Ok(Xml::default().text("deleted", true))
     }
 
-    /// The published recording to which a link to one of its files leads.
-    ///
-    /// # Errors
-    /// [`Unavailable`] until this node has read its tables.
-    pub async fn playback(&self, egress_id: &str, link: &str) -> Result<Option<Playback>, Unavailable> {
-        tokio::try_join!(self.registry.complete(), self.rooms.objects().complete())?;
-        let has_file = |meeting: &&Meeting| meeting.parts.iter().any(|part| part.egress_id == egress_id);
-        let room = self.rooms.objects().entry(egress_id).map(|entry| entry.about.room).unwrap_or_default();
-        id_of_room(&room).map_or(Ok(()), |_| self.require_current())?;
+    /// Answers in JSON, also after a refusal.
+    pub(super) async fn recording_text_tracks(&self, request: &Request) -> Result<Value, Failure> {
+        self.rooms.objects().complete().await?;
+        let response = match self.named(request) {
+            Ok(meetings) => {
+                let mut tracks = Vec::new();
+                for mut meeting in meetings {
+                    self.keep_existing(&mut meeting);
+                    tracks.extend(self.text_tracks(&meeting, &request.base_url)?);
+                }
+                json!({ "returncode": "SUCCESS", "tracks": tracks })
+            }
+            Err(failure) if failure.is_temporary() => return Err(failure),
+            Err(failure) => {
+                let key = if request.get("recordID").is_some() { "noRecordings" } else { "paramError" };
+                json!({ "returncode": "FAILED", "messageKey": key, "message": failure.to_string() })
+            }
+        };
+        Ok(json!({ "response": response }))
+    }
 
-        let meeting = id_of_room(&room).and_then(|id| self.registry.table().get(id).filter(has_file).cloned());
-        let meeting = meeting.filter(|it| !it.is_unpublished.1 && is_same(link, &it.origin.playback_key));
-        Ok(meeting.map(|mut meeting| {
-            self.keep_existing(&mut meeting);
-            let parts = meeting.parts.iter().map(|part| meeting.playback_path(part)).collect();
-            Playback { title: meeting.recording_title().into(), parts }
-        }))
+    /// Deletes the chats that a meeting's rooms have kept. Only a recording needs one: that of the main room.
+    pub(in crate::bigbluebutton) async fn delete_chats(
+        &self,
+        meeting: &Meeting,
+        is_recorded: bool,
+    ) -> Result<(), Unavailable> {
+        for number in is_recorded.into()..=ROOMS_MAX {
+            self.rooms.objects().delete_shared_content(&room_name(&meeting.room(), number)).await?;
+        }
+        Ok(())
+    }
+
+    fn recording(&self, meeting: &Meeting, base_url: &str) -> Result<Xml, Unavailable> {
+        let origin = &meeting.origin;
+        let format = meeting.parts.first().map(|first| self.format(meeting, first, base_url)).transpose()?;
+        let tracks = self.text_tracks(meeting, base_url)?;
+        let metadata = meeting.metadata_xml().text("isBreakout", false).text("meetingId", &origin.external_id);
+
+        Ok(Xml::default()
+            .text("recordID", meeting.record_id())
+            .text("meetingID", &origin.external_id)
+            .text("internalMeetingID", meeting.record_id())
+            .text("name", meeting.metadata().get("name").copied().unwrap_or(&origin.name))
+            .text("isBreakout", false)
+            .text("published", !meeting.is_unpublished.1)
+            .text("protected", meeting.is_protected.0.1)
+            .text("state", state(meeting))
+            .text("startTime", meeting.start_ms())
+            .text("endTime", meeting.ended_ms.unwrap_or_default())
+            .text("participants", meeting.participants)
+            .text("size", meeting.parts.iter().map(|part| part.bytes).sum::<u64>())
+            .child("metadata", metadata.text("meetingName", &origin.name))
+            .list("playback", "format", format)
+            .list("textTracks", "track", tracks.iter().map(TextTrack::to_xml)))
     }
 }
 
@@ -243,32 +268,4 @@ fn tombstone(meeting: Meeting) -> Row {
 
 fn state(meeting: &Meeting) -> &'static str {
     if meeting.is_unpublished.1 { "unpublished" } else { "published" }
-}
-
-fn recording(meeting: &Meeting, base_url: &str) -> Xml {
-    let origin = &meeting.origin;
-    let bytes = meeting.parts.iter().map(|part| part.bytes).sum::<u64>();
-    let format = meeting.parts.first().map(|first| {
-        Xml::default()
-            .text("type", "presentation")
-            .text("url", format!("{base_url}{}", meeting.playback_path(first)))
-            .text("length", meeting.parts.iter().map(|part| part.duration_ms).sum::<u64>().div_ceil(60_000))
-            .text("size", bytes)
-    });
-
-    let metadata = meeting.metadata_xml().text("isBreakout", false).text("meetingId", &origin.external_id);
-    Xml::default()
-        .text("recordID", &meeting.id)
-        .text("meetingID", &origin.external_id)
-        .text("internalMeetingID", &meeting.id)
-        .text("name", meeting.metadata().get("name").copied().unwrap_or(&origin.name))
-        .text("isBreakout", false)
-        .text("published", !meeting.is_unpublished.1)
-        .text("state", state(meeting))
-        .text("startTime", meeting.start_ms())
-        .text("endTime", meeting.ended_ms.unwrap_or_default())
-        .text("participants", meeting.participants)
-        .text("size", bytes)
-        .child("metadata", metadata.text("meetingName", &origin.name))
-        .list("playback", "format", format)
 }

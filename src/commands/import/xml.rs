@@ -1,0 +1,103 @@
+//! Reads an XML file element by element, so that a `shapes.svg` with a term of drawings needs little memory.
+
+use super::folders::at;
+use crate::commands::error::AnyError;
+use quick_xml::Reader;
+use quick_xml::escape::resolve_predefined_entity;
+use quick_xml::events::{BytesRef, BytesStart, Event};
+use std::collections::BTreeMap;
+use std::path::Path;
+
+const FILE_BYTES_MAX: u64 = 512 << 20;
+const DEPTH_MAX: usize = 100;
+
+/// An element that has ended.
+#[derive(Debug)]
+pub(super) struct Element {
+    /// The names from the root to this element, such as `recording/playback/duration`.
+    pub(super) path: String,
+    attributes: BTreeMap<String, String>,
+    text: String,
+}
+
+impl Element {
+    pub(super) fn name(&self) -> &str {
+        self.path.rsplit('/').next().unwrap_or_default()
+    }
+
+    /// By its name without a namespace; empty if it is missing.
+    pub(super) fn attribute(&self, name: &str) -> &str {
+        self.attributes.get(name).map_or("", String::as_str)
+    }
+
+    pub(super) fn text(&self) -> &str {
+        self.text.trim()
+    }
+}
+
+/// Passes each element of a file to `visit`, children before their parent.
+pub(super) fn read(path: &Path, visit: impl FnMut(Element)) -> Result<(), AnyError> {
+    read_elements(path, visit).map_err(|error| at(path, &error).into())
+}
+
+fn read_elements(path: &Path, mut visit: impl FnMut(Element)) -> Result<(), AnyError> {
+    if path.metadata()?.len() > FILE_BYTES_MAX {
+        return Err(format!("the file exceeds the limit of {FILE_BYTES_MAX} bytes").into());
+    }
+
+    let mut reader = Reader::from_file(path)?;
+    reader.config_mut().expand_empty_elements = true;
+    let mut buffer = Vec::new();
+    let mut open: Vec<Element> = Vec::new();
+    loop {
+        buffer.clear();
+        let text = match reader.read_event_into(&mut buffer)? {
+            Event::Start(_) if open.len() == DEPTH_MAX => return Err(format!("more than {DEPTH_MAX} levels").into()),
+            Event::Start(start) => {
+                open.push(element(open.last(), &start)?);
+                continue;
+            }
+            Event::End(_) => {
+                open.pop().into_iter().for_each(&mut visit);
+                continue;
+            }
+            Event::Text(text) => decode(&text),
+            Event::CData(text) => decode(&text),
+            Event::GeneralRef(reference) => resolve(&reference)?,
+            Event::Eof if open.is_empty() => return Ok(()),
+            Event::Eof => return Err("the file is cut off".into()),
+            _ => continue,
+        };
+
+        // The blanks between the children of a large element would add up.
+        if let Some(element) = open.last_mut().filter(|it| !it.text.is_empty() || !text.trim().is_empty()) {
+            element.text.push_str(&text);
+        }
+    }
+}
+
+fn element(parent: Option<&Element>, start: &BytesStart<'_>) -> Result<Element, AnyError> {
+    let name = decode(start.local_name().as_ref());
+    let mut attributes = BTreeMap::new();
+    for attribute in start.attributes() {
+        let attribute = attribute?;
+        let value = quick_xml::escape::unescape(&decode(&attribute.value))?.into_owned();
+        attributes.insert(decode(attribute.key.local_name().as_ref()), value);
+    }
+
+    let path = parent.map_or_else(|| name.clone(), |parent| format!("{}/{name}", parent.path));
+    Ok(Element { path, attributes, text: String::new() })
+}
+
+fn resolve(reference: &BytesRef<'_>) -> Result<String, AnyError> {
+    if let Some(letter) = reference.resolve_char_ref()? {
+        return Ok(letter.into());
+    }
+    let name = decode(reference);
+    Ok(resolve_predefined_entity(&name).map_or_else(|| format!("&{name};"), str::to_owned))
+}
+
+/// BigBlueButton writes UTF-8. Other bytes come from an editor that saves Latin-1.
+pub(super) fn decode(bytes: &[u8]) -> String {
+    str::from_utf8(bytes).map_or_else(|_| bytes.iter().copied().map(char::from).collect(), str::to_owned)
+}
