@@ -11,7 +11,7 @@ SEQUENCES ?= 2000
 
 UI_SOURCES := $(shell find admin-ui -type f -not -path '*/node_modules/*' -not -path '*/dist/*' 2>/dev/null)
 
-.PHONY: run package dist cluster test test-all bench bench-cluster bench-resumes bench-school bench-lessons bench-telephone capacity overload soak failover failure-plot quality conformance gallery animation reference chaos fmt lint node release aws-lc ui fuzz
+.PHONY: run package dist cluster test test-all bench bench-cluster bench-resumes bench-school bench-import bench-lessons bench-telephone capacity overload soak failover failure-plot quality conformance gallery animation reference chaos fmt lint node release aws-lc ui fuzz
 
 # The start page and a host's controls, without a login. Flags and a configuration file override these variables.
 run cluster: export STARLING_MEETINGS_ACCESS ?= open
@@ -80,6 +80,11 @@ capacity: $(if $(STARLING_BINARY),,release)
 bench-school: $(if $(STARLING_BINARY),,release)
 	tests/run --install-only
 	STARLING_BINARY="$(or $(STARLING_BINARY),$(CURDIR)/target/release/starling)" PYTHONPATH=tests/python tests/.venv/bin/python tests/capacity/school.py $(ARGS)
+
+## measures the import of BigBlueButton's recordings; STARLING_BINARY=FILE skips the build
+bench-import: $(if $(STARLING_BINARY),,release)
+	tests/run --install-only
+	STARLING_BINARY="$(or $(STARLING_BINARY),$(CURDIR)/target/release/starling)" PYTHONPATH=tests/python tests/.venv/bin/python tests/capacity/imports.py $(ARGS)
 
 ## measures how soon the videos of lessons that end together are ready: make bench-lessons ARGS="--lessons 1 --minutes 60"
 bench-lessons: ui

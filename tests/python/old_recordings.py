@@ -66,7 +66,9 @@ def write_video(folder: Path, record_id: str, meeting_id: str, meta: dict | None
     return ffmpeg(path / "video-0.m4v", "color=orange:640x360:5", f"sine={TONE_HZ}", options=options)
 
 
-def write_presentation(folder: Path, record_id: str, meeting_id: str, meta: dict | None = None, is_published: bool = True, seconds: int = SECONDS) -> Path:
+def write_presentation(
+    folder: Path, record_id: str, meeting_id: str, meta: dict | None = None, is_published: bool = True, seconds: int = SECONDS
+) -> Path:
     """The format `presentation`. Its quarters show a red PNG, a green SVG, a blue screen and the PNG again, beside a yellow camera."""
     path = write_metadata(folder, "presentation", record_id, meeting_id, meta, is_published, seconds)
     quick = f"-t {seconds} -c:v libvpx -deadline realtime -cpu-used 16"

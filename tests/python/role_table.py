@@ -65,6 +65,8 @@ PUBLIC = [
     *rows(EVERYBODY, "GET /p/{room}/{id}", "GET /p/{room}/{id}/{link}", "GET /r/{id}/{link}", "GET /w/{id}", "GET /w/{id}/{link}"),
     *rows(EVERYBODY, "GET /external_api.js", "GET /libs/external_api.min.js", "ANY /{room}", "GET /files"),
     *rows(EVERYBODY, "GET /meet/session", "GET /meet/login", "GET /meet/login/callback", "GET /bigbluebutton/api", "POST /bigbluebutton/api"),
+    # A wrong ticket leads to the player's message.
+    *rows(EVERYBODY, "GET /recordings/{id}/tickets/{ticket}"),
     # The name of a session is its permission.
     *rows(EVERYBODY, "GET /whip/v1/{resource}", "PATCH /whip/v1/{resource}", "DELETE /whip/v1/{resource}"),
 ]
@@ -74,6 +76,7 @@ OWN_SECRETS = [
     Row("POST /meet/session", NOBODY, {"user": "nobody", "password": "wrong"}),
     Row("POST /admin/api/v1/session", NOBODY, {"token": "wrong"}),
     Row("GET /recordings/{id}/status", NOBODY, path="/recordings/{recording}/status"),
+    *rows(NOBODY, "GET /recordings/{id}/previews/{link}/{file}", "GET /recordings/{id}/tracks/{link}/{file}"),
     *rows(NOBODY, "GET /hls/{id}/{file}", "GET /hls/{id}/{link}/{file}", "POST /whip", "POST /whip/{key}"),
     Row("GET /meet/meetings/{room}/stream", NOBODY, path="/meet/meetings/{meeting}/stream?link=wrong", succeeds=True),
     Row("GET /meet/meetings/{room}/stream/nodes", NOBODY, path="/meet/meetings/{meeting}/stream/nodes?link=wrong", succeeds=True),
@@ -111,7 +114,7 @@ RECORDINGS = [
     *(
         Row(f"GET /recordings/{{id}}{part}", allowed, path=f"/recordings/{recording}{part}")
         for recording, allowed in (("{recording}", RECORDING_HOSTS | SERVER | READERS), ("{earlier_recording}", SERVER | READERS))
-        for part in ("", "/transcript.json", "/transcript.txt", "/transcript.vtt")
+        for part in ("", "/transcript.json", "/transcript.txt", "/transcript.vtt", "/chat")
     ),
     Row("POST /recordings/{id}/links", RECORDING_HOSTS | SERVER, path="/recordings/{recording}/links", succeeds=True),
     Row("POST /recordings/{id}/links", SERVER, path="/recordings/{earlier_recording}/links"),

@@ -161,14 +161,15 @@ async def test_greenlight(cluster):
         assert (ended.method, ended.query) == ("GET", {**meeting, "recordingmarks": "true"})
         app.callback("/recording_ready")
         ((recording,),) = listed
-        assert fields(recording, "metadata/meetingId", "name", "protected") == [meeting["meetingID"], NAME, None]
+        assert fields(recording, "metadata/meetingId", "name", "protected") == [meeting["meetingID"], NAME, "false"]
         record = {"recordID": recording.findtext("recordID")}
         for publish, status in (("false", 401), ("true", 200)):
             app.call("publishRecordings", **record, publish=publish)
             app.call("updateRecordings", **record, meta_name=publish)
             assert [player(app, recording, "/status")[0] for _ in cluster.nodes] == [status] * 3
             assert fields(app.recordings(**meeting)[0], "published", "metadata/name", "metadata/gl-listed") == [publish, publish, "false"]
-        assert app.refusal("updateRecordings", **record, protect="true") == "unsupportedSetting"
+        app.call("updateRecordings", **record, protect="true")
+        assert [player(app, recording, "/status")[0] for _ in cluster.nodes] == [403] * 3
 
 
 async def test_canvas(cluster):
