@@ -214,11 +214,11 @@ async def test_lesson_has_previews_and_the_public_chat_of_its_recorded_time():
             await say("before")
             for words in ("first", "second"):
                 egress = twirp(app, host, "Egress/StartRoomCompositeEgress", room_name=teacher.room.name)["egress_id"]
-                await until("the room is recorded", lambda: teacher.room.is_recording)
+                await asyncio.to_thread(until, "the room is recorded", lambda: teacher.room.is_recording)
                 await say("private", destination_identities=[teacher.room.local_participant.identity])
                 await say(words, pupil if words == "first" else teacher)
                 twirp(app, host, "Egress/StopEgress", egress_id=egress)
-                await until("the recording pauses", lambda: not teacher.room.is_recording)
+                await asyncio.to_thread(until, "the recording pauses", lambda: not teacher.room.is_recording)
                 await asyncio.sleep(1)  # the length of the pause
                 await say("paused")
             app.call("end", **meeting)
@@ -251,7 +251,7 @@ async def test_chat_of_a_lesson_that_nobody_records_is_not_kept():
             await asyncio.sleep(0.5)  # the length of the lesson
             app.call("end", meetingID="maths")
         assert json.loads((await asyncio.to_thread(app.callback, "/events")).body)["data"]["attendees"][0]["engagement"]["chats"] == 1
-        await until("the chat is deleted", lambda: not holders(cluster, b"unrecorded words"))
+        await asyncio.to_thread(until, "the chat is deleted", lambda: not holders(cluster, b"unrecorded words"))
 
 
 def holders(cluster, text: bytes) -> list[Path]:

@@ -51,5 +51,6 @@ async function watch(stage, [node]) {
 
 export default {
   name: 'an imported recording plays with its chat, only for the pupil who opened it',
+  modes: [null],
   run: stage => withMeeting(stage, ['one'], [...INTEGRATIONS, ...SETTINGS], nodes => watch(stage, nodes)),
 };
