@@ -32,7 +32,7 @@ pub(super) struct ImportBody {
 }
 
 /// Whether a recording of a former BigBlueButton server still has to be imported. Changes nothing.
-#[utoipa::path(post, path = "/imports/check", tag = "act", request_body = Object,
+#[utoipa::path(post, path = "/imports/check", tag = "act", request_body = OldMeeting,
     responses((status = 200, body = ImportBody), (status = "default", description = COMMON)))]
 pub(super) async fn check(_: Operator, State(state): State<Arc<HttpState>>, headers: HeaderMap, body: Bytes) -> Answer {
     let meeting: OldMeeting = read_json(&headers, &body)?;

@@ -26,7 +26,7 @@ const LABEL_BYTES_MAX: usize = 200;
 const DERIVED_METADATA: [&str; 3] = ["isbreakout", "meetingid", "meetingname"];
 
 /// The contents of a recording's `metadata.xml`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct OldMeeting {
     /// The name in `integrations.bigbluebutton` under which it is listed.
