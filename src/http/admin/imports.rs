@@ -56,7 +56,11 @@ pub(super) async fn import(
     }
 
     let (recording, mut video) = split(body).await?;
-    let before = service(&state)?.import(&recording, &mut video).await.map_err(|it| refusal(&it))?;
+    let result = service(&state)?.import(&recording, &mut video).await;
+    // A client that is still sending would get a broken connection in place of the answer.
+    while let Some(Ok(_)) = video.next().await {}
+
+    let before = result.map_err(|it| refusal(&it))?;
     if before == ImportState::Missing {
         let OldMeeting { application, record_id, .. } = &recording.meeting;
         tracing::info!(who = who.name, application, record_id, "recording imported");
@@ -82,7 +86,7 @@ async fn split(body: Body) -> Result<(OldRecording, BoxStream<'static, io::Resul
 
         line.extend_from_slice(&piece.split_to(end + 1));
         let recording = serde_json::from_slice(&line).map_err(|error| invalid(&error))?;
-        return Ok((recording, stream::iter([Ok(piece)]).chain(pieces).boxed()));
+        return Ok((recording, stream::iter([Ok(piece)]).chain(pieces).fuse().boxed()));
     }
 
     Err(invalid(&format!("the metadata, chat and captions exceed the limit of {DESCRIPTION_BYTES_MAX} bytes")))

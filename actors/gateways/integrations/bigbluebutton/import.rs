@@ -9,7 +9,7 @@ use super::settings::random_key;
 use super::table::Row;
 use aws_lc_rs::digest::SHA256;
 use bytes::Bytes;
-use futures_util::{Stream, TryStreamExt};
+use futures_util::Stream;
 use serde::{Deserialize, Serialize};
 use starling_objects::{Captions, Chat, Content, Entry, Previews, PutError};
 use starling_protocol::livekit::{self as lk, EgressStatus};
@@ -247,8 +247,6 @@ impl BigBlueButton {
             self.store(&[Row::Meeting(meeting.into())]).await?;
         }
 
-        // The client reads the answer only after it has sent all.
-        while video.try_next().await.map_err(Failure::invalid)?.is_some() {}
         Ok(state)
     }
 

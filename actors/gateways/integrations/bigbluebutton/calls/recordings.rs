@@ -115,15 +115,21 @@ impl BigBlueButton {
         !meeting.parts.is_empty()
     }
 
-    /// Deletes the names and metadata of recordings whose files are deleted, and never returns.
+    /// Deletes the names, metadata and chats of recordings whose files are deleted, and never returns.
     pub(in crate::bigbluebutton) async fn forget_deleted_recordings(self: Arc<Self>) {
         loop {
             tokio::time::sleep(SWEEP_INTERVAL).await;
             let is_gone =
                 |it: &Meeting| it.parts.iter().all(|part| self.rooms.objects().catalog().is_deleted(&part.egress_id));
-            let gone = self.scan(|meeting| is_gone(meeting) && self.coordinates(meeting)).await;
-            if !gone.is_empty() {
-                self.registry.publish_all(&Vec::from_iter(gone.into_iter().map(tombstone))).await;
+            let mut tombstones = Vec::new();
+            for meeting in self.scan(|meeting| is_gone(meeting) && self.coordinates(meeting)).await {
+                // A failure is logged, and the next round tries again.
+                if self.delete_chats(&meeting, false).await.is_ok() {
+                    tombstones.push(tombstone(meeting));
+                }
+            }
+            if !tombstones.is_empty() {
+                self.registry.publish_all(&tombstones).await;
             }
         }
     }
