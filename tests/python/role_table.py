@@ -66,7 +66,7 @@ PUBLIC = [
     *rows(EVERYBODY, "GET /external_api.js", "GET /libs/external_api.min.js", "ANY /{room}", "GET /files"),
     *rows(EVERYBODY, "GET /meet/session", "GET /meet/login", "GET /meet/login/callback", "GET /bigbluebutton/api", "POST /bigbluebutton/api"),
     # A wrong ticket leads to the player's message.
-    *rows(EVERYBODY, "GET /recordings/{id}/tickets/{ticket}"),
+    *rows(EVERYBODY, "GET /recordings/{id}/tickets/{ticket}", "GET /playback/{*path}"),
     # The name of a session is its permission.
     *rows(EVERYBODY, "GET /whip/v1/{resource}", "PATCH /whip/v1/{resource}", "DELETE /whip/v1/{resource}"),
 ]

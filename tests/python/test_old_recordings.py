@@ -75,7 +75,7 @@ def test_old_recordings_keep_their_ids_and_content(tmp_path):
 
     with cluster_of(*NAMES, args=(*FLAGS, "--set", "recording.keep=180d")) as cluster, Application(cluster) as app:
         rehearsal = run_import(app.node, tmp_path, "--origin", "moodle", "--dry-run")
-        assert f"[1/4] {slides}: would be imported; left out: drawings on slides\n" in rehearsal.stdout, rehearsal
+        assert f'[1/4] {slides} "Größe <b> & Maß" of 2023-11-14: would be imported; left out: drawings on slides\n' in rehearsal.stdout, rehearsal
         assert app.recordings() == [] and admin(app.node, "recordings")["recordings"] == []
 
         importer = app.node
@@ -119,7 +119,7 @@ def test_old_recordings_keep_their_ids_and_content(tmp_path):
         app.call("updateRecordings", recordID=hidden, meta_name="Renamed")
         app.call("deleteRecordings", recordID=video)
         again = run_import(app.node, tmp_path, "--origin", "moodle")
-        assert again.stdout.endswith("\n0 imported, 2 imported before, 1 deleted since, 1 of another origin\n"), again
+        assert again.stdout.endswith("\n0 imported, 2 imported before, 1 of them without some parts, 1 deleted since, 1 of another origin\n"), again
         assert [fields(it, "name", "published") for it in app.recordings(meetingID="maths")] == [["Renamed", "true"], ["Old lesson", "true"]]
         assert command(app.node, "backup", str(tmp_path / "backup.tar")).returncode == 0
 
@@ -163,6 +163,64 @@ def test_damaged_recordings_are_named_and_the_others_are_imported(tmp_path):
         status, text, _ = request(app.node, "POST", "/admin/api/v1/imports", headers, f"{line}\nvideo")
         assert status == 400 and "does not match its checksum" in text
         assert len(app.recordings()) == len(admin(app.node, "recordings")["recordings"]) == 2
+
+
+def test_file_that_is_cut_off_is_named_and_can_be_replaced(tmp_path):
+    video, slides = (record_id_of("art", STARTED_MS + number * 1_000) for number in range(2))
+    files = [write_video(tmp_path, video, "art"), write_presentation(tmp_path, slides, "art") / "video/webcams.webm"]
+    whole = [file.read_bytes() for file in files]
+    for file, content in zip(files, whole, strict=True):
+        file.write_bytes(content[: len(content) // 2])
+
+    with cluster_of("one", "two", args=FLAGS) as cluster, Application(cluster) as app:
+        for _ in range(2):
+            lines = run_import(app.node, tmp_path).stdout
+            assert "the end of video-0.m4v, which is cut off" in lines and "the end of webcams.webm, which is cut off" in lines
+        app.call("updateRecordings", recordID=video, meta_name="Renamed")
+
+        files[0].write_bytes(whole[0])
+        for name in ("Renamed", "Old lesson"):
+            assert run_import(app.node, tmp_path, "--replace", video).stdout.endswith(": imported\n1 imported\n")
+            (recording,) = app.recordings(recordID=video)
+            assert recording.findtext("name") == name and Browser().load(link(recording)) == (200, whole[0])
+            assert len(admin(app.node, "recordings")["recordings"]) == 2
+            app.call("deleteRecordings", recordID=video)
+        assert "1 deleted since" in run_import(app.node, tmp_path).stdout
+
+
+def test_breakout_rooms_uploaded_captions_and_old_links_come_along(tmp_path):
+    main, group = record_id_of("art"), record_id_of("group")
+    file = write_video(tmp_path, main, "art", MOODLE)
+    additions = {
+        file.parent: f"<breakoutRooms><breakoutRoom>{group}</breakoutRoom></breakoutRooms>",
+        write_video(tmp_path, group, "group", like=file).parent: f'<protected>true</protected><breakout parentMeetingId="{main}" sequence="1"/>',
+    }
+    for folder, elements in additions.items():
+        (folder / "metadata.xml").write_text((folder / "metadata.xml").read_text().replace("<meta>", f"{elements}<meta>"))
+    chat = file.with_name("video.xml")
+    chat.write_text(chat.read_text().replace("<popcorn>", '<popcorn><chattimeline in="0" out="1" name="A" message="cleared"/>'))
+    (uploaded := tmp_path / "captions" / main).mkdir(parents=True)
+    (uploaded / "captions.json").write_text('[{"kind": "subtitles", "lang": "fr", "label": "Français", "source": "upload"}]')
+    (uploaded / "subtitles_fr.vtt").write_text(f"\ufeff{CAPTIONS}")
+
+    with cluster_of("one", args=FLAGS) as cluster, Application(cluster) as app:
+        typo = run_import(app.node, tmp_path, "--origin", "modle")
+        assert typo.returncode == 1 and '--origin matches none of {"Moodle"}' in typo.stderr
+        assert run_import(app.node, tmp_path, "--origin", "moodle").stdout.endswith("\n2 imported\n")
+        (parent,), (child,) = (app.recordings(recordID=it) for it in (main, group))
+        assert fields(parent, "isBreakout", "protected", "breakoutRooms/breakoutRoom", "textTracks/track/label") == [
+            "false",
+            "false",
+            group,
+            "Français",
+        ]
+        assert fields(child, "isBreakout", "protected", "breakout/parentId") == ["true", "true", main]
+
+        old = f"http://{app.node.address}/playback"
+        for path in (f"presentation/2.3/{main}?t=1m", f"presentation/2.0/playback.html?meetingId={main}", f"video/{main}/"):
+            assert json.loads(Browser().load(f"{old}/{path}", "/chat")[1])["messages"] == CHAT
+        app.call("publishRecordings", recordID=main, publish="false")
+        assert [Browser().load(f"{old}/video/{it}/")[0] for it in (main, group, "unknown")] == [401, 403, 401]
 
 
 @pytest.mark.gate

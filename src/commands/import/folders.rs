@@ -74,7 +74,7 @@ fn subfolders(folder: &Path) -> io::Result<Vec<PathBuf>> {
     let mut folders = Vec::new();
     for entry in std::fs::read_dir(folder)? {
         let path = entry?.path();
-        if path.is_dir() && !matches!(name_above(&path, 0), "deleted" | "recording" | "lost+found") {
+        if path.is_dir() && !matches!(name_above(&path, 0), "deleted" | "recording" | "captions" | "lost+found") {
             folders.push(path);
         }
     }

@@ -38,6 +38,11 @@ pub(super) fn read(folders: &Folders, application: &str) -> Result<(OldMeeting, 
         meeting.record_id = name_above(folder, 0).into();
     }
 
+    // Some versions give a main room this placeholder as its parent.
+    if matches!(&*meeting.parent_id, "bbb-none" | "unknown") {
+        meeting.parent_id.clear();
+    }
+
     meeting.application = application.into();
     meeting.is_published &= state != "unpublished" && name_above(folder, 2) != "unpublished";
     Ok((meeting, duration_ms))
@@ -51,6 +56,9 @@ impl Metadata {
             "id" => meeting.record_id = text.into(),
             "state" => self.state = text.into(),
             "published" => meeting.is_published = text != "false",
+            "protected" => meeting.is_protected = text == "true",
+            "breakout" => meeting.parent_id = element.attribute("parentMeetingId").into(),
+            "breakoutRooms/breakoutRoom" => meeting.breakout_ids.push(text.into()),
             "start_time" => meeting.started_ms = text.parse().unwrap_or_default(),
             "end_time" => meeting.ended_ms = text.parse().unwrap_or_default(),
             "participants" => meeting.participants = text.parse().unwrap_or_default(),

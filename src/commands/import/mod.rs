@@ -3,10 +3,12 @@
 //! - `folders`: finds the recordings; `xml` reads their files
 //! - `metadata`, `timeline`, `texts`: the meeting, the times of slides and screens, and chat and captions
 //! - `source`: the choice among a recording's formats; `video`: the runs of ffmpeg
+//! - `summary`: the results in words
 
 mod folders;
 mod metadata;
 mod source;
+mod summary;
 #[cfg(test)]
 mod tests;
 mod texts;
@@ -16,6 +18,7 @@ mod xml;
 
 use crate::commands::admin_client::{AdminClient, AdminError};
 use crate::commands::error::AnyError;
+use crate::commands::list_flags::utc;
 use crate::commands::operate::{self, print_answer};
 use crate::commands::operator_cli::ApiFlags;
 use crate::commands::output::{println, with_causes};
@@ -23,15 +26,16 @@ use bytes::{Bytes, BytesMut};
 use clap::Args;
 use folders::Folders;
 use futures_util::{StreamExt, stream};
-use serde::Serialize;
 use serde_json::{Value, json};
 use source::Source;
 use starling_integrations::bigbluebutton::{ImportState, OldMeeting, OldRecording};
 use starling_objects::Previews;
 use starling_recording::previews::previews;
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader};
 use std::path::{Path, PathBuf};
+use summary::{Outcome, Summary};
 use tokio::io::AsyncReadExt;
 use video::WorkFolder;
 
@@ -47,6 +51,9 @@ pub(crate) struct ImportFlags {
     /// Only recordings whose bbb-origin or bbb-origin-server-name has this value, for a server that several applications have shared.
     #[arg(long)]
     origin: Option<String>,
+    /// Import only the recording with this id, in place of an earlier import of it, even a deleted one. Can be repeated.
+    #[arg(long, value_name = "RECORD_ID")]
+    replace: Vec<String>,
     /// Only print what would be imported, and what would be left out.
     #[arg(long)]
     dry_run: bool,
@@ -54,51 +61,42 @@ pub(crate) struct ImportFlags {
     flags: ApiFlags,
 }
 
-/// The result for one recording.
-enum Outcome {
-    /// With the parts that were left out.
-    Imported(Vec<String>),
-    Present,
-    Deleted,
-    OtherOrigin,
-}
-
-/// The answer with `--json`.
-#[derive(Default, Serialize)]
-struct Summary {
-    imported: usize,
-    present: usize,
-    deleted: usize,
-    other_origin: usize,
-    incomplete: Vec<Value>,
-    failed: Vec<Value>,
-}
-
 pub(crate) fn run(options: &ImportFlags, now_s: fn() -> i64) -> Result<(), AnyError> {
-    let recordings = folders::find(&options.folder)?;
+    let all = folders::find(&options.folder)?;
+    if let Some(id) = options.replace.iter().find(|id| !all.contains_key(*id)) {
+        return Err(format!("--replace: {} has no recording {id}", options.folder.display()).into());
+    }
+
+    let chosen =
+        Vec::from_iter(all.iter().filter(|(id, _)| options.replace.is_empty() || options.replace.contains(id)));
     starling_recording::ffmpeg::command()?;
+    WorkFolder::delete_abandoned();
     let summary = operate::run(&options.flags, now_s, async |client| {
-        let mut summary = Summary::default();
-        for (index, (id, folders)) in recordings.iter().enumerate() {
-            let result = match import(&client, options, folders).await {
-                Ok(outcome) => Ok(outcome),
-                Err(error) => Err(reason_to_go_on(error)?),
+        let mut summary = Summary::new(options.dry_run);
+        for (index, (id, folders)) in chosen.iter().enumerate() {
+            let (title, outcome) = match metadata::read(folders, &options.application) {
+                Ok(read) => (title_of(&read.0), import(&client, options, &all, folders, read).await),
+                Err(error) => (String::new(), Err(error)),
             };
 
-            let line = summary.add(id, result, options.dry_run);
+            let line = summary.add(id, outcome.or_else(|error| reason_to_go_on(error).map(Outcome::Failed))?);
             if !options.flags.json {
-                println!("[{}/{}] {id}: {line}", index + 1, recordings.len());
+                println!("[{}/{}] {id}{title}: {line}", index + 1, chosen.len());
             }
         }
         Ok(summary)
     });
 
     let summary = summary.map_err(|error| format!("{}. The import can be repeated", with_causes(&*error)))?;
-    print_answer(&options.flags, &json!(summary), &summary.sentence(options.dry_run));
-    match summary.failed.len() {
-        0 => Ok(()),
-        count => Err(format!("{count} of {} recordings cannot be imported", recordings.len()).into()),
-    }
+    print_answer(&options.flags, &json!(summary), &summary.sentence());
+    summary.error(chosen.len()).map_or(Ok(()), |error| Err(error.into()))
+}
+
+/// The name and the day by which an operator recognises a recording.
+fn title_of(meeting: &OldMeeting) -> String {
+    let name = meeting.metadata.get("bbb-recording-name").unwrap_or(&meeting.name);
+    let time = utc(&json!(meeting.started_ms));
+    format!(" {name:?} of {}", time.get(.."2000-01-01".len()).unwrap_or_default())
 }
 
 /// The text of an error that concerns one recording. Any other error ends the import.
@@ -110,12 +108,23 @@ fn reason_to_go_on(error: AnyError) -> Result<String, AdminError> {
     }
 }
 
-async fn import(client: &AdminClient, options: &ImportFlags, folders: &Folders) -> Result<Outcome, AnyError> {
-    let (meeting, duration_ms) = metadata::read(folders, &options.application)?;
-    if options.origin.as_ref().is_some_and(|origin| !has_origin(&meeting, origin)) {
-        return Ok(Outcome::OtherOrigin);
+async fn import(
+    client: &AdminClient,
+    options: &ImportFlags,
+    all: &BTreeMap<String, Folders>,
+    folders: &Folders,
+    (mut meeting, duration_ms): (OldMeeting, Option<u64>),
+) -> Result<Outcome, AnyError> {
+    if let Some(wanted) = &options.origin {
+        let origins = origins_of(&meeting, all);
+        if !origins.iter().any(|origin| origin.eq_ignore_ascii_case(wanted)) {
+            return Ok(Outcome::OtherOrigin(origins));
+        }
     }
-    if let Some(outcome) = earlier_outcome(&client.post("/admin/api/v1/imports/check", &json!(meeting)).await?)? {
+
+    meeting.replaces = !options.replace.is_empty();
+    let status = client.post("/admin/api/v1/imports/check", &json!(meeting)).await?;
+    if let Some(outcome) = earlier_outcome(&status, &meeting)? {
         return Ok(outcome);
     }
 
@@ -152,19 +161,22 @@ async fn import(client: &AdminClient, options: &ImportFlags, folders: &Folders) 
         chat,
     };
     let answer = send(client, &recording, &video).await?;
-    Ok(earlier_outcome(&answer)?.unwrap_or(Outcome::Imported(recording.left_out)))
+    Ok(earlier_outcome(&answer, &recording.meeting)?.unwrap_or(Outcome::Imported(recording.left_out)))
 }
 
-fn has_origin(meeting: &OldMeeting, origin: &str) -> bool {
-    let mut values = ["bbb-origin", "bbb-origin-server-name"].iter().filter_map(|name| meeting.metadata.get(*name));
-    values.any(|value| value.eq_ignore_ascii_case(origin))
+/// The values that `--origin` matches. A breakout room may lack the metadata of its main room.
+fn origins_of(meeting: &OldMeeting, all: &BTreeMap<String, Folders>) -> Vec<String> {
+    let parent = all.get(&meeting.parent_id).and_then(|folders| metadata::read(folders, "").ok());
+    let metadata = &parent.as_ref().map_or(meeting, |(parent, _)| parent).metadata;
+    ["bbb-origin", "bbb-origin-server-name"].iter().filter_map(|name| metadata.get(*name).cloned()).collect()
 }
 
-/// `None` if the cluster had no such recording before the request.
-fn earlier_outcome(answer: &Value) -> Result<Option<Outcome>, AnyError> {
+/// `None` if the recording is new to the cluster, or replaces the earlier one.
+fn earlier_outcome(answer: &Value, meeting: &OldMeeting) -> Result<Option<Outcome>, AnyError> {
     Ok(match serde_json::from_value(answer["state"].clone())? {
+        _ if meeting.replaces => None,
         ImportState::Missing => None,
-        ImportState::Present => Some(Outcome::Present),
+        ImportState::Present => Some(Outcome::Present(serde_json::from_value(answer["left_out"].clone())?)),
         ImportState::Deleted => Some(Outcome::Deleted),
     })
 }
@@ -194,51 +206,4 @@ async fn send(client: &AdminClient, recording: &OldRecording, video: &Path) -> R
     let body = reqwest::Body::wrap_stream(stream::iter([Ok(line)]).chain(pieces));
     let answer = client.open("/admin/api/v1/imports", Some(("application/x-starling-import", body))).await?;
     Ok(client.read_json(answer).await?)
-}
-
-impl Summary {
-    /// Counts a result, and returns it in words.
-    fn add(&mut self, id: &str, result: Result<Outcome, String>, is_dry_run: bool) -> String {
-        match result {
-            Ok(Outcome::Imported(left_out)) => {
-                let done = if is_dry_run { "would be imported" } else { "imported" };
-                self.imported += 1;
-                if left_out.is_empty() {
-                    return done.into();
-                }
-                self.incomplete.push(json!({ "record_id": id, "left_out": left_out }));
-                format!("{done}; left out: {}", left_out.join("; "))
-            }
-            Ok(Outcome::Present) => {
-                self.present += 1;
-                "imported before".into()
-            }
-            Ok(Outcome::Deleted) => {
-                self.deleted += 1;
-                "skipped: it was deleted after an earlier import".into()
-            }
-            Ok(Outcome::OtherOrigin) => {
-                self.other_origin += 1;
-                "skipped: it has another origin".into()
-            }
-            Err(error) => {
-                self.failed.push(json!({ "record_id": id, "error": error }));
-                format!("FAILED: {error}")
-            }
-        }
-    }
-
-    fn sentence(&self, is_dry_run: bool) -> String {
-        let others = [
-            (self.incomplete.len(), "of them without some parts"),
-            (self.present, "imported before"),
-            (self.deleted, "deleted since"),
-            (self.other_origin, "of another origin"),
-            (self.failed.len(), "failed"),
-        ];
-        let mut parts =
-            vec![format!("{} {}", self.imported, if is_dry_run { "would be imported" } else { "imported" })];
-        parts.extend(others.iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!("{count} {what}")));
-        parts.join(", ")
-    }
 }

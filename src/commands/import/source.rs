@@ -45,7 +45,10 @@ impl Source {
     ) -> Result<Self, AnyError> {
         let presentation = folders.get("presentation");
         let whole = match (folders.file(&VIDEOS), presentation) {
-            (Some(video), Some(_)) => Media::probe(video, duration_ms).ok(),
+            // A presentation replaces a damaged video.
+            (Some(video), Some(_)) => {
+                Media::probe(video, duration_ms).ok().filter(|it| it.missing_end(it.duration_ms).is_none())
+            }
             (Some(video), None) => Some(Media::probe(video, duration_ms)?),
             (None, Some(_)) => None,
             (None, None) => {
@@ -55,7 +58,10 @@ impl Source {
 
         let formats: BTreeSet<&str> = folders.all().map(format_of).collect();
         let source = match (whole, presentation) {
-            (Some(media), _) => Self::Whole(media),
+            (Some(media), _) => {
+                left_out.extend(media.missing_end(media.duration_ms));
+                Self::Whole(media)
+            }
             (None, Some(folder)) => Self::Presentation(read_presentation(folders, folder, duration_ms, left_out)?),
             (None, None) => {
                 return Err(format!("it has no video or sound, only {}", Vec::from_iter(formats).join(", ")).into());
@@ -105,6 +111,7 @@ fn read_presentation(
     let cameras =
         folders.file(&CAMERAS).ok_or("its presentation lacks video/webcams.webm or .mp4, which has the sound")?;
     let cameras = Media::probe(cameras, duration_ms)?;
+    left_out.extend(cameras.missing_end(cameras.duration_ms));
     let timeline = Timeline::read(folder)?;
     if timeline.has_drawings || has_tldraw_shapes(folder) {
         left_out.push("drawings on slides".into());
@@ -114,6 +121,8 @@ fn read_presentation(
         Some(file) if !timeline.screens.is_empty() => Some(Media::probe(file, duration_ms)?),
         _ => None,
     };
+    let shared_until_ms = timeline.screens.iter().map(|time| time.end).max().unwrap_or_default();
+    left_out.extend(screen.as_ref().and_then(|it| it.missing_end(shared_until_ms.min(it.duration_ms))));
     if screen.is_none() && !timeline.screens.is_empty() {
         left_out.push("the shared screen, whose file is missing".into());
     }

@@ -8,7 +8,7 @@ use starling_recording::previews::CONTAINERS;
 use starling_runtime::clock;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::fs::DirBuilder;
+use std::fs::{DirBuilder, File};
 use std::io::{self, BufRead, BufReader, Write as _};
 use std::ops::Range;
 use std::os::unix::fs::DirBuilderExt;
@@ -24,26 +24,48 @@ const CAMERAS_WIDTH: u32 = 320;
 const FRAME_RATE: u32 = 15;
 const BACKGROUND: &str = "0x202020";
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(15);
+const WORK_PREFIX: &str = "starling-import-";
+/// Time by which the packets of a whole file may end before its stated length.
+const END_TOLERANCE_MS: u64 = 2_000;
 const EMPTY_SLIDE: &str = "empty.png";
 
 /// A folder below `TMPDIR` that is deleted with this value.
-pub(super) struct WorkFolder(PathBuf);
+pub(super) struct WorkFolder {
+    path: PathBuf,
+    /// Shows other imports that the folder is in use.
+    _lock: File,
+}
 
 impl WorkFolder {
     pub(super) fn new() -> Result<Self, AnyError> {
-        let path = std::env::temp_dir().join(format!("starling-import-{:016x}", rand::random::<u64>()));
+        let path =
+            std::path::absolute(std::env::temp_dir())?.join(format!("{WORK_PREFIX}{:016x}", rand::random::<u64>()));
         DirBuilder::new().mode(0o700).create(&path).map_err(|error| at(&path, &error))?;
-        Ok(Self(std::path::absolute(path)?))
+        let lock = File::open(&path)?;
+        lock.lock()?;
+        Ok(Self { path, _lock: lock })
+    }
+
+    /// Deletes the folders of imports that were killed. An empty one may be about to be locked.
+    pub(super) fn delete_abandoned() {
+        for entry in std::fs::read_dir(std::env::temp_dir()).into_iter().flatten().flatten() {
+            if entry.file_name().to_string_lossy().starts_with(WORK_PREFIX)
+                && entry.path().join(EMPTY_SLIDE).is_file()
+                && File::open(entry.path()).is_ok_and(|folder| folder.try_lock().is_ok())
+            {
+                let _ = std::fs::remove_dir_all(entry.path());
+            }
+        }
     }
 
     pub(super) fn path(&self) -> &Path {
-        &self.0
+        &self.path
     }
 }
 
 impl Drop for WorkFolder {
     fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.0);
+        let _ = std::fs::remove_dir_all(&self.path);
     }
 }
 
@@ -52,25 +74,44 @@ pub(super) struct Media {
     pub(super) path: PathBuf,
     pub(super) duration_ms: u64,
     pub(super) has_picture: bool,
+    /// The end of its last packet.
+    content_ms: u64,
 }
 
 impl Media {
     /// `duration_ms` applies to a file that does not state its length.
     pub(super) fn probe(path: PathBuf, duration_ms: Option<u64>) -> Result<Self, AnyError> {
-        // Without an output, ffmpeg describes its input and fails.
+        // Copying the packets reads the whole file without decoding it.
         let mut ffmpeg = command()?;
-        ffmpeg.args(["-hide_banner", "-format_whitelist", CONTAINERS, "-i"]).arg(&path);
-        let log = ffmpeg.stdin(Stdio::null()).output()?.stderr;
-        let text = String::from_utf8_lossy(&log);
+        ffmpeg
+            .args(["-hide_banner", "-nostats", "-progress", "pipe:1", "-format_whitelist", CONTAINERS, "-i"])
+            .arg(&path);
+        let output = ffmpeg.args("-c copy -f null -".split(' ')).stdin(Stdio::null()).output()?;
+        let text = String::from_utf8_lossy(&output.stderr);
         let streams: Vec<&str> = text.lines().filter(|line| line.trim_start().starts_with("Stream #")).collect();
         if streams.is_empty() {
-            return Err(at(&path, &format!("ffmpeg cannot read it: {}", last_lines(&log))).into());
+            return Err(at(&path, &format!("ffmpeg cannot read it: {}", last_lines(&output.stderr))).into());
         }
 
+        let content_ms =
+            String::from_utf8_lossy(&output.stdout).lines().filter_map(progress_ms).max().unwrap_or_default();
         let stated = text.lines().find_map(|line| clock_time_ms(line.trim_start().strip_prefix("Duration: ")?));
-        let duration_ms = stated.or(duration_ms).ok_or_else(|| at(&path, &"its length is unknown"))?;
-        Ok(Self { path, duration_ms, has_picture: streams.iter().any(|line| line.contains(": Video: ")) })
+        let duration_ms = stated.or(duration_ms).unwrap_or(content_ms);
+        Ok(Self { path, duration_ms, has_picture: streams.iter().any(|line| line.contains(": Video: ")), content_ms })
     }
+
+    /// Names the part that the file lacks, if it ends before this time.
+    pub(super) fn missing_end(&self, wanted_ms: u64) -> Option<String> {
+        let name = self.path.file_name().unwrap_or_default().display();
+        let [content_s, wanted_s] = [self.content_ms, wanted_ms].map(|ms| ms / 1_000);
+        let is_cut = self.content_ms + END_TOLERANCE_MS < wanted_ms;
+        is_cut.then(|| format!("the end of {name}, which is cut off after {content_s} of {wanted_s} s"))
+    }
+}
+
+/// The position in a line of ffmpeg's progress.
+fn progress_ms(line: &str) -> Option<u64> {
+    Some(line.strip_prefix("out_time_us=")?.parse::<u64>().ok()? / 1_000)
 }
 
 /// Reads the `01:02:03.45` with which a text begins.
@@ -210,13 +251,16 @@ fn run_with_progress(mut ffmpeg: Command, duration_ms: u64) -> Result<(), AnyErr
     let mut next = clock::now() + PROGRESS_INTERVAL;
     for line in child.stdout.take().into_iter().flat_map(|output| BufReader::new(output).lines().map_while(Result::ok))
     {
-        if let Some(done_us) = line.strip_prefix("out_time_us=").and_then(|us| us.parse::<u64>().ok())
+        if let Some(done_ms) = progress_ms(&line)
             && clock::now() >= next
         {
             next = clock::now() + PROGRESS_INTERVAL;
             // The import does not depend on its progress being read.
-            let _ =
-                writeln!(io::stderr(), "  making the video of a presentation: {} %", done_us / 10 / duration_ms.max(1));
+            let _ = writeln!(
+                io::stderr(),
+                "  making the video of a presentation: {} %",
+                done_ms * 100 / duration_ms.max(1)
+            );
         }
     }
 

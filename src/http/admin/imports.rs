@@ -12,7 +12,9 @@ use axum::http::{HeaderMap, header};
 use futures_util::stream::{self, BoxStream};
 use futures_util::{StreamExt, TryStreamExt};
 use serde::Serialize;
-use starling_integrations::bigbluebutton::{BigBlueButton, Failure, ImportState, OldMeeting, OldRecording};
+use starling_integrations::bigbluebutton::{
+    BigBlueButton, Failure, ImportState, ImportStatus, OldMeeting, OldRecording,
+};
 use starling_node::Unavailable;
 use std::io;
 use std::net::SocketAddr;
@@ -26,9 +28,17 @@ const DESCRIPTION_BYTES_MAX: usize = 16 << 20;
 /// The state of a recording before the request.
 #[derive(Serialize, ToSchema)]
 pub(super) struct ImportBody {
-    /// `missing`, `present`, or `deleted` if it was deleted after an earlier import. Only a missing recording is imported.
+    /// `missing`, `present`, or `deleted` if it was deleted after an earlier import. Only a missing recording or a replacement is imported.
     #[schema(value_type = String)]
     state: ImportState,
+    /// The parts that the earlier import has left out.
+    left_out: Vec<String>,
+}
+
+impl From<ImportStatus> for ImportBody {
+    fn from(status: ImportStatus) -> Self {
+        Self { state: status.state, left_out: status.left_out }
+    }
 }
 
 /// Whether a recording of a former BigBlueButton server still has to be imported. Changes nothing.
@@ -36,7 +46,7 @@ pub(super) struct ImportBody {
     responses((status = 200, body = ImportBody), (status = "default", description = COMMON)))]
 pub(super) async fn check(_: Operator, State(state): State<Arc<HttpState>>, headers: HeaderMap, body: Bytes) -> Answer {
     let meeting: OldMeeting = read_json(&headers, &body)?;
-    answer(ImportBody { state: service(&state)?.import_state(&meeting).await.map_err(|it| refusal(&it))? })
+    answer(ImportBody::from(service(&state)?.import_status(&meeting).await.map_err(|it| refusal(&it))?))
 }
 
 /// Imports a recording of a former BigBlueButton server. The body is one line of JSON followed by the video, with the type
@@ -61,14 +71,14 @@ pub(super) async fn import(
     while let Some(Ok(_)) = video.next().await {}
 
     let before = result.map_err(|it| refusal(&it))?;
-    if before == ImportState::Missing {
+    if before.state == ImportState::Missing || recording.meeting.replaces {
         let OldMeeting { application, record_id, .. } = &recording.meeting;
         tracing::info!(who = who.name, application, record_id, "recording imported");
         let event = AuditEvent::new(admin_actor(&who.name), AuditAction::OperatorChange).detail("import recording");
         state.audit(event.object(record_id).address(remote.ip()));
     }
 
-    answer(ImportBody { state: before })
+    answer(ImportBody::from(before))
 }
 
 /// Reads the first line of a body, and returns it with the rest.

@@ -110,6 +110,7 @@ pub(super) fn router() -> Router<Arc<HttpState>> {
         .route("/recordings/{id}/links", post(create).options(preflight))
         .route("/recordings/{id}/status", get(status).options(preflight))
         .route("/recordings/{id}/tickets/{ticket}", get(protection::ticket))
+        .route("/playback/{*path}", get(protection::old_link))
         .layer(from_fn(open_to_pages))
 }
 

@@ -21,8 +21,8 @@ use std::sync::Arc;
 const COOKIE: Cookie = Cookie { name: "starling_viewer", path: "", same_site: "Lax" };
 /// Stands for a used ticket in the table of withdrawn links.
 const USED: &str = "ticket";
-/// The end of a player's path that opens nothing.
-const NO_LINK: &str = "0000000000000000000000";
+/// A player that says, in the reader's language, that the link does not work.
+const NO_RECORDING: &str = "/r/EG_0/0000000000000000000000";
 
 /// The published recording of an application to which a file belongs.
 pub(in crate::http) async fn published(state: &HttpState, id: &str) -> Result<Option<Playback>, Refusal> {
@@ -60,28 +60,43 @@ pub(super) async fn ticket(
     method: Method,
     headers: HeaderMap,
 ) -> Result<Response, Refusal> {
-    let prefix = &state.path_prefix;
-    let redirect = |path: String| {
-        let headers = [(header::LOCATION, format!("{prefix}{path}")), (header::CACHE_CONTROL, "no-store".into())];
-        (StatusCode::SEE_OTHER, headers).into_response()
-    };
-
     let (ticket_id, link) = ticket.split_at_checked(TICKET_ID_LETTERS).unwrap_or_default();
     let is_valid = is_link(&state, link, &subject(&id, Purpose::Ticket, ticket_id));
     let playback = if is_valid { published(&state, &id).await? } else { None };
-    // The player explains a link that does not work, in the reader's language.
-    let Some(playback) = playback else { return Ok(redirect(format!("/r/EG_0/{NO_LINK}"))) };
+    let Some(playback) = playback else { return Ok(redirect(&state, NO_RECORDING)) };
 
-    let mut response = redirect(playback.path(&id));
+    let mut response = redirect(&state, &playback.path(&id));
     // Applications check links with HEAD.
     if method == Method::GET && use_up(&state, ticket_id).await? {
         for part in &playback.parts {
             let cookie = short_link(&state, &for_viewer(part))?;
-            COOKIE.set(&format!("{prefix}/recordings/{part}"), &headers, &cookie, SAME_LINK_S, &mut response);
+            COOKIE.set(
+                &format!("{}/recordings/{part}", state.path_prefix),
+                &headers,
+                &cookie,
+                SAME_LINK_S,
+                &mut response,
+            );
         }
     }
 
     Ok(response)
+}
+
+/// Leads from a link of a former BigBlueButton server to the player of the imported recording.
+pub(super) async fn old_link(State(state): State<Arc<HttpState>>, uri: Uri) -> Result<Response, Refusal> {
+    state.services()?;
+    let service = state.bigbluebutton.get().ok_or(Refusal::Starting)?;
+    // The id is in the query up to version 2.2, and in the path after that.
+    let in_query = query(&uri).remove("meetingId");
+    let last = uri.path().trim_end_matches("index.html").trim_end_matches('/').rsplit('/').next().unwrap_or_default();
+    let path = service.imported_player(in_query.as_deref().unwrap_or(last)).await?;
+    Ok(redirect(&state, path.as_deref().unwrap_or(NO_RECORDING)))
+}
+
+fn redirect(state: &HttpState, path: &str) -> Response {
+    let location = format!("{}{path}", state.path_prefix);
+    (StatusCode::SEE_OTHER, [(header::LOCATION, &*location), (header::CACHE_CONTROL, "no-store")]).into_response()
 }
 
 /// Records on all nodes that a ticket is used. Returns false if it was used before.

@@ -1,7 +1,7 @@
 //! Removes a meeting from the table, and a person from callbacks.
 
 use super::callbacks::FORM;
-use super::meeting::{Meeting, Stage, is_meeting_room};
+use super::meeting::{Stage, is_meeting_room};
 use super::request::hash;
 use super::room::user_id;
 use super::service::{BigBlueButton, now_ms};
@@ -77,10 +77,7 @@ impl BigBlueButton {
 
         let mut rows = Vec::new();
         if meeting.stage != Stage::Deleted {
-            let id = meeting.id.clone();
-            rows.push(Row::Meeting(
-                Meeting { id, stage: Stage::Deleted, used_ms: now_ms(), ..Meeting::default() }.into(),
-            ));
+            rows.push(Row::Meeting(meeting.tombstone(now_ms()).into()));
         }
 
         if table.of_key(meeting.key()).all(|other| other.id == meeting.id || other.stage == Stage::Deleted) {

@@ -1,5 +1,5 @@
 //! Takes over a recording of a former BigBlueButton server. Its file and its row have ids that follow from its own, so an import
-//! can be repeated.
+//! can be repeated. A tombstone is final, so a replacement gets the id of the next millisecond.
 
 use super::failure::Failure;
 use super::meeting::{Added, Imported, Meeting, Origin, Part, Stage, check_names, key};
@@ -21,6 +21,8 @@ const RECORD_ID_BYTES_MAX: usize = 128;
 const TIME_MAX_MS: i64 = 7_258_118_400_000;
 const DURATION_MAX_MS: u64 = 7 * 24 * 3_600_000;
 const CAPTION_TRACKS_MAX: usize = 100;
+const BREAKOUTS_MAX: usize = 500;
+const LEFT_OUT: &str = "Not imported: ";
 const LABEL_BYTES_MAX: usize = 200;
 /// Values of the old metadata that `getRecordings` adds by itself.
 const DERIVED_METADATA: [&str; 3] = ["isbreakout", "meetingid", "meetingname"];
@@ -45,6 +47,14 @@ pub struct OldMeeting {
     pub participants: usize,
     /// Whether it is published.
     pub is_published: bool,
+    /// Whether the old server has protected it.
+    pub is_protected: bool,
+    /// The `recordID` of the main room, for the recording of a breakout room.
+    pub parent_id: String,
+    /// The `recordID`s of its breakout rooms.
+    pub breakout_ids: Vec<String>,
+    /// Whether it replaces an earlier import, even a deleted one.
+    pub replaces: bool,
     /// The values of `meta_*`.
     pub metadata: BTreeMap<String, String>,
 }
@@ -87,14 +97,32 @@ pub enum ImportState {
     Deleted,
 }
 
+/// The result of an earlier import.
+#[derive(Debug)]
+pub struct ImportStatus {
+    /// Whether there was one.
+    pub state: ImportState,
+    /// The parts that it has left out.
+    pub left_out: Vec<String>,
+    /// Its row, unless the application has deleted the recording.
+    earlier: Option<Meeting>,
+    /// The row for a further import.
+    next: Meeting,
+}
+
 impl OldMeeting {
     /// The row without its file.
     fn row(&self) -> Result<Meeting, Failure> {
         check_names(&self.meeting_id, &self.name)?;
         let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
-        if !(1..=RECORD_ID_BYTES_MAX).contains(&self.record_id.len()) || !self.record_id.bytes().all(is_plain) {
+        let is_wrong = |id: &String| id.len() > RECORD_ID_BYTES_MAX || !id.bytes().all(is_plain);
+        let mut ids = [&self.record_id, &self.parent_id].into_iter().chain(&self.breakout_ids);
+        if self.record_id.is_empty() || ids.any(is_wrong) {
             let rule = format!("1 to {RECORD_ID_BYTES_MAX} letters, digits, - _ and .");
             return Err(Failure::invalid(format!("a recordID must have {rule}")));
+        }
+        if self.breakout_ids.len() > BREAKOUTS_MAX {
+            return Err(Failure::invalid(format!("a recording may have {BREAKOUTS_MAX} breakout rooms")));
         }
         if self.meeting_id.is_empty() {
             return Err(Failure::invalid("the meetingID is missing"));
@@ -166,7 +194,7 @@ impl OldRecording {
         };
 
         let request = lk::RoomCompositeEgressRequest { room_name: room_name.clone(), ..Default::default() };
-        let lacks = (!self.left_out.is_empty()).then(|| format!("Not imported: {}", self.left_out.join(", ")));
+        let lacks = (!self.left_out.is_empty()).then(|| format!("{LEFT_OUT}{}", self.left_out.join("; ")));
         let mut entry = Entry::of_recording(&lk::EgressInfo {
             egress_id,
             room_name,
@@ -194,7 +222,7 @@ impl BigBlueButton {
     ///
     /// # Errors
     /// If [`Self::import`] would refuse it.
-    pub async fn import_state(&self, old: &OldMeeting) -> Result<ImportState, Failure> {
+    pub async fn import_status(&self, old: &OldMeeting) -> Result<ImportStatus, Failure> {
         if self.options.secrets.secret(&old.application).is_none() {
             let names = Vec::from_iter(self.options.secrets.iter().map(|(name, _)| name)).join(", ");
             let reason = format!("integrations.bigbluebutton has no application {:?}, only [{names}]", old.application);
@@ -205,23 +233,36 @@ impl BigBlueButton {
         self.require_current()?;
         self.require_upgraded("imported recordings")?;
 
-        let meeting = old.row()?;
-        let is_file_deleted = self.rooms.objects().catalog().is_deleted(&egress_id(&meeting));
-        match self.get(&meeting.id) {
-            _ if is_file_deleted => Ok(ImportState::Deleted),
-            None => Ok(ImportState::Missing),
-            Some(known) if known.stage == Stage::Deleted => Ok(ImportState::Deleted),
-            Some(known) if known.record_id() == old.record_id => Ok(ImportState::Present),
-            // A released node has stored the row without its `recordID`.
-            Some(known) if known.imported.0.is_none() && known.stage == Stage::Closed => Ok(ImportState::Missing),
-            Some(known) => {
-                Err(Failure::invalid(format!("recording {} has the same meetingID and start", known.record_id())))
+        let objects = self.rooms.objects();
+        let is_own = |it: &&Meeting| it.record_id() == old.record_id && it.origin.application == old.application;
+        let earlier = self.registry.table().with_record_id(&old.record_id).find(is_own).cloned();
+        let file = earlier.as_ref().and_then(|it| objects.catalog().get(&it.parts.first()?.egress_id)?.egress());
+
+        let mut next = old.row()?;
+        let mut is_deleted = earlier.is_some();
+        for time_ms in old.started_ms.. {
+            next.id = format!("{}-{time_ms}", next.key());
+            match self.get(&next.id) {
+                _ if objects.catalog().is_deleted(&egress_id(&next)) => is_deleted = true,
+                Some(known) if known.stage == Stage::Deleted => is_deleted = true,
+                // A released node has stored the row without its `recordID`.
+                Some(known) if known.imported.0.is_none() && objects.entry(&egress_id(&next)).is_some() => break,
+                Some(_) => {}
+                None => break,
             }
         }
+
+        let state = match file {
+            Some(_) => ImportState::Present,
+            None if is_deleted => ImportState::Deleted,
+            None => ImportState::Missing,
+        };
+        let left_out = file.iter().filter_map(|info| info.details.strip_prefix(LEFT_OUT)).flat_map(|it| it.split("; "));
+        Ok(ImportStatus { state, left_out: left_out.map(String::from).collect(), earlier, next })
     }
 
-    /// Stores a recording unless the cluster has or had it, and returns its state before that. The row comes last, so applications
-    /// list only whole recordings.
+    /// Stores a recording if it is missing or a replacement, and returns the status before that. The row comes after the files, so
+    /// applications list only whole recordings.
     ///
     /// # Errors
     /// If it is invalid, the video does not match its checksum, or the storage fails.
@@ -229,25 +270,41 @@ impl BigBlueButton {
         &self,
         old: &OldRecording,
         video: &mut (dyn Stream<Item = io::Result<Bytes>> + Send + Unpin),
-    ) -> Result<ImportState, Failure> {
+    ) -> Result<ImportStatus, Failure> {
         old.check()?;
-        let state = self.import_state(&old.meeting).await?;
-        if state == ImportState::Missing {
-            let mut meeting = old.meeting.row()?;
-            let part = self.store_files(old, old.entry(&meeting), video).await?;
-            let captions = old.captions.tracks.iter().map(|it| (it.language.clone(), it.label.clone()));
-
-            meeting.parts = vec![part];
-            meeting.is_protected = self.first_protection();
-            meeting.imported = Added(Some(Imported {
-                record_id: old.meeting.record_id.clone(),
-                format: if old.is_video_format { "video" } else { "presentation" }.into(),
-                captions: captions.collect(),
-            }));
-            self.store(&[Row::Meeting(meeting.into())]).await?;
+        let status = self.import_status(&old.meeting).await?;
+        if status.state != ImportState::Missing && !old.meeting.replaces {
+            return Ok(status);
         }
 
-        Ok(state)
+        let mut meeting = status.next.clone();
+        meeting.parts = vec![self.store_files(old, old.entry(&meeting), video).await?];
+        meeting.is_protected = self.first_protection().max(Added(((0, 0), old.meeting.is_protected)));
+        meeting.imported = Added(Some(Imported {
+            record_id: old.meeting.record_id.clone(),
+            format: if old.is_video_format { "video" } else { "presentation" }.into(),
+            captions: old.captions.tracks.iter().map(|it| (it.language.clone(), it.label.clone())).collect(),
+            parent_id: old.meeting.parent_id.clone(),
+            breakout_ids: old.meeting.breakout_ids.clone(),
+        }));
+
+        match status.earlier.clone() {
+            Some(earlier) => self.replace(earlier, meeting).await?,
+            None => self.store(&[Row::Meeting(meeting.into())]).await?,
+        }
+        Ok(status)
+    }
+
+    /// Keeps the changes that the application has made since the earlier import.
+    async fn replace(&self, earlier: Meeting, new: Meeting) -> Result<(), Failure> {
+        let objects = self.rooms.objects();
+        let files = earlier.parts.iter().filter_map(|part| objects.entry(&part.egress_id)).collect();
+        let tombstone = Row::Meeting(earlier.tombstone(now_ms()).into());
+        let Meeting { metadata, is_unpublished, is_protected, .. } = earlier;
+
+        self.store(&[Row::Meeting(Meeting { metadata, is_unpublished, is_protected, ..new }.into()), tombstone])
+            .await?;
+        Ok(objects.delete(files).await?)
     }
 
     async fn store_files(
@@ -257,16 +314,10 @@ impl BigBlueButton {
         video: &mut (dyn Stream<Item = io::Result<Bytes>> + Send + Unpin),
     ) -> Result<Part, Failure> {
         let objects = self.rooms.objects();
-        let is_stored = match objects.entry(&entry.id) {
-            Some(known) => objects.read(&known, 0).await.is_ok(),
-            None => false,
-        };
-        if !is_stored {
-            objects.restore(entry.clone(), video).await.map_err(|error| match error {
-                PutError::Body(error) => Failure::invalid(error),
-                PutError::Storage(error) => error.into(),
-            })?;
-        }
+        objects.restore(entry.clone(), video).await.map_err(|error| match error {
+            PutError::Body(error) => Failure::invalid(error),
+            PutError::Storage(error) => error.into(),
+        })?;
 
         if !old.previews.is_empty() {
             objects.attach(&entry, &old.previews).await?;
@@ -278,8 +329,6 @@ impl BigBlueButton {
             objects.attach(&entry, &old.chat).await?;
         }
         objects.store_catalog().await?;
-
-        let bytes = objects.entry(&entry.id).map_or(old.bytes, |stored| stored.bytes());
-        Ok(Part { egress_id: entry.id, duration_ms: old.duration_ms, bytes })
+        Ok(Part { egress_id: entry.id, duration_ms: old.duration_ms, bytes: old.bytes })
     }
 }

@@ -87,6 +87,9 @@ pub(super) struct Imported {
     pub(super) format: String,
     /// The language and the label of each track of captions.
     pub(super) captions: Vec<(String, String)>,
+    /// The `recordID` of the main room; empty unless this is a breakout room.
+    pub(super) parent_id: String,
+    pub(super) breakout_ids: Vec<String>,
 }
 
 /// The values that never change.
@@ -181,6 +184,11 @@ impl Meeting {
     /// The `recordID` by which the application knows the recording.
     pub(super) fn record_id(&self) -> &str {
         self.imported.0.as_ref().map_or(&self.id, |imported| &imported.record_id)
+    }
+
+    /// The row that remains after the deletion.
+    pub(super) fn tombstone(&self, now_ms: i64) -> Self {
+        Self { id: self.id.clone(), stage: Stage::Deleted, used_ms: now_ms, ..Self::default() }
     }
 
     /// Refuses metadata that have outgrown the parameters of a call.

@@ -36,7 +36,7 @@ pub use auditor::{Auditor, Change};
 pub use calls::{Answer, version};
 pub use erasure::{attendees_in, user_in, without_attendees};
 pub use failure::Failure;
-pub use import::{ImportState, OldMeeting, OldRecording};
+pub use import::{ImportState, ImportStatus, OldMeeting, OldRecording};
 pub use meeting::is_meeting_room;
 pub use playback::Playback;
 pub use request::{PARAMETERS_BYTES_MAX, Request};

@@ -84,6 +84,19 @@ impl BigBlueButton {
         }))
     }
 
+    /// The path of the player of an imported recording that is published. On the old server, its `recordID` was enough to watch it.
+    ///
+    /// # Errors
+    /// [`Unavailable`] until this node has read its tables.
+    pub async fn imported_player(&self, record_id: &str) -> Result<Option<String>, Unavailable> {
+        self.registry.complete().await?;
+        self.require_current()?;
+        let is_public = |it: &&Meeting| it.imported.0.is_some() && it.record_id() == record_id && !it.is_unpublished.1;
+        let table = self.registry.table();
+        let meeting = table.with_record_id(record_id).find(is_public);
+        Ok(meeting.and_then(|meeting| Some(meeting.playback_path(meeting.parts.first()?))))
+    }
+
     /// The element `format` of a recording whose first file this is.
     pub(super) fn format(&self, meeting: &Meeting, first: &Part, base_url: &str) -> Result<Xml, Unavailable> {
         let id = &first.egress_id;

@@ -125,7 +125,7 @@ impl BigBlueButton {
             for meeting in self.scan(|meeting| is_gone(meeting) && self.coordinates(meeting)).await {
                 // A failure is logged, and the next round tries again.
                 if self.delete_chats(&meeting, false).await.is_ok() {
-                    tombstones.push(tombstone(meeting));
+                    tombstones.push(tombstone(&meeting));
                 }
             }
             if !tombstones.is_empty() {
@@ -206,7 +206,7 @@ impl BigBlueButton {
             self.delete_chats(meeting, false).await?;
         }
 
-        self.store(&Vec::from_iter(meetings.into_iter().map(tombstone))).await?;
+        self.store(&Vec::from_iter(meetings.iter().map(tombstone))).await?;
         Ok(Xml::default().text("deleted", true))
     }
 
@@ -247,14 +247,17 @@ impl BigBlueButton {
         let origin = &meeting.origin;
         let format = meeting.parts.first().map(|first| self.format(meeting, first, base_url)).transpose()?;
         let tracks = self.text_tracks(meeting, base_url)?;
-        let metadata = meeting.metadata_xml().text("isBreakout", false).text("meetingId", &origin.external_id);
+        let imported = meeting.imported.0.as_ref();
+        let parent_id = imported.map(|it| &it.parent_id).filter(|id| !id.is_empty());
+        let metadata =
+            meeting.metadata_xml().text("isBreakout", parent_id.is_some()).text("meetingId", &origin.external_id);
 
-        Ok(Xml::default()
+        let mut xml = Xml::default()
             .text("recordID", meeting.record_id())
             .text("meetingID", &origin.external_id)
             .text("internalMeetingID", meeting.record_id())
             .text("name", meeting.metadata().get("name").copied().unwrap_or(&origin.name))
-            .text("isBreakout", false)
+            .text("isBreakout", parent_id.is_some())
             .text("published", !meeting.is_unpublished.1)
             .text("protected", meeting.is_protected.0.1)
             .text("state", state(meeting))
@@ -264,12 +267,20 @@ impl BigBlueButton {
             .text("size", meeting.parts.iter().map(|part| part.bytes).sum::<u64>())
             .child("metadata", metadata.text("meetingName", &origin.name))
             .list("playback", "format", format)
-            .list("textTracks", "track", tracks.iter().map(TextTrack::to_xml)))
+            .list("textTracks", "track", tracks.iter().map(TextTrack::to_xml));
+
+        if let Some(id) = parent_id {
+            xml = xml.child("breakout", Xml::default().text("parentId", id));
+        }
+        if let Some(ids) = imported.map(|it| &it.breakout_ids).filter(|ids| !ids.is_empty()) {
+            xml = xml.child("breakoutRooms", ids.iter().fold(Xml::default(), |xml, id| xml.text("breakoutRoom", id)));
+        }
+        Ok(xml)
     }
 }
 
-fn tombstone(meeting: Meeting) -> Row {
-    Row::Meeting(Meeting { id: meeting.id, stage: Stage::Deleted, used_ms: now_ms(), ..Meeting::default() }.into())
+fn tombstone(meeting: &Meeting) -> Row {
+    Row::Meeting(meeting.tombstone(now_ms()).into())
 }
 
 fn state(meeting: &Meeting) -> &'static str {
