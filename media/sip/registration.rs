@@ -151,10 +151,19 @@ impl Registration {
         response: &Message,
         now: Instant,
     ) -> Option<Result<Duration, Refusal>> {
-        let (own, others): (Vec<_>, Vec<_>) =
-            bindings(response).partition(|it| it.address == self.local.address.to_string());
-        let stale = others.iter().filter(|it| it.uri.contains(&self.mark));
-        let stale: Vec<String> = stale.map(|it| format!("<{}>", it.uri)).take(STALE_MAX).collect();
+        let all: Vec<Binding> = bindings(response).collect();
+        let (own, others): (Vec<_>, Vec<_>) = all.iter().partition(|it| it.address == self.local.address.to_string());
+        let is_marked = |binding: &Binding| binding.uri.contains(&self.mark);
+        let stale = others.iter().filter(|it| is_marked(it));
+        let mut stale: Vec<String> = stale.map(|it| format!("<{}>", it.uri)).take(STALE_MAX).collect();
+
+        match step {
+            // A registrar that rewrites contacts to their source would not find a single one of another node.
+            Step::Query(_) if !all.is_empty() && all.iter().all(is_marked) => stale = vec!["*".into()],
+            // It lists the new binding with another address, which looks like that of another node.
+            Step::Bind if own.is_empty() => stale.clear(),
+            _ => {}
+        }
 
         match step {
             Step::Bind | Step::Query(_) if !stale.is_empty() && !self.has_cleared => {
@@ -164,7 +173,8 @@ impl Registration {
             // Some registrars remove all bindings at once.
             Step::Clear => self.bind(registrar, now),
             Step::Bind | Step::Unbind => {
-                let granted = own.first().and_then(|it| it.expires_s).or_else(|| seconds(response.header("Expires")));
+                let binding = own.first().copied().or_else(|| all.iter().find(|it| is_marked(it)));
+                let granted = binding.and_then(|it| it.expires_s).or_else(|| seconds(response.header("Expires")));
                 return Some(Ok(Duration::from_secs(
                     granted.unwrap_or(self.expires_s).clamp(10, self.expires_s).into(),
                 )));
@@ -173,7 +183,7 @@ impl Registration {
                 return Some(Err(match others.into_iter().min_by_key(|it| it.expires_s) {
                     Some(Binding { address: holder, expires_s, .. }) => {
                         let expires = Duration::from_secs(expires_s.unwrap_or(EXPIRES_S).into());
-                        Refusal::Occupied { status, holder, expires }
+                        Refusal::Occupied { status, holder: holder.clone(), expires }
                     }
                     None => Refusal::Other(status),
                 }));

@@ -11,11 +11,13 @@ struct Registrar {
     /// The status for a wrong password.
     refusal: u16,
     passwords: u32,
+    /// Contacts get the address of a NAT, with a port for each node.
+    rewrites: bool,
 }
 
 impl Registrar {
     fn new(capacity: usize) -> Self {
-        Self { bindings: Vec::new(), capacity, refusal: 401, passwords: 0 }
+        Self { bindings: Vec::new(), capacity, refusal: 401, passwords: 0, rewrites: false }
     }
 
     fn answer(&mut self, request: &Message) -> Message {
@@ -27,12 +29,13 @@ impl Registrar {
         }
 
         for contact in request.list("Contact") {
-            self.bindings.retain(|known| known != contact);
+            let contact = if self.rewrites { rewritten(contact, request) } else { contact.into() };
+            self.bindings.retain(|known| *known != contact && contact != "*");
             if request.header("Expires") != Some("0") {
                 if self.bindings.len() >= self.capacity {
                     return request.response(403, "r");
                 }
-                self.bindings.push(contact.into());
+                self.bindings.push(contact);
             }
         }
         self.bindings.iter().fold(request.response(200, "r"), |all, it| all.with("Contact", format!("{it};expires=50")))
@@ -49,6 +52,12 @@ impl Registrar {
             }
         }
     }
+}
+
+fn rewritten(contact: &str, request: &Message) -> String {
+    let Some((_, parameters)) = contact.split_once(';') else { return contact.into() };
+    let node = request.header("Via").unwrap().split(['.', ':']).nth(4).unwrap();
+    format!("<sip:account@198.51.100.1:{node};{parameters}")
 }
 
 fn credentials(password: &str) -> Credentials {
@@ -69,6 +78,19 @@ fn successor_removes_the_binding_of_a_crashed_node() {
         }
         assert_eq!(registrar.bindings, ["<sip:account@192.0.2.2:5060;transport=udp;cluster=ours>"]);
     }
+}
+
+#[test]
+fn rewritten_binding_is_renewed_in_one_request_and_replaced_after_a_crash() {
+    let mut registrar = Registrar { rewrites: true, ..Registrar::new(1) };
+    let mut first = account(1, "ours", "right");
+    for requests in [1, 2] {
+        assert_eq!(registrar.register(&mut first), Ok(Duration::from_secs(50)));
+        assert_eq!(registrar.passwords, requests);
+    }
+
+    assert_eq!(registrar.register(&mut account(2, "ours", "right")), Ok(Duration::from_secs(50)));
+    assert_eq!(registrar.bindings, ["<sip:account@198.51.100.1:2;transport=udp;cluster=ours>"]);
 }
 
 #[test]

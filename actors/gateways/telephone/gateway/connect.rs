@@ -89,16 +89,21 @@ fn is_wrong_name(error: &io::Error) -> bool {
     matches!(tls_error(error), Some(TlsError::InvalidCertificate(NotValidForName | NotValidForNameContext { .. })))
 }
 
-/// The error of a connection, with the remedy if the server refuses this node.
-pub(super) fn explain(error: &io::Error) -> String {
+/// The error of a connection, with the remedy if the server refuses this node. Asterisk refuses a certificate by closing the
+/// connection after the handshake, which `is_unanswered_tls` stands for.
+pub(super) fn explain(error: &io::Error, is_unanswered_tls: bool) -> String {
     use AlertDescription::{
         BadCertificate, CertificateExpired, CertificateRequired, CertificateUnknown, HandshakeFailure, UnknownCA,
     };
+    use io::ErrorKind::{BrokenPipe, ConnectionReset, UnexpectedEof};
     let hint = match tls_error(error) {
         Some(TlsError::AlertReceived(CertificateRequired)) => "the server wants a client certificate: set",
         Some(TlsError::AlertReceived(HandshakeFailure)) => "the server may want a client certificate: check",
         Some(TlsError::AlertReceived(BadCertificate | CertificateExpired | CertificateUnknown | UnknownCA)) => {
             "the server refuses the client certificate: check"
+        }
+        None if is_unanswered_tls && matches!(error.kind(), BrokenPipe | ConnectionReset | UnexpectedEof) => {
+            "the server has closed it without an answer, and may want another client certificate: check"
         }
         _ => return error.to_string(),
     };

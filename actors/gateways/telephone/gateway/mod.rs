@@ -6,6 +6,7 @@ mod incoming;
 mod lookup;
 mod outgoing;
 mod registrar;
+mod retries;
 mod succession;
 mod transport;
 mod wrong_pins;

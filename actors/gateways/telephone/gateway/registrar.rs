@@ -1,27 +1,22 @@
 //! The operator's accounts: the addresses of their servers, and their registration by one node each.
 
+use super::retries::{Failure, Retries};
 use super::{Gateway, Inbox};
 use crate::call::message::Input;
 use crate::routing::numbers::{covers, network};
 use crate::settings::Provider;
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
-use starling_backoff::Backoff;
 use starling_jobs::policy::REGISTRATIONS;
 use starling_jobs::{Effect, Job, Jobs, Owner};
 use starling_runtime::clock;
-use starling_sip::{Peer, Refusal, Registration, Uri};
+use starling_sip::{Peer, Registration, Uri};
 use std::mem::take;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
-const RETRY: Backoff = Backoff::from_secs(2, 120);
-/// Providers lock an account, or block its address, after five to ten wrong passwords in ten minutes.
-const PASSWORD_RETRY: Backoff = Backoff::from_secs(120, 1_800);
-/// Longest wait for another binding to go. Its holder may remove it before it expires.
-const OCCUPIED_RETRY: Duration = Duration::from_secs(15);
 /// A larger network, such as 0.0.0.0/0 on a trunk with a password, does not name a provider.
 const PREFIX_BITS_MIN: u8 = 8;
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
@@ -55,30 +50,6 @@ pub(super) struct Account {
 struct Ownership {
     jobs: Jobs,
     is_own: bool,
-}
-
-/// Reason why an attempt has failed.
-enum Failure {
-    Refused(Refusal),
-    Network(String),
-}
-
-impl Failure {
-    /// The pause after this number of failures in a row, and of refused passwords among them.
-    fn pause(&self, failures: u32, wrong_passwords: u32) -> Duration {
-        match self {
-            Self::Refused(Refusal::Password(_)) => PASSWORD_RETRY.pause(wrong_passwords),
-            Self::Refused(Refusal::Occupied { expires, .. }) => OCCUPIED_RETRY.min(*expires + Duration::from_secs(1)),
-            _ => RETRY.pause(failures),
-        }
-    }
-
-    fn text(&self) -> String {
-        match self {
-            Self::Refused(refusal) => refusal.to_string(),
-            Self::Network(reason) => reason.clone(),
-        }
-    }
 }
 
 enum Change {
@@ -134,8 +105,7 @@ impl Gateway {
         self.follow_rank(&provider, &mut ownership).await;
 
         let mut registrar = None::<Peer>;
-        let mut failures = 0;
-        let mut wrong_passwords = 0;
+        let mut retries = Retries::default();
         loop {
             let servers = self.resolve(&next_hop, provider.transport).await;
             if let Ok(servers) = &servers {
@@ -143,29 +113,24 @@ impl Gateway {
                     [servers, registrar.as_slice()].concat();
             }
 
-            let server =
-                registrar.take().map_or_else(|| servers.map(|all| all[failures as usize % all.len()].clone()), Ok);
-            let result = match server {
-                Ok(server) if ownership.is_own => {
-                    registration.start(server.clone(), true, clock::now());
-                    self.complete(&mut registration, &mut inbox)
-                        .await
-                        .inspect(|_| registrar = Some(server))
-                        .map(|lifetime| lifetime / 2)
-                }
-                server => server.map(|_| LOOKUP_INTERVAL).map_err(Failure::Network),
-            };
-            failures = if result.is_ok() { 0 } else { failures + 1 };
-            wrong_passwords = match &result {
-                Ok(_) => 0,
-                Err(Failure::Refused(Refusal::Password(_))) => wrong_passwords + 1,
-                Err(_) => wrong_passwords,
+            let next_server = |all: Vec<Peer>| all[retries.failures() % all.len()].clone();
+            let server = registrar.take().map_or_else(|| servers.map(next_server), Ok);
+            let (pause, error) = match server {
+                Err(reason) => retries.record(Err(Failure::Network(reason)), clock::now()),
+                Ok(_) if !ownership.is_own => (LOOKUP_INTERVAL, None),
+                Ok(server) => match retries.refused_password(clock::now()) {
+                    Some((pause, error)) => (pause, Some(error)),
+                    None => {
+                        registration.start(server.clone(), true, clock::now());
+                        let result = self.complete(&mut registration, &mut inbox).await;
+                        registrar = result.is_ok().then_some(server);
+                        retries.record(result, clock::now())
+                    }
+                },
             };
             self.accounts.lock().entry(provider.name.clone()).or_default().registrar.clone_from(&registrar);
-            let error = result.as_ref().err().map(Failure::text);
             self.report(&provider, (ownership.is_own || error.is_some()).then_some(error));
 
-            let pause = result.unwrap_or_else(|failure| failure.pause(failures, wrong_passwords));
             self.await_next_request(&provider, &mut ownership, registrar.as_ref(), pause).await;
 
             if let Some(server) = registrar.take_if(|_| !ownership.is_own) {

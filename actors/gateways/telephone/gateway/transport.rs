@@ -150,12 +150,13 @@ impl Gateway {
         outgoing.close();
         self.connections.open.lock().retain(|_, connection| !connection.is_closed());
 
+        let cause = explain(&error, peer.transport == Transport::Tls && !failed.is_empty());
         while let Ok(unsent) = outgoing.try_recv() {
             failed.extend(unsent.tag("From").map(String::from));
         }
         let routes = self.routes.lock();
         for route in failed.iter().filter_map(|tag| routes.get(tag)) {
-            let reason = format!("no connection to {}: {}", peer.address, explain(&error));
+            let reason = format!("no connection to {}: {cause}", peer.address);
             let _ = route.inputs.try_send(Input::Unreachable(peer.address, reason));
         }
     }
