@@ -49,10 +49,38 @@ fn tones_cross_a_line_as_keys_in_each_codec() {
             phone.send(&[0; FRAME], &mut packet);
             node.handle(PHONE, &mut packet);
             loud_frames += usize::from(level(&node.pull()) < 30);
-            keys.extend(node.take_tone_key());
+            keys.extend(node.take_tone_keys());
         }
         assert_eq!(keys, format!("1{KEYS}"), "{codec:?}");
         assert!(loud_frames <= 2 * keys.len(), "the room hears {loud_frames} frames of tones");
+    }
+}
+
+#[test]
+fn tones_count_once_although_packets_come_in_bursts() {
+    for burst in [8, 17, 40] {
+        let mut phone = line(Codec::Pcma, None, None);
+        let mut node = line(Codec::Pcma, None, None);
+        let mut delayed = Vec::new();
+        let mut keys = String::new();
+        let pressed = "1122334455".repeat(5);
+        phone.agreement.event = None;
+        phone.press(&pressed);
+
+        for frame in 0..800 {
+            let mut packet = Vec::new();
+            phone.send(&[0; FRAME], &mut packet);
+            delayed.push(packet);
+            // The line stalls every five seconds, which leaves the buffer time to shrink again.
+            if !(3..3 + burst).contains(&(frame % 250)) {
+                for mut packet in delayed.drain(..) {
+                    node.handle(PHONE, &mut packet);
+                }
+            }
+            node.pull();
+            keys.extend(node.take_tone_keys());
+        }
+        assert_eq!(keys, pressed, "bursts of {burst} packets");
     }
 }
 
@@ -80,7 +108,7 @@ fn short_weak_and_detuned_tones_are_found_in_noise() {
     }
 
     let mut detector = KeyTones::default();
-    assert_eq!(String::from_iter(samples.as_chunks().0.iter().filter_map(|frame| detector.push(frame))), pressed);
+    assert_eq!(String::from_iter(detector.push(&samples)), pressed);
 }
 
 #[test]
@@ -94,7 +122,7 @@ fn speech_presses_no_key() {
         // Other rates stand for other voices.
         for rate in (12_000..=20_000).step_by(500) {
             let voice = audio_codec::resample(&sound, rate, RATE as u32);
-            assert_eq!(voice.as_chunks().0.iter().find_map(|frame| detector.push(frame)), None, "{prompt:?} {rate}");
+            assert_eq!(detector.push(&voice).first(), None, "{prompt:?} {rate}");
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Key presses from the phone as tones in its sound (ITU-T Q.23, Q.24), found by Goertzel's algorithm.
 
+use crate::RATE;
 use crate::keypad::{COLUMN_HERTZ, LAYOUT, ROW_HERTZ};
-use crate::{Frame, RATE};
 
 /// Samples that are judged together: 12.75 ms separate the rows, and tolerate tones that are 1.5 % off.
 const BLOCK: usize = 204;
@@ -34,17 +34,17 @@ impl Default for KeyTones {
 }
 
 impl KeyTones {
-    /// Returns a key whose press starts in this frame.
-    pub(crate) fn push(&mut self, frame: &Frame) -> Option<char> {
-        let mut started = None;
-        self.samples.extend(frame);
+    /// Returns the keys whose presses start in this sound.
+    pub(crate) fn push(&mut self, sound: &[i16]) -> Vec<char> {
+        let mut started = Vec::new();
+        self.samples.extend(sound);
         while self.samples.len() >= BLOCK {
             let key = self.key_in(&self.samples[..BLOCK]);
             self.samples.drain(..BLOCK);
             self.last = (key, if key == self.last.0 { self.last.1.saturating_add(1) } else { 1 });
             if key != self.pressed && self.last.1 >= if key.is_some() { START_BLOCKS } else { END_BLOCKS } {
                 self.pressed = key;
-                started = started.or(key);
+                started.extend(key);
             }
         }
         started

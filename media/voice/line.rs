@@ -54,7 +54,7 @@ pub struct Line {
     key_events: KeyEvents,
     /// `None` once the phone has sent an event: it then needs no tones, and an echo could be taken for one.
     key_tones: Option<KeyTones>,
-    tone_key: Option<char>,
+    tone_keys: Vec<char>,
     silent_frames: u32,
     drops: u32,
     dropped: Option<Dropped>,
@@ -84,7 +84,7 @@ impl Line {
             playout: None,
             key_events: KeyEvents::default(),
             key_tones: Some(KeyTones::default()),
-            tone_key: None,
+            tone_keys: Vec::new(),
             silent_frames: 0,
             drops: 0,
             dropped: None,
@@ -181,23 +181,26 @@ impl Line {
     /// The caller's next frame. Music on hold and the tones of keys are not passed on.
     pub fn pull(&mut self) -> Frame {
         self.silent_frames = self.silent_frames.saturating_add(1);
-        let frame = match self.playout.as_mut().map(Playout::pull) {
-            Some(frame) if !self.agreement.is_held => frame,
-            _ => [0; FRAME],
-        };
+        self.tone_keys.clear();
+        let Some(playout) = &mut self.playout else { return [0; FRAME] };
+        let frame = playout.pull();
+        if self.agreement.is_held {
+            return [0; FRAME];
+        }
 
+        // The jitter buffer would split a tone where it stalls, and lose one where it catches up.
         let Some(tones) = &mut self.key_tones else { return frame };
-        let key = tones.push(&frame);
+        let keys = tones.push(&playout.original);
         // A line may echo the tones that it receives.
-        if key.is_some() && !self.keypad.is_busy() {
-            self.tone_key = key;
+        if !self.keypad.is_busy() {
+            self.tone_keys = keys;
         }
         if tones.is_pressed() { [0; FRAME] } else { frame }
     }
 
-    /// The key whose tone has started in the last frame.
-    pub const fn take_tone_key(&mut self) -> Option<char> {
-        self.tone_key.take()
+    /// The keys whose tones have started in the last [`Self::pull`].
+    pub fn take_tone_keys(&mut self) -> Vec<char> {
+        std::mem::take(&mut self.tone_keys)
     }
 
     /// Queues keys for the phone; `w` waits half a second.

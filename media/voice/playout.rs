@@ -31,6 +31,10 @@ pub(crate) struct Playout {
     clock: Option<(u32, i64)>,
     /// The time after the decoded sound.
     next: i64,
+    /// The sound that the last pull has decoded, as it was sent: with silence for gaps, and without the effects of jitter.
+    pub(crate) original: Vec<i16>,
+    /// The time after the last decoded packet.
+    original_end: i64,
     samples: VecDeque<i16>,
     /// Sound that was made up while no packet waited. It stands for a loss or a pause if a gap follows, and otherwise adds to the delay.
     stalled: i64,
@@ -49,6 +53,8 @@ impl Playout {
             packets: BTreeMap::new(),
             clock: None,
             next: -STEP,
+            original: Vec::new(),
+            original_end: 0,
             samples: VecDeque::new(),
             stalled: 0,
             concealed: CONCEALED_MAX,
@@ -86,6 +92,7 @@ impl Playout {
     }
 
     pub(crate) fn pull(&mut self) -> Frame {
+        self.original.clear();
         let mut frame = self.next_frame();
         self.frames = (self.frames + 1) % WINDOW;
 
@@ -133,6 +140,10 @@ impl Playout {
             } else {
                 let samples = self.decoder.decode(&first.remove());
                 self.next = at + samples.len() as i64;
+                let pause = (at - self.original_end).clamp(0, CONCEALED_MAX) as usize;
+                self.original.extend(std::iter::repeat_n(0, pause));
+                self.original.extend_from_slice(samples);
+                self.original_end = self.next;
                 self.concealed = 0;
                 self.samples.extend(samples);
             }

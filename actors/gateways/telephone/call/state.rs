@@ -339,7 +339,7 @@ impl Call {
             None => [0; FRAME],
         };
 
-        if let Some(key) = self.line.as_mut().and_then(Line::take_tone_key) {
+        for key in self.line.as_mut().map(Line::take_tone_keys).unwrap_or_default() {
             self.handle_key(key, KeySource::Tone, due);
         }
 
