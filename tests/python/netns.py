@@ -4,7 +4,7 @@ import contextlib
 import os
 import shutil
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
@@ -19,14 +19,14 @@ def run(*command: str, check: bool = True, given: str | None = None) -> subproce
     return done
 
 
-def need(tool: str, package: str) -> None:
+def need(tool: str, package: str, find: Callable = shutil.which) -> None:
     """Installs a Debian package, or skips the test."""
-    if shutil.which(tool):
+    if find(tool):
         return
     if shutil.which("apt-get"):
         run("apt-get", "update", "-qq", check=False)
         run("apt-get", "install", "-y", "-oDPkg::Lock::Timeout=300", "-qq", "--no-install-recommends", package, check=False)
-    if not shutil.which(tool):
+    if not find(tool):
         pytest.skip(f"needs {tool} (Debian package {package})")
 
 
@@ -75,6 +75,9 @@ class Namespaces:
             run("ip", "-n", name, "addr", "add", f"{address}/24", "dev", "eth1")
             run("ip", "-n", name, "link", "set", "eth1", "up")
 
+    def add_address(self, number: int, address: str) -> None:
+        run("ip", "-n", self.names[number], "addr", "add", f"{address}/24", "dev", "eth0")
+
     def unplug(self, number: int, *links: str) -> None:
         """Takes a namespace's `public` or `private` link off its bridge. The link stays up, so its packets vanish without an error."""
         cables = {"public": f"{self.tag}v{number}", "private": f"{self.tag}p{number}"}
@@ -98,10 +101,11 @@ class Namespaces:
     def prefix(self, number: int) -> tuple[str, ...]:
         return ("ip", "netns", "exec", self.names[number])
 
-    def rules(self, name: str, rules: str) -> None:
-        """Replaces the drop rules for packets to a namespace."""
-        chain = f"chain input {{\ntype filter hook input priority 0;\n{rules}\n}}"
-        run("ip", "netns", "exec", name, "nft", "-f", "-", given=f"add table inet starl\ndelete table inet starl\ntable inet starl {{\n{chain}\n}}\n")
+    def rules(self, name: str, rules: str, hook: str = "input") -> None:
+        """Replaces the rules for packets to a namespace, or with the hook `output` for packets from it."""
+        table = f"table inet starl_{hook}"
+        chain = f"chain {hook} {{\ntype filter hook {hook} priority 0;\n{rules}\n}}"
+        run("ip", "netns", "exec", name, "nft", "-f", "-", given=f"add {table}\ndelete {table}\n{table} {{\n{chain}\n}}\n")
 
     def lose(self, percent: int) -> None:
         """Drops a share of the UDP datagrams to every namespace."""

@@ -33,11 +33,20 @@ def tone_seconds(samples, rate: int, hz: int) -> float:
     return float(np.sum((levels > 500) & (levels > 0.4 * frames.std(axis=1))) / 50)
 
 
-class Phone(Process):
+class Hearing:
+    """Finds tones in `recordings()`, which yields samples with their rate."""
+
     def heard(self, hz: int) -> float:
         """Seconds for which this tone was in the received sound."""
         return sum(tone_seconds(samples, rate, hz) for samples, rate in self.recordings())
 
+    def hears(self, hz: int) -> None:
+        """Waits for another second of a tone."""
+        before = self.heard(hz)
+        until(f"the phone hears {hz} Hz", lambda: time.sleep(0.2) or self.heard(hz) >= before + 1, 25)
+
+
+class Phone(Process, Hearing):
     def recordings(self):
         for path in self.log.parent.glob("*-dec.wav"):
             data = path.read_bytes()
@@ -45,11 +54,6 @@ class Phone(Process):
                 # Linphone writes its header at the end.
                 rate, channels = (int.from_bytes(data[24:28], "little"), data[22]) if data[:4] == b"RIFF" else (8_000, 1)
                 yield np.frombuffer(data[WAV_HEADER : len(data) // 4 * 4], np.int16)[::channels].astype(float), rate
-
-    def hears(self, hz: int) -> None:
-        """Waits for another second of a tone."""
-        before = self.heard(hz)
-        until(f"the phone hears {hz} Hz", lambda: time.sleep(0.2) or self.heard(hz) >= before + 1, 25)
 
 
 class Baresip(Phone):

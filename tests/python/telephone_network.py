@@ -1,15 +1,13 @@
-"""Nodes, a provider (Kamailio) and phones, each kind in namespaces without a way out. The browser stories run this file as a program."""
+"""Nodes, a provider and phones, each kind in namespaces without a way out. The browser stories run this file as a program."""
 
 import asyncio
 import contextlib
 import json
-import os
-import shutil
-import signal
 import time
 from itertools import count
 from pathlib import Path
 
+from exchanges import PASSWORD, Kamailio
 from netns import Namespaces, need, run
 from node import admin_token, claims, sign
 from phones import Baresip, Linphone
@@ -24,11 +22,12 @@ CALLER = "+4917012345678"
 
 class TelephoneNetwork(contextlib.ExitStack):
     """`account` changes the provider's settings, and `settings` the section `telephone`. `dns` has the records of a name server, as flags of dnsmasq.
-    `habits` selects parts of `kamailio.cfg`."""
+    Each of `exchanges` is called with the network, and starts a server of the provider."""
 
-    def __init__(self, nodes: int = 1, account: dict | None = None, args: tuple = (), dns: tuple = (), habits: tuple = (), **settings) -> None:
+    def __init__(
+        self, nodes: int = 1, account: dict | None = None, args: tuple = (), dns: tuple = (), exchanges: tuple = (Kamailio,), **settings
+    ) -> None:
         super().__init__()
-        need("kamailio", "kamailio")
         self.spaces, self.ports = Namespaces(nodes + 2, "startel", "10.68.0"), count(5070, 10)
         self.callback(self.spaces.close)
         with contextlib.ExitStack() as on_failure:
@@ -37,19 +36,16 @@ class TelephoneNetwork(contextlib.ExitStack):
                 # Linphone finds its own address by the default route. No machine has this one.
                 run("ip", "-n", name, "route", "replace", "default", "via", "10.68.0.200")
             self.provider, self.phones_ip = self.spaces.addresses[-2:]
-            self.number = f"sip:{NUMBER}@{self.provider}"
             self.cluster = Cluster(args)
             self.folder = Path(self.cluster.directory.name)
-            command = [shutil.which("kamailio"), "-DD", "-E", "-f", Path(__file__).with_name("kamailio.cfg"), "-l", self.provider, "-Y", self.folder]
-            command += [f"-A{habit}" for habit in habits]
-            kamailio = Process([*self.spaces.prefix(-2), *command], self.folder / "kamailio.log", start_new_session=True)
-            # Its workers may outlive a SIGTERM.
-            self.callback(kamailio.process.wait)
-            self.callback(os.killpg, kamailio.pid, signal.SIGKILL)
+            self.exchanges = [self.enter_context(start(self)) for start in exchanges]
+            # The phones use the first server.
+            self.server = self.exchanges[0].ip if exchanges else self.provider
+            self.number = f"sip:{NUMBER}@{self.server}"
             self.with_resolver = self._serve_names(dns) if dns else ()
             self.enter_context(self.cluster)
             provider = {"name": "carrier", "number": "+49 30 123456", "server": self.provider, "register": True, "username": "account"}
-            provider |= {"password": "provider-password", "dial_prefixes": ["+49"], **(account or {})}
+            provider |= {"password": PASSWORD, "dial_prefixes": ["+49"], **(account or {})}
             settings = {
                 "telephone": {"port": 5060, "providers": [provider], **settings},
                 "cluster": {"drain_notice": "0s"},
@@ -59,7 +55,8 @@ class TelephoneNetwork(contextlib.ExitStack):
             for number in range(nodes):
                 self.start(number)
             self.cluster.await_all()
-            self.await_account()
+            if provider["register"]:
+                self.await_account()
             on_failure.pop_all()
 
     def _serve_names(self, records: tuple) -> tuple[str, ...]:
@@ -102,6 +99,11 @@ class TelephoneNetwork(contextlib.ExitStack):
     def status(self) -> dict:
         return admin(self.node, "telephone")
 
+    def registered_first(self) -> list:
+        """The nodes, beginning with the one that keeps the account."""
+        [registration] = until("one node keeps the account", lambda: len(listed := self.status()["registrations"]) == 1 and listed)
+        return sorted(self.cluster.nodes.values(), key=lambda it: it.name != registration["node_id"])
+
     def call(self) -> dict:
         """The latest call."""
         return self.status()["calls"][0]
@@ -109,7 +111,7 @@ class TelephoneNetwork(contextlib.ExitStack):
     def phone(self, number: str = CALLER, kind=Baresip, server: str = "", **options):
         port = next(self.ports)
         (self.folder / str(port)).mkdir()
-        phone = kind(self.spaces.prefix(-1), self.folder / str(port), self.phones_ip, port, f"{number}@{server or self.provider}", **options)
+        phone = kind(self.spaces.prefix(-1), self.folder / str(port), self.phones_ip, port, f"{number}@{server or self.server}", **options)
         self.callback(phone.stop, 2)
         return phone
 

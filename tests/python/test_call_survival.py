@@ -3,8 +3,10 @@
 import asyncio
 import signal
 import time
+from functools import partial
 
 import pytest
+from exchanges import Kamailio
 from node import token
 from participant import joined, until
 from phones import Linphone
@@ -141,10 +143,10 @@ def is_answered(phone, number: str) -> bool:
 @pytest.mark.gate("short pause")
 @pytest.mark.parametrize("fault", ["short pause", "long pause", "drain", "partition"])
 async def test_registration_outlasts_a_fault_of_its_node(fault):
-    with TelephoneNetwork(3, habits=("ONE_BINDING",)) as network:
+    with TelephoneNetwork(3, exchanges=(partial(Kamailio, habits=("ONE_BINDING",)),)) as network:
         first, second = network.phone(), network.phone("+49222")
         await until("a call is answered", lambda: is_answered(first, network.number), 15)
-        node, *others = sorted(network.cluster.nodes.values(), key=lambda it: it.name != network.status()["registrations"][0]["node_id"])
+        node, *others = network.registered_first()
         await until("the node sends heartbeats", lambda: metric(node, "starling_node_telephone_calls"))
         await asyncio.sleep(4)  # the renewals that follow the joins of the nodes would hide a lost binding
 
