@@ -57,14 +57,16 @@ class Phone(Process, Hearing):
 
 
 class Baresip(Phone):
-    def __init__(self, prefix, folder: Path, ip: str, port: int, account: str, codec="PCMA", extra="", answers=True, hz=PHONE_HZ, wav=None) -> None:
+    def __init__(
+        self, prefix, folder: Path, ip: str, port: int, account: str, codec="PCMA", extra="", answers=True, hz=PHONE_HZ, wav=None, config=""
+    ) -> None:
         need("baresip", "baresip-core")
         modules = "".join(f"module {name}.so\n" for name in "g711 g722 opus aufile aubridge sndfile srtp".split())
         (folder / "config").write_text(
             f"sip_listen {ip}:{port}\nnet_interface {ip}\nctrl_tcp_listen {ip}:{port + 2}\nsnd_path {folder}\n"
             f"audio_source aufile,{wav or write_tone(folder / 'tone.wav', hz, 300)}\nausrc_srate 8000\nausrc_channels 1\n"
             "audio_player aubridge,none\naudio_alert none\nopus_stereo no\nopus_sprop_stereo no\n"
-            f"module_path /usr/lib/baresip/modules\n{modules}module_tmp account.so\nmodule_app menu.so\nmodule_app ctrl_tcp.so\n"
+            f"module_path /usr/lib/baresip/modules\n{modules}module_tmp account.so\nmodule_app menu.so\nmodule_app ctrl_tcp.so\n{config}"
         )
         (folder / "accounts").write_text(f"<sip:{account}>;audio_codecs={codec};answermode={'auto' if answers else 'manual'}{extra}\n")
         super().__init__([*prefix, "stdbuf", "-oL", "baresip", "-4", "-s", "-f", folder], folder / "phone.log")

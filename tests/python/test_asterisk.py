@@ -9,6 +9,7 @@ from call_desk import ROOM, desk_of
 from certificates import write_certificate
 from exchanges import PASSWORD, Asterisk, find_asterisk
 from participant import until
+from sdk_client import TONE_HZ
 from telephone_network import CALLER, TelephoneNetwork
 from test_dial_in import dial_in
 
@@ -172,7 +173,8 @@ async def test_rtp_from_an_unlisted_address_is_dropped_and_reported():
 async def test_call_follows_a_reinvite_to_direct_media_and_outlasts_its_node():
     with network_with(direct_media=True) as network:
         registered, other, _ = network.registered_first()
-        phone = network.phone()
+        # After the change of source, baresip's jitter buffer sometimes drops all packets as late.
+        phone = network.phone(config="jitter_buffer_delay 0-0\n")
         async with desk_of(network, other) as desk:
             await asyncio.to_thread(phone.dial, network.number)
             await until("Asterisk has left the path", lambda: f"c=IN IP4 {registered.ip}" in phone.tail(1_000))
@@ -193,8 +195,8 @@ async def test_response_goes_to_the_port_in_via_without_rport():
         assert f"Via: SIP/2.0/UDP {FIRST_IP}:5060;branch" in network.exchanges[0].tail(5_000)
 
 
-@pytest.mark.parametrize("mode", ["rfc4733", "inband", "info"])
-async def test_pin_is_read_from_events_tones_and_info(mode):
+@pytest.mark.parametrize("mode", ["rfc4733", "inband"])
+async def test_pin_is_read_from_events_and_tones(mode):
     with network_with(endpoint={"dtmf_mode": mode}) as network:
         phone = network.phone()
         dial_in(network, phone, network.pin("maths"))
@@ -203,6 +205,18 @@ async def test_pin_is_read_from_events_tones_and_info(mode):
         await until("the caller has left", lambda: not network.callers("maths"))
         async with desk_of(network) as desk:
             await call_both_ways(desk, phone)
+
+
+async def test_keys_arrive_by_info_and_leave_as_tones():
+    with network_with(endpoint={"dtmf_mode": "info"}) as network:
+        phone = network.phone()
+        async with desk_of(network) as desk:
+            await asyncio.to_thread(phone.dial, network.number)
+            await asyncio.gather(desk.hears(), asyncio.to_thread(phone.hears, TONE_HZ))
+            await asyncio.to_thread(phone.press, "1220#")
+            await until("the room gets the keys", lambda: desk.keys == "1220#")
+            await desk.room.local_participant.publish_dtmf(code=7, digit="7")
+            await until("the phone hears the two tones of 7", lambda: phone.heard(852) and phone.heard(1_209))
 
 
 @pytest.mark.parametrize(("silence_s", "ignored"), [(35, ["OPTI"]), (35, ["OPTI", "INFO"]), (66, ["OPTI"])], ids=["options", "all", "long"])
