@@ -49,7 +49,7 @@ class Received:
 class Application(contextlib.AbstractContextManager):
     """Calls the living nodes of a cluster in turn. Its server answers 503 while `is_down`, and passes other requests to `handler` first."""
 
-    def __init__(self, cluster, name: str = "moodle") -> None:
+    def __init__(self, cluster, name: str = "moodle", ip: str = "127.0.0.1") -> None:
         self.cluster, self.secret, self.turn = cluster, SECRETS[name], 0
         self.received: list[Received] = []
         self.refused: set[str] = set()
@@ -61,7 +61,7 @@ class Application(contextlib.AbstractContextManager):
             def do_GET(self) -> None:
                 url, body = urlsplit(self.path), self.rfile.read(int(self.headers.get("Content-Length", 0))).decode()
                 received = Received(self.command, url.path, dict(parse_qsl(url.query)), dict(self.headers), body)
-                status = 503 if application.is_down else {"/redirect": 302, "/missing": 404}.get(url.path, 200)
+                status, content = (503, b"") if application.is_down else application.respond(url.path)
                 if status == 200:
                     application.handler(received)
                     application.received.append(received)
@@ -70,19 +70,22 @@ class Application(contextlib.AbstractContextManager):
                 self.send_response(status)
                 self.send_header("Location", received.query.get("to", "/slides.pdf"))
                 self.end_headers()
-                self.wfile.write(SLIDES)
+                self.wfile.write(content)
 
             do_POST = do_GET
 
             def log_message(self, *_) -> None:
                 """Requests are not logged."""
 
-        self.server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-        self.url = f"http://127.0.0.1:{self.server.server_port}"
+        self.server = ThreadingHTTPServer((ip, 0), Handler)
+        self.url = f"http://{ip}:{self.server.server_port}"
         threading.Thread(target=self.server.serve_forever, daemon=True).start()
 
     def __exit__(self, *_) -> None:
         self.server.shutdown()
+
+    def respond(self, path: str) -> tuple[int, bytes]:
+        return {"/redirect": 302, "/missing": 404}.get(path, 200), SLIDES
 
     @property
     def node(self):

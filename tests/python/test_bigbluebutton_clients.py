@@ -11,8 +11,9 @@ from urllib.parse import urlsplit
 import jwt
 import pytest
 from bigbluebutton import FLAGS, SECRETS, SLIDES, Application, ask_room, fields
-from participant import joined, until
+from participant import PATIENCE_S, joined, until
 from signal_client import Session
+from test_storage import ask
 
 from cluster import cluster_of, get, post
 
@@ -58,10 +59,10 @@ def player(app, recording, part=""):
     return get(app.node, f"/recordings/{egress}{part}?link={link}")[:2]
 
 
-async def slides(app, token, count=1):
+async def slides(app, token, count=1, seconds=PATIENCE_S):
     decks = lambda: ask_room(app.node, token, "slides/list")["decks"]  # noqa: E731
-    await until("the room has the slides", lambda: len(decks()) == count)
-    return {deck["name"]: deck["problem"] or get(app.node, f"/files/{deck['id']}", token)[1].encode() for deck in decks()}
+    await until("the room has the slides", lambda: len(decks()) == count, seconds)
+    return {deck["name"]: deck["problem"] or ask(app.node, f"/files/{deck['id']}", token)[1] for deck in decks()}
 
 
 @pytest.mark.gate

@@ -14,6 +14,8 @@ use std::hash::{Hash, Hasher};
 
 /// Length of an id or a name.
 const TEXT_CHARS_MAX: usize = 256;
+/// Time for which a moderator is expected after a `join`, or after a request from the lobby, which sends one every 20 s.
+pub(super) const ARRIVAL_MS: i64 = 45_000;
 
 /// The last step that is complete.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -44,6 +46,9 @@ pub(super) struct Meeting {
     pub(super) started_ms: Option<i64>,
     pub(super) ended_ms: Option<i64>,
     pub(super) used_ms: i64,
+    /// Unix time in milliseconds until which a moderator is expected to enter.
+    #[serde(skip_serializing_if = "Added::is_unset")]
+    pub(super) moderator_due_ms: Added<(Version, i64)>,
     pub(super) documents: BTreeMap<String, Document>,
     /// A removed value is `None`.
     pub(super) metadata: BTreeMap<String, (Version, Option<String>)>,
@@ -238,6 +243,13 @@ impl Meeting {
         self.started_ms.unwrap_or(self.origin.created_ms)
     }
 
+    /// Whether a moderator is on the way into the room. The meeting then counts as running.
+    pub(super) fn expects_moderator(&self, now_ms: i64) -> bool {
+        let Added((_, due_ms)) = self.moderator_due_ms;
+        // The upper limit is for a node whose clock is far ahead.
+        (now_ms + 1..now_ms + 2 * ARRIVAL_MS).contains(&due_ms)
+    }
+
     pub(super) fn merge(&mut self, other: Self) {
         let earlier = |one: Option<i64>, other: Option<i64>| one.into_iter().chain(other).min();
         self.stage = self.stage.max(other.stage);
@@ -252,6 +264,7 @@ impl Meeting {
         keep_greater(&mut self.origin, other.origin);
         keep_greater(&mut self.settings, other.settings);
         keep_greater(&mut self.is_unpublished, other.is_unpublished);
+        keep_greater(&mut self.moderator_due_ms, other.moderator_due_ms);
         keep_greater(&mut self.participants, other.participants);
         keep_greater(&mut self.parts, other.parts);
         keep_greater(&mut self.is_protected, other.is_protected);
@@ -267,6 +280,7 @@ impl Meeting {
         }
         if self.stage == Stage::Closed {
             (self.settings, self.documents) = Default::default();
+            self.moderator_due_ms = Added::default();
         }
     }
 }

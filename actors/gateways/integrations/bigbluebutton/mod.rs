@@ -6,6 +6,7 @@
 //! - `calls`: the API; `auditor`: the calls that the audit trail records; `room`: the room of a meeting
 //! - `lifetime`, `callbacks`, `events`: when a meeting ends and what the application receives; `coordinator` carries that out
 //! - `playback`, `signer`: the links to recordings; `import`: the recordings of a former server
+//! - `download`: which address of a document is read; `fetcher` carries that out
 //! - `erasure`: removes a meeting from the table, and a person from callbacks
 
 mod auditor;
@@ -14,9 +15,11 @@ mod calls;
 mod coordinator;
 mod dial_in;
 mod documents;
+mod download;
 mod erasure;
 mod events;
 mod failure;
+mod fetcher;
 mod import;
 mod lifetime;
 mod meeting;

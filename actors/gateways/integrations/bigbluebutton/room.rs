@@ -1,6 +1,6 @@
 //! The room of a meeting: joins, people, the recording and the end.
 
-use super::meeting::{Meeting, Stage};
+use super::meeting::{ARRIVAL_MS, Added, Meeting, Stage};
 use super::service::{BigBlueButton, now_ms};
 use super::table::Row;
 use futures_util::future::try_join_all;
@@ -17,12 +17,15 @@ use starling_protocol::token::VideoGrants;
 use starling_protocol::{ParticipantIdentity, RoomName};
 use starling_room_logic::{Join, JoinError, RecordingControl};
 use starling_runtime::calls::Unavailable;
+use starling_tables::next_version;
 
 /// Stands between a `userID` and the random rest of an identity, which differs for each device.
 pub(super) const DEVICE_SEPARATOR: char = '~';
 const LAYOUT: &str = "speaker";
 /// Interval at which visits to the lobby are recorded.
 const USE_INTERVAL_MS: i64 = 15_000;
+/// Time in which an admitted moderator appears among the attendees.
+const ENTRY_MS: i64 = 3_000;
 
 pub(super) fn user_id(identity: &ParticipantIdentity) -> &str {
     identity.rsplit_once(DEVICE_SEPARATOR).map_or(identity, |(user, _)| user)
@@ -34,6 +37,11 @@ pub(super) fn role_name(is_moderator: bool) -> &'static str {
 
 pub(super) fn is_moderator(person: &lk::ParticipantInfo) -> bool {
     person.attributes.contains_key("starling.host")
+}
+
+fn with_moderator_due(meeting: Meeting, within_ms: i64) -> Meeting {
+    let Added((version, _)) = meeting.moderator_due_ms;
+    Meeting { moderator_due_ms: Added((next_version(version), now_ms() + within_ms)), ..meeting }
 }
 
 impl BigBlueButton {
@@ -89,10 +97,20 @@ impl BigBlueButton {
             "egress": { "room": settings.records_at_once.then(|| json!({ "layout": LAYOUT })) },
         }));
 
-        if meeting.started_ms.is_none() {
-            self.save(Meeting { started_ms: Some(now_ms()), ..meeting }).await;
+        // From now on the attendees decide, so that the meeting stops running when the moderator leaves.
+        let is_expected = join.claims.video.room_admin && meeting.expects_moderator(now_ms() + ENTRY_MS);
+        if is_expected || meeting.started_ms.is_none() {
+            let meeting = if is_expected { with_moderator_due(meeting, ENTRY_MS) } else { meeting };
+            self.save(Meeting { started_ms: meeting.started_ms.or(Some(now_ms())), ..meeting }).await;
         }
         Ok(())
+    }
+
+    /// Has the meeting count as running while a moderator is on the way. Moodle asks 5 s after the click, and keeps the answer for a minute.
+    pub(super) async fn expect_moderator(&self, meeting: &Meeting) {
+        if !meeting.expects_moderator(now_ms() + ARRIVAL_MS - USE_INTERVAL_MS) {
+            self.registry.publish(Row::Meeting(with_moderator_due(meeting.clone(), ARRIVAL_MS).into())).await;
+        }
     }
 
     /// The welcome messages for a participant; `None` once the meeting has ended. It stays open while people in its lobby ask.
@@ -104,6 +122,7 @@ impl BigBlueButton {
         let mut messages = meeting.settings().welcome.clone();
         if grants.room_admin {
             messages.extend_from_slice(&meeting.settings().moderator_welcome);
+            self.expect_moderator(&meeting).await;
         }
         if meeting.used_ms < now_ms() - USE_INTERVAL_MS {
             self.registry.publish(Row::Meeting(Meeting { used_ms: now_ms(), ..meeting }.into())).await;

@@ -1,18 +1,20 @@
 //! This node's copy of the table, and the agreement on the open meeting of a `meetingID`.
 
 use super::auditor::Auditor;
+use super::download::{Download, Order};
 use super::failure::Failure;
 use super::meeting::{Added, Meeting, Stage, key};
 use super::request::Request;
 use super::signer::Signer;
 use super::table::{ApplicationMeetingTable, Row};
+use bytes::Bytes;
 use futures_util::future::try_join_all;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use starling_backoff::Backoff;
 use starling_cluster::Isolation;
 use starling_cluster::member::MemberId;
-use starling_cluster::messaging::{IncomingMessage, MessageHandler, Topic, Unreadable};
+use starling_cluster::messaging::{CallError, IncomingMessage, MessageHandler, Topic, Unreadable};
 use starling_jobs::policy::MEETINGS;
 use starling_node::Rooms;
 use starling_protocol::keys::KeyRing;
@@ -20,11 +22,13 @@ use starling_protocol::limits::Limits;
 use starling_runtime::calls::Unavailable;
 use starling_runtime::clock;
 use starling_runtime::live_setting::LiveSetting;
-use starling_runtime::node_calls::{answer, other_nodes};
+use starling_runtime::node_calls::answer;
 use starling_storage::GuardedClient;
 use starling_tables::{Calls, ExportedTable, Registry, Table, Version};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
@@ -78,11 +82,12 @@ pub struct Options {
 #[derive(Debug, Serialize, Deserialize)]
 enum Call {
     Decide(Box<Question>),
-    /// Fetch a document for a coordinator whose disk is full.
+    /// Fetch a document for a released coordinator whose disk is full.
     Fetch {
         meeting: String,
         document: String,
     },
+    Download(Order),
 }
 
 /// Asks for the open meeting with a key. If there is none, the candidate becomes it.
@@ -98,6 +103,9 @@ pub struct BigBlueButton {
     pub(super) registry: Registry<ApplicationMeetingTable>,
     pub(super) rooms: Rooms,
     pub(super) options: Options,
+    /// This node's downloads, by their source.
+    pub(super) downloads: Mutex<BTreeMap<String, Download>>,
+    pub(super) has_new_download: Notify,
     deciding: Mutex<()>,
 }
 
@@ -105,16 +113,21 @@ impl BigBlueButton {
     /// Starts the service, which runs for as long as its tasks.
     pub fn start(rooms: Rooms, options: Options, mut inboxes: Inboxes, tasks: &mut JoinSet<()>) -> Arc<Self> {
         let registry = Registry::new(Arc::clone(&rooms.context().cluster), &rooms.context().storage);
-        let service = Arc::new(Self { registry, rooms, options, deciding: Mutex::default() });
+        let service = Arc::new(Self {
+            registry,
+            rooms,
+            options,
+            downloads: Mutex::default(),
+            has_new_download: Notify::new(),
+            deciding: Mutex::default(),
+        });
         let this = Arc::clone(&service);
         tasks.spawn(async move {
             let serve = async {
-                let mut downloads = JoinSet::new();
                 loop {
                     tokio::select! {
                         Some(call) = inboxes.0.recv() => this.registry.serve(call),
-                        Some(call) = inboxes.1.recv() => this.serve(call, &mut downloads),
-                        Some(_) = downloads.join_next() => {}
+                        Some(call) = inboxes.1.recv() => this.serve(call),
                         else => break,
                     }
                 }
@@ -123,6 +136,7 @@ impl BigBlueButton {
         });
 
         tasks.spawn(Arc::clone(&service).coordinate_all());
+        tasks.spawn(Arc::clone(&service).download_all());
         tasks.spawn(Arc::clone(&service).forget_deleted_recordings());
         service
     }
@@ -218,36 +232,31 @@ impl BigBlueButton {
         if coordinator == self.rooms.context().me {
             return self.decide(question);
         }
-        self.send(&coordinator, &Call::Decide(question.clone().into())).await
+        let answer = self.send(&coordinator, &Call::Decide(question.clone().into())).await?;
+        serde_json::from_slice(&answer.ok()?).ok()
     }
 
-    /// Returns whether another node has begun to fetch a document.
-    pub(super) async fn delegate_fetch(&self, meeting: &Meeting, document: &str) -> bool {
-        let call = Call::Fetch { meeting: meeting.id.clone(), document: document.into() };
-        for node in other_nodes(&*self.rooms.context().cluster) {
-            if self.send(&node, &call).await.is_some() {
-                return true;
-            }
+    /// Returns whether a node has refused an order. One that is silent may have accepted it.
+    pub(super) async fn refuses_order(&self, node: &MemberId, order: &Order) -> bool {
+        if *node == self.rooms.context().me {
+            return !self.accept_order(order.clone());
         }
-        false
+        matches!(self.send(node, &Call::Download(order.clone())).await, Some(Err(CallError::Unreadable { .. })))
     }
 
-    async fn send(&self, to: &MemberId, call: &Call) -> Option<Option<Meeting>> {
+    async fn send(&self, to: &MemberId, call: &Call) -> Option<Result<Bytes, CallError>> {
         let body = serde_json::to_vec(call).ok()?.into();
-        serde_json::from_slice(&self.rooms.context().cluster.call(to, CALLS, body, CALL_TIMEOUT).await.ok()?).ok()
+        Some(self.rooms.context().cluster.call(to, CALLS, body, CALL_TIMEOUT).await)
     }
 
-    fn serve(self: &Arc<Self>, call: IncomingMessage, downloads: &mut JoinSet<()>) {
+    fn serve(&self, call: IncomingMessage) {
         let result = serde_json::from_slice(&call.body).ok().and_then(|call| match call {
             Call::Decide(question) => self.decide(&question),
             Call::Fetch { meeting, document } => {
-                let is_able =
-                    |it: &Meeting| it.documents.contains_key(&document) && self.rooms.objects().has_room_for_file();
-                let this = Arc::clone(self);
-                let meeting = self.get(&meeting).filter(is_able)?;
-                downloads.spawn(async move { this.fetch_here(meeting, document).await });
-                Some(None)
+                let order = self.get(&meeting)?.order(&document, now_ms())?;
+                self.accept_order(order).then_some(None)
             }
+            Call::Download(order) => self.accept_order(order).then_some(None),
         });
         let body = result.and_then(|result| serde_json::to_vec(&result).ok());
 

@@ -2,7 +2,7 @@
 
 use super::events::Visits;
 use super::lifetime::{Lifetime, Presence};
-use super::meeting::{Meeting, Stage};
+use super::meeting::{Added, Meeting, Stage};
 use super::request::{Request, hash};
 use super::settings::plain_text;
 use super::table::{ApplicationMeetingTable, Row};
@@ -88,6 +88,13 @@ fn meeting_ends_at_the_first_of_its_limits() {
 }
 
 #[test]
+fn moderator_is_expected_until_the_due_time_of_a_sane_clock() {
+    let meeting = Meeting { moderator_due_ms: Added(((0, 0), 145_000)), ..create("").unwrap() };
+    assert_eq!([0, 100_000, 144_999, 145_000].map(|ms| meeting.expects_moderator(ms)), [false, true, true, false]);
+    assert!(!create("").unwrap().expects_moderator(0));
+}
+
+#[test]
 fn copies_are_equal_after_the_same_changes_in_any_order() {
     let first = create("meta_name=a").unwrap();
     let mut random = StdRng::seed_from_u64(1);
@@ -98,6 +105,7 @@ fn copies_are_equal_after_the_same_changes_in_any_order() {
                 .unwrap(),
             ended_ms: random.random_bool(0.5).then(|| random.random()),
             used_ms: random.random_range(0..9),
+            moderator_due_ms: Added(((random.random_range(0..3), 0), random.random())),
             is_unpublished: ((random.random_range(0..3), 0), random.random()),
             metadata: [("name".into(), ((random.random_range(0..3), 0), random.random_bool(0.5).then(String::new)))]
                 .into(),

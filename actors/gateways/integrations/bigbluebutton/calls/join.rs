@@ -1,4 +1,4 @@
-//! The call `join`: a token for the meeting page. It stores nothing, and asks no room.
+//! The call `join`: a token for the meeting page. It stores no session, and asks no room.
 
 use super::Answer;
 use crate::bigbluebutton::auditor::Change;
@@ -21,7 +21,7 @@ impl BigBlueButton {
     pub(super) async fn join(&self, request: &Request) -> Result<Answer, Failure> {
         let redirects = request.flag("redirect")? != Some(false);
         let back = ["errorRedirectUrl", "logoutURL"].iter().find_map(|name| web_address(request.get(name)?));
-        match (self.invite(request).await, back) {
+        match (self.invite(request, redirects).await, back) {
             (Ok((url, _)), _) if redirects => Ok(Answer::Redirect(url)),
             (Ok((url, xml)), _) => Ok(xml.text("url", url).into()),
             (Err(failure), Some(mut back)) if redirects && !failure.is_temporary() => {
@@ -34,7 +34,7 @@ impl BigBlueButton {
     }
 
     /// The address of the page, and the rest of the answer.
-    async fn invite(&self, request: &Request) -> Result<(String, Xml), Failure> {
+    async fn invite(&self, request: &Request, redirects: bool) -> Result<(String, Xml), Failure> {
         let unknown = || Failure::new("invalidMeetingIdentifier", "the meeting has ended, or has not been started");
         let meeting = self.find(request).await?.ok_or_else(unknown)?;
         if request.get("createTime").is_some_and(|time| time != meeting.origin.created_ms.to_string()) {
@@ -55,6 +55,10 @@ impl BigBlueButton {
         let token = sign_claims(&with_page, key, secret).map_err(Failure::unavailable)?;
         if claims.video.room_admin {
             self.audit(request, &meeting, Change::ModeratorJoined(request.get("userID").unwrap_or(&claims.sub)));
+            // Without a redirect, the application may keep the link for later.
+            if redirects {
+                self.expect_moderator(&meeting).await;
+            }
         }
 
         let xml = Xml::default()

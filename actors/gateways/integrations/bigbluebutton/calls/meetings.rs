@@ -28,8 +28,9 @@ impl BigBlueButton {
         let known = self.registry.table().open(candidate.key());
         let meeting = match known {
             Some(meeting) => meeting,
-            None => self.open(self.prepare(candidate, request, body).await?).await?,
+            None => self.open(self.prepare(candidate, request, body.clone()).await?).await?,
         };
+        self.order_documents(&meeting, body, origin.created_ms).await;
         let xml = summary(&meeting).text("parentMeetingID", "bbb-none");
 
         if meeting.origin == origin {
@@ -93,7 +94,7 @@ impl BigBlueButton {
 
     pub(super) async fn is_running(&self, request: &Request) -> Result<Xml, Failure> {
         let is_running = match self.find(request).await? {
-            Some(meeting) => !self.attendees(&meeting).await?.is_empty(),
+            Some(meeting) => meeting.expects_moderator(now_ms()) || !self.attendees(&meeting).await?.is_empty(),
             None => false,
         };
         Ok(Xml::default().text("running", is_running))
@@ -221,7 +222,7 @@ fn details(meeting: &Meeting, people: &[lk::ParticipantInfo]) -> Xml {
     let microphones = people.iter().filter(|it| has_microphone(it)).count();
     summary(meeting)
         .text("meetingName", &meeting.origin.name)
-        .text("running", !people.is_empty())
+        .text("running", !people.is_empty() || meeting.expects_moderator(now_ms()))
         .text("recording", meeting.settings().may_record)
         .text("startTime", meeting.start_ms())
         .text("endTime", 0)
