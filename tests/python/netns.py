@@ -78,6 +78,10 @@ class Namespaces:
     def add_address(self, number: int, address: str) -> None:
         run("ip", "-n", self.names[number], "addr", "add", f"{address}/24", "dev", "eth0")
 
+    def remove_way_out(self, number: int) -> None:
+        """Leaves a namespace only the routes to its own networks."""
+        run("ip", "-n", self.names[number], "route", "flush", "exact", "0.0.0.0/0")
+
     def unplug(self, number: int, *links: str) -> None:
         """Takes a namespace's `public` or `private` link off its bridge. The link stays up, so its packets vanish without an error."""
         cables = {"public": f"{self.tag}v{number}", "private": f"{self.tag}p{number}"}
