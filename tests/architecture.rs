@@ -45,7 +45,7 @@ fn rust_files(folder: &str) -> Vec<PathBuf> {
 const CRATE_FOLDERS: [&str; 6] = ["protocol", "cluster", "media", "actors", "src", "chaos"];
 
 /// Crates of a node, lowest first, each with those that it may use: only crates before it. All may use the first.
-const CRATES: [(&str, &str); 46] = [
+const CRATES: [(&str, &str); 47] = [
     ("protocol/backoff", ""),
     ("protocol/address", ""),
     ("protocol/slides", ""),
@@ -71,10 +71,11 @@ const CRATES: [(&str, &str); 46] = [
     ("actors/logic/room", "actor-types cluster-types media-types meeting placement protocol recording"),
     ("actors/support/runtime", "actor-types cluster jobs protocol"),
     ("actors/support/http-client", "protocol"),
+    ("actors/support/office", ""),
     ("actors/services/certificates", "cluster http-client protocol runtime"),
     ("actors/support/storage", "actor-types http-client runtime"),
     ("actors/support/tables", "cluster runtime storage"),
-    ("actors/services/objects", "actor-types cluster placement protocol runtime storage tables"),
+    ("actors/services/objects", "actor-types cluster office placement protocol runtime storage tables"),
     ("actors/services/stored-meetings", "access cluster meeting protocol runtime storage tables"),
     ("actors/services/openid", "access http-client protocol"),
     ("actors/services/revocation", "cluster protocol runtime storage tables"),
@@ -141,7 +142,7 @@ const STATE_MACHINES: [&str; 11] = [
 ];
 
 /// The code map's column "what it must not know", as paths that do not occur in the folder's code.
-const MUST_NOT_KNOW: [(&str, &[&str]); 73] = [
+const MUST_NOT_KNOW: [(&str, &[&str]); 74] = [
     ("protocol", &["starling_"]),
     ("protocol/address", EFFECTS),
     ("protocol/backoff", EFFECTS),
@@ -186,6 +187,7 @@ const MUST_NOT_KNOW: [(&str, &[&str]); 73] = [
     ("actors/support/runtime", &["starling_placement", "starling_rooms"]),
     ("actors/logic/placement", &["ractor", "tokio::", "Instant::now()", "SystemTime::now()"]),
     ("actors/support/http-client", &["axum", "starling_cluster"]),
+    ("actors/support/office", &["starling_"]),
     ("actors/support/storage", &["starling_recording", "starling_media"]),
     ("actors/logic/meeting", &["axum", "ractor", "tokio::", "Instant::now()", "SystemTime::now()"]),
     ("actors/rooms", &["axum", "tokio::net", "UdpSocket", "TcpStream"]),

@@ -12,7 +12,7 @@ use axum::extract::{Path, State};
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
 use axum::middleware::from_fn;
 use axum::response::Response;
-use axum::routing::get;
+use axum::routing::{get, post};
 use futures_util::{StreamExt, TryStreamExt};
 use serde::Serialize;
 use serde_json::json;
@@ -58,6 +58,7 @@ pub(super) fn router() -> Router<Arc<HttpState>> {
     Router::new()
         .route("/files", get(limits).post(upload).options(preflight))
         .route("/files/{id}", get(download).options(preflight))
+        .route("/files/{id}/pdf", post(convert).options(preflight))
         .layer(from_fn(open_to_pages))
 }
 
@@ -95,19 +96,54 @@ async fn take(
     headers: &HeaderMap,
     body: &mut FileBody,
 ) -> Result<Response, Refusal> {
-    let claims = &caller.claims;
-    check_access(state, caller, &claims.video.room, None).await?;
-    let room = claims.video.room.clone();
-    let identity = claims.identity().to_owned();
+    check_access(state, caller, &caller.claims.video.room, None).await?;
     let name = access::query(uri).remove("name").unwrap_or_default();
     let length = headers.get(header::CONTENT_LENGTH).and_then(|value| value.to_str().ok()?.parse().ok());
+    let file = state.services()?.rooms.store_file(NewFile { length, ..new_file(caller, name) }, body).await?;
+    Ok(created(file))
+}
+
+/// `POST /files/{id}/pdf`: stores the PDF of an Office or OpenDocument file as another file, and returns its id.
+async fn convert(
+    State(state): State<Arc<HttpState>>,
+    Path(id): Path<String>,
+    Permitted { caller, .. }: Permitted<UseFiles>,
+) -> Result<Response, Refusal> {
+    let room = &caller.claims.video.room;
+    check_access(&state, &caller, room, None).await?;
+    check_access(&state, &caller, room, Some(&id)).await?;
+    let document = state.services()?.rooms.find_file(room, &id).await?.ok_or(Refusal::Unknown("file"))?;
+    check_age(&state, &caller, &id)?;
+
+    Ok(created(state.node()?.convert_file(&id, new_file(&caller, document.name)).await?))
+}
+
+fn new_file(caller: &Caller, name: String) -> NewFile {
+    let claims = &caller.claims;
+    let room = claims.video.room.clone();
+    let identity = claims.identity().to_owned();
     let person = claims.person().to_owned();
 
     // An application's meeting has a room name of its own, and gets its slides before the room starts.
     let meeting_start_ms = is_meeting_room(&room).then_some(0);
-    let new = NewFile { room, identity, person, is_host: caller.is_host(), meeting_start_ms, name, length };
-    let file = state.services()?.rooms.store_file(new, body).await?;
-    Ok(json(StatusCode::CREATED, &json!(SentFile { id: file.id, name: file.name, bytes: file.bytes })))
+    NewFile { room, identity, person, is_host: caller.is_host(), meeting_start_ms, name, length: None }
+}
+
+fn created(file: ChatFile) -> Response {
+    json(StatusCode::CREATED, &json!(SentFile { id: file.id, name: file.name, bytes: file.bytes }))
+}
+
+/// Refuses a file of an earlier meeting in the room.
+fn check_age(state: &HttpState, caller: &Caller, id: &str) -> Result<(), Refusal> {
+    let entry = state.services()?.rooms.node().and_then(|node| node.objects().entry(id));
+
+    // An application's meeting has a room name of its own, and gets its slides before the room starts.
+    if let Some(entry) = entry
+        && !is_meeting_room(&caller.claims.video.room)
+    {
+        caller.may(Action::UseFiles, Object::File { uploaded_ms: entry.about.time_ms })?;
+    }
+    Ok(())
 }
 
 /// `GET /files/{id}`: the file, which browsers save and never show.
@@ -120,14 +156,7 @@ async fn download(
 ) -> Result<Response, Refusal> {
     let file = Arc::new(find(&state, &caller, &id).await?);
     let rooms = Arc::clone(&state.services()?.rooms);
-    let entry = rooms.node().and_then(|node| node.objects().entry(&id));
-
-    // An application's meeting has a room name of its own, and gets its slides before the room starts.
-    if let Some(entry) = entry
-        && !is_meeting_room(&caller.claims.video.room)
-    {
-        caller.may(Action::UseFiles, Object::File { uploaded_ms: entry.about.time_ms })?;
-    }
+    check_age(&state, &caller, &id)?;
 
     // Once the response has begun, a failure can only break it off.
     let first = rooms.read_file(&file, 0).await.ok_or_else(|| Unavailable::new("the file cannot be read"))?;

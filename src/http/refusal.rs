@@ -7,7 +7,7 @@ use starling_access::Denial;
 use starling_egress::EgressError;
 use starling_meeting::Reply;
 use starling_node::{OperatorError, Unavailable};
-use starling_objects::FileError;
+use starling_objects::{ConversionError, FileError};
 use starling_placement::MoveRefusal;
 use starling_protocol::join::JoinParseError;
 use starling_protocol::limits::LimitError;
@@ -72,6 +72,9 @@ pub(crate) enum Refusal {
     /// A chat file was refused.
     #[error(transparent)]
     File(#[from] FileError),
+    /// A document was not converted.
+    #[error(transparent)]
+    Conversion(#[from] ConversionError),
     /// The meeting in the room refused the request.
     #[error("{}", String::from_utf8_lossy(.0.body.as_ref()))]
     Meeting(Reply),
@@ -151,6 +154,7 @@ impl Refusal {
                 | EgressError::Refused(_),
             ) => StatusCode::CONFLICT,
             Self::File(error) => file_status(error),
+            Self::Conversion(error) => conversion_status(error),
             Self::Links(_) | Self::InUse(_) => StatusCode::CONFLICT,
             Self::Operator(error) => operator_status(error),
         }
@@ -194,6 +198,16 @@ fn file_status(error: &FileError) -> StatusCode {
         FileError::Type { .. } => StatusCode::UNSUPPORTED_MEDIA_TYPE,
         FileError::TooLarge { .. } | FileError::Quota(_) => StatusCode::PAYLOAD_TOO_LARGE,
         FileError::NoStorage | FileError::Storage | FileError::Unavailable(_) => StatusCode::SERVICE_UNAVAILABLE,
+    }
+}
+
+fn conversion_status(error: &ConversionError) -> StatusCode {
+    match error {
+        ConversionError::NoDocument => StatusCode::UNSUPPORTED_MEDIA_TYPE,
+        ConversionError::Unsupported => StatusCode::NOT_IMPLEMENTED,
+        ConversionError::Failed(_) => StatusCode::UNPROCESSABLE_ENTITY,
+        ConversionError::Busy => StatusCode::TOO_MANY_REQUESTS,
+        ConversionError::Unavailable(_) => StatusCode::SERVICE_UNAVAILABLE,
     }
 }
 

@@ -219,6 +219,7 @@ pub const METRICS: &[Metric] = &[
         &[],
         "Messages not sent because the flow-control window of the other node was full",
     ),
+    ("starling_documents_total", Counter, &["result"], "Conversions of Office documents to PDF: converted, failed"),
     ("starling_drain_ended_total", Counter, &["result"], "Drains that ended: empty, late, cancelled"),
     ("starling_drain_started_total", Counter, &[], "Drains that started"),
     ("starling_files_total", Counter, &["result"], "Uploaded chat files: kept, refused"),

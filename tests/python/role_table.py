@@ -95,6 +95,7 @@ MEETING = [
     in_room("documents/versions", HOSTS | SERVER, document="notes"),
     Row("POST /files", PRESENT, "hello", "/files?name=hello.txt", succeeds=True),
     Row("GET /files/{id}", PRESENT, path="/files/{file}", succeeds=True),
+    Row("POST /files/{id}/pdf", PRESENT, path="/files/{file}/pdf"),
     Row("POST /meet/links", INVITERS, ROOM, succeeds=True),
     Row("POST /meet/links", INVITERS - COHOST, {**ROOM, "role": "host"}, succeeds=True),
     Row("POST /meet/links", OPERATOR, {"room": "another"}, succeeds=True),

@@ -12,13 +12,14 @@ use starling_actor_types::report::Report;
 use starling_cluster::member::MemberId;
 use starling_runtime::calls::Unavailable;
 use starling_storage::{ObjectInfo, ObjectPart, failure};
+use std::sync::Arc;
 
 /// Reports in a list for an older node, which shows 100.
 const LISTED_REPORTS_MAX: usize = 200;
 
 impl Objects {
     /// Answers a request of another node.
-    pub fn answer<'a>(&'a self, from: &'a MemberId, call: StorageCall) -> BoxFuture<'a, StorageAnswer> {
+    pub fn answer<'a>(self: &'a Arc<Self>, from: &'a MemberId, call: StorageCall) -> BoxFuture<'a, StorageAnswer> {
         let promises_to_stay = match &call {
             StorageCall::List { folder } => folder == STAYING,
             StorageCall::Read { .. } | StorageCall::Apply { .. } | StorageCall::Vote => false,
@@ -38,7 +39,7 @@ impl Objects {
         })
     }
 
-    async fn perform(&self, from: &MemberId, call: StorageCall) -> Result<StorageAnswer, Unavailable> {
+    async fn perform(self: &Arc<Self>, from: &MemberId, call: StorageCall) -> Result<StorageAnswer, Unavailable> {
         let unreadable = || Unavailable::new("the request is unreadable");
         match call {
             StorageCall::Read { key, from } => self.read_here(found_entry(key, 0), from).await,
@@ -75,6 +76,8 @@ impl Objects {
                 Ok(StorageAnswer::Done)
             }
             StorageCall::Vote => Ok(StorageAnswer::Vote(self.own_vote())),
+            StorageCall::Conversions => Ok(StorageAnswer::Conversions(self.conversions.length())),
+            StorageCall::Convert { id, new } => Ok(StorageAnswer::Converted(self.convert_here(&id, new).await)),
             StorageCall::List { folder } => self.list_for_older(&folder).await,
             StorageCall::Copy { key } => {
                 let entry = Some(found_entry(key, now_ms())).filter(Entry::is_valid).ok_or_else(unreadable)?;

@@ -9,6 +9,7 @@ use crate::writes::PutError;
 use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::stream::{self, BoxStream};
+use serde::{Deserialize, Serialize};
 use starling_protocol::{ParticipantIdentity, RoomName};
 use starling_runtime::calls::Unavailable;
 use starling_runtime::ids::{Ids, is_sid};
@@ -48,7 +49,7 @@ impl Default for UploadLimits {
 pub type FileBody = BoxStream<'static, io::Result<Bytes>>;
 
 /// Request to upload a file to the chat.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewFile {
     /// The room's name.
     pub room: RoomName,
@@ -67,7 +68,7 @@ pub struct NewFile {
 }
 
 /// A file of a room's chat.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChatFile {
     /// `FI_…`.
     pub id: String,

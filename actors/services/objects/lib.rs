@@ -10,12 +10,14 @@
 //! - `import`: adds objects that the catalog lacks
 //! - `files`, `reports` with `report_json`, `recordings`, `transcripts`, `attachments`: the kinds
 //! - `quota`: decides whether a chat file fits; `reservations` asks the node that decides for its room
+//! - `conversions`: PDFs of chat files that are Office documents
 //! - `wire`, `answers`: calls between nodes
 
 mod agreement;
 mod answers;
 mod attachments;
 mod catalog;
+mod conversions;
 mod deletion;
 mod entry;
 mod evacuation;
@@ -44,6 +46,7 @@ mod writes;
 pub use agreement::{ALONE_TIME, Retention, Vote};
 pub use attachments::{CaptionTrack, Captions, Chat, ChatMessage, Previews, Timeline};
 pub use catalog::{CATALOG, Catalog, Position, TOMBSTONE_KEPT_MS};
+pub use conversions::{ConversionError, is_office_document};
 pub use entry::{Content, Description, Entry, Person, TranscriptJob, TranscriptState, user_of};
 pub use evacuation::{Evacuation, Unsecured};
 pub use files::{ChatFile, FileBody, FileError, NewFile, UploadLimits};

@@ -2,6 +2,7 @@
 
 use crate::agreement::{Agreement, Retention};
 use crate::catalog::Catalog;
+use crate::conversions::ConversionQueue;
 use crate::entry::Entry;
 use crate::files::UploadLimits;
 use crate::keys::Kind;
@@ -92,6 +93,7 @@ pub struct Objects {
     pub(crate) agreement: Mutex<Agreement>,
     pub(crate) verified: Mutex<BTreeMap<String, Verified>>,
     pub(crate) reservations: Mutex<Reservations>,
+    pub(crate) conversions: ConversionQueue,
     pub(crate) import: watch::Sender<Import>,
     pub(crate) needs_import: Notify,
     pub(crate) needs_copies: Notify,
@@ -130,6 +132,7 @@ impl Objects {
             send_to_older_node: OnceLock::new(),
             verified: Mutex::default(),
             reservations: Mutex::default(),
+            conversions: ConversionQueue::default(),
             import: watch::Sender::default(),
             needs_import: Notify::new(),
             needs_copies: Notify::new(),

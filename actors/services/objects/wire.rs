@@ -1,6 +1,8 @@
 //! Requests between nodes about objects.
 
 use crate::agreement::Vote;
+use crate::conversions::ConversionError;
+use crate::files::{ChatFile, NewFile};
 use crate::quota::{QuotaError, Reservation};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -67,6 +69,15 @@ pub enum StorageCall {
     },
     /// Send the time and the retention of the receiver.
     Vote,
+    /// Send the number of documents that the receiver is converting.
+    Conversions,
+    /// Store the PDF of a chat file.
+    Convert {
+        /// The document's id.
+        id: String,
+        /// Its name, and the sender of the PDF.
+        new: NewFile,
+    },
 }
 
 /// A [`StorageCall`] as one of the calls that `relay::wire::Call` in `actors/node` lists, by whose name the receiver finds its storage.
@@ -105,6 +116,10 @@ pub enum StorageAnswer {
     Reserved(Result<(), QuotaError>),
     /// The time and the retention of the node.
     Vote(Vote),
+    /// The number of conversions; `None` without LibreOffice.
+    Conversions(Option<usize>),
+    /// The PDF.
+    Converted(Result<ChatFile, ConversionError>),
 }
 
 pub(crate) fn to_json(value: &impl Serialize) -> Blob {

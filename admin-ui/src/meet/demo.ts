@@ -207,6 +207,7 @@ function demoSession(search: string): Session {
       if (text.includes('fail')) throw new Error('demo');
     },
     fileLimits: async () => ({ bytes_max: 50_000_000, types: [] }),
+    convertFile: () => Promise.reject(new Error('demo')),
     sendFile: async (file, progress) => {
       progress(0.5);
       if (file.name.includes('fail')) throw new Error('demo');

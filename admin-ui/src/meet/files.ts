@@ -10,11 +10,24 @@ export async function fileLimits(url: string): Promise<FileLimits> {
   return (await response.json()) as FileLimits;
 }
 
+/** The use of an upload, which decides the lock that applies. */
+export type FileUse = 'chat' | 'slides' | 'whiteboard';
+
+/** The server's refusal of a conversion. */
+export class FileRefusal extends Error {
+  constructor(
+    readonly status: number,
+    message: string,
+  ) {
+    super(message);
+  }
+}
+
 /** Uploads a file; an error has the server's message. XMLHttpRequest, because `fetch` reports no upload progress. */
-export function sendFile(url: string, token: string, file: File, progress: (done: number) => void): Promise<SentFile> {
+export function sendFile(url: string, token: string, file: File, progress: (done: number) => void, use: FileUse): Promise<SentFile> {
   return new Promise((resolve, reject) => {
     const request = new XMLHttpRequest();
-    request.open('POST', `${apiBase(url)}/files?${new URLSearchParams({ name: file.name })}`);
+    request.open('POST', `${apiBase(url)}/files?${new URLSearchParams({ name: file.name, for: use })}`);
     request.setRequestHeader('authorization', `Bearer ${token}`);
     request.setRequestHeader('content-type', 'application/octet-stream');
     request.upload.onprogress = ({ loaded }) => progress(file.size > 0 ? loaded / file.size : 1);
@@ -28,6 +41,13 @@ export function sendFile(url: string, token: string, file: File, progress: (done
 }
 
 export const fileAddress = (url: string, file: SentFile): string => `${apiBase(url)}/files/${file.id}`;
+
+/** Has the server store the PDF of an uploaded document. */
+export async function convertFile(url: string, token: string, file: SentFile, use: FileUse): Promise<SentFile> {
+  const response = await fetch(`${fileAddress(url, file)}/pdf?for=${use}`, { method: 'POST', headers: { authorization: `Bearer ${token}` } });
+  if (!response.ok) throw new FileRefusal(response.status, (await response.text()).slice(0, 200));
+  return (await response.json()) as SentFile;
+}
 
 /** Downloads a file. */
 export async function readFile(url: string, token: string, file: SentFile): Promise<Blob> {

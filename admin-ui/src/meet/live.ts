@@ -29,7 +29,7 @@ import type { TrackSample } from './core/statistics';
 import { readToken } from './core/token';
 import { DeviceRoom } from './device-room';
 import { applyEffects, turnCameraOn } from './effects';
-import { fileAddress, fileLimits, readFile, saveFile, sendFile } from './files';
+import { convertFile, type FileUse, fileAddress, fileLimits, readFile, saveFile, sendFile } from './files';
 import { Gestures } from './gestures';
 import { type Host, hostOf } from './host';
 import { type Ingresses, ingressesOf } from './ingresses';
@@ -382,8 +382,12 @@ export class LiveSession implements Session {
     return fileLimits(this.access.url);
   }
 
-  sendFile(file: File, progress: (done: number) => void): Promise<SentFile> {
-    return sendFile(this.access.url, this.access.token, file, progress);
+  sendFile(file: File, progress: (done: number) => void, use: FileUse): Promise<SentFile> {
+    return sendFile(this.access.url, this.access.token, file, progress, use);
+  }
+
+  convertFile(file: SentFile, use: FileUse): Promise<SentFile> {
+    return convertFile(this.access.url, this.access.token, file, use);
   }
 
   fileAddress(file: SentFile): string {

@@ -7,6 +7,7 @@ import type { DeviceRole } from './core/devices';
 import type { Person } from './core/model';
 import type { Reaction } from './core/reactions';
 import type { TrackSample } from './core/statistics';
+import type { FileUse } from './files';
 import type { Host } from './host';
 import type { Ingresses } from './ingresses';
 import type { RecordingLayout } from './recording';
@@ -120,7 +121,9 @@ export interface Session {
   /** The server's limits for files. */
   fileLimits(): Promise<FileLimits>;
   /** Uploads a file; `progress` is called with the uploaded part, 0 to 1. */
-  sendFile(file: File, progress: (done: number) => void): Promise<SentFile>;
+  sendFile(file: File, progress: (done: number) => void, use: FileUse): Promise<SentFile>;
+  /** Has the server store the PDF of an uploaded document. */
+  convertFile(file: SentFile, use: FileUse): Promise<SentFile>;
   fileAddress(file: SentFile): string;
   saveFile(file: SentFile): Promise<void>;
   readFile(file: SentFile): Promise<Blob>;

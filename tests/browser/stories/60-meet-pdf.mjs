@@ -4,7 +4,7 @@ import { until } from '../lib/check.mjs';
 import { clickButton, lookAt, onThreeNodes, openActivity, pickFile } from '../lib/meeting.mjs';
 import { awaitSlide, BLUE, drawAcross, GREEN, presentPdf, RED, shareOfColour, slides } from '../lib/pdf.mjs';
 
-const addPdf = (page, name, content) => pickFile(page, () => clickButton(page, 'Add PDF'), name, 'application/pdf', content);
+const addPdf = (page, name, content) => pickFile(page, () => clickButton(page, 'Add document'), name, 'application/pdf', content);
 
 /** Whether a fiftieth of the whiteboard has this colour. */
 const shows = async (page, colour) => (await page.evaluate(shareOfColour, ['.whiteboard canvas.static', colour, 12])) > 1 / 50;

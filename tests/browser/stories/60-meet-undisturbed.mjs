@@ -103,7 +103,7 @@ async function breakouts(stage, ada, bob) {
   await notes(bob).fill('A sentence of the group');
   await draw(bob, 0.7);
   await until('Bob has drawn', () => ink(bob));
-  await pickFile(bob, () => clickButton(bob, 'Add PDF'), 'page.pdf', 'application/pdf', await slides(bob, [BLUE]));
+  await pickFile(bob, () => clickButton(bob, 'Add document'), 'page.pdf', 'application/pdf', await slides(bob, [BLUE]));
   await bob.waitForResponse(response =>
     Buffer.from(
       response

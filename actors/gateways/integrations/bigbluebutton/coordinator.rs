@@ -204,7 +204,10 @@ impl Coordinator {
                 let service = Arc::clone(&self.service);
                 let meeting = meeting.id.clone();
                 let id = id.clone();
-                self.downloads.spawn(async move { service.fetch_document(&meeting, id).await });
+                self.downloads.spawn(async move {
+                    service.fetch_document(&meeting, id.clone()).await;
+                    service.convert_document(&meeting, &id).await;
+                });
             }
         }
 
@@ -242,7 +245,8 @@ impl Coordinator {
 
     async fn add_slides(&mut self, meeting: &Meeting, room: &lk::Room) -> Result<(), Unavailable> {
         for (id, document) in &meeting.documents {
-            let deck = match &document.content {
+            let Some(content) = meeting.slides_of(id) else { continue };
+            let deck = match content {
                 _ if self.documents.get(id) == Some(&room.sid) => continue,
                 Content::Url(_) => continue,
                 Content::Problem(problem) => json!({ "id": id, "name": document.name, "problem": problem }),

@@ -50,6 +50,9 @@ pub(super) struct Meeting {
     #[serde(skip_serializing_if = "Added::is_unset")]
     pub(super) moderator_due_ms: Added<(Version, i64)>,
     pub(super) documents: BTreeMap<String, Document>,
+    /// The PDFs of Office documents, by the document's id.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) conversions: BTreeMap<String, Content>,
     /// A removed value is `None`.
     pub(super) metadata: BTreeMap<String, (Version, Option<String>)>,
     pub(super) is_unpublished: (Version, bool),
@@ -278,7 +281,11 @@ impl Meeting {
         for (id, document) in other.documents {
             keep_greater(self.documents.entry(id).or_insert_with(|| document.clone()), document);
         }
+        for (id, content) in other.conversions {
+            keep_greater(self.conversions.entry(id).or_insert_with(|| content.clone()), content);
+        }
         if self.stage == Stage::Closed {
+            self.conversions.clear();
             (self.settings, self.documents) = Default::default();
             self.moderator_due_ms = Added::default();
         }

@@ -1,7 +1,7 @@
 //! BigBlueButton's API. `docs/design/integrations.md` explains the design.
 //!
 //! - `request`, `xml`, `failure`: checksums, parameters and answers
-//! - `settings`, `restrictions`, `documents`: the contents of `create`
+//! - `settings`, `restrictions`, `documents`: the contents of `create`; `conversions` makes PDFs of its Office documents
 //! - `meeting`, `table`: the rows that every node has; `service` shares them, and chooses each meeting's coordinator
 //! - `calls`: the API; `auditor`: the calls that the audit trail records; `room`: the room of a meeting
 //! - `lifetime`, `callbacks`, `events`: when a meeting ends and what the application receives; `coordinator` carries that out
@@ -12,6 +12,7 @@
 mod auditor;
 mod callbacks;
 mod calls;
+mod conversions;
 mod coordinator;
 mod dial_in;
 mod documents;

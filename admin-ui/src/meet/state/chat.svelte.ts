@@ -115,7 +115,7 @@ export class Chat {
   /** Uploads a message's file unless that is done. */
   private async upload(id: string, file: SentFile): Promise<SentFile> {
     const waiting = this.files.get(id);
-    const sent = waiting ? await this.context.session.sendFile(waiting, done => this.apply({ type: 'file', id, done })) : file;
+    const sent = waiting ? await this.context.session.sendFile(waiting, done => this.apply({ type: 'file', id, done }), 'chat') : file;
     this.files.delete(id);
     this.apply({ type: 'file', id, file: sent });
     return sent;

@@ -1,6 +1,9 @@
 // The user's presentation: slides, a video file or the whiteboard. It is published as a shared screen, so that every client, recording and
 // stream shows it. The room keeps the file, the page and the drawings of slides, for a reload and for the next presenter.
 import type { Deck, DeckBody } from '../../api/room';
+import type { SentFile } from '../../api/routes';
+import { isOfficeDocument } from '../core/office';
+import { type Converted, convertDocument, unreadable } from '../office';
 import { Slides } from '../slides';
 import { t } from '../text';
 import { VideoFile } from '../video-file';
@@ -27,14 +30,16 @@ export class Presentation {
     context.channel.onConnected(() => this.refresh());
   }
 
-  /** Presents a file at once, and uploads it meanwhile. */
+  /** Presents a PDF at once, and uploads it meanwhile. Another document is uploaded and converted first. */
   async start(file: File): Promise<void> {
     const { session, notices } = this.context;
-    notices.inform(t('openingFile', { file: file.name }));
-    const slides = await this.open(file, file.name);
+    const isConverted = isOfficeDocument(file.name);
+    if (!isConverted) notices.inform(t('openingFile', { file: file.name }));
+    const source = isConverted ? await this.convert(file) : { id: undefined, content: file };
+    const slides = source && (await this.open(source.content, file.name));
     if (!slides || !(await this.publish(slides))) return;
     try {
-      const { id, name } = await session.sendFile(file, () => undefined);
+      const { id, name } = source.id ? { id: source.id, name: file.name } : await session.sendFile(file, () => undefined, 'slides');
       this.handled.add(id);
       await this.inTurn(async () => {
         await this.context.channel.request('slides/add', { id, name });
@@ -113,7 +118,8 @@ export class Presentation {
 
   private async resume({ id, name }: Deck, takesOver: boolean): Promise<void> {
     this.handled.add(id);
-    const slides = await this.open(await this.context.session.readFile({ id, name, bytes: 0 }), name);
+    const content = await this.read({ id, name, bytes: 0 });
+    const slides = content && (await this.open(content, name));
     if (!slides) return;
     try {
       const { page, drawings } = await this.context.channel.request('slides/present', { id, take_over: takesOver });
@@ -165,6 +171,23 @@ export class Presentation {
     [this.shown, this.deckId] = [undefined, undefined];
   }
 
+  /** A deck has the name of its document. It has the document's content too if no node could convert it when it arrived. */
+  private async read(file: SentFile): Promise<Blob | undefined> {
+    const content = await this.context.session.readFile(file);
+    if (!isOfficeDocument(file.name) || (await content.slice(0, 5).text()) === '%PDF-') return content;
+    return (await this.convert(file))?.content;
+  }
+
+  private async convert(file: File | SentFile): Promise<Converted | undefined> {
+    const { session, notices } = this.context;
+    notices.inform(t('convertingFile', { file: file.name }));
+    const converted = await convertDocument(session, file, 'slides');
+    if (typeof converted !== 'string') return converted;
+    notices.clear('info');
+    notices.problem(converted);
+    return undefined;
+  }
+
   private async open(file: Blob, name: string): Promise<Slides | undefined> {
     const reader = await import('../pdf-pages').catch(() => undefined);
     const pdf = await reader
@@ -172,7 +195,7 @@ export class Presentation {
       .catch(() => reader.openPicture(file))
       .catch(() => undefined);
     const slides = pdf && (await Slides.open(pdf).catch(() => pdf.close()));
-    if (!slides) this.context.notices.problem(reader ? t('pdfUnreadable', { file: name }) : t('partNotLoaded'));
+    if (!slides) this.context.notices.problem(reader ? unreadable(name) : t('partNotLoaded'));
     return slides || undefined;
   }
 }

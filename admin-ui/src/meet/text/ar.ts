@@ -562,9 +562,10 @@ export const ar: Texts = {
   drawsOnWhiteboard: '{name} يرسم على السبورة',
   whiteboardFull: 'السبورة ممتلئة. امسح شيئًا لإضافة المزيد.',
   pictureFailed: 'تعذّر رفع صورة على السبورة أو تحميلها.',
-  addPdf: 'إضافة PDF',
+  addDocument: 'إضافة مستند',
   pdfPage: 'الصفحة {page} من {pages}…',
   pdfUnreadable: 'تعذّر فتح {file}. قد يكون تالفًا أو محميًا بكلمة مرور أو ليس ملف PDF.',
+  exportAsPdf: 'لا يستطيع هذا الخادم فتح {file}. صدّره بصيغة PDF ثم حاول مرة أخرى.',
   pdfTooLong: '{file} طويل جدًا. الحد الأقصى لعدد صفحات PDF على السبورة هو {pages}.',
   partNotLoaded: 'تعذّر تحميل هذه الميزة. حاول مرة أخرى.',
   saveWhiteboard: 'حفظ السبورة',
@@ -577,7 +578,7 @@ export const ar: Texts = {
   versionRestored: 'تمت استعادة النسخة.',
 
   // Presenting a PDF
-  presentPdf: 'عرض ملف PDF',
+  presentDocument: 'عرض مستند',
   presentFile: 'عرض {file}',
   present: 'عرض',
   playVideo: 'تشغيل فيديو',
@@ -589,6 +590,7 @@ export const ar: Texts = {
   slidesNotKept: 'تعذّر حفظ شرائحك في الاجتماع. قد تفقدها عند إعادة تحميل الصفحة.',
   slidesMissing: 'تعذّر تحميل {file}: {reason}',
   openingFile: 'جارٍ فتح {file}…',
+  convertingFile: 'جارٍ تحويل {file}…',
   presentingFailed: 'تعذّر بدء العرض. ربما ليس لديك إذن بمشاركة الشاشة.',
   pageUnreadable: 'تعذّر عرض الصفحة {page}.',
   youArePresenting: 'أنت تقدّم عرضًا الآن',

@@ -534,9 +534,10 @@ export const de: Texts = {
   drawsOnWhiteboard: '{name} zeichnet auf dem Whiteboard',
   whiteboardFull: 'Das Whiteboard ist voll. Lösche etwas, um weiterzuzeichnen.',
   pictureFailed: 'Ein Bild auf dem Whiteboard konnte nicht hochgeladen oder geladen werden.',
-  addPdf: 'PDF hinzufügen',
+  addDocument: 'Dokument hinzufügen',
   pdfPage: 'Seite {page} von {pages}…',
   pdfUnreadable: '{file} konnte nicht geöffnet werden. Die Datei ist möglicherweise beschädigt, passwortgeschützt oder kein PDF.',
+  exportAsPdf: 'Dieser Server kann {file} nicht öffnen. Exportiere die Datei als PDF und versuche es noch einmal.',
   pdfTooLong: '{file} ist zu lang. Das Whiteboard unterstützt PDFs mit bis zu {pages} Seiten.',
   partNotLoaded: 'Diese Funktion konnte nicht geladen werden. Versuche es erneut.',
   saveWhiteboard: 'Whiteboard speichern',
@@ -549,7 +550,7 @@ export const de: Texts = {
   versionRestored: 'Version wiederhergestellt.',
 
   // Presenting a PDF
-  presentPdf: 'PDF präsentieren',
+  presentDocument: 'Dokument präsentieren',
   presentFile: '{file} präsentieren',
   present: 'Präsentieren',
   playVideo: 'Video abspielen',
@@ -561,6 +562,7 @@ export const de: Texts = {
   slidesNotKept: 'Deine Folien konnten nicht im Meeting gespeichert werden. Beim Neuladen können sie verloren gehen.',
   slidesMissing: '{file} konnte nicht geladen werden: {reason}',
   openingFile: '{file} wird geöffnet…',
+  convertingFile: '{file} wird umgewandelt…',
   presentingFailed: 'Die Präsentation konnte nicht gestartet werden. Möglicherweise darfst du deinen Bildschirm nicht teilen.',
   pageUnreadable: 'Seite {page} konnte nicht angezeigt werden.',
   youArePresenting: 'Du präsentierst',

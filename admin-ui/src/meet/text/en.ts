@@ -534,9 +534,10 @@ export const en = {
   drawsOnWhiteboard: '{name} is drawing on the whiteboard',
   whiteboardFull: 'The whiteboard is full. Erase something to add more.',
   pictureFailed: "An image on the whiteboard couldn't be uploaded or loaded.",
-  addPdf: 'Add PDF',
+  addDocument: 'Add document',
   pdfPage: 'Page {page} of {pages}…',
   pdfUnreadable: "Couldn't open {file}. It may be damaged, password-protected or not a PDF.",
+  exportAsPdf: "This server can't open {file}. Export it as PDF and try again.",
   pdfTooLong: '{file} is too long. The whiteboard takes PDFs of up to {pages} pages.',
   partNotLoaded: "Couldn't load this feature. Try again.",
   saveWhiteboard: 'Save whiteboard',
@@ -548,8 +549,8 @@ export const en = {
   restoreVersion: 'Restore this version',
   versionRestored: 'Version restored.',
 
-  // Presenting a PDF
-  presentPdf: 'Present a PDF',
+  // Presenting a document
+  presentDocument: 'Present a document',
   presentFile: 'Present {file}',
   present: 'Present',
   playVideo: 'Play a video',
@@ -561,6 +562,7 @@ export const en = {
   slidesNotKept: "Couldn't save your slides in the meeting. Reloading this page may lose them.",
   slidesMissing: "Couldn't load {file}: {reason}",
   openingFile: 'Opening {file}…',
+  convertingFile: 'Converting {file}…',
   presentingFailed: "Couldn't start presenting. You may not have permission to share your screen.",
   pageUnreadable: "Couldn't display page {page}.",
   youArePresenting: "You're presenting",

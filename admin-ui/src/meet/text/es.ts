@@ -534,9 +534,10 @@ export const es: Texts = {
   drawsOnWhiteboard: '{name} está dibujando en la pizarra',
   whiteboardFull: 'La pizarra está llena. Borra algo para seguir dibujando.',
   pictureFailed: 'No se pudo subir o cargar una imagen de la pizarra.',
-  addPdf: 'Añadir PDF',
+  addDocument: 'Añadir documento',
   pdfPage: 'Página {page} de {pages}…',
   pdfUnreadable: 'No se pudo abrir {file}. Puede que esté dañado, que tenga contraseña o que no sea un PDF.',
+  exportAsPdf: 'Este servidor no puede abrir {file}. Expórtalo como PDF e inténtalo de nuevo.',
   pdfTooLong: '{file} es demasiado largo. La pizarra admite PDF de hasta {pages} páginas.',
   partNotLoaded: 'No se pudo cargar esta función. Inténtalo de nuevo.',
   saveWhiteboard: 'Guardar pizarra',
@@ -549,7 +550,7 @@ export const es: Texts = {
   versionRestored: 'Versión restaurada.',
 
   // Presenting a PDF
-  presentPdf: 'Presentar un PDF',
+  presentDocument: 'Presentar un documento',
   presentFile: 'Presentar {file}',
   present: 'Presentar',
   playVideo: 'Reproducir un vídeo',
@@ -561,6 +562,7 @@ export const es: Texts = {
   slidesNotKept: 'No se pudieron guardar tus diapositivas en la reunión. Podrías perderlas al recargar la página.',
   slidesMissing: 'No se pudo cargar {file}: {reason}',
   openingFile: 'Abriendo {file}…',
+  convertingFile: 'Convirtiendo {file}…',
   presentingFailed: 'No se pudo iniciar la presentación. Puede que no tengas permiso para compartir pantalla.',
   pageUnreadable: 'No se pudo mostrar la página {page}.',
   youArePresenting: 'Estás presentando',

@@ -534,9 +534,10 @@ export const fr: Texts = {
   drawsOnWhiteboard: '{name} dessine sur le tableau blanc',
   whiteboardFull: 'Le tableau blanc est plein. Effacez un élément pour continuer.',
   pictureFailed: 'Impossible d’importer ou de charger une image du tableau blanc.',
-  addPdf: 'Ajouter un PDF',
+  addDocument: 'Ajouter un document',
   pdfPage: 'Page {page} sur {pages}…',
   pdfUnreadable: 'Impossible d’ouvrir {file}. Le fichier est peut-être endommagé, protégé par un mot de passe ou dans un autre format que PDF.',
+  exportAsPdf: 'Ce serveur ne peut pas ouvrir {file}. Exportez le fichier au format PDF, puis réessayez.',
   pdfTooLong: '{file} est trop long. Le tableau blanc accepte les PDF de {pages} pages maximum.',
   partNotLoaded: 'Impossible de charger cette fonctionnalité. Réessayez.',
   saveWhiteboard: 'Enregistrer le tableau blanc',
@@ -549,7 +550,7 @@ export const fr: Texts = {
   versionRestored: 'Version restaurée.',
 
   // Presenting a PDF
-  presentPdf: 'Présenter un PDF',
+  presentDocument: 'Présenter un document',
   presentFile: 'Présenter {file}',
   present: 'Présenter',
   playVideo: 'Lire une vidéo',
@@ -561,6 +562,7 @@ export const fr: Texts = {
   slidesNotKept: 'Impossible d’enregistrer vos diapositives dans la réunion. Vous risquez de les perdre en actualisant la page.',
   slidesMissing: 'Impossible de charger {file} : {reason}',
   openingFile: 'Ouverture de {file}…',
+  convertingFile: 'Conversion de {file}…',
   presentingFailed: 'Impossible de lancer la présentation. Vous n’avez peut-être pas l’autorisation de partager votre écran.',
   pageUnreadable: 'Impossible d’afficher la page {page}.',
   youArePresenting: 'Vous présentez',

@@ -534,9 +534,10 @@ export const hi: Texts = {
   drawsOnWhiteboard: '{name} व्हाइटबोर्ड पर ड्रॉ कर रहे हैं',
   whiteboardFull: 'व्हाइटबोर्ड भर गया है। जगह बनाने के लिए कुछ मिटाएँ।',
   pictureFailed: 'व्हाइटबोर्ड की एक इमेज अपलोड या लोड नहीं हो सकी।',
-  addPdf: 'PDF जोड़ें',
+  addDocument: 'दस्तावेज़ जोड़ें',
   pdfPage: '{pages} में से पेज {page}…',
   pdfUnreadable: '{file} नहीं खुल सकी। हो सकता है कि यह खराब हो, पासवर्ड से सुरक्षित हो या PDF न हो।',
+  exportAsPdf: 'यह सर्वर {file} नहीं खोल सकता। इसे PDF के रूप में एक्सपोर्ट करें और फिर से कोशिश करें।',
   pdfTooLong: '{file} बहुत लंबी है। व्हाइटबोर्ड पर अधिकतम {pages} पेज की PDF जोड़ी जा सकती है।',
   partNotLoaded: 'यह सुविधा लोड नहीं हो सकी। फिर से कोशिश करें।',
   saveWhiteboard: 'व्हाइटबोर्ड सेव करें',
@@ -549,7 +550,7 @@ export const hi: Texts = {
   versionRestored: 'वर्शन वापस लाया गया।',
 
   // Presenting a PDF
-  presentPdf: 'PDF प्रज़ेंट करें',
+  presentDocument: 'दस्तावेज़ प्रज़ेंट करें',
   presentFile: '{file} प्रस्तुत करें',
   present: 'प्रज़ेंट करें',
   playVideo: 'वीडियो चलाएं',
@@ -561,6 +562,7 @@ export const hi: Texts = {
   slidesNotKept: 'आपकी स्लाइड मीटिंग में सेव नहीं हो सकीं। पेज फिर से लोड करने पर वे खो सकती हैं।',
   slidesMissing: '{file} लोड नहीं हो सकी: {reason}',
   openingFile: '{file} खुल रही है…',
+  convertingFile: '{file} कन्वर्ट हो रही है…',
   presentingFailed: 'प्रज़ेंटेशन शुरू नहीं हो सका। शायद आपको स्क्रीन शेयर करने की अनुमति नहीं है।',
   pageUnreadable: 'पेज {page} दिखाया नहीं जा सका।',
   youArePresenting: 'आप प्रज़ेंट कर रहे हैं',

@@ -534,9 +534,10 @@ export const ja: Texts = {
   drawsOnWhiteboard: '{name} さんがホワイトボードに描いています',
   whiteboardFull: 'ホワイトボードが上限に達しました。追加するには、一部を消去してください。',
   pictureFailed: 'ホワイトボードの画像のアップロードまたは読み込みに失敗しました。',
-  addPdf: 'PDF を追加',
+  addDocument: 'ドキュメントを追加',
   pdfPage: '{page} / {pages} ページ…',
   pdfUnreadable: '{file} を開けませんでした。破損しているか、パスワードで保護されているか、PDF ではない可能性があります。',
+  exportAsPdf: 'このサーバーでは {file} を開けません。PDF としてエクスポートしてから、もう一度お試しください。',
   pdfTooLong: '{file} はページ数が多すぎます。ホワイトボードに追加できる PDF は {pages} ページまでです。',
   partNotLoaded: 'この機能を読み込めませんでした。もう一度お試しください。',
   saveWhiteboard: 'ホワイトボードを保存',
@@ -549,7 +550,7 @@ export const ja: Texts = {
   versionRestored: 'バージョンを復元しました。',
 
   // Presenting a PDF
-  presentPdf: 'PDF を画面共有',
+  presentDocument: 'ドキュメントを画面共有',
   presentFile: '{file} を発表',
   present: '画面共有',
   playVideo: '動画を再生',
@@ -561,6 +562,7 @@ export const ja: Texts = {
   slidesNotKept: 'スライドを会議に保存できませんでした。再読み込みすると失われる可能性があります。',
   slidesMissing: '{file} を読み込めませんでした: {reason}',
   openingFile: '{file} を開いています…',
+  convertingFile: '{file} を変換しています…',
   presentingFailed: '共有を開始できませんでした。画面を共有する権限がない可能性があります。',
   pageUnreadable: '{page} ページ目を表示できませんでした。',
   youArePresenting: '画面を共有しています',

@@ -534,9 +534,10 @@ export const pt: Texts = {
   drawsOnWhiteboard: '{name} está desenhando no quadro branco',
   whiteboardFull: 'O quadro branco está cheio. Apague algo para continuar desenhando.',
   pictureFailed: 'Não foi possível enviar ou carregar uma imagem do quadro branco.',
-  addPdf: 'Adicionar PDF',
+  addDocument: 'Adicionar documento',
   pdfPage: 'Página {page} de {pages}…',
   pdfUnreadable: 'Não foi possível abrir {file}. O arquivo pode estar corrompido, protegido por senha ou não ser um PDF.',
+  exportAsPdf: 'Este servidor não consegue abrir {file}. Exporte o arquivo como PDF e tente novamente.',
   pdfTooLong: '{file} é longo demais. O quadro branco aceita PDFs de até {pages} páginas.',
   partNotLoaded: 'Não foi possível carregar este recurso. Tente novamente.',
   saveWhiteboard: 'Salvar quadro branco',
@@ -549,7 +550,7 @@ export const pt: Texts = {
   versionRestored: 'Versão restaurada.',
 
   // Presenting a PDF
-  presentPdf: 'Apresentar um PDF',
+  presentDocument: 'Apresentar um documento',
   presentFile: 'Apresentar {file}',
   present: 'Apresentar',
   playVideo: 'Reproduzir um vídeo',
@@ -561,6 +562,7 @@ export const pt: Texts = {
   slidesNotKept: 'Não foi possível salvar seus slides na reunião. Você pode perdê-los ao recarregar a página.',
   slidesMissing: 'Não foi possível carregar {file}: {reason}',
   openingFile: 'Abrindo {file}…',
+  convertingFile: 'Convertendo {file}…',
   presentingFailed: 'Não foi possível iniciar a apresentação. Talvez você não tenha permissão para compartilhar a tela.',
   pageUnreadable: 'Não foi possível exibir a página {page}.',
   youArePresenting: 'Você está apresentando',

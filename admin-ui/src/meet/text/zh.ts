@@ -534,9 +534,10 @@ export const zh: Texts = {
   drawsOnWhiteboard: '{name} 正在白板上绘图',
   whiteboardFull: '白板已满。请擦除部分内容后再添加。',
   pictureFailed: '白板上有一张图片无法上传或加载。',
-  addPdf: '添加 PDF',
+  addDocument: '添加文档',
   pdfPage: '第 {page} 页，共 {pages} 页…',
   pdfUnreadable: '无法打开 {file}。该文件可能已损坏、受密码保护或不是 PDF。',
+  exportAsPdf: '此服务器无法打开 {file}。请将其导出为 PDF 后重试。',
   pdfTooLong: '{file} 页数过多。白板最多支持 {pages} 页的 PDF。',
   partNotLoaded: '无法加载此功能。请重试。',
   saveWhiteboard: '保存白板',
@@ -549,7 +550,7 @@ export const zh: Texts = {
   versionRestored: '已恢复此版本。',
 
   // Presenting a PDF
-  presentPdf: '演示 PDF',
+  presentDocument: '演示文档',
   presentFile: '演示 {file}',
   present: '演示',
   playVideo: '播放视频',
@@ -561,6 +562,7 @@ export const zh: Texts = {
   slidesNotKept: '无法将幻灯片保存到会议中。刷新页面后可能会丢失。',
   slidesMissing: '无法加载 {file}：{reason}',
   openingFile: '正在打开 {file}…',
+  convertingFile: '正在转换 {file}…',
   presentingFailed: '无法开始演示。你可能没有共享屏幕的权限。',
   pageUnreadable: '无法显示第 {page} 页。',
   youArePresenting: '你正在演示',

@@ -1,4 +1,5 @@
 // The pages of a PDF file as pictures for the whiteboard.
+import { unreadable } from '../office';
 import { t } from '../text';
 
 /** Most pages of one file. The browser of every participant holds all of them as pictures. */
@@ -19,7 +20,7 @@ export async function pagePictures(file: File, progress: (page: number, pages: n
   const reader = await import('../pdf-pages').catch(() => undefined);
   if (!reader) return t('partNotLoaded');
   const pdf = await reader.openPdf(file).catch(() => undefined);
-  if (!pdf) return t('pdfUnreadable', { file: file.name });
+  if (!pdf) return unreadable(file.name);
   const pictures: PagePicture[] = [];
   try {
     if (pdf.pages > PAGES_MAX) return t('pdfTooLong', { file: file.name, pages: PAGES_MAX });

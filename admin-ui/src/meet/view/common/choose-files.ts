@@ -1,6 +1,7 @@
 // The browser's file picker.
+import { OFFICE_EXTENSIONS } from '../../core/office';
 
-export const PDF = { accept: '.pdf,application/pdf' };
+export const DOCUMENT = { accept: ['.pdf', 'application/pdf', ...OFFICE_EXTENSIONS].join() };
 export const VIDEO = { accept: 'video/*,.mkv' };
 
 /** Calls `use` for each file that the user selects. */

@@ -3,14 +3,16 @@
   import { onDestroy, untrack } from 'svelte';
   import Icon from '../../../shared/controls/Icon.svelte';
   import IconButton from '../../../shared/controls/IconButton.svelte';
+  import { isOfficeDocument } from '../../core/office';
   import { isHidden } from '../../hidden-parts';
+  import { convertDocument } from '../../office';
   import type { Meeting } from '../../state/meeting.svelte';
   import type { Room } from '../../state/room.svelte';
   import { Task } from '../../state/task.svelte';
   import { language, t } from '../../text';
   import type { Pointer, Whiteboard } from '../../whiteboard/board';
   import { pagePictures } from '../../whiteboard/pdf';
-  import { chooseFiles, PDF } from '../common/choose-files';
+  import { chooseFiles, DOCUMENT } from '../common/choose-files';
   import VersionsDialog from './VersionsDialog.svelte';
 
   /** Topic of the participants' pointers, which are JSON. */
@@ -55,7 +57,7 @@
       menuLabel: () => t('more'),
       full: () => notices.problem(t('whiteboardFull')),
       pointed,
-      upload: file => session.sendFile(file, () => undefined),
+      upload: file => session.sendFile(file, () => undefined, 'whiteboard'),
       download: file => session.readFile(file),
       pictureFailed: () => notices.problem(t('pictureFailed')),
     });
@@ -64,8 +66,17 @@
     board = loaded;
   }
 
-  async function addPdf(file: File): Promise<void> {
-    const pages = await pagePictures(file, (page, all) => (progress = t('pdfPage', { page, pages: all })));
+  /** A document as a PDF, or the message for the user. */
+  async function asPdf(file: File): Promise<File | string> {
+    if (!isOfficeDocument(file.name)) return file;
+    notices.inform(t('convertingFile', { file: file.name }));
+    const converted = await convertDocument(session, file, 'whiteboard');
+    return typeof converted === 'string' ? converted : new File([converted.content], file.name);
+  }
+
+  async function addDocument(file: File): Promise<void> {
+    const pdf = await asPdf(file);
+    const pages = typeof pdf === 'string' ? pdf : await pagePictures(pdf, (page, all) => (progress = t('pdfPage', { page, pages: all })));
     progress = '';
     if (typeof pages === 'string') notices.problem(pages);
     else board?.addPages(pages);
@@ -80,11 +91,11 @@
 
   function ondropcapture(event: DragEvent): void {
     const file = event.dataTransfer?.files[0];
-    if (file?.type !== 'application/pdf' || !mayWrite) return;
+    if (!file || !mayWrite || !(file.type === 'application/pdf' || isOfficeDocument(file.name))) return;
     // Excalidraw would refuse the file.
     event.preventDefault();
     event.stopPropagation();
-    void addPdf(file);
+    void addDocument(file);
   }
 
   $effect(() => {
@@ -122,8 +133,8 @@
       </button>
     {/if}
     {#if mayWrite}
-      <button type="button" class="secondary slim" disabled={!board} onclick={() => chooseFiles(PDF, addPdf)}>
-        <Icon name="file" />{progress || t('addPdf')}
+      <button type="button" class="secondary slim" disabled={!board} onclick={() => chooseFiles(DOCUMENT, addDocument)}>
+        <Icon name="file" />{progress || t('addDocument')}
       </button>
     {/if}
     {#if meeting.host}

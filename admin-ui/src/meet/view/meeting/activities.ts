@@ -6,7 +6,7 @@ import { openVotes } from '../../core/polls';
 import type { Meeting } from '../../state/meeting.svelte';
 import { isHidden } from '../../hidden-parts';
 import { digits, t } from '../../text';
-import { chooseFiles, PDF, VIDEO } from '../common/choose-files';
+import { chooseFiles, DOCUMENT, VIDEO } from '../common/choose-files';
 
 export interface Activity extends MenuItem {
   /** Number of new things, such as polls without the user's vote. */
@@ -40,7 +40,8 @@ export function activitiesOf(meeting: Meeting): Activity[] {
   const isStreaming = meeting.isLive || meeting.streams.running.length > 0;
   return [
     item('polls', 'chart', t('polls'), () => meeting.show('polls'), openVotes(room.polls.all)),
-    !meeting.me?.isViewer && item('present', 'slides', t('presentPdf'), () => present(meeting, PDF, file => meeting.room.presentation.start(file))),
+    !meeting.me?.isViewer &&
+      item('present', 'slides', t('presentDocument'), () => present(meeting, DOCUMENT, file => meeting.room.presentation.start(file))),
     !meeting.me?.isViewer &&
       !isHidden('present') &&
       item('video', 'resume', t('playVideo'), () => present(meeting, VIDEO, file => meeting.room.presentation.playVideo(file))),
