@@ -388,6 +388,12 @@ impl Member {
         self.metadata.as_ref().is_some_and(|metadata| !metadata.has_integrations)
     }
 
+    /// True if the member's metadata has arrived and shows a version before 0.3.0, which brought the votes on retention.
+    #[must_use]
+    pub fn predates_votes(&self) -> bool {
+        self.metadata.as_ref().is_some_and(|metadata| !metadata.has_votes)
+    }
+
     /// True while the member is listed for operators.
     #[must_use]
     pub fn is_listed(&self) -> bool {

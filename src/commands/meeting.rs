@@ -85,7 +85,7 @@ pub(crate) struct MeetingSettings {
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     wait_for_host: Option<bool>,
     /// Features that guests cannot use, separated by commas, or none.
-    #[arg(long, value_delimiter = ',', value_parser = ["chat", "private_chat", "screen", "camera", "notes", "whiteboard", "other_cameras", "people", "none"])]
+    #[arg(long, value_delimiter = ',', value_parser = ["chat", "private_chat", "screen", "camera", "notes", "whiteboard", "other_cameras", "people", "public_chat", "files", "polls", "none"])]
     locks: Option<Vec<String>>,
 }
 

@@ -20,7 +20,7 @@ use starling_access::{Action, Caller, Object};
 use starling_integrations::bigbluebutton::is_meeting_room;
 use starling_meeting::breakouts::{main_room, main_room_or_self, room_name};
 use starling_meeting::method::InternalMethod;
-use starling_meeting::{FileRequest, MeetingError, Reply};
+use starling_meeting::{FileRequest, FileUse, MeetingError, Reply};
 use starling_node::{RoomAnswer, RoomCall};
 use starling_objects::{ChatFile, FileBody, NewFile};
 use starling_protocol::RoomName;
@@ -96,7 +96,7 @@ async fn take(
     headers: &HeaderMap,
     body: &mut FileBody,
 ) -> Result<Response, Refusal> {
-    check_access(state, caller, &caller.claims.video.room, None).await?;
+    check_upload(state, caller, uri).await?;
     let name = access::query(uri).remove("name").unwrap_or_default();
     let length = headers.get(header::CONTENT_LENGTH).and_then(|value| value.to_str().ok()?.parse().ok());
     let file = state.services()?.rooms.store_file(NewFile { length, ..new_file(caller, name) }, body).await?;
@@ -108,10 +108,11 @@ async fn convert(
     State(state): State<Arc<HttpState>>,
     Path(id): Path<String>,
     Permitted { caller, .. }: Permitted<UseFiles>,
+    uri: Uri,
 ) -> Result<Response, Refusal> {
     let room = &caller.claims.video.room;
-    check_access(&state, &caller, room, None).await?;
-    check_access(&state, &caller, room, Some(&id)).await?;
+    check_upload(&state, &caller, &uri).await?;
+    check_download(&state, &caller, room, &id).await?;
     let document = state.services()?.rooms.find_file(room, &id).await?.ok_or(Refusal::Unknown("file"))?;
     check_age(&state, &caller, &id)?;
 
@@ -178,7 +179,7 @@ async fn download(
 async fn find(state: &HttpState, caller: &Caller, id: &str) -> Result<ChatFile, Refusal> {
     let rooms = &state.services()?.rooms;
     let room = &caller.claims.video.room;
-    check_access(state, caller, room, Some(id)).await?;
+    check_download(state, caller, room, id).await?;
     if let Some(file) = rooms.find_file(room, id).await? {
         return Ok(file);
     }
@@ -191,7 +192,7 @@ async fn find(state: &HttpState, caller: &Caller, id: &str) -> Result<ChatFile, 
     let guest = VideoGrants { only_room: true, ..VideoGrants::default() };
     let file = rooms.find_file(&main, id).await?.ok_or(Refusal::Unknown("file"))?;
     let claims = Claims { video: guest, ..caller.claims.clone() };
-    check_access(state, &Caller { claims, ..caller.clone() }, &main, Some(id)).await?;
+    check_download(state, &Caller { claims, ..caller.clone() }, &main, id).await?;
     Ok(file)
 }
 
@@ -214,8 +215,24 @@ async fn find_picture(state: &HttpState, caller: &Caller, id: &str) -> Result<Op
     Ok(rooms.find_file(&room_name(&main, number), id).await?)
 }
 
-/// Asks the room whether the token's holder may download the file with this id or, without one, upload a file.
-async fn check_access(state: &HttpState, caller: &Caller, room: &RoomName, id: Option<&str>) -> Result<(), Refusal> {
+/// The query's `for` names the use of the file.
+async fn check_upload(state: &HttpState, caller: &Caller, uri: &Uri) -> Result<(), Refusal> {
+    let named = access::query(uri).remove("for").map(|name| serde_json::from_value::<FileUse>(name.into()));
+    let used_for = named.transpose().map_err(|error| Refusal::Query(format!("for: {error}")))?.unwrap_or_default();
+    check_access(state, caller, &caller.claims.video.room, FileRequest { used_for, ..FileRequest::default() }).await
+}
+
+async fn check_download(state: &HttpState, caller: &Caller, room: &RoomName, id: &str) -> Result<(), Refusal> {
+    check_access(state, caller, room, FileRequest { id: Some(id.into()), ..FileRequest::default() }).await
+}
+
+/// Asks the room whether the token's holder may download or upload a file.
+async fn check_access(
+    state: &HttpState,
+    caller: &Caller,
+    room: &RoomName,
+    request: FileRequest,
+) -> Result<(), Refusal> {
     let claims = &caller.claims;
     let is_page_token = claims.video.only_room;
     let from = starling_meeting::Caller {
@@ -225,7 +242,7 @@ async fn check_access(state: &HttpState, caller: &Caller, room: &RoomName, id: O
         ..Default::default()
     };
 
-    let body = json!(FileRequest { id: id.map(String::from), is_page_token }).to_string().into_bytes().into();
+    let body = json!(FileRequest { is_page_token, ..request }).to_string().into_bytes().into();
     match state
         .services()?
         .rooms

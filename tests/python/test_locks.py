@@ -121,6 +121,43 @@ async def test_each_lock_holds_against_the_sdk(room_name):
 
 
 @pytest.mark.gate
+async def test_public_chat_files_and_polls_have_locks_of_their_own(node, room_name):
+    async def uploads(*uses: str) -> list[int]:
+        return [(await asyncio.to_thread(ask, node, f"/files?name=game.exe&for={use}", eve.token, b"MZ"))[0] for use in uses]
+
+    async def lock(identity: str | None = None, **locks: bool) -> None:
+        assert await teacher.request(node, "locks/set", locks=locks, identity=identity) == 200
+
+    poll = {"question": "Who is the worst teacher?", "options": ["a", "b"]}
+    async with present(node, room_name, "teacher", HOST) as teacher, present(node, room_name, "bob") as bob, present(node, room_name, "eve") as eve:
+        await until("the others see eve", lambda: all("eve" in other.room.remote_participants for other in (teacher, bob)))
+        await lock(public_chat=True)
+        assert await eve.reaches(bob) == await eve.reaches(teacher) == ["starling.pointer"]
+        assert await eve.reaches(teacher, ["teacher"]) == await eve.reaches(bob, ["bob"]) == EVERYTHING
+        await lock(private_chat=True)
+        assert await eve.reaches(bob, ["teacher", "bob"]) == ["starling.pointer"]
+        assert await eve.reaches(teacher, ["teacher"]) == EVERYTHING
+        assert await eve.request(node, "polls/create", id="a", **poll) == 200
+
+        await lock(public_chat=False, files=True, polls=True)
+        assert await eve.request(node, "polls/create", id="b", **poll) == 403
+        assert await teacher.request(node, "polls/create", id="c", **poll) == 200
+        assert await eve.request(node, "polls/vote", id="c", choices=[0]) == 200
+        assert await uploads("chat", "slides", "whiteboard", "fun") == [403, 201, 201, 400]
+        await eve.room.local_participant.send_text("game.exe", topic="lk.chat", attributes={"form": "file", "file.id": "FI_a"})
+        assert await eve.reaches(bob) == ["lk-chat-topic", "starling.pointer", "text"]
+        history = (await asyncio.to_thread(ask, node, "/meet/room/chat/history", bob.token, b"{}"))[1]
+        assert b'"hi"' in history and b"game.exe" not in history
+        await lock(screen=True, whiteboard=True)
+        assert await uploads("slides", "whiteboard") == [403, 403]
+        assert (await asyncio.to_thread(ask, node, "/files/FI_a/pdf?for=slides", eve.token, b""))[0] == 403
+
+        await lock("eve", files=False, polls=False)
+        assert (await uploads("chat"), await eve.request(node, "polls/create", id="b", **poll)) == ([201], 200)
+        assert (await bob.files(node, "FI_a"))[1] == 403
+
+
+@pytest.mark.gate
 async def test_locks_follow_into_breakout_rooms_that_open_again_at_once(room_name):
     with cluster_of("one", "two") as cluster:
         first = cluster.nodes["one"]

@@ -13,6 +13,21 @@ pub struct FileRequest {
     pub id: Option<String>,
     /// Whether the token comes from the meeting page rather than from an application, which chooses the holders of its tokens.
     pub is_page_token: bool,
+    /// The use of an upload.
+    pub used_for: FileUse,
+}
+
+/// The use of an upload, as its sender states it. A false one gains nothing: the room drops chat messages with a locked file.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum FileUse {
+    /// A message.
+    #[default]
+    Chat,
+    /// A presentation.
+    Slides,
+    /// A picture or a document on the whiteboard.
+    Whiteboard,
 }
 
 /// Relation of a token's holder to the room.
@@ -29,10 +44,25 @@ pub enum Presence {
 impl Meeting {
     /// Answers [`crate::method::InternalMethod::FileAccess`].
     pub fn file_access(&self, who: &Caller, presence: Presence, body: &[u8]) -> Reply {
-        Reply::of(read(body).and_then(|request| self.check_file(who, presence, &request)).map(|()| json!({})))
+        let checked = read(body).and_then(|request| {
+            self.check_file(who, presence, &request)?;
+            self.check_use(who, &request)
+        });
+        Reply::of(checked.map(|()| json!({})))
     }
 
-    /// Checks a download or an upload.
+    /// Refuses an upload under the lock for files, unless it is for a feature that the sender may use.
+    fn check_use(&self, who: &Caller, request: &FileRequest) -> Result<(), MeetingError> {
+        let locks = self.locks_of(who);
+        let is_exempt = match request.used_for {
+            FileUse::Chat => false,
+            FileUse::Slides => !locks.has(Lock::Screen),
+            FileUse::Whiteboard => !locks.has(Lock::Whiteboard),
+        };
+        if request.id.is_some() || is_exempt { Ok(()) } else { self.require_unlocked(who, Lock::Files) }
+    }
+
+    /// Checks a download or an upload, whatever its use.
     ///
     /// # Errors
     /// [`MeetingError`] with the reason.

@@ -48,9 +48,9 @@ pub use departures::EndedTokens;
 pub use entry::{People, WAITING_MAX};
 pub use entry_mode::EntryMode;
 pub use events::EVENT_BYTES_MAX;
-pub use files::{FileRequest, Presence};
+pub use files::{FileRequest, FileUse, Presence};
 pub use lock_set::{Lock, Locks};
-pub use messages::{MessageKind, OtherStreams};
+pub use messages::{Audience, MessageKind, OtherStreams};
 pub use records::{RECORDS_BYTES_MAX, Record, Records};
 pub use removals::{BANS_MAX, Exclusion, REVOKED_MAX};
 pub use request::{Caller, MeetingError, Reply};
@@ -220,6 +220,7 @@ impl Meeting {
             Method::Polls(method) => {
                 if method == PollsMethod::Create && !caller.is_host {
                     self.require_unlocked(caller, Lock::Chat)?;
+                    self.require_unlocked(caller, Lock::Polls)?;
                 }
 
                 let locks = self.locks_of(caller);

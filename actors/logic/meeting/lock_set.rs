@@ -24,11 +24,17 @@ pub enum Lock {
     OtherCameras,
     /// The list of the other guests.
     People,
+    /// Messages to everybody.
+    PublicChat,
+    /// Files in the chat.
+    Files,
+    /// New polls.
+    Polls,
 }
 
 impl Lock {
     /// All locks.
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 11] = [
         Self::Chat,
         Self::PrivateChat,
         Self::Screen,
@@ -37,11 +43,19 @@ impl Lock {
         Self::Whiteboard,
         Self::OtherCameras,
         Self::People,
+        Self::PublicChat,
+        Self::Files,
+        Self::Polls,
     ];
 
-    /// Whether the lock hides guests from each other. Released nodes lack these locks.
+    /// Whether the lock hides guests from each other. Nodes of 0.1.0 lack these locks.
     pub fn hides_guests(self) -> bool {
         matches!(self, Self::OtherCameras | Self::People)
+    }
+
+    /// Whether the lock is one of the parts of [`Self::Chat`] that nodes before 0.3.0 cannot lock by themselves.
+    pub fn is_part_of_chat(self) -> bool {
+        matches!(self, Self::PublicChat | Self::Files | Self::Polls)
     }
 
     /// Name in requests, tags and attributes.
@@ -55,6 +69,9 @@ impl Lock {
             Self::Whiteboard => "whiteboard",
             Self::OtherCameras => "other_cameras",
             Self::People => "people",
+            Self::PublicChat => "public_chat",
+            Self::Files => "files",
+            Self::Polls => "polls",
         }
     }
 
@@ -65,7 +82,7 @@ impl Lock {
 
 /// A set of locks. Its text has their names, separated by commas.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Locks(u8);
+pub struct Locks(u16);
 
 impl Locks {
     /// Reads the text of a set. Names of later versions are skipped.

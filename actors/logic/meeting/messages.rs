@@ -6,6 +6,7 @@ use crate::{Lock, Locks, Meeting};
 use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::data_packet::Value;
+use starling_protocol::livekit::data_stream::header::ContentHeader;
 use std::collections::VecDeque;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
@@ -13,6 +14,8 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 const POINTER_TOPIC: &str = "starling.pointer";
 /// Topic of the text streams with captions.
 const CAPTIONS_TOPIC: &str = "lk.transcription";
+/// Attribute of a chat message that is a file.
+const FILE_ATTRIBUTE: &str = "file.id";
 /// Open streams of one sender that are known not to be chat messages. Older ones count as chat messages.
 const OTHER_STREAMS_MAX: usize = 64;
 
@@ -26,6 +29,8 @@ pub struct OtherStreams(VecDeque<u64>);
 pub enum MessageKind {
     /// A chat message or a part of one, with its id if the server can read it.
     Chat(Option<String>),
+    /// The part of a chat message that makes it a file, with the message's id.
+    File(String),
     /// The sender's pointer on the whiteboard.
     Pointer,
     /// A reaction or a caption, which pages show over the stage.
@@ -36,10 +41,22 @@ pub enum MessageKind {
     Other,
 }
 
+/// The destinations of a message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Audience {
+    /// It names none.
+    Everybody,
+    /// All of them are hosts.
+    Hosts,
+    /// One of them is not a host.
+    Guests,
+}
+
 impl OtherStreams {
     /// The kind of the sender's next message.
     pub fn classify(&mut self, packet: &lk::DataPacket) -> MessageKind {
         let chat = |id: &str| MessageKind::Chat(Some(id.into()));
+        let chat_or_file = |id: &str, is_file| if is_file { MessageKind::File(id.into()) } else { chat(id) };
         match &packet.value {
             Some(Value::ChatMessage(message)) => chat(&message.id),
             // The topic is encrypted too.
@@ -58,7 +75,9 @@ impl OtherStreams {
             Some(Value::StreamHeader(header)) => {
                 self.close(&header.stream_id);
                 if header.topic == CHAT_TOPIC {
-                    return chat(&header.stream_id);
+                    let has_bytes = matches!(header.content_header, Some(ContentHeader::ByteHeader(_)));
+                    let is_file = has_bytes || header.attributes.contains_key(FILE_ATTRIBUTE);
+                    return chat_or_file(&header.stream_id, is_file);
                 }
                 if header.inline_content.is_none() {
                     self.0.truncate(OTHER_STREAMS_MAX - 1);
@@ -69,7 +88,7 @@ impl OtherStreams {
             Some(Value::StreamChunk(chunk)) if !self.0.contains(&hash(&chunk.stream_id)) => chat(&chunk.stream_id),
             Some(Value::StreamTrailer(trailer)) => match self.close(&trailer.stream_id) {
                 true => MessageKind::Other,
-                false => chat(&trailer.stream_id),
+                false => chat_or_file(&trailer.stream_id, trailer.attributes.contains_key(FILE_ATTRIBUTE)),
             },
             _ => MessageKind::Other,
         }
@@ -96,21 +115,27 @@ fn hash(id: &str) -> u64 {
 }
 
 impl Meeting {
-    /// Whether the room may forward a message of `author`, whose sender has these locks. `is_private`: whether the message has
-    /// destinations, and one of them is not a host.
+    /// Whether the room may forward a message of `author`, whose sender has these locks.
     pub fn allows_message(
         &self,
         kind: &MessageKind,
         author: &ParticipantIdentity,
         locks: Locks,
         is_viewer: bool,
-        is_private: impl FnOnce() -> bool,
+        audience: impl FnOnce() -> Audience,
     ) -> bool {
+        let allows_chat = |id: Option<&str>| {
+            let is_audience_locked = match audience() {
+                Audience::Everybody => locks.has(Lock::PublicChat),
+                Audience::Hosts => false,
+                Audience::Guests => locks.has(Lock::PrivateChat),
+            };
+            !locks.has(Lock::Chat) && !is_audience_locked && !id.is_some_and(|id| self.is_message_deleted(id, author))
+        };
+
         match kind {
-            MessageKind::Chat(id) => {
-                let is_locked = locks.has(Lock::Chat) || (locks.has(Lock::PrivateChat) && is_private());
-                !is_locked && !id.as_ref().is_some_and(|id| self.is_message_deleted(id, author))
-            }
+            MessageKind::Chat(id) => allows_chat(id.as_deref()),
+            MessageKind::File(id) => !locks.has(Lock::Files) && allows_chat(Some(id)),
             MessageKind::Pointer => !locks.has(Lock::Whiteboard),
             MessageKind::Overlay => !is_viewer,
             // Pages would take it for an event of the server once its sender has left.

@@ -296,7 +296,7 @@ recording: boolean, };
 /**
  * A feature that hosts can lock.
  */
-export type Lock = "chat" | "private_chat" | "screen" | "camera" | "notes" | "whiteboard" | "other_cameras" | "people";
+export type Lock = "chat" | "private_chat" | "screen" | "camera" | "notes" | "whiteboard" | "other_cameras" | "people" | "public_chat" | "files" | "polls";
 
 /**
  * The rules for everybody. Participants have their own in their attributes.

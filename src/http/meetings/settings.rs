@@ -140,16 +140,24 @@ pub(super) fn require_upgraded(state: &HttpState, feature: &str) -> Result<(), R
     older.map_or(Ok(()), |it| Err(Refusal::InUse(format!("node {} needs an upgrade for {feature}", it.id.node_id))))
 }
 
-/// The changes of locks that every node understands. Released nodes cannot hide guests from each other.
+/// The changes of locks that every node understands. Refuses a lock that a node lacks.
 pub(super) fn enforceable(state: &HttpState, locks: &BTreeMap<Lock, bool>) -> Result<BTreeMap<Lock, bool>, Refusal> {
     let view = state.services()?.view.borrow();
-    let mut locks = locks.clone();
-    if let Some(older) = view.living().find(|member| member.predates_integrations())
-        && let Some((lock, _)) = locks.extract_if(.., |lock, _| lock.hides_guests()).find(|(_, is_locked)| *is_locked)
-    {
-        return Err(Refusal::InUse(format!("node {} needs an upgrade for the lock {}", older.id.node_id, lock.name())));
+    let mut known = BTreeMap::new();
+    for (&lock, &is_locked) in locks {
+        let older = view.living().find(|member| {
+            lock.hides_guests() && member.predates_integrations() || lock.is_part_of_chat() && member.predates_votes()
+        });
+        match older {
+            Some(older) if is_locked => {
+                let node = &older.id.node_id;
+                return Err(Refusal::InUse(format!("node {node} needs an upgrade for the lock {}", lock.name())));
+            }
+            Some(_) => {}
+            None => _ = known.insert(lock, is_locked),
+        }
     }
-    Ok(locks)
+    Ok(known)
 }
 
 async fn apply_to_room(state: &HttpState, room: &RoomName, change: &Change) -> Result<(), Refusal> {

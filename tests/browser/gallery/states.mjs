@@ -138,6 +138,7 @@ export const STATES = [
   { name: 'menu of a person', open: '/meet?demo=14&host=1', act: steps(press('Control+Alt+p'), button('More options for Mei Tanaka')) },
   { name: 'host controls', open: '/meet?demo=6&host=1', act: activity('locks') },
   { name: 'chat, for a host', open: '/meet?demo=6&host=1', act: press('Control+Alt+c') },
+  { name: 'public chat and files are locked', open: '/meet?demo=6&locks=public_chat,files', act: press('Control+Alt+c') },
   { name: 'chat is locked', open: '/meet?demo=6&locks=chat', act: press('Control+Alt+c') },
   { name: 'activities', open: '/meet?demo=6', act: press('Control+Alt+a') },
   { name: 'a poll has started', open: '/meet?demo=6&polls=1' },

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The parameters that begin with `lockSettings`. Those with `None` are read by their names.
 const LOCK_SETTINGS: [(&str, Option<Lock>); 13] = [
     ("DisableCam", Some(Lock::Camera)),
-    ("DisablePublicChat", Some(Lock::Chat)),
+    ("DisablePublicChat", Some(Lock::PublicChat)),
     ("DisablePrivateChat", Some(Lock::PrivateChat)),
     ("DisableNote", Some(Lock::Notes)),
     ("DisableNotes", Some(Lock::Notes)),
@@ -98,16 +98,25 @@ impl Restrictions {
         })
     }
 
+    /// Locks the whole chat in place of the public one, for nodes that would ignore that lock.
+    pub(super) fn widen_chat_lock(&mut self) {
+        if let Some(locks) = self.tags.get_mut("starling.locks") {
+            *locks = locks.replace(Lock::PublicChat.name(), Lock::Chat.name());
+        }
+    }
+
     pub(super) fn allow_slides(&self) -> bool {
         !self.hidden.contains("present")
     }
 }
 
 fn locks(request: &Request, has_locks: bool) -> Result<Locks, Failure> {
-    // In BigBlueButton, only the presenter shares a screen and draws.
+    // In BigBlueButton, only the presenter shares a screen, draws and starts polls, and the chat has no files.
     let mut locks = match request.get("lockSettingsPresenterPolicy") {
-        Some("freeForAll") => Vec::new(),
-        None | Some("moderatorOnly" | "requireApproval") => vec![Lock::Screen, Lock::Whiteboard],
+        Some("freeForAll") => vec![Lock::Files],
+        None | Some("moderatorOnly" | "requireApproval") => {
+            vec![Lock::Files, Lock::Screen, Lock::Whiteboard, Lock::Polls]
+        }
         Some(other) => return Err(unsupported(&format!("lockSettingsPresenterPolicy={other}"))),
     };
     locks.extend(request.is_on("webcamsOnlyForModerator")?.then_some(Lock::OtherCameras));

@@ -52,7 +52,7 @@ fn restriction_is_applied_or_refused() {
     let tags = &meeting.settings().restrictions.tags;
     assert_eq!(
         (&*tags["starling.locks"], &*tags["starling.disabled"]),
-        ("screen,notes,whiteboard,other_cameras,people", "polls")
+        ("screen,notes,whiteboard,other_cameras,people,files,polls", "polls")
     );
     for wrong in "lockSettingsNew=true lockSettingsDisableCam=yes disabledFeatures=new guestPolicy=ASK maxParticipants=x logoutURL=javascript:1 meta_a%3E=1 meetingID=n".split(' ') {
         assert!(create(wrong).unwrap_err().message.contains(&wrong[..6]), "{wrong}");

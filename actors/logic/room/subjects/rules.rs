@@ -5,7 +5,7 @@ use crate::permission;
 use crate::permission::{COHOST_ATTRIBUTE, HOST_ATTRIBUTE, LOCKS_ATTRIBUTE, MUTED_ATTRIBUTE, VIEWER_ATTRIBUTE};
 use crate::state::member::Member;
 use crate::state::members::Members;
-use starling_meeting::{Meeting, MessageKind};
+use starling_meeting::{Audience, Meeting, MessageKind};
 use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit as lk;
 
@@ -59,11 +59,14 @@ pub(crate) fn allows_message(
     let locks = members.get(sid).map(|sender| permission::locks(&sender.info)).unwrap_or_default();
     let is_viewer = members.get(sid).is_some_and(|sender| sender.info.attributes.contains_key(VIEWER_ATTRIBUTE));
 
-    // A destination that is not in the room may join while the message is still replayed.
-    let is_private = || {
+    let audience = || {
+        if identities.is_empty() && sids.is_empty() {
+            return Audience::Everybody;
+        }
         let named = identities.iter().map(|identity| members.by_identity(identity));
         let mut receivers = named.chain(sids.iter().map(|sid| members.get(sid)));
-        receivers.any(|receiver| receiver.is_none_or(|receiver| !receiver.is_host()))
+        // A destination that is not in the room may join while the message is still replayed.
+        if receivers.all(|receiver| receiver.is_some_and(Member::is_host)) { Audience::Hosts } else { Audience::Guests }
     };
-    meeting.allows_message(kind, author, locks, is_viewer, is_private)
+    meeting.allows_message(kind, author, locks, is_viewer, audience)
 }

@@ -1,12 +1,27 @@
 // Locks, with which hosts restrict what others may do. The server enforces them.
 import type { Lock } from '../../api/room';
 
-export const LOCKS = ['chat', 'private_chat', 'screen', 'camera', 'notes', 'whiteboard', 'other_cameras', 'people'] as const satisfies Lock[];
+export const LOCKS = [
+  'chat',
+  'public_chat',
+  'private_chat',
+  'files',
+  'polls',
+  'screen',
+  'camera',
+  'notes',
+  'whiteboard',
+  'other_cameras',
+  'people',
+] as const satisfies Lock[];
 
 /** For each lock, the texts of its switch and of the notice for people to whom it applies. */
 export const LOCK_TEXTS = {
   chat: { allow: 'allowChat', notice: 'chatLocked' },
+  public_chat: { allow: 'allowPublicChat', notice: 'publicChatLocked' },
   private_chat: { allow: 'allowPrivateChat', notice: 'privateChatLocked' },
+  files: { allow: 'allowFiles', notice: 'filesLocked' },
+  polls: { allow: 'allowPolls', notice: 'pollsLocked' },
   screen: { allow: 'allowScreen', notice: 'screenLocked' },
   camera: { allow: 'allowCamera', notice: 'cameraLocked' },
   notes: { allow: 'allowNotes', notice: 'notesLocked' },
@@ -14,6 +29,13 @@ export const LOCK_TEXTS = {
   other_cameras: { allow: 'allowOtherCameras', notice: 'otherCamerasLocked' },
   people: { allow: 'allowPeople', notice: 'peopleLocked' },
 } as const satisfies Record<Lock, object>;
+
+/** The lock that forbids a chat message to `recipient`, or without one to everyone. */
+export function chatLock(locks: readonly Lock[], recipient: { readonly isHost: boolean } | undefined): Lock | undefined {
+  if (locks.includes('chat')) return 'chat';
+  if (recipient?.isHost) return undefined;
+  return locks.find(lock => lock === (recipient ? 'private_chat' : 'public_chat'));
+}
 
 const NONE: readonly Lock[] = [];
 

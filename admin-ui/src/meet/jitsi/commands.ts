@@ -1,5 +1,6 @@
 // The commands and requests of Jitsi's frame, by their names on the wire.
 import { newId } from '../../shared/new-id';
+import { chatLock } from '../core/locks';
 import type { Person } from '../core/model';
 import { textOf, valueAt, webAddress } from '../core/page-options';
 import type { Host } from '../host';
@@ -32,7 +33,7 @@ function sendChat(call: Call, text: unknown, identity: unknown): Promise<void> {
   const { session, meeting } = call;
   const to = identity ? [session.people().find(person => person.identity === identity) ?? refuse('no such participant')] : undefined;
   const me = own(call);
-  if (!me || meeting.isLocked('chat') || (to && meeting.isLocked('private_chat'))) refuse('the chat is locked');
+  if (!me || chatLock(me.locks, to?.[0])) refuse('the chat is locked');
   const message = {
     id: newId(),
     identity: me.identity,

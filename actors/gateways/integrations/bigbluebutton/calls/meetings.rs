@@ -11,6 +11,7 @@ use crate::bigbluebutton::xml::Xml;
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use serde_json::json;
+use starling_cluster::member::Member;
 use starling_node::RoomCall;
 use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit::{self as lk, TrackSource};
@@ -61,6 +62,12 @@ impl BigBlueButton {
                 "node {} needs an upgrade to apply the settings of meetings",
                 older.id.node_id
             )));
+        }
+
+        if let Some(settings) = &mut meeting.settings
+            && reach.view().living().any(Member::predates_votes)
+        {
+            settings.restrictions.widen_chat_lock();
         }
 
         if self.registry.table().has_open(&request.application, OPEN_MAX) {

@@ -3,6 +3,7 @@
   import IconButton from '../../../shared/controls/IconButton.svelte';
   import { CHAT_TEXT_MAX } from '../../core/chat';
   import { quotation } from '../../core/chat-export';
+  import { chatLock, LOCK_TEXTS } from '../../core/locks';
   import { byName } from '../../core/order';
   import { type Chat, replyingTo } from '../../state/chat.svelte';
   import { gradual } from '../../state/gradual.svelte';
@@ -34,9 +35,9 @@
   /** Why the user cannot send the message. The field stays, with its text. */
   const obstacle = $derived.by(() => {
     if (!meeting.may.sendData) return t('cannotChat');
-    if (meeting.isLocked('chat')) return t('chatLocked');
-    if (recipient && !present) return t('recipientLeft', { name: recipient.name });
-    return recipient && !present?.isHost && meeting.isLocked('private_chat') ? t('privateChatLocked') : undefined;
+    if (recipient && !present && !meeting.isLocked('chat')) return t('recipientLeft', { name: recipient.name });
+    const lock = chatLock(meeting.me?.locks ?? [], present);
+    return lock && t(LOCK_TEXTS[lock].notice);
   });
   const takesFiles = $derived(chat.limits.bytes_max > 0);
   const label = $derived(recipient ? t('privateMessageTo', { name: recipient.name }) : t('messageToEveryone'));
@@ -44,7 +45,7 @@
   export const focus = (): void => field.focus();
 
   export function sendFiles(files: Iterable<File>): void {
-    if (obstacle) meeting.notices.problem(obstacle);
+    if (obstacle || meeting.isLocked('files')) meeting.notices.problem(obstacle ?? t('filesLocked'));
     else for (const file of files) chat.sendFile(file);
   }
 
@@ -97,7 +98,7 @@
       <IconButton icon="close" label={t('cancelReply')} onclick={cancelReply} />
     </div>
   {/if}
-  {#if takesFiles}
+  {#if takesFiles && !meeting.isLocked('files')}
     <IconButton
       icon="attach"
       label={t('sendFiles')}

@@ -33,7 +33,7 @@
   </div>
   <footer class="panel-foot host-bar">
     <button type="button" class="secondary" disabled={polls.all.length === 0} onclick={() => polls.save()}>{t('saveResults')}</button>
-    {#if !meeting.me?.isViewer}
+    {#if !meeting.me?.isViewer && !meeting.isLocked('polls')}
       <button type="button" class="primary" disabled={!meeting.may.sendData || meeting.isLocked('chat')} onclick={() => (isCreating = true)}>
         {t('newPoll')}
       </button>
