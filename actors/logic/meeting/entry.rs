@@ -225,6 +225,7 @@ impl Meeting {
     /// A device has left. [`Meeting::remove`] comes first if it was removed.
     pub fn leave(&mut self, identity: &ParticipantIdentity, now_ms: i64) {
         self.leave_group(now_ms);
+        self.interrupt_slides(identity, now_ms);
         if self.records.contains(&key(WAITING, identity)) {
             self.records.remove(&key(WAITING, identity));
             self.inform_hosts();

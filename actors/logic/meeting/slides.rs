@@ -38,6 +38,17 @@ pub(crate) struct Deck {
     #[cfg_attr(test, ts(as = "Option<String>"))]
     presenter: Option<ParticipantIdentity>,
     page: u32,
+    /// Whether the presenter's device has left the room.
+    is_interrupted: bool,
+    /// In a list: whether that device was one of the caller's person, who continues without taking over.
+    resumes: bool,
+    /// Accounts stay on the server.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    #[cfg_attr(test, ts(skip))]
+    owner_account: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    #[cfg_attr(test, ts(skip))]
+    presenter_account: String,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -102,7 +113,18 @@ impl Meeting {
             }
         }
 
-        Ok(json!(DeckList { decks: self.decks().filter(|deck| deck.is_for(caller)).collect() }))
+        let decks = self.decks().filter(|deck| deck.is_for(caller)).map(|deck| deck.listed_for(caller));
+        Ok(json!(DeckList { decks: decks.collect() }))
+    }
+
+    /// Notes that a device has left. Its person may continue on another one, as after a second join from an application.
+    pub(crate) fn interrupt_slides(&mut self, identity: &ParticipantIdentity, now_ms: i64) {
+        let Some(deck) = self.decks().find(|deck| deck.presenter.as_ref() == Some(identity)) else { return };
+        // The person's next device may be here already, and may be a guest's.
+        if !deck.presenter_account.is_empty() {
+            self.send(Vec::new(), &Event::Slides(()));
+        }
+        self.records.change(&deck_key(&deck.id), &Deck { is_interrupted: true, ..deck }, now_ms);
     }
 
     fn decks(&self) -> impl Iterator<Item = Deck> {
@@ -145,7 +167,10 @@ impl Meeting {
             return Err(MeetingError::TooLarge { what: "number of slide decks", max });
         }
 
-        let deck = Deck { owner: caller.identity.clone(), presenter: None, page: 1, ..deck };
+        let Deck { id, name, problem, starts, .. } = deck;
+        let owner = caller.identity.clone();
+        let owner_account = caller.token.account.clone();
+        let deck = Deck { id, name, problem, starts, owner, owner_account, page: 1, ..Deck::default() };
         self.records.put(&deck_key(&deck.id), &deck, now_ms)?;
         self.send_to_hosts(&Event::Slides(()));
         Ok(())
@@ -156,7 +181,8 @@ impl Meeting {
         self.require_unlocked(caller, Lock::Screen)?;
         let deck = self.deck(caller, request)?;
         let me = Some(caller.identity.clone());
-        if deck.presenter.is_some() && deck.presenter != me && !(request.take_over && caller.is_host) {
+        let is_free = deck.presenter.is_none() || deck.presenter == me || deck.awaits(caller);
+        if !(is_free || request.take_over && caller.is_host) {
             return Err(MeetingError::Conflict("another participant presents these slides"));
         }
 
@@ -167,18 +193,27 @@ impl Meeting {
 
         let prefix = format!("{DRAWINGS}{}/", deck.id);
         let page = deck.page;
-        if deck.presenter != me {
-            self.change_presenter(deck, me, now_ms);
+        if deck.presenter != me || deck.is_interrupted {
+            self.change_presenter(deck, Some(caller), now_ms);
         }
         let drawings = self.records.with_prefix(&prefix).map(|(page, strokes)| (page.to_owned(), strokes)).collect();
 
         Ok(json!(PresentedDeck { page, drawings }))
     }
 
-    fn change_presenter(&mut self, deck: Deck, presenter: Option<ParticipantIdentity>, now_ms: i64) {
+    fn change_presenter(&mut self, mut deck: Deck, presenter: Option<&Caller>, now_ms: i64) {
         self.send(vec![deck.owner.clone()], &Event::Slides(()));
         self.send_to_hosts(&Event::Slides(()));
-        self.records.change(&deck_key(&deck.id), &Deck { presenter, starts: false, ..deck }, now_ms);
+
+        // The next event has to reach the owner's new device.
+        if let Some(owner) = presenter.filter(|it| it.is_author(&deck.owner, &deck.owner_account)) {
+            deck.owner = owner.identity.clone();
+        }
+        deck.presenter = presenter.map(|it| it.identity.clone());
+        deck.presenter_account = presenter.map(|it| it.token.account.clone()).unwrap_or_default();
+        deck.is_interrupted = false;
+        deck.starts = false;
+        self.records.change(&deck_key(&deck.id), &deck, now_ms);
     }
 
     /// Replaces the strokes of a page.
@@ -207,7 +242,15 @@ impl Meeting {
 
 impl Deck {
     fn is_for(&self, caller: &Caller) -> bool {
-        caller.is_host || self.owner == caller.identity
+        caller.is_host || caller.is_author(&self.owner, &self.owner_account)
+    }
+
+    fn awaits(&self, caller: &Caller) -> bool {
+        self.is_interrupted && self.presenter.as_ref().is_some_and(|it| caller.is_author(it, &self.presenter_account))
+    }
+
+    fn listed_for(self, caller: &Caller) -> Self {
+        Self { resumes: self.awaits(caller), owner_account: String::new(), presenter_account: String::new(), ..self }
     }
 }
 
@@ -224,10 +267,46 @@ mod tests {
     use super::*;
 
     fn ask(meeting: &mut Meeting, identity: &str, method: &str, body: &Value) -> (u16, Value) {
-        let caller =
-            Caller { identity: identity.into(), is_host: identity != "guest", may_write: true, ..Caller::default() };
+        let is_host = !identity.starts_with("guest");
+        let mut caller = Caller { identity: identity.into(), is_host, may_write: true, ..Caller::default() };
+        caller.token.account =
+            identity.split_once('~').map(|(user, _)| format!("account of {user}")).unwrap_or_default();
         let reply = meeting.handle_request(&caller, &format!("slides/{method}").into(), body.to_string().as_bytes(), 1);
         (reply.status, serde_json::from_slice(reply.body.as_ref()).unwrap_or_default())
+    }
+
+    #[test]
+    fn presenter_continues_on_another_device_once_the_first_has_left() {
+        for (first, second) in [("ada~1", "ada~2"), ("guest~1", "guest~2")] {
+            let mut meeting = Meeting::default();
+            let request = json!({ "id": "FI_1", "name": "a.pdf", "page": 3 });
+            for method in ["add", "present", "page"] {
+                assert_eq!(ask(&mut meeting, first, method, &request).0, 200, "{method}");
+            }
+            assert_eq!(ask(&mut meeting, second, "list", &request).1["decks"][0]["resumes"], false);
+            assert_eq!(ask(&mut meeting, second, "present", &request).0, 409);
+
+            meeting.leave(&first.into(), 2);
+            let mut meeting = Meeting::restore(meeting.records().clone());
+            assert_eq!(ask(&mut meeting, "bob~1", "list", &request).1["decks"][0]["resumes"], false);
+            assert_eq!(ask(&mut meeting, "bob~1", "present", &request).0, 409);
+            let list = ask(&mut meeting, second, "list", &request).1;
+            assert_eq!(list["decks"][0]["resumes"], true);
+            assert!(!list.to_string().contains("account"), "{list}");
+            assert_eq!(ask(&mut meeting, second, "present", &request).1["page"], 3);
+            assert_eq!(ask(&mut meeting, first, "present", &request).0, 409);
+        }
+    }
+
+    #[test]
+    fn stopped_slides_do_not_resume() {
+        let mut meeting = Meeting::default();
+        let request = json!({ "id": "FI_1", "name": "a.pdf" });
+        for method in ["add", "present", "stop"] {
+            assert_eq!(ask(&mut meeting, "ada~1", method, &request).0, 200, "{method}");
+        }
+        meeting.leave(&"ada~1".into(), 2);
+        assert_eq!(ask(&mut meeting, "ada~2", "list", &request).1["decks"][0]["resumes"], false);
     }
 
     #[test]

@@ -122,7 +122,7 @@ problem: string,
 /**
  * Whether the first host who sees the deck presents it.
  */
-starts: boolean, owner: string, presenter: string | null, page: number, };
+starts: boolean, owner: string, presenter: string | null, page: number, is_interrupted: boolean, resumes: boolean, };
 
 export type DeckBody = { id: string, page?: number, strokes?: Array<Stroke>,
 /**

@@ -9,23 +9,27 @@ const FRAME_RATES = { detail: 15, motion: 30 } as const;
 
 export abstract class CanvasVideo {
   readonly canvas: HTMLCanvasElement;
-  readonly track: MediaStreamTrack;
+  track: MediaStreamTrack;
   /** Called when the track was stopped elsewhere. */
   ended = (): void => this.close();
   protected readonly context: CanvasRenderingContext2D;
   /** Interval at which `paint` is called, milliseconds. */
   protected frameMs = STILL_FRAME_MS;
   private readonly timer = new Worker(TIMER);
+  private isSuspended = false;
 
-  constructor({ width, height }: Size, content: keyof typeof FRAME_RATES) {
+  constructor(
+    { width, height }: Size,
+    private readonly content: keyof typeof FRAME_RATES,
+  ) {
     // Encoders need even numbers.
     const even = (side: number): number => Math.max(16, side - (side % 2));
     this.canvas = Object.assign(document.createElement('canvas'), { width: even(width), height: even(height) });
     this.context = this.canvas.getContext('2d', { alpha: false }) as CanvasRenderingContext2D;
-    this.track = this.canvas.captureStream(FRAME_RATES[content]).getVideoTracks()[0] as MediaStreamTrack;
-    this.track.contentHint = content;
+    this.track = this.capture();
     this.timer.onmessage = () => {
       this.timer.postMessage(this.frameMs);
+      if (this.isSuspended) return;
       if (this.track.readyState === 'ended') this.ended();
       else this.paint();
     };
@@ -34,9 +38,27 @@ export abstract class CanvasVideo {
 
   abstract paint(): void;
 
+  /** Stops the track, and keeps the picture for `restart`. */
+  suspend(): void {
+    this.isSuspended = true;
+    this.track.stop();
+  }
+
+  /** Continues with a new track. */
+  restart(): void {
+    this.track = this.capture();
+    this.isSuspended = false;
+  }
+
   close(): void {
     this.timer.onmessage = null;
     this.timer.terminate();
     this.track.stop();
+  }
+
+  private capture(): MediaStreamTrack {
+    const track = this.canvas.captureStream(FRAME_RATES[this.content]).getVideoTracks()[0] as MediaStreamTrack;
+    track.contentHint = this.content;
+    return track;
   }
 }

@@ -196,6 +196,7 @@ function demoSession(search: string): Session {
     setMic: async (on) => void (own.mic = on),
     setCamera: async (on) => void (own.camera = on),
     setScreen: async (on) => void (own.screen = on),
+    replaceWithScreen: async (chosen) => chosen(),
     present: async () => void (own.screen = true),
     mayRaiseHand: () => true,
     raiseHand: async (raised) => void (hand = raised ? Date.now() : 0),

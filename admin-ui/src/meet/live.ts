@@ -10,6 +10,7 @@ import {
   type RemoteTrack,
   RoomEvent,
   type RoomOptions,
+  type ScreenShareCaptureOptions,
   ScreenSharePresets,
   Track,
   VideoPresets,
@@ -46,6 +47,14 @@ import { watchSilence } from './silence-watch';
 import { trackSamples } from './statistics';
 import { type Streams, streamsOf } from './streams';
 import { t } from './text';
+
+const SCREEN_CAPTURE: ScreenShareCaptureOptions = {
+  audio: true,
+  contentHint: 'detail',
+  resolution: ScreenSharePresets.h1080fps15.resolution,
+  selfBrowserSurface: 'include',
+};
+const SCREEN_ENCODING = { screenShareEncoding: ScreenSharePresets.h1080fps15.encoding };
 
 /** The attribute of participants who wait until a host lets them in. */
 const ADMISSION = 'starling.entry';
@@ -322,13 +331,23 @@ export class LiveSession implements Session {
 
   async setScreen(on: boolean): Promise<void> {
     if (on && isLocked(this.room.localParticipant, 'screen')) return this.listener?.problem(t('screenLocked'));
-    await this.withProblem('screen', () =>
-      this.room.localParticipant.setScreenShareEnabled(
-        on,
-        { audio: true, contentHint: 'detail', resolution: ScreenSharePresets.h1080fps15.resolution, selfBrowserSurface: 'include' },
-        { screenShareEncoding: ScreenSharePresets.h1080fps15.encoding },
-      ),
-    );
+    await this.withProblem('screen', () => this.room.localParticipant.setScreenShareEnabled(on, SCREEN_CAPTURE, SCREEN_ENCODING));
+  }
+
+  async replaceWithScreen(chosen: () => void): Promise<void> {
+    const own = this.room.localParticipant;
+    await this.withProblem('screen', async () => {
+      const tracks = await own.createScreenTracks(SCREEN_CAPTURE);
+      try {
+        chosen();
+        await own.setScreenShareEnabled(false);
+        for (const track of tracks) await own.publishTrack(track, SCREEN_ENCODING);
+      } catch (error) {
+        for (const track of tracks) track.stop();
+        await own.setScreenShareEnabled(false);
+        throw error;
+      }
+    });
   }
 
   async present(track: MediaStreamTrack, sound?: MediaStreamTrack): Promise<void> {
@@ -336,7 +355,7 @@ export class LiveSession implements Session {
     const encoding =
       track.contentHint === 'motion'
         ? { screenShareEncoding: ScreenSharePresets.h720fps30.encoding, degradationPreference: 'balanced' as const }
-        : { screenShareEncoding: ScreenSharePresets.h1080fps15.encoding };
+        : SCREEN_ENCODING;
     await this.setScreen(false);
     await own.publishTrack(track, { source: Track.Source.ScreenShare, ...encoding });
     if (!sound) return;

@@ -107,6 +107,8 @@ export interface Session {
   setMic(on: boolean): Promise<void>;
   setCamera(on: boolean): Promise<void>;
   setScreen(on: boolean): Promise<void>;
+  /** Shares a screen in place of a presentation. `chosen` is called before the change, and not if the user cancels. */
+  replaceWithScreen(chosen: () => void): Promise<void>;
   /** Publishes a video as the user's shared screen. `setScreen(false)` stops it. */
   present(track: MediaStreamTrack, sound?: MediaStreamTrack): Promise<void>;
   mayRaiseHand(): boolean;

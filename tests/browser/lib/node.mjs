@@ -21,7 +21,7 @@ export class Node {
   exit;
 
   /** Starts a node on free loopback ports, with `args` after the base flags. */
-  static async start(args = []) {
+  static async start(args = [], environment = {}) {
     const node = new Node();
     node.#directory = mkdtempSync(path.join(tmpdir(), 'starling-e2e-'));
     const file = path.join(node.#directory, 'ports.json');
@@ -29,7 +29,7 @@ export class Node {
       cwd: node.#directory,
       stdio: ['ignore', 'pipe', 'pipe'],
       // In development mode, recordings go to the folder of temporary files.
-      env: { ...process.env, RUST_BACKTRACE: '1', TMPDIR: node.#directory },
+      env: { ...process.env, RUST_BACKTRACE: '1', TMPDIR: node.#directory, ...environment },
     });
     for (const stream of [node.#child.stdout, node.#child.stderr]) {
       stream.setEncoding('utf8').on('data', text => {

@@ -55,7 +55,10 @@ export const COMMANDS: Readonly<Record<string, (call: Call, ...values: unknown[]
   'video-hangup': ({ session }) => session.leave(),
   'toggle-audio': call => call.session.setMic(!own(call)?.micOn),
   'toggle-video': call => call.session.setCamera(!own(call)?.cameraOn),
-  'toggle-share-screen': (call, options) => call.session.setScreen(Boolean(valueAt(options, 'enable') ?? !own(call)?.screenOn)),
+  'toggle-share-screen': (call, options) => {
+    const { presentation } = call.meeting.room;
+    return presentation.setScreen(Boolean(valueAt(options, 'enable') ?? (presentation.slides || !own(call)?.screenOn)));
+  },
   'toggle-raise-hand': call => call.session.raiseHand(!own(call)?.handAt),
   'toggle-chat': ({ meeting }) => meeting.togglePanel('chat'),
   'toggle-participants-pane': ({ meeting }, isOpen) => meeting.show(isOpen ? 'people' : undefined),

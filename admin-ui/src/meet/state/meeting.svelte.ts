@@ -161,6 +161,7 @@ export class Meeting {
     // Guests whom the lock has just hidden have not left.
     if (this.people !== before && this.isLocked('people')) this.notices.clear('leave');
     this.refreshHost();
+    if (this.connection.link === 'up') this.room.presentation.update();
     const streamIn = this.host !== undefined && session.ingresses.isAllowed();
     Object.assign(this.may, {
       sendData: session.canChat(),

@@ -1,5 +1,6 @@
 // The user's presentation: slides, a video file or the whiteboard. It is published as a shared screen, so that every client, recording and
-// stream shows it. The room keeps the file, the page and the drawings of slides, for a reload and for the next presenter.
+// stream shows it. The room keeps the file, the page and the drawings of slides, for a reload and for the next presenter. Slides
+// pause while the user shows something else, and return after it.
 import type { Deck, DeckBody } from '../../api/room';
 import type { SentFile } from '../../api/routes';
 import { isOfficeDocument } from '../core/office';
@@ -12,6 +13,10 @@ import type { RoomContext } from './context';
 
 type Content = Slides | VideoFile | WhiteboardVideo;
 
+/** Time after entering in which a page continues the slides of the user's former device. It is longer than the server takes to notice a lost
+ * one. After it, a second device, such as the user's phone, no longer takes the slides when the first one reloads. */
+const RESUME_MS = 90_000;
+
 export class Presentation {
   shown = $state.raw<Content>();
   readonly slides = $derived(this.shown?.kind === 'slides' ? this.shown : undefined);
@@ -20,6 +25,12 @@ export class Presentation {
   decks = $state.raw<readonly Deck[]>([]);
   /** The id of the user's slides, once the room has them. */
   deckId = $state<string>();
+  /** Slides that wait for the end of a shared screen, a video or the whiteboard. */
+  private paused: Slides | undefined;
+  /** Changes of the shared screen that are under way. Nothing is shared for a moment during each. */
+  private switches = 0;
+  private wasSharing = false;
+  private connectedAt: number | undefined;
   /** Changes run in their order, and so do the reads that they could overtake. */
   private queue: Promise<unknown> = Promise.resolve();
   /** Decks that the page has tried to present by itself, or whose problem it has shown. */
@@ -43,7 +54,7 @@ export class Presentation {
       this.handled.add(id);
       await this.inTurn(async () => {
         await this.context.channel.request('slides/add', { id, name });
-        if (slides !== this.slides) return;
+        if (slides !== (this.slides ?? this.paused)) return;
         await this.context.channel.request('slides/present', { id });
         this.deckId = id;
         this.save('slides/page', { page: this.page });
@@ -87,12 +98,35 @@ export class Presentation {
   }
 
   saveDrawing(page = this.slides?.page ?? 1): void {
-    this.save('slides/draw', { page, strokes: this.slides?.strokes.get(page) ?? [] });
+    this.save('slides/draw', { page, strokes: (this.slides ?? this.paused)?.strokes.get(page) ?? [] });
   }
 
+  /** Starts or ends the sharing of a real screen. */
+  async setScreen(isOn: boolean): Promise<void> {
+    const { session } = this.context;
+    if (!isOn || !this.slides) return session.setScreen(isOn);
+    await this.switching(() => session.replaceWithScreen(() => this.setAside()));
+  }
+
+  /** Brings slides back once the user shares nothing else. Called after each change of the session, while it is connected. */
+  update(): void {
+    const me = this.context.me();
+    if (!me || this.switches > 0) return;
+    const hasStopped = this.wasSharing && !me.screenOn;
+    this.wasSharing = me.screenOn;
+    if (me.screenOn || this.shown) return;
+    // An application may have added slides meanwhile.
+    if (hasStopped) this.refresh();
+
+    const { paused } = this;
+    if (paused && me.locks.includes('screen')) this.stop();
+    else if (paused) void this.publish(paused);
+  }
+
+  /** Ends what is shown. */
   stop(): void {
-    this.save('slides/stop', {});
-    this.close();
+    if (this.shown) void this.context.session.setScreen(false);
+    this.end();
   }
 
   /** Ends the presentation on this page only. The user remains the presenter, and continues after a reload. */
@@ -105,10 +139,13 @@ export class Presentation {
     this.inTurn(async () => {
       this.decks = (await this.context.channel.request('slides/list', {})).decks ?? [];
       const me = this.context.me()?.identity;
-      if (this.decks.some(({ id, presenter }) => id === this.deckId && presenter !== me)) this.close();
+      if (this.decks.some(({ id, presenter }) => id === this.deckId && presenter !== me)) this.yieldSlides();
+      this.connectedAt ??= Date.now();
+      const mayResume = Date.now() - this.connectedAt < RESUME_MS && !this.context.me()?.screenOn;
       const hasOtherPresenter = this.decks.some(({ presenter }) => presenter !== null && presenter !== me);
       for (const deck of this.decks.filter(({ id }) => !this.handled.has(id))) {
-        const isDue = deck.presenter === me || (deck.starts && !hasOtherPresenter && (this.slides || !this.context.me()?.screenOn));
+        const starts = deck.starts && !hasOtherPresenter && (this.slides || !this.context.me()?.screenOn);
+        const isDue = deck.presenter === me || (deck.resumes && mayResume) || starts;
         if (deck.problem || isDue) this.handled.add(deck.id);
         if (deck.problem) this.context.notices.problem(t('slidesMissing', { file: deck.name, reason: deck.problem }));
         else if (isDue) await this.resume(deck, false);
@@ -134,24 +171,64 @@ export class Presentation {
 
   private async publish(content: Content): Promise<boolean> {
     const { session, notices, isCurrent } = this.context;
-    this.save('slides/stop', {});
-    this.discard();
+    if (content === this.paused) {
+      this.paused.restart();
+    } else if (content.kind === 'slides') {
+      this.save('slides/stop', {});
+      this.discard();
+    } else {
+      this.setAside();
+    }
+
+    const returning = content === this.paused;
     try {
       if (!isCurrent()) throw new Error('the user has been moved');
-      await session.present(content.track, content.kind === 'video' ? content.sound : undefined);
+      await this.switching(() => session.present(content.track, content.kind === 'video' ? content.sound : undefined));
       if (content.track.readyState === 'ended') throw new Error('the server has stopped the track');
-      content.ended = () => {
-        if (content !== this.shown) return content.close();
-        this.save('slides/stop', {});
-        this.discard();
-      };
-      [this.shown, this.page] = [content, content.kind === 'slides' ? content.page : 1];
+      content.ended = () => (content === this.shown ? this.end() : content.close());
+      this.shown = content;
+      if (content.kind === 'slides') this.page = content.page;
     } catch (error) {
       console.warn('presenting failed', error);
       content.close();
-      notices.problem(t('presentingFailed'));
+      // Slides that another host has taken meanwhile have not failed.
+      if (!returning || content === this.paused) notices.problem(t('presentingFailed'));
+      else if (!this.shown && this.switches === 0) void session.setScreen(false);
     }
+    if (content === this.paused) this.paused = undefined;
     return this.shown === content;
+  }
+
+  private async switching(change: () => Promise<void>): Promise<void> {
+    this.switches += 1;
+    await change().finally(() => (this.switches -= 1));
+  }
+
+  /** Makes way for another shared screen. */
+  private setAside(): void {
+    if (this.shown?.kind === 'slides') {
+      this.paused = this.shown;
+      this.paused.suspend();
+    } else {
+      this.shown?.close();
+    }
+    this.shown = undefined;
+  }
+
+  /** The end of a video or of the whiteboard leaves paused slides in place. */
+  private end(): void {
+    if (this.shown && this.shown.kind !== 'slides') {
+      this.setAside();
+    } else {
+      this.save('slides/stop', {});
+      this.discard();
+    }
+  }
+
+  /** Another presenter has replaced the user's slides. */
+  private yieldSlides(): void {
+    if (this.slides) this.close();
+    else this.discardPaused();
   }
 
   private save(method: 'slides/page' | 'slides/draw' | 'slides/stop', change: Omit<DeckBody, 'id'>): void {
@@ -168,7 +245,14 @@ export class Presentation {
 
   private discard(): void {
     this.shown?.close();
-    [this.shown, this.deckId] = [undefined, undefined];
+    this.shown = undefined;
+    this.discardPaused();
+  }
+
+  private discardPaused(): void {
+    this.paused?.close();
+    this.paused = undefined;
+    this.deckId = undefined;
   }
 
   /** A deck has the name of its document. It has the document's content too if no node could convert it when it arrived. */

@@ -12,6 +12,10 @@
   const { session, me, may, panel, recording, notices } = $derived(meeting);
   const activities = $derived(activitiesOf(meeting));
   const news = $derived(activities.reduce((sum, activity) => sum + activity.news, 0));
+  const { presentation } = $derived(meeting.room);
+  /** Slides have a button of their own that ends them, and make way for a screen. */
+  const offersScreen = $derived(presentation.slides !== undefined && session.canShareScreen());
+  const isSharing = $derived(me?.screenOn && !offersScreen);
   let bar = $state<HTMLElement>();
   let open = $state<'more' | 'activities' | 'react'>();
   let lastPanel: string | undefined;
@@ -101,10 +105,10 @@
       <Control
         name="screen"
         icon="screen"
-        text={t(me?.screenOn ? 'stopSharing' : 'share')}
-        label={t(me?.screenOn ? 'stopSharing' : 'shareScreen')}
-        tone={me?.screenOn ? 'active' : 'plain'}
-        act={change(() => session.setScreen(!own()?.screenOn))}
+        text={t(isSharing ? 'stopSharing' : 'share')}
+        label={t(isSharing ? 'stopSharing' : 'shareScreen')}
+        tone={isSharing ? 'active' : 'plain'}
+        act={change(() => presentation.setScreen(offersScreen || !own()?.screenOn))}
       />
     {/if}
     {#if may.react}

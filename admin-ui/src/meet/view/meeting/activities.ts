@@ -46,7 +46,7 @@ export function activitiesOf(meeting: Meeting): Activity[] {
       !isHidden('present') &&
       item('video', 'resume', t('playVideo'), () => present(meeting, VIDEO, file => meeting.room.presentation.playVideo(file))),
     ...room.presentation.decks
-      .filter(deck => !deck.problem && deck.id !== room.presentation.deckId && !meeting.isLocked('screen'))
+      .filter(deck => !deck.problem && !(room.presentation.slides && deck.id === room.presentation.deckId) && !meeting.isLocked('screen'))
       .map(deck => item(`deck-${deck.id}`, 'slides', t('presentFile', { file: deck.name }), () => takeOver(meeting, deck))),
     item('notes', 'notes', t('notes'), () => meeting.show('notes'), unseen('notes')),
     item(
