@@ -122,7 +122,15 @@ problem: string,
 /**
  * Whether the first host who sees the deck presents it.
  */
-starts: boolean, owner: string, presenter: string | null, page: number, is_interrupted: boolean, resumes: boolean, };
+starts: boolean, owner: string, presenter: string | null, page: number,
+/**
+ * Whether the presenter's device has left the room.
+ */
+is_interrupted: boolean,
+/**
+ * In a list: whether that device was one of the caller's person, who continues without taking over.
+ */
+resumes: boolean, };
 
 export type DeckBody = { id: string, page?: number, strokes?: Array<Stroke>,
 /**
