@@ -1,6 +1,6 @@
 //! PDFs of the application's Office documents. They are made after `create` has answered, from the stored document.
 
-use super::meeting::{Content, Document, Meeting, Stage};
+use super::meeting::{Added, Content, Document, Meeting, Stage};
 use super::service::BigBlueButton;
 use starling_backoff::Backoff;
 use starling_objects::{ConversionError, NewFile, is_office_document};
@@ -13,7 +13,7 @@ impl Meeting {
     /// The content that the room gets for a document; `None` until an Office document has been converted.
     pub(super) fn slides_of(&self, id: &str) -> Option<&Content> {
         match self.documents.get(id)? {
-            Document { content: Content::File(_), name, .. } if is_office_document(name) => self.conversions.get(id),
+            Document { content: Content::File(_), name, .. } if is_office_document(name) => self.conversions.0.get(id),
             document => Some(&document.content),
         }
     }
@@ -47,7 +47,7 @@ impl BigBlueButton {
                 // The presenter's page tries again, and explains a failure in the presenter's language.
                 Err(_) => Content::File(file.clone()),
             };
-            return self.save(Meeting { conversions: [(id.to_owned(), content)].into(), ..meeting }).await;
+            return self.save(Meeting { conversions: Added([(id.to_owned(), content)].into()), ..meeting }).await;
         }
     }
 }

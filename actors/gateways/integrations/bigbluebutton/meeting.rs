@@ -51,8 +51,8 @@ pub(super) struct Meeting {
     pub(super) moderator_due_ms: Added<(Version, i64)>,
     pub(super) documents: BTreeMap<String, Document>,
     /// The PDFs of Office documents, by the document's id.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub(super) conversions: BTreeMap<String, Content>,
+    #[serde(skip_serializing_if = "Added::is_unset")]
+    pub(super) conversions: Added<BTreeMap<String, Content>>,
     /// A removed value is `None`.
     pub(super) metadata: BTreeMap<String, (Version, Option<String>)>,
     pub(super) is_unpublished: (Version, bool),
@@ -281,11 +281,11 @@ impl Meeting {
         for (id, document) in other.documents {
             keep_greater(self.documents.entry(id).or_insert_with(|| document.clone()), document);
         }
-        for (id, content) in other.conversions {
-            keep_greater(self.conversions.entry(id).or_insert_with(|| content.clone()), content);
+        for (id, content) in other.conversions.0 {
+            keep_greater(self.conversions.0.entry(id).or_insert_with(|| content.clone()), content);
         }
         if self.stage == Stage::Closed {
-            self.conversions.clear();
+            self.conversions.0.clear();
             (self.settings, self.documents) = Default::default();
             self.moderator_due_ms = Added::default();
         }

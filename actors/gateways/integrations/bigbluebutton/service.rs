@@ -160,7 +160,7 @@ impl BigBlueButton {
     /// Fails while the cluster has a released node, which would ignore this feature.
     pub(super) fn require_upgraded(&self, feature: &str) -> Result<(), Unavailable> {
         let reach = self.rooms.context().reach.get();
-        let older = reach.view().living().find(|member| member.metadata.as_ref().is_some_and(|it| !it.has_votes));
+        let older = reach.view().living().find(|member| member.predates_votes());
         older.map_or(Ok(()), |it| {
             Err(Unavailable::new(format!("node {} needs an upgrade for {feature}", it.id.node_id)))
         })
