@@ -11,6 +11,7 @@ import pytest
 from bigbluebutton import Application, ask_room
 from moodle_school import BRIDGE_IP, GROUPS, PORT, School
 from moodle_user import Activity
+from office_files import needs_office, pages_of, presentation, saved_as
 from old_recordings import STARTED_MS, record_id_of, write_video
 from participant import Participant, joined, until
 from signal_client import Session
@@ -87,6 +88,13 @@ async def start_groups(school: School, file: tuple[str, bytes], distance_s: floa
 async def test_groups_that_start_together_get_their_slides(school, distance_s):
     content = f"%PDF-1.4 {distance_s}".encode()
     assert await start_groups(school, ("Week 2.pdf", content), distance_s) == [{"Week 2.pdf": content}] * len(GROUPS)
+
+
+@needs_office
+async def test_powerpoint_file_becomes_the_slides_of_each_group(school):
+    titles = ["Brüche", "Übung 2"]
+    groups = await start_groups(school, ("Brüche 1.pptx", saved_as("pptx", "a.odp", presentation(*titles))), 0.4)
+    assert [[pages_of(pdf) for pdf in decks.values()] for decks in groups] == [[titles]] * len(GROUPS)
 
 
 async def test_class_that_joins_at_one_moment_gets_its_slides(school):
