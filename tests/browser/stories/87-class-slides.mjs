@@ -109,14 +109,16 @@ async function lesson(stage, nodes, site) {
   await awaitSecondSlide(second, bob);
   await stage.screenshot(second, 'class-slides-rejoined');
 
-  // Her next device gets the slides only once this one is gone, which happens together with the room's host.
+  // Her next device gets the slides only once this one is gone. The room's host dies before that.
   const third = await join('Ada', 'MODERATOR');
   await awaitSlide(third, GREEN);
   assert.equal(await third.locator('.slide').count(), 0);
   await until('the room has a standby', async () => (await getAdmin(nodes[0], 'rooms')).rooms.find(({ name }) => name === stage.room).standby);
   process.kill(nodes[target].pid, 'SIGKILL');
+  await awaitConnected([second, third, bob]);
+  await second.click('[data-control=chat]');
+  await say(second, 'I am changing to my laptop');
   await second.context().close();
-  await awaitConnected([third, bob]);
   await awaitSecondSlide(third, bob);
   await clickButton(third, 'Next slide');
   await awaitSlide(bob, YELLOW);
