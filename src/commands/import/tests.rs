@@ -1,3 +1,5 @@
+//! The files of several versions, ordinary encodings, and damage. `tests/python/test_old_recordings.py` checks the videos.
+
 use super::timeline::{Timeline, file_in};
 use super::video::WorkFolder;
 use super::{folders, metadata, texts};

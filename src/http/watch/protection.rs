@@ -25,7 +25,7 @@ const USED: &str = "ticket";
 const NO_RECORDING: &str = "/r/EG_0/0000000000000000000000";
 
 /// The published recording of an application to which a file belongs.
-pub(in crate::http) async fn published(state: &HttpState, id: &str) -> Result<Option<Playback>, Refusal> {
+pub(crate) async fn published(state: &HttpState, id: &str) -> Result<Option<Playback>, Refusal> {
     state.services()?;
     let Some(service) = state.bigbluebutton.get() else { return Ok(None) };
     Ok(service.playback(id).await?)
@@ -35,7 +35,7 @@ pub(in crate::http) async fn published(state: &HttpState, id: &str) -> Result<Op
 ///
 /// # Errors
 /// [`Refusal::Protected`] for a browser that has not come with a ticket.
-pub(in crate::http) async fn playback(
+pub(crate) async fn playback(
     state: &HttpState,
     uri: &Uri,
     headers: &HeaderMap,

@@ -71,6 +71,11 @@ impl RoomState {
         now: Instant,
     ) -> Result<EncodedResponse, JoinError> {
         if join.parameters.reconnect {
+            // A call that has missed its removal would join again by itself, and no person could decide otherwise.
+            if join.claims.kind == "sip" && self.room.removed.contains(&join.parameters.participant_sid) {
+                return Ok(signal::leave(DisconnectReason::ParticipantRemoved, Action::Disconnect).into());
+            }
+
             self.settle_grants(&mut join.claims);
             self.rebuild(&join, now);
             return Ok(self.resume(&join, websocket, now).unwrap_or_else(refused_resume));

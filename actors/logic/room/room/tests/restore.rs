@@ -211,6 +211,19 @@ fn young_room_rebuilds_unknown_session_with_its_tracks() {
 }
 
 #[test]
+fn removed_caller_that_resumes_is_not_asked_to_join_again() {
+    let mut room = Room::new();
+    let sid = room.join("caller");
+    room.state.remove(&sid, lk::DisconnectReason::ParticipantRemoved, room.now);
+
+    let mut join = back("caller", &sid);
+    join.claims.kind = "sip".into();
+    let answer = room.state.open_session(join, &websocket(0), room.now).unwrap().message();
+    let Some(Message::Leave(leave)) = answer else { panic!("{answer:?}") };
+    assert_eq!(leave.action(), lk::leave_request::Action::Disconnect);
+}
+
+#[test]
 fn rebuilt_session_replaces_an_earlier_one_of_an_outdated_replica() {
     let (room, alice, bob) = meeting();
     let config = Arc::clone(&room.state.config);
