@@ -107,6 +107,43 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/admin/api/v1/imports": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Imports a recording of a former BigBlueButton server. The body is one line of JSON followed by the video, with the type
+         *     `application/x-starling-import`.
+         */
+        post: operations["import"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/admin/api/v1/imports/check": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Whether a recording of a former BigBlueButton server still has to be imported. Changes nothing. */
+        post: operations["check"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/admin/api/v1/live": {
         parameters: {
             query?: never;
@@ -1275,6 +1312,13 @@ export interface components {
              */
             until_s: number;
         };
+        /** @description The state of a recording before the request. */
+        ImportBody: {
+            /** @description The parts that the earlier import has left out. */
+            left_out: string[];
+            /** @description `missing`, `present`, or `deleted` if it was deleted after an earlier import. Only a missing recording or a replacement is imported. */
+            state: string;
+        };
         /** @description Actors of one kind. */
         KindBody: {
             /**
@@ -1531,6 +1575,78 @@ export interface components {
              * @default null
              */
             to?: string | null;
+        };
+        /** @description The contents of a recording's `metadata.xml`. */
+        OldMeeting: {
+            /**
+             * @description The name in `integrations.bigbluebutton` under which it is listed.
+             * @default
+             */
+            application?: string;
+            /**
+             * @description The `recordID`s of its breakout rooms.
+             * @default []
+             */
+            breakout_ids?: string[];
+            /**
+             * Format: int64
+             * @description Unix time of the end.
+             * @default 0
+             */
+            ended_ms?: number;
+            /**
+             * @description Whether the old server has protected it.
+             * @default false
+             */
+            is_protected?: boolean;
+            /**
+             * @description Whether it is published.
+             * @default false
+             */
+            is_published?: boolean;
+            /**
+             * @description `meetingID`.
+             * @default
+             */
+            meeting_id?: string;
+            /**
+             * @description The values of `meta_*`.
+             * @default {}
+             */
+            metadata?: {
+                [key: string]: string;
+            };
+            /**
+             * @description The name of the meeting.
+             * @default
+             */
+            name?: string;
+            /**
+             * @description The `recordID` of the main room, for the recording of a breakout room.
+             * @default
+             */
+            parent_id?: string;
+            /**
+             * @description Number of participants.
+             * @default 0
+             */
+            participants?: number;
+            /**
+             * @description `recordID`.
+             * @default
+             */
+            record_id?: string;
+            /**
+             * @description Whether it replaces an earlier import, even a deleted one.
+             * @default false
+             */
+            replaces?: boolean;
+            /**
+             * Format: int64
+             * @description Unix time of the start, milliseconds.
+             * @default 0
+             */
+            started_ms?: number;
         };
         /** @description The root or a subroom of a large room. */
         PartBody: {
@@ -2305,6 +2421,66 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["Done"];
+                };
+            };
+            /** @description Refused, with a reason as text: 400 invalid request, 401 no valid login, 403 not allowed, 404 not found, 409 not possible now, 415 not JSON, 429 too many attempts, 503 starting, stopping or no capacity, 504 another node did not answer */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+        };
+    };
+    import: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/x-starling-import": string;
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ImportBody"];
+                };
+            };
+            /** @description Refused, with a reason as text: 400 invalid request, 401 no valid login, 403 not allowed, 404 not found, 409 not possible now, 415 not JSON, 429 too many attempts, 503 starting, stopping or no capacity, 504 another node did not answer */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+        };
+    };
+    check: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["OldMeeting"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ImportBody"];
                 };
             };
             /** @description Refused, with a reason as text: 400 invalid request, 401 no valid login, 403 not allowed, 404 not found, 409 not possible now, 415 not JSON, 429 too many attempts, 503 starting, stopping or no capacity, 504 another node did not answer */
