@@ -173,7 +173,8 @@ impl RoomState {
 
         self.members.session_mut(&sid)?.attach(websocket);
         self.speakers.schedule_resync(&sid, now);
-        let updates = self.resume_updates(&sid, &self.roster_updates());
+        let mut updates = self.resume_updates(&sid, &self.roster_updates());
+        updates.extend(self.missed_departures(&sid, now));
         let resume = Box::new(Resume { claims: join.claims.clone(), parameters: join.parameters.clone(), updates });
         self.effects.push_back(RoomEffect::ResumeSession { sid, websocket: websocket.number, resume });
         Some(Message::Reconnect(response).into())

@@ -127,6 +127,7 @@ impl RoomState {
         // Clients that saw a concealed participant on the former host must receive its end.
         if member.is_listed() || member.concealed {
             self.broadcast_participant(Update::of(&departed), departed.is_publisher, now);
+            self.updates.add_departure(Update::of(&departed), self.calendar.unix_ms(now));
         }
 
         self.count_participants(now);

@@ -89,6 +89,15 @@ impl RoomState {
         updates.into_iter().chain(qualities.map(EncodedResponse::from)).collect()
     }
 
+    /// The departures that a returning client may have missed. SDKs keep a participant whom the roster merely lacks.
+    pub(super) fn missed_departures(&self, sid: &str, now: Instant) -> Vec<EncodedResponse> {
+        let Some(member) = self.members.get(sid).filter(|member| has_whole_list(member)) else { return Vec::new() };
+        let departures = self.updates.departures_since(member.info.joined_at_ms, self.calendar.unix_ms(now));
+        // SDKs find a participant by its identity, and would drop one that has joined again.
+        let gone = departures.filter(|update| !self.members.has_identity(&update.identity));
+        signal::updates(gone.map(|update| &update.info))
+    }
+
     pub(super) fn send_resume_updates(&mut self, sid: &str, roster: &[EncodedResponse]) {
         self.resume_updates(sid, roster).into_iter().for_each(|update| self.to(sid, ToEndpoint::Encoded(update)));
     }

@@ -12,6 +12,10 @@ pub(crate) const UPDATE_BATCH_INTERVAL: Duration = Duration::from_secs(3);
 /// Shortest interval of batches that list a member of the audience.
 pub(crate) const LISTING_INTERVAL: Duration = Duration::from_millis(500);
 
+/// Time for which a departure is repeated to clients that resume, milliseconds. A session that is away for longer has ended.
+const DEPARTURE_KEPT_MS: i64 = 60_000;
+const DEPARTURES_MAX: usize = 200;
+
 /// Batched changes, in the order of each session's first one. Only the latest change of a session is kept.
 #[derive(Debug, Default)]
 pub(crate) struct Updates {
@@ -23,6 +27,8 @@ pub(crate) struct Updates {
     pub lacking_roster: VecDeque<String>,
     /// When the next of these clients receive the roster.
     pub roster_due: Option<Instant>,
+    /// The last updates of those who have recently left, each with its Unix time in milliseconds.
+    departures: VecDeque<(i64, Update)>,
 }
 
 /// The change of one session.
@@ -50,6 +56,20 @@ impl Updates {
         let earliest = self.sent_at.map_or(now, |at| now.max(at + LISTING_INTERVAL));
         self.due = self.due.map(|due| due.min(earliest));
         self.due
+    }
+
+    pub(crate) fn add_departure(&mut self, update: Update, now_ms: i64) {
+        self.departures.retain(|(at_ms, _)| *at_ms > now_ms - DEPARTURE_KEPT_MS);
+        if self.departures.len() == DEPARTURES_MAX {
+            self.departures.pop_front();
+        }
+        self.departures.push_back((now_ms, update));
+    }
+
+    /// The recent departures that a client may have missed since it has joined.
+    pub(crate) fn departures_since(&self, joined_ms: i64, now_ms: i64) -> impl Iterator<Item = &Update> {
+        let since_ms = joined_ms.max(now_ms - DEPARTURE_KEPT_MS);
+        self.departures.iter().filter(move |(at_ms, _)| *at_ms >= since_ms).map(|(_, update)| update)
     }
 
     /// Drops the batched change of a session.

@@ -211,6 +211,26 @@ fn young_room_rebuilds_unknown_session_with_its_tracks() {
 }
 
 #[test]
+fn resumed_client_learns_who_has_left_meanwhile() {
+    let mut room = Room::new();
+    let [alice, bob, carol] = ["alice", "bob", "carol"].map(|identity| room.join(identity));
+    for sid in [&bob, &carol] {
+        room.state.remove(sid, lk::DisconnectReason::ClientInitiated, room.now);
+    }
+    room.now += Duration::from_secs(1);
+    let returned = room.join("carol");
+
+    let mut departed = |identity, sid| {
+        let updates = room.resume(&back(identity, sid)).unwrap().updates.into_iter();
+        let infos =
+            updates.flat_map(|it| if let Message::Update(update) = it { update.participants } else { Vec::new() });
+        Vec::from_iter(infos.filter(|info| info.state() == State::Disconnected).map(|info| info.sid))
+    };
+    assert_eq!(departed("alice", &alice), [bob]);
+    assert!(departed("carol", &returned).is_empty(), "she has joined later");
+}
+
+#[test]
 fn removed_caller_that_resumes_is_not_asked_to_join_again() {
     let mut room = Room::new();
     let sid = room.join("caller");
