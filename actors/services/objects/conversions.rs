@@ -1,12 +1,12 @@
 //! PDFs of chat files that are Office documents. A node with LibreOffice reads the document, and stores the PDF as another chat file,
 //! so requests that wait or go to another node hold only an id.
 
-use crate::files::{ChatFile, FileError, NewFile};
+use crate::chat_file::{ChatFile, NewFile};
+use crate::conversion_queue::ConversionError;
+use crate::files::FileError;
 use crate::service::Objects;
 use crate::wire::{NODE_CALL_TIMEOUT, NodeCall, StorageAnswer, StorageCall};
 use futures_util::{StreamExt, stream};
-use parking_lot::Mutex;
-use serde::{Deserialize, Serialize};
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::CallError;
 use starling_office::{Format, Limits, Office, OfficeError};
@@ -21,34 +21,10 @@ use tokio::time::timeout;
 
 const TIME_MAX: Duration = Duration::from_secs(60);
 const MEMORY_MIB: u64 = 1_024;
-/// Conversions that run or wait on one node.
-const QUEUED_MAX: usize = 16;
-/// Those of one person in one room, so that a guest cannot fill the queue.
-const QUEUED_PER_SENDER_MAX: usize = 2;
 /// Time for which a conversion waits for its turn.
 const WAIT_MAX: Duration = Duration::from_secs(30);
 /// Time for another node to wait, to read the document, to convert it and to store the PDF.
 const CALL_TIMEOUT: Duration = Duration::from_secs(120);
-
-/// Reasons for which a chat file has no PDF.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
-pub enum ConversionError {
-    /// The extension is not one of a document.
-    #[error("only Office and OpenDocument files are converted")]
-    NoDocument,
-    /// No node can run LibreOffice.
-    #[error("this server does not convert Office files; export it as PDF")]
-    Unsupported,
-    /// The queues are full.
-    #[error("too many documents are being converted; try again in a minute")]
-    Busy,
-    /// Another attempt would fail too.
-    #[error("{0}; export it as PDF")]
-    Failed(String),
-    /// A node or the storage has failed.
-    #[error("{0}")]
-    Unavailable(String),
-}
 
 impl From<Unavailable> for ConversionError {
     fn from(error: Unavailable) -> Self {
@@ -71,47 +47,6 @@ impl From<FileError> for ConversionError {
 #[must_use]
 pub fn is_office_document(name: &str) -> bool {
     Format::of(name).is_some()
-}
-
-/// The conversions of this node, which run one after the other.
-#[derive(Debug, Default)]
-pub(crate) struct ConversionQueue {
-    /// Room and person of each conversion.
-    senders: Mutex<Vec<(RoomName, String)>>,
-    turn: Arc<tokio::sync::Mutex<()>>,
-}
-
-/// A place in the queue, which is free again when it is dropped.
-struct Place<'a> {
-    queue: &'a ConversionQueue,
-    sender: (RoomName, String),
-}
-
-impl ConversionQueue {
-    /// `None` if this node lacks LibreOffice.
-    pub(crate) fn length(&self) -> Option<usize> {
-        Office::find()?;
-        Some(self.senders.lock().len())
-    }
-
-    fn enter(&self, new: &NewFile) -> Result<Place<'_>, ConversionError> {
-        let sender = (new.room.clone(), new.person.clone());
-        let mut senders = self.senders.lock();
-        if senders.len() >= QUEUED_MAX || senders.iter().filter(|it| **it == sender).count() >= QUEUED_PER_SENDER_MAX {
-            return Err(ConversionError::Busy);
-        }
-        senders.push(sender.clone());
-        Ok(Place { queue: self, sender })
-    }
-}
-
-impl Drop for Place<'_> {
-    fn drop(&mut self) {
-        let mut senders = self.queue.senders.lock();
-        if let Some(index) = senders.iter().position(|it| *it == self.sender) {
-            senders.swap_remove(index);
-        }
-    }
 }
 
 impl Objects {
@@ -199,24 +134,5 @@ impl Objects {
             bytes.extend_from_slice(&part.ok_or_else(unreadable)?.bytes);
         }
         Ok(bytes)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn one_sender_cannot_fill_the_queue() {
-        let queue = ConversionQueue::default();
-        let enter = |person: usize| queue.enter(&NewFile { person: person.to_string(), ..NewFile::default() }).ok();
-
-        let mut places: Vec<Place<'_>> = (0..QUEUED_MAX).filter_map(|_| enter(0)).collect();
-        assert_eq!(places.len(), QUEUED_PER_SENDER_MAX);
-        places.extend((1..100).filter_map(enter));
-        assert_eq!(places.len(), QUEUED_MAX);
-
-        places.swap_remove(0);
-        assert!(enter(0).is_some());
     }
 }

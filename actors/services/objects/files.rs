@@ -1,5 +1,6 @@
 //! Chat files. Their keys are `uploads/ROOM/ID/NAME`: `ROOM` is a hash of the room's name, and `ID` contains the time of the upload.
 
+use crate::chat_file::{ChatFile, NewFile};
 use crate::entry::{Description, Entry, Person};
 use crate::keys::{Kind, room_folder, room_tag};
 use crate::quota::{QuotaError, Reservation};
@@ -9,7 +10,6 @@ use crate::writes::PutError;
 use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::stream::{self, BoxStream};
-use serde::{Deserialize, Serialize};
 use starling_protocol::{ParticipantIdentity, RoomName};
 use starling_runtime::calls::Unavailable;
 use starling_runtime::ids::{Ids, is_sid};
@@ -47,36 +47,6 @@ impl Default for UploadLimits {
 
 /// Body of an upload. Its source has the time limit.
 pub type FileBody = BoxStream<'static, io::Result<Bytes>>;
-
-/// Request to upload a file to the chat.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct NewFile {
-    /// The room's name.
-    pub room: RoomName,
-    /// Identity of the sender.
-    pub identity: ParticipantIdentity,
-    /// The sender's person, whose devices have one share of the meeting's space.
-    pub person: String,
-    /// Whether the sender may use all of that space: a host or an application.
-    pub is_host: bool,
-    /// Time before which the room's files belong to earlier meetings; `None` if the caller does not have it.
-    pub meeting_start_ms: Option<i64>,
-    /// Name that the sender has given the file.
-    pub name: String,
-    /// Length according to the request's `Content-Length`.
-    pub length: Option<u64>,
-}
-
-/// A file of a room's chat.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ChatFile {
-    /// `FI_…`.
-    pub id: String,
-    /// Sanitized name.
-    pub name: String,
-    /// Length.
-    pub bytes: u64,
-}
 
 /// Reasons for which an upload is refused.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

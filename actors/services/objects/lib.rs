@@ -8,15 +8,17 @@
 //! - `repair`: the loop that compares disks with the catalog; `evacuation`: the same for a node that leaves
 //! - `agreement`: the time and retention on which nodes agree, without I/O; `retention` applies them
 //! - `import`: adds objects that the catalog lacks
-//! - `files`, `reports` with `report_json`, `recordings`, `transcripts`, `attachments`: the kinds
+//! - `files` with `chat_file`, `reports` with `report_json`, `recordings`, `transcripts`, `attachments`: the kinds
 //! - `quota`: decides whether a chat file fits; `reservations` asks the node that decides for its room
-//! - `conversions`: PDFs of chat files that are Office documents
+//! - `conversions`: PDFs of chat files that are Office documents, one after the other by `conversion_queue`
 //! - `wire`, `answers`: calls between nodes
 
 mod agreement;
 mod answers;
 mod attachments;
 mod catalog;
+mod chat_file;
+mod conversion_queue;
 mod conversions;
 mod deletion;
 mod entry;
@@ -46,10 +48,12 @@ mod writes;
 pub use agreement::{ALONE_TIME, Retention, Vote};
 pub use attachments::{CaptionTrack, Captions, Chat, ChatMessage, Previews, Timeline};
 pub use catalog::{CATALOG, Catalog, Position, TOMBSTONE_KEPT_MS};
-pub use conversions::{ConversionError, is_office_document};
+pub use chat_file::{ChatFile, NewFile};
+pub use conversion_queue::ConversionError;
+pub use conversions::is_office_document;
 pub use entry::{Content, Description, Entry, Person, TranscriptJob, TranscriptState, user_of};
 pub use evacuation::{Evacuation, Unsecured};
-pub use files::{ChatFile, FileBody, FileError, NewFile, UploadLimits};
+pub use files::{FileBody, FileError, UploadLimits};
 pub use keys::{Kind, room_tag, status_key};
 pub use plan::Shortage;
 pub use quota::{QuotaError, Reservation};

@@ -2,7 +2,7 @@
 
 use crate::agreement::{Agreement, Retention};
 use crate::catalog::Catalog;
-use crate::conversions::ConversionQueue;
+use crate::conversion_queue::ConversionQueue;
 use crate::entry::Entry;
 use crate::files::UploadLimits;
 use crate::keys::Kind;

@@ -1,8 +1,8 @@
 //! Requests between nodes about objects.
 
 use crate::agreement::Vote;
-use crate::conversions::ConversionError;
-use crate::files::{ChatFile, NewFile};
+use crate::chat_file::{ChatFile, NewFile};
+use crate::conversion_queue::ConversionError;
 use crate::quota::{QuotaError, Reservation};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};

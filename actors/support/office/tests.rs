@@ -11,7 +11,7 @@ fn convert(name: &str, document: &[u8], limits: Limits) -> Option<Result<Vec<u8>
         eprintln!("skipped: LibreOffice or bubblewrap is not installed");
         return None;
     };
-    Some(office.convert(Format::of(name).unwrap(), document.to_vec(), limits))
+    Some(office.convert(Format::of(name).unwrap_or_else(|| panic!("{name}")), document.to_vec(), limits))
 }
 
 #[test]

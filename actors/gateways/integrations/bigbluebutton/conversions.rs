@@ -45,7 +45,10 @@ impl BigBlueButton {
                     continue;
                 }
                 // The presenter's page tries again, and explains a failure in the presenter's language.
-                Err(_) => Content::File(file.clone()),
+                Err(error) => {
+                    tracing::warn!(room = meeting.room().as_str(), name, %error, "slides of an application not converted");
+                    Content::File(file.clone())
+                }
             };
             return self.save(Meeting { conversions: Added([(id.to_owned(), content)].into()), ..meeting }).await;
         }
