@@ -23,6 +23,11 @@ export type Brand = { name: string,
 logo: string | null, color: string | null, };
 
 /**
+ * A WebVTT file for the player.
+ */
+export type CaptionFile = { path: string, language: string, label: string, };
+
+/**
  * A link to a meeting.
  */
 export type CreatedLink = { url: string,
@@ -252,6 +257,20 @@ path: string, recordings: number, participants: number | null, shared: boolean, 
 export type PreviewRequest = { room: string, link?: string, jwt?: string, };
 
 /**
+ * The response to `/recordings/ID/chat`.
+ */
+export type RecordedChat = { messages: Array<RecordedMessage>, };
+
+/**
+ * A message of the public chat.
+ */
+export type RecordedMessage = {
+/**
+ * Its time in the video, milliseconds.
+ */
+at_ms: number, name: string, text: string, };
+
+/**
  * A link to a recording or a stream.
  */
 export type RecordingLink = { url: string, path: string,
@@ -285,6 +304,18 @@ title: string | null,
  * Paths of all files of an application's recording.
  */
 parts: Array<string> | null,
+/**
+ * Imported captions.
+ */
+captions: Array<CaptionFile>,
+/**
+ * Whether `/recordings/ID/chat` exists.
+ */
+has_chat: boolean,
+/**
+ * `integrations.hide_downloads` applies.
+ */
+hides_download: boolean,
 /**
  * The name of LiveKit's `EgressStatus`.
  */
@@ -391,4 +422,8 @@ playlist: string | null, };
 /**
  * The state of an application's meeting.
  */
-export type Welcome = { open: boolean, messages: Array<string>, };
+export type Welcome = { open: boolean, messages: Array<string>,
+/**
+ * The public chat becomes a part of the recording.
+ */
+records_chat: boolean, };
