@@ -353,6 +353,10 @@ integrations:
   bigbluebutton: {}
   # Secrets of Jitsi's tokens, by application id. Without any, Jitsi's links are off.
   jitsi: {}
+  # New and imported recordings of BigBlueButton's API start protected: a link from the application opens the player once, in one browser.
+  protect_recordings: false
+  # The player of those recordings offers no download.
+  hide_downloads: false
 
 # Uploads of recordings to the buckets of applications.
 egress:

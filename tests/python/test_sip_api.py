@@ -92,7 +92,7 @@ def test_strangers_leave_nothing_and_wrong_pins_close_their_trunk():
         offer = f"v=0\r\nc=IN IP4 127.0.0.1\r\nm=audio {rtp.getsockname()[1]} RTP/AVP 0\r\n"
 
         def send(call: int, sequence: int, method: str, body: str, to: str = "<sip:1@a>") -> str:
-            head = f"{method} sip:1@a SIP/2.0\r\nv: SIP/2.0/UDP a;branch=z9hG4bK{sequence}\r\nf: <sip:{call}@192.0.2.1>;tag=1\r\nt: {to}\r\ni: {call}"
+            head = f"{method} sip:1@a SIP/2.0\r\nv: SIP/2.0/UDP a;rport;branch=z9hG4bK{sequence}\r\nf: <sip:{call}@192.0.2.1>;tag=1\r\nt: {to}\r\ni: {call}"
             phone.send(f"{head}\r\nCSeq: {sequence} {method}\r\n\r\n{body}".encode())
             answers = iter(lambda: phone.recv(4_096).decode(), None)
             return next(it for it in answers if re.match(rf"(?s)SIP/2.0 [2-6].*Call-ID: {call}\r.*CSeq: {sequence} ", it))

@@ -157,7 +157,7 @@ fn restrictions_of_an_application_bind_hosts_too() {
     let bob = room.join("bob");
     assert_eq!(
         [attribute(&room, "host", "starling.locks"), attribute(&room, "bob", "starling.muted")],
-        ["notes", "true"]
+        ["notes,polls", "true"]
     );
     assert_eq!(ask(&mut room, "host", "polls/create", r#"{"id":"1","question":"?","options":["a","b"]}"#), 403);
     assert_eq!(ask(&mut room, "host", "locks/set", r#"{"locks":{"notes":false}}"#), 403);
