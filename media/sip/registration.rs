@@ -21,7 +21,7 @@ pub enum Refusal {
     Password(Status),
     /// The registrar accepts the password, but no further binding.
     Occupied {
-        /// Its response.
+        /// The registrar's response.
         status: Status,
         /// Host and port of the binding that expires first.
         holder: String,

@@ -44,11 +44,11 @@ pub enum MessageKind {
 /// The destinations of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Audience {
-    /// It names none.
+    /// The message names no destination.
     Everybody,
-    /// All of them are hosts.
+    /// All destinations are hosts.
     Hosts,
-    /// One of them is not a host.
+    /// One destination is not a host.
     Guests,
 }
 

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 /// Conversions that run or wait on one node.
 const QUEUED_MAX: usize = 16;
-/// Those of one person in one room, so that a guest cannot fill the queue.
+/// Conversions of one person in one room, so that a guest cannot fill the queue.
 const QUEUED_PER_SENDER_MAX: usize = 2;
 
 /// Reasons for which a chat file has no PDF.

@@ -3,7 +3,7 @@
 use super::meeting::{Added, Content, Document, Meeting, Stage};
 use super::service::BigBlueButton;
 use starling_backoff::Backoff;
-use starling_objects::{ConversionError, NewFile, is_office_document};
+use starling_objects::{ConversionError, is_office_document};
 
 /// Attempts while a node or the storage fails. Full queues do not count.
 const ATTEMPTS: u32 = 8;
@@ -25,17 +25,7 @@ impl BigBlueButton {
         let mut failures = 0;
         while let Some(meeting) = self.get(meeting).filter(|it| it.stage == Stage::Open && it.slides_of(id).is_none()) {
             let Some(Document { content: Content::File(file), name, .. }) = meeting.documents.get(id) else { return };
-            let new = NewFile {
-                room: meeting.room(),
-                identity: meeting.origin.application.as_str().into(),
-                person: meeting.origin.application.clone(),
-                is_host: true,
-                meeting_start_ms: Some(0),
-                name: name.clone(),
-                length: None,
-            };
-
-            let result = self.rooms.objects().convert_file(file, new).await;
+            let result = self.rooms.objects().convert_file(file, meeting.new_file(name)).await;
             failures += u32::from(matches!(result, Err(ConversionError::Unavailable(_))));
             let content = match result {
                 Ok(pdf) => Content::File(pdf.id),

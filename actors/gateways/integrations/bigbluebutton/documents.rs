@@ -15,6 +15,21 @@ use tokio::task::spawn_blocking;
 
 const NAME_CHARS_MAX: usize = 120;
 
+impl Meeting {
+    /// A file that the meeting's application adds.
+    pub(super) fn new_file(&self, name: &str) -> NewFile {
+        NewFile {
+            room: self.room(),
+            identity: self.origin.application.as_str().into(),
+            person: self.origin.application.clone(),
+            is_host: true,
+            meeting_start_ms: Some(0),
+            name: name.into(),
+            length: None,
+        }
+    }
+}
+
 impl From<SlidesError> for Failure {
     fn from(error: SlidesError) -> Self {
         Self::invalid(error.to_string())
@@ -82,15 +97,6 @@ impl BigBlueButton {
         name: &str,
         mut body: FileBody,
     ) -> Result<ChatFile, FileError> {
-        let new = NewFile {
-            room: meeting.room(),
-            identity: meeting.origin.application.as_str().into(),
-            person: meeting.origin.application.clone(),
-            is_host: true,
-            meeting_start_ms: Some(0),
-            name: name.into(),
-            length: None,
-        };
-        self.rooms.objects().store_file(new, &mut body, async { Ok(true) }).await
+        self.rooms.objects().store_file(meeting.new_file(name), &mut body, async { Ok(true) }).await
     }
 }

@@ -89,22 +89,22 @@ pub struct OldRecording {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ImportState {
-    /// It can be imported.
+    /// The recording can be imported.
     Missing,
-    /// It was imported.
+    /// The recording was imported.
     Present,
-    /// It was imported, and deleted since.
+    /// The recording was imported, and deleted since.
     Deleted,
 }
 
 /// The result of an earlier import.
 #[derive(Debug)]
 pub struct ImportStatus {
-    /// Whether there was one.
+    /// Whether there was an import.
     pub state: ImportState,
-    /// The parts that it has left out.
+    /// The parts that the import has left out.
     pub left_out: Vec<String>,
-    /// Its row, unless the application has deleted the recording.
+    /// The row of the recording, unless the application has deleted it.
     earlier: Option<Meeting>,
     /// The row for a further import.
     next: Meeting,
