@@ -109,6 +109,8 @@ def test_random_requests_by_the_openapi_document_cause_no_server_error(say):
                         "/admin/api/v1/live",
                         "--exclude-path",
                         "/admin/api/v1/restore",  # Schemathesis cannot generate tar archives.
+                        "--exclude-path",
+                        "/admin/api/v1/imports",  # Nor the bodies of imports, which test_old_recordings.py covers.
                         "--seed",
                         "1",
                         "--no-color",
