@@ -116,6 +116,8 @@ pub(crate) fn run(command: &MeetingCommand, now_s: fn() -> i64) -> Result<(), An
         }
         MeetingCommand::Withdraw { meeting, link, flags } => {
             let room = meeting.name();
+            // The fragment is the key of an encrypted meeting, which must reach no node.
+            let link = link.as_deref().and_then(|link| link.split('#').next());
             let withdraw = |room: &str| {
                 let body = json!({ "room": room, "link": link });
                 request(flags, now_s, async |client| client.post("/meet/links/withdraw", &body).await)

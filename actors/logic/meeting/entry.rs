@@ -5,6 +5,7 @@ use crate::entry_mode::EntryMode;
 use crate::events::{EntryState, Event, WaitingGuest};
 use crate::method::EntryMethod;
 use crate::request::{Caller, MeetingError, read};
+use crate::room_replies::HostState;
 use crate::{Meeting, MeetingEffect, TokenFacts};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -109,6 +110,13 @@ impl Meeting {
             EntryMode::Open => EntryMode::Waiting.name(),
             mode => mode.name(),
         }
+    }
+
+    /// The state of a room that has no host itself.
+    pub fn state_without_host(&self) -> HostState {
+        let waiting = self.records.sizes(WAITING).count();
+        let is_attended = waiting == 0 || self.all_away().iter().any(|who| who.is_host);
+        HostState { stranded: if is_attended { 0 } else { waiting } }
     }
 
     fn waits_for_host(&self) -> bool {

@@ -3,7 +3,7 @@
 use crate::documents::DocumentChange;
 use crate::entry_mode::EntryMode;
 use crate::lock_set::Lock;
-use crate::room_replies::{CaptionState, LiveState};
+use crate::room_replies::{CaptionState, HostState, LiveState};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use starling_protocol::ParticipantIdentity;
@@ -22,6 +22,7 @@ pub(crate) enum Event {
     ChatDeleted(ChatDeletion),
     Documents(Option<DocumentChange>),
     Entry(EntryState),
+    Hosts(HostState),
     Live(LiveState),
     Locks(LockState),
     /// The [`LockState`] of the main room, whose host may have locks that this version lacks.

@@ -53,6 +53,11 @@ impl Meeting {
 
     /// Refuses an upload under the lock for files, unless it is for a feature that the sender may use.
     fn check_use(&self, who: &Caller, request: &FileRequest) -> Result<(), MeetingError> {
+        self.require_unencrypted("files")?;
+        if request.id.is_none() && request.used_for == FileUse::Chat {
+            self.require_unlocked(who, Lock::Chat)?;
+        }
+
         let locks = self.locks_of(who);
         let is_exempt = match request.used_for {
             FileUse::Chat => false,

@@ -11,7 +11,8 @@ pub(crate) const KEEPS_CONTENT: &str = "locks/rules/keeps-content";
 impl Meeting {
     /// The public chat, notes, polls and questions; `None` if they end with the room.
     pub fn kept_content(&self) -> Option<Box<SharedContent>> {
-        self.records.get::<bool>(KEEPS_CONTENT)?.then(|| {
+        let keeps = self.records.get::<bool>(KEEPS_CONTENT)? && self.key_check().is_none();
+        keeps.then(|| {
             Box::new(SharedContent {
                 changed_ms: self.records.all().values().map(|record| record.at_ms).max().unwrap_or_default(),
                 chat: chat::public_messages(&self.records),

@@ -11,6 +11,7 @@ mod chat;
 mod cohosts;
 mod departures;
 mod documents;
+mod encryption;
 mod entry;
 mod entry_mode;
 mod events;
@@ -45,6 +46,7 @@ pub use breakouts::BreakoutEffect;
 pub use captions::is_language;
 pub use cohosts::Cohost;
 pub use departures::EndedTokens;
+pub use encryption::{KEY_CHECK_DIGITS, is_key_check};
 pub use entry::{People, WAITING_MAX};
 pub use entry_mode::EntryMode;
 pub use events::EVENT_BYTES_MAX;
@@ -63,7 +65,7 @@ use events::Event;
 use method::{ChatMethod, ContentMethod, LocksMethod, Method, MicrophonesMethod, PollsMethod, QuestionsMethod};
 use polls::Polls;
 use questions::Questions;
-use room_replies::{CaptionState, LiveState};
+use room_replies::{CaptionState, HostState, LiveState};
 use starling_actor_types::report::Act;
 use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit as lk;
@@ -189,6 +191,7 @@ impl Meeting {
         }
 
         self.require_enabled(method)?;
+        self.require_no_content(method)?;
         self.require_stage(caller, method)
     }
 
@@ -238,9 +241,12 @@ impl Meeting {
             Method::Slides(method) => self.perform_slides(caller, method, body, now_ms),
             Method::Webinar(method) => self.perform_webinar(caller, method, body, now_ms),
             // The room answers the known ones, for callers who may use them.
-            Method::Attendance(_) | Method::Captions(_) | Method::Live(_) | Method::People(_) | Method::Unknown(_) => {
-                Err(MeetingError::unknown(method))
-            }
+            Method::Attendance(_)
+            | Method::Captions(_)
+            | Method::Hosts(_)
+            | Method::Live(_)
+            | Method::People(_)
+            | Method::Unknown(_) => Err(MeetingError::unknown(method)),
         }
     }
 
@@ -322,6 +328,11 @@ impl Meeting {
     /// Sends all pages the changed state of the recordings and streams.
     pub fn announce_live_state(&mut self, state: LiveState) {
         self.send(Vec::new(), &Event::Live(state));
+    }
+
+    /// Sends all pages the changed number of guests who wait in vain.
+    pub fn announce_host_state(&mut self, state: HostState) {
+        self.send(Vec::new(), &Event::Hosts(state));
     }
 
     /// Sends an event to the pages of these participants, or of all if `to` is empty.

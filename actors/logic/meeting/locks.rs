@@ -85,7 +85,7 @@ impl Meeting {
     }
 
     pub(crate) fn has_lock_rules(&self) -> bool {
-        let others = [crate::restrictions::DISABLED, crate::kept_content::KEEPS_CONTENT];
+        let others = [crate::restrictions::DISABLED, crate::kept_content::KEEPS_CONTENT, crate::encryption::ENCRYPTED];
         self.records.sizes(RULES).any(|(key, _)| !others.iter().any(|other| key.starts_with(other)))
     }
 
@@ -164,7 +164,7 @@ impl Meeting {
 
     /// Whether a breakout room that has missed a copy of the rules would treat somebody wrongly.
     pub(crate) fn has_shared_rules(&self) -> bool {
-        self.has_lock_rules() || self.has_cohosts() || self.has_removals()
+        self.has_lock_rules() || self.key_check().is_some() || self.has_cohosts() || self.has_removals()
     }
 
     /// Answers [`crate::method::InternalMethod::ReadRules`] in a main room.

@@ -111,6 +111,10 @@ methods! {
         Demote = "entry/demote",
         Ban = "entry/ban",
     }
+    /// The absence of hosts.
+    Hosts(HostsMethod) {
+        State = "hosts/state",
+    }
     /// Recordings and streams of the room.
     Live(LiveMethod) {
         State = "live/state",

@@ -78,6 +78,9 @@ pub enum MeetingError {
     /// The application has turned the named feature off.
     #[error("permissions denied: this feature is turned off for the meeting ({0})")]
     Disabled(&'static str),
+    /// The named feature needs content that the server of an encrypted meeting must not have.
+    #[error("permissions denied: the meeting is end-to-end encrypted, which turns this feature off ({0})")]
+    Encrypted(&'static str),
     /// The holder of the token has not entered the meeting.
     #[error("permissions denied: the participant is not in the meeting")]
     NotInMeeting,
@@ -119,6 +122,7 @@ impl MeetingError {
             | Self::Locked(_)
             | Self::Viewer
             | Self::Disabled(_)
+            | Self::Encrypted(_)
             | Self::NotInMeeting
             | Self::Removed => 403,
             Self::Deleted(_) => 410,

@@ -29,6 +29,14 @@ pub struct LiveState {
     pub recording: bool,
 }
 
+/// Guests who wait although nobody can admit them. All participants may read it, also those who wait.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub struct HostState {
+    /// Devices in the waiting room while neither the room nor its breakout rooms have a host; otherwise 0.
+    pub stranded: usize,
+}
+
 /// The part of the [`LiveState`] for people who are about to enter the room.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[cfg_attr(test, derive(ts_rs::TS))]

@@ -9,6 +9,7 @@ const DISABLED: &str = "starling.disabled";
 const MAY_UNMUTE: &str = "starling.may_unmute";
 const ENTRY: &str = "starling.entry";
 const KEEP_CONTENT: &str = "starling.keep_content";
+const KEY_CHECK: &str = "starling.key_check";
 const LOCKS: &str = "starling.locks";
 const WAIT_FOR_HOST: &str = "starling.wait_for_host";
 const WEBINAR: &str = "starling.webinar";
@@ -50,6 +51,9 @@ impl Meeting {
         }
         if value(CAMERAS_MAX, self.cameras_max().is_some()).is_some_and(|max| !self.configure_cameras_max(max, at_ms)) {
             invalid.push(CAMERAS_MAX);
+        }
+        if tags.get(KEY_CHECK).is_some_and(|key_check| !self.configure_encryption(key_check, at_ms)) {
+            invalid.push(KEY_CHECK);
         }
 
         match value(KEEP_CONTENT, self.records.contains(KEEPS_CONTENT)).map(|flag| flag.parse()) {

@@ -3,10 +3,10 @@
 use crate::documents::versions::VersionList;
 use crate::events::{ChatDeletion, EntryState, Event, LockState};
 use crate::method::{
-    BreakoutsMethod, CaptionsMethod, ChatMethod, ContentMethod, DocumentsMethod, EntryMethod, LiveMethod, LocksMethod,
-    Method, MicrophonesMethod, PeopleMethod, PollsMethod, QuestionsMethod, SlidesMethod, WebinarMethod,
+    BreakoutsMethod, CaptionsMethod, ChatMethod, ContentMethod, DocumentsMethod, EntryMethod, HostsMethod, LiveMethod,
+    LocksMethod, Method, MicrophonesMethod, PeopleMethod, PollsMethod, QuestionsMethod, SlidesMethod, WebinarMethod,
 };
-use crate::room_replies::{CaptionState, FoundPeople, LivePreview, LiveState, PeopleSearch};
+use crate::room_replies::{CaptionState, FoundPeople, HostState, LivePreview, LiveState, PeopleSearch};
 use crate::{
     breakouts, captions, chat, documents, entry, group_work, locks, microphones, polls, questions, slides, webinar,
 };
@@ -44,6 +44,7 @@ fn body(method: &Method, types: &mut TypeScript) -> Option<String> {
             EntryMethod::Admit | EntryMethod::Refuse => types.add::<entry::GuestsBody>(),
             EntryMethod::Cohost | EntryMethod::Demote | EntryMethod::Ban => types.add::<entry::PersonBody>(),
         },
+        Method::Hosts(HostsMethod::State) => empty(),
         Method::Live(LiveMethod::State | LiveMethod::Preview) => empty(),
         Method::Locks(LocksMethod::State) => empty(),
         Method::Locks(LocksMethod::Set) => types.add::<locks::SetBody>(),
@@ -88,6 +89,7 @@ fn reply(method: &Method, types: &mut TypeScript) -> Option<String> {
         Method::Documents(DocumentsMethod::Versions) => types.add::<VersionList>(),
         Method::Documents(DocumentsMethod::Version) => types.add::<documents::DocumentContent>(),
         Method::Entry(_) => types.add::<EntryState>(),
+        Method::Hosts(HostsMethod::State) => types.add::<HostState>(),
         Method::Live(LiveMethod::State) => types.add::<LiveState>(),
         Method::Live(LiveMethod::Preview) => types.add::<LivePreview>(),
         Method::Locks(_) => types.add::<LockState>(),

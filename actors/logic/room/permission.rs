@@ -16,6 +16,8 @@ pub(crate) const VIEWER_ATTRIBUTE: &str = "starling.viewer";
 pub(crate) const HOST_ATTRIBUTE: &str = "starling.host";
 /// Attribute of the hosts whose role another host has given, and can take back.
 pub(crate) const COHOST_ATTRIBUTE: &str = "starling.cohost";
+/// Attribute of all participants of an encrypted meeting, with its key check. Their actors refuse tracks without encryption.
+pub(crate) const KEY_CHECK_ATTRIBUTE: &str = "starling.key_check";
 
 /// Gives a token the grants of a co-host, unless it is a host's own.
 pub fn grant_cohost(grants: &mut VideoGrants, may_record: bool) {
@@ -91,6 +93,11 @@ pub fn is_track_locked(publisher: &lk::ParticipantInfo, track_type: i32, source:
         (false, Ok(lk::TrackSource::Microphone)) => false,
         (false, _) => locks.has(Lock::Screen),
     }
+}
+
+/// Whether a track with this type of encryption would be sent in the clear in an encrypted meeting.
+pub fn lacks_encryption(publisher: &lk::ParticipantInfo, encryption: i32) -> bool {
+    encryption == lk::encryption::Type::None as i32 && publisher.attributes.contains_key(KEY_CHECK_ATTRIBUTE)
 }
 
 /// Whether the participant's camera or screen is locked. It may then publish one video at most.

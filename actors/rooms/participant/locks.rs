@@ -5,7 +5,7 @@ use crate::participant::state::ParticipantState;
 use starling_media::codec::Kind;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::signal_response::Message;
-use starling_room_logic::permission::{has_video_lock, is_track_locked};
+use starling_room_logic::permission::{has_video_lock, is_track_locked, lacks_encryption};
 
 impl ParticipantState {
     /// Whether a lock forbids this new track.
@@ -16,10 +16,12 @@ impl ParticipantState {
         is_track_locked(&self.info, request.r#type, request.source) || (is_second_video && has_video_lock(&self.info))
     }
 
-    /// Ends the tracks that a new lock forbids.
+    /// Ends the tracks that a new lock, or the meeting's encryption, forbids.
     pub(crate) fn unpublish_locked_tracks(&mut self) {
-        let (mut locked, allowed): (Vec<_>, Vec<_>) =
-            self.tracks.values().partition(|track| is_track_locked(&self.info, track.info.r#type, track.info.source));
+        let is_forbidden = |track: &lk::TrackInfo| {
+            is_track_locked(&self.info, track.r#type, track.source) || lacks_encryption(&self.info, track.encryption)
+        };
+        let (mut locked, allowed): (Vec<_>, Vec<_>) = self.tracks.values().partition(|track| is_forbidden(&track.info));
         if has_video_lock(&self.info) {
             locked.extend(allowed.into_iter().filter(|track| track.published.kind == Kind::Video).skip(1));
         }

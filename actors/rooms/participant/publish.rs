@@ -65,6 +65,8 @@ impl ParticipantState {
             Some((Reason::NotAllowed, "does not have permission to publish this source"))
         } else if request.sid.is_empty() && self.is_locked(request) {
             Some((Reason::NotAllowed, "a host has locked this source"))
+        } else if request.sid.is_empty() && permission::lacks_encryption(&self.info, request.encryption) {
+            Some((Reason::NotAllowed, "the meeting is end-to-end encrypted, but this track is not"))
         } else {
             None
         }

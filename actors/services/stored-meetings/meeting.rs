@@ -69,6 +69,8 @@ pub struct StoredMeeting {
     is_webinar: Versioned<bool>,
     #[serde(skip_serializing_if = "is_default")]
     keeps_content: Versioned<bool>,
+    #[serde(skip_serializing_if = "is_default")]
+    key_check: Versioned<Option<String>>,
     /// [`ScheduleFields`] as JSON, so that the rules of later versions are kept.
     #[serde(skip_serializing_if = "is_default")]
     schedule: Versioned<Option<String>>,
@@ -163,6 +165,11 @@ impl StoredMeeting {
         self.unshared_ms = now.0.max(self.unshared_ms + 1);
     }
 
+    /// Whether the meeting is end-to-end encrypted.
+    pub fn is_encrypted(&self) -> bool {
+        self.key_check.1.is_some()
+    }
+
     /// The present title.
     pub fn title(&self) -> Option<&str> {
         self.title.1.as_deref()
@@ -194,6 +201,7 @@ impl StoredMeeting {
             locks: Lock::ALL.into_iter().filter(is_locked).collect(),
             is_webinar: self.is_webinar.1,
             keeps_content: self.keeps_content.1,
+            key_check: self.key_check.1.clone(),
         }
     }
 
@@ -319,6 +327,7 @@ impl StoredMeeting {
         set(&mut self.waits_for_host, change.waits_for_host, now);
         set(&mut self.is_webinar, change.is_webinar, now);
         set(&mut self.keeps_content, change.keeps_content, now);
+        set(&mut self.key_check, change.key_check.clone().map(Some), now);
 
         let schedule = change.schedule.as_ref().map(|it| serde_json::to_string(&it.as_ref()?.fields).ok());
         // Saving a meeting without a date again must not revive the link of its series.
@@ -375,6 +384,7 @@ impl StoredMeeting {
         later(&mut self.waits_for_host, other.waits_for_host);
         later(&mut self.is_webinar, other.is_webinar);
         later(&mut self.keeps_content, other.keeps_content);
+        later(&mut self.key_check, other.key_check);
         later(&mut self.schedule, other.schedule);
         later(&mut self.links_withdrawn_s, other.links_withdrawn_s);
         later(&mut self.unshared_ms, other.unshared_ms);

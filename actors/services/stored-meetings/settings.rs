@@ -23,6 +23,8 @@ pub struct Settings {
     pub is_webinar: bool,
     /// Whether the public chat, notes and polls are stored when a room ends.
     pub keeps_content: bool,
+    /// The value by which pages recognise the key of an end-to-end encrypted meeting.
+    pub key_check: Option<String>,
 }
 
 impl Settings {
@@ -40,6 +42,7 @@ impl Settings {
             (!locks.is_empty()).then(|| ("starling.locks", locks.join(","))),
             self.is_webinar.then(|| ("starling.webinar", "true".to_owned())),
             self.keeps_content.then(|| ("starling.keep_content", "true".to_owned())),
+            self.key_check.clone().map(|key_check| ("starling.key_check", key_check)),
         ];
         tags.into_iter().flatten().collect()
     }
@@ -60,6 +63,8 @@ pub struct Change {
     pub is_webinar: Option<bool>,
     /// Whether the public chat, notes and polls are stored when a room ends.
     pub keeps_content: Option<bool>,
+    /// Makes a new meeting an end-to-end encrypted one.
+    pub key_check: Option<String>,
     /// `Some(None)` removes the date.
     pub schedule: Option<Option<Schedule>>,
     /// The names of all co-owners.

@@ -29,12 +29,12 @@ pub(super) struct DialInBody {
 }
 
 impl DialInBody {
-    /// `None` without a number, and where guests need a login.
+    /// `None` without a number, where guests need a login, and for an encrypted meeting.
     pub(super) fn of(state: &HttpState, meeting: &StoredMeeting) -> Result<Option<Self>, Refusal> {
         let body = || {
             Ok(Self { numbers: state.telephone_settings.numbers(), pin: pin(meeting, &state.link_secret(None, PINS)?) })
         };
-        is_offered(state).then(body).transpose()
+        (is_offered(state) && !meeting.is_encrypted()).then(body).transpose()
     }
 
     /// Lines without words, for any language. A phone dials the PIN after the commas.
@@ -78,7 +78,9 @@ impl DialIn {
         let keys = derive_all(&state.keys.get(), PINS);
         let first = given.get(..3).and_then(|digits| digits.parse().ok());
         let has_it = |it: &StoredMeeting| {
-            Some(group(&it.room)) == first && keys.iter().any(|(_, secret)| pin(it, secret) == given)
+            Some(group(&it.room)) == first
+                && !it.is_encrypted()
+                && keys.iter().any(|(_, secret)| pin(it, secret) == given)
         };
 
         let mut rooms = state.bigbluebutton.get().ok_or(Refusal::Starting)?.rooms_with_pin(given).await?;

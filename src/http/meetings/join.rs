@@ -69,6 +69,8 @@ pub(super) struct Joined {
     /// The stored title of the meeting.
     title: Option<String>,
     kept: Option<Kept>,
+    /// `null` unless the meeting is end-to-end encrypted.
+    key_check: Option<String>,
 }
 
 /// Issues an access token for a meeting.
@@ -147,7 +149,10 @@ pub(super) async fn join(
     metrics::counter!("starling_meetings_tokens_total", "role" => role.name()).increment(1);
     let url = access::websocket_url(&state, &headers);
     let kept = state.meetings.retention.body(&settings);
-    Ok(json(StatusCode::OK, &json!(Joined { token, url, role, title: settings.title, kept })))
+    Ok(json(
+        StatusCode::OK,
+        &json!(Joined { token, url, role, title: settings.title, kept, key_check: settings.key_check }),
+    ))
 }
 
 /// Gives a meeting its title, and returns it if the meeting keeps it. Neither a limit nor a slow storage keeps the host out.

@@ -8,7 +8,7 @@ use super::past::deletion::{erase, purge};
 use super::past::sessions::Archive;
 use super::refusal::MeetingRefusal;
 use super::removal::{delete_stored, is_private_and_running};
-use super::settings::{self, Entry, SettingsRequest, check_nodes, origin};
+use super::settings::{self, Entry, SettingsRequest, check_encryptable, check_nodes, origin};
 use super::user_audit::UserAudit;
 use super::watch_link::watch_path;
 use crate::audit::AuditAction;
@@ -64,6 +64,8 @@ struct OwnMeeting {
     webinar: bool,
     watch_path: Option<String>,
     keep_content: bool,
+    /// `null` unless the meeting is end-to-end encrypted.
+    key_check: Option<String>,
     next_start: Option<i64>,
     #[cfg_attr(test, ts(type = "Schedule | null"))]
     schedule: Option<ScheduleFields>,
@@ -107,6 +109,9 @@ pub(super) async fn create(
     let co_owners = changed_co_owners(&state, request.co_owners.take(), &BTreeSet::new()).await?;
     let change = Change { co_owners, ..request.change()? };
     check_nodes(&state, &change)?;
+    if change.key_check.is_some() {
+        check_encryptable(&change)?;
+    }
 
     if change.title.is_none() {
         return Err(Refusal::Body("title is missing".into()).into());
@@ -237,6 +242,7 @@ fn body(state: &HttpState, headers: &HeaderMap, user: &User, meeting: &StoredMee
         webinar: settings.is_webinar,
         watch_path: watch_path(state, meeting)?,
         keep_content: settings.keeps_content,
+        key_check: settings.key_check,
         next_start: schedule.as_ref().and_then(|schedule| schedule.next_start(clock::now_s())),
         schedule: schedule.map(|schedule| schedule.fields),
         owner: meeting.owner().map(str::to_owned),

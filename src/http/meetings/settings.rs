@@ -8,7 +8,7 @@ use axum::http::StatusCode;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Value, json};
 use starling_meeting::method::{ContentMethod, EntryMethod, LocksMethod, Method, WebinarMethod};
-use starling_meeting::{Caller, Lock, Reply};
+use starling_meeting::{Caller, KEY_CHECK_DIGITS, Lock, Reply, is_key_check};
 use starling_node::{RoomAnswer, RoomCall, Unavailable};
 use starling_protocol::RoomName;
 use starling_runtime::clock;
@@ -43,6 +43,8 @@ pub(super) struct SettingsRequest {
     pub(super) locks: Option<Vec<Lock>>,
     pub(super) webinar: Option<bool>,
     pub(super) keep_content: Option<bool>,
+    /// Only for a new meeting, which is end-to-end encrypted with it.
+    pub(super) key_check: Option<String>,
     /// `null` removes the date.
     #[serde(deserialize_with = "present")]
     #[cfg_attr(test, ts(type = "Schedule | null", optional))]
@@ -57,12 +59,18 @@ fn present<'de, D: Deserializer<'de>, T: Deserialize<'de>>(field: D) -> Result<O
 
 impl SettingsRequest {
     pub(super) fn change(self) -> Result<Change, Refusal> {
+        if self.key_check.as_deref().is_some_and(|text| !is_key_check(text)) {
+            let form = format!("{KEY_CHECK_DIGITS} hexadecimal digits in lower case");
+            return Err(Refusal::Body(format!("key_check must have {form}")));
+        }
+
         let locks = self.locks.map(|locks| Lock::ALL.map(|lock| (lock, locks.contains(&lock))));
         let schedule = self.schedule.map(|fields| fields.map(Schedule::try_from).transpose()).transpose();
         Ok(Change {
             schedule: schedule.map_err(|error| Refusal::Body(format!("schedule: {error}")))?,
             is_webinar: self.webinar,
             keeps_content: self.keep_content,
+            key_check: self.key_check,
             title: self.title.as_deref().map(checked_title).transpose()?,
             has_waiting_room: self.entry.map(|entry| entry == Entry::Waiting),
             waits_for_host: self.wait_for_host,
@@ -111,6 +119,12 @@ pub(super) async fn change(
         ..change.clone()
     };
     check_nodes(state, change)?;
+    if change.key_check.is_some() && change.key_check != before.key_check {
+        return Err(Refusal::Body("key_check cannot be changed: create a new meeting".into()).into());
+    }
+    if before.key_check.is_some() {
+        check_encryptable(change)?;
+    }
 
     // The participants have seen that their chat is not kept.
     if change.keeps_content == Some(true)
@@ -126,9 +140,24 @@ pub(super) async fn change(
     Ok(meeting)
 }
 
+/// Refuses settings that need the content of an encrypted meeting at the server.
+pub(super) fn check_encryptable(change: &Change) -> Result<(), Refusal> {
+    let needs = [(change.is_webinar, "webinar"), (change.keeps_content, "keep_content")];
+    match needs.iter().find(|(is_on, _)| *is_on == Some(true)) {
+        Some((_, field)) => Err(Refusal::Body(format!("{field} cannot be on in an end-to-end encrypted meeting"))),
+        None => Ok(()),
+    }
+}
+
 /// Refuses settings that a node of the cluster would ignore.
 pub(super) fn check_nodes(state: &HttpState, change: &Change) -> Result<(), Refusal> {
     enforceable(state, &change.locks)?;
+    if change.key_check.is_some()
+        && let Some(older) = state.services()?.view.borrow().living().find(|member| member.predates_votes())
+    {
+        return Err(Refusal::InUse(format!("node {} needs an upgrade for encrypted meetings", older.id.node_id)));
+    }
+
     let needs = [(change.is_webinar, "prepared webinars"), (change.keeps_content, "keeping chat, notes and polls")];
     needs.iter().filter(|(is_on, _)| *is_on == Some(true)).try_for_each(|(_, feature)| require_upgraded(state, feature))
 }

@@ -94,6 +94,10 @@ pub(super) async fn call(
         return Err(Refusal::Permission.into());
     }
 
+    if state.stored_meetings().await?.get(&room).is_some_and(|meeting| meeting.is_encrypted()) {
+        return Err(Refusal::InUse("a telephone cannot join an end-to-end encrypted meeting".into()).into());
+    }
+
     tracing::info!(who, room = room.as_str(), "call to a guest requested");
     Ok(match state.telephone().map_err(Refusal::from)?.dial_guest(&room, &number).await {
         Ok(guest) => json(StatusCode::OK, &json!({ "identity": guest.participant_identity })),

@@ -29,7 +29,7 @@ const RPC_TIMEOUT_MAX_MS: u32 = 600_000;
 /// Larger values of `revoke_token_ts` are milliseconds, and would revoke all future tokens as well.
 const REVOKE_TOKEN_TS_MAX: i64 = 100_000_000_000;
 /// The attributes of others that the controls of a host change.
-const HOST_ATTRIBUTES: [&str; 2] = ["starling.hand", "starling.spotlight"];
+const HOST_ATTRIBUTES: [&str; 3] = ["starling.hand", "starling.spotlight", "starling.ask_unmute"];
 
 /// Carries out a call.
 pub(super) async fn serve(
@@ -373,7 +373,7 @@ impl RoomService<'_> {
     }
 }
 
-/// Hosts lower hands, spotlight, and admit by permissions. They neither rename nor hide anybody.
+/// Hosts lower hands, spotlight, ask to unmute, and admit by permissions. They neither rename nor hide anybody.
 fn update_action(request: &lk::UpdateParticipantRequest) -> Action {
     #[expect(deprecated, reason = "older applications still set these")]
     let hides = request.permission.as_ref().is_some_and(|it| it.hidden || it.recorder || it.agent);

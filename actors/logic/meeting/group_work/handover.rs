@@ -100,7 +100,9 @@ impl Meeting {
         let documents = self.documents.contents(&self.records);
         let whiteboard = documents.get("whiteboard").map_or(&[][..], Vec::as_slice);
         let pictures = file_ids(whiteboard).filter(|id| !self.is_file_deleted(id)).take(PICTURES_MAX).collect();
-        let chat = chat::public_history(&self.records).map(|history| (CHAT, history.to_string().into_bytes()));
+        // Members could not read the saved chat of an encrypted meeting.
+        let history = if self.key_check().is_some() { None } else { chat::public_history(&self.records) };
+        let chat = history.map(|history| (CHAT, history.to_string().into_bytes()));
         let parts = documents.into_iter().chain(chat);
 
         let work = Work {

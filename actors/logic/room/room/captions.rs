@@ -25,7 +25,7 @@ impl RoomState {
     }
 
     fn caption_state(&self) -> CaptionState {
-        let available = self.config.transcribes;
+        let available = self.config.transcribes && self.meeting.key_check().is_none();
         let active = available && readers(&self.meeting, &self.members).next().is_some();
         let language = if available { self.meeting.spoken_language() } else { String::new() };
         CaptionState { available, active, failing: active && self.captions.is_failing, language }

@@ -147,6 +147,7 @@ pub fn initial_metadata(join: &Join) -> (String, HashMap<String, String>) {
 fn is_for_hosts(attribute: &str) -> bool {
     [
         "starling.spotlight",
+        "starling.ask_unmute",
         // Every page would load the address.
         "starling.avatar",
         permission::MUTED_ATTRIBUTE,
@@ -154,6 +155,7 @@ fn is_for_hosts(attribute: &str) -> bool {
         permission::HOST_ATTRIBUTE,
         permission::COHOST_ATTRIBUTE,
         permission::VIEWER_ATTRIBUTE,
+        permission::KEY_CHECK_ATTRIBUTE,
     ]
     .contains(&attribute)
 }

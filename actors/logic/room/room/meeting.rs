@@ -11,7 +11,8 @@ use crate::subjects::people::search_people;
 use crate::subjects::privacy::has_private_list;
 use crate::subjects::rules;
 use starling_media_types::codec::Channel;
-use starling_meeting::method::{InternalMethod, LiveMethod, Method, PeopleMethod, WebinarMethod};
+use starling_meeting::method::{HostsMethod, InternalMethod, LiveMethod, Method, PeopleMethod, WebinarMethod};
+use starling_meeting::room_replies::HostState;
 use starling_meeting::{Caller, Lock, MeetingEffect, Reply, TOPIC};
 use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit as lk;
@@ -47,6 +48,7 @@ impl RoomState {
             Method::Live(LiveMethod::State) => {
                 return Some(Reply::json(&live_state(&self.room.recordings, &self.members)));
             }
+            Method::Hosts(HostsMethod::State) => return Some(Reply::json(&self.host_state())),
             Method::Captions(method) => return Some(self.captions_request(&caller, method, body, now)),
             Method::People(PeopleMethod::Search) => {
                 return Some(search_people(&mut self.members, &self.meeting, &caller, body));
@@ -185,6 +187,24 @@ impl RoomState {
 
     pub(crate) fn files(&self) -> Files<'_> {
         Files { members: &self.members, meeting: &self.meeting, attendances: &self.attendances }
+    }
+
+    fn host_state(&self) -> HostState {
+        let has_host = self.members.hosts().any(|host| !host.is_service());
+        if has_host { HostState::default() } else { self.meeting.state_without_host() }
+    }
+
+    /// Informs the pages when guests begin or cease to wait in vain.
+    pub(super) fn announce_host_state(&mut self, now: Instant) {
+        if self.closed || !self.part.decides() || !self.meeting.has_page() {
+            return;
+        }
+
+        let state = self.host_state();
+        if std::mem::replace(&mut self.announced_hosts, state) != state {
+            self.meeting.announce_host_state(state);
+            self.apply_meeting_effects(now);
+        }
     }
 
     pub(super) fn announce_live_state(&mut self, now: Instant) {

@@ -61,7 +61,7 @@ use starling_actor_types::calendar::Calendar;
 use starling_actor_types::ids::{Ids, Numbers};
 use starling_media_types::id::RoomKey;
 use starling_meeting::Meeting;
-use starling_meeting::room_replies::LiveState;
+use starling_meeting::room_replies::{HostState, LiveState};
 use starling_protocol::RoomName;
 use starling_protocol::livekit as lk;
 use starling_protocol::response::EncodedResponse;
@@ -101,6 +101,7 @@ pub struct RoomState {
     counted: (usize, usize, bool),
     /// The state that the meeting pages were last sent.
     announced_live: LiveState,
+    announced_hosts: HostState,
     captions: Captions,
     server_calls: ServerCalls,
     /// Handle of the data track that was published last.
@@ -167,6 +168,7 @@ impl RoomState {
             calendar,
             counted: (0, 0, false),
             announced_live: LiveState::default(),
+            announced_hosts: HostState::default(),
             captions: Captions::default(),
             server_calls: ServerCalls::new(calendar),
             last_data_handle: 0,
@@ -323,6 +325,7 @@ impl RoomState {
             self.handle_endpoint(&sid, message, now);
         }
 
+        self.announce_host_state(now);
         self.fill_viewer_places(now);
         self.update_recorders();
         self.record_attendances(now, false);

@@ -3,6 +3,7 @@
 use crate::calls::wire::CallRefusal;
 use crate::continuity::document::{RoomRecord, read_all};
 use crate::effect::RoomEffect;
+use crate::permission::KEY_CHECK_ATTRIBUTE;
 use crate::recording::plan::{Plan, set_layout};
 use crate::recording::{RecordingControl, RosterParticipant, encrypted_tracks_error, file_name, streams};
 use crate::state::member::Member;
@@ -204,6 +205,10 @@ impl Recordings {
 
 /// The reason why nothing could be recorded now; `None` if the request includes a track that is not encrypted, or no track yet.
 fn encryption_error(members: &Members, request: Option<&Request>) -> Option<String> {
+    if members.listed().any(|member| member.info.attributes.contains_key(KEY_CHECK_ATTRIBUTE)) {
+        return Some("the meeting is end-to-end encrypted, so it can be neither recorded nor streamed".into());
+    }
+
     let selection = Plan::of_request(request).ok()?.selection;
     let roster = roster(members, Locks::default());
     let included: Vec<&TrackFacts> = roster

@@ -2,7 +2,9 @@
 //! checks data messages. The actors of participants enforce the marks on tracks.
 
 use crate::permission;
-use crate::permission::{COHOST_ATTRIBUTE, HOST_ATTRIBUTE, LOCKS_ATTRIBUTE, MUTED_ATTRIBUTE, VIEWER_ATTRIBUTE};
+use crate::permission::{
+    COHOST_ATTRIBUTE, HOST_ATTRIBUTE, KEY_CHECK_ATTRIBUTE, LOCKS_ATTRIBUTE, MUTED_ATTRIBUTE, VIEWER_ATTRIBUTE,
+};
 use crate::state::member::Member;
 use crate::state::members::Members;
 use starling_meeting::{Audience, Meeting, MessageKind};
@@ -29,6 +31,8 @@ pub(crate) fn mark_role(meeting: &Meeting, member: &mut Member) -> bool {
     let is_viewer = meeting.is_viewer(&who);
     let is_changed =
         set_attribute(&mut member.info, VIEWER_ATTRIBUTE, if is_viewer { "true" } else { "" }) || is_changed;
+    let key_check = meeting.key_check().unwrap_or_default();
+    let is_changed = set_attribute(&mut member.info, KEY_CHECK_ATTRIBUTE, key_check) || is_changed;
 
     set_attribute(&mut member.info, LOCKS_ATTRIBUTE, &meeting.locks_of(&who).to_string()) || is_changed
 }

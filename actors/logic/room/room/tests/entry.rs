@@ -189,3 +189,34 @@ fn claiming_to_resume_does_not_pass_the_waiting_room() {
     assert_eq!(room.state.rebuild(&join, room.now), Some(()));
     assert_eq!([ENTRY, "starling.locks"].map(|name| attribute(&room, "guest", name)), ["", "chat"]);
 }
+
+fn stranded(room: &mut Room, identity: &str) -> serde_json::Value {
+    let from = Caller { identity: identity.into(), ..Caller::default() };
+    let reply = room.state.meeting_request(&from, &"hosts/state".into(), b"{}", room.now).unwrap();
+    serde_json::from_slice::<serde_json::Value>(&reply.body.bytes()).unwrap()["stranded"].take()
+}
+
+#[test]
+fn guests_are_stranded_only_while_no_host_is_there() {
+    let (mut room, _) = with_guest();
+    assert_eq!(ask(&mut room, "host", "locks/state", "{}"), 200);
+    assert_eq!(stranded(&mut room, "guest"), 0);
+    let events = |room: &mut Room| {
+        room.state.finish_input(room.now);
+        let packets = room.state.log.messages().into_iter().filter_map(|message| message.payload.read().ok());
+        let texts = packets.filter_map(|packet: lk::DataPacket| match packet.value {
+            Some(lk::data_packet::Value::User(user)) => String::from_utf8(user.payload).ok(),
+            _ => None,
+        });
+        texts.filter(|text| text.contains("stranded")).collect::<Vec<_>>()
+    };
+
+    let host = room.state.members.sid_of(&"host".into()).unwrap().clone();
+    room.state.handle_endpoint(&host, FromEndpoint::Left { reason: DisconnectReason::ClientInitiated }, room.now);
+    assert_eq!(stranded(&mut room, "guest"), 1);
+    assert_eq!(events(&mut room), [r#"{"event":{"stranded":1},"type":"hosts"}"#]);
+
+    room.try_join("host", |join| join.claims.video.room_admin = true).unwrap();
+    assert_eq!(stranded(&mut room, "guest"), 0);
+    assert_eq!(events(&mut room).last().unwrap(), r#"{"event":{"stranded":0},"type":"hosts"}"#);
+}

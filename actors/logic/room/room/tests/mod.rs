@@ -7,6 +7,7 @@ mod captions;
 mod change_tracker;
 mod data;
 mod data_tracks;
+mod encryption;
 mod entry;
 mod files;
 mod forward;
