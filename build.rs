@@ -35,7 +35,7 @@ fn rev_parse(arguments: &[&str]) -> Option<String> {
     output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }
 
-/// Writes `pages.rs`, the table of all files for `src/http/assets.rs`.
+/// Writes `pages.rs`, the table of all files for `src/http/embedded.rs`.
 fn embed() -> io::Result<()> {
     let output = PathBuf::from(env::var_os("OUT_DIR").unwrap_or_default());
     let folder = if Path::new(BUILT).join("meet/index.html").exists() {

@@ -499,6 +499,14 @@ meetings:
   logo: ""
   # Accent colour of the meeting page, such as "#1a73e8"; empty = the built-in one. Without the quotes, # begins a comment.
   color: ""
+  # Addresses of your privacy notice, imprint and help, to which the pages link: https://… or mailto:…; empty = no link.
+  privacy_url: ""
+  imprint_url: ""
+  help_url: ""
+  # Folder with files such as sv.json, which add languages to the pages or correct their texts; empty = none.
+  languages: ""
+  # Whether the page /meet/check may send test media, for which its visitors need no link or login. Always on in development mode.
+  connection_check: false
   # Whether anybody can open the start page as the user "demo", as long as there is no other login. Only in development mode.
   demo: false
 

@@ -1,14 +1,16 @@
 // Five pages with shared assets. `npm run dev` forwards API requests to a node on port 7880.
 import { svelte } from '@sveltejs/vite-plugin-svelte';
-import type { Plugin } from 'vite';
+import type { Plugin, Rollup } from 'vite';
 import { defineConfig } from 'vitest/config';
 import { excalidraw } from './vite-excalidraw.ts';
+import { languageFiles } from './vite-languages.ts';
 
 const NODE_ORIGIN = 'http://127.0.0.1:7880';
 const proxy = {
   '/rtc': { target: NODE_ORIGIN, ws: true },
   '/meet/room': { target: NODE_ORIGIN },
   '/meet/join': { target: NODE_ORIGIN },
+  '/meet/languages': { target: NODE_ORIGIN },
   '/meet/links': { target: NODE_ORIGIN },
   '/meet/live': { target: NODE_ORIGIN },
   '/meet/login': { target: NODE_ORIGIN },
@@ -32,7 +34,11 @@ const SENT_AS_BUILT = /\.(avif|gif|html|jpe?g|mp3|ogg|opus|png|webp|woff2?)$/;
 /** Files that also get a copy in Brotli. Copies of WebAssembly, models, PDF.js and Excalidraw would add megabytes to the binary. */
 const WITH_BROTLI = /^assets\/(?!pdf|vision_wasm|whiteboard)[^/]*\.(css|js|svg)$/;
 /** Level 11 saves 7 %, but for all files it would take longer than the rest of the build. The first screen is worth it. */
-const brotliQuality = (name: string): number => (name.startsWith('assets/meet-') ? 11 : 9);
+function firstScreenFiles(bundle: Rollup.OutputBundle): string[] {
+  const entry = Object.values(bundle).find((file) => file.type === 'chunk' && file.isEntry && file.name === 'meet');
+  const scripts = entry?.type === 'chunk' ? [entry.fileName, ...entry.imports] : [];
+  return [...scripts, ...Object.keys(bundle).filter((name) => name.endsWith('.css') && !name.startsWith('assets/board'))];
+}
 
 /** Loads a module of Node.js, whose types the pages' sources must not see. */
 const nodeModule = (name: string) => import(/* @vite-ignore */ `node:${name}`);
@@ -43,8 +49,9 @@ const compressAssets: Plugin = {
   apply: (_, { mode }) => mode === 'production',
   async writeBundle({ dir }, bundle) {
     const [fs, util, zlib] = await Promise.all(['fs/promises', 'util', 'zlib'].map(nodeModule));
+    const firstScreen = firstScreenFiles(bundle);
     const compress = async (name: string): Promise<void> => {
-      const brotliOptions = { params: { [zlib.constants.BROTLI_PARAM_QUALITY]: brotliQuality(name) } };
+      const brotliOptions = { params: { [zlib.constants.BROTLI_PARAM_QUALITY]: firstScreen.includes(name) ? 11 : 9 } };
       const path = `${dir}/${name}`;
       const content = await fs.readFile(path);
       await fs.writeFile(`${path}.gz`, await util.promisify(zlib.gzip)(content));
@@ -72,7 +79,7 @@ const listBundledFiles: Plugin = {
 export default defineConfig({
   // Relative, because the node may be below a path. It inserts the path into the pages themselves.
   base: './',
-  plugins: [excalidraw(), svelte(), compressAssets, listBundledFiles],
+  plugins: [excalidraw(), svelte(), languageFiles, compressAssets, listBundledFiles],
   appType: 'mpa',
   build: {
     outDir: 'dist',

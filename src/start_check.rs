@@ -44,6 +44,7 @@ pub fn start_errors(config: &Config) -> Vec<StartError> {
     errors.extend(port_errors(config));
     errors.extend(config.tls.files().and_then(|files| files.load().err()).map(StartError::Certificate));
     errors.extend(Logo::read(&config.meetings.logo).err().map(StartError::from));
+    errors.extend(crate::config::read_languages(&config.meetings.languages).err().map(StartError::from));
     errors.extend(config.telephone.read_prompts().err().map(StartError::from));
     errors.extend(interface_error(config));
     errors.extend(resolve_advertise(config).err().map(StartError::Advertise));

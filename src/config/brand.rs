@@ -1,4 +1,4 @@
-//! The settings `meetings.name`, `meetings.logo` and `meetings.color`, with which the pages appear as the operator's.
+//! The name, logo, colour and links in the section `meetings`, with which the pages appear as the operator's.
 
 use super::error::ConfigError;
 use bytes::Bytes;
@@ -6,6 +6,7 @@ use std::fs::File;
 use std::io::Read;
 
 const NAME_CHARS_MAX: usize = 64;
+const LINK_BYTES_MAX: usize = 2_000;
 /// Largest logo, bytes. Every visitor loads it.
 const LOGO_BYTES_MAX: usize = 1_000_000;
 
@@ -68,6 +69,16 @@ pub(super) fn errors(name: &str, color: &str) -> impl Iterator<Item = ConfigErro
     errors.into_iter().flatten()
 }
 
+/// The error of a link on the pages. Other schemes, such as `javascript:`, could run in them.
+pub(super) fn link_error(name: &'static str, url: &str) -> Option<ConfigError> {
+    let rest = ["https://", "http://", "mailto:"].into_iter().find_map(|scheme| url.strip_prefix(scheme));
+    let is_plain =
+        url.len() <= LINK_BYTES_MAX && !url.contains(|letter: char| letter.is_whitespace() || letter.is_control());
+    let is_link = is_plain && rest.is_some_and(|rest| !rest.is_empty());
+    let bounds = "an address of up to 2,000 bytes that begins with https://, http:// or mailto:";
+    (!url.is_empty() && !is_link).then(|| ConfigError::Bounds { name, value: format!("{url:?}"), bounds })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -84,6 +95,16 @@ mod tests {
             (b"", None),
         ] {
             assert_eq!(content_type(content), expected);
+        }
+    }
+
+    #[test]
+    fn links_are_web_or_mail_addresses() {
+        for right in ["", "https://example.org/datenschutz#für-gäste", "mailto:help@example.org"] {
+            assert!(link_error("meetings.help_url", right).is_none(), "{right}");
+        }
+        for wrong in ["javascript:alert(1)", "example.org/privacy", "https://", "https://a.org/b c"] {
+            assert!(link_error("meetings.help_url", wrong).is_some(), "{wrong}");
         }
     }
 

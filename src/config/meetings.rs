@@ -111,24 +111,38 @@ pub struct Meetings {
     pub logo: String,
     /// Accent colour of the pages, `#rrggbb`; empty = the built-in one.
     pub color: String,
+    /// Address of the operator's privacy notice, to which the pages link; empty = none.
+    pub privacy_url: String,
+    /// Address of the operator's imprint; empty = none.
+    pub imprint_url: String,
+    /// Address of the operator's help; empty = none.
+    pub help_url: String,
+    /// Folder with files such as `sv.json`, which add languages to the pages or correct their texts; empty = none.
+    pub languages: String,
+    /// Whether the page `/meet/check` may send test media, for which its visitors need no link or login.
+    pub connection_check: bool,
     /// Whether anybody can be the user `demo` without a password, as long as there is no other login.
     pub demo: bool,
 }
 
 impl Default for Meetings {
     fn default() -> Self {
-        let (access, users, openid, embed_origins, logo, color, demo) = Default::default();
         Self {
-            access,
+            access: MeetingAccess::default(),
             private: false,
-            users,
+            users: Vec::new(),
             session: 7 * 24 * 3_600,
-            openid,
-            embed_origins,
+            openid: OpenId::default(),
+            embed_origins: Vec::new(),
             name: "Starling".into(),
-            logo,
-            color,
-            demo,
+            logo: String::new(),
+            color: String::new(),
+            privacy_url: String::new(),
+            imprint_url: String::new(),
+            help_url: String::new(),
+            languages: String::new(),
+            connection_check: false,
+            demo: false,
         }
     }
 }
@@ -197,6 +211,9 @@ impl Meetings {
         let users = self.users.iter().map(|user| (user.name.as_str(), &user.password_hash));
         errors.extend(check_users(settings, users).err());
         errors.extend(brand::errors(&self.name, &self.color));
+        errors.extend(brand::link_error("meetings.privacy_url", &self.privacy_url));
+        errors.extend(brand::link_error("meetings.imprint_url", &self.imprint_url));
+        errors.extend(brand::link_error("meetings.help_url", &self.help_url));
 
         let wrong_origins = self.embed_origins.iter().filter(|origin| !is_embed_origin(origin));
         errors.extend(wrong_origins.map(|origin| {

@@ -1,5 +1,6 @@
-//! The meeting page, the players of recordings and live streams, and the admin page, which `build.rs` embeds in the binary.
+//! The meeting page, the players of recordings and live streams, and the admin page.
 
+use super::embedded::embedded;
 use super::encoding::{accepts, decompressed};
 use super::response::text;
 use super::state::HttpState;
@@ -8,9 +9,6 @@ use axum::extract::{Path, State};
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{Html, IntoResponse, Response};
 use std::sync::Arc;
-
-// Path and content of each file, as `PAGES`.
-include!(concat!(env!("OUT_DIR"), "/pages.rs"));
 
 /// For files below `assets/`: Vite puts a hash of the content into their names.
 const HASHED: &str = "public, max-age=31536000, immutable";
@@ -25,7 +23,9 @@ const BUILT_TITLE: &str = "<title>Starling</title>";
 /// `/meet`.
 pub(super) async fn meet(State(state): State<Arc<HttpState>>) -> Response {
     let origins = &state.meetings.embed_origins;
-    let mut response = html(origins.insert(&named_page("meet/index.html", &state)));
+    let manifest = format!("<link rel=\"manifest\" href=\"{}/meet/manifest.json\"></head>", state.path_prefix);
+    let page = named_page("meet/index.html", &state).replacen("</head>", &manifest, 1);
+    let mut response = html(origins.insert(&page));
     origins.protect(&mut response);
     response
 }
@@ -100,10 +100,11 @@ fn negotiated(name: &str, request: &HeaderMap, content_type: &'static str, cache
     }
 }
 
-/// HTML of a page whose title is `meetings.name`.
+/// HTML of a page whose title is `meetings.name`, with the operator's languages.
 fn named_page(name: &str, state: &HttpState) -> String {
     let title = format!("<title>{}</title>", escaped(&state.meetings.config.name));
-    page(name, &state.path_prefix).replacen(BUILT_TITLE, &title, 1)
+    let languages = format!("<meta name=\"languages\" content=\"{}\">", state.meetings.languages.tags());
+    page(name, &state.path_prefix).replacen(BUILT_TITLE, &(title + &languages), 1)
 }
 
 fn escaped(text: &str) -> String {
@@ -118,10 +119,6 @@ fn page(name: &str, prefix: &str) -> String {
 
 fn html(page: String) -> Response {
     response(page, HeaderValue::from_static("text/html; charset=utf-8"), FRESH)
-}
-
-fn embedded(name: &str) -> Option<&'static [u8]> {
-    PAGES.iter().find(|(path, _)| *path == name).map(|(_, content)| *content)
 }
 
 fn response(body: impl Into<Body>, content_type: HeaderValue, cache: &'static str) -> Response {

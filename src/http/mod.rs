@@ -16,6 +16,7 @@ mod dot_names;
 mod download;
 mod egress;
 mod egress_facts;
+mod embedded;
 mod encoding;
 mod files;
 mod http2;

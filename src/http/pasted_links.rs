@@ -84,6 +84,7 @@ fn clean(mut segments: &[&str]) -> Option<String> {
 
     match *segments {
         [page] => Some(format!("/{}", trimmed(page))).filter(|page| page == "/meet" || page == "/admin"),
+        ["meet", page] if trimmed(page) == "check" => Some("/meet/check".into()),
         [page @ ("m" | "w"), name] => Some(format!("/{page}/{}", trimmed(name))),
         [page @ ("m" | "r" | "w"), name, link] => Some(format!("/{page}/{name}/{}", clean_link(link))),
         ["p", room, id] => Some(format!("/p/{room}/{}", trimmed(id))),

@@ -62,6 +62,7 @@ OBS = {"input_type": "WHIP_INPUT", "room_name": "{meeting}", "name": "OBS", "par
 PUBLIC = [
     *rows(EVERYBODY, "GET /", "GET /live", "GET /livez", "GET /ready", "GET /readyz", "GET /admin", "GET /admin/{*path}", "GET /assets/{*path}"),
     *rows(EVERYBODY, "GET /meet", "GET /m/{room}", "GET /m/{room}/{link}", "GET /meet/embed.js", "GET /meet/embed.d.ts", "GET /meet/logo"),
+    *rows(EVERYBODY, "GET /meet/check", "POST /meet/check", "GET /meet/languages/{file}", "GET /meet/manifest.json"),
     *rows(EVERYBODY, "GET /p/{room}/{id}", "GET /p/{room}/{id}/{link}", "GET /r/{id}/{link}", "GET /w/{id}", "GET /w/{id}/{link}"),
     *rows(EVERYBODY, "GET /external_api.js", "GET /libs/external_api.min.js", "ANY /{room}", "GET /files"),
     *rows(EVERYBODY, "GET /meet/session", "GET /meet/login", "GET /meet/login/callback", "GET /bigbluebutton/api", "POST /bigbluebutton/api"),
@@ -89,6 +90,7 @@ MEETING = [
     Row("GET /meet/welcome", PRESENT | INVITEE | REMOVED | FORMER_ATTENDEE),
     in_room("chat/history", PRESENT | SERVER),
     in_room("polls/list", PRESENT | SERVER),
+    in_room("hosts/state", PRESENT | SERVER),
     in_room("live/preview", PRESENT | INVITEE | SERVER),
     in_room("entry/state", HOSTS | INVITEE | SERVER),
     in_room("locks/set", HOSTS | INVITEE | SERVER, locks={"notes": False}),

@@ -267,6 +267,15 @@ export type GuestsBody = { identities?: Array<string>, };
 
 export type HelpBody = { room: number, wanted: boolean, };
 
+/**
+ * Guests who wait although nobody can admit them. All participants may read it, also those who wait.
+ */
+export type HostState = {
+/**
+ * Devices in the waiting room while neither the room nor its breakout rooms have a host; otherwise 0.
+ */
+stranded: number, };
+
 export type LanguageBody = { language: string, };
 
 export type ListedVersion = { id: string,
@@ -424,7 +433,7 @@ export type ReadCaptionsBody = { reads: boolean, };
 /**
  * A message to the pages. If its content is `null`, they request the state.
  */
-export type RoomEvent = { "type": "breakouts", "event": BreakoutPlan | null } | { "type": "breakouts-message", "event": BreakoutMessage } | { "type": "captions", "event": CaptionState } | { "type": "chat-deleted", "event": ChatDeletion } | { "type": "documents", "event": DocumentChange | null } | { "type": "entry", "event": EntryState } | { "type": "live", "event": LiveState } | { "type": "locks", "event": LockState } | { "type": "polls", "event": null } | { "type": "questions", "event": null } | { "type": "slides", "event": null } | { "type": "stage", "event": null } | { "type": "webinar", "event": WebinarMode };
+export type RoomEvent = { "type": "breakouts", "event": BreakoutPlan | null } | { "type": "breakouts-message", "event": BreakoutMessage } | { "type": "captions", "event": CaptionState } | { "type": "chat-deleted", "event": ChatDeletion } | { "type": "documents", "event": DocumentChange | null } | { "type": "entry", "event": EntryState } | { "type": "hosts", "event": HostState } | { "type": "live", "event": LiveState } | { "type": "locks", "event": LockState } | { "type": "polls", "event": null } | { "type": "questions", "event": null } | { "type": "slides", "event": null } | { "type": "stage", "event": null } | { "type": "webinar", "event": WebinarMode };
 
 export type RoomRequests = {
   "breakouts/state": { body: Record<string, never>, reply: BreakoutState },
@@ -453,6 +462,7 @@ export type RoomRequests = {
   "entry/cohost": { body: PersonBody, reply: EntryState },
   "entry/demote": { body: PersonBody, reply: EntryState },
   "entry/ban": { body: PersonBody, reply: EntryState },
+  "hosts/state": { body: Record<string, never>, reply: HostState },
   "live/state": { body: Record<string, never>, reply: LiveState },
   "live/preview": { body: Record<string, never>, reply: LivePreview },
   "locks/state": { body: Record<string, never>, reply: LockState },

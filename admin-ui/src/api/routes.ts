@@ -14,18 +14,27 @@ export type Attendee = { identity: string, name: string,
 earlier_names: Array<string>, joined_at: number, left_at: number | null, seconds: number, };
 
 /**
- * The operator's name, logo and colour.
+ * The operator's name, logo, colour and links.
  */
 export type Brand = { name: string,
 /**
  * Path below the node's prefix.
  */
-logo: string | null, color: string | null, };
+logo: string | null, color: string | null, privacy_url: string | null, imprint_url: string | null, help_url: string | null, };
 
 /**
  * A WebVTT file for the player.
  */
 export type CaptionFile = { path: string, language: string, label: string, };
+
+/**
+ * Access to the room of the checks.
+ */
+export type CheckAccess = { token: string,
+/**
+ * The WebSocket URL.
+ */
+url: string, };
 
 /**
  * A link to a meeting.
@@ -84,7 +93,11 @@ next_start: number | null,
 /**
  * Whether the user may have the meeting's calendar file.
  */
-calendar: boolean, };
+calendar: boolean,
+/**
+ * `null` unless the meeting is end-to-end encrypted.
+ */
+key_check: string | null, };
 
 export type Existence = {
 /**
@@ -137,7 +150,11 @@ url: string, role: Role,
 /**
  * The stored title of the meeting.
  */
-title: string | null, kept: Kept | null, };
+title: string | null, kept: Kept | null,
+/**
+ * `null` unless the meeting is end-to-end encrypted.
+ */
+key_check: string | null, };
 
 /**
  * The times for one meeting, seconds; 0 means until somebody deletes the data.
@@ -190,7 +207,11 @@ url: string,
 /**
  * The same below the node's prefix.
  */
-path: string, dial_in: DialIn | null, entry: StoredEntryMode, wait_for_host: boolean, locks: Array<Lock>, webinar: boolean, watch_path: string | null, keep_content: boolean, next_start: number | null, schedule: Schedule | null, owner: string | null,
+path: string, dial_in: DialIn | null, entry: StoredEntryMode, wait_for_host: boolean, locks: Array<Lock>, webinar: boolean, watch_path: string | null, keep_content: boolean,
+/**
+ * `null` unless the meeting is end-to-end encrypted.
+ */
+key_check: string | null, next_start: number | null, schedule: Schedule | null, owner: string | null,
 /**
  * `false` for a co-owner.
  */
@@ -366,6 +387,10 @@ export type SettingsRequest = { title?: string, entry?: StoredEntryMode, wait_fo
  * All locks for everybody; the others end.
  */
 locks?: Array<Lock>, webinar?: boolean, keep_content?: boolean,
+/**
+ * Only for a new meeting, which is end-to-end encrypted with it.
+ */
+key_check?: string,
 /**
  * `null` removes the date.
  */

@@ -6,12 +6,14 @@ mod attendance;
 pub(super) mod breakouts;
 mod claim;
 pub(super) mod co_owners;
+mod connection_check;
 pub(crate) mod dial_in;
 mod embed;
 mod embed_origins;
 mod invitation;
 pub(super) mod jitsi;
 mod join;
+mod languages;
 mod links;
 mod live_preview;
 pub(super) mod login;
@@ -20,6 +22,7 @@ mod openid;
 mod own_meetings;
 mod own_recordings;
 mod ownership;
+mod page_files;
 mod past;
 pub(super) mod presence;
 pub(super) mod refusal;
@@ -67,13 +70,16 @@ pub(super) fn router() -> Router<Arc<HttpState>> {
         .merge(past::router())
         .route("/m/{room}", get(assets::meet))
         .route("/m/{room}/{link}", get(assets::meet))
+        .route("/meet/check", get(assets::meet).post(connection_check::begin))
         .route("/meet/embed.js", get(embed::script))
         .route("/meet/embed.d.ts", get(embed::types))
         .route("/meet/join", post(join::join))
+        .route("/meet/languages/{file}", get(page_files::texts))
         .route("/meet/live", post(live_preview::before_join))
         .route("/meet/login", get(openid::begin))
         .route("/meet/login/callback", get(openid::complete))
         .route("/meet/logo", get(logo::logo))
+        .route("/meet/manifest.json", get(page_files::manifest))
         .route("/meet/exists", get(own_meetings::exists))
         .route("/meet/meetings", get(own_meetings::list).post(own_meetings::create))
         .route("/meet/meetings/{room}", patch(own_meetings::change).delete(own_meetings::delete))

@@ -41,9 +41,11 @@ pub(super) struct Entrance {
     next_start: Option<i64>,
     /// Whether the user may have the meeting's calendar file.
     calendar: bool,
+    /// `null` unless the meeting is end-to-end encrypted.
+    key_check: Option<String>,
 }
 
-/// The operator's name, logo and colour.
+/// The operator's name, logo, colour and links.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 struct Brand {
@@ -51,6 +53,9 @@ struct Brand {
     /// Path below the node's prefix.
     logo: Option<&'static str>,
     color: Option<String>,
+    privacy_url: Option<String>,
+    imprint_url: Option<String>,
+    help_url: Option<String>,
 }
 
 /// Access mode, ways to log in, name of the user who has logged in, and the reason why the user cannot join with the link
@@ -76,10 +81,14 @@ pub(super) async fn session(State(state): State<Arc<HttpState>>, uri: Uri, heade
     let schedule = meeting.as_ref().and_then(|meeting| meeting.schedule());
     let kept = state.meetings.retention.body(&meeting.as_ref().map(|meeting| meeting.settings()).unwrap_or_default());
 
+    let given = |url: &String| (!url.is_empty()).then(|| url.clone());
     let brand = Brand {
         name: config.name.clone(),
         logo: state.meetings.logo.as_ref().map(|_| "/meet/logo"),
         color: (!config.color.is_empty()).then(|| config.color.to_ascii_lowercase()),
+        privacy_url: given(&config.privacy_url),
+        imprint_url: given(&config.imprint_url),
+        help_url: given(&config.help_url),
     };
 
     let answer = Entrance {
@@ -95,6 +104,7 @@ pub(super) async fn session(State(state): State<Arc<HttpState>>, uri: Uri, heade
         kept,
         next_start: schedule.as_ref().and_then(|schedule| schedule.next_start(now)),
         calendar: schedule.is_some() && entitlement.is_ok_and(|it| it.covers_series),
+        key_check: meeting.and_then(|meeting| meeting.settings().key_check),
     };
     json(StatusCode::OK, &json!(answer))
 }

@@ -1,6 +1,7 @@
 //! State of the meeting page's routes, and the purposes of their keys.
 
 use super::embed_origins::EmbedOrigins;
+use super::languages::Languages;
 use super::retention::Retention;
 use super::running_streams::RunningStreams;
 use crate::config::{Config, Logo, Meetings};
@@ -20,7 +21,10 @@ pub(super) const OPENID_LOGINS: &str = "starling meeting OpenID Connect login";
 pub(crate) struct MeetingState {
     pub(crate) config: Meetings,
     pub(super) logo: Option<Logo>,
+    pub(crate) languages: Languages,
     pub(super) retention: Retention,
+    /// Whether the connection check may send test media.
+    pub(super) offers_check: bool,
     pub(super) streams: RunningStreams,
     /// Set once the node has joined its cluster.
     pub(crate) stored: OnceLock<Arc<StoredMeetings>>,
@@ -38,6 +42,8 @@ impl MeetingState {
         let logo = Logo::read(&config.meetings.logo).inspect_err(|error| tracing::error!(%error, "logo not read"));
         Self {
             logo: logo.ok().flatten(),
+            languages: Languages::read(&config.meetings.languages),
+            offers_check: config.meetings.connection_check || config.development,
             retention: Retention::new(config),
             streams: RunningStreams::default(),
             stored: OnceLock::new(),

@@ -2,7 +2,8 @@
 
 use super::past::bodies::{PastList, PastMeeting, ShareRequest};
 use super::{
-    attendance, join, links, live_preview, login, own_meetings, refusal, session, settings, telephone, watch_link,
+    attendance, connection_check, join, links, live_preview, login, own_meetings, refusal, session, settings,
+    telephone, watch_link,
 };
 use crate::http::{attachments, bigbluebutton, files, other_nodes, watch};
 use starling_access::Role;
@@ -23,6 +24,7 @@ fn typescript_is_up_to_date() {
     types.add::<live_preview::PreviewRequest>();
     types.add::<join::JoinRequest>();
     types.add::<join::Joined>();
+    types.add::<connection_check::CheckAccess>();
     types.add::<bigbluebutton::Welcome>();
     types.add::<refusal::RefusalBody>();
 

@@ -45,7 +45,7 @@ async fn only_its_owner_sees_changes_and_deletes_a_meeting() {
     let expected = json!({
         "room": room, "title": "Maths 7B", "path": path, "url": format!("http://node:7880{path}"), "entry": "waiting",
         "wait_for_host": false, "locks": ["chat", "notes"], "created_at": made["created_at"],
-        "webinar": false, "watch_path": null, "dial_in": null, "keep_content": false, "schedule": null, "next_start": null,
+        "webinar": false, "watch_path": null, "dial_in": null, "keep_content": false, "key_check": null, "schedule": null, "next_start": null,
         "owner": "password:ada", "is_owner": true, "co_owners": [],
     });
     assert_eq!(get(&server, "/meet/meetings", &ada).await, json!({ "meetings": [expected] }));
@@ -202,4 +202,51 @@ async fn pages_have_the_name_logo_and_colour_of_the_operator() {
 
     let (_, head, logo) = server.ask("GET", "/meet/logo", "", "").await;
     assert!(logo == "<svg/>" && head.contains("image/svg+xml") && head.contains("; sandbox"), "{head}");
+}
+
+#[tokio::test]
+async fn encryption_is_chosen_once_and_excludes_kept_content() {
+    let server = meetings(Link).await;
+    let ada = log_in_as(&server, "ada").await;
+    let key_check = "0123456789abcdef".repeat(2);
+    for wrong in [
+        json!({ "title": "a", "key_check": "the key itself" }),
+        json!({ "title": "a", "key_check": key_check, "keep_content": true }),
+        json!({ "title": "a", "key_check": key_check, "webinar": true }),
+    ] {
+        assert_eq!(post(&server, "/meet/meetings", &ada, wrong.clone()).await.0, 400, "{wrong}");
+    }
+
+    let (_, made) = post(&server, "/meet/meetings", &ada, json!({ "title": "a", "key_check": key_check })).await;
+    let room = made["room"].as_str().expect("a room");
+    let (answer, claims) = join(&server, &ada, json!({ "room": room })).await;
+    assert_eq!(answer["key_check"], key_check);
+    assert_eq!(tags(&claims), json!({ "starling.key_check": key_check }));
+    assert_eq!(get(&server, &format!("/meet/session?room={room}"), &ada).await["key_check"], key_check);
+    assert_eq!(get(&server, &format!("/meet/session?room={room}"), "").await["key_check"], Value::Null);
+
+    let own = format!("/meet/meetings/{room}");
+    for wrong in [json!({ "key_check": "f".repeat(32) }), json!({ "keep_content": true }), json!({ "webinar": true })] {
+        assert_eq!(send(&server, "PATCH", &own, &ada, wrong.clone()).await.0, 400, "{wrong}");
+    }
+    let (_, renamed) = send(&server, "PATCH", &own, &ada, json!({ "title": "b", "key_check": null })).await;
+    assert_eq!(renamed["key_check"], key_check);
+}
+
+#[tokio::test]
+async fn connection_check_needs_its_setting_and_receives_nothing() {
+    let outside_development = |is_on| {
+        server(move |config| {
+            config.development = false;
+            config.meetings.connection_check = is_on;
+        })
+    };
+    assert_eq!(post(&outside_development(false).await, "/meet/check", "", json!({})).await.0, 404);
+
+    let (_, answer) = post(&outside_development(true).await, "/meet/check", "", json!({})).await;
+    let token = answer["token"].as_str().expect("a token");
+    let claims = verify(token, &KeyRing::single("devkey", "secret"), clock::now_s()).expect("claims");
+    assert_eq!(claims.video.can_subscribe, Some(false));
+    assert_eq!(claims.video.can_publish_data, Some(false));
+    assert_eq!(claims.room_config, Some(json!({ "max_participants": 20 })));
 }
