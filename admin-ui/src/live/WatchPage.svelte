@@ -6,13 +6,21 @@
   import { startTime } from '../meet/core/format';
   import { OtherNodes } from '../meet/other-nodes';
   import { apiBase } from '../meet/recording';
-  import { currentLocale, language, t } from '../meet/text';
+  import { currentLocale, t } from '../meet/text';
+  import OperatorLinks from '../meet/view/common/OperatorLinks.svelte';
   import { basePath } from '../shared/base-path';
   import { canPlay, play } from './player';
-  import { TEXTS } from './text';
 
   type Stream = 'waiting' | 'live' | 'interrupted' | 'ended' | 'gone' | 'unsupported';
 
+  const TEXTS = {
+    waiting: 'watchWaiting',
+    live: 'live',
+    interrupted: 'watchInterrupted',
+    ended: 'watchEnded',
+    gone: 'watchGone',
+    unsupported: 'watchUnsupported',
+  } as const;
   const RETRY_MS = 1000;
   /** Interval at which the page asks whether a webinar has gone live. */
   const WEBINAR_MS = 3000;
@@ -28,10 +36,9 @@
   const address = (file: string): string => node + folder + file;
   const readNodes = (): void => void otherNodes.load(isWebinar ? `${node}/meet/meetings/${id}/stream/nodes?link=${link}` : address('nodes.json'));
   let nextStart = $state<number | null>(null);
-  const texts = TEXTS[language()];
   let video: HTMLVideoElement;
   let stream = $state<Stream>('waiting');
-  let title = $state(texts.title);
+  let title = $state(t('watchTitle'));
   let isMuted = $state(false);
 
   /** After a failure, the next request goes to another node. */
@@ -105,15 +112,16 @@
   <header>
     <h1 dir="auto">{title}</h1>
     {#if isMuted}
-      <button type="button" class="secondary" onclick={() => (isMuted = false)}>{texts.unmute}</button>
+      <button type="button" class="secondary" onclick={() => (isMuted = false)}>{t('watchUnmute')}</button>
     {/if}
   </header>
   <div class="screen">
     <!-- svelte-ignore a11y_media_has_caption -->
     <!-- biome-ignore lint/a11y/useMediaCaption: streams have no captions. -->
-    <video controls playsinline aria-label={texts.title} onplaying={() => (stream = 'live')} bind:muted={isMuted} bind:this={video}></video>
+    <video controls playsinline aria-label={t('watchTitle')} onplaying={() => (stream = 'live')} bind:muted={isMuted} bind:this={video}></video>
     <p role="status">
-      {texts[stream]}{stream === 'waiting' && nextStart ? ` ${t('scheduledFor', { date: startTime(nextStart, currentLocale()) })}` : ''}
+      {t(TEXTS[stream])}{stream === 'waiting' && nextStart ? ` ${t('scheduledFor', { date: startTime(nextStart, currentLocale()) })}` : ''}
     </p>
   </div>
+  <OperatorLinks />
 </main>

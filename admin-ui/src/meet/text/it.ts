@@ -96,7 +96,8 @@ export const it: Texts = {
   waitForHost: 'L’organizzatore deve entrare per primo',
   waitsForHost: 'Entra prima l’organizzatore',
   deleteMeetingQuestion: 'Eliminare «{title}»?',
-  deleteMeetingText: 'Tutti i suoi link smetteranno di funzionare. Le relative riunioni passate saranno eliminate definitivamente, con registrazioni, trascrizioni, chat, note e presenze.',
+  deleteMeetingText:
+    'Tutti i suoi link smetteranno di funzionare. Le relative riunioni passate saranno eliminate definitivamente, con registrazioni, trascrizioni, chat, note e presenze.',
   linkOrName: 'Link, titolo o nome della stanza',
   notMeetingLink: 'Questo non è il link di una riunione.',
   whichMeeting: 'Quale riunione?',
@@ -104,13 +105,15 @@ export const it: Texts = {
   noSuchMeetingText: 'Per partecipare alla riunione di un’altra persona, incollane il link.',
   openNewRoom: 'Apri una nuova stanza vuota',
   logInToHost: 'Accedi per organizzare riunioni. Agli ospiti basta il link dell’invito.',
-  demoHint: 'Questa è una demo e questa scheda è l’organizzatore. Crea una riunione e avviala, poi incolla il link in una nuova scheda per partecipare come ospite.',
+  demoHint:
+    'Questa è una demo e questa scheda è l’organizzatore. Crea una riunione e avviala, poi incolla il link in una nuova scheda per partecipare come ospite.',
   endMeetingFirst: 'La riunione è ancora in corso. Prima terminala.',
   waitForRecording: 'Non è stato eliminato nulla perché una registrazione è ancora in elaborazione. Riprova quando sarà pronta.',
   webinar: 'Webinar',
   isWebinar: 'Webinar: gli ospiti guardano e fanno domande',
   coOwners: 'Comproprietari',
-  coOwnersHint: 'Nomi utente, indirizzi email o group:NOME, uno per riga. I comproprietari sono organizzatori e vedono le riunioni passate e le registrazioni.',
+  coOwnersHint:
+    'Nomi utente, indirizzi email o group:NOME, uno per riga. I comproprietari sono organizzatori e vedono le riunioni passate e le registrazioni.',
   isCoOwner: 'Sei tra i comproprietari',
   keepContent: 'Conserva la chat pubblica, le note e i sondaggi',
   setDate: 'Imposta una data',
@@ -136,11 +139,13 @@ export const it: Texts = {
   invitationWatch: 'Oppure guarda soltanto: {link}',
   watchLinkHint: 'Questo link non cambia. Mostra il webinar dopo che avrai scelto «{goLive}» e «{watchPage}».',
   addToCalendar: 'Aggiungi al calendario',
-  keptContent: 'La chat pubblica, le note, i sondaggi e le domande vengono conservati ({period}) e il proprietario della riunione può condividerli. I messaggi privati non vengono conservati.',
+  keptContent:
+    'La chat pubblica, le note, i sondaggi e le domande vengono conservati ({period}) e il proprietario della riunione può condividerli. I messaggi privati non vengono conservati.',
   keptData: 'Il server conserva le presenze ({attendance}), i file della chat ({files}) ed eventuali registrazioni e trascrizioni ({recordings}).',
   untilDeleted: 'fino all’eliminazione',
   keptUntil: 'Si conserva fino al giorno {date}',
-  onlyWhiteboardEnds: 'Il proprietario della riunione troverà la chat pubblica, le note e i sondaggi in «Riunioni passate», ma non la lavagna, i file della chat o i messaggi privati.',
+  onlyWhiteboardEnds:
+    'Il proprietario della riunione troverà la chat pubblica, le note e i sondaggi in «Riunioni passate», ma non la lavagna, i file della chat o i messaggi privati.',
   pastMeetings: 'Riunioni passate',
   noPastMeetings: 'Le tue riunioni compaiono qui poco dopo la fine, con registrazioni, note e presenze.',
   openPast: 'Apri',
@@ -405,8 +410,10 @@ export const it: Texts = {
   addPicture: 'Carica un’immagine di sfondo',
   pictureTooLarge: '{file} è troppo grande. Il limite è {size}.',
   pictureUnreadable: 'Impossibile aprire {file}. Prova con un’immagine JPEG o PNG.',
-  backgroundFailed: '{device}: gli effetti di sfondo non funzionano in questo browser e sono stati disattivati. Se attivi la videocamera, gli altri vedranno il tuo sfondo reale.',
-  backgroundSlow: '{device}: questo dispositivo è troppo lento per gli effetti di sfondo, che sono stati disattivati. Se attivi la videocamera, gli altri vedranno il tuo sfondo reale.',
+  backgroundFailed:
+    '{device}: gli effetti di sfondo non funzionano in questo browser e sono stati disattivati. Se attivi la videocamera, gli altri vedranno il tuo sfondo reale.',
+  backgroundSlow:
+    '{device}: questo dispositivo è troppo lento per gli effetti di sfondo, che sono stati disattivati. Se attivi la videocamera, gli altri vedranno il tuo sfondo reale.',
   noiseSuppression: 'Riduzione del rumore',
   noiseFailed: 'La riduzione del rumore non funziona in questo browser ed è stata disattivata.',
   noiseSlow: 'Questo dispositivo è troppo lento per la riduzione del rumore, che è stata disattivata.',
@@ -625,7 +632,8 @@ export const it: Texts = {
   openRooms: 'Apri stanze',
   callBack: 'Chiudi stanze',
   closeRoomsQuestion: 'Chiudere tutte le stanze per sottogruppi?',
-  closeRoomsText: 'Tutti torneranno nella stanza principale tra {seconds} secondi. In seguito tu e i gruppi potrete salvare le loro note, la lavagna e la chat.',
+  closeRoomsText:
+    'Tutti torneranno nella stanza principale tra {seconds} secondi. In seguito tu e i gruppi potrete salvare le loro note, la lavagna e la chat.',
   closeRoomsNow: 'Chiudi ora',
   keepRoomsOpen: 'Lascia aperte',
   roomsCloseIn: 'La stanza chiude tra {time}',
@@ -706,4 +714,121 @@ export const it: Texts = {
   markAnswered: 'Segna come risolta',
   reopenQuestion: 'Riapri',
   deleteQuestionQuestion: 'Eliminare questa domanda per tutti?',
+
+  // Watch page of a live stream
+  watchTitle: 'Diretta streaming',
+  watchWaiting: 'La diretta non è ancora iniziata.',
+  watchInterrupted: 'La diretta si è interrotta. Riprenderà tra poco.',
+  watchEnded: 'La diretta è terminata.',
+  watchGone: 'Questo link non è valido o è scaduto.',
+  watchUnsupported: 'Questo browser non può riprodurre la diretta.',
+  watchUnmute: 'Attiva l’audio',
+
+  // The connection and the microphone
+  youAreOffline: 'Sei offline e nessuno può vederti o sentirti. Controlla il Wi-Fi o i dati mobili.',
+  meetingUnreachable:
+    'Il tuo dispositivo non riesce a collegarsi alla riunione e nessuno può vederti o sentirti. Controlla la rete o usane un’altra.',
+  mediaCut: 'Il tuo audio e il tuo video non vengono trasmessi. Disattiva la VPN o cambia rete.',
+  ownConnectionPoor: 'La tua connessione è instabile, quindi audio e video potrebbero andare a scatti. Avvicinati al router Wi-Fi o risparmia dati.',
+  allConnectionsPoor: 'La connessione è instabile per tutti. Probabilmente dipende dal server o da una rete condivisa.',
+  otherConnectionPoor: 'La connessione di {name} è instabile. La tua funziona bene.',
+  saveData: 'Risparmia dati',
+  saveDataHint: 'Disattiva per te tutte le videocamere, compresa la tua. L’audio e gli schermi condivisi restano attivi.',
+  savingData: 'Risparmio dati',
+  cameraNotLoaded: 'Videocamera nascosta per risparmiare dati',
+  speakingMuted: 'Il tuo microfono è disattivato. Nessuno può sentirti.',
+  micSilent: 'Il microfono non rileva alcun suono. Controlla il suo tasto di disattivazione o scegli un altro microfono.',
+  allowDevices: 'Consenti l’accesso a videocamera e microfono quando il browser lo chiede.',
+  devicesBlocked: 'Videocamera e microfono bloccati. Consenti l’accesso dalla barra degli indirizzi del browser e riprova.',
+  joinWithoutDevices: 'Videocamera e microfono bloccati. Puoi comunque partecipare.',
+
+  // People and things that wait
+  hideSelf: 'Nascondi la mia immagine',
+  showSelf: 'Mostra la mia immagine',
+  changeName: 'Cambia il mio nome',
+  changeVolume: 'Regola volume',
+  volumeOf: 'Volume di {name}',
+  volumeHint: 'Cambia solo ciò che senti tu.',
+  askToUnmute: 'Chiedi a {name} di attivare l’audio',
+  askedToUnmute: 'Hai chiesto a {name} di attivare l’audio.',
+  hostAsksToUnmute: 'L’organizzatore ti chiede di attivare l’audio.',
+  stayMuted: 'Non attivare',
+  handIsUp: 'Mano alzata',
+  handIsDown: 'Mano abbassata',
+  gridView: 'Vista griglia',
+  speakerView: 'Vista relatore',
+  captionsAreOn: 'Sottotitoli attivati',
+  captionsAreOff: 'Sottotitoli disattivati',
+  presentingEnded: 'Presentazione interrotta',
+  newMessages: { one: '{count} nuovo messaggio', other: '{count} nuovi messaggi' },
+  lastHost: 'Solo tu hai il ruolo di organizzatore. Senza un organizzatore, nessuno può ammettere persone o gestire la riunione.',
+  newHost: 'Nuovo organizzatore',
+  handOverAndLeave: 'Nomina e abbandona',
+  hostAwayTitle: 'Nessun organizzatore nella riunione',
+  hostAwayText: 'Solo un organizzatore può ammetterti. Puoi aspettare che ne arrivi uno o contattare chi ti ha mandato l’invito.',
+  logInAsHost: 'Sei un organizzatore? Accedi per entrare.',
+  stranded: {
+    one: '{count} persona è in attesa, ma non c’è un organizzatore che possa ammetterla.',
+    other: '{count} persone sono in attesa, ma non c’è un organizzatore che possa ammetterle.',
+  },
+
+  // New meetings, and the operator's links
+  startNow: 'Avvia subito una riunione',
+  instantTitle: 'Riunione del {date}',
+  moreSettings: 'Altre impostazioni',
+  whatIsKept: 'Cosa conserva il server',
+  chatIsKept: 'La chat e altri dati vengono conservati',
+  privacy: 'Privacy',
+  imprint: 'Note legali',
+  help: 'Guida',
+
+  // End-to-end encryption
+  encrypted: 'Crittografata',
+  endToEnd: 'Crittografia end-to-end',
+  endToEndHint:
+    'Solo chi ha il link completo può vedere, ascoltare e leggere i contenuti della riunione. Non potrai modificare questa scelta in seguito.',
+  endToEndText:
+    'Audio, videocamere, schermi, sottotitoli e chat vengono crittografati sul tuo dispositivo. Il server non ha la chiave, ma vede comunque nomi, mani alzate e reazioni.',
+  endToEndOff:
+    'Queste funzioni sono disattivate perché il server dovrebbe accedere ai loro contenuti: registrazione, dirette streaming, telefonate, file, sondaggi, webinar, note, lavagna e messaggi alle stanze per sottogruppi.',
+  securityCode: 'Codice di sicurezza',
+  securityCodeHint: 'Leggi il codice ad alta voce. Tutti dovrebbero vedere lo stesso.',
+  keepKeyLink:
+    'La chiave si trova solo in questo link e in questo browser. Conserva una copia del link: il server non può recuperare la chiave e i file di calendario non la contengono.',
+  keyElsewhere: 'Questo browser non ha la chiave. Usa il link del browser in cui è stata creata la riunione.',
+  keyMissingTitle: 'Questa riunione è crittografata',
+  keyMissingText: 'Ti serve la chiave, che si trova alla fine del link di invito completo. Incolla il link o chiedilo all’organizzatore.',
+  keyWrongTitle: 'La chiave di questo link non corrisponde',
+  keyWrongText: 'Il link potrebbe essere incompleto o appartenere a un’altra riunione. Incolla il link completo o chiedilo all’organizzatore.',
+  keyUnusedTitle: 'Questa riunione non è crittografata',
+  keyUnusedText:
+    'Il tuo link contiene una chiave, ma la riunione non ne usa una, quindi l’accesso non è avvenuto. Chiedi un nuovo link all’organizzatore.',
+  keyBrowserTitle: 'Questo browser non supporta le riunioni crittografate',
+  keyBrowserText:
+    'Apri il link in una versione recente di Chrome, Edge, Firefox o Safari, con un indirizzo HTTPS. Non sono stati inviati né audio né video.',
+  fullLink: 'Link di invito completo',
+  continue: 'Continua',
+  notDecrypted: 'Impossibile decrittografare questo messaggio.',
+  encryptionFailed:
+    'Una parte dell’audio o del video è stata scartata perché non è stato possibile crittografarla o decrittografarla. Se il problema persiste, ricarica la pagina.',
+
+  // Connection check
+  connectionCheck: 'Test della connessione',
+  checkIntro:
+    'Il test verifica se browser, dispositivi e rete sono adatti alle riunioni. Invia un segnale di prova, non la tua immagine o la tua voce.',
+  startCheck: 'Avvia test',
+  checking: 'Test in corso…',
+  copyResult: 'Copia risultato',
+  checkResult: 'Risultato',
+  checkPassed: 'OK',
+  checkWarning: 'Con limitazioni',
+  checkFailed: 'Errore',
+  checkSkipped: 'Non verificato',
+  browser: 'Browser',
+  browserUnsupported: 'Questo browser non supporta le chiamate. Usa una versione recente di Chrome, Edge, Firefox o Safari.',
+  soundAndVideo: 'Audio e video',
+  checkNotOffered: 'Questo server non offre il test.',
+  checkBusy: 'Ci sono troppi test in corso. Riprova tra un minuto.',
+  checkNoUdp: 'La tua rete blocca UDP, quindi le chiamate seguono un percorso più lungo e potrebbero subire ritardi.',
+  checkLossy: 'La tua rete è lenta o perde pacchetti. Avvicinati al router Wi-Fi o usa un cavo.',
 };
