@@ -37,8 +37,10 @@ describe('texts', () => {
     expect(fill('انضم {name}', { name: 'Ada' }, 'ar-EG')).toBe('انضم \u2068Ada\u2069');
   });
   it('are in the first language of the browser that the page has', () => {
-    expect(preferred(['it-IT', 'de-AT', 'en'])).toEqual({ language: 'de', locale: 'de-AT' });
+    expect(preferred(['sv-SE', 'de-AT', 'en'])).toEqual({ language: 'de', locale: 'de-AT' });
     expect(preferred(['zh-Hant-TW']).language).toBe('zh');
-    expect(preferred(['constructor', 'it'])).toEqual({ language: 'en', locale: 'en' });
+    expect(preferred(['constructor', 'sv'])).toEqual({ language: 'en', locale: 'en' });
+    expect(preferred(['pt-br'], ['en', 'pt', 'pt-BR']).language).toBe('pt-BR');
+    expect(preferred(['pt-PT'], ['en', 'pt-BR', 'pt']).language).toBe('pt');
   });
 });

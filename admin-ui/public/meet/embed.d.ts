@@ -1,7 +1,8 @@
 // Types of embed.js.
 
 export type Theme = 'auto' | 'light' | 'dark';
-export type Language = 'en' | 'de' | 'es' | 'fr' | 'pt' | 'hi' | 'zh' | 'ja' | 'ar';
+/** A built-in language, or the tag of one that the operator has added. */
+export type Language = 'en' | 'de' | 'es' | 'fr' | 'it' | 'nl' | 'pl' | 'pt' | 'tr' | 'ru' | 'hi' | 'zh' | 'ja' | 'ar' | (string & {});
 /** `header`, `controls`, `invite`, `picture`, `view`, `theme`, or a button of the control bar such as `chat`. */
 export type Part = string;
 

@@ -3,7 +3,8 @@
 
 const NODE = new URL('..', import.meta.url);
 /** What the frame may use of the browser, besides what every page may. */
-const PERMISSIONS = 'camera; microphone; display-capture; autoplay; fullscreen; clipboard-write; speaker-selection; on-device-speech-recognition';
+const PERMISSIONS =
+  'camera; microphone; display-capture; autoplay; fullscreen; clipboard-write; speaker-selection; on-device-speech-recognition; screen-wake-lock';
 /** Time that the page has to start once the browser has loaded the frame, milliseconds. */
 const START_MS = 10_000;
 

@@ -39,7 +39,7 @@
       /** @param {number | string} size */
       const css = size => (Number.isNaN(Number(size)) ? size : `${size}px`);
       Object.assign(this.#frame.style, { width: css(width), height: css(height), border: '0' });
-      const allow = 'camera; microphone; display-capture; autoplay; clipboard-write; fullscreen; picture-in-picture';
+      const allow = 'camera; microphone; display-capture; autoplay; clipboard-write; fullscreen; picture-in-picture; screen-wake-lock';
       parentNode.append(Object.assign(this.#frame, { id: `jitsiConferenceFrame${this.#id}`, title: 'Meeting', allow, onload, src: url.href }));
     }
 

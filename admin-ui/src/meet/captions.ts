@@ -2,6 +2,7 @@
 import { type Room, RoomEvent, type TextStreamReader, Track } from 'livekit-client';
 import type { CaptionState } from '../api/room';
 import { NO_SERVICE, type Segment } from './core/captions';
+import type { MeetingKey } from './encryption/meeting-key';
 import type { RoomSharedState } from './shared-state';
 import { type Recognised, SpeechTranscriber } from './speech';
 
@@ -36,7 +37,11 @@ export class Captions implements CaptionSource {
   private readonly streams = new Set<string>();
   private readonly speech = new SpeechTranscriber((result) => void this.publish(result));
 
-  constructor(private readonly room: Room, private readonly shared: RoomSharedState) {
+  constructor(
+    private readonly room: Room,
+    private readonly shared: RoomSharedState,
+    private readonly key: MeetingKey | undefined,
+  ) {
     const transcribe = (): void => this.transcribe();
     for (const event of [RoomEvent.TrackMuted, RoomEvent.TrackUnmuted, RoomEvent.LocalTrackPublished, RoomEvent.LocalTrackUnpublished, RoomEvent.ParticipantPermissionsChanged] as const) room.on(event, transcribe);
     room
@@ -51,7 +56,7 @@ export class Captions implements CaptionSource {
         if (topic === READERS_TOPIC && participant) this.setReader(participant.identity, payload[0] === 1);
       })
       .on(RoomEvent.TranscriptionReceived, (segments, participant) => {
-        if (!participant || this.streams.has(participant.identity)) return;
+        if (key || !participant || this.streams.has(participant.identity)) return;
         for (const { id, text, final } of segments) {
           this.packets.set(participant.identity, id);
           this.show({ id, identity: participant.identity, text, final });
@@ -104,6 +109,10 @@ export class Captions implements CaptionSource {
       if (identity === this.room.localParticipant.identity) this.transcribe();
     }
     const id = reader.info.attributes?.[SEGMENT] ?? reader.info.id;
+    if (this.key) {
+      const opened = await this.key.open(await reader.readAll(), ['caption', identity]);
+      return this.show({ id, identity, text: opened?.slice(-TEXT_MAX) ?? '', final: reader.info.attributes?.[FINAL] === 'true' });
+    }
     let text = '';
     for await (const part of reader) {
       text = (text + part).slice(-TEXT_MAX);
@@ -143,6 +152,7 @@ export class Captions implements CaptionSource {
     if (this.readers.size === 0 || !me.permissions?.canPublishData) return;
     const track = me.getTrackPublication(Track.Source.Microphone)?.trackSid;
     const attributes = { [SEGMENT]: id, [FINAL]: String(final), ...(track ? { [TRACK]: track } : {}) };
-    await me.sendText(text, { topic: TOPIC, attributes, destinationIdentities: [...this.readers] }).catch((error: unknown) => console.warn('a caption was not sent', error));
+    const sent = this.key ? await this.key.seal(text, ['caption', me.identity]) : text;
+    await me.sendText(sent, { topic: TOPIC, attributes, destinationIdentities: [...this.readers] }).catch((error: unknown) => console.warn('a caption was not sent', error));
   }
 }

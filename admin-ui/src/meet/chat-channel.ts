@@ -3,6 +3,7 @@ import { type Room, RoomEvent } from 'livekit-client';
 import type { StoredMessage } from '../api/room';
 import { ChatOutbox } from './chat-outbox';
 import { type ChatMessage, fileAttributes, fileOf, fileText, type Recipient } from './core/chat';
+import type { MeetingKey } from './encryption/meeting-key';
 import { isHost, isLocked } from './person';
 import type { RoomSharedState } from './shared-state';
 import { t } from './text';
@@ -44,6 +45,7 @@ export class ChatChannel {
     private readonly room: Room,
     private readonly shared: RoomSharedState,
     private readonly listener: ChatListener,
+    private readonly key: MeetingKey | undefined,
   ) {
     this.outbox = new ChatOutbox(room);
     room.on(RoomEvent.SignalConnected, () => room.engine.off('dataPacketReceived', this.observe).on('dataPacketReceived', this.observe));
@@ -71,7 +73,9 @@ export class ChatChannel {
     return this.outbox.add({ send: () => this.write(message), isReceived });
   }
 
-  private async write({ id, text, to, replyTo, file }: ChatMessage): Promise<void> {
+  private async write({ id, text: plain, to, replyTo, file }: ChatMessage): Promise<void> {
+    const context = contextOf(this.room.localParticipant.identity, { id, to: to?.map(({ identity }) => identity), reply_to: replyTo });
+    const text = this.key ? await this.key.seal(plain, context) : plain;
     const writer = await this.room.localParticipant.streamText({
       topic: TOPIC,
       streamId: id,
@@ -88,8 +92,9 @@ export class ChatChannel {
   async requestHistory(): Promise<void> {
     const { name: room } = this.room;
     try {
-      const { now, messages } = await this.shared.request('chat/history', {});
+      const { now, messages: received } = await this.shared.request('chat/history', {});
       this.hasHistory = true;
+      const messages = await Promise.all(received.map((stored) => this.decrypted(stored.identity, stored)));
       if (this.room.name !== room) return;
       const names = new Map(messages.map(({ identity, name }) => [identity, name]));
       // The clocks of server and browser differ.
@@ -126,7 +131,17 @@ export class ChatChannel {
   private receive(identity: string, content: Content): void {
     // Only the history has the names of the guests who are hidden from the user.
     if (identity && isLocked(this.room.localParticipant, 'people') && !this.room.getParticipantByIdentity(identity)) return this.scheduleHistory();
-    if (content.text && identity !== this.room.localParticipant.identity) this.listener.message(this.message(identity, content, Date.now()));
+    if (!content.text || identity === this.room.localParticipant.identity) return;
+    const show = (shown: Content): void => this.listener.message(this.message(identity, shown, Date.now()));
+    if (this.key) void this.decrypted(identity, content).then(show);
+    else show(content);
+  }
+
+  /** In an encrypted meeting, only the server's own messages are shown without the key's proof. */
+  private async decrypted<Message extends Content>(identity: string, content: Message): Promise<Message> {
+    if (!this.key || !identity) return content;
+    const text = await this.key.open(content.text, contextOf(identity, content));
+    return { ...content, text: text ?? t('notDecrypted'), attributes: {} };
   }
 
   private message(identity: string, content: Content, at: number, names?: ReadonlyMap<string, string>): ChatMessage {
@@ -150,6 +165,11 @@ export class ChatChannel {
       ...(file ? { file } : {}),
     };
   }
+}
+
+/** The parts of a message that its encryption binds to its text. */
+function contextOf(author: string, { id, to = [], reply_to = '' }: Omit<Content, 'text'>): unknown[] {
+  return ['chat', author, id, to, reply_to];
 }
 
 /** A message of an older client. Such clients can send it as a text stream too, and then mark the copy. */

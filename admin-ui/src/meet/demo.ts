@@ -14,6 +14,8 @@
 // `&breakout=0|1`      breakout rooms are open, and the user is in this one
 // `&closing=1`, `&help=1` the rooms are about to close, or one asks for help; `&work=1`: groups have left their work
 // `&stage=0`           this person is invited on the stage of a webinar
+// `&encrypted=1`       the meeting is end-to-end encrypted; `&media=0`: sound and video have no way; `&poor=1`: the user's line is poor
+// `&stranded=2`        number of guests who wait while no host is there; `&namesakes=1`: two people have one name
 // `&ended=REASON`      the meeting has ended
 import type { GroupWork, Poll } from '../api/room';
 import { remember } from '../shared/store';
@@ -67,6 +69,7 @@ function demoSharedState(query: URLSearchParams): SharedState {
     'locks/state': { everybody: ['private_chat', 'screen'], may_unmute: true },
     'entry/state': { mode: waiting.length > 0 ? 'waiting' : 'open', waiting },
     'breakouts/state': { open, rooms: ['Room 1', 'Room 2'], room: Number(query.get('breakout')), remaining_ms: query.has('closing') ? 30_000 : 540_000, help: query.has('help') ? [2] : [], work: query.has('work') ? WORK : [], people: people.slice(0, 4) },
+    'hosts/state': { stranded: Number(query.get('stranded')) },
     'live/preview': { recording: query.has('closing'), live: false },
     'webinar/state': query.has('stage') ? { on: true, stage: [`demo-${query.get('stage')}`] } : {},
   };
@@ -87,10 +90,14 @@ export function showDemo(search: string): void {
   const again = (): void => location.reload();
   const admission = new URLSearchParams(search).get('admission') as Admission | null;
   const title = 'Weekly sync';
-  if (admission) return showScreen({ kind: 'waiting', admission, name: NAMES[0] ?? '', title, tracks: [], leave: again });
+  const watchHosts = (report: (isStranded: boolean) => void): (() => void) => {
+    report(search.includes('stranded'));
+    return () => undefined;
+  };
+  if (admission) return showScreen({ kind: 'waiting', admission, name: NAMES[0] ?? '', title, tracks: [], leave: again, logIn: again, watchHosts });
   const session = demoSession(search);
   const ended = (reason: string | undefined): void => showScreen({ kind: 'farewell', reason, recordings: undefined, rejoin: again, back: again });
-  showScreen({ kind: 'meeting', meeting: new Meeting(session, { title, address: location.href, links: session.host() && demoInvitations, ended }) });
+  showScreen({ kind: 'meeting', meeting: new Meeting(session, { title, address: location.href, links: session.host() && demoInvitations, isNameFree: true, logIn: again, ended }) });
 }
 
 function demoSession(search: string): Session {
@@ -115,7 +122,7 @@ function demoSession(search: string): Session {
     const cameraOn = i === 0 ? own.camera : cameras && i % 4 !== 3;
     return {
       identity: `demo-${i}`,
-      name: (NAMES[i % NAMES.length] ?? '') + (i < NAMES.length ? '' : ` ${i}`),
+      name: (NAMES[i === 3 && query.has('namesakes') ? 1 : i % NAMES.length] ?? '') + (i < NAMES.length ? '' : ` ${i}`),
       isLocal: i === 0,
       isHost: i === hostAt,
       locks: i === 0 ? locksOf(query.get('locks') ?? '') : [],
@@ -128,7 +135,7 @@ function demoSession(search: string): Session {
       lastSpokeAt: i === speaking ? Date.now() : 0,
       handAt: i === 0 ? hand : i === 2 ? 1 : 0,
       spotlightAt: i === spotlight ? 1 : 0,
-      quality: QUALITIES[i % QUALITIES.length] ?? 'unknown',
+      quality: i === 0 && query.has('poor') ? 'poor' : QUALITIES[i % QUALITIES.length] ?? 'unknown',
       camera: cameraOn ? pictures[i] : undefined,
       screen: (i === 0 ? own.screen : shared && i === 1) ? shareScreen : undefined,
     };
@@ -143,6 +150,8 @@ function demoSession(search: string): Session {
     channel: () => roomChannel(state, state.request, () => true),
     streams: demoStreams(query.get('stream')),
     ingresses: demoIngresses,
+    securityCode: query.has('encrypted') ? '4821 0937 5610 2274' : undefined,
+    hasMedia: () => query.get('media') !== '0',
     isLive: () => query.get('stream') === 'live',
     captions: {
       listen(show, changed) {
@@ -185,7 +194,7 @@ function demoSession(search: string): Session {
     countedPeople: () => count,
     canShareScreen: () => true,
     canChat: () => true,
-    canRecord: () => true,
+    canRecord: () => !query.has('encrypted'),
     recording: () => recording,
     continueRecording: async () => void (recording = 'on'),
     startRecording: async () => void (recording = 'on'),
@@ -193,6 +202,11 @@ function demoSession(search: string): Session {
     recordings: () => [],
     encryptedPeople: () => [],
     setRecordingPaused: async (paused) => void (recording = paused ? 'paused' : 'on'),
+    canRename: () => true,
+    rename: done,
+    volume: () => 0.6,
+    setVolume: () => undefined,
+    microphone: () => undefined,
     setMic: async (on) => void (own.mic = on),
     setCamera: async (on) => void (own.camera = on),
     setScreen: async (on) => void (own.screen = on),
@@ -226,7 +240,7 @@ function demoSession(search: string): Session {
 }
 
 const done = async (): Promise<void> => undefined;
-const demoHost: Host = { mayEnd: true, spotlight: done, mute: done, muteEveryone: done, allowUnmute: done, lowerHand: done, makeHost: done, demote: done, remove: done, ban: done, endForAll: done };
+const demoHost: Host = { mayEnd: true, spotlight: done, mute: done, muteEveryone: done, allowUnmute: done, askToUnmute: done, lowerHand: done, makeHost: done, demote: done, remove: done, ban: done, endForAll: done };
 const demoInvitations: Invitations = {
   create: async (role) => `https://meet.example.org/m/weekly-sync/${role}-aMo5MAJOoCJRk1c8h2vXbA`,
   mayInviteHosts: () => true,

@@ -1,7 +1,7 @@
 // The local media devices, and the tracks of the lobby.
 import { createAudioAnalyser, createLocalAudioTrack, createLocalVideoTrack, type LocalAudioTrack, type LocalVideoTrack, VideoPresets } from 'livekit-client';
 import { cameraBackground } from './background.svelte';
-import { DEVICE_KINDS, type Devices, noDevices } from './core/devices';
+import { DEVICE_KINDS, type DeviceRole, type Devices, noDevices } from './core/devices';
 import { t } from './text';
 
 export const hasMedia = (): boolean => typeof navigator.mediaDevices?.getUserMedia === 'function';
@@ -29,6 +29,16 @@ export function onDevicesChanged(changed: () => void): () => void {
     navigator.permissions?.query({ name }).then((status) => status.addEventListener('change', changed, { signal }), () => undefined);
   }
   return () => listening.abort();
+}
+
+/** Whether the browser will ask the user before it opens a camera or microphone. */
+export async function needsPermission(role: DeviceRole): Promise<boolean> {
+  try {
+    return (await navigator.permissions.query({ name: role === 'videoinput' ? 'camera' : 'microphone' })).state === 'prompt';
+  } catch {
+    // Older browsers reject these names.
+    return (await listDevices()).hidden.includes(role);
+  }
 }
 
 export const canChooseSpeaker = (): boolean => 'setSinkId' in HTMLMediaElement.prototype;

@@ -12,6 +12,8 @@ export interface EmbedActions {
   /** Joins, or shows the start page. The outcome follows as `joined` or `failed`. */
   readonly join: (request: JoinRequest) => void;
   readonly session: () => Session | undefined;
+  /** Shares a screen, for which slides pause. */
+  readonly setScreen: (on: boolean) => Promise<void>;
 }
 
 /** Applies `theme` and `hide` of the page's address. */
@@ -100,7 +102,7 @@ export class Embedding {
     else if (name === 'hide') hideParts(value);
     else if (!session) return this.answer(id, `${name}: the user is not in a meeting`);
     else if (name === 'leave') await session.leave();
-    else return this.answer(id, await setMedia(session, name, value));
+    else return this.answer(id, await setMedia(session, this.actions, name, value));
     this.answer(id, undefined);
   }
 
@@ -123,10 +125,10 @@ export class Embedding {
 }
 
 /** Returns the reason if the device is not as requested afterwards. */
-async function setMedia(session: Session, name: 'microphone' | 'camera' | 'screen', on: Commands['camera']): Promise<string | undefined> {
+async function setMedia(session: Session, actions: EmbedActions, name: 'microphone' | 'camera' | 'screen', on: Commands['camera']): Promise<string | undefined> {
   if (name === 'microphone') await session.setMic(on);
   else if (name === 'camera') await session.setCamera(on);
-  else await session.setScreen(on);
+  else await actions.setScreen(on);
   const me = session.people().find(({ isLocal }) => isLocal);
   const isOn = { microphone: me?.micOn, camera: me?.cameraOn, screen: me?.screenOn }[name];
   return isOn === on ? undefined : `${name}: the browser or the user did not allow it`;

@@ -5,6 +5,7 @@ import { newId } from '../shared/new-id';
 import { recall, remember } from '../shared/store';
 import type { Access } from './access';
 import { applyBrand } from './brand.svelte';
+import { withKey } from './core/key-link';
 import { joinProblem } from './core/problems';
 import { readToken } from './core/token';
 import { isDemoHost, setDemoHost } from './demo-login';
@@ -135,15 +136,19 @@ export interface Invitations {
 /** Longer than a phone rings, milliseconds. */
 const CALL_TIMEOUT = 90_000;
 
-export function invitations(room: string, access: () => { url: string; token: string }): Invitations {
+export function invitations(room: string, access: () => { url: string; token: string }, key: string | undefined): Invitations {
   const firstUrl = access().url;
   const call = async <T>(path: string, body: object, timeoutMs?: number): Promise<T> => {
     const { url, token } = access();
     return post(apiBase(url) + path, token, { room, ...body }, timeoutMs);
   };
   return {
-    // Others reach the cluster by the name that this browser uses, unless that node has died.
-    create: async (role, seconds) => `${access().url === firstUrl ? location.origin + basePath : apiBase(access().url)}${(await call<CreatedLink>('/meet/links', { role, expires_s: seconds } satisfies Omit<LinkRequest, 'room'>)).path}`,
+    async create(role, seconds) {
+      const { path } = await call<CreatedLink>('/meet/links', { role, expires_s: seconds } satisfies Omit<LinkRequest, 'room'>);
+      // Others reach the cluster by the name that this browser uses, unless that node has died.
+      const base = access().url === firstUrl ? location.origin + basePath : apiBase(access().url);
+      return withKey(base + path, key);
+    },
     mayInviteHosts: () => !readToken(access().token)?.isCohost,
     withdraw: async () => void (await call('/meet/links/withdraw', {})),
     telephone: () => call('/meet/telephone', {}),

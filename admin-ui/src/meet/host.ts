@@ -4,6 +4,7 @@ import { isBreakout } from './core/breakouts';
 import { HAND } from './core/hands';
 import { SPOTLIGHT } from './core/spotlight';
 import { readToken } from './core/token';
+import { ASK_UNMUTE } from './person';
 import { apiBase } from './recording';
 import type { SharedState } from './shared-state';
 import { post } from './twirp';
@@ -20,6 +21,8 @@ export interface Host {
   muteEveryone(): Promise<void>;
   /** Sets whether a participant may unmute; without `identity`, everybody but hosts. `false` also mutes. */
   allowUnmute(allowed: boolean, identity?: string): Promise<void>;
+  /** Shows a participant a card with which to unmute. */
+  askToUnmute(identity: string): Promise<void>;
   lowerHand(identity: string): Promise<void>;
   /** Shows a participant large to everyone; `undefined` ends that. */
   spotlight(identity: string | undefined): Promise<void>;
@@ -51,6 +54,7 @@ export function hostOf(room: Room, shared: SharedState, access: () => { url: str
     mute,
     muteEveryone: async () => void (await Promise.all([...room.remoteParticipants.keys()].map((identity) => mute(identity, 'microphone')))),
     allowUnmute: async (allowed, identity) => void (await shared.request('microphones/rule', { may_unmute: allowed, identity })),
+    askToUnmute: (identity) => call('UpdateParticipant', { identity, attributes: { [ASK_UNMUTE]: String(Date.now()) } }),
     lowerHand: (identity) => call('UpdateParticipant', { identity, attributes: { [HAND]: String(-Date.now()) } }),
     async spotlight(identity) {
       const choose = (who: string, value: string): Promise<void> => call('UpdateParticipant', { identity: who, attributes: { [SPOTLIGHT]: value } });

@@ -7,7 +7,6 @@ import {
   DisconnectReason,
   type LocalTrack,
   type Participant,
-  type RemoteTrack,
   RoomEvent,
   type RoomOptions,
   type ScreenShareCaptureOptions,
@@ -16,34 +15,35 @@ import {
   VideoPresets,
 } from 'livekit-client';
 import type { FileLimits, SentFile } from '../api/routes';
+import { newId } from '../shared/new-id';
 import { CameraSubscriptions, withCameraLimit } from './camera-subscriptions';
 import { Captions } from './captions';
-import { ChatChannel } from './chat-channel';
+import { ChatChannel, type ChatListener } from './chat-channel';
 import { mainRoom } from './core/breakouts';
 import type { ChatMessage } from './core/chat';
 import type { Link } from './core/connection';
 import { DEVICE_KINDS, type DeviceRole } from './core/devices';
 import type { Person } from './core/model';
-import { deviceProblem, type JoinFailure } from './core/problems';
+import { deviceProblem, type JoinFailure, WITHOUT_KEY } from './core/problems';
 import type { Reaction } from './core/reactions';
 import type { TrackSample } from './core/statistics';
-import { readToken } from './core/token';
 import { DeviceRoom } from './device-room';
 import { applyEffects, turnCameraOn } from './effects';
+import type { Encryption } from './encryption/media';
+import { Failover, patientPolicy } from './failover';
 import { convertFile, type FileUse, fileAddress, fileLimits, readFile, saveFile, sendFile } from './files';
 import { Gestures } from './gestures';
 import { type Host, hostOf } from './host';
 import { type Ingresses, ingressesOf } from './ingresses';
-import { LiveState } from './live-state';
-import { OtherNodes } from './other-nodes';
+import { LineWatch } from './line-watch';
 import { isLocked, isViewer, mayUnmute, personOf } from './person';
-import { newId } from '../shared/new-id';
-import { apiBase, continueRecording, isRecordingPaused, pauseRecording, RecordingIsStreamed, type RecordingLayout, startRecording, stopRecording } from './recording';
-import { RecordingLinks, type WatchableRecording } from './recording-links';
+import { Playback } from './playback';
+import type { RecordingLayout } from './recording';
+import { RecordingControl } from './recording-control';
+import type { RecordingLinks, WatchableRecording } from './recording-links';
 import type { RoomChannel } from './room-channel';
 import { type Admission, both, type Recording, type Session, type SessionListener } from './session';
 import { RoomSharedState } from './shared-state';
-import { watchSilence } from './silence-watch';
 import { trackSamples } from './statistics';
 import { type Streams, streamsOf } from './streams';
 import { t } from './text';
@@ -58,12 +58,8 @@ const SCREEN_ENCODING = { screenShareEncoding: ScreenSharePresets.h1080fps15.enc
 
 /** The attribute of participants who wait until a host lets them in. */
 const ADMISSION = 'starling.entry';
-/** Pause between two searches for another node while the connection is interrupted, milliseconds. */
-const SEARCH_MS = 500;
-/** Interval at which the list of the other nodes is read, milliseconds: nodes join and leave during a meeting. */
-const NODES_MS = 60_000;
-/** Time without a <video> element after which the server pauses a video, milliseconds. */
-const HIDDEN_VIDEO_MS = 800;
+/** The attribute of all participants of an encrypted meeting. */
+const KEY_CHECK = 'starling.key_check';
 /** Largest accepted data stream, bytes: with the client's own limit of 5 GB any participant could fill the memory. */
 const RECEIVED_STREAM_MAX = 16 * 1024 * 1024;
 
@@ -72,6 +68,7 @@ export interface LiveOptions {
   readonly adaptiveStream: boolean;
   readonly showsOwnAvatars?: boolean;
   readonly devices: Partial<Record<DeviceRole, string>>;
+  readonly encryption?: Encryption | undefined;
 }
 
 export class LiveSession implements Session {
@@ -80,25 +77,26 @@ export class LiveSession implements Session {
   readonly captions: Captions;
   readonly streams: Streams = streamsOf(() => this.room.name, () => this.access);
   readonly ingresses: Ingresses = ingressesOf(() => this.room.name, () => this.access);
-  private readonly liveState: LiveState;
+  readonly securityCode: string | undefined;
   private readonly chat: ChatChannel;
-  private listener: SessionListener | undefined;
-  private readonly audioElements = document.createElement('div');
-  private access = { url: '', token: '' };
-  private recordingPaused = false;
-  private wasRecorded = false;
   private readonly gestures: Gestures;
   private readonly cameras: CameraSubscriptions;
-  private readonly otherNodes = new OtherNodes();
-  /** Follows the recordings of the meeting, also after its end. */
-  readonly recordingLinks: RecordingLinks;
-  private searching = false;
-  private nodesTimer: ReturnType<typeof setInterval> | undefined;
-  private stopWatching: (() => void) | undefined;
+  private readonly failover: Failover;
+  private readonly lines: LineWatch;
+  private readonly playback: Playback;
+  private readonly recorder: RecordingControl;
+  private listener: SessionListener | undefined;
+  private access = { url: '', token: '' };
+  /** The page's own reason for ending the session. */
+  private endReason: string | undefined;
 
   constructor(private readonly options: LiveOptions) {
     const { audioinput, videoinput, audiooutput } = options.devices;
+    const key = options.encryption?.key;
     const settings: RoomOptions = {
+      reconnectPolicy: patientPolicy(),
+      // The option `encryption` would also hide the kind of each message, by which the room keeps the chat and applies its locks.
+      ...(options.encryption ? { e2ee: options.encryption.media } : {}),
       adaptiveStream: options.adaptiveStream,
       dynacast: true,
       dataStream: { maxPayloadByteLength: RECEIVED_STREAM_MAX },
@@ -108,24 +106,30 @@ export class LiveSession implements Session {
       ...(options.singlePeerConnection === undefined ? {} : { singlePeerConnection: options.singlePeerConnection }),
     };
     this.room = new DeviceRoom(settings, (role) => this.listener?.deviceEnded(role));
-    this.audioElements.hidden = true;
+    this.securityCode = key?.code;
+    this.playback = new Playback(this.room, key !== undefined);
+    this.failover = new Failover(this.room, () => this.access, (url) => (this.access = { ...this.access, url }));
     this.cameras = new CameraSubscriptions(this.room, () => this.listener?.changed());
     this.gestures = new Gestures(this.room, {
       changed: () => this.listener?.changed(),
       reacted: (name, reaction) => this.listener?.reacted(name, reaction),
     });
-    this.shared = new RoomSharedState(this.room, () => this.access);
-    this.captions = new Captions(this.room, this.shared);
-    this.chat = new ChatChannel(this.room, this.shared, {
+    this.shared = new RoomSharedState(this.room, () => this.access, key !== undefined);
+    this.lines = new LineWatch(this.room, this.shared);
+    this.captions = new Captions(this.room, this.shared, key);
+    const chatListener: ChatListener = {
       message: (message) => this.listener?.message(message),
       history: (messages) => this.listener?.history(messages),
       problem: (text) => this.listener?.problem(text),
-    });
-    this.liveState = new LiveState(this.room, this.shared, () => this.recordingChanged());
-    this.recordingLinks = new RecordingLinks(this.room, () => [this.access.url, ...this.otherNodes.known], () => this.liveState.isRecorded);
-    this.recordingLinks.listen({
+    };
+    this.chat = new ChatChannel(this.room, this.shared, chatListener, key);
+    this.recorder = new RecordingControl(this.room, this.shared, {
+      access: () => this.access,
+      otherNodes: () => this.failover.otherNodes.known,
       changed: () => this.listener?.changed(),
-      ready: ({ url }) => this.notify(t('recordingReady', { link: url })),
+      problem: (text) => this.listener?.problem(text),
+      notify: (text) => this.notify(text),
+      announce: (text) => this.sendChat(notice(text)),
     });
     this.addListeners();
   }
@@ -136,6 +140,20 @@ export class LiveSession implements Session {
 
   get fullRoomName(): string {
     return this.room.name;
+  }
+
+  get recordingLinks(): RecordingLinks {
+    return this.recorder.links;
+  }
+
+  /** The key check of the room, if the session lacks its key. */
+  get missingKeyCheck(): string | undefined {
+    const check = this.room.localParticipant.attributes[KEY_CHECK];
+    return check && check !== this.options.encryption?.key.check ? check : undefined;
+  }
+
+  hasMedia(): boolean {
+    return this.failover.hasMedia;
   }
 
   channel(): RoomChannel {
@@ -160,7 +178,7 @@ export class LiveSession implements Session {
     } else {
       // While the user waited to be admitted, the server would have refused the request.
       void this.chat.requestHistory();
-      this.liveState.refresh();
+      this.recorder.liveState.refresh();
     }
     this.listener = this.listener ? both(this.listener, listener) : listener;
     listener.link(linkOf(this.room.state));
@@ -168,40 +186,15 @@ export class LiveSession implements Session {
   }
 
   async join(url: string, token: string): Promise<void> {
-    document.body.append(this.audioElements);
     this.access = { url, token };
+    if (this.options.encryption) await this.room.setE2EEEnabled(true);
     await this.room.connect(withCameraLimit(url), token);
-    this.stopWatching?.();
-    this.stopWatching = watchSilence(this.room);
-  }
-
-  /** Continues at another node if the current one no longer responds. Otherwise the LiveKit client reconnects by itself. */
-  private async findOtherNode(): Promise<void> {
-    if (this.searching) return;
-    this.searching = true;
-    while (isInterrupted(this.room.state)) {
-      const url = await this.otherNodes.successorOf(this.access.url);
-      if (url && isInterrupted(this.room.state)) this.reconnectThrough(url);
-      await new Promise((resolve) => setTimeout(resolve, SEARCH_MS));
-    }
-    this.searching = false;
-  }
-
-  /** Sends the LiveKit client's further attempts to another node, where it resumes the same session. */
-  private reconnectThrough(url: string): void {
-    this.access = { ...this.access, url };
-    // The client has no public way to change its server.
-    Object.assign(this.room.engine, { url: withCameraLimit(url) });
-    // An attempt at a machine without power would last longer than the session is kept.
-    this.room.engine.client.ws?.close();
   }
 
   private end(reason: string | undefined): void {
-    clearInterval(this.nodesTimer);
-    this.stopWatching?.();
-    this.audioElements.remove();
+    this.options.encryption?.media.worker.terminate();
     this.listener?.link('down');
-    this.listener?.ended(reason);
+    this.listener?.ended(this.endReason ?? reason);
   }
 
   /** Publishes the tracks of the lobby; from here on the room stops them. */
@@ -223,7 +216,9 @@ export class LiveSession implements Session {
 
   people(): Person[] {
     if (!this.room.localParticipant.identity) return [];
-    return [this.room.localParticipant, ...this.room.remoteParticipants.values()].map((p) => personOf(p, this.gestures.handAt(p), this.cameras, this.options.showsOwnAvatars));
+    const participants = [this.room.localParticipant, ...this.room.remoteParticipants.values()];
+    const people = participants.map((p) => personOf(p, this.gestures.handAt(p), this.cameras, this.options.showsOwnAvatars));
+    return people.map((person) => ({ ...person, quality: this.lines.qualityOf(person) }));
   }
 
   countedPeople(): number {
@@ -239,48 +234,35 @@ export class LiveSession implements Session {
   }
 
   canRecord(): boolean {
-    return readToken(this.access.token)?.mayRecord ?? false;
+    return this.recorder.isAllowed && !this.securityCode;
   }
 
   recording(): Recording {
-    if (this.liveState.isRecorded) return 'on';
-    return this.recordingPaused ? 'paused' : 'off';
+    return this.recorder.state;
   }
 
   isLive(): boolean {
-    return this.liveState.isLive;
+    return this.recorder.liveState.isLive;
   }
 
-  private recordingChanged(): void {
-    const { isRecorded } = this.liveState;
-    this.listener?.changed();
-    if (isRecorded === this.wasRecorded) return;
-    this.wasRecorded = isRecorded;
-    this.recordingLinks.collect();
-    void this.updatePaused().then(() => (this.recording() === 'off' ? this.recordingLinks.withdraw().catch((error: unknown) => console.warn('withdrawing a link', error)) : undefined));
+  startRecording(layout: RecordingLayout, isShared: boolean): Promise<void> {
+    return this.recorder.start(layout, isShared);
   }
 
-  async startRecording(layout: RecordingLayout, isShared: boolean): Promise<void> {
-    await this.controlRecording(async (url, token, room) => {
-      const path = await startRecording(url, token, room, layout);
-      if (!path) return;
-      const place = t('recordingPlace', { link: `${apiBase(url)}${path}` });
-      const isPublished = await this.recordingLinks.add(path, isShared);
-      if (isShared && !isPublished) await this.sendChat(notice(place));
-      this.notify(place);
-    }, 'recordingNotStarted');
+  continueRecording(): Promise<void> {
+    return this.recorder.continue();
   }
 
-  async continueRecording(): Promise<void> {
-    await this.controlRecording(continueRecording, 'recordingNotStarted');
+  stopRecording(): Promise<void> {
+    return this.recorder.stop();
   }
 
-  async stopRecording(): Promise<void> {
-    await this.controlRecording(stopRecording, 'recordingNotStopped');
+  setRecordingPaused(paused: boolean): Promise<void> {
+    return this.recorder.setPaused(paused);
   }
 
   recordings(): readonly WatchableRecording[] {
-    return this.recordingLinks.list();
+    return this.recorder.links.list();
   }
 
   encryptedPeople(): string[] {
@@ -294,29 +276,25 @@ export class LiveSession implements Session {
     this.listener?.message(notice(text));
   }
 
-  async setRecordingPaused(paused: boolean): Promise<void> {
-    await this.controlRecording((url, token, room) => pauseRecording(url, token, room, paused), paused ? 'recordingNotPaused' : 'recordingNotResumed');
+  canRename(): boolean {
+    return this.room.localParticipant.permissions?.canUpdateMetadata ?? false;
   }
 
-  private async controlRecording(act: (url: string, token: string, room: string) => Promise<void>, problem: 'recordingNotStarted' | 'recordingNotStopped' | 'recordingNotPaused' | 'recordingNotResumed'): Promise<void> {
-    const { url, token } = this.access;
-    try {
-      await act(url, token, this.room.name);
-      await this.updatePaused();
-    } catch (error) {
-      console.warn('recording', error);
-      this.listener?.problem(t(error instanceof RecordingIsStreamed ? 'recordingIsStreamed' : problem));
-    }
+  async rename(name: string): Promise<void> {
+    await this.room.localParticipant.setName(name);
   }
 
-  /** LiveKit has no event for a paused recording: clients that may record request the state. */
-  private async updatePaused(): Promise<void> {
-    if (!this.canRecord()) return;
-    const { url, token } = this.access;
-    const paused = !this.liveState.isRecorded && (await isRecordingPaused(url, token, this.room.name).catch(() => false));
-    if (paused === this.recordingPaused) return;
-    this.recordingPaused = paused;
-    this.listener?.changed();
+  volume(identity: string): number {
+    return this.playback.volume(identity);
+  }
+
+  setVolume(identity: string, volume: number): void {
+    this.playback.setVolume(identity, volume);
+  }
+
+  microphone(): MediaStreamTrack | undefined {
+    // The track before noise suppression.
+    return this.room.localParticipant.getTrackPublication(Track.Source.Microphone)?.track?.mediaStream?.getAudioTracks()[0];
   }
 
   async setMic(on: boolean): Promise<void> {
@@ -398,10 +376,11 @@ export class LiveSession implements Session {
   }
 
   fileLimits(): Promise<FileLimits> {
-    return fileLimits(this.access.url);
+    return this.securityCode ? Promise.resolve({ bytes_max: 0, types: [] }) : fileLimits(this.access.url);
   }
 
   sendFile(file: File, progress: (done: number) => void, use: FileUse): Promise<SentFile> {
+    if (this.securityCode) return Promise.reject(new Error(t('endToEndOff')));
     return sendFile(this.access.url, this.access.token, file, progress, use);
   }
 
@@ -468,6 +447,8 @@ export class LiveSession implements Session {
     for (const event of [
       RoomEvent.TrackPublished,
       RoomEvent.TrackUnpublished,
+      RoomEvent.TrackSubscribed,
+      RoomEvent.TrackUnsubscribed,
       RoomEvent.TrackMuted,
       RoomEvent.TrackUnmuted,
       RoomEvent.LocalTrackPublished,
@@ -489,14 +470,6 @@ export class LiveSession implements Session {
         this.listener?.left(p.name || p.identity);
         changed();
       })
-      .on(RoomEvent.TrackSubscribed, (track) => {
-        this.attachTrack(track);
-        changed();
-      })
-      .on(RoomEvent.TrackUnsubscribed, (track) => {
-        if (track.kind === Track.Kind.Audio) for (const element of track.detach()) element.remove();
-        changed();
-      })
       .on(RoomEvent.TrackMuted, ({ source }, { isLocal }) => {
         // A host has stopped the sharing. The browser would go on capturing the screen, and sending its sound.
         if (isLocal && source === Track.Source.ScreenShare) void this.setScreen(false);
@@ -507,14 +480,19 @@ export class LiveSession implements Session {
         if (!participant.isLocal || !isViewer(participant) || !microphone) return;
         room.localParticipant.unpublishTrack(microphone, true).catch((error: unknown) => console.warn('releasing the microphone', error));
       })
-      .on(RoomEvent.SignalReconnecting, () => {
-        this.listener?.link('signal');
-        void this.findOtherNode();
+      .on(RoomEvent.ParticipantAttributesChanged, (_, { isLocal }) => {
+        // An application's token can open a room before a link makes it an encrypted one.
+        if (!isLocal || !this.listener || !this.missingKeyCheck) return;
+        this.endReason = WITHOUT_KEY;
+        void this.leave();
       })
-      .on(RoomEvent.Reconnecting, () => {
-        this.listener?.link('full');
-        void this.findOtherNode();
+      .on(RoomEvent.EncryptionError, (error, participant) => {
+        console.warn('encryption', error);
+        // The first frames of a track can arrive before its description, and others cannot repair their own.
+        if (!participant || participant.isLocal) this.listener?.problem(t('encryptionFailed'));
       })
+      .on(RoomEvent.SignalReconnecting, () => this.listener?.link('signal'))
+      .on(RoomEvent.Reconnecting, () => this.listener?.link('full'))
       .on(RoomEvent.Moved, changed)
       .on(RoomEvent.Reconnected, () => {
         // Another node does not resume the videos that the previous one had paused: it just sends them.
@@ -531,26 +509,9 @@ export class LiveSession implements Session {
   }
 
   private connected(): void {
-    const refresh = (): void => void this.otherNodes.refresh(this.access.url, this.access.token);
-    clearInterval(this.nodesTimer);
-    this.nodesTimer = setInterval(refresh, NODES_MS);
-    refresh();
-    void this.updatePaused();
+    void this.recorder.updatePaused();
     this.listener?.link('up');
     this.listener?.changed();
-  }
-
-  private attachTrack(track: RemoteTrack): void {
-    if (track.kind === Track.Kind.Audio) {
-      this.audioElements.append(track.attach());
-      return;
-    }
-    // The LiveKit client counts a video as visible until an element was attached and detached; then the server pauses
-    // it.
-    setTimeout(() => {
-      if (track.attachedElements.length > 0) return;
-      track.detach(track.attach(document.createElement('video')));
-    }, HIDDEN_VIDEO_MS);
   }
 }
 
@@ -558,8 +519,6 @@ export class LiveSession implements Session {
 function notice(text: string): ChatMessage {
   return { id: newId(), identity: '', name: t('server'), own: false, state: 'sent', at: Date.now(), text };
 }
-
-const isInterrupted = (state: ConnectionState): boolean => state === ConnectionState.SignalReconnecting || state === ConnectionState.Reconnecting;
 
 function linkOf(state: ConnectionState): Link {
   switch (state) {

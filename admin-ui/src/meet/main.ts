@@ -5,6 +5,7 @@ import '../style/base.css';
 import '../style/lobby.css';
 import '../style/notices.css';
 import '../style/meeting.css';
+import '../style/call.css';
 import '../style/polls.css';
 import '../style/documents.css';
 import type { Entrance } from '../api/routes';
@@ -13,16 +14,20 @@ import { recall } from '../shared/store';
 import { applyTheme } from '../shared/theme.svelte';
 import { type Access, type AccessResult, refusalOf, requestToken } from './access';
 import { keepOpen, readArrival, readWelcome, rememberEnd } from './arrival';
+import { unwindHistory } from './back-button';
 import { cameraBackground } from './background.svelte';
 import { destinationOf } from './core/destination';
 import type { JoinRequest } from './core/embed';
 import { isBusy, retryDelay } from './core/join-retry';
+import { withKey } from './core/key-link';
 import { withOptions } from './core/page-options';
 import { addressOf, inviteLink, makeIdentity, readParams, roomKey, signalUrl } from './core/params';
-import { farewell, type JoinFailure, joinProblem } from './core/problems';
+import { farewell, type JoinFailure, joinProblem, KEY_TEXTS } from './core/problems';
 import { readToken, tokenProblem } from './core/token';
 import { isDemoHost, setDemoHost, tabSecret } from './demo-login';
 import { applyAppearance, Embedding } from './embed';
+import { findKey, watchKey } from './encryption/key-store';
+import type { MeetingKey } from './encryption/meeting-key';
 import { calendarPath, ENTRY_PROBLEMS, ENTRY_TEXTS, enter, type EntryProblem, invitations, logOut, meetingPath, readEntry, takeLoginFailure } from './entry';
 import type { JitsiFrame } from './jitsi/frame.svelte';
 import { readFragment } from './jitsi/link';
@@ -35,7 +40,7 @@ import { type Account, currentScreen, showScreen } from './state/screen.svelte';
 import { startLanguage, t } from './text';
 import App from './view/App.svelte';
 import { willBeViewer } from './viewer-preview';
-import { waitForHost } from './waiting';
+import { waitForHost, watchHosts } from './waiting';
 
 declare global {
   interface Window {
@@ -50,6 +55,7 @@ const arrival = readArrival();
 const { page, jwt } = arrival;
 const params = withOptions({ ...readParams(location.search), token: arrival.token }, page);
 applyTheme();
+watchKey();
 applyAppearance(params);
 if (params.hide.includes('backgrounds')) cameraBackground.skipStored();
 /** The meeting in the path of the page. */
@@ -70,6 +76,12 @@ let meeting: CurrentMeeting = {
 };
 /** The session of the current meeting. */
 let live: LiveSession | undefined;
+/** The key of the meeting, if it is encrypted. */
+let key: MeetingKey | undefined;
+/** The key checks of rooms into which an application's token has led, by room. */
+const keyChecks = new Map<string, string>();
+/** Whether the user leaves to log in, and then joins again. */
+let isLoggingIn = false;
 /** Whether the user joins a webinar as a viewer. */
 let isViewer = false;
 /** Whether the lobby has shown that the chat is kept. */
@@ -132,9 +144,20 @@ async function followsText(text: string, refuse: (problem: string) => void): Pro
 function showLogin(problem: EntryProblem | undefined): void {
   if (!entry) return;
   if (problem) embedding?.failed(t(ENTRY_TEXTS[problem][0]));
-  const back = problem ? undefined : () => void showLobby().preview.start();
+  const back = problem ? undefined : () => void restart();
   showScreen({ kind: 'login', problem, isAtStart, entry, failure: loginFailure, loggedIn: () => void restart(), back });
   loginFailure = undefined;
+}
+
+/** Finds the key for a meeting with this key check. Returns `false` if the page shows a problem instead. */
+async function unlock(check: string | null | undefined): Promise<boolean> {
+  const found = await findKey(check);
+  key = typeof found === 'string' ? undefined : found;
+  if (typeof found !== 'string') return true;
+  embedding?.failed(t(KEY_TEXTS[found][0]));
+  frame?.failed(t(KEY_TEXTS[found][0]));
+  showScreen({ kind: 'key', problem: found, entered: () => void restart() });
+  return false;
 }
 
 /** Whether the user may join. If not, the page shows the reason. */
@@ -142,17 +165,34 @@ async function mayJoin(): Promise<boolean> {
   const preview = meeting.token ? willBeViewer(meeting.token) : undefined;
   await loadEntry();
   isViewer = (await preview) ?? entry?.viewer ?? false;
-  if (meeting.token || jwt || !entry) return true;
+  if (meeting.token || jwt || !entry) return unlock(keyChecks.get(meeting.room));
   if (entry.title) meeting = { ...meeting, title: entry.title };
   if (entry.user && !entry.demo && !meeting.name) meeting = { ...meeting, name: entry.user };
-  if (!entry.problem && !loginFailure) return true;
+  // A node that has not read the stored meetings yet knows no key check, so only the join can show that there is none.
+  if (!entry.problem && !loginFailure) return unlock(entry.key_check ?? keyChecks.get(meeting.room));
   showLogin(ENTRY_PROBLEMS.find((code) => code === entry?.problem));
   return false;
 }
 
 /** Begins again after the user has logged in or out. */
 async function restart(): Promise<void> {
-  if (await mayJoin()) showFirstScreen();
+  const joinsAgain = isLoggingIn;
+  isLoggingIn = false;
+  // The token of the former role.
+  meeting = { ...meeting, pass: undefined };
+  if (!(await mayJoin())) return;
+  if (joinsAgain) await rejoin();
+  else showFirstScreen();
+}
+
+/** The action with which a guest leaves a session, logs in and returns; `undefined` if the user cannot log in. */
+function logInFrom(session: LiveSession): (() => void) | undefined {
+  const account = accountOf(() => undefined);
+  if (!account || account.user) return undefined;
+  return () => {
+    isLoggingIn = true;
+    void session.leave();
+  };
 }
 
 /** The start page for users whose address names no meeting, otherwise the lobby. */
@@ -230,11 +270,23 @@ function showLobby(): Lobby {
       hasSeenRetention = keepsContent() && !params.autojoin;
       if (access.kept !== undefined) retention.kept = access.kept;
       if (access.title) meeting = { ...meeting, title: access.title };
-      session = new LiveSession({ singlePeerConnection: params.singlePeerConnection, adaptiveStream: params.adaptiveStream, showsOwnAvatars: frame !== undefined, devices: { ...lobby.preview.chosen } });
+      if (!(await unlock(keyChecks.get(room) ?? access.key_check))) return lobby.leave();
+      session = new LiveSession({
+        singlePeerConnection: params.singlePeerConnection,
+        adaptiveStream: params.adaptiveStream,
+        showsOwnAvatars: frame !== undefined,
+        devices: { ...lobby.preview.chosen },
+        encryption: key && (await (await import('./encryption/media')).prepareEncryption(key)),
+      });
       window.starling.room = session.room;
       server = { url: access.url ?? signalUrl(location.origin + basePath), token: access.token };
       await session.join(server.url, server.token);
       if (signal.aborted) return await session.leave();
+      if (session.missingKeyCheck) {
+        keyChecks.set(room, session.missingKeyCheck);
+        await session.leave();
+        return await attempt(choice, signal);
+      }
       enterMeeting(session, lobby.preview.handOver());
     } catch (error) {
       const refusal = server && !signal.aborted ? await refusalOf(server.url, server.token) : undefined;
@@ -272,7 +324,7 @@ function showLobby(): Lobby {
   };
   const isRoomFixed = page.title !== undefined || (path !== undefined && (path.link !== undefined || Boolean(entry?.title)));
   const date = { nextStart: entry?.next_start, calendar: path && entry?.calendar ? calendarPath(path) : undefined };
-  const lobby = new Lobby({ ...meeting, ...date, isRoomFixed, isViewer, page, join, cancel });
+  const lobby = new Lobby({ ...meeting, ...date, isRoomFixed, isViewer, isEncrypted: key !== undefined, page, join, cancel });
   showScreen({ kind: 'lobby', lobby, account: accountOf(leave) });
   return lobby;
 }
@@ -283,10 +335,21 @@ function enterMeeting(session: LiveSession, tracks: readonly LocalTrack[]): void
     waits(admission) {
       meeting = { ...passed(session), room: session.roomName };
       storeMeeting(meeting);
-      showScreen({ kind: 'waiting', admission, name: meeting.name, title: meeting.title ?? meeting.room, tracks, leave: () => void session.leave() });
+      showScreen({
+        kind: 'waiting',
+        admission,
+        name: meeting.name,
+        title: meeting.title ?? meeting.room,
+        tracks,
+        leave: () => void session.leave(),
+        logIn: logInFrom(session),
+        watchHosts: (report) => watchHosts(session, report),
+      });
     },
     admitted: () => showMeeting(session, tracks),
     ended(reason) {
+      const isOn = (kind: string): boolean => tracks.some((track) => track.kind === kind && !track.isMuted);
+      meeting = { ...meeting, mic: isOn('audio'), camera: isOn('video') };
       for (const track of tracks) track.stop();
       showFarewell(session, reason);
     },
@@ -306,6 +369,10 @@ function showFarewell(session: LiveSession | undefined, reason: string | undefin
   live = undefined;
   if (session) meeting = passed(session);
   storeMeeting(undefined);
+  if (isLoggingIn) {
+    session?.recordingLinks.close();
+    return accountOf(() => undefined)?.logIn();
+  }
   if (reason === 'ROOM_DELETED') session?.recordingLinks.forget();
   const isOver = !farewell(reason).rejoin;
   frame?.left(isOver || reason === 'CLIENT_INITIATED');
@@ -327,6 +394,11 @@ async function hasEnded(): Promise<boolean> {
   return state?.open === false;
 }
 
+function shownMeeting(): Meeting | undefined {
+  const screen = currentScreen();
+  return screen?.kind === 'meeting' ? screen.meeting : undefined;
+}
+
 /** Leaves the lobby or the waiting room. */
 function cancelEntry(): void {
   const screen = currentScreen();
@@ -341,12 +413,21 @@ function cancelEntry(): void {
 function showMeeting(session: LiveSession, tracks: readonly LocalTrack[]): void {
   const isHost = entry !== undefined && session.host() !== undefined;
   const title = meeting.title ?? session.roomName;
-  const view = new Meeting(session, {
+  const address = path?.link ? `${location.origin}${location.pathname}` : inviteLink(location.origin + basePath, session.roomName, entry !== undefined, title);
+  const view: Meeting = new Meeting(session, {
     title,
-    address: path?.link ? `${location.origin}${location.pathname}` : inviteLink(location.origin + basePath, session.roomName, entry !== undefined, title),
-    links: isHost ? invitations(session.roomName, () => session.credentials) : undefined,
+    address: withKey(address, key?.text),
+    links: isHost ? invitations(session.roomName, () => session.credentials, key?.text) : undefined,
     hasOneRecording: page.managed,
-    ended: (reason) => showFarewell(session, reason),
+    isNameFree: !meeting.token && !page.isNameFixed,
+    logIn: logInFrom(session),
+    ended(reason) {
+      if (unloading) return;
+      // A user who joins again must not find a muted microphone open.
+      const { lastMe } = view;
+      if (lastMe) meeting = { ...meeting, name: lastMe.plainName ?? lastMe.name, mic: lastMe.micOn, camera: lastMe.cameraOn };
+      unwindHistory(() => showFarewell(session, reason));
+    },
   });
   live = session;
   meeting = { ...passed(session), room: session.roomName };
@@ -373,7 +454,7 @@ for (const event of ['beforeunload', 'pagehide']) {
     if (unloading) return;
     // Before the LiveKit client, whose listener runs later, turns the devices off.
     const me = live?.people().find((person) => person.isLocal);
-    if (live && me) storeMeeting({ ...passed(live), mic: me.micOn, camera: me.cameraOn });
+    if (live && me) storeMeeting({ ...passed(live), name: me.name, mic: me.micOn, camera: me.cameraOn });
     unloading = true;
     // The browser stays on the page if the new address is a download.
     setTimeout(() => (unloading = false), 2000);
@@ -399,12 +480,15 @@ async function joinFor({ room, name, token, mic = true, camera = true, check = f
 
 async function begin(): Promise<void> {
   await startLanguage(params.language);
-  if (params.autojoin && !meeting.name) meeting = { ...meeting, name: t('guest') };
+  if (location.pathname === `${basePath}/meet/check`) {
+    void readEntry(undefined);
+    return showScreen({ kind: 'check' });
+  }
   if (import.meta.env.DEV || import.meta.env.MODE === 'demo') {
     if (new URLSearchParams(location.search).has('demo')) return (await import('./demo')).showDemo(location.search);
   }
   if (params.embed && parent !== window) {
-    embedding = new Embedding({ join: (request) => void joinFor(request), session: () => live });
+    embedding = new Embedding({ join: (request) => void joinFor(request), session: () => live, setScreen: async (on) => shownMeeting()?.room.presentation.setScreen(on) });
     return;
   }
   const fragment = readFragment(location.hash);
@@ -420,10 +504,13 @@ async function begin(): Promise<void> {
     meeting = earlier;
     // The token before the reload may still be valid although the link has expired.
     await loadEntry();
-    return rejoin();
+    return (await unlock(entry?.key_check ?? undefined)) ? rejoin() : undefined;
   }
   if (!(await mayJoin())) return;
-  if (params.autojoin) return rejoin();
+  if (params.autojoin) {
+    meeting = { ...meeting, name: meeting.name || t('guest') };
+    return rejoin();
+  }
   const lobby = showFirstScreen();
   // Requested early, so that the form shows at once whether a token must be pasted.
   if (lobby && !entry && !params.token && !jwt && (await requestToken(params.room || 'lobby', 'probe', 'probe')) === 'needs-token') lobby.needsToken = true;

@@ -21,6 +21,9 @@ const AVATAR = 'starling.avatar';
 /** A picture that its participant has chosen. Its server learns the address of each browser, so only Jitsi's frames load it. */
 export const OWN_AVATAR = 'starling.own_avatar';
 
+/** The attribute that a host changes to ask its participant to unmute. */
+export const ASK_UNMUTE = 'starling.ask_unmute';
+
 const QUALITIES: Record<ConnectionQuality, Quality> = {
   [ConnectionQuality.Excellent]: 'excellent',
   [ConnectionQuality.Good]: 'good',
@@ -47,11 +50,13 @@ export function personOf(p: Participant, handAt: number, cameras: CameraSubscrip
     isCohost: p.attributes[COHOST] === 'true',
     isEncoder: p.kind === ParticipantKind.INGRESS,
     isPhone: p.kind === ParticipantKind.SIP,
+    isAgent: p.isAgent,
     isViewer: isViewer(p),
     locks: locksOf(p.attributes[LOCKS]),
     joinedAt: p.joinedAt?.getTime() ?? 0,
     micOn: p.isMicrophoneEnabled,
     mayUnmute: mayUnmute(p),
+    unmuteRequest: p.attributes[ASK_UNMUTE],
     cameraOn: p.isCameraEnabled,
     screenOn: p.isScreenShareEnabled,
     speaking: p.isSpeaking && p.isMicrophoneEnabled,

@@ -83,6 +83,10 @@ export interface Session {
   readonly streams: Streams;
   /** Streams into the room, for hosts. */
   readonly ingresses: Ingresses;
+  /** The code that people compare; `undefined` unless the meeting is end-to-end encrypted. */
+  readonly securityCode: string | undefined;
+  /** Whether sound and video have a way to the server. */
+  hasMedia(): boolean;
   /** Adds a listener. */
   listen(listener: SessionListener): void;
   people(): Person[];
@@ -104,6 +108,14 @@ export interface Session {
   /** Names of the participants whose end-to-end encryption keeps them out of a recording. */
   encryptedPeople(): string[];
   setRecordingPaused(paused: boolean): Promise<void>;
+  /** Whether the user's token allows another name. */
+  canRename(): boolean;
+  rename(name: string): Promise<void>;
+  /** The volume at which the user hears a participant, 0 to 1. */
+  volume(identity: string): number;
+  setVolume(identity: string, volume: number): void;
+  /** The user's open microphone, also while it is muted. */
+  microphone(): MediaStreamTrack | undefined;
   setMic(on: boolean): Promise<void>;
   setCamera(on: boolean): Promise<void>;
   setScreen(on: boolean): Promise<void>;

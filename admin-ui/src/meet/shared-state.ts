@@ -15,6 +15,9 @@ const REPEAT_MS = 20_000;
 /** Pause between two attempts, milliseconds. */
 const PAUSE_MS = 300;
 
+/** Requests whose bodies have people's content, which must not leave the page of an encrypted meeting. */
+const WITH_CONTENT: readonly RoomMethod[] = ['polls/create', 'questions/ask', 'documents/update', 'slides/add', 'slides/draw', 'breakouts/message'];
+
 /** Each `on…` returns the function that removes its listener. */
 export interface SharedState {
   /**
@@ -36,6 +39,7 @@ export class RoomSharedState implements SharedState {
   constructor(
     private readonly room: Room,
     private readonly access: () => { url: string; token: string },
+    private readonly isEncrypted = false,
   ) {
     room.on(RoomEvent.DataReceived, (payload, participant, _, topic) => {
       // Messages of participants always have a sender.
@@ -57,6 +61,7 @@ export class RoomSharedState implements SharedState {
   }
 
   async request<Method extends RoomMethod>(method: Method, body: RoomBody<Method>, token = (): string => this.access().token): Promise<RoomReply<Method>> {
+    if (this.isEncrypted && WITH_CONTENT.includes(method)) throw new Error(`${method} is off in an encrypted meeting`);
     const end = Date.now() + REPEAT_MS;
     for (;;) {
       try {

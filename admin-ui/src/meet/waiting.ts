@@ -11,6 +11,9 @@ export interface WaitingListener {
   ended(reason: string | undefined): void;
 }
 
+/** Pause between two questions whether a host is there, milliseconds. People who wait receive no events. */
+const HOSTS_MS = 3000;
+
 let readSigns: ReadSigns | undefined;
 
 /** The request for the room for which the user waits. */
@@ -40,4 +43,18 @@ export function waitForHost(session: LiveSession, listener: WaitingListener): vo
       isOver = true;
     },
   });
+}
+
+/** Reports whether the meeting lacks a host, until the returned function is called. */
+export function watchHosts(session: LiveSession, report: (isStranded: boolean) => void): () => void {
+  let isWatched = true;
+  void (async () => {
+    while (isWatched) {
+      // Older hosts lack the request.
+      const state = await session.shared.request('hosts/state', {}).catch(() => undefined);
+      if (isWatched && state) report(state.stranded > 0);
+      await new Promise(resolve => setTimeout(resolve, HOSTS_MS));
+    }
+  })();
+  return () => (isWatched = false);
 }

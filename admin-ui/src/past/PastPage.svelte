@@ -10,6 +10,7 @@
   import { ApiError } from '../meet/twirp';
   import Brand from '../meet/view/common/Brand.svelte';
   import Notices from '../meet/view/common/Notices.svelte';
+  import OperatorLinks from '../meet/view/common/OperatorLinks.svelte';
   import { basePath } from '../shared/base-path';
   import Icon from '../shared/controls/Icon.svelte';
   import Attendance from './Attendance.svelte';
@@ -117,5 +118,6 @@
       <ShareDialog {meeting} changed={load} close={() => (isSharing = false)} />
     {/if}
   {/if}
+  <OperatorLinks />
   <Notices {notices} />
 </main>

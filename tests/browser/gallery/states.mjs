@@ -37,9 +37,11 @@ const activity = name => async page => {
 /** `GET /meet/session` of a node on which people need a link or a login. */
 const entry = (problem, more) => ({ '/meet/session': { access: 'link', passwords: true, openid: false, user: null, problem, ...more } });
 
+const LINKS = { privacy_url: 'https://example.org/privacy', imprint_url: 'https://example.org/imprint', help_url: 'https://example.org/help' };
+
 /** The start page of a user, with the name and colour of a school. */
 const MINE = {
-  ...entry(null, { user: 'ada', brand: { name: 'Northfield School', logo: null, color: '#1fb58f' } }),
+  ...entry(null, { user: 'ada', brand: { name: 'Northfield School', logo: null, color: '#1fb58f', ...LINKS } }),
   ...OWN_MEETINGS,
 };
 
@@ -72,6 +74,18 @@ export const STATES = [
   { name: 'my meetings', open: '/meet', replies: MINE, quick: true },
   { name: 'my meetings, none yet', open: '/meet', replies: { ...MINE, '/meet/meetings': { meetings: [] }, '/meet/past': { past: [] } } },
   { name: 'new meeting', open: '/meet', replies: MINE, act: click('new-meeting') },
+  {
+    name: 'new encrypted meeting',
+    open: '/meet',
+    replies: MINE,
+    act: async page => {
+      await click('new-meeting')(page);
+      await page.getByText('More settings').click();
+      await page.getByLabel('End-to-end encryption').check();
+    },
+  },
+  { name: 'key missing', open: '/m/weekly-board/abc', replies: entry(null, { key_check: '0'.repeat(32) }) },
+  { name: 'connection check', open: '/meet/check', replies: MINE, act: steps(click('start-check'), page => page.getByText('Speaker:').waitFor()) },
   { name: 'meeting with a date', open: '/meet', replies: MINE, act: ofMeeting('Maths 7B', 'Settings') },
   { name: 'invitation to a webinar', open: '/meet', replies: MINE, act: ofMeeting('Open day', 'Invitation') },
   {
@@ -110,11 +124,21 @@ export const STATES = [
   },
   { name: 'waiting for a host', open: '/meet?demo=1&admission=waiting' },
   { name: 'waiting for the host to come', open: '/meet?demo=1&admission=host' },
+  { name: 'waiting without a host', open: '/meet?demo=1&admission=waiting&stranded=1' },
   { name: 'meeting locked', open: '/meet?demo=1&admission=locked' },
 
   // In the meeting
   { name: 'alone', open: '/meet?demo=1' },
   { name: 'two', open: '/meet?demo=2' },
+  { name: 'two, turned', open: '/meet?demo=2', turned: true },
+  { name: 'encrypted', open: '/meet?demo=4&encrypted=1&host=1' },
+  { name: 'security code', open: '/meet?demo=2&encrypted=1', act: click('encryption') },
+  { name: 'cut off', open: '/meet?demo=4&link=signal&media=0', act: page => page.locator('[data-tone=danger].banner').waitFor() },
+  { name: 'poor line', open: '/meet?demo=2&poor=1', act: page => page.locator('[data-card=connection]').waitFor() },
+  { name: 'saving data', open: '/meet?demo=4&poor=1', act: button('Save data') },
+  { name: 'guests wait without a host', open: '/meet?demo=4&stranded=2' },
+  { name: 'people with guests who wait', open: '/meet?demo=5&host=1&waiting=2&namesakes=1', act: click('people') },
+  { name: 'last host leaves', open: '/meet?demo=4&host=1', act: click('leave') },
   { name: 'six', open: '/meet?demo=6' },
   { name: 'many with pages', open: '/meet?demo=60' },
   {

@@ -61,3 +61,11 @@ export function pluggableDevices() {
 export const plugIn = (page, label) => page.evaluate(label => window.hardware.plug(label, true), label);
 export const unplug = (page, label) => page.evaluate(label => window.hardware.plug(label, false), label);
 export const allowDevices = (page, allowed) => page.evaluate(allowed => window.hardware.allow(allowed), allowed);
+
+/** Runs in a page: the camera is small, so that several pages can encode at once. */
+export function smallCamera() {
+  const media = navigator.mediaDevices;
+  if (!media) return;
+  const capture = media.getUserMedia.bind(media);
+  media.getUserMedia = ({ audio, video }) => capture({ audio, video: video && { width: 320, height: 180, frameRate: 10 } });
+}

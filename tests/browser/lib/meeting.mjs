@@ -1,4 +1,5 @@
 // Meeting pages at the nodes of a cluster.
+import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { accessibilityProblems } from './axe.mjs';
 import { PATIENCE_MS, until } from './check.mjs';
@@ -71,11 +72,19 @@ export const largest = page =>
     return first && second && first.width > 2 * second.width ? first.id : null;
   });
 
-/** Opens one of the panels in the menu "Activities". */
-export async function openActivity(page, name) {
+/** Modes of a story that runs on a desktop and on a phone. */
+export const SCREENS = { desktop: DESKTOP, phone: PHONE };
+
+/** Presses a control that phones have behind "More". */
+export async function clickControl(page, name) {
   const more = page.locator('[data-control=more]');
   if (await more.isVisible()) await more.click();
-  await page.click('[data-control=activities]');
+  await page.click(`[data-control=${name}]`);
+}
+
+/** Opens one of the panels in the menu "Activities". */
+export async function openActivity(page, name) {
+  await clickControl(page, 'activities');
   await page.click(`[data-item=${name}]`);
 }
 
@@ -106,13 +115,19 @@ export const awaitConnected = pages =>
 /** Takes screenshots on a desktop and a phone, and returns what axe finds. */
 export async function lookAt(stage, page, name) {
   const problems = [];
-  for (const [device, viewport] of Object.entries({ desktop: DESKTOP, phone: PHONE })) {
+  for (const [device, viewport] of Object.entries(SCREENS)) {
     await page.setViewportSize(viewport);
     await stage.screenshot(page, `${name}-${device}`);
     problems.push(...(await accessibilityProblems(page)).map(problem => `${name}, ${device}: ${problem}`));
   }
   await page.setViewportSize(DESKTOP);
   return problems;
+}
+
+/** Takes a screenshot in the story's mode, and fails on what axe finds. */
+export async function inspect(stage, page, name) {
+  await stage.screenshot(page, `${name}-${stage.mode}`);
+  assert.deepEqual(await accessibilityProblems(page), [], name);
 }
 
 export const clickButton = (page, name) => page.getByRole('button', { name, exact: true }).click();
@@ -167,6 +182,13 @@ export async function logIn(page, password = 'correct horse') {
   await page.getByLabel('Username').fill('ada');
   await page.getByLabel('Password').fill(password);
   await page.click('[data-control=log-in]');
+}
+
+/** Opens the form for a new meeting with all its settings, and fills in the title. */
+export async function newMeeting(page, title) {
+  await page.click('[data-control=new-meeting]');
+  await page.getByLabel('Title', { exact: true }).fill(title);
+  await page.getByText('More settings').click();
 }
 
 /** Opens a link and joins without devices. */

@@ -49,6 +49,13 @@ export class Node {
     return node;
   }
 
+  /** Returns a list that gets all further output of the node; `log` has only its end. */
+  keepLog() {
+    const parts = [this.log];
+    for (const stream of [this.#child.stdout, this.#child.stderr]) stream.on('data', text => parts.push(text));
+    return parts;
+  }
+
   /** A running server, Starling or another LiveKit-compatible one; stories that need Starling's test switches are skipped. */
   static external(url) {
     const node = new Node();

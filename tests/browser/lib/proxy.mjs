@@ -74,6 +74,7 @@ export class UdpProxy {
   #downBps = Infinity;
   #latencyMs = 0;
   #busyUntil = 0;
+  #loss = 0;
   rebinds = 0;
   dropped = 0;
 
@@ -84,6 +85,7 @@ export class UdpProxy {
     proxy.#target = { address: hostname === '0.0.0.0' ? '127.0.0.1' : hostname, port: Number(port) };
     proxy.#front = dgram.createSocket('udp4');
     proxy.#front.on('message', (message, from) => {
+      if (Math.random() < proxy.#loss) return;
       const key = `${from.address}:${from.port}`;
       if (!proxy.#clients.has(key)) proxy.#clients.set(key, { from, upstream: proxy.#upstream(from) });
       proxy.#clients.get(key).upstream.send(message, proxy.#target.port, proxy.#target.address);
@@ -103,6 +105,7 @@ export class UdpProxy {
   }
 
   #deliver(message, client) {
+    if (Math.random() < this.#loss) return;
     const now = performance.now();
     const start = Math.max(now, this.#busyUntil);
     if (start - now > QUEUE_MS) {
@@ -119,6 +122,11 @@ export class UdpProxy {
   /** Limits the bandwidth towards the clients, bits per second. */
   squeeze(bps) {
     this.#downBps = bps;
+  }
+
+  /** Drops a share of the datagrams in both directions, 0 to 1. */
+  lose(share) {
+    this.#loss = share;
   }
 
   /** Delays datagrams to the clients. */

@@ -13,6 +13,7 @@ import {
   inMeeting,
   launchPoll,
   logIn,
+  newMeeting,
   openActivity,
   WITH_LOGIN,
 } from '../lib/meeting.mjs';
@@ -41,8 +42,7 @@ function keepToken() {
 async function createMeeting(ada) {
   await logIn(ada);
   await ada.getByText('Northfield <School>').waitFor();
-  await ada.click('[data-control=new-meeting]');
-  await ada.getByLabel('Title', { exact: true }).fill('Maths 7B');
+  await newMeeting(ada, 'Maths 7B');
   await ada.getByLabel('Use a waiting room').uncheck();
   await ada.click('[data-control=save-meeting]');
   return new URL(await ada.locator('.start-link').textContent()).pathname;

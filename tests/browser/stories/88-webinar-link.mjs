@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { until } from '../lib/check.mjs';
 import { awaitMembers, withCluster } from '../lib/cluster.mjs';
-import { clickButton, confirmed, followLink, inMeeting, logIn, openActivity, WITH_LOGIN } from '../lib/meeting.mjs';
+import { clickButton, confirmed, followLink, inMeeting, logIn, newMeeting, openActivity, WITH_LOGIN } from '../lib/meeting.mjs';
 
 const LIVE_MS = 90_000;
 
@@ -14,8 +14,7 @@ export default {
       await awaitMembers(nodes);
       const { page: ada } = await stage.open(`${nodes[0].url}/meet`);
       await logIn(ada);
-      await ada.click('[data-control=new-meeting]');
-      await ada.getByLabel('Title', { exact: true }).fill('Open day');
+      await newMeeting(ada, 'Open day');
       for (const label of ['Webinar', 'Set a date']) await ada.getByLabel(label).check();
       await ada.click('[data-control=save-meeting]');
       const watchLink = await ada.getByLabel('Link for viewers').inputValue();

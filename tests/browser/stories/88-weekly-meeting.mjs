@@ -13,6 +13,7 @@ import {
   killHost,
   launchPoll,
   logIn,
+  newMeeting,
   lookAt,
   openActivity,
   say,
@@ -29,8 +30,7 @@ const part = (page, name) => page.locator(`[data-part=${name}]`);
 /** Returns the path of the guest link. */
 async function schedule(ada) {
   await logIn(ada);
-  await ada.click('[data-control=new-meeting]');
-  await ada.getByLabel('Title', { exact: true }).fill(TITLE);
+  await newMeeting(ada, TITLE);
   await ada.getByLabel('Use a waiting room').uncheck();
   await ada.getByLabel('Set a date').check();
   await ada.getByLabel('Date and time').fill('2090-01-02T10:00');

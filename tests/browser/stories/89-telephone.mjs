@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { Browser } from '../lib/browser.mjs';
 import { skip, until } from '../lib/check.mjs';
-import { download, inMeeting, logIn, lookAt, WITH_LOGIN } from '../lib/meeting.mjs';
+import { download, inMeeting, logIn, newMeeting, lookAt, WITH_LOGIN } from '../lib/meeting.mjs';
 import { SdkProgram } from '../lib/sdk_program.mjs';
 
 const PAGE_HZ = 450;
@@ -37,8 +37,7 @@ async function pitchOf(name) {
 
 async function invite(ada) {
   await logIn(ada);
-  await ada.click('[data-control=new-meeting]');
-  await ada.getByLabel('Title', { exact: true }).fill('Board');
+  await newMeeting(ada, 'Board');
   await ada.getByLabel('Use a waiting room').uncheck();
   await ada.getByLabel('Set a date').check();
   await ada.getByLabel('Date and time').fill('2090-01-02T10:00');

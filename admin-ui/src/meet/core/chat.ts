@@ -34,6 +34,7 @@ export interface ChatMessage {
 export interface ChatState {
   readonly messages: readonly ChatMessage[];
   readonly unread: number;
+  /** Whether the user sees new messages: the chat is open, scrolled to its end, and in a visible tab. */
   readonly open: boolean;
   /** Whether the messages from before the user joined have arrived. */
   readonly hasHistory: boolean;

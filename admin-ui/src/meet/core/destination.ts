@@ -1,4 +1,5 @@
 // Reads the text of a field for a room: a pasted link or invitation, the title of a meeting, or a room's name.
+import { keyInFragment } from './key-link';
 import { roomKey } from './params';
 
 export type Destination<Meeting> =
@@ -27,7 +28,8 @@ export function destinationOf<Meeting extends { readonly room: string; readonly 
   const links = [...text.trim().matchAll(LINKS)].map(([link]) => complete(link));
   const url = links.find(link => link.includes('/m/')) ?? links.find(link => PAGES.test(link));
   if (url) return { kind: 'link', url };
-  return { kind: links.length > 0 ? 'other-link' : 'name' };
+  // The name of a room is sent to the node, which must not get a key.
+  return { kind: links.length > 0 || keyInFragment(text) !== undefined ? 'other-link' : 'name' };
 }
 
 /** The meetings whose title contains the text. */

@@ -1,5 +1,5 @@
 // Messages between the meeting page in a frame and the application around it: `public/meet/embed.js` is the other end.
-import { LANGUAGES } from '../text';
+import { ALL_LANGUAGES, type Language } from '../text';
 import type { Person } from './model';
 import { partProblem } from './parts';
 
@@ -27,7 +27,7 @@ export interface Commands {
   camera: boolean;
   screen: boolean;
   theme: (typeof THEMES)[number];
-  language: keyof typeof LANGUAGES;
+  language: Language;
   hide: readonly string[];
 }
 export type Command = { readonly [Name in keyof Commands]: { readonly id: number; readonly name: Name; readonly value: Commands[Name] } }[keyof Commands];
@@ -62,7 +62,7 @@ const CHECKS: { readonly [Name in keyof Commands]: (value: unknown) => string | 
   camera: isBoolean,
   screen: isBoolean,
   theme: isOneOf(THEMES),
-  language: isOneOf(Object.keys(LANGUAGES)),
+  language: isOneOf(ALL_LANGUAGES),
   hide: (value) => (Array.isArray(value) ? value.map((part) => partProblem(String(part))).find(Boolean) : `${quoted(value)} is not a list`),
 };
 

@@ -15,13 +15,16 @@ export function initials(name: string): string {
   return (first + joiner + last).toLocaleUpperCase() || '?';
 }
 
-/** A hue in degrees, the same for an identity in every browser. */
-export function hue(identity: string): number {
+/** A number that is the same for an identity in every browser. */
+export function hashOf(identity: string): number {
   // FNV-1a: identities that differ in one letter get different colours.
   let hash = 0x811c9dc5;
   for (const char of identity) hash = Math.imul(hash ^ (char.codePointAt(0) ?? 0), 0x01000193) >>> 0;
-  return (((hash >>> 8) ^ hash) >>> 0) % 360;
+  return ((hash >>> 8) ^ hash) >>> 0;
 }
+
+/** A hue in degrees for an identity. */
+export const hue = (identity: string): number => hashOf(identity) % 360;
 
 /** `m:ss`, or `h:mm:ss` from an hour on. */
 export function duration(milliseconds: number): string {

@@ -15,6 +15,11 @@ export const LOCKS = [
   'people',
 ] as const satisfies Lock[];
 
+const AT_SERVER: readonly Lock[] = ['files', 'polls', 'notes', 'whiteboard'];
+
+/** The locks whose features a meeting has. */
+export const locksOfMeeting = (isEncrypted: boolean): readonly Lock[] => LOCKS.filter(lock => !isEncrypted || !AT_SERVER.includes(lock));
+
 /** For each lock, the texts of its switch and of the notice for people to whom it applies. */
 export const LOCK_TEXTS = {
   chat: { allow: 'allowChat', notice: 'chatLocked' },

@@ -16,7 +16,10 @@ export interface Picture {
 
 export interface Person {
   readonly identity: string;
+  /** The name for lists and tiles, with a number if somebody else has the same one. */
   readonly name: string;
+  /** The name without that number, if it has one. */
+  readonly plainName?: string | undefined;
   /** Address of a picture. */
   readonly avatar?: string | undefined;
   readonly isLocal: boolean;
@@ -26,6 +29,7 @@ export interface Person {
   /** An encoder such as OBS, whose picture may have text at its edges. */
   readonly isEncoder?: boolean;
   readonly isPhone?: boolean;
+  readonly isAgent?: boolean;
   /** A viewer of a webinar, who has no tile and no devices. */
   readonly isViewer?: boolean;
   /** The locks that apply to the participant. */
@@ -35,6 +39,8 @@ export interface Person {
   readonly micOn: boolean;
   /** `false` while a host keeps the participant muted. */
   readonly mayUnmute: boolean;
+  /** A value that changes each time that a host asks the participant to unmute. */
+  readonly unmuteRequest?: string | undefined;
   readonly cameraOn: boolean;
   readonly screenOn: boolean;
   readonly speaking: boolean;

@@ -1,4 +1,5 @@
 // Reads the parameters of the page's address and builds addresses.
+import { keyInFragment, withKey } from './key-link';
 
 export interface Params {
   readonly room: string;
@@ -64,7 +65,7 @@ export function inviteLink(origin: string, room: string, short = false, title = 
 /** The page's address with the room of the meeting, for a reload or a copy. `base` is the path below which the node's pages are. */
 export function addressOf(href: string, room: string, base = ''): string {
   const address = new URL(href);
-  if (address.pathname.startsWith(`${base}/m/`)) return `${address.origin}${address.pathname}`;
+  if (address.pathname.startsWith(`${base}/m/`)) return withKey(`${address.origin}${address.pathname}`, keyInFragment(address.hash));
   address.searchParams.set('room', room);
   if (room === roomKey(room)) address.searchParams.delete('exact');
   else address.searchParams.set('exact', '1');

@@ -77,6 +77,17 @@ const clean = (message: string): string => message.replace(/\s+/g, ' ').trim().s
 /** The page's own reason for a user who was removed from the waiting room. */
 export const DENIED = 'DENIED';
 
+/** The page's own reason for a user who lacks the key of a room that has turned out to be encrypted. */
+export const WITHOUT_KEY = 'WITHOUT_KEY';
+
+/** For each problem with the key of an encrypted meeting, the keys of its heading and its advice. */
+export const KEY_TEXTS = {
+  missing: ['keyMissingTitle', 'keyMissingText'],
+  wrong: ['keyWrongTitle', 'keyWrongText'],
+  unused: ['keyUnusedTitle', 'keyUnusedText'],
+  browser: ['keyBrowserTitle', 'keyBrowserText'],
+} as const;
+
 export interface Farewell {
   readonly title: string;
   readonly text: string;
@@ -96,6 +107,8 @@ export function farewell(reason: string | undefined): Farewell {
       return { title: t('removedTitle'), text: t('removedText'), rejoin: false };
     case DENIED:
       return { title: t('deniedTitle'), text: t('deniedText'), rejoin: false };
+    case WITHOUT_KEY:
+      return { title: t('keyMissingTitle'), text: t('keyMissingText'), rejoin: true };
     case 'ROOM_DELETED':
       return { title: t('endedTitle'), text: t('endedByHost'), rejoin: false };
     case 'ROOM_CLOSED':

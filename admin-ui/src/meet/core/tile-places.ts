@@ -9,9 +9,16 @@ const PAGER_HEIGHT = 44;
 /** Narrower tiles have smaller labels, CSS pixels. */
 const SMALL_WIDTH = 180;
 
+/** The short side of the user's floating picture, its distance from the edge, and the room below it for the other's name, CSS pixels. */
+const FLOATING = { side: 96, margin: 8, foot: 42 };
+
+/** The user's own camera: a tile like the others, small above the only other person, or left out unless the user is alone. */
+export type SelfView = 'tile' | 'floating' | 'hidden';
+
 export interface PlacedTile extends Tile {
   readonly rect: Rect;
   readonly isSmall: boolean;
+  readonly isFloating?: boolean;
 }
 
 export interface Places {
@@ -32,6 +39,15 @@ export function placeAlone(tile: Tile, order: readonly string[], size: Size): Pl
   return { order, tiles: [{ ...tile, rect: { x: 0, y: 0, ...size }, isSmall: false }], page: 0, pages: 1, vacancy: undefined };
 }
 
+function placeFloating(own: Tile, other: Tile, order: readonly string[], size: Size): Places {
+  const { side, margin, foot } = FLOATING;
+  const long = Math.round((side * 4) / 3);
+  const small = size.height > size.width ? { width: side, height: long } : { width: long, height: side };
+  const rect = { x: size.width - small.width - margin, y: size.height - small.height - foot, ...small };
+  const alone = placeAlone(other, order, size);
+  return { ...alone, tiles: [...alone.tiles, { ...own, rect, isSmall: true, isFloating: true }] };
+}
+
 /** `previous` is the order of the last result; `most` is the largest number of tiles on a page of the grid. Viewers have no tiles. */
 export function placeTiles(
   state: StageState,
@@ -40,6 +56,7 @@ export function placeTiles(
   size: Size,
   most: number,
   hasAudience = false,
+  selfView: SelfView = 'tile',
 ): Places {
   const people = everybody.filter(person => !person.isViewer);
   const screens = people.filter(person => person.screenOn).length;
@@ -50,7 +67,14 @@ export function placeTiles(
   const pageSize = (area: Size): number => (hasLarge ? (isScreen ? screenPageSize(area, aspect) : stripPageSize(area)) : gridPageSize(area, most));
   const order = arrange(previous, people, hasLarge ? pageSize(size) + 1 : Math.max(1, pageSize(size) - screens));
   const byIdentity = new Map(people.map(person => [person.identity, person]));
-  const all = tilesOf(order.flatMap(identity => byIdentity.get(identity) ?? []));
+  const tilesInOrder = tilesOf(order.flatMap(identity => byIdentity.get(identity) ?? []));
+  const own = tilesInOrder.find(({ kind, person }) => kind === 'camera' && person.isLocal);
+  const [other, ...more] = tilesInOrder.filter(tile => tile !== own);
+  if (selfView === 'floating' && own && other?.kind === 'camera' && more.length === 0 && state.pinned !== own.id) {
+    return placeFloating(own, other, order, size);
+  }
+
+  const all = selfView === 'hidden' && other ? [other, ...more] : tilesInOrder;
   const large = hasLarge ? (all.find(({ id }) => id === largeTile(state)) ?? all[0]) : undefined;
   const rest = all.filter(tile => tile !== large);
   const area = rest.length > pageSize(size) ? { width: size.width, height: Math.max(0, size.height - PAGER_HEIGHT) } : size;

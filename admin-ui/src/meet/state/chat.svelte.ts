@@ -28,6 +28,10 @@ export function chatText(state: ChatState, room: string): string {
 
 export class Chat {
   state = $state.raw(initialChat);
+  /** The authors of the messages, who may have left. */
+  readonly authors = $derived([...new Map(this.state.messages.map(({ identity, name }) => [identity, { identity, name }])).values()]);
+  /** The messages, with a number after each name that several people have. */
+  readonly messages = $derived(this.state.messages.map(message => this.labelled(message)));
   /** The server's limits; 0 bytes where it accepts no files. */
   limits = $state.raw<FileLimits>({ bytes_max: 0, types: [] });
   /** The recipient of the user's next message; `undefined` for everyone. */
@@ -101,11 +105,19 @@ export class Chat {
 
   /** Saves all messages as a text file. */
   save(): void {
-    saveText(this.context.fileName(t('chat'), 'txt'), chatText(this.state, this.context.title));
+    saveText(this.context.fileName(t('chat'), 'txt'), chatText({ ...this.state, messages: this.messages }, this.context.title));
+  }
+
+  private labelled(message: ChatMessage): ChatMessage {
+    const { label } = this.context;
+    if ([message, ...(message.to ?? [])].every(person => label(person) === person.name)) return message;
+    const to = message.to?.map(recipient => ({ ...recipient, name: label(recipient) }));
+    return { ...message, name: label(message), ...(to ? { to } : {}) };
   }
 
   private write(text: string, more: Partial<ChatMessage>): ChatMessage {
-    const { identity = '', name = t('you'), isHost = false } = this.context.me() ?? {};
+    const { identity = '', plainName, name: shownName = t('you'), isHost = false } = this.context.me() ?? {};
+    const name = plainName ?? shownName;
     const to = this.recipient ? { to: [this.recipient] } : {};
     const message: ChatMessage = { id: newId(), identity, name, isHost, own: true, text, at: Date.now(), state: 'sending', ...to, ...more };
     this.apply({ type: 'message', message });

@@ -14,6 +14,7 @@ export interface LobbyOptions extends CurrentMeeting {
   readonly isRoomFixed: boolean;
   /** The user joins a webinar as a viewer, so no device is opened. */
   readonly isViewer: boolean;
+  readonly isEncrypted?: boolean;
   /** The choices of the application from which the user comes. */
   readonly page?: PageOptions;
   /** The next start of a scheduled meeting in seconds since the epoch, and the address of its calendar file. */

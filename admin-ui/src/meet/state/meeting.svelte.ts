@@ -4,10 +4,13 @@ import { recall, remember } from '../../shared/store';
 import { copyInvite } from '../copy-invite';
 import { isBreakout } from '../core/breakouts';
 import { addCaption, type Caption, expireCaptions, NO_SERVICE } from '../core/captions';
-import { connection, initialConnection, moved } from '../core/connection';
+import { connection, cutOff, initialConnection, moved, observed } from '../core/connection';
 import { handPlaces } from '../core/hands';
 import type { Person } from '../core/model';
-import { keepUnchanged } from '../core/people';
+import { type Label, labelsFor, type Named } from '../core/namesakes';
+import type { News } from '../core/page-title';
+import { keepUnchanged, presented } from '../core/people';
+import { type Advice, QualityAdvice } from '../core/quality-advice';
 import { addReaction, expireReactions, type ShownReaction } from '../core/reactions';
 import { isTyping } from '../core/shortcuts';
 import type { Invitations } from '../entry';
@@ -22,12 +25,13 @@ import type { RoomContext } from './context';
 import type { DeviceWatch } from './device-watch.svelte';
 import { LiveStreams } from './live-streams.svelte';
 import { meetingDevices } from './meeting-devices';
+import { Microphone } from './microphone.svelte';
 import { Notices } from './notices.svelte';
 import { Room } from './room.svelte';
 import { Stage } from './stage.svelte';
 
 export type PanelName = 'chat' | 'people' | 'polls' | 'questions' | 'notes' | 'entry' | 'locks' | 'breakouts';
-export type DialogName = 'settings' | 'shortcuts' | 'invite' | 'record' | 'live' | 'obs' | 'group-work' | 'leave' | 'end';
+export type DialogName = 'settings' | 'shortcuts' | 'invite' | 'record' | 'live' | 'obs' | 'group-work' | 'leave' | 'end' | 'encryption' | 'rename';
 
 export interface MeetingOptions {
   readonly title: string;
@@ -37,6 +41,10 @@ export interface MeetingOptions {
   readonly links: Invitations | undefined;
   /** An application keeps one recording of the meeting, which hosts start and pause. */
   readonly hasOneRecording?: boolean | undefined;
+  /** The user has typed the name, so that it may be changed. */
+  readonly isNameFree?: boolean;
+  /** Leaves the meeting to log in, for a guest who may be a host. */
+  readonly logIn?: (() => void) | undefined;
   readonly ended: (reason: string | undefined) => void;
 }
 
@@ -49,6 +57,7 @@ export class Meeting {
   readonly devices: DeviceWatch;
   readonly breakouts: Breakouts;
   readonly streams: LiveStreams;
+  readonly microphone: Microphone;
   readonly startedAt = Date.now();
   now = $state(Date.now());
   title: string;
@@ -56,6 +65,10 @@ export class Meeting {
   people = $state.raw<readonly Person[]>([]);
   readonly me = $derived(this.people.find(({ isLocal }) => isLocal));
   readonly handPlaces = $derived(handPlaces(this.people));
+  /** The user when the connection last worked. At its end, the LiveKit client turns the devices off. */
+  lastMe: Person | undefined;
+  /** Adds a number to a name that several people have. */
+  label = $state.raw<Label>(({ name }) => name);
   /** The controls of a host; the user may become one during the meeting. */
   host = $state.raw<Host>();
   /** What the user's token allows. */
@@ -64,6 +77,8 @@ export class Meeting {
   isLive = $state(false);
   isInBreakout = $state(false);
   connection = $state.raw(initialConnection);
+  /** Whose lines are poor, if the user's is. */
+  poorLine = $state<Advice['own']>();
   isSoundBlocked = $state(false);
   reactions = $state.raw<readonly ShownReaction[]>([]);
   captions = $state.raw<readonly Caption[]>([]);
@@ -75,6 +90,9 @@ export class Meeting {
   focusesPanel = true;
   panel = $state<PanelName>();
   dialog = $state<DialogName>();
+  private readonly advice = new QualityAdvice();
+  /** The names from which `label` was made. */
+  private labelled = '';
   private isScheduled = false;
   private hasEnded = false;
   private readonly timer = setInterval(() => this.tick(), TICK_MS);
@@ -85,17 +103,47 @@ export class Meeting {
   ) {
     this.title = $state(options.title);
     this.devices = meetingDevices(session, this.notices);
+    this.microphone = new Microphone(session);
     this.host = session.host();
     this.room = $state.raw(this.enterRoom());
     this.breakouts = new Breakouts(session.shared, this.notices, () => this.panel !== undefined && this.panel !== 'breakouts');
     this.streams = new LiveStreams(session.streams, () => this.dialog === 'live', this.notices.problem);
     session.captions.read(this.showsCaptions);
     session.captions.listen(
-      segment => (this.captions = addCaption(this.captions, segment, Date.now())),
+      segment => (this.captions = addCaption(this.captions, { ...segment, name: this.label(segment) }, Date.now())),
       service => (this.captionService = service),
     );
     session.listen(this.listener());
     this.refresh();
+  }
+
+  get isEncrypted(): boolean {
+    return this.session.securityCode !== undefined;
+  }
+
+  /** The things that wait for the user. */
+  get news(): News {
+    const { chat, polls, rules } = this.room;
+    const hands = this.people.filter(({ isLocal, handAt }) => !isLocal && handAt > 0).length;
+    return {
+      unread: chat.state.unread,
+      // In a locked meeting, hosts are not asked.
+      waiting: this.host && rules.entry.mode === 'waiting' ? rules.entry.waiting.length : 0,
+      stranded: this.host || this.me?.isViewer ? 0 : rules.stranded,
+      isAskedToUnmute: this.microphone.isAskedToUnmute,
+      requests: (this.host ? hands + this.breakouts.help.length : 0) + (polls.fresh ? 1 : 0),
+    };
+  }
+
+  get mayRename(): boolean {
+    return Boolean(this.options.isNameFree) && this.session.canRename();
+  }
+
+  /** Stops receiving the others' cameras, and turns the user's own off. */
+  async saveData(saves: boolean): Promise<void> {
+    this.stage.saveData(saves);
+    if (saves && this.me?.cameraOn) await this.session.setCamera(false);
+    this.changed();
   }
 
   isLocked(lock: Lock): boolean {
@@ -104,9 +152,10 @@ export class Meeting {
 
   /** Opens a panel, or closes the open one. */
   show(panel: PanelName | undefined): void {
+    const before = this.panel;
     this.panel = panel;
     this.focusesPanel = true;
-    this.room.chat.apply({ type: 'open', open: panel === 'chat' });
+    if (panel !== before) this.room.chat.apply({ type: 'open', open: panel === 'chat' });
     if (panel === 'chat') this.notices.clear('chat');
     if (panel === 'notes') this.room.documents.unseen.delete('notes');
   }
@@ -152,7 +201,9 @@ export class Meeting {
     this.followMove();
     const { micOn, cameraOn } = this.me ?? {};
     const before = this.people;
-    this.people = keepUnchanged(before, session.people());
+    this.people = keepUnchanged(before, this.readPeople());
+    if (this.connection.link === 'up') this.lastMe = this.me;
+    this.microphone.update(this.me);
     if (this.me?.micOn && !micOn) this.devices.opened('audioinput');
     if (this.me?.cameraOn && !cameraOn) this.devices.opened('videoinput');
     if (this.people !== before) announceChanges(before, this.people, this.notices.inform);
@@ -162,7 +213,7 @@ export class Meeting {
     if (this.people !== before && this.isLocked('people')) this.notices.clear('leave');
     this.refreshHost();
     if (this.connection.link === 'up') this.room.presentation.update();
-    const streamIn = this.host !== undefined && session.ingresses.isAllowed();
+    const streamIn = this.host !== undefined && !this.isEncrypted && session.ingresses.isAllowed();
     Object.assign(this.may, {
       sendData: session.canChat(),
       record: session.canRecord(),
@@ -176,6 +227,24 @@ export class Meeting {
     if (session.isLive() === this.isLive) return;
     this.isLive = !this.isLive;
     if (this.may.record) void this.streams.refresh();
+  }
+
+  private readPeople(): Person[] {
+    const people = this.session.people();
+    const named: Named[] = [...people, ...this.room.rules.entry.waiting, ...this.room.chat.authors];
+    const names = named.map(({ identity, name }) => `${identity}\n${name}`).join('\n');
+    if (names !== this.labelled) this.label = labelsFor(named);
+    this.labelled = names;
+
+    const isCutOff = cutOff(this.connection, Date.now()) !== undefined;
+    return people.map(person => presented(person, { label: this.label, isCutOff, savesData: this.stage.savesData }));
+  }
+
+  private adviseOnQuality(): void {
+    const isConnected = this.connection.link === 'up' && this.connection.cutAt === undefined;
+    const { own, others } = this.advice.observe(isConnected ? this.people : [], this.now);
+    this.poorLine = isConnected ? own : undefined;
+    for (const { name } of others) this.notices.inform(t('otherConnectionPoor', { name }));
   }
 
   private refreshHost(): void {
@@ -207,8 +276,10 @@ export class Meeting {
     this.breakouts.tick(this.now);
     this.reactions = expireReactions(this.reactions, this.now);
     this.captions = expireCaptions(this.captions, this.now);
+    this.connection = observed(this.connection, this.session.hasMedia(), !navigator.onLine, this.now);
     // The large tile can change with time alone.
     this.refresh();
+    this.adviseOnQuality();
   }
 
   private enterRoom(): Room {
@@ -222,6 +293,7 @@ export class Meeting {
       channel: session.channel(),
       isCurrent: () => session.fullRoomName === name,
       me: () => this.me,
+      label: person => this.label(person),
       nameOf: identity => this.people.find(person => person.identity === identity)?.name ?? identity,
       // The Swedish format is that of ISO 8601, in the user's time zone.
       fileName: (content, extension) => `${title} ${content} ${new Date().toLocaleDateString('sv')}.${extension}`,
@@ -235,7 +307,7 @@ export class Meeting {
     this.room.close();
     this.room = this.enterRoom();
     this.connection = moved(this.connection, Date.now());
-    this.show(this.panel);
+    this.room.chat.apply({ type: 'open', open: this.panel === 'chat' });
     this.focusesPanel = false;
     // The next stroke would change the drawing of the new room.
     this.showsWhiteboard = false;
@@ -264,7 +336,7 @@ export class Meeting {
         const { chat } = this.followMove();
         const { unread } = chat.state;
         chat.apply({ type: 'message', message });
-        if (chat.state.unread > unread) notices.add('chat', announcement(message));
+        if (chat.state.unread > unread && this.panel !== 'chat') notices.add('chat', announcement({ ...message, name: this.label(message) }));
         if (chat.state.unread > unread || (document.hidden && !message.own)) playSound('message');
       },
       history: messages => this.followMove().chat.apply({ type: 'history', messages }),
@@ -276,6 +348,7 @@ export class Meeting {
         this.hasEnded = true;
         clearInterval(this.timer);
         this.streams.pause();
+        this.microphone.close();
         this.room.close();
         this.options.ended(reason);
       },

@@ -48,7 +48,7 @@ export class Presentation {
     if (!isConverted) notices.inform(t('openingFile', { file: file.name }));
     const source = isConverted ? await this.convert(file) : { id: undefined, content: file };
     const slides = source && (await this.open(source.content, file.name));
-    if (!slides || !(await this.publish(slides))) return;
+    if (!slides || !(await this.publish(slides)) || session.securityCode) return;
     try {
       const { id, name } = source.id ? { id: source.id, name: file.name } : await session.sendFile(file, () => undefined, 'slides');
       this.handled.add(id);

@@ -1,11 +1,11 @@
 // The user's camera and microphone before the meeting.
 import type { LocalAudioTrack, LocalTrack, LocalVideoTrack } from 'livekit-client';
-import { SvelteMap } from 'svelte/reactivity';
+import { SvelteMap, SvelteSet } from 'svelte/reactivity';
 import { recall } from '../../shared/store';
 import { cameraBackground } from '../background.svelte';
 import { DEVICE_ROLES, type DeviceRole } from '../core/devices';
 import type { DeviceKind } from '../core/problems';
-import { hasMedia, openCamera, openMicrophone, prepareCamera } from '../devices';
+import { hasMedia, needsPermission, openCamera, openMicrophone, prepareCamera } from '../devices';
 import { DeviceWatch } from './device-watch.svelte';
 
 const nameOf = (failure: unknown): string => (failure instanceof Error ? failure.name : '');
@@ -32,6 +32,8 @@ export class Preview {
   readonly chosen = $state<Partial<Record<DeviceRole, string>>>({});
   /** The name of the error with which each device has failed. */
   readonly failures = new SvelteMap<DeviceKind, string>();
+  /** The devices about which the browser is asking the user. */
+  readonly prompts = new SvelteSet<DeviceRole>();
   /** Resolves when the background effect on an open camera works. */
   private cameraReady: Promise<unknown> = Promise.resolve();
   private isClosed = false;
@@ -110,10 +112,16 @@ export class Preview {
   private async open<T extends LocalTrack>(role: DeviceRole, open: (id: string | undefined) => Promise<T>): Promise<T> {
     const id = this.chosen[role];
     this.devices.losses.delete(role);
-    const track = await open(id).catch((failure: unknown) => {
+    let isOpening = true;
+    void needsPermission(role).then(asks => asks && isOpening && this.prompts.add(role));
+    const opening = open(id).catch((failure: unknown) => {
       if (!id || nameOf(failure) !== 'OverconstrainedError') throw failure;
       delete this.chosen[role];
       return open(undefined);
+    });
+    const track = await opening.finally(() => {
+      isOpening = false;
+      this.prompts.delete(role);
     });
     return track.on('ended', () => this.isClosed || this.devices.ended(role));
   }

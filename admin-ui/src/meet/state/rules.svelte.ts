@@ -7,11 +7,14 @@ import type { RoomContext } from './context';
 export class Rules {
   entry = $state.raw<EntryState>({ mode: 'open', wait_for_host: false, waiting: [] });
   locks = $state.raw<LockState>({ everybody: [], may_unmute: true });
+  /** Guests who wait while the meeting has no host. */
+  stranded = $state(0);
 
   constructor(private readonly context: RoomContext) {
     const { channel } = context;
     channel.on('entry', event => (event ? this.setEntry(event) : this.refresh()));
     channel.on('locks', event => (event ? (this.locks = event) : this.refresh()));
+    channel.on('hosts', event => this.setStranded(event?.stranded ?? 0));
     channel.onConnected(() => this.refresh());
   }
 
@@ -21,6 +24,8 @@ export class Rules {
     const warn = (error: unknown): void => console.warn('the rules of the room were not received', error);
     channel.request('locks/state', {}).then(state => (this.locks = state), warn);
     if (session.host()) channel.request('entry/state', {}).then(state => this.setEntry(state), warn);
+    // Older hosts lack the request.
+    channel.request('hosts/state', {}).then(state => this.setStranded(state.stranded ?? 0), warn);
   }
 
   changeEntry(change: { mode: EntryMode } | { wait_for_host: boolean }): Promise<boolean> {
@@ -40,6 +45,11 @@ export class Rules {
 
   private askEntry<Method extends MethodOf<'entry'>>(method: Method, body: RoomBody<Method>): Promise<boolean> {
     return this.context.notices.run(this.context.channel.request(method, body).then(state => this.setEntry(state)));
+  }
+
+  private setStranded(count: number): void {
+    if (this.stranded === 0 && count > 0) playSound('knock');
+    this.stranded = count;
   }
 
   private setEntry(next: EntryState): void {

@@ -1,6 +1,7 @@
 // The screen that the meeting page shows. `main.ts` decides about it.
 import type { LocalTrack } from 'livekit-client';
 import type { Entrance } from '../../api/routes';
+import type { KeyProblem } from '../encryption/key-store';
 import type { EntryProblem } from '../entry';
 import type { RecordingLinks } from '../recording-links';
 import type { Admission } from '../session';
@@ -42,6 +43,16 @@ export interface WaitingScreen {
   /** Tracks of the lobby; they belong to the meeting later. */
   readonly tracks: readonly LocalTrack[];
   readonly leave: () => void;
+  /** Leaves the waiting room to log in, for a guest who may be a host. */
+  readonly logIn?: (() => void) | undefined;
+  /** Reports whether the meeting lacks a host, until the returned function is called. */
+  readonly watchHosts?: (report: (isStranded: boolean) => void) => () => void;
+}
+
+export interface KeyScreen {
+  readonly problem: KeyProblem;
+  /** Called when the page's address has another key. */
+  readonly entered: () => void;
 }
 
 export interface FarewellScreen {
@@ -58,6 +69,8 @@ export interface FarewellScreen {
 export type Screen =
   | ({ readonly kind: 'login' } & LoginScreen)
   | ({ readonly kind: 'start' } & StartScreen)
+  | ({ readonly kind: 'key' } & KeyScreen)
+  | { readonly kind: 'check' }
   | { readonly kind: 'lobby'; readonly lobby: Lobby; readonly account: Account | undefined }
   | ({ readonly kind: 'waiting' } & WaitingScreen)
   | { readonly kind: 'meeting'; readonly meeting: Meeting }

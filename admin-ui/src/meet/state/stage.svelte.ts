@@ -11,12 +11,25 @@ export class Stage {
   readonly view = $derived(viewOf(this.state));
   /** Whether the speaker view has the other people beside its large tile. */
   showsStrip = $state(true);
+  hidesSelf = $state(recall('self') === 'hidden');
+  /** Whether the others' cameras stay unloaded. */
+  savesData = $state(recall('data') === 'save');
   /** Largest number of tiles on a page of the grid. */
   pageSize = $state(Number(recall('tiles')) || (navigator.hardwareConcurrency >= MANY_CORES ? PAGE_SIZES[3] : DESKTOP_PAGE));
 
   apply(event: StageEvent): void {
     const next = stage(this.state, event);
     if (JSON.stringify(next) !== JSON.stringify(this.state)) this.state = next;
+  }
+
+  hideSelf(hides: boolean): void {
+    remember('self', hides ? 'hidden' : 'shown');
+    this.hidesSelf = hides;
+  }
+
+  saveData(saves: boolean): void {
+    remember('data', saves ? 'save' : 'all');
+    this.savesData = saves;
   }
 
   choosePageSize(size: number): void {

@@ -1,10 +1,12 @@
 <!-- The meeting page: one screen at a time. -->
 <script lang="ts">
   import { brand } from '../brand.svelte';
+  import { meetingTitle } from '../core/page-title';
   import { keyGuard } from '../key-guard';
   import { currentScreen } from '../state/screen.svelte';
   import { t } from '../text';
   import Farewell from './entrance/Farewell.svelte';
+  import KeyPrompt from './entrance/KeyPrompt.svelte';
   import Lobby from './entrance/Lobby.svelte';
   import Login from './entrance/Login.svelte';
   import WaitingRoom from './entrance/WaitingRoom.svelte';
@@ -12,9 +14,9 @@
 
   const screen = $derived(currentScreen());
   const title = $derived.by(() => {
-    if (screen?.kind !== 'meeting') return brand.name;
-    const { unread } = screen.meeting.room.chat.state;
-    return `${unread > 0 ? `(${unread}) ` : ''}${screen.meeting.title} · ${brand.name}`;
+    if (screen?.kind === 'waiting') return `${t('waitingRoom')} · ${screen.title} · ${brand.name}`;
+    if (screen?.kind === 'check') return `${t('connectionCheck')} · ${brand.name}`;
+    return screen?.kind === 'meeting' ? `${meetingTitle(screen.meeting.title, screen.meeting.news)} · ${brand.name}` : brand.name;
   });
 </script>
 
@@ -31,6 +33,14 @@
     {:catch}
       <p role="alert">{t('serverUnreachable')}</p>
     {/await}
+  {:else if shown.kind === 'check'}
+    {#await import('./check/ConnectionCheck.svelte') then { default: ConnectionCheck }}
+      <ConnectionCheck />
+    {:catch}
+      <p role="alert">{t('serverUnreachable')}</p>
+    {/await}
+  {:else if shown.kind === 'key'}
+    <KeyPrompt {...shown} />
   {:else if shown.kind === 'lobby'}
     <Lobby lobby={shown.lobby} account={shown.account} />
   {:else if shown.kind === 'waiting'}

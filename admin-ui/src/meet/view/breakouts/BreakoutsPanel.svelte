@@ -162,18 +162,20 @@
     </ul>
   </div>
   {#if host && plan.open}
-    <form class="chat-form" onsubmit={announce}>
-      <input
-        type="text"
-        name="message"
-        maxlength="500"
-        autocomplete="off"
-        aria-label={t('messageToAllRooms')}
-        placeholder={t('messageToAllRooms')}
-        bind:value={message}
-      >
-      <IconButton type="submit" class="send" icon="send" label={t('sendMessage')} />
-    </form>
+    {#if !meeting.isEncrypted}
+      <form class="chat-form" onsubmit={announce}>
+        <input
+          type="text"
+          name="message"
+          maxlength="500"
+          autocomplete="off"
+          aria-label={t('messageToAllRooms')}
+          placeholder={t('messageToAllRooms')}
+          bind:value={message}
+        >
+        <IconButton type="submit" class="send" icon="send" label={t('sendMessage')} />
+      </form>
+    {/if}
     <footer class={['panel-foot', { 'host-bar': breakouts.countdown }]}>
       {#if breakouts.countdown}
         <button type="button" class="secondary" data-control="breakouts-keep" onclick={keepOpen}>{t('keepRoomsOpen')}</button>

@@ -1,5 +1,6 @@
 <!-- The form below the messages: recipient, message replied to, text and files. -->
 <script lang="ts">
+  import { untrack } from 'svelte';
   import IconButton from '../../../shared/controls/IconButton.svelte';
   import { CHAT_TEXT_MAX } from '../../core/chat';
   import { quotation } from '../../core/chat-export';
@@ -40,7 +41,7 @@
     return lock && t(LOCK_TEXTS[lock].notice);
   });
   const takesFiles = $derived(chat.limits.bytes_max > 0);
-  const label = $derived(recipient ? t('privateMessageTo', { name: recipient.name }) : t('messageToEveryone'));
+  const label = $derived(recipient ? t('privateMessageTo', { name: (present ?? recipient).name }) : t('messageToEveryone'));
 
   export const focus = (): void => field.focus();
 
@@ -73,6 +74,14 @@
     field.focus();
   }
 
+  // Where only private messages are allowed, an empty form opens on a host.
+  $effect(() => {
+    if (meeting.panel !== 'chat') return;
+    untrack(() => {
+      const host = meeting.isLocked('public_chat') && !recipient && !text ? reachable.find(({ isHost }) => isHost) : undefined;
+      if (host) chat.recipient = { identity: host.identity, name: host.name };
+    });
+  });
   $effect(() => {
     field.style.height = 'auto';
     if (text) field.style.height = `${Math.min(HEIGHT_MAX, field.scrollHeight)}px`;

@@ -1,5 +1,6 @@
 <!-- The messages. The list follows new ones only while the user is at its end and is not selecting text. -->
 <script lang="ts">
+  import { untrack } from 'svelte';
   import { type ChatMessage, continuesGroup, counterparts, keyOf, repliedTo } from '../../core/chat';
   import type { Chat } from '../../state/chat.svelte';
   import { gradual } from '../../state/gradual.svelte';
@@ -14,18 +15,25 @@
   const ROWS_AT_ONCE = 25;
 
   let { meeting, chat, replied }: { meeting: Meeting; chat: Chat; replied: () => void } = $props();
-  const newestFirst = gradual(() => chat.state.messages.toReversed(), keyOf, ROWS_AT_ONCE);
+  const newestFirst = gradual(() => chat.messages.toReversed(), keyOf, ROWS_AT_ONCE);
   const messages = $derived(newestFirst.items.toReversed());
   let log: HTMLElement;
   let height = $state(0);
   let found = $state<string>();
-  let isAtEnd = true;
+  let isAtEnd = $state(true);
+  let visibilityState = $state(document.visibilityState);
   /** Position of the last scroll by this component, whose event can arrive after further messages. */
   let followedTo = -1;
   let lastOwn: string | undefined;
 
   function onscroll(): void {
     if (log.scrollTop !== followedTo) isAtEnd = log.scrollHeight - log.scrollTop - log.clientHeight < NEAR_END;
+  }
+
+  function scrollToEnd(): void {
+    log.scrollTop = log.scrollHeight;
+    followedTo = log.scrollTop;
+    isAtEnd = true;
   }
 
   function isSelecting(): boolean {
@@ -53,11 +61,16 @@
     const own = messages.findLast(message => message.own)?.id;
     const hasWritten = own !== lastOwn && messages.at(-1)?.own;
     lastOwn = own;
-    if (height === 0 || !(hasWritten || (isAtEnd && !isSelecting()))) return;
-    log.scrollTop = log.scrollHeight;
-    [isAtEnd, followedTo] = [true, log.scrollTop];
+    if (height === 0 || !(hasWritten || (untrack(() => isAtEnd) && !isSelecting()))) return;
+    scrollToEnd();
+  });
+  $effect(() => {
+    const open = isAtEnd && visibilityState === 'visible';
+    untrack(() => chat.apply({ type: 'open', open }));
   });
 </script>
+
+<svelte:document bind:visibilityState />
 
 <!-- svelte-ignore a11y_no_noninteractive_tabindex -->
 <!-- biome-ignore lint/a11y/noNoninteractiveTabindex: keyboard users scroll the list. -->
@@ -68,7 +81,7 @@
       {message}
       isGrouped={continuesGroup(messages[index - 1], message)}
       isFound={found === keyOf(message)}
-      quoted={repliedTo(chat.state, message)}
+      quoted={repliedTo({ ...chat.state, messages: chat.messages }, message)}
       address={file => meeting.session.fileAddress(file)}
       {reply}
       {jumpTo}
@@ -76,3 +89,6 @@
     />
   {/each}
 </div>
+{#if !isAtEnd && chat.state.unread > 0}
+  <button type="button" class="primary slim chat-news" onclick={scrollToEnd}>{t('newMessages', { count: chat.state.unread })}</button>
+{/if}

@@ -13,5 +13,5 @@
 {:else if person.isPhone}
   <Icon name="phone" />
 {:else}
-  {initials(person.name)}
+  {initials(person.plainName ?? person.name)}
 {/if}

@@ -9,7 +9,7 @@
   import type { Meeting } from '../../state/meeting.svelte';
   import type { Room } from '../../state/room.svelte';
   import { Task } from '../../state/task.svelte';
-  import { language, t } from '../../text';
+  import { baseOf, language, t } from '../../text';
   import type { Pointer, Whiteboard } from '../../whiteboard/board';
   import { pagePictures } from '../../whiteboard/pdf';
   import { chooseFiles, DOCUMENT } from '../common/choose-files';
@@ -20,7 +20,7 @@
   /** Shortest time between two positions of the user's pointer, milliseconds. */
   const POINTER_MS = 60;
   /** Excalidraw's names of the page's languages. */
-  const LANGUAGES = { en: 'en', de: 'de-DE', es: 'es-ES', fr: 'fr-FR', pt: 'pt-BR', hi: 'hi-IN', zh: 'zh-CN', ja: 'ja-JP', ar: 'ar-SA' } as const;
+  const LANGUAGES = 'de-DE es-ES fr-FR it-IT nl-NL pl-PL pt-BR tr-TR ru-RU hi-IN zh-CN ja-JP ar-SA'.split(' ');
 
   let { meeting, room }: { meeting: Meeting; room: Room } = $props();
   const { session, channel, notices, title, nameOf, isCurrent } = $derived(room.context);
@@ -53,7 +53,7 @@
       shared: channel,
       name: title,
       mayWrite: () => mayWrite,
-      language: () => LANGUAGES[language()],
+      language: () => LANGUAGES.find(code => baseOf(code) === baseOf(language())) ?? 'en',
       menuLabel: () => t('more'),
       full: () => notices.problem(t('whiteboardFull')),
       pointed,

@@ -5,6 +5,7 @@
   import { progressText } from '../../recording-progress';
   import type { FarewellScreen } from '../../state/screen.svelte';
   import { t } from '../../text';
+  import OperatorLinks from '../common/OperatorLinks.svelte';
 
   /** Time to read why the meeting is over, milliseconds. */
   const RETURN_MS = 4000;
@@ -52,5 +53,6 @@
         <button type="button" class="big {texts.rejoin ? 'secondary' : 'primary'}" onclick={back}>{t('backToStart')}</button>
       {/if}
     </div>
+    <OperatorLinks />
   </div>
 </main>

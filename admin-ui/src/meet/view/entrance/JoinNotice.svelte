@@ -2,7 +2,7 @@
 <script lang="ts">
   import Icon from '../../../shared/controls/Icon.svelte';
   import { meetingSigns, NO_SIGNS, type Signs } from '../../core/signs';
-  import { keptText, retention } from '../../retention.svelte';
+  import { keepsContent, keptText, retention } from '../../retention.svelte';
   import { type ReadSigns, watchSigns } from '../../signs-preview';
   import { t } from '../../text';
 
@@ -21,6 +21,9 @@
     <p class="hint">{t('mayBeRecorded')}</p>
   {/if}
   {#if retention.kept}
-    <p class="hint">{keptText(retention.kept)}</p>
+    <details class="hint">
+      <summary>{t(keepsContent() ? 'chatIsKept' : 'whatIsKept')}</summary>
+      <p>{keptText(retention.kept)}</p>
+    </details>
   {/if}
 </div>

@@ -2,6 +2,7 @@
 <script lang="ts">
   import { onMount } from 'svelte';
   import Field from '../../../shared/controls/Field.svelte';
+  import Icon from '../../../shared/controls/Icon.svelte';
   import { startTime } from '../../core/format';
   import { readToken, tokenProblem } from '../../core/token';
   import { lobbySigns } from '../../signs-preview';
@@ -9,6 +10,7 @@
   import type { Account } from '../../state/screen.svelte';
   import { currentLocale, t } from '../../text';
   import BrandHeader from '../common/BrandHeader.svelte';
+  import OperatorLinks from '../common/OperatorLinks.svelte';
   import DeviceCheck from './DeviceCheck.svelte';
   import JoinNotice from './JoinNotice.svelte';
 
@@ -46,6 +48,9 @@
       <h1>{t('readyToJoin')}</h1>
       {#if lobby.options.isRoomFixed}
         <p class="fixed-room"><bdi>{lobby.options.title ?? lobby.options.room}</bdi></p>
+      {/if}
+      {#if lobby.options.isEncrypted}
+        <p class="encrypted-mark"><Icon name="lock" />{t('endToEnd')}</p>
       {/if}
       {#if lobby.options.nextStart}
         {@const date = startTime(lobby.options.nextStart, currentLocale())}
@@ -106,4 +111,5 @@
       </div>
     </form>
   </div>
+  <OperatorLinks />
 </main>

@@ -8,6 +8,7 @@
   import { t } from '../../text';
   import Brand from '../common/Brand.svelte';
   import LanguageSelect from '../common/LanguageSelect.svelte';
+  import OperatorLinks from '../common/OperatorLinks.svelte';
 
   let { problem, isAtStart, entry, failure, loggedIn, back }: LoginScreen = $props();
   const isForHosts = $derived(isAtStart && (entry.passwords || entry.openid));
@@ -75,5 +76,6 @@
       <button type="button" class="secondary big" onclick={back}>{t('backToStart')}</button>
     {/if}
     <LanguageSelect isCompact />
+    <OperatorLinks />
   </div>
 </main>

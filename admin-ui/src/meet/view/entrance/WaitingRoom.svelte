@@ -6,15 +6,24 @@
   import type { WaitingScreen } from '../../state/screen.svelte';
   import { t } from '../../text';
   import { waitingSigns } from '../../waiting';
+  import { keepScreenAwake } from '../../wake-lock';
   import Brand from '../common/Brand.svelte';
   import DeviceLosses from '../common/DeviceLosses.svelte';
+  import OperatorLinks from '../common/OperatorLinks.svelte';
   import CameraPreview from './CameraPreview.svelte';
   import JoinNotice from './JoinNotice.svelte';
 
-  const TEXTS = { waiting: ['waitingTitle', 'waitingText'], locked: ['lockedTitle', 'lockedText'], host: ['noHostTitle', 'noHostText'] } as const;
+  const TEXTS = {
+    waiting: ['waitingTitle', 'waitingText'],
+    locked: ['lockedTitle', 'lockedText'],
+    host: ['noHostTitle', 'noHostText'],
+    stranded: ['hostAwayTitle', 'hostAwayText'],
+  } as const;
 
-  let { admission, name, title, tracks, leave }: WaitingScreen = $props();
-  const [heading, text] = $derived(TEXTS[admission]);
+  let { admission, name, title, tracks, leave, logIn, watchHosts }: WaitingScreen = $props();
+  let isStranded = $state(false);
+  const reason = $derived(isStranded && admission !== 'host' ? 'stranded' : admission);
+  const [heading, text] = $derived(TEXTS[reason]);
   const camera = $derived(tracks.find(({ kind }) => kind === Track.Kind.Video));
   const microphone = $derived(tracks.find(({ kind }) => kind === Track.Kind.Audio));
   let muted = $derived(tracks.filter(({ isMuted }) => isMuted));
@@ -41,6 +50,8 @@
     return track && { isOn: !muted.includes(track), set: (on: boolean) => set(role, on) };
   }
 
+  $effect(() => watchHosts?.(stranded => (isStranded = stranded)));
+  $effect(keepScreenAwake);
   for (const role of ['audioinput', 'videoinput'] as const) {
     $effect(() => {
       const ended = (): void => devices.ended(role);
@@ -50,7 +61,7 @@
   }
 </script>
 
-<main class="farewell waiting" data-admission={admission}>
+<main class="farewell waiting" data-admission={reason}>
   <div class="card">
     <Brand />
     <p class="fixed-room"><bdi>{title}</bdi></p>
@@ -58,10 +69,16 @@
       <h1>{t(heading)}</h1>
       <p>{t(text)}</p>
     </div>
+    {#if logIn}
+      <p class="waiting-login">
+        {t('logInAsHost')} <button type="button" class="secondary slim" data-control="account" onclick={logIn}>{t('logIn')}</button>
+      </p>
+    {/if}
     <JoinNotice read={waitingSigns()} />
     <CameraPreview {name} track={camera} mic={device('audioinput')} camera={device('videoinput')} />
     <DeviceLosses {devices} />
     <p class="waiting-name"><bdi>{name}</bdi></p>
     <button type="button" class="secondary big" data-control="leave-waiting" onclick={leave}>{t('leave')}</button>
+    <OperatorLinks />
   </div>
 </main>

@@ -47,7 +47,7 @@
   {close}
 >
   <div class="offers" aria-busy={task.busy}>
-    {#each offers as { name, label, isEmpty, save } (name)}
+    {#each offers.filter(({ name }) => !meeting.isEncrypted || name === 'chat') as { name, label, isEmpty, save } (name)}
       <button type="button" class="secondary" data-save={name} disabled={isEmpty} onclick={() => task.run(() => save().then(() => saved.add(name)))}>
         <Icon name={saved.has(name) ? 'check' : 'save'} />{label}
       </button>

@@ -14,7 +14,7 @@
 
   const VALID_HOURS = [1, 24, 7 * 24, 30 * 24, 365 * 24];
 
-  let { links, notices, close }: { links: Invitations; notices: Notices; close: () => void } = $props();
+  let { links, notices, hasTelephone, close }: { links: Invitations; notices: Notices; hasTelephone: boolean; close: () => void } = $props();
   const task = new Task();
   let role = $state<Role>('guest');
   let hours = $state(7 * 24);
@@ -55,5 +55,7 @@
       <Icon name="link" />{t('copyInvite')}
     </button>
   </footer>
-  <PhoneInvite {links} />
+  {#if hasTelephone}
+    <PhoneInvite {links} />
+  {/if}
 </Dialog>

@@ -14,7 +14,7 @@
     <div class="panel-fields">
       <Permissions {meeting} />
       <p class="hint">{t('permissionsHint')}</p>
-      {#if !meeting.isInBreakout}
+      {#if !meeting.isInBreakout && !meeting.isEncrypted}
         <Switch name="webinar" label={t('webinarMode')} on={meeting.room.webinar.isOn} set={on => meeting.room.webinar.turn(on)} />
         <p class="hint">{t('webinarHint')}</p>
       {/if}

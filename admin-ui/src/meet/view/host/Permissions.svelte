@@ -1,7 +1,7 @@
 <!-- The switches for the locks of everybody, or of one participant. -->
 <script lang="ts">
   import Switch from '../../../shared/controls/Switch.svelte';
-  import { LOCK_TEXTS, LOCKS } from '../../core/locks';
+  import { LOCK_TEXTS, locksOfMeeting } from '../../core/locks';
   import type { Person } from '../../core/model';
   import type { Meeting } from '../../state/meeting.svelte';
   import { t } from '../../text';
@@ -10,7 +10,7 @@
   const { rules } = $derived(meeting.room);
   const locks = $derived(person?.locks ?? rules.locks.everybody);
   /** No exception gives a viewer a device. */
-  const offered = $derived(LOCKS.filter(lock => !person?.isViewer || (lock !== 'camera' && lock !== 'screen')));
+  const offered = $derived(locksOfMeeting(meeting.isEncrypted).filter(lock => !person?.isViewer || (lock !== 'camera' && lock !== 'screen')));
 
   async function allowUnmute(isAllowed: boolean): Promise<boolean> {
     return meeting.host ? await meeting.notices.run(meeting.host.allowUnmute(isAllowed, person?.identity)) : false;

@@ -186,6 +186,7 @@
     icon="people"
     text={t('peopleTitle')}
     tone={panel === 'people' ? 'active' : 'plain'}
+    badge={meeting.host ? meeting.room.rules.entry.waiting.length : 0}
     aria-pressed={panel === 'people'}
     act={() => meeting.togglePanel('people')}
   />

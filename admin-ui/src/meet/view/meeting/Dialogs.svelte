@@ -5,9 +5,11 @@
   import EndDialog from '../host/EndDialog.svelte';
   import InviteDialog from '../host/InviteDialog.svelte';
   import LeaveDialog from '../host/LeaveDialog.svelte';
+  import RenameDialog from '../people/RenameDialog.svelte';
   import GoLiveDialog from '../streams/GoLiveDialog.svelte';
   import ObsDialog from '../streams/ObsDialog.svelte';
   import RecordDialog from '../streams/RecordDialog.svelte';
+  import EncryptionDialog from './EncryptionDialog.svelte';
   import Settings from './Settings.svelte';
   import Shortcuts from './Shortcuts.svelte';
 
@@ -22,7 +24,7 @@
 {:else if meeting.dialog === 'shortcuts'}
   <Shortcuts {close} />
 {:else if meeting.dialog === 'invite' && meeting.options.links}
-  <InviteDialog links={meeting.options.links} notices={meeting.notices} {close} />
+  <InviteDialog hasTelephone={!meeting.isEncrypted} links={meeting.options.links} notices={meeting.notices} {close} />
 {:else if meeting.dialog === 'record'}
   <RecordDialog {meeting} {close} />
 {:else if meeting.dialog === 'live'}
@@ -33,6 +35,10 @@
   <GroupWorkDialog {meeting} {close} />
 {:else if meeting.dialog === 'leave'}
   <LeaveDialog {meeting} {close} />
+{:else if meeting.dialog === 'encryption' && meeting.session.securityCode}
+  <EncryptionDialog code={meeting.session.securityCode} {close} />
+{:else if meeting.dialog === 'rename'}
+  <RenameDialog {meeting} {close} />
 {:else if meeting.dialog === 'end'}
   <EndDialog {meeting} {close} />
 {/if}

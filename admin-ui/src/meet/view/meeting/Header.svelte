@@ -44,6 +44,22 @@
     <span class="countdown" role="timer">{t('roomsCloseIn', { time: meeting.breakouts.countdown })}</span>
   {/if}
   <span class="spacer"></span>
+  {#if meeting.stage.savesData}
+    <button type="button" class="secondary compact" data-control="saving" aria-label={t('savingData')} onclick={() => (meeting.dialog = 'settings')}>
+      <Icon name="cameraOff" /><span>{t('savingData')}</span>
+    </button>
+  {/if}
+  {#if meeting.isEncrypted}
+    <button
+      type="button"
+      class="secondary compact"
+      data-control="encryption"
+      aria-label={t('encrypted')}
+      onclick={() => (meeting.dialog = 'encryption')}
+    >
+      <Icon name="lock" /><span>{t('encrypted')}</span>
+    </button>
+  {/if}
   {#if !meeting.isInBreakout}
     <button
       type="button"

@@ -22,7 +22,9 @@
   import Reactions from '../stage/Reactions.svelte';
   import Stage from '../stage/Stage.svelte';
   import Statistics from '../stage/Statistics.svelte';
+  import Announcer from './Announcer.svelte';
   import ControlBar from './ControlBar.svelte';
+  import Device from './Device.svelte';
   import Dialogs from './Dialogs.svelte';
   import Header from './Header.svelte';
   import Keyboard from './Keyboard.svelte';
@@ -36,6 +38,7 @@
 
 <svelte:document onclick={() => meeting.isSoundBlocked && meeting.session.enableSound()} />
 <Keyboard {meeting} />
+<Device {meeting} />
 <div class={['meeting', { 'has-panel': meeting.panel }]} data-link={meeting.connection.link}>
   <Header {meeting} />
   <main class="middle">
@@ -64,6 +67,7 @@
       {#if meeting.isSoundBlocked}
         <button type="button" class="sound" onclick={() => meeting.session.enableSound()}><Icon name="sound" />{t('enableSound')}</button>
       {/if}
+      <Announcer {meeting} />
       <Notices notices={meeting.notices} />
     </div>
     {#each rooms as room (room)}

@@ -5,17 +5,24 @@
   import IconButton from '../../../shared/controls/IconButton.svelte';
   import { openDialogs } from '../../../shared/controls/open-dialogs';
   import { quotation } from '../../core/chat-export';
+  import { isHidden } from '../../hidden-parts';
   import type { Meeting } from '../../state/meeting.svelte';
   import { t } from '../../text';
   import BreakoutPrompts from '../breakouts/BreakoutPrompts.svelte';
   import StageInvitation from '../questions/StageInvitation.svelte';
   import DeviceLosses from '../common/DeviceLosses.svelte';
+  import Advice from './Advice.svelte';
 
   let { meeting }: { meeting: Meeting } = $props();
   const { polls, rules, signsNotice, webinar } = $derived(meeting.room);
   const { waiting, mode } = $derived(rules.entry);
   const first = $derived(waiting[0]);
+  /** The number of stranded guests when the user dismissed their card. */
+  let dismissedStranded = $state(0);
 
+  $effect(() => {
+    if (rules.stranded < dismissedStranded) dismissedStranded = rules.stranded;
+  });
   // A dialog covers the cards. Those that start a recording or stream show its state themselves.
   $effect(() => {
     const { text } = signsNotice;
@@ -32,12 +39,25 @@
     </div>
   {/if}
   <DeviceLosses devices={meeting.devices} />
+  <Advice {meeting} />
+  {#if rules.stranded > dismissedStranded && !meeting.host && !meeting.me?.isViewer}
+    <div class="stage-card device-loss" data-card="stranded">
+      <Icon name="people" />
+      <div>
+        <p>{t('stranded', { count: rules.stranded })}</p>
+        {#if meeting.options.logIn}
+          <button type="button" class="secondary slim" onclick={meeting.options.logIn}>{t('logIn')}</button>
+        {/if}
+      </div>
+      <IconButton icon="close" label={t('dismiss')} onclick={() => (dismissedStranded = rules.stranded)} />
+    </div>
+  {/if}
   <!-- In a locked meeting, hosts are not asked. -->
-  {#if first && mode === 'waiting' && meeting.host && meeting.panel !== 'entry'}
+  {#if first && mode === 'waiting' && meeting.host && meeting.panel !== 'entry' && meeting.panel !== 'people'}
     <div class="stage-card" data-card="entry">
       <Icon name="people" />
-      <p>{waiting.length === 1 ? t('wantsToJoin', { name: first.name || first.identity }) : t('peopleWait', { count: waiting.length })}</p>
-      <button type="button" class="secondary slim" onclick={() => meeting.show('entry')}>{t('showList')}</button>
+      <p>{waiting.length === 1 ? t('wantsToJoin', { name: meeting.label(first) || first.identity }) : t('peopleWait', { count: waiting.length })}</p>
+      <button type="button" class="secondary slim" onclick={() => meeting.show(isHidden('people') ? 'entry' : 'people')}>{t('showList')}</button>
       <button type="button" class="primary slim" data-control="admit" onclick={() => rules.decide('admit', waiting)}>
         {t(waiting.length > 1 ? 'admitAll' : 'admit')}
       </button>

@@ -5,7 +5,8 @@
   import Switch from '../../../shared/controls/Switch.svelte';
   import { applyTheme, theme } from '../../../shared/theme.svelte';
   import { PAGE_SIZES } from '../../core/layout';
-  import { canChooseSpeaker } from '../../devices';
+  import { type DeviceKind, deviceProblem } from '../../core/problems';
+  import { openMicrophone } from '../../devices';
   import { noiseSuppression } from '../../noise.svelte';
   import { areSoundsOn, setSounds } from '../../sounds.svelte';
   import type { Meeting } from '../../state/meeting.svelte';
@@ -14,9 +15,15 @@
   import DeviceSelect from '../common/DeviceSelect.svelte';
   import Dialog from '../common/Dialog.svelte';
   import LanguageSelect from '../common/LanguageSelect.svelte';
+  import MicrophoneTest from '../common/MicrophoneTest.svelte';
+  import OperatorLinks from '../common/OperatorLinks.svelte';
+  import SpeakerTest from '../common/SpeakerTest.svelte';
   import SpokenLanguage from '../host/SpokenLanguage.svelte';
 
   let { meeting, close }: { meeting: Meeting; close: () => void } = $props();
+  const { inUse } = $derived(meeting.devices);
+
+  const failed = (kind: DeviceKind, error: string): void => meeting.notices.problem(deviceProblem(kind, error));
 
   function showStatistics(): void {
     meeting.showsStatistics = true;
@@ -29,14 +36,20 @@
 <Dialog title={t('settings')} {close}>
   {#if !meeting.me?.isViewer}
     <DeviceSelect devices={meeting.devices} of="audioinput" />
+    <MicrophoneTest open={() => openMicrophone(inUse.audioinput)} speaker={inUse.audiooutput} {failed} />
     {#if noiseSuppression.isAvailable}
       <Switch label={t('noiseSuppression')} on={noiseSuppression.isOn} set={on => noiseSuppression.set(on)} />
     {/if}
     <DeviceSelect devices={meeting.devices} of="videoinput" />
     <BackgroundChoice />
   {/if}
-  {#if canChooseSpeaker()}
-    <DeviceSelect devices={meeting.devices} of="audiooutput" />
+  <SpeakerTest devices={meeting.devices} speaker={inUse.audiooutput} {failed} />
+  <div>
+    <Switch name="save-data" label={t('saveData')} on={meeting.stage.savesData} set={on => meeting.saveData(on)} />
+    <p class="note">{t('saveDataHint')}</p>
+  </div>
+  {#if !meeting.me?.isViewer}
+    <Switch name="hide-self" label={t('hideSelf')} on={meeting.stage.hidesSelf} set={async on => meeting.stage.hideSelf(on)} />
   {/if}
   <Switch label={t('playSounds')} on={areSoundsOn()} set={async on => setSounds(on)} />
   <LanguageSelect />
@@ -61,4 +74,5 @@
     <button type="button" class="secondary" onclick={() => (meeting.dialog = 'shortcuts')}><Icon name="keyboard" />{t('shortcuts')}</button>
     <button type="button" class="secondary" onclick={showStatistics}><Icon name="chart" />{t('statistics')}</button>
   </footer>
+  <OperatorLinks />
 </Dialog>

@@ -13,6 +13,9 @@ export interface Activity extends MenuItem {
   readonly news: number;
 }
 
+/** The activities whose content the server keeps, so that an encrypted meeting lacks them. */
+const AT_SERVER = ['polls', 'notes', 'whiteboard'];
+
 function present(meeting: Meeting, files: { accept: string }, start: (file: File) => Promise<void>): void {
   if (meeting.isLocked('screen')) meeting.notices.problem(t('screenLocked'));
   else {
@@ -56,7 +59,7 @@ export function activitiesOf(meeting: Meeting): Activity[] {
       () => meeting.toggleWhiteboard(),
       unseen('whiteboard'),
     ),
-    isHost && item('entry', 'lock', t('whoCanJoin'), () => meeting.show('entry'), room.rules.entry.waiting.length),
+    isHost && item('entry', 'lock', t('whoCanJoin'), () => meeting.show('entry')),
     isHost && item('locks', 'shield', t('hostControls'), () => meeting.show('locks')),
     (isHost || (breakouts.plan.open && breakouts.plan.may_choose)) && item('breakouts', 'grid', t('breakoutRooms'), () => meeting.show('breakouts')),
     breakouts.work.length > 0 && item('group-work', 'save', t('groupWork'), () => (meeting.dialog = 'group-work')),
@@ -64,5 +67,5 @@ export function activitiesOf(meeting: Meeting): Activity[] {
     may.streamIn && item('obs', 'camera', t('streamFromObs'), () => (meeting.dialog = 'obs')),
   ]
     .filter(activity => typeof activity === 'object')
-    .filter(({ name }) => !isHidden(name));
+    .filter(({ name }) => !isHidden(name) && !(meeting.isEncrypted && AT_SERVER.includes(name)));
 }

@@ -13,9 +13,11 @@
   import Panel from '../common/Panel.svelte';
   import MuteDialog from '../host/MuteDialog.svelte';
   import PermissionsDialog from '../host/PermissionsDialog.svelte';
+  import WaitingList from '../host/WaitingList.svelte';
   import AudienceList from './AudienceList.svelte';
   import PersonRow from './PersonRow.svelte';
   import { personActions } from './person-actions';
+  import VolumeDialog from './VolumeDialog.svelte';
 
   const ROWS_AT_ONCE = 20;
   /** Longer lists have a search field. */
@@ -30,6 +32,8 @@
   let isMuting = $state(false);
   /** Identity of the participant whose permissions are open. */
   let restricted = $state<string>();
+  /** The participant whose volume is open. */
+  let heard = $state.raw<Person>();
   const restrictedPerson = $derived(people.find(({ identity }) => identity === restricted));
   const listed = $derived.by(() => {
     const matching = forList(people.filter(({ name }) => name.toLowerCase().includes(search.trim().toLowerCase())));
@@ -43,7 +47,7 @@
   );
 
   function toggleMenu(person: Person, anchor: HTMLElement): void {
-    const items = personActions(meeting, person, () => (restricted = person.identity));
+    const items = personActions(meeting, person, { permissions: () => (restricted = person.identity), volume: () => (heard = person) });
     menu = menu?.anchor === anchor ? undefined : { person, anchor, items, order: new Map(listed.map(({ identity }, at) => [identity, at])) };
   }
 
@@ -57,13 +61,15 @@
     </div>
   {/if}
   <div class="panel-body">
+    {#if host && meeting.room.rules.entry.waiting.length > 0}
+      <WaitingList {meeting} />
+    {/if}
     <ul class="people">
       {#each rows.items as person (person.identity)}
         <PersonRow
           {person}
           handPlace={meeting.handPlaces.get(person.identity)}
           isInvited={meeting.room.webinar.stage.has(person.identity)}
-          hasMenu={!person.isLocal || host !== undefined}
           isMenuOpen={menu?.person.identity === person.identity}
           {toggleMenu}
         />
@@ -101,4 +107,7 @@
 {/if}
 {#if restrictedPerson}
   <PermissionsDialog {meeting} person={restrictedPerson} close={() => (restricted = undefined)} />
+{/if}
+{#if heard}
+  <VolumeDialog session={meeting.session} person={heard} close={() => (heard = undefined)} />
 {/if}

@@ -16,12 +16,11 @@
     person: Person;
     handPlace: number | undefined;
     isInvited: boolean;
-    hasMenu: boolean;
     isMenuOpen: boolean;
     toggleMenu: (person: Person, anchor: HTMLElement) => void;
   }
 
-  let { person, handPlace, isInvited, hasMenu, isMenuOpen, toggleMenu }: Props = $props();
+  let { person, handPlace, isInvited, isMenuOpen, toggleMenu }: Props = $props();
   const notes = $derived(
     [
       person.screenOn && t('sharesScreen'),
@@ -56,15 +55,11 @@
   <span class={person.micOn ? 'on' : 'off'} role="img" aria-label={personState(person)} title={t(person.micOn ? 'micOn' : 'micOff')}>
     <Icon name={person.micOn ? 'mic' : 'micOff'} />
   </span>
-  {#if hasMenu}
-    <IconButton
-      icon="more"
-      label={t('moreOptionsFor', { name: person.name })}
-      aria-haspopup="menu"
-      aria-expanded={isMenuOpen}
-      onclick={event => toggleMenu(person, event.currentTarget)}
-    />
-  {:else}
-    <span class="round"></span>
-  {/if}
+  <IconButton
+    icon="more"
+    label={t('moreOptionsFor', { name: person.name })}
+    aria-haspopup="menu"
+    aria-expanded={isMenuOpen}
+    onclick={event => toggleMenu(person, event.currentTarget)}
+  />
 </li>

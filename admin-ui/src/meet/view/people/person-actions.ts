@@ -5,6 +5,7 @@ import type { IconName } from '../../../shared/icons';
 import type { Person } from '../../core/model';
 import { isHidden } from '../../hidden-parts';
 import type { Host } from '../../host';
+import { canSetVolume } from '../../playback';
 import type { Meeting } from '../../state/meeting.svelte';
 import type { Notices } from '../../state/notices.svelte';
 import { t } from '../../text';
@@ -13,9 +14,12 @@ type Named = Pick<Person, 'identity' | 'name'>;
 type Entry = MenuItem | false | undefined;
 
 /** The part of the page with which an application hides each of these entries. */
-const PARTS: Record<string, string> = { mute: 'mute', remove: 'remove', ban: 'remove', cohost: 'cohost', demote: 'cohost' };
+const PARTS: Record<string, string> = { mute: 'mute', ask: 'mute', remove: 'remove', ban: 'remove', cohost: 'cohost', demote: 'cohost' };
 
-export function personActions(meeting: Meeting, person: Person, showPermissions: () => void): MenuItem[] {
+/** The dialogs about a participant, which the list shows. */
+export type PersonDialogs = Record<'permissions' | 'volume', () => void>;
+
+export function personActions(meeting: Meeting, person: Person, dialogs: PersonDialogs): MenuItem[] {
   const { identity, name, isLocal } = person;
   const { host, notices } = meeting;
   const write = (): void => {
@@ -26,9 +30,20 @@ export function personActions(meeting: Meeting, person: Person, showPermissions:
     host && stageAction(meeting, person),
     ...(host ? mediaActions(host, person, notices) : []),
     !isLocal && { name: 'write', icon: 'chat', label: t('sendPrivateMessage'), act: write },
-    ...(host && !isLocal ? roleActions(meeting, host, person, showPermissions) : []),
+    !isLocal && !person.isViewer && canSetVolume() && { name: 'volume', icon: 'sound', label: t('changeVolume'), act: dialogs.volume },
+    ...(isLocal ? ownActions(meeting) : []),
+    ...(host && !isLocal ? roleActions(meeting, host, person, dialogs.permissions) : []),
   ];
   return entries.filter(entry => typeof entry === 'object').filter(({ name }) => !isEntryHidden(name));
+}
+
+function ownActions(meeting: Meeting): Entry[] {
+  const { stage } = meeting;
+  const selfIcon = stage.hidesSelf ? 'camera' : 'cameraOff';
+  return [
+    meeting.mayRename && { name: 'rename', icon: 'pencil', label: t('changeName'), act: () => (meeting.dialog = 'rename') },
+    { name: 'self', icon: selfIcon, label: t(stage.hidesSelf ? 'showSelf' : 'hideSelf'), act: () => stage.hideSelf(!stage.hidesSelf) },
+  ];
 }
 
 function isEntryHidden(name: string): boolean {
@@ -79,7 +94,10 @@ function mediaActions(host: Host, person: Person, notices: Notices): Entry[] {
     host.spotlight(isChosen ? undefined : identity),
   );
   if (isLocal) return [spotlight];
+  const hasPage = !person.isPhone && !person.isEncoder && !person.isAgent;
+  const ask = (): Promise<void> => host.askToUnmute(identity).then(() => notices.inform(t('askedToUnmute', { name })));
   return [
+    !person.micOn && mayUnmute && hasPage && item('ask', 'mic', t('askToUnmute', { name }), ask),
     person.micOn && item('mute', 'micOff', t('muteName', { name }), () => host.mute(identity, 'microphone')),
     !mayUnmute && !person.isViewer && item('unmute', 'mic', t('letUnmute', { name }), () => host.allowUnmute(true, identity)),
     person.cameraOn && !isHidden('stop-camera') && item('camera', 'cameraOff', t('stopCameraOf', { name }), () => host.mute(identity, 'camera')),

@@ -5,7 +5,7 @@
   import IconButton from '../../../shared/controls/IconButton.svelte';
   import { type Person, tileId, tilesOf } from '../../core/model';
   import { largeTile } from '../../core/stage';
-  import { isSharedContent, placeAlone, placeTiles } from '../../core/tile-places';
+  import { isSharedContent, placeAlone, placeTiles, type SelfView } from '../../core/tile-places';
   import { gradual } from '../../state/gradual.svelte';
   import type { Meeting } from '../../state/meeting.svelte';
   import { t } from '../../text';
@@ -25,6 +25,7 @@
   /** The tile that the user has put in full screen. */
   let fullId = $state<string>();
   const turnedPhone = new MediaQuery('(max-height: 480px) and (min-width: 600px)');
+  const phone = new MediaQuery('(max-width: 599px), (max-height: 480px)');
 
   /** Beside the whiteboard or the user's presentation, the stage is a strip with cameras only. */
   const isStrip = $derived(meeting.showsWhiteboard || meeting.room.presentation.shown !== undefined);
@@ -35,12 +36,14 @@
     const id = fullId ?? (turnedPhone.current && stage.view === 'speaker' ? largeTile(stage.state) : undefined);
     return id && !isStrip ? tilesOf(meeting.people).find(tile => tile.id === id && isSharedContent(tile)) : undefined;
   });
+  const selfView = $derived<SelfView>(stage.hidesSelf ? 'hidden' : phone.current && !isStrip ? 'floating' : 'tile');
   const places = $derived.by(() => {
     if (width === 0 || height === 0) return undefined;
     if (filling) return placeAlone(filling, order, { width, height });
     const state = isStrip ? { ...stage.state, chosen: 'grid' as const, forced: false, pinned: undefined } : stage.state;
     const people = isStrip ? meeting.people.map(person => (person.isLocal ? { ...person, screenOn: false } : person)) : shown;
-    const placed = placeTiles(state, people, order, { width, height }, stage.pageSize, meeting.room.audience.headcount > people.length);
+    const hasAudience = meeting.room.audience.headcount > people.length;
+    const placed = placeTiles(state, people, order, { width, height }, stage.pageSize, hasAudience, selfView);
     order = placed.order;
     return placed;
   });
@@ -85,6 +88,7 @@
         {tile}
         isPinned={stage.state.pinned === tile.id}
         handPlace={meeting.handPlaces.get(tile.person.identity)}
+        savesData={stage.savesData}
         isFull={fullId === tile.id}
         toggleFull={isSharedContent(tile) && !tile.isSmall && !isStrip ? () => (fullId = fullId ? undefined : tile.id) : undefined}
         pin={() => stage.apply({ type: 'pin', tile: tile.id })}

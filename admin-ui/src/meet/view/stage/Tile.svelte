@@ -16,12 +16,13 @@
     isPinned: boolean;
     handPlace: number | undefined;
     pin: () => void;
+    savesData: boolean;
     isFull: boolean;
     /** Only tiles with this function have zoom and full screen. */
     toggleFull: (() => void) | undefined;
   }
 
-  let { tile, isPinned, handPlace, pin, isFull, toggleFull }: Props = $props();
+  let { tile, isPinned, handPlace, pin, savesData, isFull, toggleFull }: Props = $props();
   let element = $state<HTMLVideoElement>();
   const { person, kind, rect, isSmall } = $derived(tile);
   const isScreen = $derived(kind === 'screen');
@@ -49,6 +50,7 @@
   class={[
     'tile',
     { own: person.isLocal && !isScreen, speaking: person.speaking && !isScreen, playing: isPlaying, small: isSmall, whole: person.isEncoder },
+    { floating: tile.isFloating },
   ]}
   data-tile={tile.id}
   data-kind={kind}
@@ -74,6 +76,8 @@
   ></video>
   {#if person[kind]?.isPaused}
     <p class="tile-paused">{t('videoPaused')}</p>
+  {:else if savesData && !isScreen && !isSmall && !person.isLocal && person.cameraOn}
+    <p class="tile-note">{t('cameraNotLoaded')}</p>
   {/if}
   {#if toggleFull && element}
     <ContentZoom video={element} size={rect} {isFull} {toggleFull} />

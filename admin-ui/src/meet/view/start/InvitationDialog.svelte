@@ -6,6 +6,7 @@
   import { leftToRight, spacedPin } from '../../core/dial-in';
   import { scheduleLines } from '../../core/schedule';
   import { calendarPath, meetingPath } from '../../entry';
+  import { lacksKey, linkOf } from '../../my-meetings';
   import { t } from '../../text';
   import CopyField from '../common/CopyField.svelte';
   import Dialog from '../common/Dialog.svelte';
@@ -13,13 +14,18 @@
   let { meeting, close }: { meeting: OwnMeeting; close: () => void } = $props();
   const base = location.origin + basePath;
   const text = $derived.by(() => {
-    const { title, schedule, next_start, path, watch_path, dial_in } = meeting;
+    const { title, schedule, next_start, watch_path, dial_in } = meeting;
     const watch = watch_path ? [t('invitationWatch', { link: base + watch_path })] : [];
     const ltr = (digits: string): string => (document.dir === 'rtl' ? leftToRight(digits) : digits);
     const phone = dial_in ? [`${t('joinByPhone')}: ${ltr(dial_in.numbers.join(', '))}`, ltr(`PIN: ${spacedPin(dial_in.pin)}`)] : [];
-    return [title, ...(schedule ? scheduleLines(schedule, next_start) : []), '', t('invitationJoin', { link: base + path }), ...phone, ...watch].join(
-      '\n',
-    );
+    return [
+      title,
+      ...(schedule ? scheduleLines(schedule, next_start) : []),
+      '',
+      t('invitationJoin', { link: linkOf(meeting) }),
+      ...phone,
+      ...watch,
+    ].join('\n');
   });
   let field: HTMLTextAreaElement;
   let isCopied = $state(false);
@@ -40,6 +46,9 @@
   <div class="field">
     <textarea name="invitation" rows="8" aria-label={t('invitation')} value={text} oninput={() => (isCopied = false)} bind:this={field}></textarea>
   </div>
+  {#if meeting.key_check}
+    <p class="note">{t(lacksKey(meeting) ? 'keyElsewhere' : 'keepKeyLink')}</p>
+  {/if}
   {#if meeting.watch_path}
     <CopyField name="watch-link" label={t('watchLink')} value={base + meeting.watch_path} />
     <p class="note">{t('watchLinkHint', { goLive: t('goLive'), watchPage: t('watchPage') })}</p>

@@ -1,14 +1,13 @@
 <!-- One of the user's meetings, with its link and its actions. -->
 <script lang="ts">
   import type { OwnMeeting } from '../../../api/routes';
-  import { basePath } from '../../../shared/base-path';
   import Icon from '../../../shared/controls/Icon.svelte';
   import IconButton from '../../../shared/controls/IconButton.svelte';
   import Menu from '../../../shared/controls/Menu.svelte';
   import type { MenuItem } from '../../../shared/controls/menu';
   import { copyInvite } from '../../copy-invite';
   import { scheduleLines } from '../../core/schedule';
-  import { deleteMeeting, readAttendance } from '../../my-meetings';
+  import { deleteMeeting, lacksKey, linkOf, readAttendance } from '../../my-meetings';
   import { saveAttendance } from '../../save-attendance';
   import type { Notices } from '../../state/notices.svelte';
   import { t } from '../../text';
@@ -21,11 +20,12 @@
     deleted,
   }: { meeting: OwnMeeting; notices: Notices; edit: () => void; invite: () => void; deleted: () => Promise<void> } = $props();
   const title = $derived(meeting.title || meeting.room);
-  const link = $derived(location.origin + basePath + meeting.path);
+  const link = $derived(linkOf(meeting));
   const isCoOwner = $derived(meeting.is_owner === false);
   const rules = $derived(
     [
       isCoOwner && t('isCoOwner'),
+      meeting.key_check && t('encrypted'),
       meeting.webinar && t('webinar'),
       meeting.entry === 'waiting' && t('waitingRoom'),
       meeting.wait_for_host && t('waitsForHost'),
@@ -60,14 +60,20 @@
     {#each meeting.schedule ? scheduleLines(meeting.schedule, meeting.next_start) : [] as line}
       <p class="start-date">{line}</p>
     {/each}
-    <p class="start-link" dir="ltr">{link}</p>
+    {#if lacksKey(meeting)}
+      <p>{t('keyElsewhere')}</p>
+    {:else}
+      <p class="start-link" dir="ltr">{link}</p>
+    {/if}
     {#if rules}
       <p>{rules}</p>
     {/if}
   </div>
   <div class="start-buttons">
     <a class="primary slim" href={link}>{t('startMeeting')}</a>
-    <button type="button" class="secondary slim" onclick={() => copyInvite(link, notices.inform)}><Icon name="link" />{t('copyInvite')}</button>
+    <button type="button" class="secondary slim" disabled={lacksKey(meeting)} onclick={() => copyInvite(link, notices.inform)}>
+      <Icon name="link" />{t('copyInvite')}
+    </button>
     <IconButton
       icon="more"
       label={t('moreOptionsFor', { name: title })}

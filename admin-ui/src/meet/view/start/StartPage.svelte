@@ -3,13 +3,15 @@
   import '../../../style/start.css';
   import type { OwnMeeting } from '../../../api/routes';
   import Icon from '../../../shared/controls/Icon.svelte';
-  import { listMeetings } from '../../my-meetings';
+  import { createMeeting, DEFAULT_SETTINGS, linkOf, listMeetings } from '../../my-meetings';
   import { requestProblem } from '../../request-problem';
   import { Notices as NoticeState } from '../../state/notices.svelte';
   import type { StartScreen } from '../../state/screen.svelte';
-  import { t } from '../../text';
+  import { Task } from '../../state/task.svelte';
+  import { currentLocale, t } from '../../text';
   import BrandHeader from '../common/BrandHeader.svelte';
   import Notices from '../common/Notices.svelte';
+  import OperatorLinks from '../common/OperatorLinks.svelte';
   import InvitationDialog from './InvitationDialog.svelte';
   import JoinField from './JoinField.svelte';
   import MeetingForm from './MeetingForm.svelte';
@@ -18,6 +20,7 @@
 
   let { account, join, isDemo }: StartScreen = $props();
   const notices = new NoticeState();
+  const starting = new Task();
   let meetings = $state.raw<readonly OwnMeeting[]>();
   let problem = $state('');
   /** The meeting in the open form. */
@@ -40,7 +43,12 @@
     await load();
     edited = undefined;
     const hasNewDate = meeting.schedule && JSON.stringify(meeting.schedule) !== JSON.stringify(before?.schedule);
-    if (hasNewDate || (meeting.webinar && !before?.webinar)) invited = meeting;
+    if (hasNewDate || (meeting.webinar && !before?.webinar) || (meeting.key_check && !before)) invited = meeting;
+  }
+
+  async function startNow(): Promise<void> {
+    const title = t('instantTitle', { date: new Date().toLocaleString(currentLocale(), { dateStyle: 'medium', timeStyle: 'short' }) });
+    location.assign(`${linkOf(await createMeeting({ ...DEFAULT_SETTINGS, title }))}?autojoin=1`);
   }
 
   async function deleted(): Promise<void> {
@@ -62,10 +70,16 @@
       <p class="start-demo">{t('demoHint')}</p>
     {/if}
     <div class="start-actions">
-      <button type="button" class="primary big" data-control="new-meeting" onclick={() => (edited = 'new')}>
+      <button type="button" class="primary big" data-control="start-now" aria-busy={starting.busy} onclick={() => starting.run(startNow)}>
+        <Icon name="camera" />{t('startNow')}
+      </button>
+      <button type="button" class="secondary big" data-control="new-meeting" onclick={() => (edited = 'new')}>
         <Icon name="add" />{t('newMeeting')}
       </button>
       <JoinField {join} />
+      {#if starting.problem}
+        <p class="error" role="alert">{starting.problem}</p>
+      {/if}
     </div>
     <section>
       <h1>{t('myMeetings')}</h1>
@@ -85,6 +99,7 @@
       <PastMeetings />
     {/key}
   </div>
+  <OperatorLinks />
   {#if edited}
     <MeetingForm meeting={edited === 'new' ? undefined : edited} {saved} close={() => (edited = undefined)} />
   {/if}
