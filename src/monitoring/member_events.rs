@@ -15,11 +15,18 @@ type MemberStates = BTreeMap<NodeId, (BootId, MemberState)>;
 pub(crate) async fn watch(mut view: watch::Receiver<Arc<View>>, rooms: Rooms) {
     let mut states = MemberStates::new();
     loop {
-        let current_states = current_states(&view.borrow_and_update());
+        let current = Arc::clone(&view.borrow_and_update());
+        let current_states = current_states(&current);
         for (node, what) in changes(&states, &current_states) {
-            let to = Some(node);
-            let action = Some(what.to_owned());
-            rooms.journal().record(EventKind::Member, EventFacts { to, action, ..EventFacts::default() });
+            let metadata = current.members.get(&node).and_then(|member| member.metadata.as_ref());
+            let facts = EventFacts {
+                to: Some(node),
+                action: Some(what.to_owned()),
+                rooms: metadata.map(|metadata| metadata.load.rooms),
+                participants: metadata.map(|metadata| metadata.load.participants),
+                ..EventFacts::default()
+            };
+            rooms.journal().record(EventKind::Member, facts);
         }
 
         states = current_states;

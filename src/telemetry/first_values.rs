@@ -43,6 +43,7 @@ const PLACEMENT_EVENTS: &[&str] = &[
     "move_aborted",
     "not_drained",
     "rescued",
+    "lost",
     "host_failed",
     "needless_takeover",
     "no_capacity",

@@ -306,10 +306,21 @@ pub enum PlacementEvent {
         room: RoomName,
         /// The new host.
         host: MemberId,
+        /// The lost host, if this directory node has an entry, a report or a request that names it.
+        from: Option<MemberId>,
         /// The node that had the replica.
         replica_at: MemberId,
         /// Time since this node learned that the room needs a host.
         waited: Duration,
+    },
+    /// This directory node dropped the entry of a room whose host is gone, and for which no node has reported a replica.
+    Lost {
+        /// The room's name.
+        room: RoomName,
+        /// The lost host.
+        from: MemberId,
+        /// Participants in the host's last registration.
+        participants: u32,
     },
     /// A host did not answer a probe; this directory node places no rooms there for a while.
     HostFailed {

@@ -9,6 +9,7 @@ use crate::continuity::wire::Message;
 use crate::endpoint::message::{ForwardMessage, ForwardedParticipant, Resume, SessionStart, ToEndpoint};
 use crate::error::JoinError;
 use crate::recording::{RecordingControl, Roster};
+use crate::subjects::recovery::RecoveryReport;
 use crate::subrooms::routing::Ticket;
 use crate::subrooms::wire::SubroomMessage;
 use crate::webhook::PendingWebhook;
@@ -100,6 +101,8 @@ pub enum RoomEffect {
     /// All clients were sent to `winner`.
     Departed { winner: MemberId, epoch: Epoch },
 
+    /// Record for operators how the participants of the former host came back.
+    Recovered(RecoveryReport),
     /// Have all nodes refuse these tokens, because the meeting has ended.
     EndTokens(EndedTokens),
     /// The room has closed here. It has no report if it continues elsewhere.

@@ -48,7 +48,7 @@ pub use continuity::fencing::{Fencing, FencingEffect, FencingTerm, RevokeOutcome
 pub use continuity::late_replicas::{LATE_REPLICA_SEARCH, LateReplicas};
 pub use continuity::output_commit::OutputCommit;
 pub use continuity::position::{Cursor, Position};
-pub use continuity::replicas::{DepartedRoom, ReplicaEffect, ReplicaRefusal, Replicas};
+pub use continuity::replicas::{DepartedRoom, HostLoss, ReplicaEffect, ReplicaRefusal, Replicas};
 pub use continuity::replicator::{Failure, REPLICA_LAG_MAX};
 pub use continuity::wire::CHANNELS;
 pub use continuity::witness::{Side, Witness};
@@ -76,6 +76,7 @@ pub use session_limit::{ReachedLimits, SessionLimit};
 pub use settings::{MediaSettings, RoomSettings, sync_streams};
 pub use snapshot::{ParticipantQuality, ParticipantSnapshot, RoomSnapshot, RoomsSnapshot};
 pub use subjects::auto_egress::check_auto_egress;
+pub use subjects::recovery::{RecoveryCause, RecoveryReport};
 pub use subrooms::routing::{Routing, Surroundings, Ticket};
 pub use subrooms::wire::{SubroomEvent, SubroomMessage};
 pub use token_values::TokenValues;

@@ -8,6 +8,7 @@ pub mod connection_log;
 pub mod encoding;
 pub mod ids;
 pub mod live_setting;
+pub mod recovery;
 pub mod report;
 pub mod shared_content;
 pub mod standing;

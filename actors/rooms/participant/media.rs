@@ -55,6 +55,9 @@ impl ParticipantState {
             self.media(MediaCommand::FixAddress { peer });
         }
         if peer == self.primary_peer() || !self.primary_is_subscriber {
+            if self.client_return.as_ref().is_some_and(|client_return| client_return.reopened_at.is_some()) {
+                self.room(FromEndpoint::Reconnected);
+            }
             self.reconnected();
         }
 

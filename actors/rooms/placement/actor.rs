@@ -277,13 +277,17 @@ fn log_event(event: &PlacementEvent) {
             tracing::debug!(%room, %source, %why, "room cannot leave the draining node yet");
             "not_drained"
         }
-        PlacementEvent::Rescued { room, host, replica_at, waited } => {
+        PlacementEvent::Rescued { room, host, replica_at, waited, .. } => {
             tracing::info!(%room, %host, %replica_at, ?waited, "room runs again after its host failed");
             let from = if host == replica_at { "own" } else { "fetched" };
             metrics::histogram!("starling_placement_rescue_seconds", "copy" => from).record(waited.as_secs_f64());
             metrics::histogram!("starling_placement_rescue_duration_seconds", "copy" => from)
                 .record(waited.as_secs_f64());
             "rescued"
+        }
+        PlacementEvent::Lost { room, from, participants } => {
+            tracing::warn!(%room, %from, participants, "room is lost with its host: no node has reported a replica");
+            "lost"
         }
         PlacementEvent::HostFailed { host } => {
             tracing::warn!(%host, "host does not answer and receives no new rooms");

@@ -41,11 +41,16 @@ pub(crate) fn of_placement(event: &PlacementEvent) -> Option<(EventKind, EventFa
             let why = Some(why.to_string());
             (EventKind::MoveRefused, EventFacts { room: Some(room.clone()), from, to, why, ..none })
         }
-        PlacementEvent::Rescued { room, host, replica_at, waited } => {
+        PlacementEvent::Rescued { room, host, from, replica_at, waited } => {
+            let from = from.as_ref().map(|from| from.node_id.clone());
             let to = Some(host.node_id.clone());
             let took_ms = ms(*waited);
             let why = Some(format!("from the copy at {}", replica_at.node_id));
-            (EventKind::Rescued, EventFacts { room: Some(room.clone()), to, why, took_ms, ..none })
+            (EventKind::Rescued, EventFacts { room: Some(room.clone()), from, to, why, took_ms, ..none })
+        }
+        PlacementEvent::Lost { room, from, participants } => {
+            let from = Some(from.node_id.clone());
+            (EventKind::Lost, EventFacts { room: Some(room.clone()), from, participants: Some(*participants), ..none })
         }
         PlacementEvent::HostFailed { host } => {
             (EventKind::HostFailed, EventFacts { to: Some(host.node_id.clone()), ..none })

@@ -13,7 +13,9 @@ use ractor::{Actor, ActorCell, ActorProcessingErr, ActorRef};
 use starling_media::id::RoomKey;
 use starling_placement::Epoch;
 use starling_protocol::RoomName;
-use starling_room_logic::{AgentEvent, Document, HostedRoom, RequestId, RoomInput, RoomState, WebSocket};
+use starling_room_logic::{
+    AgentEvent, Document, HostLoss, HostedRoom, RecoveryCause, RequestId, RoomInput, RoomState, WebSocket,
+};
 use starling_runtime::alarm::Alarm;
 use starling_runtime::calls::respond;
 use starling_runtime::ids::Ids;
@@ -49,6 +51,8 @@ pub(crate) struct RoomArguments {
     pub document: Option<Box<Document>>,
     /// Whether the document is that of a lost host, and not of a migration.
     pub is_rescued: bool,
+    /// The host of the document, if this node had its replica.
+    pub loss: Option<HostLoss>,
 }
 
 impl Actor for RoomActor {
@@ -72,6 +76,7 @@ impl Actor for RoomActor {
             epoch,
             document,
             is_rescued,
+            loss,
         } = arguments;
 
         let config = Arc::clone(&context.config);
@@ -82,9 +87,20 @@ impl Actor for RoomActor {
             false => AwaitedConnections::None,
         };
 
-        if let Some(document) = document {
-            state = if is_rescued { state.restore(*document) } else { state.arrive(*document) };
-        }
+        let mut began = clock::now();
+        let cause = match document {
+            Some(document) if is_rescued => {
+                state = state.restore(*document);
+                began = loss.as_ref().map_or(began, |loss| loss.detected_at);
+                RecoveryCause::Takeover { from: loss.map(|loss| loss.host.node_id) }
+            }
+            Some(document) => {
+                state = state.arrive(*document);
+                RecoveryCause::Move
+            }
+            None => RecoveryCause::Rebuild,
+        };
+        state.track_recovery(cause, &epoch, began);
 
         let span = span::room(&name);
         let actor = myself.clone();

@@ -19,11 +19,12 @@ use starling_protocol::RoomName;
 use starling_protocol::subroom::public_name;
 use starling_revocation::Revocation;
 use starling_room_logic::{
-    AgentCommand, Document, EgressCommand, ForwardMessage, ForwardedParticipant, HostReply, MergeSource, RequestId,
-    RoomAnswer, RoomEffect, RoomInput, RoomReply, ToEndpoint,
+    AgentCommand, Document, EgressCommand, ForwardMessage, ForwardedParticipant, HostReply, MergeSource, RecoveryCause,
+    RecoveryReport, RequestId, RoomAnswer, RoomEffect, RoomInput, RoomReply, ToEndpoint,
 };
 use starling_runtime::calls::{ask, respond};
 use starling_runtime::clock;
+use starling_runtime::journal::{EventFacts, EventKind};
 use starling_webhooks::WebhookMessage;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -124,6 +125,7 @@ impl RunningRoom {
             RoomEffect::Departed { .. } => {
                 context.send_to_egress(EgressCommand::RoomClosed { room, is_elsewhere: true })
             }
+            RoomEffect::Recovered(report) => self.record_recovery(report),
             RoomEffect::EndTokens(tokens) => self.end_tokens(tokens),
             RoomEffect::Closed { is_elsewhere, report } => self.close(is_elsewhere, report),
             RoomEffect::AnswerAfterDrop { standby, answers } => self.answer_after_drop(standby, answers),
@@ -181,6 +183,27 @@ impl RunningRoom {
             merge_into(&context, &winner, room, epoch, document, MergeSource::LosingHost).await;
             let _ = myself.cast(RoomMessage::Input(RoomInput::Depart { transferred: BTreeSet::new() }));
         });
+    }
+
+    fn record_recovery(&self, RecoveryReport { cause, epoch, returns, longest }: RecoveryReport) {
+        let (action, from) = match cause {
+            RecoveryCause::Takeover { from } => ("takeover", from),
+            RecoveryCause::Move => ("move", None),
+            RecoveryCause::Rebuild => ("rebuild", None),
+        };
+
+        let facts = EventFacts {
+            room: Some(self.name()),
+            from,
+            to: Some(self.context.me.node_id.clone()),
+            epoch: Some(epoch),
+            action: Some(action.into()),
+            why: Some(returns.to_string()),
+            took_ms: longest.and_then(|longest| u64::try_from(longest.as_millis()).ok()),
+            returns: Some(returns),
+            ..EventFacts::default()
+        };
+        self.context.journal.record(EventKind::Recovered, facts);
     }
 
     fn end_tokens(&self, tokens: EndedTokens) {

@@ -162,12 +162,12 @@ impl Supervisor {
         &mut self,
         name: RoomName,
         epoch: Epoch,
-        FoundDocument { document, is_rescued, late }: FoundDocument,
+        mut found: FoundDocument,
         myself: &ActorRef<SupervisorMessage>,
     ) {
         let sought = (name, epoch);
         if let Some(gone_to) = self.state.moved_while_starting.remove(&sought) {
-            if let Some(document) = document {
+            if let Some(document) = found.document {
                 self.forward_document(sought.0, gone_to, document);
             }
             return;
@@ -177,7 +177,8 @@ impl Supervisor {
         let Some(epochs) = self.state.starting.remove(name) else { return };
         let Some(greatest) = epochs.iter().max().cloned() else { return };
 
-        let runs = self.start(name, greatest, document, is_rescued, myself).await;
+        let late = found.late.take();
+        let runs = self.start(name, greatest, found, myself).await;
         if let Some((late, slot)) = late.zip(self.state.rooms.get(name)) {
             tokio::spawn(merge_late_replicas(Arc::clone(&self.context), name.clone(), late, slot.moved_to.subscribe()));
         }
@@ -227,8 +228,7 @@ impl Supervisor {
         &mut self,
         name: &RoomName,
         epoch: Epoch,
-        document: Option<Box<Document>>,
-        is_rescued: bool,
+        FoundDocument { document, is_rescued, loss, .. }: FoundDocument,
         myself: &ActorRef<SupervisorMessage>,
     ) -> bool {
         if self.running(name).is_some() {
@@ -253,6 +253,7 @@ impl Supervisor {
             epoch,
             document,
             is_rescued,
+            loss,
         };
 
         let spawned = Actor::spawn_linked(None, RoomActor, arguments, myself.get_cell()).await;

@@ -1,6 +1,6 @@
 //! The search for the document from which a room starts on this node.
 
-use crate::continuity::replication::message::ReplicaStoreMessage;
+use crate::continuity::replication::message::{ReplicaStoreMessage, TakenReplica};
 use crate::continuity::replication::replica_search::{SearchResult, age, search};
 use crate::node_context::NodeContext;
 use crate::supervisor::message::FoundDocument;
@@ -32,8 +32,9 @@ pub(super) async fn find_document(
     let is_migration = source == Source::Migration;
     let replica_at = if let Source::Replicas { at } = source { at } else { None };
     let is_rescued = replica_at.as_ref() == Some(&context.me);
-    let own =
-        ask(replica_store, |reply| ReplicaStoreMessage::TakeReplica { room: name, is_rescued, reply }).await.flatten();
+    let taken = ask(replica_store, |reply| ReplicaStoreMessage::TakeReplica { room: name, is_rescued, reply }).await;
+    let TakenReplica { replica: own, loss } = taken.unwrap_or_default();
+    let own_epoch = own.as_ref().map(|(epoch, _)| epoch.clone());
 
     let (replica, late) = match &replica_at {
         Some(replica_at) => {
@@ -46,6 +47,8 @@ pub(super) async fn find_document(
         None => (own, None),
     };
 
+    // A replica of another epoch may be that of another host.
+    let loss = if replica.as_ref().map(|(epoch, _)| epoch) == own_epoch.as_ref() { loss } else { None };
     let document = replica.map(|(of, document)| {
         let sessions = document.sessions.len();
         let replica_at = replica_at.map(tracing::field::display);
@@ -55,5 +58,5 @@ pub(super) async fn find_document(
     });
 
     // This node may have the checkpoints although placement has named another standby, or none.
-    FoundDocument { is_rescued: document.is_some() && !is_migration, document, late }
+    FoundDocument { is_rescued: document.is_some() && !is_migration, document, loss, late }
 }

@@ -6,7 +6,7 @@ use starling_cluster::View;
 use starling_cluster::member::MemberId;
 use starling_placement::Epoch;
 use starling_protocol::RoomName;
-use starling_room_logic::{Document, HeldRoom, LateReplicas};
+use starling_room_logic::{Document, HeldRoom, HostLoss, LateReplicas};
 use std::sync::Arc;
 
 /// Messages of the supervisor.
@@ -49,6 +49,8 @@ pub struct FoundDocument {
     pub document: Option<Box<Document>>,
     /// The document is that of a lost host, and not of a migration.
     pub is_rescued: bool,
+    /// The host of the document, if this node had its replica.
+    pub loss: Option<HostLoss>,
     /// The previous host was lost: other nodes may still have later replicas.
     pub late: Option<LateReplicas>,
 }

@@ -4,6 +4,7 @@
 use crate::clock;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use starling_actor_types::recovery::Returns;
 use starling_protocol::RoomName;
 use starling_protocol::id::NodeId;
 use starling_protocol::subroom::root_of;
@@ -58,6 +59,10 @@ pub enum EventKind {
     Recording,
     /// A live stream without a file started, changed or ended.
     Stream,
+    /// The new host of a room has counted how its participants came back.
+    Recovered,
+    /// A room's host is gone, and no node has continued the room.
+    Lost,
     /// A kind that only newer versions have.
     #[serde(other)]
     Unknown,
@@ -83,6 +88,15 @@ pub struct EventFacts {
     pub why: Option<String>,
     /// Duration in milliseconds.
     pub took_ms: Option<u64>,
+    /// Rooms that the member last reported.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rooms: Option<u32>,
+    /// Participants that the member, or the host of the lost room, last reported.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub participants: Option<u32>,
+    /// Participants of a room after a change of its host.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub returns: Option<Returns>,
 }
 
 impl EventFacts {

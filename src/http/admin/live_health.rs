@@ -43,6 +43,8 @@ pub(super) fn event(entry: &JournalEntry) -> Option<Value> {
         to: entry.facts.to.clone(),
         action: entry.facts.action.clone(),
         took_ms: entry.facts.took_ms,
+        rooms: entry.facts.rooms,
+        participants: entry.facts.participants,
         ..EventFacts::default()
     };
     Some(json!(EventBody::of(&JournalEntry { facts, ..entry.clone() })))

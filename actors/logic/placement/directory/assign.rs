@@ -152,7 +152,11 @@ impl Directory {
             report_placed(context, &room, before.clone(), from, &epoch, waited);
 
             if let Some(replica_at) = asked.and_then(|asked| asked.replica_at.clone()) {
-                context.event(PlacementEvent::Rescued { room: room.clone(), host: from.clone(), replica_at, waited });
+                let reported = self.orphans.get(&room).map(|orphan| &orphan.host);
+                let unreachable = asked.and_then(|asked| asked.waiters.values().find_map(|it| it.failed_host.as_ref()));
+                let lost = before.as_ref().or(reported).or(unreachable).filter(|lost| *lost != from).cloned();
+                let host = from.clone();
+                context.event(PlacementEvent::Rescued { room: room.clone(), host, from: lost, replica_at, waited });
             }
 
             let standby = context.cluster.standby(&room, from, self.has_subrooms(&room));

@@ -16,7 +16,7 @@ use crate::context::Context;
 use crate::directory::rebalance::Rebalance;
 use crate::directory::records::{Assignment, Entry, Migration, Orphan, PendingProbe, Stage, Waiters};
 use crate::directory::settle::Settling;
-use crate::effect::MoveRefusal;
+use crate::effect::{MoveRefusal, PlacementEvent};
 use crate::epoch::{Epoch, Located};
 use crate::host_selector::HostSelector;
 use crate::limits::{ENTRY_STALE, ROOMS_MAX, WAITING_MAX};
@@ -164,9 +164,19 @@ impl Directory {
 
         if self.sweep_at.is_none_or(|at| at <= now) {
             self.sweep_at = Some(now + SWEEP_INTERVAL);
-            self.entries.retain(|_, entry| now < entry.registered_at + ENTRY_STALE);
+            self.drop_stale_entries(context);
         }
         self.tick_migrations(context);
+    }
+
+    fn drop_stale_entries(&mut self, context: &mut Context<'_>) {
+        let now = context.now;
+        for (room, entry) in self.entries.extract_if(.., |_, entry| now >= entry.registered_at + ENTRY_STALE) {
+            let may_continue = self.orphans.contains_key(&room) || self.assignments.contains_key(&room);
+            if !context.cluster.is_alive(&entry.host) && !may_continue {
+                context.event(PlacementEvent::Lost { room, from: entry.host, participants: entry.participants });
+            }
+        }
     }
 
     /// The link to a host ended, and messages on it are lost.

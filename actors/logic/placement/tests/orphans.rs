@@ -124,6 +124,39 @@ fn a_room_that_ends_right_after_its_failover_is_not_placed_again() {
 }
 
 #[test]
+fn a_stale_entry_is_reported_as_lost_only_if_its_host_is_gone() {
+    let [a, b, c, d] = four_nodes();
+    let room = room_of(&a, &[&a, &b, &c, &d]);
+    let lost = Effect::Event(PlacementEvent::Lost { room: room.clone().into(), from: b.clone(), participants: 2 });
+    for is_gone in [true, false] {
+        let mut directory = TestNode::settled(&a, &[&b, &c, &d]);
+        directory.receive(&b, registered(&room, &epoch(3, &a), &c));
+        if is_gone {
+            directory.set_members(&[&d]);
+        }
+
+        let effects = directory.advance(40_000);
+        assert_eq!(effects.iter().filter(|effect| **effect == lost).count(), usize::from(is_gone));
+    }
+}
+
+#[test]
+fn a_new_directory_node_names_the_lost_host_of_a_rescued_room() {
+    let [a, b, c, d] = four_nodes();
+    let room = room_of(&a, &[&a, &b, &c, &d]);
+    let mut directory = TestNode::settled(&a, &[&b, &c, &d]);
+    directory.set_members(&[&c, &d]);
+    directory.receive(&c, orphaned(&room, &epoch(3, &b), &b));
+
+    let effects = directory.receive(&c, Message::AssignAck { room: room.into(), epoch: epoch(4, &a) });
+    let lost = effects.iter().find_map(|effect| match effect {
+        Effect::Event(PlacementEvent::Rescued { from, .. }) => from.as_ref(),
+        _ => None,
+    });
+    assert_eq!(lost, Some(&b));
+}
+
+#[test]
 fn a_new_directory_node_waits_only_if_a_later_epoch_is_recorded() {
     let [a, b, c, d] = four_nodes();
     let room = room_of(&a, &[&a, &b, &c, &d]);

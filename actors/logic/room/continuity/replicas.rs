@@ -105,6 +105,15 @@ pub struct DepartedRoom {
     pub is_migrated: bool,
 }
 
+/// The loss of the host whose replica this node has.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct HostLoss {
+    /// The lost host.
+    pub host: MemberId,
+    /// When this node detected the loss.
+    pub detected_at: Instant,
+}
+
 #[derive(Debug)]
 struct Copy {
     host: MemberId,
@@ -455,6 +464,14 @@ impl Replicas {
         } else {
             self.send(&from, Message::KeepOnlyAsStandby { room, epoch });
         }
+    }
+
+    /// The former host of a room that is about to start from its replica. If another node has detected the loss first, it counts
+    /// from `now`.
+    #[must_use]
+    pub fn loss(&self, room: &RoomName, now: Instant) -> Option<HostLoss> {
+        let copy = self.replicas.get(room)?;
+        Some(HostLoss { host: copy.host.clone(), detected_at: copy.orphaned_at.unwrap_or(now) })
     }
 
     /// Removes and returns the replica of a room that starts here, with its epoch. The document of a departed room counts only

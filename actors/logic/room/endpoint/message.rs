@@ -62,6 +62,8 @@ pub enum ToEndpoint {
 pub enum FromEndpoint {
     /// The primary peer connection is established.
     Connected,
+    /// A connection of a session that began at another host works at this one.
+    Reconnected,
     /// A data channel to the client is open on this peer.
     ChannelOpened { channel: Channel, peer: PeerId },
     /// The WebSocket with this number was closed. The client may resume, or may have resumed already.

@@ -170,7 +170,7 @@ impl HostedRoom {
                 self.room.sessions_imported(sessions, now);
                 return stage::late_inputs(late);
             }
-            RoomInput::WebSocketAttached { sid, websocket } => self.room.websocket_attached(&sid, &websocket),
+            RoomInput::WebSocketAttached { sid, websocket } => self.room.websocket_attached(&sid, &websocket, now),
         }
 
         VecDeque::new()

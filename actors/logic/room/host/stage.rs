@@ -274,6 +274,7 @@ impl HostedRoom {
         let Stage::Leaving { queued, .. } = std::mem::replace(&mut self.stage, gone) else { return VecDeque::new() };
 
         self.room.resume_elsewhere(DisconnectReason::Migration, transferred);
+        self.room.end_recovery(now);
         self.room.retire();
         self.emit(RoomEffect::Departed { winner, epoch });
         self.send_late(&late);

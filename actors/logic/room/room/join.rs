@@ -19,6 +19,7 @@ use crate::signal::Message;
 use crate::state::inbox::Inbox;
 use crate::state::member::Member;
 use crate::subjects::privacy::has_whole_list;
+use crate::subjects::recovery::Way;
 use crate::subjects::rules;
 use crate::{permission, signal};
 use starling_actor_types::ids::is_sid;
@@ -118,6 +119,7 @@ impl RoomState {
         self.order_events_of(&sid, join);
         self.members.insert(member);
         self.start_session(&sid, SessionOrigin::Joined { websocket: websocket.number, rejoins: join.rejoins });
+        self.note_return(&sid, Way::Rejoined, now);
         self.update_closing_time(now);
         self.count_participants(now);
         self.announce(&sid, true, now);
@@ -172,6 +174,7 @@ impl RoomState {
         };
 
         self.members.session_mut(&sid)?.attach(websocket);
+        self.note_return(&sid, Way::Resumed, now);
         self.speakers.schedule_resync(&sid, now);
         let mut updates = self.resume_updates(&sid, &self.roster_updates());
         updates.extend(self.missed_departures(&sid, now));
@@ -217,6 +220,7 @@ impl RoomState {
         member.concealed = true;
         self.members.insert(member);
         self.start_session(sid, SessionOrigin::Rebuilt);
+        self.note_rebuilt(sid);
         self.update_closing_time(now);
         self.reconcile_subscriber(sid);
         self.apply_meeting_effects(now);
@@ -289,10 +293,11 @@ impl RoomState {
     }
 
     /// Notes a WebSocket that has followed its session.
-    pub(crate) fn websocket_attached(&mut self, sid: &str, websocket: &WebSocket) {
+    pub(crate) fn websocket_attached(&mut self, sid: &str, websocket: &WebSocket, now: Instant) {
         if let Some(session) = self.members.session_mut(sid) {
             session.attach(websocket);
         }
+        self.note_return(sid, Way::Kept, now);
     }
 
     /// Marks a participant's WebSocket as closed, unless its client has already resumed with another one.
@@ -303,6 +308,7 @@ impl RoomState {
     }
 
     pub(crate) fn connected(&mut self, sid: &str, now: Instant) {
+        self.note_media(sid, now);
         let Some(member) = self.members.get_mut(sid) else { return };
         if member.info.state == State::Active as i32 {
             return;

@@ -76,6 +76,7 @@ impl RoomState {
 
     /// Ends the room at this host. A retired room leaves its report and its webhook events to the next one.
     pub(super) fn report_closed(&mut self, now: Instant) {
+        self.end_recovery(now);
         let report = if self.retired { None } else { self.report(now).map(|report| self.with_content(report)) };
         self.effects.push_back(RoomEffect::Closed { is_elsewhere: self.retired, report });
     }

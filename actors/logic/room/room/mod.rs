@@ -19,6 +19,7 @@ mod leave;
 mod meeting;
 mod merge;
 mod private_lists;
+mod recovery;
 mod removals;
 mod reorder_buffer;
 mod replay;
@@ -55,6 +56,7 @@ use crate::subjects::context::Outgoing;
 use crate::subjects::microphones::Microphones;
 use crate::subjects::privacy::{PrivateList, has_whole_list};
 use crate::subjects::quality;
+use crate::subjects::recovery::Recovery;
 use crate::subjects::server_calls::ServerCalls;
 use crate::subjects::speakers::Speakers;
 use starling_actor_types::calendar::Calendar;
@@ -92,6 +94,7 @@ pub struct RoomState {
     part: Part,
     /// Whether the former host is alive, and receives the media of each session until that continues here.
     has_migrated: bool,
+    recovery: Option<Recovery>,
     config: Arc<RoomsConfig>,
     key: RoomKey,
     ids: Ids,
@@ -153,6 +156,7 @@ impl RoomState {
         let mut state = Self {
             part: Part::default(),
             has_migrated: false,
+            recovery: None,
             closes_at: Some(now + Duration::from_secs(room.settings.empty_timeout_s.into())),
             room: Tracked::new(room),
             members: Members::default(),
@@ -210,12 +214,14 @@ impl RoomState {
             self.room.omitted_values.deadline(self.calendar),
             self.next_parts_deadline(),
             self.server_calls.poll_timeout(),
+            self.recovery.as_ref().and_then(Recovery::deadline),
         ];
         if self.retired { None } else { deadlines.into_iter().flatten().min() }
     }
 
     /// Handles all deadlines that have passed.
     pub(crate) fn handle_timeout(&mut self, now: Instant) {
+        self.end_complete_recovery(now);
         if self.closes_at.is_some_and(|at| at <= now) && self.meeting.has_breakouts() {
             self.closes_at = Some(now + BREAKOUT_CHECK_INTERVAL);
         } else if self.closes_at.is_some_and(|at| at <= now) {
@@ -269,6 +275,7 @@ impl RoomState {
         match message {
             FromEndpoint::ChannelOpened { channel, peer } => self.channel_opened(sid, channel, peer, now),
             FromEndpoint::Connected => self.connected(sid, now),
+            FromEndpoint::Reconnected => self.note_media(sid, now),
             FromEndpoint::WebSocketClosed { websocket } => self.websocket_closed(sid, websocket),
             FromEndpoint::Left { reason } => self.remove(sid, reason, now),
             FromEndpoint::TrackChanged(facts) => self.track_changed(sid, *facts, now),
@@ -327,6 +334,7 @@ impl RoomState {
         self.update_recorders();
         self.record_attendances(now, false);
         self.sync_parts(now);
+        self.end_complete_recovery(now);
     }
 
     /// Sends a message to the endpoint of a member.

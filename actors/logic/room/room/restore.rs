@@ -10,6 +10,7 @@ use crate::room::RoomState;
 use crate::room::entry::is_waiting;
 use crate::state::member::{Member, RoomTrack};
 use crate::state::room_data::RoomData;
+use crate::subjects::recovery::Way;
 use crate::track::TrackFacts;
 use starling_media_types::id::TrackKey;
 use starling_meeting::Meeting;
@@ -204,6 +205,7 @@ impl RoomState {
 
             if !is_rescued {
                 self.await_relayed(&sid, now);
+                self.note_return(&sid, Way::Kept, now);
             }
             self.speakers.schedule_resync(&sid, now);
             self.replay(&sid, now);

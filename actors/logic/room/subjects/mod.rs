@@ -12,6 +12,7 @@ pub(crate) mod people;
 pub(crate) mod privacy;
 pub(crate) mod quality;
 pub(crate) mod recordings;
+pub(crate) mod recovery;
 pub(crate) mod rules;
 pub(crate) mod server_calls;
 pub(crate) mod speakers;

@@ -11,8 +11,8 @@ use starling_media::sdp::{
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
-use starling_room_logic::signal;
 use starling_room_logic::signal::Message;
+use starling_room_logic::{FromEndpoint, signal};
 use std::time::{Duration, Instant};
 
 /// The relay ends after this, and a client that has not switched resumes. libwebrtc rejects an address that it has pruned for
@@ -64,6 +64,7 @@ impl ParticipantState {
     pub(crate) fn client_switched(&mut self, peer: PeerId, now: Instant) {
         if let Some(relay) = self.relayed_peers.get_mut(&peer).filter(|relay| !relay.has_switched) {
             *relay = RelayedPeer { has_switched: true, until: now + ADDRESS_SWITCH_TIMEOUT, next_candidates: None };
+            self.room(FromEndpoint::Reconnected);
         }
     }
 

@@ -8,7 +8,7 @@ use starling_cluster::member::MemberId;
 use starling_cluster::messaging::Unreadable;
 use starling_placement::Epoch;
 use starling_protocol::RoomName;
-use starling_room_logic::{DepartedRoom, Document, HeldRoom};
+use starling_room_logic::{DepartedRoom, Document, HeldRoom, HostLoss};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -31,7 +31,7 @@ pub enum ReplicaStoreMessage {
     /// The room has left this node: keep its last document for a while.
     KeepDeparted(Box<DepartedRoom>),
     /// A room starts on this node: remove and return its replica. `is_rescued`: the room's host was lost.
-    TakeReplica { room: RoomName, is_rescued: bool, reply: RpcReplyPort<Option<(Epoch, Document)>> },
+    TakeReplica { room: RoomName, is_rescued: bool, reply: RpcReplyPort<TakenReplica> },
     /// The room runs on this node: deliver the messages that arrived early.
     RoomStarted { room: RoomName },
     /// Lists the replica of one room, or of all.
@@ -45,3 +45,12 @@ pub enum ReplicaStoreMessage {
 }
 
 starling_runtime::message!(ReplicaStoreMessage);
+
+/// This node's replica of a room that starts here.
+#[derive(Debug, Default)]
+pub struct TakenReplica {
+    /// The document, with the epoch under which its host served the room.
+    pub replica: Option<(Epoch, Document)>,
+    /// That host.
+    pub loss: Option<HostLoss>,
+}

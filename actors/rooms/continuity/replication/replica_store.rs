@@ -1,6 +1,6 @@
 //! Replica store: keeps replicas of other nodes' rooms, and forwards the messages of other replica stores to this node's rooms.
 
-use crate::continuity::replication::message::{MERGE_TIMEOUT, ReplicaStoreMessage};
+use crate::continuity::replication::message::{MERGE_TIMEOUT, ReplicaStoreMessage, TakenReplica};
 use crate::continuity::replication::send::REPLICATION;
 use crate::node_context::NodeContext;
 use crate::placement::message::PlacementMessage;
@@ -101,8 +101,10 @@ impl Actor for ReplicaStoreActor {
             ReplicaStoreMessage::KeepDeparted(room) => replica_store.replicas.keep_departed(*room, now),
             ReplicaStoreMessage::TakeReplica { room, is_rescued, reply } => {
                 replica_store.early.expect(&room, now);
+                let loss = replica_store.replicas.loss(&room, now);
+                let replica = replica_store.replicas.take(&room, is_rescued);
                 // The supervisor may have stopped waiting and started the room without a replica.
-                let _ = reply.send(replica_store.replicas.take(&room, is_rescued));
+                let _ = reply.send(TakenReplica { replica, loss });
             }
             ReplicaStoreMessage::RoomStarted { room } => {
                 for (from, message) in replica_store.early.take(&room) {

@@ -1177,7 +1177,7 @@ export interface components {
         };
         /** @description An event. Fields that do not apply are `null`. */
         EventBody: {
-            /** @description Requested change. */
+            /** @description Requested change. Of `recovered`: `takeover`, `move` or `rebuild`. */
             action?: string | null;
             /**
              * Format: int64
@@ -1190,7 +1190,7 @@ export interface components {
             /**
              * @description `placed`, `replaced`, `rescued`, `moved`, `move_refused`, `merged`, `refused`, `host_failed`, `drain_started`,
              *     `drain_late`, `drained`, `drain_cancelled`, `member`, `ordered`, `login`, `mismatch`, `failed`,
-             *     `recording`, `stream`.
+             *     `recording`, `stream`, `recovered`, `lost`.
              */
             kind: string;
             /** @description Node that recorded the event. */
@@ -1200,9 +1200,24 @@ export interface components {
              * @description Number of the event in that node's process.
              */
             number: number;
+            /**
+             * Format: int32
+             * @description Of `member` and `lost`: the participants that the node last reported.
+             */
+            participants?: number | null;
+            returns?: components["schemas"]["ReturnsBody"] | null;
             room?: string | null;
+            /**
+             * Format: int32
+             * @description Of `member`: the rooms that the node last reported.
+             */
+            rooms?: number | null;
             to?: string | null;
-            /** Format: int64 */
+            /**
+             * Format: int64
+             * @description Of `recovered`: the time until the last participant was back. It counts from the detection of the loss if `from` is
+             *     set, otherwise from the room's start on its new host.
+             */
             took_ms?: number | null;
             /** @description User who requested it. */
             who?: string | null;
@@ -1967,6 +1982,34 @@ export interface components {
             missing: string[];
             /** @description API keys of the old cluster that this one lacks. Their links do not work. */
             missing_keys: string[];
+        };
+        /** @description A room's participants by the way in which they came back at its new host. */
+        ReturnsBody: {
+            /**
+             * Format: int32
+             * @description Participants whose connections continued.
+             */
+            kept: number;
+            /**
+             * Format: int32
+             * @description Participants who were not back after `waited_ms`.
+             */
+            missing: number;
+            /**
+             * Format: int32
+             * @description Participants who joined again, with new sessions.
+             */
+            rejoined: number;
+            /**
+             * Format: int32
+             * @description Participants who resumed their sessions.
+             */
+            resumed: number;
+            /**
+             * Format: int64
+             * @description Time for which the host counted, milliseconds.
+             */
+            waited_ms: number;
         };
         /**
          * @description Role of a node in the cluster.

@@ -2,6 +2,7 @@
 
 use super::name_of;
 use serde::Serialize;
+use starling_actor_types::recovery::Returns;
 use starling_runtime::journal::JournalEntry;
 use utoipa::ToSchema;
 
@@ -25,18 +26,46 @@ pub(crate) struct EventBody {
     pub(crate) at_ms: i64,
     /// `placed`, `replaced`, `rescued`, `moved`, `move_refused`, `merged`, `refused`, `host_failed`, `drain_started`,
     /// `drain_late`, `drained`, `drain_cancelled`, `member`, `ordered`, `login`, `mismatch`, `failed`,
-    /// `recording`, `stream`.
+    /// `recording`, `stream`, `recovered`, `lost`.
     pub(crate) kind: String,
     room: Option<String>,
     pub(crate) from: Option<String>,
     pub(crate) to: Option<String>,
     epoch: Option<u64>,
-    /// Requested change.
+    /// Requested change. Of `recovered`: `takeover`, `move` or `rebuild`.
     action: Option<String>,
     /// User who requested it.
     who: Option<String>,
     why: Option<String>,
+    /// Of `recovered`: the time until the last participant was back. It counts from the detection of the loss if `from` is
+    /// set, otherwise from the room's start on its new host.
     took_ms: Option<u64>,
+    /// Of `member`: the rooms that the node last reported.
+    rooms: Option<u32>,
+    /// Of `member` and `lost`: the participants that the node last reported.
+    participants: Option<u32>,
+    returns: Option<ReturnsBody>,
+}
+
+/// A room's participants by the way in which they came back at its new host.
+#[derive(Clone, Debug, Serialize, ToSchema)]
+struct ReturnsBody {
+    /// Participants whose connections continued.
+    kept: u32,
+    /// Participants who resumed their sessions.
+    resumed: u32,
+    /// Participants who joined again, with new sessions.
+    rejoined: u32,
+    /// Participants who were not back after `waited_ms`.
+    missing: u32,
+    /// Time for which the host counted, milliseconds.
+    waited_ms: u64,
+}
+
+impl ReturnsBody {
+    fn of(Returns { kept, resumed, rejoined, missing, waited_ms }: Returns) -> Self {
+        Self { kept, resumed, rejoined, missing, waited_ms }
+    }
 }
 
 impl EventBody {
@@ -55,6 +84,9 @@ impl EventBody {
             who: facts.who.clone(),
             why: facts.why.clone(),
             took_ms: facts.took_ms,
+            rooms: facts.rooms,
+            participants: facts.participants,
+            returns: facts.returns.map(ReturnsBody::of),
         }
     }
 }

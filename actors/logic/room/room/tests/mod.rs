@@ -23,6 +23,7 @@ mod persons;
 mod privacy;
 mod quality;
 mod recording;
+mod recovery;
 mod replay;
 mod restore;
 mod roster;

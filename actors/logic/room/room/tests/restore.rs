@@ -32,7 +32,7 @@ fn own(room: &Room, sid: &str, tracks: &[TrackFacts]) -> FromEndpoint {
     FromEndpoint::Record { number: 1, record: Box::new(record) }
 }
 
-fn back(identity: &str, sid: &str) -> Join {
+pub(super) fn back(identity: &str, sid: &str) -> Join {
     let mut join = crate::tests::join("room", identity);
     join.parameters.reconnect = true;
     join.parameters.participant_sid = sid.into();

@@ -125,9 +125,9 @@ fn resume_finds_only_its_own_session() {
 fn late_end_of_previous_websocket_is_ignored() {
     let mut room = Room::new();
     let alice = room.join("alice");
-    room.state.websocket_attached(&alice, &websocket(1));
+    room.state.websocket_attached(&alice, &websocket(1), room.now);
     room.resume(&crate::tests::join("room", "alice")).unwrap();
-    room.state.websocket_attached(&alice, &websocket(2));
+    room.state.websocket_attached(&alice, &websocket(2), room.now);
     room.handle(&alice, FromEndpoint::WebSocketClosed { websocket: 1 });
     assert!(!room.state.members[&alice].session().unwrap().is_websocket_closed);
     room.handle(&alice, FromEndpoint::WebSocketClosed { websocket: 2 });
