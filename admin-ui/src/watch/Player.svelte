@@ -7,6 +7,7 @@
   import Icon from '../shared/controls/Icon.svelte';
   import Chat from './Chat.svelte';
   import { type Chapter, loadChapters } from './chapters';
+  import { loadPoster } from './poster';
   import Transcript from './Transcript.svelte';
 
   interface Props {
@@ -21,6 +22,7 @@
   let subtitles = $state<string>();
   let video: HTMLVideoElement;
   let time = $state(0);
+  let poster = $state<string>();
   let chapters = $state.raw<readonly Chapter[]>([]);
   const current = $derived(chapters.findLast(({ at }) => at <= time + 0.1));
 
@@ -39,6 +41,16 @@
       (error: unknown) => console.warn('chapters', error),
     );
   });
+
+  $effect(() => {
+    const search = new AbortController();
+    video.addEventListener('play', () => search.abort(), { signal: search.signal });
+    loadPoster(file, search.signal).then(
+      url => (poster = url),
+      (error: unknown) => search.signal.aborted || console.warn('poster', error),
+    );
+    return () => search.abort();
+  });
 </script>
 
 <p>{new Intl.DateTimeFormat(currentLocale(), { dateStyle: 'long', timeStyle: 'short' }).format(status.started_at)}</p>
@@ -47,6 +59,7 @@
   <!-- biome-ignore lint/a11y/useMediaCaption: only recordings with a transcript have captions. -->
   <video
     src={file}
+    {poster}
     controls
     controlslist={status.hides_download ? 'nodownload' : undefined}
     playsinline

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { accessibilityProblems } from '../lib/axe.mjs';
 import { sleep, until } from '../lib/check.mjs';
 import { awaitMembers, withCluster } from '../lib/cluster.mjs';
+import { awaitPoster } from '../lib/poster.mjs';
 
 const RECORDED_MS = 3_000; // composing needs several times as long on a busy machine
 const COMPOSED_MS = 200_000;
@@ -49,6 +50,7 @@ export default {
       await bob.getByText('The recording is ready').first().waitFor();
       const { page: player } = await stage.open(await link.getAttribute('href'));
       await player.getByText(`Recording of ${stage.room}`).first().waitFor();
+      await awaitPoster(stage, player, 'meet-poster', colour => Math.max(...colour) > 64);
       const video = player.locator('video');
       await until('the video has pictures', () => video.evaluate(element => element.videoWidth === 1280 && element.duration > 2));
       await video.evaluate(async element => {

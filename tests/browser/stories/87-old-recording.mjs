@@ -1,4 +1,5 @@
-// A recording from a former BigBlueButton server in the player: its chat, its captions, its protection and no download.
+// A recording from a former BigBlueButton server in the player: its chat, its captions, its protection and no download. One that begins
+// in black opens on a later picture.
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -8,11 +9,19 @@ import { callApi, INTEGRATIONS } from '../lib/applications.mjs';
 import { until } from '../lib/check.mjs';
 import { lookAt, withMeeting } from '../lib/meeting.mjs';
 import { BINARY } from '../lib/node.mjs';
+import { awaitPoster } from '../lib/poster.mjs';
 
 const SETTINGS = ['--set', 'integrations.protect_recordings=true', '--set', 'integrations.hide_downloads=true'];
-const WRITE = 'import sys, pathlib, old_recordings as old; old.write_presentation(pathlib.Path(sys.argv[1]), old.record_id_of("maths"), "maths")';
+const WRITE = `
+import sys, pathlib, old_recordings as old
+folder = pathlib.Path(sys.argv[1])
+old.write_presentation(folder, old.record_id_of("maths"), "maths")
+video = old.write_video(folder, old.record_id_of("art"), "art")
+late = f"color=orange:640x360:5,drawbox=c=black:t=fill:enable='lt(t,{old.SECONDS * 0.6})'"
+old.ffmpeg(video, late, options=f"-t {old.SECONDS} -preset ultrafast -g 5 -pix_fmt yuv420p -movflags +faststart -f mp4")
+`;
 
-function importLesson(node) {
+function importLessons(node) {
   const folder = mkdtempSync(path.join(tmpdir(), 'old-recordings-'));
   try {
     execFileSync('python3', ['-c', WRITE, folder], { cwd: path.resolve(import.meta.dirname, '../../python') });
@@ -22,9 +31,14 @@ function importLesson(node) {
   }
 }
 
+const linkOf = async (node, meetingID) => /<url>(.*?)</.exec(await callApi(node, 'getRecordings', { meetingID }))[1];
+
 async function watch(stage, [node]) {
-  importLesson(node);
-  const [, link] = /<url>(.*?)</.exec(await callApi(node, 'getRecordings', { meetingID: 'maths' }));
+  importLessons(node);
+  const { page: painter } = await stage.open(await linkOf(node, 'art'));
+  await awaitPoster(stage, painter, 'poster-after-black', ([red, green, blue]) => red > 200 && green > 120 && blue < 60);
+
+  const link = await linkOf(node, 'maths');
   const { page: pupil } = await stage.open(link);
   const chat = pupil.getByRole('region', { name: 'Chat' });
   await chat.getByRole('button', { name: /Pupil <b>.*See https:/ }).click();
