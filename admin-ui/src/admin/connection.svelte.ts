@@ -3,6 +3,7 @@
 import { fillPath, PREFIX, type GetResponse, type ListName, type ListPage, type Path, type PostBody, type PostResponse, type Values } from './api/requests';
 import type { Identity, LiveMessage, Login } from './api/types';
 import { protectDots } from './core/route';
+import { occurrences } from './core/occurrences';
 import { originsToTry } from './core/origins';
 import { recordLoad, type History } from './core/history';
 import { basePath } from '../shared/base-path';
@@ -28,6 +29,10 @@ export class HttpError extends Error {
 
 export class Connection {
   cluster = $state.raw<Cluster>(EMPTY_CLUSTER);
+  /** Most changes leave this list as it is, so it is not folded again. */
+  private reported = $derived(this.cluster.events);
+  /** The cluster's events, each only once. */
+  events = $derived(occurrences(this.reported));
   identity = $state.raw<Identity | undefined>();
   phase = $state<'starting' | 'login' | 'connecting' | 'live' | 'reconnecting'>('starting');
   /** URL of the node that is used. */

@@ -59,9 +59,18 @@ const events = [
   event(3, 41, 'login', { who: 'ada' }),
   event(4, 40, 'ordered', { who: 'ada', action: 'move', room: 'design review', to: 'two' }),
   event(5, 40, 'moved', { room: 'design review', from: 'one', to: 'two', epoch: 3, took_ms: 84 }),
-  event(6, 12, 'member', { to: 'three', action: 'dead' }),
+  event(6, 12, 'member', { to: 'three', action: 'dead', rooms: 2, participants: 9 }),
   event(7, 12, 'rescued', { room: 'standup', from: 'three', to: 'two', took_ms: 410 }),
-  event(8, 3, 'recording', { room: 'all hands', action: 'active' }),
+  event(8, 12, 'recovered', {
+    room: 'standup',
+    from: 'three',
+    to: 'two',
+    action: 'takeover',
+    took_ms: 2_400,
+    returns: { kept: 6, resumed: 1, rejoined: 0, missing: 0, waited_ms: 2_400 },
+  }),
+  event(9, 11.75, 'lost', { room: 'interview', from: 'three', participants: 2 }),
+  event(10, 3, 'recording', { room: 'all hands', action: 'active' }),
 ];
 const rooms = [
   room('all hands', 'one', 38, { recordings: 1 }),

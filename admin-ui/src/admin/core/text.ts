@@ -1,10 +1,11 @@
 // Texts of the admin page. Pure.
 import type { ClusterEvent, DrainPreview } from '../api/types';
+import type { Occurrence } from './occurrences';
 import type { Route } from './route';
 import { publicName } from './subroom';
 
 /** Describes an event in one sentence. */
-export function describeEvent(event: ClusterEvent): string {
+export function describeEvent(event: Occurrence): string {
   const name = event.room ?? 'a room';
   const room = publicName(name) === name ? name : `A subroom of ${publicName(name)}`;
   const [from, to] = [event.from ?? '?', event.to ?? '?'];
@@ -12,11 +13,13 @@ export function describeEvent(event: ClusterEvent): string {
     case 'placed':
       return `${room} placed on ${to}`;
     case 'replaced':
-      return `${room} placed on ${to}, because ${from} is gone`;
+      return `${room} ${continuation(event)} on ${to}, because ${from} is gone`;
     case 'rescued':
-      return `${room} continues on ${to}`;
+      return `${room} ${continuation(event)} on ${to}`;
+    case 'lost':
+      return `${room} was lost with ${from}`;
     case 'moved':
-      return `${room} moved from ${from} to ${to}`;
+      return `${room} moved ${event.from ? `from ${from} ` : ''}to ${to}`;
     case 'move_refused':
       return `${room} was not moved from ${from} to ${to}`;
     case 'merged':
@@ -34,7 +37,7 @@ export function describeEvent(event: ClusterEvent): string {
     case 'drain_cancelled':
       return `Drain of ${to} was cancelled`;
     case 'member':
-      return `${to} is ${event.action ?? 'changed'}`;
+      return `${to} ${event.action === 'left' || event.action === 'restarted' ? 'has' : 'is'} ${event.action ?? 'changed'}`;
     case 'ordered':
       return `${event.who ?? 'A user'} requested: ${event.action ?? '?'}${event.room ? ` ${event.room}` : ''}${event.to ? ` → ${event.to}` : ''}`;
     case 'login':
@@ -51,6 +54,32 @@ export function describeEvent(event: ClusterEvent): string {
   }
 }
 
+function continuation({ recovery }: Occurrence): string {
+  return recovery?.action === 'rebuild' ? 'was rebuilt' : 'continues';
+}
+
+/** How the participants came back, from an event of the kind `recovered`. */
+export function describeReturns({ returns, took_ms, from }: ClusterEvent): string {
+  if (!returns) return '';
+  const { kept, resumed, rejoined, missing, waited_ms } = returns;
+  const ways = [
+    kept > 0 && `${kept} kept their ${plural(kept, 'connection')}`,
+    resumed > 0 && `${resumed} resumed`,
+    rejoined > 0 && `${rejoined} joined again`,
+    missing > 0 && `${missing} did not come back within ${span(waited_ms)}`,
+  ].filter(Boolean);
+  if (ways.length === 0) return 'Nobody was in the room.';
+
+  const start = from ? 'the failure was detected' : 'the room started there';
+  const interruption = typeof took_ms === 'number' ? ` The longest interruption ended ${span(took_ms)} after ${start}.` : '';
+  return `${ways.join(', ')}.${interruption}`;
+}
+
+/** `80 ms`, `2.4 s`, `30 s`. */
+function span(ms: number): string {
+  return ms < 1000 ? `${ms} ms` : `${Number((ms / 1000).toFixed(ms < 10_000 ? 1 : 0))} s`;
+}
+
 /** The view with details of the event. */
 export function routeOfEvent(event: ClusterEvent): Route | undefined {
   if (event.room) return { view: 'room', name: event.room };
@@ -62,7 +91,7 @@ export function routeOfEvent(event: ClusterEvent): Route | undefined {
 export function tone({ kind, action }: ClusterEvent): 'good' | 'warn' | 'bad' | 'plain' {
   if (kind === 'recording' || kind === 'stream') return action === 'failed' ? 'bad' : 'plain';
   if (kind === 'member') return action === 'dead' ? 'bad' : action === 'suspect' ? 'warn' : 'plain';
-  if (['mismatch', 'refused', 'host_failed', 'failed'].includes(kind)) return 'bad';
+  if (['mismatch', 'refused', 'host_failed', 'failed', 'lost'].includes(kind)) return 'bad';
   if (['replaced', 'move_refused', 'merged', 'drain_late'].includes(kind)) return 'warn';
   if (['rescued', 'drained', 'moved'].includes(kind)) return 'good';
   return 'plain';
@@ -70,12 +99,12 @@ export function tone({ kind, action }: ClusterEvent): 'good' | 'warn' | 'bad' | 
 
 export const KINDS: Record<string, string[]> = {
   All: [],
-  Rooms: ['placed', 'replaced', 'rescued', 'moved', 'move_refused', 'merged', 'refused'],
+  Rooms: ['placed', 'replaced', 'rescued', 'moved', 'move_refused', 'merged', 'refused', 'lost'],
   Recordings: ['recording', 'stream'],
   Moves: ['moved', 'move_refused', 'replaced', 'rescued'],
   Nodes: ['member', 'host_failed', 'drain_started', 'drain_late', 'drained', 'drain_cancelled'],
   Operators: ['ordered', 'login'],
-  Problems: ['failed', 'refused', 'host_failed', 'mismatch', 'merged', 'drain_late', 'move_refused'],
+  Problems: ['failed', 'lost', 'refused', 'host_failed', 'mismatch', 'merged', 'drain_late', 'move_refused'],
 };
 
 export function ago(ms: number): string {

@@ -1,10 +1,10 @@
 <!-- List of events, the latest first. -->
 <script lang="ts">
-  import type { ClusterEvent } from '../api/types';
+  import type { Occurrence } from '../core/occurrences';
   import { pathOf } from '../core/route';
   import { keyOf } from '../core/cluster';
-  import { moment, routeOfEvent, describeEvent, tone } from '../core/text';
-  let { events }: { events: ClusterEvent[] } = $props();
+  import { moment, routeOfEvent, describeEvent, describeReturns, tone } from '../core/text';
+  let { events }: { events: Occurrence[] } = $props();
   const latest = $derived([...events].reverse());
 </script>
 
@@ -14,7 +14,7 @@
       {@const route = routeOfEvent(event)}
       <li data-tone={tone(event)}>
         <time datetime={new Date(event.at_ms).toISOString()}>{moment(event.at_ms)}</time>
-        <span>{#if route}<a href={pathOf(route)}>{describeEvent(event)}</a>{:else}{describeEvent(event)}{/if}{#if event.why} <small>{event.why}</small>{/if}</span>
+        <span>{#if route}<a href={pathOf(route)}>{describeEvent(event)}</a>{:else}{describeEvent(event)}{/if}{#if event.why} <small>{event.why}</small>{/if}{#if event.recovery}<small class="returns">{describeReturns(event.recovery)}</small>{/if}</span>
         {#if event.took_ms !== null}<b>{event.took_ms} ms</b>{/if}
       </li>
     {/each}

@@ -4,6 +4,7 @@
   import { pathOf } from '../core/route';
   import { ago, counted, delayText, moment, roomCount, traffic } from '../core/text';
   import { egressKbps, isAlive, nodeAlarms, partsOf, statusOf } from '../core/cluster';
+  import { lastOutage } from '../core/outage';
   import { partLabel } from '../core/subroom';
   import { connection } from '../connection.svelte';
   import { Operation } from '../operation.svelte';
@@ -11,6 +12,7 @@
   import Chart from './Chart.svelte';
   import DrainDialog from './DrainDialog.svelte';
   import Events from './Events.svelte';
+  import OutageReport from './OutageReport.svelte';
   import PageHeader from './PageHeader.svelte';
   import RolesDialog from './RolesDialog.svelte';
   import Scroll from './Scroll.svelte';
@@ -25,7 +27,8 @@
   const member = $derived(connection.cluster.nodes[name]);
   const alive = $derived(member !== undefined && isAlive(member));
   const rooms = $derived(Object.values(connection.cluster.rooms).flatMap(partsOf).filter((room) => room.host === name).sort((a, b) => b.participants - a.participants));
-  const events = $derived(connection.cluster.events.filter((event) => event.from === name || event.to === name));
+  const events = $derived(connection.events.filter((event) => event.from === name || event.to === name));
+  const outage = $derived(lastOutage(connection.events, name));
   const operator = $derived(connection.identity?.role === 'operator');
 
   async function refresh(): Promise<void> {
@@ -77,7 +80,7 @@
   const message = $derived.by(() => {
     if (member && !alive) {
       const end = events.findLast((event) => event.kind === 'member' && event.action === member.state);
-      return operation.message || `${end ? `Offline since ${moment(end.at_ms)}. ` : ''}These are the last reported values.`;
+      return operation.message || `${end ? `Offline since ${moment(end.at_ms)}. ` : ''}The figures below are from its last report.`;
     }
     const problem = member && drain?.stage === 'serving' ? nodeAlarms(member)[0] : undefined;
     if (problem) return operation.message || `${problem.text}.${status === 'unusable' ? ' It returns by itself when it works again.' : ''}`;
@@ -111,6 +114,8 @@
       {#each stuck.slice(0, 10) as room, index (room.room || index)}<li>{#if connection.seesContent}<a href={pathOf({ view: 'room', name: room.room })}>{partLabel(room.room)}</a>{:else}A room{/if} cannot move: {room.why}</li>{/each}
     </ul>
   {/if}
+  {#if !member}<p class="soft">No such node{outage ? ' is listed any more' : ''}.</p>{/if}
+  {#if outage && outage.ended_ms === undefined}<OutageReport {outage} {isDrained} {now} />{/if}
   {#if member}
     <dl class="facts">
       <div><dt>Address</dt><dd><code>{member.address}</code></dd></div>
@@ -133,7 +138,9 @@
       <Chart title="Participants" node={name} of="people" {minutes} {range} />
     </div>
     {/if}
+    {#if outage?.ended_ms !== undefined}<OutageReport {outage} {isDrained} {now} />{/if}
     <div class="columns">
+      {#if alive || rooms.length}
       <div>
         <h2>Rooms</h2>
         {#if rooms.length}
@@ -149,6 +156,7 @@
         </Scroll>
         {:else}<p class="soft">No rooms.</p>{/if}
       </div>
+      {/if}
       <div>
         <h2>Events</h2>
         <Events events={events.slice(-12)} />
@@ -158,8 +166,6 @@
       <h2>Actors</h2>
       <Actors node={name} />
     {/if}
-  {:else}
-    <p class="soft">No such node.</p>
   {/if}
 </section>
 {#if showsDrain}<DrainDialog node={name} close={() => { showsDrain = false; void refresh(); }} />{/if}

@@ -10,6 +10,7 @@
   import { connection, HttpError } from '../connection.svelte';
   import { Operation } from '../operation.svelte';
   import Confirm from '../../shared/controls/Confirm.svelte';
+  import { occurrences } from '../core/occurrences';
   import Events from './Events.svelte';
   import GoLive from './GoLive.svelte';
   import PageHeader from './PageHeader.svelte';
@@ -175,7 +176,7 @@
   {/if}
   {#if isGone}<p class="soft">Nobody is in this room.</p>{/if}
   <h2>Events</h2>
-  <Events events={history.slice(-50)} />
+  <Events events={occurrences(history).slice(-50)} />
 </section>
 {#if isGoingLive}
   <GoLive room={name} close={() => (isGoingLive = false)} start={(request) => { isGoingLive = false; void run('Go live', async () => (started = await connection.post('/rooms/{room}/stream', { room: name }, request))); }} />

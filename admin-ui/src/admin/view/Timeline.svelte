@@ -12,10 +12,10 @@
 
   const filters = $derived(connection.seesContent ? Object.keys(KINDS) : ['All', 'Nodes', 'Problems']);
   const label = $derived(connection.seesContent ? 'Room, node or user' : 'Node');
-  const span = $derived([connection.cluster.events[0]?.at_ms ?? 0, connection.cluster.events.at(-1)?.at_ms ?? 0] as const);
+  const span = $derived([connection.events[0]?.at_ms ?? 0, connection.events.at(-1)?.at_ms ?? 0] as const);
   const end = $derived(slider >= 1000 ? Infinity : span[0] + ((span[1] - span[0]) * slider) / 1000);
   const shown = $derived(
-    connection.cluster.events.filter((event) => {
+    connection.events.filter((event) => {
       const selected = KINDS[kinds] ?? [];
       const text = `${event.room ?? ''} ${event.from ?? ''} ${event.to ?? ''} ${event.who ?? ''}`.toLowerCase();
       return (selected.length === 0 || selected.includes(event.kind)) && text.includes(search.toLowerCase()) && event.at_ms <= end;
@@ -24,7 +24,7 @@
   const bars = $derived.by(() => {
     const counts = new Array<number>(60).fill(0);
     const width = Math.max(span[1] - span[0], 1);
-    for (const event of connection.cluster.events) {
+    for (const event of connection.events) {
       const index = Math.min(59, Math.floor(((event.at_ms - span[0]) / width) * 60));
       counts[index] = (counts[index] ?? 0) + 1;
     }

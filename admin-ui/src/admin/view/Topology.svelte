@@ -5,6 +5,8 @@
   import type { Member } from '../api/types';
   import { cellsByHost, cpuShare, egressShare, isAlive, lagMs, LAG_MS_GOOD, statusOf, type Cells } from '../core/cluster';
   import { moment, participantCount, roomCount } from '../core/text';
+  import { lastOutage } from '../core/outage';
+  import { summarize } from '../core/outage-text';
   import { pathOf } from '../core/route';
   import { connection } from '../connection.svelte';
 
@@ -21,12 +23,18 @@
   const members = $derived(Object.values(connection.cluster.nodes).sort((a, b) => order(a) - order(b) || (a.node_id < b.node_id ? -1 : 1)));
   const regions = $derived([...new Set(members.map((member) => member.region ?? ''))].sort());
   /** Time of each node's last death or departure, milliseconds since the epoch. */
-  const endedAt = $derived(new Map(connection.cluster.events.flatMap((event) => (event.kind === 'member' && ['dead', 'left'].includes(event.action ?? '') && event.to ? [[event.to, event.at_ms]] : []))));
+  const endedAt = $derived(new Map(connection.events.flatMap((event) => (event.kind === 'member' && ['dead', 'left'].includes(event.action ?? '') && event.to ? [[event.to, event.at_ms]] : []))));
   const isStatic = $derived(Object.keys(connection.cluster.rooms).length > ANIMATED_MAX || matchMedia('(prefers-reduced-motion: reduce)').matches);
 
   function since(member: Member): string {
     const at = isAlive(member) ? undefined : endedAt.get(member.node_id);
     return at ? ` since ${moment(at)}` : '';
+  }
+
+  /** Where the rooms of a node that has ended went. */
+  function effectOf(member: Member): string {
+    const outage = isAlive(member) || !connection.seesContent ? undefined : lastOutage(connection.events, member.node_id);
+    return outage ? summarize(outage) : '';
   }
 
   function order(member: Member): number {
@@ -41,6 +49,7 @@
     <div class="boxes">
       {#each members.filter((member) => (member.region ?? '') === region) as member (member.node_id)}
         {@const rooms = hosts.get(member.node_id) ?? []}
+        {@const effect = effectOf(member)}
         <article class="box" data-state={statusOf(member)} data-node={member.node_id}>
           <header>
             <h3><a href={pathOf({ view: 'node', name: member.node_id })}>{member.node_id}</a></h3>
@@ -53,7 +62,11 @@
               <label>Delay <meter min="0" max={4 * LAG_MS_GOOD} high={LAG_MS_GOOD} optimum="0" value={lagMs(member)}></meter><b>{lagMs(member)} ms</b></label>
             </div>
           {/if}
-          <p class="count">{roomCount(rooms.length)} · {participantCount(rooms.reduce((sum, room) => sum + room.participants, 0))}</p>
+          {#if effect}
+            <p class="count"><a href={pathOf({ view: 'node', name: member.node_id })}>{effect}</a></p>
+          {:else}
+            <p class="count">{roomCount(rooms.length)} · {participantCount(rooms.reduce((sum, room) => sum + room.participants, 0))}</p>
+          {/if}
           <div class="cells" data-dense={rooms.length > 40}>
             {#if !connection.seesContent}
               {#each rooms.slice(0, CELLS_MAX) as room (room.name)}
