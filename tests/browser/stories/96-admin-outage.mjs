@@ -1,4 +1,4 @@
-// The admin page says what an outage did: a killed, a frozen and a stopped host of a meeting, and a host that dies with its standby.
+// The admin page says what an outage did: a killed, a frozen and a drained host of a meeting, and a host that dies with its standby.
 import assert from 'node:assert/strict';
 import { sleep, until } from '../lib/check.mjs';
 import { awaitMediaAt, awaitMembers, getAdmin, openWebSocket, withCluster } from '../lib/cluster.mjs';
@@ -13,14 +13,27 @@ const INTERRUPTION = 'The longest interruption ended [\\d.]+ m?s after';
 
 const named = (nodes, name) => nodes[NAMES.indexOf(name)];
 const except = (...names) => NAMES.filter(name => !names.includes(name));
-const roomAt = async (node, room) => (await getAdmin(node, 'rooms')).rooms.find(({ name }) => name === room);
 const texts = async (page, selector) => (await page.locator(selector).allInnerTexts()).map(text => text.replace(/\s+/g, ' ').trim());
+
+/** Waits for a room's standby, and until no former host lists the room. */
+function roomAt(node, room) {
+  return until(`${room} has one host and a standby`, async () => {
+    const found = (await getAdmin(node, 'rooms')).rooms.filter(({ name }) => name === room);
+    return found.length === 1 && found[0].standby && found[0];
+  });
+}
 
 async function callRoomService(node, method, request) {
   const token = accessToken({ room: '', identity: 'application', video: { roomCreate: true } });
   const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json' };
   const response = await fetch(`${node.url}/twirp/livekit.RoomService/${method}`, { method: 'POST', headers, body: JSON.stringify(request) });
   assert.equal(response.status, 200, await response.text());
+}
+
+async function order(node, name, action) {
+  const headers = { 'content-type': 'application/json' };
+  const response = await fetch(`${node.url}/admin/api/v1/nodes/${name}/${action}`, { method: 'POST', headers, body: '{}' });
+  assert.ok(response.ok, await response.text());
 }
 
 async function openAdmin(stage, node, path) {
@@ -108,11 +121,18 @@ async function freeze(stage, nodes, { room, signal }) {
   await page.close();
 }
 
-async function stop(stage, nodes, { room, signal }) {
+async function drainAndStop(stage, nodes, { room, signal }) {
   const { host } = await roomAt(signal, room);
-  await named(nodes, host).stop(60_000);
   const page = await openAdmin(stage, signal, `nodes/${host}`);
-  await awaitFates(page, `${room} Moved to ${(await roomAt(signal, room)).host} 2 kept their connections.`);
+  await order(signal, host, 'drain');
+  await page.getByText('so you can delete the machine').waitFor();
+  const fate = `${room} Moved to ${(await roomAt(signal, room)).host} 2 kept their connections.`;
+  await awaitFates(page, fate);
+  assert.deepEqual(await lookAt(stage, page, 'admin-drained'), []);
+
+  await named(nodes, host).stop(60_000);
+  await page.reload();
+  await awaitFates(page, fate);
   await page.getByText('left the cluster on purpose').waitFor();
   await page.getByText('keep the data directory').waitFor();
   assert.deepEqual(await lookAt(stage, page, 'admin-stopped'), []);
@@ -123,21 +143,17 @@ async function loseHosts(stage, nodes) {
   await awaitMembers(nodes);
   const room = 'standup';
   await callRoomService(nodes[0], 'CreateRoom', { name: room });
-  const { host, standby } = await until('the room has a standby', async () => {
-    const found = await roomAt(nodes[0], room);
-    return found.standby && found;
-  });
+  const { host, standby } = await roomAt(nodes[0], room);
 
   // The signal node never becomes a host, because a cordoned node is no standby.
   const [signalName] = except(host, standby);
   const signal = named(nodes, signalName);
-  const headers = { 'content-type': 'application/json' };
-  assert.equal((await fetch(`${signal.url}/admin/api/v1/nodes/${signalName}/cordon`, { method: 'POST', headers, body: '{}' })).status, 200);
+  await order(signal, signalName, 'cordon');
 
   const meeting = { room, host, signal, participants: await meet(stage, signal, room) };
   await kill(stage, nodes, meeting);
   await freeze(stage, nodes, meeting);
-  await stop(stage, nodes, meeting);
+  await drainAndStop(stage, nodes, meeting);
   await Promise.all(meeting.participants.map(participant => participant.do(me => me.room.disconnect())));
 }
 
@@ -148,10 +164,7 @@ async function roomsWithSameNodes(node) {
     const name = `class ${created.length + 1}`;
     await callRoomService(node, 'CreateRoom', { name });
     const { events } = await getAdmin(node, `events?kind=placed&room=${encodeURIComponent(name)}`);
-    const { host, standby } = await until('the room has a standby', async () => {
-      const found = await roomAt(node, name);
-      return found.standby && found;
-    });
+    const { host, standby } = await roomAt(node, name);
 
     const room = { name, host, standby, isUsable: ![host, standby].includes(events[0].node) };
     const twin = created.find(other => room.isUsable && other.isUsable && other.host === host && other.standby === standby);
