@@ -6,6 +6,7 @@
   import { progressText } from '../meet/recording-progress';
   import { t } from '../meet/text';
   import Brand from '../meet/view/common/Brand.svelte';
+  import OperatorLinks from '../meet/view/common/OperatorLinks.svelte';
   import { basePath } from '../shared/base-path';
   import Player from './Player.svelte';
 
@@ -51,5 +52,6 @@
         <p role="status" data-recording={progress.state}>{progressText(progress)}</p>
       {/if}
     {/if}
+    <OperatorLinks />
   </main>
 {/if}

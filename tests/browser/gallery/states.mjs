@@ -240,6 +240,7 @@ export const STATES = [
   // The admin page
   { name: 'admin login', open: '/admin/', replies: loggedOut },
   { name: 'admin overview', open: '/admin/', replies: admin, quick: true },
+  { name: 'admin dead node', open: '/admin/nodes/three', replies: admin },
   { name: 'admin unusable node, overview', open: '/admin/', replies: admin, snapshot: TROUBLED },
   { name: 'admin unusable node', open: '/admin/nodes/three', replies: admin, snapshot: TROUBLED },
   { name: 'admin rooms', open: '/admin/rooms', replies: admin },
