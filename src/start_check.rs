@@ -4,6 +4,7 @@
 use crate::cluster;
 use crate::cluster::resolve_advertise;
 use crate::config::{Config, Logo, Warning};
+use crate::http::meetings::languages::Languages;
 use crate::machine::capacity::capacity_problem;
 use crate::machine::local_address::machine_addresses;
 use crate::media::MediaConfig;
@@ -111,6 +112,8 @@ pub fn start_warnings(config: &Config) -> Vec<Warning> {
     }
 
     warnings.extend(config.meetings.openid_problems().into_iter().map(|(setting, text)| warning(setting, text)));
+    let (_, skipped_texts) = Languages::read(&config.meetings.languages);
+    warnings.extend(skipped_texts.into_iter().map(|text| warning("meetings.languages", text)));
     warnings.extend(turn_warning(config));
     warnings.extend(capacity_problem(config).map(|text| warning("capacity", text)));
     for (name, preset) in &config.room.room_configurations {

@@ -5,8 +5,8 @@ use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-const SUITE: &str = "AES_CM_128_HMAC_SHA1_80";
-const SHORT_SUITE: &str = "AES_CM_128_HMAC_SHA1_32";
+pub(crate) const SUITE: &str = "AES_CM_128_HMAC_SHA1_80";
+pub(crate) const SHORT_SUITE: &str = "AES_CM_128_HMAC_SHA1_32";
 /// RFC 4568 §6.1.
 const MKI_BYTES_MAX: u8 = 128;
 

@@ -76,7 +76,8 @@ fn refusal_names_the_offer_without_its_key() {
     callee.ring(Message { body, ..invite }, now);
 
     let reason = "the other side offers audio over RTP/SAVP with G729, PCMA, F8_128, \
-                  and the trunk allows G722, opus, PCMU, PCMA with or without SRTP";
+                  and the trunk allows G722, opus, PCMU, PCMA with or without SRTP \
+                  (AES_CM_128_HMAC_SHA1_80 or AES_CM_128_HMAC_SHA1_32)";
     assert_eq!(last_event(&mut callee), Some(DialogEvent::Ended(End::NoMedia(reason.into()))));
     let (_, refusal) = callee.poll_transmit(now).unwrap();
     assert_eq!(refusal.header("Warning"), Some(&*format!("305 starling \"{reason}\"")));

@@ -25,7 +25,7 @@ pub(crate) enum PageText {
 /// The texts of one language, by key.
 pub(crate) type PageTexts = BTreeMap<String, PageText>;
 
-/// Reads the files, by their language tags; none for an empty path. Files without the ending `.json`, and hidden ones, are not languages.
+/// Reads the files, by their language tags; none for an empty path. Other kinds of files are skipped, except Notepad's `.json.txt`.
 pub(crate) fn read_languages(folder: &str) -> Result<BTreeMap<String, PageTexts>, ConfigError> {
     let mut languages = BTreeMap::new();
     if folder.is_empty() {
@@ -41,30 +41,43 @@ pub(crate) fn read_languages(folder: &str) -> Result<BTreeMap<String, PageTexts>
     for entry in fs::read_dir(folder).map_err(|cause| error(cause.to_string()))? {
         let path = entry.map_err(|cause| error(cause.to_string()))?.path();
         let name = path.file_name().unwrap_or_default().to_string_lossy();
-        let Some(tag) = name.strip_suffix(".json").filter(|tag| !tag.starts_with('.')) else { continue };
-        if !is_language_tag(tag) {
-            return Err(error(format!("{name}: the name is not a language tag")));
+        let lower_case = name.to_lowercase();
+        if name.starts_with('.') || !(lower_case.ends_with(".json") || lower_case.ends_with(".json.txt")) {
+            continue;
+        }
+
+        let tag = lower_case.strip_suffix(".json").and_then(language_tag);
+        let tag = tag.ok_or_else(|| error(format!("{name}: the name is not a language tag followed by .json")))?;
+        if languages.contains_key(&tag) {
+            return Err(error(format!("{name}: another file has the language {tag}")));
         }
         if languages.len() == LANGUAGES_MAX {
             return Err(error("too many files".into()));
         }
 
         let texts = read_file(&path).map_err(|problem| error(format!("{name}: {problem}")))?;
-        languages.insert(tag.to_owned(), texts);
+        languages.insert(tag, texts);
     }
 
     Ok(languages)
 }
 
-/// A language, optionally with a script and a region, in the usual case: `sv`, `pt-BR`, `zh-Hant-TW`, `es-419`.
-fn is_language_tag(tag: &str) -> bool {
-    let mut parts = tag.split('-').map(str::as_bytes).peekable();
-    let is_language = |part: &[u8]| matches!(part.len(), 2 | 3) && part.iter().all(u8::is_ascii_lowercase);
-    let has_language = parts.next().is_some_and(is_language);
+/// The usual spelling of a language with an optional script and region, such as `sv`, `pt-BR`, `zh-Hant-TW` or `es-419`.
+fn language_tag(lower_case: &str) -> Option<String> {
+    let has_letters = |part: &str, lengths: &[usize]| {
+        lengths.contains(&part.len()) && part.bytes().all(|letter| letter.is_ascii_lowercase())
+    };
+    let is_area = |part: &str| part.len() == 3 && part.bytes().all(|digit| digit.is_ascii_digit());
 
-    parts.next_if(|part| matches!(part, [b'A'..=b'Z', b'a'..=b'z', b'a'..=b'z', b'a'..=b'z']));
-    parts.next_if(|part| matches!(part, [b'A'..=b'Z', b'A'..=b'Z'] | [b'0'..=b'9', b'0'..=b'9', b'0'..=b'9']));
-    has_language && parts.next().is_none()
+    let mut parts = lower_case.split(['-', '_']).peekable();
+    let mut tag = parts.next().filter(|part| has_letters(part, &[2, 3]))?.to_owned();
+    if let Some((first, rest)) = parts.next_if(|part| has_letters(part, &[4])).map(|script| script.split_at(1)) {
+        tag = format!("{tag}-{}{rest}", first.to_ascii_uppercase());
+    }
+    if let Some(region) = parts.next_if(|part| has_letters(part, &[2]) || is_area(part)) {
+        tag = format!("{tag}-{}", region.to_ascii_uppercase());
+    }
+    parts.next().is_none().then_some(tag)
 }
 
 fn read_file(path: &Path) -> Result<PageTexts, String> {
@@ -78,7 +91,9 @@ fn read_file(path: &Path) -> Result<PageTexts, String> {
     let values: BTreeMap<String, serde_json::Value> = serde_json::from_str(&json).map_err(|cause| cause.to_string())?;
     let text_of = |(key, value): (String, serde_json::Value)| match serde_json::from_value(value) {
         Ok(text) if is_complete(&text) => Ok((key, text)),
-        _ => Err(format!("{key} is neither a text, nor an object with plural forms such as one and other")),
+        _ => Err(format!(
+            "{key} is neither a text, nor an object with the plural form other and any of zero, one, two, few and many"
+        )),
     };
     values.into_iter().map(text_of).collect()
 }
@@ -96,14 +111,18 @@ fn is_complete(text: &PageText) -> bool {
 mod tests {
     use super::*;
 
-    fn read(name: &str, content: &[u8]) -> Result<BTreeMap<String, PageTexts>, String> {
+    fn folder_with(name: &str, content: &[u8]) -> std::path::PathBuf {
         let folder = std::env::temp_dir().join(format!("starling-languages-{}", rand::random::<u64>()));
         fs::create_dir(&folder).unwrap();
         fs::write(folder.join(name), content).unwrap();
         fs::write(folder.join("README.txt"), "Notes").unwrap();
+        folder
+    }
 
-        let languages = read_languages(folder.to_str().unwrap()).map_err(|error| error.to_string());
-        fs::remove_dir_all(folder).unwrap();
+    fn read(name: &str, content: &[u8]) -> Result<BTreeMap<String, PageTexts>, String> {
+        let folder = folder_with(name, content);
+        let languages = read_languages(&folder.to_string_lossy()).map_err(|error| error.to_string());
+        fs::remove_dir_all(folder).map_err(|error| error.to_string())?;
         languages
     }
 
@@ -123,7 +142,7 @@ mod tests {
             ("sv.json", r#"{"people": {"one": "a"}}"#, "sv.json: people is neither"),
             ("sv.json", r#"{"join": 1}"#, "sv.json: join is neither"),
             ("swedish.json", "{}", "swedish.json: the name is not a language tag"),
-            ("pt_BR.json", "{}", "pt_BR.json: the name is not a language tag"),
+            ("fi.json.txt", "{}", "fi.json.txt: the name is not a language tag followed by .json"),
         ] {
             let error = read(name, content.as_bytes()).unwrap_err();
             assert!(error.contains(expected), "{error}");
@@ -131,8 +150,12 @@ mod tests {
     }
 
     #[test]
-    fn tags_may_have_a_script_and_a_region() {
-        assert!(["sv", "fil", "pt-BR", "zh-Hant", "zh-Hant-TW", "es-419"].into_iter().all(is_language_tag));
-        assert!(!["", "SV", "pt-br", "en-", "en-US-x", "e\"n"].into_iter().any(is_language_tag));
+    fn tags_may_have_a_script_and_a_region_in_any_case() {
+        for (name, tag) in
+            [("CS.JSON", "cs"), ("pt_br.json", "pt-BR"), ("zh-hant-tw.json", "zh-Hant-TW"), ("es-419.json", "es-419")]
+        {
+            assert!(read(name, b"{}").unwrap().contains_key(tag), "{name}");
+        }
+        assert_eq!(["", "en-", "en-us-x", "e\"n"].map(language_tag), [None, None, None, None]);
     }
 }

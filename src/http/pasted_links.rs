@@ -121,7 +121,8 @@ fn clean_link(segment: &str) -> String {
 /// A segment without the punctuation at its end, except brackets that it has opened.
 fn trimmed(segment: &str) -> String {
     let whole = decode(segment);
-    let mut text = whole.as_str();
+    // A mail program that encodes `#` must not turn the key of an encrypted meeting into the name of a room, which is logged.
+    let mut text = whole.split_once("#key=").map_or(whole.as_str(), |(name, _)| name);
     while let Some(last) = text.chars().next_back().filter(|last| is_dirt(*last)) {
         let is_paired =
             |&(open, close): &(char, char)| last == close && text.matches(open).count() >= text.matches(close).count();
@@ -159,7 +160,8 @@ pub(super) fn encode(text: &str) -> String {
 mod tests {
     use super::*;
 
-    const ENDINGS: [&str; 20] = [
+    const ENDINGS: [&str; 21] = [
+        "%23key=abc",
         "/",
         "//",
         ".",

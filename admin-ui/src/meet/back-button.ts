@@ -41,8 +41,8 @@ export function guardBack(target: BackTarget): BackGuard {
     const isBack = depth() < known;
     known = depth();
     if (!isBack) return;
-    if (target.isAsking()) return target.leave();
-    if (target.layers() > 0) target.closeLayer();
+    if (target.isAsking()) target.leave();
+    else if (target.layers() > 0) target.closeLayer();
     else target.ask();
     setTimeout(update);
   }

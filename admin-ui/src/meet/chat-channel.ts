@@ -137,9 +137,9 @@ export class ChatChannel {
     else show(content);
   }
 
-  /** In an encrypted meeting, only the server's own messages are shown without the key's proof. */
+  /** An encrypted meeting shows no text from a sender without the key, not even from the server. */
   private async decrypted<Message extends Content>(identity: string, content: Message): Promise<Message> {
-    if (!this.key || !identity) return content;
+    if (!this.key) return content;
     const text = await this.key.open(content.text, contextOf(identity, content));
     return { ...content, text: text ?? t('notDecrypted'), attributes: {} };
   }

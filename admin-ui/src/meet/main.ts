@@ -26,7 +26,7 @@ import { farewell, type JoinFailure, joinProblem, KEY_TEXTS } from './core/probl
 import { readToken, tokenProblem } from './core/token';
 import { isDemoHost, setDemoHost, tabSecret } from './demo-login';
 import { applyAppearance, Embedding } from './embed';
-import { findKey, watchKey } from './encryption/key-store';
+import { findKey, rememberOwnKey, watchKey } from './encryption/key-store';
 import type { MeetingKey } from './encryption/meeting-key';
 import { calendarPath, ENTRY_PROBLEMS, ENTRY_TEXTS, enter, type EntryProblem, invitations, logOut, meetingPath, readEntry, takeLoginFailure } from './entry';
 import type { JitsiFrame } from './jitsi/frame.svelte';
@@ -78,7 +78,7 @@ let meeting: CurrentMeeting = {
 let live: LiveSession | undefined;
 /** The key of the meeting, if it is encrypted. */
 let key: MeetingKey | undefined;
-/** The key checks of rooms into which an application's token has led, by room. */
+/** The key checks of the rooms that are known to be encrypted. */
 const keyChecks = new Map<string, string>();
 /** Whether the user leaves to log in, and then joins again. */
 let isLoggingIn = false;
@@ -128,6 +128,7 @@ async function loadEntry(): Promise<void> {
     entry = await readEntry(named);
   }
   retention.kept = entry?.kept ?? null;
+  if (named && entry?.key_check) keyChecks.set(named.room, entry.key_check);
 }
 
 /** Follows a link or the title of an own meeting in the field for the room. Returns `false` for the name of a room. */
@@ -145,7 +146,7 @@ function showLogin(problem: EntryProblem | undefined): void {
   if (!entry) return;
   if (problem) embedding?.failed(t(ENTRY_TEXTS[problem][0]));
   const back = problem ? undefined : () => void restart();
-  showScreen({ kind: 'login', problem, isAtStart, entry, failure: loginFailure, loggedIn: () => void restart(), back });
+  showScreen({ kind: 'login', problem, isAtStart, entry, failure: loginFailure, loggedIn: () => void restart(), back, isInterruption: isLoggingIn });
   loginFailure = undefined;
 }
 
@@ -153,6 +154,9 @@ function showLogin(problem: EntryProblem | undefined): void {
 async function unlock(check: string | null | undefined): Promise<boolean> {
   const found = await findKey(check);
   key = typeof found === 'string' ? undefined : found;
+  retention.isEncrypted = Boolean(key && check);
+  // For the start page of the owner's other devices, and of co-owners.
+  if (key && check && entry?.user) rememberOwnKey(key);
   if (typeof found !== 'string') return true;
   embedding?.failed(t(KEY_TEXTS[found][0]));
   frame?.failed(t(KEY_TEXTS[found][0]));
@@ -168,8 +172,8 @@ async function mayJoin(): Promise<boolean> {
   if (meeting.token || jwt || !entry) return unlock(keyChecks.get(meeting.room));
   if (entry.title) meeting = { ...meeting, title: entry.title };
   if (entry.user && !entry.demo && !meeting.name) meeting = { ...meeting, name: entry.user };
-  // A node that has not read the stored meetings yet knows no key check, so only the join can show that there is none.
-  if (!entry.problem && !loginFailure) return unlock(entry.key_check ?? keyChecks.get(meeting.room));
+  // Without a title, the node may not have read the stored meetings yet, and only the join shows whether this one is encrypted.
+  if (!entry.problem && !loginFailure) return unlock(entry.title ? entry.key_check : undefined);
   showLogin(ENTRY_PROBLEMS.find((code) => code === entry?.problem));
   return false;
 }
@@ -324,7 +328,7 @@ function showLobby(): Lobby {
   };
   const isRoomFixed = page.title !== undefined || (path !== undefined && (path.link !== undefined || Boolean(entry?.title)));
   const date = { nextStart: entry?.next_start, calendar: path && entry?.calendar ? calendarPath(path) : undefined };
-  const lobby = new Lobby({ ...meeting, ...date, isRoomFixed, isViewer, isEncrypted: key !== undefined, page, join, cancel });
+  const lobby = new Lobby({ ...meeting, ...date, isRoomFixed, isViewer, isEncrypted: retention.isEncrypted, page, join, cancel });
   showScreen({ kind: 'lobby', lobby, account: accountOf(leave) });
   return lobby;
 }
@@ -343,6 +347,7 @@ function enterMeeting(session: LiveSession, tracks: readonly LocalTrack[]): void
         tracks,
         leave: () => void session.leave(),
         logIn: logInFrom(session),
+        user: entry?.user ?? undefined,
         watchHosts: (report) => watchHosts(session, report),
       });
     },
@@ -434,7 +439,7 @@ function showMeeting(session: LiveSession, tracks: readonly LocalTrack[]): void 
   storeMeeting(meeting);
   // Without the application's token, an invitation would lead nowhere.
   if (page.title && !entry && (jwt || meeting.token)) applyAppearance({ ...params, hide: [...params.hide, 'invite'] });
-  if (!page.title) history.replaceState(history.state, '', addressOf(location.href, session.roomName, basePath));
+  if (!page.title) history.replaceState(history.state, '', withKey(addressOf(location.href, session.roomName, basePath), key?.text));
   showScreen({ kind: 'meeting', meeting: view });
   session.publish(tracks);
   embedding?.joined(session);
@@ -504,7 +509,7 @@ async function begin(): Promise<void> {
     meeting = earlier;
     // The token before the reload may still be valid although the link has expired.
     await loadEntry();
-    return (await unlock(entry?.key_check ?? undefined)) ? rejoin() : undefined;
+    return (await unlock(keyChecks.get(meeting.room))) ? rejoin() : undefined;
   }
   if (!(await mayJoin())) return;
   if (params.autojoin) {

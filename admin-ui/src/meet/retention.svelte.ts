@@ -2,7 +2,7 @@
 import type { Kept } from '../api/routes';
 import { currentLocale, t } from './text';
 
-export const retention = $state<{ kept: Kept | null }>({ kept: null });
+export const retention = $state<{ kept: Kept | null; isEncrypted: boolean }>({ kept: null, isEncrypted: false });
 
 export const keepsContent = (): boolean => typeof retention.kept?.content_s === 'number';
 
@@ -13,6 +13,7 @@ function period(seconds: number): string {
 }
 
 export function keptText({ content_s, attendance_s, recordings_s, files_s }: Kept): string {
+  if (retention.isEncrypted) return t('keptAttendance', { attendance: period(attendance_s) });
   const rest = t('keptData', { attendance: period(attendance_s), files: period(files_s), recordings: period(recordings_s) });
   return content_s === null ? rest : `${t('keptContent', { period: period(content_s) })} ${rest}`;
 }

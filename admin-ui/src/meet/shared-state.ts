@@ -12,11 +12,18 @@ const TOPIC = 'starling.meeting';
 const ATTEMPT_MS = 5000;
 /** Time for which a request is repeated while its node or the room's host is replaced, milliseconds. */
 const REPEAT_MS = 20_000;
+/** The same for the state of a feature, which the page would otherwise lack until its next change. */
+const REPEAT_STATE_MS = 300_000;
 /** Pause between two attempts, milliseconds. */
 const PAUSE_MS = 300;
+/** The same once the usual time for a request is over. */
+const LONG_PAUSE_MS = 3000;
 
 /** Requests whose bodies have people's content, which must not leave the page of an encrypted meeting. */
 const WITH_CONTENT: readonly RoomMethod[] = ['polls/create', 'questions/ask', 'documents/update', 'slides/add', 'slides/draw', 'breakouts/message'];
+
+/** Requests for the state of a feature, which a page sends once after each connection. */
+const STATES: readonly RoomMethod[] = ['entry/state', 'locks/state', 'hosts/state', 'breakouts/state', 'webinar/state', 'polls/list', 'questions/list', 'chat/history'];
 
 /** Each `on…` returns the function that removes its listener. */
 export interface SharedState {
@@ -62,13 +69,14 @@ export class RoomSharedState implements SharedState {
 
   async request<Method extends RoomMethod>(method: Method, body: RoomBody<Method>, token = (): string => this.access().token): Promise<RoomReply<Method>> {
     if (this.isEncrypted && WITH_CONTENT.includes(method)) throw new Error(`${method} is off in an encrypted meeting`);
-    const end = Date.now() + REPEAT_MS;
+    const began = Date.now();
+    const end = began + (STATES.includes(method) ? REPEAT_STATE_MS : REPEAT_MS);
     for (;;) {
       try {
         return (await this.attempt(method, body, token())) as RoomReply<Method>;
       } catch (error) {
         if (!isTemporary(error) || Date.now() > end || this.room.state === ConnectionState.Disconnected) throw error;
-        await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
+        await new Promise((resolve) => setTimeout(resolve, Date.now() - began < REPEAT_MS ? PAUSE_MS : LONG_PAUSE_MS));
       }
     }
   }

@@ -3,7 +3,9 @@
 use super::{ALLOW, Dialog, DialogEvent, End, INTERVAL_MIN_S, Stage, session_timer};
 use crate::KEYS;
 use crate::address::{Peer, quoted, value_of};
+use crate::crypto::{SHORT_SUITE, SUITE};
 use crate::message::{Headers, Message, Status};
+use crate::negotiation::Encryption;
 use crate::sdp;
 use crate::transaction::Transaction;
 use std::time::Instant;
@@ -59,7 +61,12 @@ impl Dialog {
     /// Names the media of an unusable offer or answer, and the allowed ones.
     pub(super) fn mismatch(&self, message: &Message) -> String {
         let theirs = sdp::summary(message.sdp().unwrap_or_default());
-        format!("the other side offers {theirs}, and the trunk allows {}", self.state.negotiation.policy)
+        let policy = &self.state.negotiation.policy;
+        let suites = match policy.encryption {
+            Encryption::Disable => String::new(),
+            Encryption::Allow | Encryption::Require => format!(" ({SUITE} or {SHORT_SUITE})"),
+        };
+        format!("the other side offers {theirs}, and the trunk allows {policy}{suites}")
     }
 
     /// Accepts an INVITE or UPDATE.

@@ -9,25 +9,21 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(crate) struct Languages(BTreeMap<String, PageTexts>);
 
 impl Languages {
-    /// Reads the folder. A text that does not fit is only logged, because an upgrade may have removed its key or a placeholder.
-    pub(super) fn read(folder: &str) -> Self {
-        // The check at the start has read the files a moment ago.
-        let languages = read_languages(folder).inspect_err(|error| tracing::error!(%error, "languages not read"));
-        let mut languages = languages.unwrap_or_default();
-        if languages.is_empty() {
-            return Self::default();
-        }
+    /// Reads the folder. Returns also a line for each text that does not fit: an upgrade may have removed its key, which must not stop the node.
+    pub(crate) fn read(folder: &str) -> (Self, Vec<String>) {
+        // The check at the start refuses a folder that cannot be read.
+        let mut languages = read_languages(folder).unwrap_or_default();
+        let english = if languages.is_empty() { PageTexts::new() } else { built_in("en").unwrap_or_default() };
 
-        let english = built_in("en").unwrap_or_default();
-        for (language, texts) in &mut languages {
+        let mut skipped = Vec::new();
+        for (tag, texts) in &mut languages {
             texts.retain(|key, text| {
-                let problem = problem(text, english.get(key));
-                problem
-                    .inspect(|problem| tracing::warn!(language, key, problem, "text in meetings.languages not used"))
-                    .is_none()
+                let Some(problem) = problem(text, english.get(key)) else { return true };
+                skipped.push(format!("{tag}.json: {key} is not used, because {problem}"));
+                false
             });
         }
-        Self(languages)
+        (Self(languages), skipped)
     }
 
     /// The tags of the operator's languages, separated by spaces.
@@ -54,17 +50,27 @@ fn built_in(tag: &str) -> Option<PageTexts> {
 /// The reason why the pages cannot show a text in place of the English one.
 fn problem(text: &PageText, english: Option<&PageText>) -> Option<String> {
     let Some(english) = english else { return Some("the pages have no such key".into()) };
+    if forms(text).iter().any(|form| form.trim().is_empty()) {
+        return Some("it is empty".into());
+    }
+
     let known = placeholders(english);
-    let unknown = placeholders(text).into_iter().find(|name| !known.contains(name))?;
-    Some(format!("the English text has no placeholder {{{unknown}}}"))
+    let used = placeholders(text);
+    if let Some(unknown) = used.difference(&known).next() {
+        return Some(format!("the English text has no placeholder {{{unknown}}}"));
+    }
+    known.difference(&used).next().map(|missing| format!("it lacks the placeholder {{{missing}}}"))
+}
+
+fn forms(text: &PageText) -> Vec<&String> {
+    match text {
+        PageText::Plain(text) => vec![text],
+        PageText::Plural(forms) => forms.values().collect(),
+    }
 }
 
 fn placeholders(text: &PageText) -> BTreeSet<&str> {
-    let forms: Vec<&String> = match text {
-        PageText::Plain(text) => vec![text],
-        PageText::Plural(forms) => forms.values().collect(),
-    };
-    let after_braces = forms.into_iter().flat_map(|form| form.split('{').skip(1));
+    let after_braces = forms(text).into_iter().flat_map(|form| form.split('{').skip(1));
     after_braces.filter_map(|rest| Some(rest.split_once('}')?.0)).collect()
 }
 
@@ -80,15 +86,18 @@ mod tests {
     fn texts_that_do_not_fit_fall_back_to_the_language_and_to_english() {
         let folder = std::env::temp_dir().join(format!("starling-texts-{}", std::process::id()));
         std::fs::create_dir_all(&folder).unwrap();
-        let texts = r#"{"join": "Iitrete", "nameYou": "{Name} (du)", "noSuchKey": "a"}"#;
+        let texts =
+            r#"{"join": "Iitrete", "nameYou": "{Name} (du)", "noSuchKey": "a", "admitName": "Ine", "save": ""}"#;
         for file in ["de-CH.json", "sv.json"] {
             std::fs::write(folder.join(file), texts).unwrap();
         }
-        let languages = Languages::read(folder.to_str().unwrap());
+        let (languages, skipped) = Languages::read(folder.to_str().unwrap());
         std::fs::remove_dir_all(folder).unwrap();
         let swiss = languages.texts("de-CH").unwrap();
 
         assert_eq!(languages.tags(), "de-CH sv");
+        assert_eq!(skipped.len(), 8, "{skipped:?}");
+        assert_eq!(skipped[0], "de-CH.json: admitName is not used, because it lacks the placeholder {name}");
         assert_eq!(swiss["join"], plain("Iitrete"));
         assert_eq!(swiss["camera"], plain("Kamera"));
         assert!(!swiss.contains_key("noSuchKey"));

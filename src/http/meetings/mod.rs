@@ -13,7 +13,7 @@ mod embed_origins;
 mod invitation;
 pub(super) mod jitsi;
 mod join;
-mod languages;
+pub(crate) mod languages;
 mod links;
 mod live_preview;
 pub(super) mod login;

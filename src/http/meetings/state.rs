@@ -42,7 +42,7 @@ impl MeetingState {
         let logo = Logo::read(&config.meetings.logo).inspect_err(|error| tracing::error!(%error, "logo not read"));
         Self {
             logo: logo.ok().flatten(),
-            languages: Languages::read(&config.meetings.languages),
+            languages: Languages::read(&config.meetings.languages).0,
             offers_check: config.meetings.connection_check || config.development,
             retention: Retention::new(config),
             streams: RunningStreams::default(),

@@ -125,6 +125,8 @@ export default {
     const receivers = [];
     /** Accepts one stream; the result tells whether packets have arrived. */
     const receive = () => {
+      // A receiver whose stream's node was killed may still have the port.
+      for (const earlier of receivers) earlier.kill('SIGKILL');
       const words = ['-v', 'quiet', '-listen', '1', '-i', `${server}/${KEY}`, '-c', 'copy', '-f', 'framecrc', '-'];
       const receiver = spawn('ffmpeg', words, { stdio: ['ignore', 'pipe', 'ignore'] });
       receivers.push(receiver);

@@ -24,7 +24,7 @@ async function sounds(ada, bob) {
   await ada.click('[data-control=settings]');
   await allow(ada, 'Notification sounds', false);
   await say(bob, 'Unheard');
-  await ada.getByText('Ada: Unheard').waitFor();
+  await ada.getByText(/^Ada #\d+: Unheard/).waitFor();
   assert.equal(await played(), 0);
   await allow(ada, 'Notification sounds', true);
   await ada.keyboard.press('Escape');
@@ -89,7 +89,10 @@ async function locks(ada, bob) {
   await bob.locator('.chat-left', { hasText: 'The host has turned off chat for you.' }).waitFor();
 
   await ada.click('[data-control=people]');
-  await clickButton(ada.locator('[data-person=pupil]'), 'More options for Ada');
+  await ada
+    .locator('[data-person=pupil]')
+    .getByRole('button', { name: /^More options for Ada #/ })
+    .click();
   await ada.getByRole('menuitem', { name: 'Change permissions' }).click();
   const chat = ada.getByRole('switch', { name: 'Send chat messages' });
   await until('the host sees the lock', async () => !(await chat.isChecked()));

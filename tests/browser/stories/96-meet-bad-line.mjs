@@ -54,6 +54,12 @@ async function offline(stage, { ada, bob, udp, tcp }) {
 
   await ada.context().setOffline(true);
   await banner(ada, "You're offline");
+  await ada.click('[data-control=chat]');
+  const isOnTop = notice => {
+    const { x, y, width, height } = notice.getBoundingClientRect();
+    return document.elementFromPoint(x + width / 2, y + height / 2) === notice;
+  };
+  assert.ok(await ada.locator('[data-banner]').evaluate(isOnTop), 'the chat does not cover the banner');
   await inspect(stage, ada, 'line-offline');
   await sleep(OFFLINE_MS);
   udp.lose(0);

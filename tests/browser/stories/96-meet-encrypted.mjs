@@ -59,6 +59,11 @@ async function create(stage, ada, node, problems) {
   const link = new URL(/http\S+/.exec(await ada.inputValue('[name=invitation]'))[0]);
   assert.match(link.hash, /^#key=[\w-]{43}$/);
 
+  const plain = await ada.request.post(`${node.url}/meet/meetings`, { data: { title: 'Lunch' }, headers: { origin: node.url } });
+  const { page: misled } = await stage.open(`${node.url}${(await plain.json()).path}${link.hash}`);
+  await misled.getByRole('heading', { name: "This meeting isn't encrypted" }).waitFor();
+  await misled.close();
+
   const calendar = await ada.getByRole('link', { name: 'Add to calendar' }).evaluate(async ({ href }) => (await fetch(href)).text());
   assert.ok(calendar.includes(TITLE) && !calendar.includes('key='), calendar);
   return link;
@@ -143,6 +148,40 @@ async function eavesdropper(stage, node, room, ada) {
   await page.close();
 }
 
+/** An application's client needs nothing but the key as its passphrase. */
+async function otherClient(stage, node, room, key, ada) {
+  const client = await stage.join('app', { url: node.ws, token: stage.token('app', { room }), options: { passphrase: key } });
+  const identity = await ada.evaluate(() => window.starling.room.localParticipant.identity);
+  await Promise.all([client.decodes(identity), client.hears(identity)]);
+  await client.close();
+}
+
+/** A breakout room is encrypted like its main room. */
+async function breakout(ada, bob, room, works) {
+  const identities = await Promise.all([ada, bob].map(page => page.evaluate(() => window.starling.room.localParticipant.identity)));
+  const request = (method, body) =>
+    ada.evaluate(
+      async ([path, json]) => {
+        const headers = { authorization: `Bearer ${window.starling.room.engine.token}`, 'content-type': 'application/json' };
+        return (await fetch(`/meet/room/${path}`, { method: 'POST', headers, body: JSON.stringify(json) })).status;
+      },
+      [method, body],
+    );
+  const arrive = name =>
+    until(`both are in ${name}`, async () => {
+      const rooms = await Promise.all([ada, bob].map(page => page.evaluate(() => window.starling.room.name)));
+      return rooms.every(each => each === name);
+    });
+
+  assert.equal(await request('breakouts/open', { id: 'b', rooms: ['Red'], places: Object.fromEntries(identities.map(it => [it, 1])) }), 200);
+  await arrive(`${room}/breakout-1`);
+  await works();
+  assert.equal(await request('polls/create', { id: 'p', question: 'Deal?', options: ['Yes', 'No'] }), 403);
+  assert.equal(await request('breakouts/close', {}), 200);
+  await arrive(room);
+  await works();
+}
+
 /** The guest, in the browser of the story's mode. */
 async function withGuest(stage, address, run) {
   if (stage.mode === 'chromium') return run((await stage.open(address, { init: smallCamera })).page);
@@ -161,6 +200,7 @@ async function meet(stage, nodes, sent, problems) {
   eavesdrop(ada, sent);
   const link = await create(stage, ada, nodes[0], problems);
   const room = link.pathname.split('/')[2];
+  const key = link.hash.slice('#key='.length);
   await turnedAway(stage, link, problems);
 
   // The owner's browser has the key, also for a link without it.
@@ -191,9 +231,11 @@ async function meet(stage, nodes, sent, problems) {
     await eavesdropper(stage, nodes[2], room, ada);
     await awaitText(bob, '.chat-log', SECRETS[1]);
 
+    await otherClient(stage, nodes[2], room, key, ada);
     await ada.click('[data-control=screen]');
     await sees(bob, 'ada', 'screen_share');
     await ada.click('[data-control=screen]');
+    await breakout(ada, bob, room, works);
 
     const first = await hostOf(nodes, NAMES, room);
     await moveRoom(nodes[0], room, first === nodes[2] ? 'two' : 'three');
@@ -212,7 +254,7 @@ async function meet(stage, nodes, sent, problems) {
   await ada.click('[data-control=leave]');
   await ada.click('[data-control=leave-now]');
   await ada.getByRole('button', { name: 'Rejoin' }).waitFor();
-  return link.hash.slice('#key='.length);
+  return key;
 }
 
 export default {

@@ -70,6 +70,9 @@ export default {
       await cem.reload();
       await cem.locator('[data-card=stranded]').waitFor();
       await clickButton(dan, 'Log in');
+      await clickButton(dan, 'Cancel');
+      await heading(dan, 'No host is in the meeting');
+      await clickButton(dan, 'Log in');
       await logIn(dan);
       await inMeeting(dan);
       await dan.locator('.tile.own .tile-mark[aria-label=Host]').waitFor({ state: 'attached' });

@@ -27,7 +27,7 @@ async function languages(page, node) {
   await choose('he', 'כניסה');
   assert.equal(await page.evaluate(() => document.dir), 'rtl');
   await choose('en', 'Log in');
-  assert.match(node.log, /nameYou.*no placeholder \{namn\}/);
+  assert.match(node.log, /sv\.json: nameYou is not used.*no placeholder \{namn\}/);
 }
 
 async function form(stage, page) {

@@ -57,8 +57,8 @@ export async function checkCamera(): Promise<Finding> {
   }
 }
 
-/** Only the user can tell whether the speaker sounds, and some browsers list none. */
+/** Only the user can tell whether the speaker sounds. */
 export async function checkSpeaker(): Promise<Finding> {
   const [speaker] = (await listDevices()).audiooutput;
-  return { subject: 'speaker', verdict: speaker ? 'checkPassed' : 'checkSkipped', facts: speaker?.label };
+  return { subject: 'speaker', verdict: 'checkSkipped', facts: speaker?.label };
 }

@@ -24,7 +24,7 @@ export function rememberOwnKey({ check, text }: MeetingKey): void {
   remember(`key.${check}`, text);
 }
 
-function inTab(act: (storage: Storage) => string | null | void): string | undefined {
+function inTab<Result>(act: (storage: Storage) => Result): NonNullable<Result> | undefined {
   try {
     return act(sessionStorage) ?? undefined;
   } catch {

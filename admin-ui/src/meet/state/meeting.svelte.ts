@@ -203,7 +203,10 @@ export class Meeting {
     const before = this.people;
     this.people = keepUnchanged(before, this.readPeople());
     if (this.connection.link === 'up') this.lastMe = this.me;
-    this.microphone.update(this.me);
+    this.microphone.update(
+      this.me,
+      this.people.some(({ isHost }) => isHost),
+    );
     if (this.me?.micOn && !micOn) this.devices.opened('audioinput');
     if (this.me?.cameraOn && !cameraOn) this.devices.opened('videoinput');
     if (this.people !== before) announceChanges(before, this.people, this.notices.inform);

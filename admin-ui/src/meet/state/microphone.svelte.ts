@@ -16,12 +16,12 @@ export class Microphone {
 
   constructor(private readonly session: Session) {}
 
-  update(me: Person | undefined): void {
+  update(me: Person | undefined, hasHost: boolean): void {
     if (!me) return;
     // A request from before a reload is still in the attributes.
     const isNewRequest = this.me !== undefined && me.unmuteRequest !== undefined && me.unmuteRequest !== this.me.unmuteRequest;
     if (isNewRequest && !me.micOn) playSound('knock');
-    this.isAskedToUnmute = (this.isAskedToUnmute || isNewRequest) && !me.micOn && me.mayUnmute;
+    this.isAskedToUnmute = (this.isAskedToUnmute || isNewRequest) && !me.micOn && me.mayUnmute && hasHost;
     if (me.micOn) this.dismissed.delete('muted');
     this.me = me;
   }
@@ -47,7 +47,8 @@ export class Microphone {
       this.dismissed.delete('silent');
     }
 
-    const level = this.meter?.level();
+    // A user whom a host keeps muted has been told so, and can do nothing about it.
+    const level = this.me?.mayUnmute ? this.meter?.level() : undefined;
     const warning = level === undefined || !this.me ? undefined : this.warnings.observe(level, !this.me.micOn, performance.now());
     this.warning = warning && !this.dismissed.has(warning) ? warning : undefined;
   }

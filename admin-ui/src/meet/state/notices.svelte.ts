@@ -5,7 +5,7 @@ import { requestProblem } from '../request-problem';
 /** A question before an action that cannot be undone. */
 export interface Question {
   readonly title: string;
-  readonly text?: string;
+  readonly text?: string | undefined;
   readonly verb: string;
   readonly act: () => Promise<unknown>;
 }

@@ -54,7 +54,7 @@ export class Rules {
 
   private setEntry(next: EntryState): void {
     const known = new Set(this.entry.waiting.map(({ identity }) => identity));
-    if (next.mode === 'waiting' && next.waiting.some(({ identity }) => !known.has(identity))) playSound('knock');
     this.entry = next;
+    if (next.mode === 'waiting' && next.waiting.some(({ identity }) => !known.has(identity))) playSound('knock');
   }
 }

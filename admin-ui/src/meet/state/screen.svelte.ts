@@ -27,6 +27,8 @@ export interface LoginScreen {
   readonly loggedIn: () => void;
   /** Leads back to the lobby, if the user may join without a login. */
   readonly back: (() => void) | undefined;
+  /** The user has left a meeting or its waiting room to log in, and `back` leads there. */
+  readonly isInterruption: boolean;
 }
 
 export interface StartScreen {
@@ -45,6 +47,8 @@ export interface WaitingScreen {
   readonly leave: () => void;
   /** Leaves the waiting room to log in, for a guest who may be a host. */
   readonly logIn?: (() => void) | undefined;
+  /** Name of the user who has logged in, but is no host here. */
+  readonly user?: string | undefined;
   /** Reports whether the meeting lacks a host, until the returned function is called. */
   readonly watchHosts?: (report: (isStranded: boolean) => void) => () => void;
 }

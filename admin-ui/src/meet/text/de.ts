@@ -757,6 +757,7 @@ export const de: Texts = {
   handOverAndLeave: 'Übergeben und verlassen',
   hostAwayTitle: 'Kein Host im Meeting',
   hostAwayText: 'Nur ein Host kann dich zulassen. Du kannst warten, bis einer kommt, oder dich an die Person wenden, die dich eingeladen hat.',
+  notAHost: 'Das Konto {name} ist kein Host dieses Meetings.',
   logInAsHost: 'Du bist Host? Melde dich an, um beizutreten.',
   stranded: { one: '{count} Person wartet, aber es ist kein Host da, der sie zulassen kann.', other: '{count} Personen warten, aber es ist kein Host da, der sie zulassen kann.' },
 
@@ -764,6 +765,7 @@ export const de: Texts = {
   startNow: 'Meeting sofort starten',
   instantTitle: 'Meeting am {date}',
   moreSettings: 'Weitere Einstellungen',
+  keptAttendance: 'Der Server speichert die Teilnahmeliste ({attendance}).',
   whatIsKept: 'Was der Server speichert',
   chatIsKept: 'Der Chat und weitere Daten werden aufbewahrt',
   privacy: 'Datenschutz',

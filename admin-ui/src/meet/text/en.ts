@@ -757,6 +757,7 @@ export const en = {
   handOverAndLeave: 'Make host and leave',
   hostAwayTitle: 'No host is in the meeting',
   hostAwayText: 'Only a host can let you in. You can wait until one arrives, or contact the person who invited you.',
+  notAHost: "The account {name} isn't a host of this meeting.",
   logInAsHost: 'Are you a host? Log in to enter.',
   stranded: { one: '{count} person is waiting, but no host is here to let them in.', other: '{count} people are waiting, but no host is here to let them in.' },
 
@@ -764,6 +765,7 @@ export const en = {
   startNow: 'Start a meeting now',
   instantTitle: 'Meeting on {date}',
   moreSettings: 'More settings',
+  keptAttendance: 'The server keeps attendance ({attendance}).',
   whatIsKept: 'What the server keeps',
   chatIsKept: 'The chat and other data are kept',
   privacy: 'Privacy',

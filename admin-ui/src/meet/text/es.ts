@@ -757,6 +757,7 @@ export const es: Texts = {
   handOverAndLeave: 'Nombrar anfitrión y salir',
   hostAwayTitle: 'No hay ningún anfitrión en la reunión',
   hostAwayText: 'Solo un anfitrión puede admitirte. Puedes esperar a que llegue uno o contactar con la persona que te invitó.',
+  notAHost: 'La cuenta {name} no es anfitriona de esta reunión.',
   logInAsHost: '¿Eres anfitrión? Inicia sesión para entrar.',
   stranded: { one: '{count} persona está esperando, pero no hay ningún anfitrión para admitirla.', other: '{count} personas están esperando, pero no hay ningún anfitrión para admitirlas.' },
 
@@ -764,6 +765,7 @@ export const es: Texts = {
   startNow: 'Iniciar una reunión ahora',
   instantTitle: 'Reunión del {date}',
   moreSettings: 'Más ajustes',
+  keptAttendance: 'El servidor conserva la asistencia ({attendance}).',
   whatIsKept: 'Qué guarda el servidor',
   chatIsKept: 'Se guardan el chat y otros datos',
   privacy: 'Privacidad',

@@ -757,6 +757,7 @@ export const fr: Texts = {
   handOverAndLeave: 'Nommer hôte et quitter',
   hostAwayTitle: 'Aucun hôte n’est dans la réunion',
   hostAwayText: 'Seul un hôte peut vous admettre. Vous pouvez attendre son arrivée ou contacter la personne qui vous a envoyé l’invitation.',
+  notAHost: 'Le compte {name} n’est pas hôte de cette réunion.',
   logInAsHost: 'Vous êtes hôte ? Connectez-vous pour entrer.',
   stranded: { one: '{count} personne attend, mais aucun hôte n’est là pour l’admettre.', other: '{count} personnes attendent, mais aucun hôte n’est là pour les admettre.' },
 
@@ -764,6 +765,7 @@ export const fr: Texts = {
   startNow: 'Démarrer une réunion',
   instantTitle: 'Réunion du {date}',
   moreSettings: 'Plus de paramètres',
+  keptAttendance: 'Le serveur conserve la liste de présence ({attendance}).',
   whatIsKept: 'Ce que le serveur conserve',
   chatIsKept: 'Le chat et d’autres données sont conservés',
   privacy: 'Confidentialité',

@@ -59,6 +59,9 @@ const RIGHT_TO_LEFT: readonly string[] = ['ar', 'ckb', 'dv', 'fa', 'he', 'ps', '
 /** `pt` for `pt-BR`. */
 export const baseOf = (tag: string): string => tag.toLowerCase().split('-')[0] ?? '';
 
+/** Browsers name Norwegian by its written forms. */
+const familyOf = (tag: string): string => baseOf(tag).replace(/^n[bn]$/, 'no');
+
 /** The name of a language in that language. */
 export function nameOf(tag: Language): string {
   return (LANGUAGES as Record<Language, string>)[tag] ?? new Intl.DisplayNames(tag, { type: 'language' }).of(tag) ?? tag;
@@ -95,7 +98,7 @@ export function fill(text: string | Plural, values: Readonly<Record<string, stri
 export function preferred(languages: readonly string[], offered = ALL_LANGUAGES): { readonly language: Language; readonly locale: string } {
   for (const tag of languages) {
     const exact = offered.find((known) => known.toLowerCase() === tag.toLowerCase());
-    const related = offered.find((known) => known === baseOf(tag)) ?? offered.find((known) => baseOf(known) === baseOf(tag));
+    const related = offered.find((known) => known === baseOf(tag)) ?? offered.find((known) => familyOf(known) === familyOf(tag));
     const language = exact ?? related;
     if (language) return { language, locale: tag };
   }

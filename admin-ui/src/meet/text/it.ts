@@ -766,6 +766,7 @@ export const it: Texts = {
   handOverAndLeave: 'Nomina e abbandona',
   hostAwayTitle: 'Nessun organizzatore nella riunione',
   hostAwayText: 'Solo un organizzatore può ammetterti. Puoi aspettare che ne arrivi uno o contattare chi ti ha mandato l’invito.',
+  notAHost: 'L’account {name} non è un organizzatore di questa riunione.',
   logInAsHost: 'Sei un organizzatore? Accedi per entrare.',
   stranded: {
     one: '{count} persona è in attesa, ma non c’è un organizzatore che possa ammetterla.',
@@ -776,6 +777,7 @@ export const it: Texts = {
   startNow: 'Avvia subito una riunione',
   instantTitle: 'Riunione del {date}',
   moreSettings: 'Altre impostazioni',
+  keptAttendance: 'Il server conserva le presenze ({attendance}).',
   whatIsKept: 'Cosa conserva il server',
   chatIsKept: 'La chat e altri dati vengono conservati',
   privacy: 'Privacy',

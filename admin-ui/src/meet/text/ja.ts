@@ -757,6 +757,7 @@ export const ja: Texts = {
   handOverAndLeave: 'ホストに指定して退出',
   hostAwayTitle: '会議にホストがいません',
   hostAwayText: '参加を許可できるのはホストだけです。ホストの参加を待つか、招待した人に連絡してください。',
+  notAHost: 'アカウント {name} はこのミーティングのホストではありません。',
   logInAsHost: 'ホストの方は、ログインして参加してください。',
   stranded: { other: '{count} 人が待機していますが、参加を許可できるホストがいません。' },
 
@@ -764,6 +765,7 @@ export const ja: Texts = {
   startNow: '今すぐ会議を開始',
   instantTitle: '{date} の会議',
   moreSettings: 'その他の設定',
+  keptAttendance: 'サーバーには出席状況（{attendance}）が保存されます。',
   whatIsKept: 'サーバーに保存される内容',
   chatIsKept: 'チャットなどのデータが保存されます',
   privacy: 'プライバシー',

@@ -766,6 +766,7 @@ export const nl: Texts = {
   handOverAndLeave: 'Host maken en verlaten',
   hostAwayTitle: 'Er is geen host in de vergadering',
   hostAwayText: 'Alleen een host kan je toelaten. Je kunt wachten tot er een komt, of contact opnemen met degene die je heeft uitgenodigd.',
+  notAHost: 'Het account {name} is geen host van deze vergadering.',
   logInAsHost: 'Ben je host? Log in om deel te nemen.',
   stranded: {
     one: 'Er wacht {count} persoon, maar er is geen host om die toe te laten.',
@@ -776,6 +777,7 @@ export const nl: Texts = {
   startNow: 'Nu een vergadering starten',
   instantTitle: 'Vergadering op {date}',
   moreSettings: 'Meer instellingen',
+  keptAttendance: 'De server bewaart de aanwezigheid ({attendance}).',
   whatIsKept: 'Wat de server bewaart',
   chatIsKept: 'De chat en andere gegevens worden bewaard',
   privacy: 'Privacy',

@@ -797,6 +797,7 @@ export const pl: Texts = {
   handOverAndLeave: 'Nadaj rolę i wyjdź',
   hostAwayTitle: 'Na spotkaniu nie ma gospodarza',
   hostAwayText: 'Tylko gospodarz może Cię wpuścić. Możesz na niego poczekać lub skontaktować się z osobą, która Cię zaprosiła.',
+  notAHost: 'Konto {name} nie jest gospodarzem tego spotkania.',
   logInAsHost: 'Jesteś gospodarzem? Zaloguj się, aby wejść.',
   stranded: {
     one: '{count} osoba czeka, ale nie ma gospodarza, który mógłby ją wpuścić.',
@@ -809,6 +810,7 @@ export const pl: Texts = {
   startNow: 'Rozpocznij spotkanie teraz',
   instantTitle: 'Spotkanie {date}',
   moreSettings: 'Więcej ustawień',
+  keptAttendance: 'Serwer przechowuje listę obecności ({attendance}).',
   whatIsKept: 'Co przechowuje serwer',
   chatIsKept: 'Czat i inne dane są przechowywane',
   privacy: 'Prywatność',

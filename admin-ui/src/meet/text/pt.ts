@@ -757,6 +757,7 @@ export const pt: Texts = {
   handOverAndLeave: 'Tornar anfitrião e sair',
   hostAwayTitle: 'Não há anfitrião na reunião',
   hostAwayText: 'Só um anfitrião pode admitir você. Aguarde até um deles chegar ou fale com quem convidou você.',
+  notAHost: 'A conta {name} não é anfitriã desta reunião.',
   logInAsHost: 'Você é anfitrião? Faça login para entrar.',
   stranded: { one: '{count} pessoa está aguardando, mas não há anfitrião para admiti-la.', other: '{count} pessoas estão aguardando, mas não há anfitrião para admiti-las.' },
 
@@ -764,6 +765,7 @@ export const pt: Texts = {
   startNow: 'Iniciar uma reunião agora',
   instantTitle: 'Reunião de {date}',
   moreSettings: 'Mais configurações',
+  keptAttendance: 'O servidor guarda a lista de presença ({attendance}).',
   whatIsKept: 'O que o servidor guarda',
   chatIsKept: 'O chat e outros dados são guardados',
   privacy: 'Privacidade',

@@ -765,6 +765,7 @@ export const tr: Texts = {
   handOverAndLeave: 'Devret ve ayrıl',
   hostAwayTitle: 'Toplantıda oturum sahibi yok',
   hostAwayText: 'Sizi yalnızca bir oturum sahibi içeri alabilir. Gelmesini bekleyebilir veya sizi davet eden kişiye ulaşabilirsiniz.',
+  notAHost: '{name} hesabı bu toplantının oturum sahibi değil.',
   logInAsHost: 'Oturum sahibi misiniz? Katılmak için giriş yapın.',
   stranded: {
     one: '{count} kişi bekliyor ancak onu içeri alacak bir oturum sahibi yok.',
@@ -775,6 +776,7 @@ export const tr: Texts = {
   startNow: 'Hemen toplantı başlat',
   instantTitle: '{date} tarihli toplantı',
   moreSettings: 'Diğer ayarlar',
+  keptAttendance: 'Sunucu, katılım listesini ({attendance}) saklar.',
   whatIsKept: 'Sunucuda saklananlar',
   chatIsKept: 'Sohbet ve diğer veriler saklanır',
   privacy: 'Gizlilik',

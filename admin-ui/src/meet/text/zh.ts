@@ -757,6 +757,7 @@ export const zh: Texts = {
   handOverAndLeave: '设为主持人并离开',
   hostAwayTitle: '会议中没有主持人',
   hostAwayText: '只有主持人才能允许你加入。你可以等待主持人入会，或联系邀请你的人。',
+  notAHost: '账号 {name} 不是此会议的主持人。',
   logInAsHost: '你是主持人？登录即可入会。',
   stranded: { other: '{count} 人正在等候，但会议中没有主持人，无法准入。' },
 
@@ -764,6 +765,7 @@ export const zh: Texts = {
   startNow: '立即开始会议',
   instantTitle: '{date} 的会议',
   moreSettings: '更多设置',
+  keptAttendance: '服务器会保留参会记录（{attendance}）。',
   whatIsKept: '服务器会保留哪些内容',
   chatIsKept: '聊天和其他数据会被保留',
   privacy: '隐私',

@@ -203,7 +203,7 @@ fn guests_are_stranded_only_while_no_host_is_there() {
     assert_eq!(stranded(&mut room, "guest"), 0);
     let events = |room: &mut Room| {
         room.state.finish_input(room.now);
-        let packets = room.state.log.messages().into_iter().filter_map(|message| message.payload.read().ok());
+        let packets = room.state.log.messages().iter().filter_map(|message| message.payload.read().ok());
         let texts = packets.filter_map(|packet: lk::DataPacket| match packet.value {
             Some(lk::data_packet::Value::User(user)) => String::from_utf8(user.payload).ok(),
             _ => None,

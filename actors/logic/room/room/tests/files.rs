@@ -76,3 +76,12 @@ fn file_ends_with_the_message_of_its_first_sender() {
         assert_eq!(access(&mut room, "host", true)[0], status);
     }
 }
+
+#[test]
+fn host_uploads_slides_but_no_chat_file_where_the_chat_is_off() {
+    let mut room = meeting();
+    room.configure(json!({ "tags": { "starling.disabled": "chat" } }));
+    let statuses = ["slides", "chat"]
+        .map(|used_for| ask(&mut room, "host", "file-access", &json!({ "used_for": used_for }).to_string()));
+    assert_eq!(statuses, [200, 403]);
+}

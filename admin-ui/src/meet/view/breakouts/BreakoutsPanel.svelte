@@ -65,7 +65,8 @@
   function askToClose(): void {
     meeting.notices.question = {
       title: t('closeRoomsQuestion'),
-      text: t('closeRoomsText', { seconds: CLOSING_S }),
+      // An encrypted meeting keeps none of the groups' work.
+      text: meeting.isEncrypted ? undefined : t('closeRoomsText', { seconds: CLOSING_S }),
       verb: t('callBack'),
       act: () => breakouts.ask('breakouts/close', { seconds: CLOSING_S }),
     };

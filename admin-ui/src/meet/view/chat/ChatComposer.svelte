@@ -52,6 +52,8 @@
 
   function choose(identity: string): void {
     const chosen = choices.find(choice => choice.identity === identity);
+    // Other recipients do not have the private message.
+    if (chat.replied?.to) chat.replied = undefined;
     chat.recipient = chosen && { identity, name: chosen.name };
   }
 

@@ -22,7 +22,7 @@
   let isCopied = $state(false);
   let speakerProblem = $state('');
   let field = $state<HTMLTextAreaElement>();
-  const result = $derived(resultText(findings, location.host, beganAt));
+  const result = $derived(resultText(findings, location.host, beganAt) + (step ? `\n${t('checking')}` : ''));
 
   async function run(): Promise<void> {
     if (step) return;
@@ -34,6 +34,7 @@
       findings = [...findings, await next()];
     }
     step = undefined;
+    isCopied = false;
   }
 
   async function copy(): Promise<void> {

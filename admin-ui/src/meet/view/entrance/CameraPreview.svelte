@@ -14,11 +14,13 @@
     name: string;
     track: LocalTrack | undefined;
     status?: string;
+    /** The status is a sentence, which needs the place of the initials. */
+    hasAdvice?: boolean;
     mic: Device | undefined;
     camera: Device | undefined;
   }
 
-  let { name, track, status = '', mic, camera }: Props = $props();
+  let { name, track, status = '', hasAdvice = false, mic, camera }: Props = $props();
   let isPlaying = $state(false);
 
   function show(video: HTMLVideoElement): () => void {
@@ -32,7 +34,7 @@
 </script>
 
 <div class={['preview own', { playing: isPlaying && camera?.isOn }]} style:--hue={hue(name)}>
-  <div class="avatar" aria-hidden="true">{initials(name)}</div>
+  <div class="avatar" aria-hidden="true">{hasAdvice ? '' : initials(name)}</div>
   <video playsinline autoplay muted aria-label={t('yourCamera')} onplaying={() => (isPlaying = true)} {@attach show}></video>
   <p class="preview-state" role="status">{status}</p>
   <div class="preview-controls">

@@ -28,6 +28,7 @@
   <CameraPreview
     {name}
     {status}
+    hasAdvice={preview.prompts.size > 0 || areBothBlocked}
     track={preview.camera}
     mic={{ isOn: preview.wantsMic, set: on => preview.setMic(on) }}
     camera={{ isOn: preview.wantsCamera, set: on => preview.setCamera(on) }}

@@ -17,7 +17,7 @@
   {#if text}
     <p class="signs"><Icon name={signs?.recording ? 'record' : 'live'} />{text}</p>
   {/if}
-  {#if !signs || (mayBeRecorded && !signs.recording)}
+  {#if !retention.isEncrypted && (!signs || (mayBeRecorded && !signs.recording))}
     <p class="hint">{t('mayBeRecorded')}</p>
   {/if}
   {#if retention.kept}

@@ -10,7 +10,7 @@
   import LanguageSelect from '../common/LanguageSelect.svelte';
   import OperatorLinks from '../common/OperatorLinks.svelte';
 
-  let { problem, isAtStart, entry, failure, loggedIn, back }: LoginScreen = $props();
+  let { problem, isAtStart, entry, failure, loggedIn, back, isInterruption }: LoginScreen = $props();
   const isForHosts = $derived(isAtStart && (entry.passwords || entry.openid));
   const [heading, advice] = $derived(problem && !isForHosts ? ENTRY_TEXTS[problem] : (['logIn', undefined] as const));
   const task = new Task();
@@ -73,7 +73,7 @@
       </button>
     {/if}
     {#if back}
-      <button type="button" class="secondary big" onclick={back}>{t('backToStart')}</button>
+      <button type="button" class="secondary big" onclick={back}>{t(isInterruption ? 'cancel' : 'backToStart')}</button>
     {/if}
     <LanguageSelect isCompact />
     <OperatorLinks />

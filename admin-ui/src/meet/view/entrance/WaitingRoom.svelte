@@ -20,7 +20,7 @@
     stranded: ['hostAwayTitle', 'hostAwayText'],
   } as const;
 
-  let { admission, name, title, tracks, leave, logIn, watchHosts }: WaitingScreen = $props();
+  let { admission, name, title, tracks, leave, logIn, user, watchHosts }: WaitingScreen = $props();
   let isStranded = $state(false);
   const reason = $derived(isStranded && admission !== 'host' ? 'stranded' : admission);
   const [heading, text] = $derived(TEXTS[reason]);
@@ -73,6 +73,8 @@
       <p class="waiting-login">
         {t('logInAsHost')} <button type="button" class="secondary slim" data-control="account" onclick={logIn}>{t('logIn')}</button>
       </p>
+    {:else if user}
+      <p>{t('notAHost', { name: user })}</p>
     {/if}
     <JoinNotice read={waitingSigns()} />
     <CameraPreview {name} track={camera} mic={device('audioinput')} camera={device('videoinput')} />

@@ -33,7 +33,7 @@
       <p>{t(isMuted ? 'speakingMuted' : 'micSilent')}</p>
       {#if !isMuted}
         <button type="button" class="primary slim" onclick={() => (meeting.dialog = 'settings')}>{t('settings')}</button>
-      {:else if meeting.me?.mayUnmute}
+      {:else}
         <button type="button" class="primary slim" onclick={unmute}>{t('unmute')}</button>
       {/if}
     </div>

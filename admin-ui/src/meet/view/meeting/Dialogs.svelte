@@ -1,19 +1,15 @@
 <!-- The open dialog of the meeting. -->
 <script lang="ts">
   import type { Meeting } from '../../state/meeting.svelte';
-  import GroupWorkDialog from '../breakouts/GroupWorkDialog.svelte';
   import EndDialog from '../host/EndDialog.svelte';
   import InviteDialog from '../host/InviteDialog.svelte';
   import LeaveDialog from '../host/LeaveDialog.svelte';
   import RenameDialog from '../people/RenameDialog.svelte';
-  import GoLiveDialog from '../streams/GoLiveDialog.svelte';
-  import ObsDialog from '../streams/ObsDialog.svelte';
-  import RecordDialog from '../streams/RecordDialog.svelte';
   import EncryptionDialog from './EncryptionDialog.svelte';
   import Settings from './Settings.svelte';
   import Shortcuts from './Shortcuts.svelte';
 
-  let { meeting }: { meeting: Meeting } = $props();
+  let { meeting, later }: { meeting: Meeting; later: typeof import('./later') | undefined } = $props();
   const close = (): void => {
     meeting.dialog = undefined;
   };
@@ -25,14 +21,8 @@
   <Shortcuts {close} />
 {:else if meeting.dialog === 'invite' && meeting.options.links}
   <InviteDialog hasTelephone={!meeting.isEncrypted} links={meeting.options.links} notices={meeting.notices} {close} />
-{:else if meeting.dialog === 'record'}
-  <RecordDialog {meeting} {close} />
-{:else if meeting.dialog === 'live'}
-  <GoLiveDialog streams={meeting.streams} isWebinar={meeting.room.webinar.isOn} notices={meeting.notices} {close} />
-{:else if meeting.dialog === 'obs'}
-  <ObsDialog ingresses={meeting.session.ingresses} notices={meeting.notices} {close} />
-{:else if meeting.dialog === 'group-work'}
-  <GroupWorkDialog {meeting} {close} />
+{:else if meeting.dialog === 'group-work' && later}
+  <later.GroupWorkDialog {meeting} {close} />
 {:else if meeting.dialog === 'leave'}
   <LeaveDialog {meeting} {close} />
 {:else if meeting.dialog === 'encryption' && meeting.session.securityCode}
@@ -41,4 +31,6 @@
   <RenameDialog {meeting} {close} />
 {:else if meeting.dialog === 'end'}
   <EndDialog {meeting} {close} />
+{:else if later}
+  <later.StreamDialogs {meeting} {close} />
 {/if}

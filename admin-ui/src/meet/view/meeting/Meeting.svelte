@@ -6,7 +6,6 @@
   import type { Meeting } from '../../state/meeting.svelte';
   import { t } from '../../text';
   import BreakoutCard from '../breakouts/BreakoutCard.svelte';
-  import BreakoutsPanel from '../breakouts/BreakoutsPanel.svelte';
   import ChatPanel from '../chat/ChatPanel.svelte';
   import Notices from '../common/Notices.svelte';
   import NotesPanel from '../documents/NotesPanel.svelte';
@@ -16,8 +15,6 @@
   import EntryPanel from '../host/EntryPanel.svelte';
   import LocksPanel from '../host/LocksPanel.svelte';
   import PeoplePanel from '../people/PeoplePanel.svelte';
-  import PollsPanel from '../polls/PollsPanel.svelte';
-  import QuestionsPanel from '../questions/QuestionsPanel.svelte';
   import Captions from '../stage/Captions.svelte';
   import Reactions from '../stage/Reactions.svelte';
   import Stage from '../stage/Stage.svelte';
@@ -34,12 +31,25 @@
   const banner = $derived(bannerOf(meeting.connection, meeting.now));
   /** A list of one, so that the components of a room keep that room while a move removes them. */
   const rooms = $derived([meeting.room]);
+  let later = $state.raw<typeof import('./later')>();
+  let bannerHeight = $state(0);
+  let cardsHeight = $state(0);
+
+  import('./later').then(
+    parts => (later = parts),
+    () => meeting.notices.problem(t('serverUnreachable')),
+  );
 </script>
 
 <svelte:document onclick={() => meeting.isSoundBlocked && meeting.session.enableSound()} />
 <Keyboard {meeting} />
 <Device {meeting} />
-<div class={['meeting', { 'has-panel': meeting.panel }]} data-link={meeting.connection.link}>
+<div
+  class={['meeting', { 'has-panel': meeting.panel }]}
+  data-link={meeting.connection.link}
+  style:--banner="{banner ? bannerHeight : 0}px"
+  style:--cards="{cardsHeight}px"
+>
   <Header {meeting} />
   <main class="middle">
     <div class="stage-wrap">
@@ -57,12 +67,12 @@
         <Whiteboard {meeting} {room} />
       {/each}
       <BreakoutCard {meeting} />
-      <Prompts {meeting} />
+      <Prompts {meeting} bind:height={cardsHeight} />
       {#if meeting.showsStatistics}
         <Statistics measure={() => meeting.session.statistics()} close={() => (meeting.showsStatistics = false)} />
       {/if}
       <AboveDialogs>
-        <div class="banner" role="status" data-banner data-tone={banner?.tone}>{banner?.text}</div>
+        <div class="banner" role="status" data-banner data-tone={banner?.tone} bind:offsetHeight={bannerHeight}>{banner?.text}</div>
       </AboveDialogs>
       {#if meeting.isSoundBlocked}
         <button type="button" class="sound" onclick={() => meeting.session.enableSound()}><Icon name="sound" />{t('enableSound')}</button>
@@ -76,11 +86,11 @@
       {#if meeting.panel === 'people'}
         <PeoplePanel {meeting} />
       {/if}
-      {#if meeting.panel === 'polls'}
-        <PollsPanel {meeting} polls={room.polls} />
+      {#if meeting.panel === 'polls' && later}
+        <later.PollsPanel {meeting} polls={room.polls} />
       {/if}
-      {#if meeting.panel === 'questions'}
-        <QuestionsPanel {meeting} webinar={room.webinar} />
+      {#if meeting.panel === 'questions' && later}
+        <later.QuestionsPanel {meeting} webinar={room.webinar} />
       {/if}
       {#if meeting.panel === 'entry'}
         <EntryPanel {meeting} rules={room.rules} />
@@ -89,8 +99,10 @@
         <LocksPanel {meeting} />
       {/if}
     {/each}
-    <BreakoutsPanel {meeting} />
+    {#if later}
+      <later.BreakoutsPanel {meeting} />
+    {/if}
   </main>
   <ControlBar {meeting} />
-  <Dialogs {meeting} />
+  <Dialogs {meeting} {later} />
 </div>

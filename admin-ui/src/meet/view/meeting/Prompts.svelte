@@ -13,7 +13,7 @@
   import DeviceLosses from '../common/DeviceLosses.svelte';
   import Advice from './Advice.svelte';
 
-  let { meeting }: { meeting: Meeting } = $props();
+  let { meeting, height = $bindable() }: { meeting: Meeting; height: number } = $props();
   const { polls, rules, signsNotice, webinar } = $derived(meeting.room);
   const { waiting, mode } = $derived(rules.entry);
   const first = $derived(waiting[0]);
@@ -30,7 +30,7 @@
   });
 </script>
 
-<div class="prompts" aria-live="polite">
+<div class="prompts" aria-live="polite" bind:offsetHeight={height}>
   {#if signsNotice.text}
     <div class="stage-card" data-card="signs">
       <Icon name={signsNotice.signs.recording ? 'record' : 'live'} />

@@ -59,7 +59,7 @@
         <Icon name="save" />{t('addToCalendar')}
       </a>
     {/if}
-    <button type="button" class="primary" data-focus onclick={copy}>
+    <button type="button" class="primary" data-focus disabled={lacksKey(meeting)} onclick={copy}>
       <span aria-live="polite">{t(isCopied ? 'copied' : 'copyInvitation')}</span>
     </button>
   </footer>
