@@ -7,7 +7,7 @@ use crate::calls::wire::CallRefusal;
 use crate::effect::RoomEffect;
 use crate::endpoint::Endpoint;
 use crate::endpoint::message::{ForwardMessage, ForwardedParticipant};
-use crate::permission::{HOST_ATTRIBUTE, LOCKS_ATTRIBUTE, VIEWER_ATTRIBUTE};
+use crate::permission::{HOST_ATTRIBUTE, KEY_CHECK_ATTRIBUTE, LOCKS_ATTRIBUTE, VIEWER_ATTRIBUTE};
 use crate::room::RoomState;
 use crate::state::member::Member;
 use crate::track::TrackFacts;
@@ -185,7 +185,8 @@ impl RoomState {
 fn forwarded_info(info: &lk::ParticipantInfo) -> lk::ParticipantInfo {
     let mut info = info.clone();
     // Roles and locks belong to the participant's own room.
-    info.attributes.retain(|name, _| ![HOST_ATTRIBUTE, LOCKS_ATTRIBUTE, VIEWER_ATTRIBUTE].contains(&name.as_str()));
+    let of_other_meeting = [HOST_ATTRIBUTE, KEY_CHECK_ATTRIBUTE, LOCKS_ATTRIBUTE, VIEWER_ATTRIBUTE];
+    info.attributes.retain(|name, _| !of_other_meeting.contains(&name.as_str()));
     if !info.kind_details.contains(&(KindDetail::Forwarded as i32)) {
         info.kind_details.push(KindDetail::Forwarded as i32);
     }
