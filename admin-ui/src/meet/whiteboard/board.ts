@@ -131,12 +131,19 @@ export function whiteboard(root: HTMLElement, options: WhiteboardOptions): White
     if (elements.size > 0) api.scrollToContent(api.getSceneElements(), { fitToContent: true, animate: false });
   };
 
-  let drawnVersion = 0;
-  const changed = (all: readonly Element[], _: unknown, files: BinaryFiles): void => {
+  const nameButtons = (): void => {
     // Excalidraw's button has an icon only.
     root.querySelector('.main-menu-trigger')?.setAttribute('aria-label', options.menuLabel());
     // People who control the page by voice say the visible text, which the name of this button lacks. Its title stays.
     root.querySelector('.reset-zoom-button')?.removeAttribute('aria-label');
+  };
+  // Excalidraw makes its buttons anew when it changes its layout, as when a phone is turned, and reports no change.
+  const layoutObserver = new MutationObserver(nameButtons);
+  layoutObserver.observe(root, { childList: true, subtree: true });
+
+  let drawnVersion = 0;
+  const changed = (all: readonly Element[], _: unknown, files: BinaryFiles): void => {
+    nameButtons();
     if (!isReady) {
       isReady = true;
       setTimeout(() => {
@@ -212,6 +219,7 @@ export function whiteboard(root: HTMLElement, options: WhiteboardOptions): White
       clearTimeout(timer);
       send();
       board.close();
+      layoutObserver.disconnect();
       page.unmount();
     },
   };
