@@ -227,8 +227,8 @@ async fn login_of_the_meeting_page_is_valid_for_nothing_else() {
 
     let expected = json!({
         "access": "login", "passwords": true, "openid": false, "user": "ada", "problem": null, "title": null, "viewer": false,
-        "calendar": false, "demo": false, "kept": null, "next_start": null,
-        "brand": { "name": "Starling", "logo": null, "color": null },
+        "calendar": false, "demo": false, "kept": null, "next_start": null, "key_check": null,
+        "brand": { "name": "Starling", "logo": null, "color": null, "privacy_url": null, "imprint_url": null, "help_url": null },
     });
     assert_eq!(serde_json::from_str::<serde_json::Value>(&session).expect("JSON"), expected);
 

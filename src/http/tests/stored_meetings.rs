@@ -181,7 +181,9 @@ async fn browser_keeps_one_identity_for_each_room_and_link_role() {
 #[tokio::test]
 async fn pages_have_the_name_logo_and_colour_of_the_operator() {
     let plain = server(|_| ()).await;
-    let brand = json!({ "name": "Starling", "logo": null, "color": null });
+    let brand = json!({
+        "name": "Starling", "logo": null, "color": null, "privacy_url": null, "imprint_url": null, "help_url": null,
+    });
     assert_eq!((&get(&plain, "/meet/session", "").await["brand"], plain.get("/meet/logo", "").await.0), (&brand, 404));
 
     let file = std::env::temp_dir().join(format!("starling-logo-{}", std::process::id()));
@@ -189,12 +191,16 @@ async fn pages_have_the_name_logo_and_colour_of_the_operator() {
     let server = server(|config| {
         config.meetings.name = "A&B </title>".into();
         config.meetings.color = "#1A73E8".into();
+        config.meetings.privacy_url = "https://example.org/privacy".into();
         config.meetings.logo = file.display().to_string();
     })
     .await;
 
     std::fs::remove_file(file).expect("the logo");
-    let brand = json!({ "name": "A&B </title>", "logo": "/meet/logo", "color": "#1a73e8" });
+    let brand = json!({
+        "name": "A&B </title>", "logo": "/meet/logo", "color": "#1a73e8",
+        "privacy_url": "https://example.org/privacy", "imprint_url": null, "help_url": null,
+    });
     assert_eq!(get(&server, "/meet/session", "").await["brand"], brand);
     for page in ["/meet", "/r/a/b", "/w/a"] {
         assert!(server.get(page, "").await.1.contains("<title>A&amp;B &lt;/title&gt;</title>"), "{page}");

@@ -75,7 +75,7 @@ export class Gallery {
 
 /** Serves a page or one of its files. Nodes insert the absolute address of the files too. */
 function answer(url, response) {
-  const isPage = /^\/(meet|m|p|r|w|admin)(\/|$)/.test(url) && !/^\/(admin\/api|meet\/.)/.test(url);
+  const isPage = /^\/(meet|m|p|r|w|admin)(\/|$)/.test(url) && !/^\/(admin\/api|meet\/(?!check).)/.test(url);
   const folder = { admin: 'admin', p: 'past', r: 'watch', w: 'live' }[url.split('/')[1]] ?? 'meet';
   const file = path.join(PAGES, isPage ? `${folder}/index.html` : path.normalize(url));
   const stored = [file, `${file}.gz`].find(existsSync);

@@ -94,6 +94,9 @@ async function tell(stage, nodes, server, receive) {
   await confirmed(ada, 'stop-stream');
   await awaitSigns([ada, bob, cem], '');
 
+  // The stopped stream still tries to deliver its last seconds, and would use up the next receiver.
+  const isOver = ({ status }) => ['complete', 'failed', 'aborted'].includes(status);
+  await until('the stream has ended', async () => (await getAdmin(nodes[0], 'recordings')).recordings.every(isOver));
   receive();
   const { page: admin } = await stage.open(`${nodes[0].url}/admin/rooms/${stage.room}`);
   const press = name => admin.getByRole('button', { name, exact: true }).last().click();
@@ -125,8 +128,6 @@ export default {
     const receivers = [];
     /** Accepts one stream; the result tells whether packets have arrived. */
     const receive = () => {
-      // A receiver whose stream's node was killed may still have the port.
-      for (const earlier of receivers) earlier.kill('SIGKILL');
       const words = ['-v', 'quiet', '-listen', '1', '-i', `${server}/${KEY}`, '-c', 'copy', '-f', 'framecrc', '-'];
       const receiver = spawn('ffmpeg', words, { stdio: ['ignore', 'pipe', 'ignore'] });
       receivers.push(receiver);

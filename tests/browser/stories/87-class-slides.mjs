@@ -34,6 +34,8 @@ async function chat(stage, ada, bob) {
   await bob.getByText('No polls').waitFor();
   assert.equal(await bob.getByRole('button', { name: 'New poll' }).count(), 0);
   for (const page of [ada, bob]) await page.click('[data-control=chat]');
+  await bob.getByPlaceholder('Private message to Ada').waitFor();
+  await bob.selectOption('[data-control=chat-to]', '');
   await bob.getByText('You can only send private messages.').waitFor();
   assert.equal(await bob.getByRole('button', { name: 'Attach files' }).count(), 0);
   assert.deepEqual(await lookAt(stage, bob, 'class-chat-locked'), []);

@@ -58,6 +58,7 @@ async function hold({ ada, bob, nodes, endpoint }, path) {
   await ada.getByRole('combobox', { name: 'Layout' }).selectOption('audio-only');
   await ada.click('[data-control=start-recording]');
   await bob.goto(`${nodes[1].url}${path}?cam=0&name=Bob`);
+  await bob.getByText('The chat and other data are kept').click();
   for (const notice of ['polls and questions are kept (90 days)', 'being recorded', 'Scheduled for']) await bob.getByText(notice).waitFor();
   await bob.click('[data-control=join]');
   const [recording] = await until('Bob has the link', () =>
