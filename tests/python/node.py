@@ -91,6 +91,14 @@ class Node(Process):
                 return int(line.split()[1]) * 1024
         raise RuntimeError("no VmRSS")
 
+    def threads(self) -> dict[int, str]:
+        """The names of the node's threads by their ids, without those that end meanwhile."""
+        names = {}
+        for task in Path(f"/proc/{self.pid}/task").iterdir():
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                names[int(task.name)] = (task / "comm").read_text().strip()
+        return names
+
     def __exit__(self, *_) -> None:
         assert self.stop() == 0, self.tail()
 

@@ -1,8 +1,6 @@
 """A node ends the threads that a burst of rooms has started."""
 
-import contextlib
 import os
-from pathlib import Path
 
 from node import Node, token
 from signal_client import Session
@@ -15,11 +13,7 @@ SPARE_THREADS_MAX = 2
 
 
 def runtime_threads(node: Node) -> int:
-    count = 0
-    for task in Path(f"/proc/{node.pid}/task").iterdir():
-        with contextlib.suppress(OSError):
-            count += (task / "comm").read_text().startswith("tokio")
-    return count
+    return sum(name.startswith("tokio") for name in node.threads().values())
 
 
 def test_threads_end_although_stored_reports_are_checked(tmp_path):

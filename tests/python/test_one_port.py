@@ -87,7 +87,7 @@ def test_a_second_node_cannot_use_the_port():
 
 async def test_idle_workers_sleep():
     def wakeups(node) -> list[str]:
-        threads = [task for task in Path(f"/proc/{node.pid}/task").iterdir() if (task / "comm").read_text().startswith("media-")]
+        threads = [Path(f"/proc/{node.pid}/task/{thread}") for thread, name in node.threads().items() if name.startswith("media-")]
         return [line for task in threads for line in (task / "status").read_text().splitlines() if line.startswith("voluntary")]
 
     with Node(("--set", "rtc.workers=8")) as node:

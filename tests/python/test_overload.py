@@ -164,8 +164,10 @@ def test_media_and_heartbeats_go_before_signalling(may_raise):
         pytest.skip("needs the privilege to raise priorities")
     with Cluster() as cluster:
         node = cluster.start("one", prefix=() if may_raise else ("setpriv", "--bounding-set", "-sys_nice", "prlimit", "--nice=0"))
-        threads = Path(f"/proc/{node.pid}/task").iterdir()
-        niceness = {(each / "comm").read_text().strip(): os.getpriority(os.PRIO_PROCESS, int(each.name)) for each in threads}
+        niceness = {}
+        for thread, name in node.threads().items():
+            with contextlib.suppress(ProcessLookupError):
+                niceness[name] = os.getpriority(os.PRIO_PROCESS, thread)
     own = os.getpriority(os.PRIO_PROCESS, 0)
     first = own - 7 if may_raise else own
     assert [niceness[name] for name in ("media-0", "cluster", "tokio-rt-worker")] == [first, first, min(first + 7, 19)]

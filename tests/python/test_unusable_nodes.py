@@ -229,7 +229,7 @@ async def test_node_with_heavy_loss_gives_up_its_rooms_and_returns(site: Site, s
 def stuck_media_threads(node: Node) -> Iterator[None]:
     """Holds the media threads as a debugger does. The other threads continue."""
     libc = ctypes.CDLL(None)
-    threads = [int(task.name) for task in Path(f"/proc/{node.pid}/task").iterdir() if (task / "comm").read_text().startswith("media-")]
+    threads = [thread for thread, name in node.threads().items() if name.startswith("media-")]
     with contextlib.ExitStack() as stack:
         for thread in threads:
             if libc.ptrace(PTRACE_ATTACH, thread, None, None) != 0:
