@@ -69,3 +69,29 @@ export function smallCamera() {
   const capture = media.getUserMedia.bind(media);
   media.getUserMedia = ({ audio, video }) => capture({ audio, video: video && { width: 320, height: 180, frameRate: 10 } });
 }
+
+/** A browser whose speech recognition returns what the story says: `window.hear(text, isFinal)`. */
+export function speechRecognition() {
+  let current;
+  window.SpeechRecognition = class extends EventTarget {
+    #isLocal = false;
+    static available = async ({ processLocally }) => (processLocally ? 'available' : 'unavailable');
+    get processLocally() {
+      return this.#isLocal;
+    }
+    set processLocally(isLocal) {
+      this.#isLocal = isLocal;
+    }
+    start(track) {
+      if (this.#isLocal && track.kind === 'audio') current = this;
+    }
+    abort() {
+      current = undefined;
+    }
+  };
+  window.isListening = () => current !== undefined;
+  window.hear = (transcript, isFinal) => {
+    const event = Object.assign(new Event('result'), { resultIndex: 0, results: [Object.assign([{ transcript }], { isFinal })] });
+    current.dispatchEvent(event);
+  };
+}

@@ -2,33 +2,8 @@
 import assert from 'node:assert/strict';
 import { accessibilityProblems } from '../lib/axe.mjs';
 import { until } from '../lib/check.mjs';
+import { speechRecognition } from '../lib/devices.mjs';
 import { onThreeNodes } from '../lib/meeting.mjs';
-
-/** A browser whose speech recognition returns what the story says: `window.hear(text, isFinal)`. */
-function speechRecognition() {
-  let current;
-  window.SpeechRecognition = class extends EventTarget {
-    #isLocal = false;
-    static available = async ({ processLocally }) => (processLocally ? 'available' : 'unavailable');
-    get processLocally() {
-      return this.#isLocal;
-    }
-    set processLocally(isLocal) {
-      this.#isLocal = isLocal;
-    }
-    start(track) {
-      if (this.#isLocal && track.kind === 'audio') current = this;
-    }
-    abort() {
-      current = undefined;
-    }
-  };
-  window.isListening = () => current !== undefined;
-  window.hear = (transcript, isFinal) => {
-    const event = Object.assign(new Event('result'), { resultIndex: 0, results: [Object.assign([{ transcript }], { isFinal })] });
-    current.dispatchEvent(event);
-  };
-}
 
 const captions = page => page.locator('.caption').allInnerTexts();
 

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { until } from '../lib/check.mjs';
 import { awaitMembers, moveRoom, withCluster } from '../lib/cluster.mjs';
-import { smallCamera } from '../lib/devices.mjs';
+import { smallCamera, speechRecognition } from '../lib/devices.mjs';
 import { Firefox } from '../lib/firefox.mjs';
 import { hostOf, inMeeting, killHost, logIn, lookAt, newMeeting, openActivity, say, WITH_LOGIN } from '../lib/meeting.mjs';
 import { hears, sees } from '../lib/received.mjs';
@@ -14,6 +14,7 @@ import { withSoundServer } from '../lib/sound_server.mjs';
 const NAMES = ['one', 'two', 'three'];
 const TITLE = 'Merger talks';
 const SECRETS = ['We offer forty million', 'Zuständig ist Frau Grün 🔑', 'The deal is off after all'];
+const SPOKEN = 'We would go up to fifty';
 
 /** Keeps everything that a page sends to a node by HTTP and WebSocket. */
 function eavesdrop(page, sent) {
@@ -148,6 +149,22 @@ async function eavesdropper(stage, node, room, ada) {
   await page.close();
 }
 
+/** The guest reads the captions of the owner's browser. A holder of a token who asks for them gets ciphertext. */
+async function captions(stage, node, room, ada, bob) {
+  await bob.evaluate(() => document.querySelector('[data-control=captions]').click());
+  await until("the owner's browser listens", () => ada.evaluate(() => window.isListening()));
+  const reader = await stage.join('reader', { url: node.ws, token: stage.token('reader', { room }) });
+  await reader.do(me => me.room.registerTextStreamHandler('lk.transcription', async stream => (me.caption = await stream.readAll())));
+  const received = await until('a caption reaches the holder of a token', async () => {
+    await reader.do(me => me.room.localParticipant.publishData(Uint8Array.of(1), { topic: 'starling.captions', reliable: true }));
+    await ada.evaluate(text => window.hear(text, false), SPOKEN);
+    return reader.do(me => me.caption);
+  });
+  assert.match(received, /^e2ee1:[\w-]+$/);
+  await awaitText(bob, '.caption', SPOKEN);
+  await reader.close();
+}
+
 /** An application's client needs nothing but the key as its passphrase. */
 async function otherClient(stage, node, room, key, ada) {
   const client = await stage.join('app', { url: node.ws, token: stage.token('app', { room }), options: { passphrase: key } });
@@ -173,6 +190,10 @@ async function breakout(ada, bob, room, works) {
       return rooms.every(each => each === name);
     });
 
+  // The pages share Chromium's one fake camera. If both reopen it at once, it can stay without frames.
+  await ada.evaluate(async () => {
+    window.heldCamera = await navigator.mediaDevices.getUserMedia({ video: true });
+  });
   assert.equal(await request('breakouts/open', { id: 'b', rooms: ['Red'], places: Object.fromEntries(identities.map(it => [it, 1])) }), 200);
   await arrive(`${room}/breakout-1`);
   await works();
@@ -197,6 +218,7 @@ async function withGuest(stage, address, run) {
 
 async function meet(stage, nodes, sent, problems) {
   const { page: ada } = await stage.open('about:blank', { init: smallCamera });
+  await ada.addInitScript(speechRecognition);
   eavesdrop(ada, sent);
   const link = await create(stage, ada, nodes[0], problems);
   const room = link.pathname.split('/')[2];
@@ -231,6 +253,7 @@ async function meet(stage, nodes, sent, problems) {
     await eavesdropper(stage, nodes[2], room, ada);
     await awaitText(bob, '.chat-log', SECRETS[1]);
 
+    await captions(stage, nodes[2], room, ada, bob);
     await otherClient(stage, nodes[2], room, key, ada);
     await ada.click('[data-control=screen]');
     await sees(bob, 'ada', 'screen_share');
