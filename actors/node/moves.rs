@@ -39,6 +39,15 @@ pub enum TransferError {
     Unavailable(#[from] Unavailable),
 }
 
+/// The destination's answer to the request for a place.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Reservation {
+    Made,
+    /// The host is of an earlier version, so the room was only checked.
+    Checked,
+    RoomEnded,
+}
+
 impl Rooms {
     /// Moves participants to another room of their meeting, which is created if it does not exist. Those who have left are skipped.
     pub(crate) async fn move_participants(&self, from: &RoomName, to: &RoomName, identities: Vec<ParticipantIdentity>) {
@@ -67,12 +76,19 @@ impl Rooms {
         let found = self.call(from, RoomCall::Participant { identity: identity.clone() }).await?;
         let participant: lk::ParticipantInfo = found.message().ok_or(TransferError::NoParticipant)?;
         let create = || self.create_room(lk::CreateRoomRequest { name: to.to_string(), ..Default::default() });
-        let destination = self.place_if_needed(to, how != Transfer::Forward, create).await?;
+        let mut destination = self.place_if_needed(to, how != Transfer::Forward, create).await?;
         let takes_place = how != Transfer::Forward && !matches!(participant.kind(), Kind::Agent | Kind::Egress);
         let moved = (how != Transfer::Forward).then(|| Blob::of(&participant));
-        let is_reserved = match self.reserve(&destination, &identity, takes_place, moved).await {
+        let mut reservation = self.reserve(&destination, &identity, takes_place, moved.clone()).await;
+        if reservation == Ok(Reservation::RoomEnded) {
+            // An empty room can reach its timeout between the two calls.
+            destination = self.place_if_needed(to, how != Transfer::Forward, create).await?;
+            reservation = self.reserve(&destination, &identity, takes_place, moved).await;
+        }
+        let is_reserved = match reservation {
+            Ok(Reservation::RoomEnded) => return Err(Unavailable::new("the destination room has just ended").into()),
             Err(TransferError::Refused(CallRefusal::IdentityTaken)) if how == Transfer::MoveInMeeting => false,
-            reserved => reserved?,
+            reservation => reservation? == Reservation::Made,
         };
         let call = match how {
             Transfer::Forward => {
@@ -95,19 +111,18 @@ impl Rooms {
         Err(error)
     }
 
-    /// Returns whether the room has made a reservation. At a host of an earlier version, the room is only checked.
     async fn reserve(
         &self,
         room: &lk::Room,
         identity: &ParticipantIdentity,
         takes_place: bool,
         participant: Option<Blob>,
-    ) -> Result<bool, TransferError> {
+    ) -> Result<Reservation, TransferError> {
         let reserve = RoomCall::Reserve { identity: identity.clone(), takes_place, participant };
         match self.route_call(RoomName::from_ref(&room.name), reserve, &RoomHints::default()).await {
             Ok(RoomAnswer::Refused(refusal)) => Err(refusal.into()),
-            Ok(RoomAnswer::Nothing) => Err(Unavailable::new("the destination room has just ended").into()),
-            Ok(_) => Ok(true),
+            Ok(RoomAnswer::Nothing) => Ok(Reservation::RoomEnded),
+            Ok(_) => Ok(Reservation::Made),
             Err(CallFailure::Unreadable(_)) => {
                 if room.max_participants > 0 && room.num_participants >= room.max_participants {
                     return Err(CallRefusal::Full.into());
@@ -115,7 +130,7 @@ impl Rooms {
                 let known = self
                     .call(RoomName::from_ref(&room.name), RoomCall::Participant { identity: identity.clone() })
                     .await?;
-                if known.is_done() { Err(CallRefusal::IdentityTaken.into()) } else { Ok(false) }
+                if known.is_done() { Err(CallRefusal::IdentityTaken.into()) } else { Ok(Reservation::Checked) }
             }
             Err(failure) => Err(Unavailable::from(failure).into()),
         }
