@@ -73,10 +73,10 @@ impl CallLog {
         self
     }
 
-    /// Adds the calls that another host of the room has answered.
+    /// Adds the calls that another host of the room has applied. The requests of those that await a client come with its messages.
     pub(crate) fn merge(&mut self, other: Self, now_ms: i64) {
         for call in other.calls {
-            if call.awaits.is_none() && self.find(&call.id).is_none() {
+            if self.find(&call.id).is_none() {
                 self.push(LoggedCall { at_ms: now_ms, is_merged: true, ..call });
             }
         }

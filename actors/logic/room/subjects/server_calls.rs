@@ -123,12 +123,12 @@ impl ServerCalls {
         self.open.contains_key(&rpc_id(call))
     }
 
-    /// Waits for the responses to the previous host's calls. That host may have received their acknowledgements.
+    /// Waits for the responses to another host's calls. That host may have received their acknowledgements.
     pub(crate) fn restore(&mut self, log: &MessageLog, now: Instant) {
         for call in log.calls().calls() {
             let Some((sid, timeout_ms)) = call.awaits.clone() else { continue };
             let respond_by = now + Duration::from_millis(timeout_ms.into());
-            self.open.insert(rpc_id(&call.id), ServerCall { sid, acknowledge_by: None, respond_by });
+            self.open.entry(rpc_id(&call.id)).or_insert(ServerCall { sid, acknowledge_by: None, respond_by });
         }
     }
 

@@ -218,6 +218,31 @@ fn message_that_a_frozen_host_applied_too_is_not_repeated_by_the_merge() {
 }
 
 #[test]
+fn remote_procedure_call_that_a_merge_has_brought_is_not_sent_again() {
+    let mut frozen = Room::new();
+    let ada = frozen.join("ada");
+    let document = frozen.standby_document();
+    let request =
+        lk::PerformRpcRequest { destination_identity: "ada".into(), response_timeout_ms: 9_000, ..Default::default() };
+    let call = RoomCall::PerformRpc { request: Blob::of(&request), timeout_ms: 9_000 };
+    frozen.call("a", None, call.clone());
+
+    let mut next = frozen.continued_from(document);
+    next.handle(&ada, FromEndpoint::ReceiveStates(Vec::new()));
+    next.open(&ada);
+    next.state.merge(frozen.state.document(), next.now);
+    let Some(lk::data_packet::Value::RpcRequest(sent)) = next.sent().remove(0).1.value else { panic!("no request") };
+
+    assert_eq!(next.call("a", Some(0), call.clone()), CallProgress::AwaitsClient);
+    assert!(next.sent().is_empty());
+
+    let response = lk::RpcResponse { request_id: sent.id, value: Some(lk::rpc_response::Value::Payload("ok".into())) };
+    let value = Some(lk::data_packet::Value::RpcResponse(response.clone()));
+    next.send(&ada, &lk::DataPacket { value, ..Default::default() });
+    assert_eq!(next.call("a", Some(0), call), CallProgress::Changed(RoomAnswer::of(&response)));
+}
+
+#[test]
 fn only_an_ingress_can_be_unmuted_by_default() {
     for kind in [lk::participant_info::Kind::Ingress, lk::participant_info::Kind::Standard] {
         let mut room = Room::new();
