@@ -128,6 +128,29 @@ async fn only_one_of_two_moves_gets_the_last_place() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn move_succeeds_whenever_its_destination_ends() {
+    let cluster = Cluster::start(|_| {}).await;
+    let rooms = &cluster.nodes[0].rooms;
+    for turns in 0..30 {
+        let lobby: RoomName = format!("lobby {turns}").into();
+        let booth: RoomName = format!("booth {turns}").into();
+        let ada = "ada".into();
+        let _joined = cluster.join(0, lobby.as_str(), "ada").await;
+        rooms.create_room(lk::CreateRoomRequest { name: booth.to_string(), ..Default::default() }).await.unwrap();
+        settle().await;
+
+        let close = async {
+            for _ in 0..turns {
+                tokio::task::yield_now().await;
+            }
+            rooms.call(&booth, RoomCall::Close).await.unwrap();
+        };
+        let (moved, ()) = tokio::join!(rooms.transfer(&lobby, &ada, &booth, Transfer::MoveInMeeting), close);
+        assert_eq!(moved, Ok(()), "closed after {turns} turns");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn only_one_of_two_forwards_gets_an_identity() {
     let cluster = Cluster::start(|_| {}).await;
     let _one = cluster.join(0, "one", "ada").await;
