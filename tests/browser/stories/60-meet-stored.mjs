@@ -49,12 +49,15 @@ async function createMeeting(ada) {
 }
 
 async function arrive(page, link) {
+  // Russian has the largest texts.
+  await page.goto(`${link}?lang=ru`);
+  await page.locator('html[lang=ru] .fixed-room').waitFor();
+  const bytes = await page.evaluate(() => performance.getEntriesByType('resource').reduce((sum, entry) => sum + entry.encodedBodySize, 0));
+  assert.ok(bytes > 100_000 && bytes < FIRST_SCREEN_BYTES, `the first screen has ${bytes} bytes`);
+
   for (const dirt of ['/', '.', '%3E?utm_source=mail', ')']) {
     await page.goto(link + dirt);
     await page.locator('.fixed-room', { hasText: /^Maths 7B$/ }).waitFor();
-    if (dirt !== '/') continue;
-    const bytes = await page.evaluate(() => performance.getEntriesByType('resource').reduce((sum, entry) => sum + entry.encodedBodySize, 0));
-    assert.ok(bytes > 100_000 && bytes < FIRST_SCREEN_BYTES, `the first screen has ${bytes} bytes`);
   }
 }
 

@@ -2,12 +2,7 @@
 <script lang="ts">
   import type { Meeting } from '../../state/meeting.svelte';
   import EndDialog from '../host/EndDialog.svelte';
-  import InviteDialog from '../host/InviteDialog.svelte';
   import LeaveDialog from '../host/LeaveDialog.svelte';
-  import RenameDialog from '../people/RenameDialog.svelte';
-  import EncryptionDialog from './EncryptionDialog.svelte';
-  import Settings from './Settings.svelte';
-  import Shortcuts from './Shortcuts.svelte';
 
   let { meeting, later }: { meeting: Meeting; later: typeof import('./later') | undefined } = $props();
   const close = (): void => {
@@ -15,20 +10,20 @@
   };
 </script>
 
-{#if meeting.dialog === 'settings'}
-  <Settings {meeting} {close} />
-{:else if meeting.dialog === 'shortcuts'}
-  <Shortcuts {close} />
-{:else if meeting.dialog === 'invite' && meeting.options.links}
-  <InviteDialog hasTelephone={!meeting.isEncrypted} links={meeting.options.links} notices={meeting.notices} {close} />
+{#if meeting.dialog === 'settings' && later}
+  <later.Settings {meeting} {close} />
+{:else if meeting.dialog === 'shortcuts' && later}
+  <later.Shortcuts {close} />
+{:else if meeting.dialog === 'invite' && meeting.options.links && later}
+  <later.InviteDialog hasTelephone={!meeting.isEncrypted} links={meeting.options.links} notices={meeting.notices} {close} />
 {:else if meeting.dialog === 'group-work' && later}
   <later.GroupWorkDialog {meeting} {close} />
 {:else if meeting.dialog === 'leave'}
   <LeaveDialog {meeting} {close} />
-{:else if meeting.dialog === 'encryption' && meeting.session.securityCode}
-  <EncryptionDialog code={meeting.session.securityCode} {close} />
-{:else if meeting.dialog === 'rename'}
-  <RenameDialog {meeting} {close} />
+{:else if meeting.dialog === 'encryption' && meeting.session.securityCode && later}
+  <later.EncryptionDialog code={meeting.session.securityCode} {close} />
+{:else if meeting.dialog === 'rename' && later}
+  <later.RenameDialog {meeting} {close} />
 {:else if meeting.dialog === 'end'}
   <EndDialog {meeting} {close} />
 {:else if later}

@@ -8,17 +8,9 @@
   import BreakoutCard from '../breakouts/BreakoutCard.svelte';
   import ChatPanel from '../chat/ChatPanel.svelte';
   import Notices from '../common/Notices.svelte';
-  import NotesPanel from '../documents/NotesPanel.svelte';
-  import Presenter from '../documents/Presenter.svelte';
-  import VideoPresenter from '../documents/VideoPresenter.svelte';
-  import Whiteboard from '../documents/Whiteboard.svelte';
-  import EntryPanel from '../host/EntryPanel.svelte';
-  import LocksPanel from '../host/LocksPanel.svelte';
-  import PeoplePanel from '../people/PeoplePanel.svelte';
   import Captions from '../stage/Captions.svelte';
   import Reactions from '../stage/Reactions.svelte';
   import Stage from '../stage/Stage.svelte';
-  import Statistics from '../stage/Statistics.svelte';
   import Announcer from './Announcer.svelte';
   import ControlBar from './ControlBar.svelte';
   import Device from './Device.svelte';
@@ -58,18 +50,20 @@
       {#if meeting.showsCaptions}
         <Captions captions={meeting.captions} service={meeting.captionService} />
       {/if}
-      {#each rooms as room (room)}
-        {#if room.presentation.slides}
-          <Presenter presentation={room.presentation} slides={room.presentation.slides} />
-        {:else if room.presentation.shown?.kind === 'video'}
-          <VideoPresenter {meeting} video={room.presentation.shown} stop={() => room.presentation.stop()} />
-        {/if}
-        <Whiteboard {meeting} {room} />
-      {/each}
+      {#if later}
+        {#each rooms as room (room)}
+          {#if room.presentation.slides}
+            <later.Presenter presentation={room.presentation} slides={room.presentation.slides} />
+          {:else if room.presentation.shown?.kind === 'video'}
+            <later.VideoPresenter {meeting} video={room.presentation.shown} stop={() => room.presentation.stop()} />
+          {/if}
+          <later.Whiteboard {meeting} {room} />
+        {/each}
+      {/if}
       <BreakoutCard {meeting} />
       <Prompts {meeting} bind:height={cardsHeight} />
-      {#if meeting.showsStatistics}
-        <Statistics measure={() => meeting.session.statistics()} close={() => (meeting.showsStatistics = false)} />
+      {#if meeting.showsStatistics && later}
+        <later.Statistics measure={() => meeting.session.statistics()} close={() => (meeting.showsStatistics = false)} />
       {/if}
       <AboveDialogs>
         <div class="banner" role="status" data-banner data-tone={banner?.tone} bind:offsetHeight={bannerHeight}>{banner?.text}</div>
@@ -82,9 +76,11 @@
     </div>
     {#each rooms as room (room)}
       <ChatPanel {meeting} chat={room.chat} />
-      <NotesPanel {meeting} {room} />
-      {#if meeting.panel === 'people'}
-        <PeoplePanel {meeting} />
+      {#if later}
+        <later.NotesPanel {meeting} {room} />
+      {/if}
+      {#if meeting.panel === 'people' && later}
+        <later.PeoplePanel {meeting} />
       {/if}
       {#if meeting.panel === 'polls' && later}
         <later.PollsPanel {meeting} polls={room.polls} />
@@ -92,11 +88,11 @@
       {#if meeting.panel === 'questions' && later}
         <later.QuestionsPanel {meeting} webinar={room.webinar} />
       {/if}
-      {#if meeting.panel === 'entry'}
-        <EntryPanel {meeting} rules={room.rules} />
+      {#if meeting.panel === 'entry' && later}
+        <later.EntryPanel {meeting} rules={room.rules} />
       {/if}
-      {#if meeting.panel === 'locks'}
-        <LocksPanel {meeting} />
+      {#if meeting.panel === 'locks' && later}
+        <later.LocksPanel {meeting} />
       {/if}
     {/each}
     {#if later}
