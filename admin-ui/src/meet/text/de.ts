@@ -720,7 +720,7 @@ export const de: Texts = {
   youAreOffline: 'Du bist offline. Niemand kann dich sehen oder hören. Prüfe dein WLAN oder deine mobilen Daten.',
   meetingUnreachable: 'Dein Gerät erreicht das Meeting nicht. Niemand kann dich sehen oder hören. Prüfe dein Netzwerk oder wechsle in ein anderes.',
   mediaCut: 'Dein Ton und dein Video kommen nicht an. Schalte dein VPN aus oder wechsle in ein anderes Netzwerk.',
-  ownConnectionPoor: 'Deine Verbindung ist instabil, daher können Ton und Video stocken. Geh näher an den WLAN-Router oder spare Daten.',
+  ownConnectionPoor: 'Deine Verbindung ist instabil, daher können Ton und Video stocken. Geh näher an den WLAN-Router.',
   allConnectionsPoor: 'Die Verbindung ist bei allen instabil. Das liegt wahrscheinlich am Server oder an einem gemeinsam genutzten Netzwerk.',
   otherConnectionPoor: 'Die Verbindung von {name} ist instabil. Deine ist in Ordnung.',
   saveData: 'Daten sparen',

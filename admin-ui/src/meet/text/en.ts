@@ -720,7 +720,7 @@ export const en = {
   youAreOffline: "You're offline, and nobody can see or hear you. Check your Wi-Fi or mobile data.",
   meetingUnreachable: "Your device can't reach the meeting, and nobody can see or hear you. Check your network, or switch to another one.",
   mediaCut: "Your sound and video aren't getting through. Turn off your VPN, or switch to another network.",
-  ownConnectionPoor: 'Your connection is unstable, so sound and video may break up. Move closer to the Wi-Fi router, or save data.',
+  ownConnectionPoor: 'Your connection is unstable, so sound and video may break up. Move closer to the Wi-Fi router.',
   allConnectionsPoor: "Everyone's connection is unstable. The cause is probably the server, or a network that you share.",
   otherConnectionPoor: "{name}'s connection is unstable. Yours is fine.",
   saveData: 'Save data',

@@ -720,7 +720,7 @@ export const es: Texts = {
   youAreOffline: 'No tienes conexión y nadie puede verte ni oírte. Revisa el wifi o los datos móviles.',
   meetingUnreachable: 'Tu dispositivo no puede conectarse a la reunión y nadie puede verte ni oírte. Revisa tu red o cambia a otra.',
   mediaCut: 'Tu audio y tu vídeo no están llegando. Desactiva la VPN o cambia de red.',
-  ownConnectionPoor: 'Tu conexión es inestable, así que el audio y el vídeo pueden entrecortarse. Acércate al router wifi o ahorra datos.',
+  ownConnectionPoor: 'Tu conexión es inestable, así que el audio y el vídeo pueden entrecortarse. Acércate al router wifi.',
   allConnectionsPoor: 'La conexión de todos es inestable. Probablemente se deba al servidor o a una red compartida.',
   otherConnectionPoor: 'La conexión de {name} es inestable. La tuya funciona bien.',
   saveData: 'Ahorrar datos',

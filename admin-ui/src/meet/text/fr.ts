@@ -720,7 +720,7 @@ export const fr: Texts = {
   youAreOffline: 'Vous êtes hors ligne : personne ne vous voit ni ne vous entend. Vérifiez votre Wi-Fi ou vos données mobiles.',
   meetingUnreachable: 'Votre appareil ne parvient pas à se connecter à la réunion : personne ne vous voit ni ne vous entend. Vérifiez votre réseau ou changez-en.',
   mediaCut: 'Votre son et votre vidéo ne passent pas. Désactivez votre VPN ou changez de réseau.',
-  ownConnectionPoor: 'Votre connexion est instable : le son et la vidéo risquent d’être saccadés. Rapprochez-vous du routeur Wi-Fi ou économisez les données.',
+  ownConnectionPoor: 'Votre connexion est instable : le son et la vidéo risquent d’être saccadés. Rapprochez-vous du routeur Wi-Fi.',
   allConnectionsPoor: 'La connexion est instable pour tout le monde. Cela vient sans doute du serveur ou d’un réseau que vous partagez.',
   otherConnectionPoor: 'La connexion de {name} est instable. La vôtre fonctionne bien.',
   saveData: 'Économiser les données',

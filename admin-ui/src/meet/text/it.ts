@@ -729,7 +729,7 @@ export const it: Texts = {
   meetingUnreachable:
     'Il tuo dispositivo non riesce a collegarsi alla riunione e nessuno può vederti o sentirti. Controlla la rete o usane un’altra.',
   mediaCut: 'Il tuo audio e il tuo video non vengono trasmessi. Disattiva la VPN o cambia rete.',
-  ownConnectionPoor: 'La tua connessione è instabile, quindi audio e video potrebbero andare a scatti. Avvicinati al router Wi-Fi o risparmia dati.',
+  ownConnectionPoor: 'La tua connessione è instabile, quindi audio e video potrebbero andare a scatti. Avvicinati al router Wi-Fi.',
   allConnectionsPoor: 'La connessione è instabile per tutti. Probabilmente dipende dal server o da una rete condivisa.',
   otherConnectionPoor: 'La connessione di {name} è instabile. La tua funziona bene.',
   saveData: 'Risparmia dati',

@@ -729,7 +729,7 @@ export const nl: Texts = {
   meetingUnreachable:
     'Je apparaat kan de vergadering niet bereiken en niemand kan je zien of horen. Controleer je netwerk of kies een ander netwerk.',
   mediaCut: 'Je geluid en video komen niet door. Zet je VPN uit of kies een ander netwerk.',
-  ownConnectionPoor: 'Je verbinding is instabiel, waardoor geluid en video kunnen haperen. Ga dichter bij de wifirouter zitten of bespaar data.',
+  ownConnectionPoor: 'Je verbinding is instabiel, waardoor geluid en video kunnen haperen. Ga dichter bij de wifirouter zitten.',
   allConnectionsPoor: 'De verbinding is bij iedereen instabiel. Dat ligt waarschijnlijk aan de server of aan een netwerk dat jullie delen.',
   otherConnectionPoor: 'De verbinding van {name} is instabiel. Die van jou is in orde.',
   saveData: 'Data besparen',

@@ -720,7 +720,7 @@ export const pt: Texts = {
   youAreOffline: 'Você está offline e ninguém pode ver nem ouvir você. Verifique o Wi-Fi ou os dados móveis.',
   meetingUnreachable: 'Seu dispositivo não consegue se conectar à reunião e ninguém pode ver nem ouvir você. Verifique sua rede ou mude para outra.',
   mediaCut: 'Seu áudio e seu vídeo não estão chegando. Desative a VPN ou mude de rede.',
-  ownConnectionPoor: 'Sua conexão está instável, e o áudio e o vídeo podem falhar. Aproxime-se do roteador Wi-Fi ou economize dados.',
+  ownConnectionPoor: 'Sua conexão está instável, e o áudio e o vídeo podem falhar. Aproxime-se do roteador Wi-Fi.',
   allConnectionsPoor: 'A conexão de todos está instável. A causa provável é o servidor ou uma rede que vocês compartilham.',
   otherConnectionPoor: 'A conexão de {name} está instável. A sua está boa.',
   saveData: 'Economizar dados',

@@ -728,7 +728,7 @@ export const tr: Texts = {
   youAreOffline: 'Çevrimdışısınız; kimse sizi göremiyor ve duyamıyor. Wi-Fi veya mobil veri bağlantınızı kontrol edin.',
   meetingUnreachable: 'Cihazınız toplantıya ulaşamıyor; kimse sizi göremiyor ve duyamıyor. Ağınızı kontrol edin veya başka bir ağa geçin.',
   mediaCut: 'Sesiniz ve görüntünüz iletilemiyor. VPN’inizi kapatın veya başka bir ağa geçin.',
-  ownConnectionPoor: 'Bağlantınız kararsız olduğu için ses ve görüntü kesilebilir. Wi-Fi modemine yaklaşın veya veri tasarrufu yapın.',
+  ownConnectionPoor: 'Bağlantınız kararsız olduğu için ses ve görüntü kesilebilir. Wi-Fi modemine yaklaşın.',
   allConnectionsPoor: 'Herkesin bağlantısı kararsız. Sorun büyük olasılıkla sunucudan veya ortak kullandığınız ağdan kaynaklanıyor.',
   otherConnectionPoor: '{name} adlı kişinin bağlantısı kararsız. Sizinkinde sorun yok.',
   saveData: 'Veri tasarrufu yap',

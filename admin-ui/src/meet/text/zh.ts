@@ -720,7 +720,7 @@ export const zh: Texts = {
   youAreOffline: '你已离线，其他人看不到你，也听不到你的声音。请检查 Wi-Fi 或移动数据。',
   meetingUnreachable: '你的设备无法连接到会议，其他人看不到你，也听不到你的声音。请检查网络，或切换到其他网络。',
   mediaCut: '你的音频和视频无法传输。请关闭 VPN，或切换到其他网络。',
-  ownConnectionPoor: '你的网络不稳定，音频和视频可能会卡顿。请靠近 Wi-Fi 路由器，或开启“节省流量”。',
+  ownConnectionPoor: '你的网络不稳定，音频和视频可能会卡顿。请靠近 Wi-Fi 路由器。',
   allConnectionsPoor: '所有人的网络都不稳定。问题可能出在服务器或你们共用的网络。',
   otherConnectionPoor: '{name} 的网络不稳定。你的网络正常。',
   saveData: '节省流量',
