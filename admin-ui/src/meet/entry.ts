@@ -49,14 +49,18 @@ export function meetingPath(pathname: string, base = ''): MeetingPath | undefine
 export const calendarPath = ({ room, link }: MeetingPath): string =>
   `${basePath}/meet/meetings/${encodeURIComponent(room)}/calendar.ics${link ? `?link=${link}` : ''}`;
 
-export const request = (path: string, method: string, body?: object, timeout = TIMEOUT): Promise<Response> =>
-  fetch(`${basePath}${path}`, {
+export async function request(path: string, method: string, body?: object, timeout = TIMEOUT): Promise<Response> {
+  const response = await fetch(`${basePath}${path}`, {
     method,
     cache: 'no-store',
     signal: AbortSignal.timeout(timeout),
     headers: { ...(body && { 'content-type': 'application/json' }), ...(isDemoHost() && { 'x-starling-demo': '1' }) },
     ...(body ? { body: JSON.stringify(body) } : {}),
   });
+  // A captive portal answers every request with its own page.
+  if (response.ok && response.headers.get('content-type')?.startsWith('text/html')) throw new TypeError(`${path} was answered with a web page`);
+  return response;
+}
 
 /** `undefined` if the server has no such access, or does not respond. */
 export async function readEntry(meeting: MeetingPath | undefined): Promise<Entrance | undefined> {

@@ -41,6 +41,7 @@ export class Gallery {
       await page.route(
         url => url.pathname in replies,
         route => {
+          if (route.request().isNavigationRequest()) return route.fallback();
           const reply = replies[new URL(route.request().url()).pathname];
           return Array.isArray(reply) ? route.fulfill({ status: reply[0], body: reply[1] }) : route.fulfill({ json: reply });
         },

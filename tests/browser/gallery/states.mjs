@@ -90,7 +90,12 @@ export const STATES = [
     replies: entry(null, { title: 'Weekly board', key_check: '0'.repeat(32) }),
     act: page => page.getByText('This meeting is encrypted').waitFor(),
   },
-  { name: 'connection check', open: '/meet/check', replies: MINE, act: steps(click('start-check'), page => page.getByText('Speaker:').waitFor()) },
+  {
+    name: 'connection check',
+    open: '/meet/check',
+    replies: { ...MINE, '/meet/check': [404, ''] },
+    act: steps(click('start-check'), page => page.getByText('Speaker:').waitFor()),
+  },
   { name: 'meeting with a date', open: '/meet', replies: MINE, act: ofMeeting('Maths 7B', 'Settings') },
   { name: 'invitation to a webinar', open: '/meet', replies: MINE, act: ofMeeting('Open day', 'Invitation') },
   {

@@ -47,8 +47,9 @@ async function form(stage, page) {
 }
 
 /** Runs the connection check, and returns the text that it copies. */
-async function check(stage, node, policy) {
+async function check(stage, node, policy, { hasPortal = false } = {}) {
   const { page, context } = await stage.open(`${node.url}/meet/check.`, { viewport: SCREENS[stage.mode], policy });
+  if (hasPortal) await page.route(/\/meet\/(session|check)$/, route => route.fulfill({ contentType: 'text/html', body: '<h1>Hotel Wi-Fi</h1>' }));
   await context.grantPermissions(['clipboard-read', 'clipboard-write']);
   await page.click('[data-control=start-check]');
   await page.locator('[data-subject=speaker]').waitFor();
@@ -65,6 +66,9 @@ async function connectionChecks(stage) {
   const good = await check(stage, stage.node, policy);
   assert.match(good, /Browser: OK \| Mozilla.*\nServer: OK.*\nSound and video: OK \| UDP, RTT \d+ ms, loss [0-4]\.\d %, upload [1-9]\d+ kbit/);
   assert.match(good, /Microphone: OK.*\nCamera: OK \| .*, \d+×\d+/);
+
+  const behindPortal = await check(stage, stage.node, policy, { hasPortal: true });
+  assert.match(behindPortal, /Server: Failed.*Can't reach the server.*\nSound and video: Failed.*Can't reach the server/);
 
   proxy.lose(0.2);
   assert.match(await check(stage, stage.node, policy), /Sound and video: Limited \| UDP.*loses packets/);
