@@ -26,9 +26,6 @@ pub enum SrtpError {
     /// The SRTCP packet is not encrypted, which DTLS-SRTP never negotiates.
     #[error("srtcp packet is not encrypted")]
     NotEncrypted,
-    /// The source table is full, and no source in it is idle.
-    #[error("more than {} srtp sources are active", limits::MAX_SOURCES)]
-    TooManySources,
     /// No SRTCP index is left: 2³¹ packets were sent with this key (RFC 3711 §9.2), or the remaining indices are
     /// reserved for a checkpoint.
     #[error("no srtcp index is left")]

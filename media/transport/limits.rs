@@ -69,12 +69,9 @@ pub const MAX_HELLO_FRAGMENTS: usize = 16;
 /// Both protocols transmit the full number, so that a receiver accepts a gap of any size.
 pub const RESERVED_PACKETS: u32 = 1 << 20;
 
-/// SSRCs with receive state, for RTP and RTCP each. A new source replaces one that was idle for
-/// [`SOURCE_IDLE_PACKETS`].
+/// SSRCs with receive state, for RTP and RTCP each: more than a peer may send at once. A new source replaces the one
+/// that was idle for longest.
 pub const MAX_SOURCES: usize = 512;
-/// Number of packets from other sources after which a source counts as idle. It is so small that a table full of the sources
-/// of short publications always has an idle one.
-pub const SOURCE_IDLE_PACKETS: u64 = 1_024;
 
 /// Time after which the client has retransmitted a lost SCTP message: the minimum retransmission timeout is 1 s (RFC
 /// 9260 §16), in browsers 400 ms.

@@ -129,15 +129,9 @@ impl Sources {
         Some(&self.entries[at].window)
     }
 
-    /// Whether the table has a place for `ssrc`.
-    fn has_room(&self, ssrc: u32, max: usize) -> bool {
-        self.entries.len() < max || self.window(ssrc).is_some() || self.idle_source().is_some()
-    }
-
-    /// The source that was idle for longest, if it may be replaced.
+    /// The source that was idle for longest.
     fn idle_source(&self) -> Option<usize> {
-        let (at, source) = self.entries.iter().enumerate().min_by_key(|(_, source)| source.last_packet)?;
-        (self.decrypted.saturating_sub(source.last_packet) >= limits::SOURCE_IDLE_PACKETS).then_some(at)
+        self.entries.iter().enumerate().min_by_key(|(_, source)| source.last_packet).map(|(at, _)| at)
     }
 
     pub(super) fn accept(&mut self, ssrc: u32, index: u64, max: usize) {
@@ -221,10 +215,6 @@ impl Srtp {
 
         let ssrc = ssrc_at(packet, 8).ok_or(SrtpError::TooShort(length))?;
         let sequence = u16::from_be_bytes([packet[2], packet[3]]);
-        if !self.rtp_sources.has_room(ssrc, self.max_sources) {
-            return Err(SrtpError::TooManySources);
-        }
-
         let window = self.rtp_sources.window(ssrc);
         let index = estimate_index(window.and_then(ReplayWindow::highest), sequence).ok_or(SrtpError::Replayed)?;
         if window.is_some_and(|window| !window.is_fresh(index)) {
@@ -254,9 +244,6 @@ impl Srtp {
         let word = ssrc_at(packet, trailer).ok_or(SrtpError::TooShort(length))?;
         if word & ENCRYPTED == 0 {
             return Err(SrtpError::NotEncrypted);
-        }
-        if !self.rtcp_sources.has_room(ssrc, self.max_sources) {
-            return Err(SrtpError::TooManySources);
         }
 
         let index = u64::from(word & !ENCRYPTED);

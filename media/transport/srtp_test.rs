@@ -178,16 +178,13 @@ fn forged_sources_are_not_stored_and_others_are_limited() {
         ours.decrypt_rtp(&mut encrypted(&theirs, &rtp(1, ssrc, b"x"), 1), HEADER).unwrap();
     }
 
-    let mut more = encrypted(&theirs, &rtp(1, limit, b"x"), 1);
-    assert_eq!(ours.decrypt_rtp(&mut more, HEADER), Err(SrtpError::TooManySources));
+    let mut forged = rtp(1, limit, &[0; 40]);
+    assert_eq!(ours.decrypt_rtp(&mut forged, HEADER), Err(SrtpError::Unauthenticated));
+    assert!(ours.rtp_sources.window(0).is_some());
 
     // Only source 0 continues, so that one of the others is replaced.
-    for index in 2..2 + limits::SOURCE_IDLE_PACKETS {
-        ours.rtp_sources.accept(0, index, limits::MAX_SOURCES);
-    }
-
-    let mut more = encrypted(&theirs, &rtp(1, limit, b"x"), 1);
-    assert!(ours.decrypt_rtp(&mut more, HEADER).is_ok());
+    ours.decrypt_rtp(&mut encrypted(&theirs, &rtp(2, 0, b"x"), 2), HEADER).unwrap();
+    ours.decrypt_rtp(&mut encrypted(&theirs, &rtp(1, limit, b"x"), 1), HEADER).unwrap();
     assert!(ours.rtp_sources.window(0).is_some() && ours.rtp_sources.window(1).is_none());
     assert!(ours.rtp_sources.is_valid(INDEX_LIMIT));
 }
