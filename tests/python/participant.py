@@ -28,6 +28,7 @@ class Participant(SdkClient):
         self.data: list[dict] = []
         self.texts: list[dict] = []
         self.events: list[str] = []
+        self.plays_new_tracks = True
         self.on(EVENTS, lambda name, _: self.events.append(name))
         self.room.on("track_subscribed", self._subscribed)
         self.room.on("data_received", self._received)
@@ -46,6 +47,8 @@ class Participant(SdkClient):
         self.texts.append({"from": identity, "text": await reader.read_all()})
 
     def _subscribed(self, track: rtc.Track, publication: rtc.RemoteTrackPublication, who: rtc.RemoteParticipant) -> None:
+        if not self.plays_new_tracks:
+            return
         if track.kind == rtc.TrackKind.KIND_AUDIO:
             self.spawn(self._listen(track, self.audio.setdefault(who.identity, {"frames": 0, "audible": 0, "loudest": 0.0})))
         else:
