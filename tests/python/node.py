@@ -2,10 +2,12 @@
 
 import base64
 import contextlib
+import errno
 import hashlib
 import hmac
 import json
 import os
+import secrets
 import socket
 import subprocess
 import tempfile
@@ -18,18 +20,30 @@ from process import Process
 ROOT = Path(__file__).resolve().parents[2]
 BINARY = os.environ.get("STARLING_BINARY", str(ROOT / "target/debug/starling"))
 KEY, SECRET = "devkey", "secret"
+# Below Linux's ephemeral ports, one of which any connection could take before the server has opened it.
+PORTS = range(10_100, 23_000)
 PORTS_GIVEN: set[int] = set()
 
 
-def free_port(kind: socket.SocketKind) -> int:
-    """Returns an unused loopback port, a different one each time: the system may offer a port again that a node has not opened yet."""
+def is_free(kind: socket.SocketKind, port: int) -> bool:
+    with socket.socket(socket.AF_INET, kind) as probe:
+        try:
+            probe.bind(("127.0.0.1", port))
+        except OSError as error:
+            if error.errno != errno.EADDRINUSE:
+                raise
+            return False
+    return True
+
+
+def free_port(kind: socket.SocketKind, count: int = 1) -> int:
+    """Returns the first of `count` unused loopback ports, different ones each time: a node may not have opened its ports yet."""
     while True:
-        with socket.socket(socket.AF_INET, kind) as probe:
-            probe.bind(("127.0.0.1", 0))
-            port = probe.getsockname()[1]
-        if port not in PORTS_GIVEN:
-            PORTS_GIVEN.add(port)
-            return port
+        first = secrets.choice(PORTS)
+        ports = range(first, first + count)
+        if PORTS_GIVEN.isdisjoint(ports) and all(is_free(kind, port) for port in ports):
+            PORTS_GIVEN.update(ports)
+            return first
 
 
 class Node(Process):

@@ -182,7 +182,8 @@ def test_wrong_pools_and_autoscalers_are_refused_with_the_cause():
 
 async def test_pods_start_and_stop_at_once_and_meetings_continue(tmp_path, room_name):
     """Each pod's command runs here, with a loopback address in place of the pod's, and folders in place of its volumes."""
-    http, gossip, media = (free_port(socket.SOCK_STREAM) for _ in range(3))
+    http, gossip = (free_port(socket.SOCK_STREAM) for _ in range(2))
+    media = free_port(socket.SOCK_STREAM, PODS)
     values = f"replicas={PODS},ports.http={http},ports.cluster={gossip},media.firstPort={media},config.rtc.use_external_ip=false"
     manifests = list(yaml.safe_load_all(helm("template", "demo", CHART, *NODE_PORTS, "--set", values)))
     pods = next(each for each in manifests if each["kind"] == "StatefulSet")["spec"]["template"]["spec"]

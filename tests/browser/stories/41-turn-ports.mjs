@@ -1,17 +1,9 @@
 // A node without HTTPS serves TURN on the ports of LiveKit's section `turn`.
 import assert from 'node:assert/strict';
-import { createServer } from 'node:net';
 import { Browser } from '../lib/browser.mjs';
 import { Node } from '../lib/node.mjs';
+import { freePort } from '../lib/ports.mjs';
 import { Certificate } from '../lib/tls.mjs';
-
-async function freePort() {
-  const server = createServer();
-  await new Promise(resolve => server.listen(0, '127.0.0.1', resolve));
-  const { port } = server.address();
-  await new Promise(resolve => server.close(resolve));
-  return port;
-}
 
 export default {
   name: 'clients that use only relays meet over turn.udp_port and turn.tls_port',

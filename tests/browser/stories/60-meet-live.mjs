@@ -2,23 +2,15 @@
 // of recordings leave the stream alone. The admin page stops it.
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
-import { createServer } from 'node:net';
 import { until } from '../lib/check.mjs';
 import { awaitMembers, getAdmin, moveRoom, withCluster } from '../lib/cluster.mjs';
 import { awaitConnected, confirmed, inMeeting, joinMeeting, killHost, lookAt, openActivity } from '../lib/meeting.mjs';
+import { freePort } from '../lib/ports.mjs';
 
 const NAMES = ['one', 'two', 'three'];
 const KEY = 'key-HIDDEN-0123456789';
 // Streams reserve CPU of the declared capacity. Only the first node composes, and it survives.
 const flags = name => ['--capacity', '16000m,1000Mbps', ...(name === 'one' ? [] : ['--roles', 'room,record'])];
-
-async function freePort() {
-  const server = createServer();
-  await new Promise(resolve => server.listen(0, '127.0.0.1', resolve));
-  const { port } = server.address();
-  await new Promise(resolve => server.close(resolve));
-  return port;
-}
 
 const awaitSigns = (pages, expected) =>
   Promise.all(
