@@ -95,9 +95,10 @@ MEETING = [
     in_room("entry/state", HOSTS | INVITEE | SERVER),
     in_room("locks/set", HOSTS | INVITEE | SERVER, locks={"notes": False}),
     in_room("documents/versions", HOSTS | SERVER, document="notes"),
-    Row("POST /files", PRESENT, "hello", "/files?name=hello.txt", succeeds=True),
+    # In a meeting of BigBlueButton's API, files start locked.
+    Row("POST /files", PRESENT - ATTENDEE, "hello", "/files?name=hello.txt", succeeds=True),
     Row("GET /files/{id}", PRESENT, path="/files/{file}", succeeds=True),
-    Row("POST /files/{id}/pdf", PRESENT, path="/files/{file}/pdf"),
+    Row("POST /files/{id}/pdf", PRESENT - ATTENDEE, path="/files/{file}/pdf"),
     Row("POST /meet/links", INVITERS, ROOM, succeeds=True),
     Row("POST /meet/links", INVITERS - COHOST, {**ROOM, "role": "host"}, succeeds=True),
     Row("POST /meet/links", OPERATOR, {"room": "another"}, succeeds=True),
