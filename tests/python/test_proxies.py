@@ -69,8 +69,10 @@ def test_lost_file_leaves_the_site_up(front, tmp_path):
         for file in stored(cluster.directory.name):
             file.unlink()
 
-        for _ in range(4):
-            assert get(proxy, path, token("board", "eve"))[0] == 503
+        # Once nginx has marked the nodes as failed, it runs out of servers before its last attempt, and answers itself.
+        repeated = (502, 503) if front is nginx else (503,)
+        for statuses in [(503,), repeated, repeated, repeated]:
+            assert get(proxy, path, token("board", "eve"))[0] in statuses
             assert [get(proxy, "/meet")[0] for _ in range(3)] == [200] * 3
 
 
