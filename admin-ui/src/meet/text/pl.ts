@@ -754,8 +754,7 @@ export const pl: Texts = {
   meetingUnreachable:
     'Twoje urządzenie nie może połączyć się ze spotkaniem i nikt Cię nie widzi ani nie słyszy. Sprawdź sieć lub przełącz się na inną.',
   mediaCut: 'Twój dźwięk i obraz nie docierają do innych. Wyłącz VPN lub przełącz się na inną sieć.',
-  ownConnectionPoor:
-    'Twoje połączenie jest niestabilne, więc dźwięk i obraz mogą się zacinać. Zbliż się do routera Wi-Fi.',
+  ownConnectionPoor: 'Twoje połączenie jest niestabilne, więc dźwięk i obraz mogą się zacinać. Zbliż się do routera Wi-Fi.',
   allConnectionsPoor: 'Wszyscy mają niestabilne połączenie. Przyczyną jest prawdopodobnie serwer lub Wasza wspólna sieć.',
   otherConnectionPoor: '{name} ma niestabilne połączenie. Twoje działa prawidłowo.',
   saveData: 'Oszczędzaj dane',
