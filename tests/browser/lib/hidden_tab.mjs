@@ -1,7 +1,8 @@
 // A page whose tab can be hidden, with the throttling that users have. Playwright keeps the pages of its own browsers visible.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import WebSocket from 'ws';
@@ -45,7 +46,8 @@ export const WITH_TAB = {
     } finally {
       child.kill();
       await exited;
-      rmSync(profile, { recursive: true, force: true, maxRetries: 10 });
+      // Chromium's other processes may still write. Unlike rmSync, rm lists the folder again for each retry.
+      await rm(profile, { recursive: true, force: true, maxRetries: 10 });
     }
   },
   firefox: (url, run) =>

@@ -68,6 +68,7 @@ async function playFile(ada, bob, hide) {
   }, videoFile().toString('base64'));
   for (const selector of ['[data-control=activities]', '[data-item=video]']) await press(ada, selector);
   await awaitSlide(bob, BLUE, 0.9);
+  await until('the controls are shown', () => ada.evaluate(() => document.querySelector('.playback input') !== null));
   // Browsers may stop decoding a video that has been hidden for ten seconds.
   await ada.evaluate(
     value => Object.assign(document.querySelector('.playback input'), { value }).dispatchEvent(new Event('input', { bubbles: true })),
