@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 const PATH_LIFETIME: Duration = Duration::from_secs(10);
 /// Paths of one connection. A client has one for each of its interfaces and each of this node's addresses.
 const PATHS_MAX: usize = 8;
-/// Time for which a client that sends media here gets no answers. It has lost its host, and would wait here instead of resuming.
+/// Time for which a client that sends media or messages here gets no answers. It would wait here instead of looking for its host.
 const MISDIRECTED_PAUSE: Duration = Duration::from_secs(5);
 
 /// A path on which a client has checked this node.
@@ -106,7 +106,7 @@ impl StandbyPaths {
         Some(check)
     }
 
-    /// Records a datagram for which this node has no peer.
+    /// Records a datagram on a path that the client's host does not know.
     pub(crate) fn media_received(&self, now: Instant, remote: SocketAddr) {
         if let Some(media_at) = self.table().clients.get_mut(&remote) {
             *media_at = Some(now);

@@ -22,6 +22,8 @@ const RELAY_MAX: Duration = Duration::from_secs(120);
 const IMPORTER_SILENCE: Duration = Duration::from_secs(7);
 /// Datagrams of one peer that wait for its importer: about 100 ms of a busy publisher. Further ones are dropped.
 const HELD_MAX: usize = 1024;
+/// Paths of one peer that only the standby knows. Datagrams on further ones are dropped.
+const STANDBY_PATHS_MAX: usize = 16;
 
 /// A datagram to relay.
 #[derive(Debug)]
@@ -44,6 +46,8 @@ struct MigratedPeer {
     /// The importer, once the control plane has named it.
     to: Option<RelayTarget>,
     client: RelayPaths,
+    /// Paths on which this node has answered checks as the room's standby, and which the importer does not know.
+    standby_paths: Vec<Path>,
     /// Datagrams that wait for the importer.
     held: VecDeque<(Path, BytesMut)>,
     /// The DTLS alert that closes the connection, if the client never switches to the address of another node.
@@ -89,6 +93,7 @@ impl MigratedPeers {
                 exported_at: now,
                 to: None,
                 client: RelayPaths::new(now, selected),
+                standby_paths: Vec::new(),
                 held: VecDeque::new(),
                 close_alert: None,
             },
@@ -131,8 +136,10 @@ impl MigratedPeers {
 
     /// Finds the paths for a datagram of the importer. The client's datagrams on a path that it confirms are relayed from now on.
     pub(super) fn deliver(&mut self, now: Instant, peer: PeerId, datagram: &[u8]) -> Delivery {
-        let delivery = self.peers.get_mut(&peer).map(|it| it.client.importer_sent(now, datagram)).unwrap_or_default();
+        let Some(migrated_peer) = self.peers.get_mut(&peer) else { return Delivery::default() };
+        let delivery = migrated_peer.client.importer_sent(now, datagram);
         if let Some(path) = delivery.confirmed {
+            migrated_peer.standby_paths.retain(|known| *known != path);
             self.paths.entry(path).or_insert(peer);
         }
         if let Some(path) = delivery.forgotten.filter(|path| self.paths.get(path) == Some(&peer)) {
@@ -178,11 +185,23 @@ impl MigratedPeers {
     }
 
     /// Records a check that this node has answered as the room's standby. A client that has not switched yet takes the answer
-    /// as proof that its old path works, so its next message must still be relayed.
-    pub(super) fn answered_as_standby(&mut self, now: Instant, peer: PeerId) {
-        if let Some(migrated_peer) = self.peers.get_mut(&peer) {
-            migrated_peer.extend(now, SWITCH_MAX);
+    /// as proof that the path works, so its next message there must be relayed. Returns whether the path is new.
+    pub(super) fn answered_as_standby(&mut self, now: Instant, peer: PeerId, path: Path) -> bool {
+        let Some(migrated_peer) = self.peers.get_mut(&peer) else { return false };
+        migrated_peer.extend(now, SWITCH_MAX);
+        if self.paths.contains_key(&path) || migrated_peer.standby_paths.len() >= STANDBY_PATHS_MAX {
+            return false;
         }
+
+        migrated_peer.standby_paths.push(path);
+        self.paths.insert(path, peer);
+        true
+    }
+
+    /// If only the standby knows `path`: the client's path at the importer, which refuses datagrams on any other.
+    pub(super) fn substitute_for(&self, peer: PeerId, path: Path) -> Option<Path> {
+        let migrated_peer = self.peers.get(&peer)?;
+        if migrated_peer.standby_paths.contains(&path) { migrated_peer.client.selected } else { None }
     }
 
     pub(super) fn poll(&mut self) -> Option<RelayedDatagram> {
@@ -275,7 +294,7 @@ mod tests {
             let mut now = start + check_interval;
             while migrated_peers.handle_timeout(now).is_empty() {
                 if is_standby {
-                    migrated_peers.answered_as_standby(now, peer);
+                    migrated_peers.answered_as_standby(now, peer, path(1));
                 } else {
                     assert!(migrated_peers.receive(now, peer, path(1), b"check"));
                 }
@@ -284,6 +303,23 @@ mod tests {
 
             assert_eq!(now - start, limit);
         }
+    }
+
+    #[test]
+    fn paths_of_the_standby_are_bounded_and_end_with_the_relay() {
+        let mut migrated_peers = MigratedPeers::default();
+        let now = Instant::now();
+        let peer = PeerId(1);
+        migrated_peers.add(now, peer, Vec::new(), vec![path(1)], Some(path(1)));
+
+        let added = (1..100).filter(|port| migrated_peers.answered_as_standby(now, peer, path(*port))).count();
+        assert_eq!(added, STANDBY_PATHS_MAX);
+        assert_eq!(migrated_peers.substitute_for(peer, path(1)), None);
+        assert_eq!(migrated_peers.substitute_for(peer, path(2)), Some(path(1)));
+
+        migrated_peers.remove(peer);
+        assert_eq!(migrated_peers.find(None, &path(2)), None);
+        assert_eq!(migrated_peers.take_removed().1.len(), STANDBY_PATHS_MAX + 1);
     }
 
     #[test]

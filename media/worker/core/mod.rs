@@ -180,8 +180,8 @@ impl WorkerCore {
         if let Some(check) = ufrag.and_then(|ufrag| self.receive_as_standby(now, ufrag, path, datagram, arena)) {
             let Some(response) = check.response else { return };
             arena.send(path, &response);
-            if let Some(peer) = migrated {
-                self.migrated_peers.answered_as_standby(now, peer);
+            if migrated.is_some_and(|peer| self.migrated_peers.answered_as_standby(now, peer, path)) {
+                self.route_relayed_path(now, path, arena);
             }
             return;
         }
@@ -189,11 +189,17 @@ impl WorkerCore {
             return self.close_relayed(peer, arena);
         }
 
+        // A client that sends on a path of the standby stays there for as long as its checks are answered.
+        let is_media = matches!(classify(datagram), DatagramClass::Rtp | DatagramClass::Rtcp | DatagramClass::Dtls);
+        let substitute =
+            if is_media { migrated.and_then(|peer| self.migrated_peers.substitute_for(peer, path)) } else { None };
+        if is_media && (migrated.is_none() || substitute.is_some()) {
+            self.config.standby_paths.media_received(now, path.remote());
+        }
+
+        let path = substitute.unwrap_or(path);
         if !migrated.is_some_and(|peer| self.migrated_peers.receive(now, peer, path, datagram)) {
             self.counters.datagrams_refused += 1;
-            if migrated.is_none() && matches!(classify(datagram), DatagramClass::Rtp | DatagramClass::Rtcp) {
-                self.config.standby_paths.media_received(now, path.remote());
-            }
         }
     }
 

@@ -3,10 +3,11 @@
 use super::*;
 use crate::codec::{Channel, Kind};
 use crate::command::{DatagramRelay, ImportContext, MediaCommand, MediaEvent, RelayTarget};
-use crate::id::{ConnectionId, TrackKey};
+use crate::id::{ConnectionId, Path, TrackKey};
 use crate::transport::testing;
 use rand::Rng;
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::sync::mpsc;
 
@@ -238,6 +239,51 @@ fn relay_follows_clients_to_new_ports() {
         run_with(&mut world, 1_000);
         assert!(world.clients[1].received.len() - before > 50, "with an ICE restart: {restarts_ice}");
     }
+}
+
+/// Whether the former node answers the client's check from this address.
+fn standby_answers(world: &mut World, client: usize, remote: SocketAddr) -> bool {
+    let client = &world.clients[client];
+    let name = format!("{}:{}", client.remote.ufrag, client.local.ufrag);
+    let mut check = testing::check([7; 12], &name, &client.remote.pwd, true);
+
+    let node = &mut world.nodes[0];
+    node.core.handle_datagram(world.now, Path::Udp { socket: 0, remote }, &mut check, &mut node.arena);
+    !node.arena.take_captured().is_empty()
+}
+
+#[test]
+fn client_that_sends_on_a_path_of_the_standby_loses_nothing_and_is_turned_away() {
+    let mut world = meeting(65);
+    move_abroad(&mut world);
+    run_with(&mut world, 1_000);
+    let _stored = world.nodes[0].core.config.standby_paths.answer_for(world.clients[0].remote.clone(), world.now);
+
+    world.rebind(0, 32_000);
+    let address = world.clients[0].address;
+    assert!(standby_answers(&mut world, 0, address));
+    world.clients[0].node = 0;
+    world.clients[0].silent = true;
+
+    let before = world.clients[1].of(TrackKey(10)).len();
+    run_with(&mut world, 1_000);
+    assert!(world.clients[1].of(TrackKey(10)).len() - before >= 45, "the sound of a second arrives");
+    assert_whole(&in_order(&world.clients[1].of(TrackKey(10))));
+    assert!(!standby_answers(&mut world, 0, address));
+}
+
+#[test]
+fn standby_turns_a_client_away_that_sends_only_messages() {
+    let mut world = meeting(66);
+    move_abroad(&mut world);
+    run_with(&mut world, 5_000);
+    let _stored = world.nodes[0].core.config.standby_paths.answer_for(world.clients[0].remote.clone(), world.now);
+    let address = world.clients[0].address;
+    assert!(standby_answers(&mut world, 0, address));
+
+    let dtls_record = [23, 254, 253, 0, 1, 0, 0, 0, 0, 0, 9, 0, 1, 0];
+    world.inject(0, address, dtls_record.to_vec());
+    assert!(!standby_answers(&mut world, 0, address));
 }
 
 #[test]
