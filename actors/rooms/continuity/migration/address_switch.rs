@@ -20,6 +20,8 @@ use std::time::{Duration, Instant};
 pub(crate) const ADDRESS_SWITCH_TIMEOUT: Duration = Duration::from_secs(90);
 /// Timeout for clients to switch to a standby that continues from checkpoints. Otherwise they resume.
 pub(crate) const RESCUED_SWITCH_TIMEOUT: Duration = Duration::from_secs(5);
+/// Time that a resuming client has at least to switch: livekit-client waits this long for its ICE restart.
+pub(crate) const RESUMED_SWITCH_TIMEOUT: Duration = Duration::from_secs(15);
 
 impl ParticipantState {
     /// Runs before the import is complete, because clients may switch to this node's address earlier.
@@ -73,6 +75,13 @@ impl ParticipantState {
     pub(crate) fn repeat_candidates(&mut self, now: Instant) {
         for relay in self.relayed_peers.values_mut().filter(|relay| !relay.has_switched && self.supports_migration) {
             relay.next_candidates = Some((now + CANDIDATES_DELAY, CandidateSet::UdpNextGeneration));
+        }
+    }
+
+    /// The client has resumed, and switches by its ICE restart. A prompt to resume would abort that, and it would join again.
+    pub(crate) fn await_ice_restart(&mut self, now: Instant) {
+        for relay in self.relayed_peers.values_mut().filter(|relay| !relay.has_switched) {
+            relay.until = relay.until.max(now + RESUMED_SWITCH_TIMEOUT);
         }
     }
 

@@ -440,6 +440,7 @@ impl ParticipantState {
             self.restart_subscriber(now);
         }
 
+        self.await_ice_restart(now);
         self.repeat_candidates(now);
         self.send_token(now);
         if let Some(sync) = resume.parameters.sync_state {

@@ -2,7 +2,9 @@
 
 use super::restore::{description, media, publishing, restore};
 use super::*;
-use crate::continuity::migration::address_switch::ADDRESS_SWITCH_TIMEOUT;
+use crate::continuity::migration::address_switch::{
+    ADDRESS_SWITCH_TIMEOUT, RESCUED_SWITCH_TIMEOUT, RESUMED_SWITCH_TIMEOUT,
+};
 use crate::continuity::migration::wire::SessionTransfer;
 use crate::participant::state::relayed_peer::{CANDIDATES_DELAY, TCP_CANDIDATES_DELAY};
 use proptest::prelude::*;
@@ -205,6 +207,23 @@ fn candidates_are_sent_again_to_a_client_that_resumes_before_it_has_switched() {
         let told = told(&there.pass(CANDIDATES_DELAY));
         assert_eq!(told.len(), expected, "{told:?}");
         assert!(told.iter().all(|line| line.contains(" generation ")), "{told:?}");
+    }
+}
+
+#[test]
+fn a_resume_just_before_the_switch_timeout_is_not_interrupted() {
+    let (client, ..) = publishing();
+    let second = Duration::from_secs(1);
+    for (is_rescued, timeout) in [(true, RESCUED_SWITCH_TIMEOUT), (false, ADDRESS_SWITCH_TIMEOUT)] {
+        let mut there = moved(&client);
+        there.state.peers_imported(is_rescued, false, there.now);
+        there.pass(timeout - second);
+        there.state.resume(2, super::resume::resume_with(|_| {}), there.now);
+
+        let during = there.pass(RESUMED_SWITCH_TIMEOUT - second);
+        assert!(!during.contains(&Seen::Close), "{during:?}");
+        let after = there.pass(second);
+        assert!(after.contains(&Seen::Close), "{after:?}");
     }
 }
 
