@@ -12,7 +12,7 @@ from livekit import api, rtc
 from node import KEY, SECRET, server_token, token
 from participant import Participant, joined, until
 
-from cluster import cluster_of, operate, post, rooms
+from cluster import cluster_of, metric, operate, post, rooms
 
 pytestmark = pytest.mark.invariant
 
@@ -24,6 +24,8 @@ CUT = 5
 BACK = 12
 # Time after a resume from which a session moves with its connections again.
 RESUME_SETTLE_S = 3.5
+# Time for which a new host waits for the SyncState of a resuming client.
+SYNC_STATE_WAIT_S = 2
 # Four sessions share the 3,000 moves: after 1,000, the priority of a session's ICE candidates cannot rise any more.
 FULL = [pytest.param(750, seed, id=f"full{seed}", marks=pytest.mark.timeout(1_800)) for seed in (1, 2)]
 
@@ -102,6 +104,34 @@ async def test_channels_outlast_a_websocket_that_ends_in_the_middle_of_a_move(si
                 await move(entry, chance.choice)
                 await ada.send_data(text)
                 await until(f"all have message {text}", lambda text=text: all(text in texts(other, "ada") for other in others), 30)
+
+
+@pytest.mark.gate("dual")
+@pytest.mark.parametrize("single", [True, False], ids=["single", "dual"])
+async def test_channels_outlast_a_resume_whose_sync_state_is_late(single):
+    with cluster_of(*NAMES, args=("--set", "cluster.handover=false")) as cluster:
+        entry = cluster.nodes["one"]
+        async with (
+            proxy(entry, "/rtc") as path,
+            joined(f"ws://{entry.address}", token(ROOM, "ada"), single) as ada,
+            joined(f"ws://{path.address}", token(ROOM, "bob"), single) as bob,
+        ):
+
+            async def exchange(text):
+                await ada.send_data(text)
+                await bob.send_data(text)
+                await until(f"both have message {text}", lambda: text in texts(ada, "bob") and text in texts(bob, "ada"))
+
+            await exchange("before")
+            sid = bob.room.local_participant.sid
+
+            path.hold_s = SYNC_STATE_WAIT_S + 1
+            await move(entry)
+            await until("both have resumed", lambda: "reconnected" in ada.events and "reconnected" in bob.events, 30)
+            assert sum(metric(node, "starling_actors_sync_states_missed_total") for node in cluster.nodes.values()) >= 1
+
+            await exchange("after")
+            assert bob.room.local_participant.sid == sid
 
 
 @pytest.mark.gate

@@ -115,19 +115,23 @@ impl ParticipantState {
             return;
         };
 
-        let is_dual = self.subscriber.is_some();
-        let publisher = channels_of(sync, self.sdk, |target| !is_dual || target == lk::SignalTarget::Publisher as i32);
-        if std::mem::take(&mut client_return.is_late) {
-            // The peers were opened without SyncState already; only the data channels are missing.
-            self.open_publisher(Channels::Existing(publisher));
-            return;
-        }
-
+        let was_late = std::mem::take(&mut client_return.is_late);
         client_return.is_synced = true;
         client_return.sync_by = None;
         let is_rebuilt = client_return.is_rebuilt;
+
+        let is_dual = self.subscriber.is_some();
         let ours = if is_dual { &sync.offer } else { &sync.answer };
         let ours = ours.as_ref().map(|description| description.sdp.as_str()).filter(|sdp| !sdp.is_empty());
+        let publisher = channels_of(sync, self.sdk, |target| !is_dual || target == lk::SignalTarget::Publisher as i32);
+        let subscriber = self.subscriber_channels(sync, is_rebuilt && ours.is_some());
+        if was_late {
+            // The peers were opened without SyncState already; only the data channels are missing.
+            self.open_publisher(Channels::Existing(publisher));
+            self.open_subscriber(subscriber);
+            return;
+        }
+
         if let Some(highest) = ours.and_then(highest_local_preference) {
             self.outrank_candidates(highest);
         }
@@ -144,16 +148,17 @@ impl ParticipantState {
         }
 
         self.open_publisher(if publisher.is_empty() { self.first_channels() } else { Channels::Existing(publisher) });
-        let subscriber = channels_of(sync, self.sdk, |target| target == lk::SignalTarget::Subscriber as i32);
-        self.open_subscriber(if subscriber.is_empty() {
-            self.unlisted_subscriber_channels(is_rebuilt && ours.is_some())
-        } else {
-            Channels::Existing(subscriber)
-        });
+        self.open_subscriber(subscriber);
 
         self.peers_reopened(ours.is_some(), now);
         let theirs = if is_dual { None } else { sync.offer.as_ref().and_then(|offer| ufrag_of(&offer.sdp)) };
         self.answer_held_offer(theirs.as_deref(), now);
+    }
+
+    /// The data channels of the client's subscriber connection.
+    fn subscriber_channels(&self, sync: &lk::SyncState, has_negotiated: bool) -> Channels {
+        let listed = channels_of(sync, self.sdk, |target| target == lk::SignalTarget::Subscriber as i32);
+        if listed.is_empty() { self.unlisted_subscriber_channels(has_negotiated) } else { Channels::Existing(listed) }
     }
 
     /// The mobile SDKs list only their publisher's channels. They keep those that the former host has opened, and send no new INIT.
@@ -243,12 +248,7 @@ impl ParticipantState {
         if let Some(client_return) = &mut self.client_return
             && std::mem::replace(&mut client_return.publisher_open, true)
         {
-            if let Channels::Existing(channels) = channels
-                && !channels.is_empty()
-            {
-                self.media(MediaCommand::SetChannels { peer: self.publisher.peer, channels });
-            }
-            return;
+            return self.restore_channels(self.publisher.peer, channels);
         }
 
         let ids = &mut self.ids;
@@ -262,23 +262,31 @@ impl ParticipantState {
     }
 
     pub(crate) fn open_subscriber(&mut self, channels: Channels) {
-        if self
-            .client_return
-            .as_mut()
-            .is_some_and(|client_return| std::mem::replace(&mut client_return.subscriber_open, true))
+        let Some(subscriber) = &mut self.subscriber else { return };
+        let peer = subscriber.transport.peer;
+        if let Some(client_return) = &mut self.client_return
+            && std::mem::replace(&mut client_return.subscriber_open, true)
         {
-            return;
+            return self.restore_channels(peer, channels);
         }
 
-        let Some(subscriber) = &mut self.subscriber else { return };
         let ids = &mut self.ids;
         if subscriber.transport.ufrag_prefix.is_some() {
             next_generation(&mut subscriber.transport, || ids.sid(""));
         }
 
-        let peer = subscriber.transport.peer;
         let local = subscriber.transport.local.clone();
         self.open(peer, local, channels);
+    }
+
+    /// Tells an open peer which channels the client has kept. It would otherwise wait for a new association, which the client never
+    /// begins.
+    fn restore_channels(&mut self, peer: starling_media::id::PeerId, channels: Channels) {
+        if let Channels::Existing(channels) = channels
+            && !channels.is_empty()
+        {
+            self.media(MediaCommand::SetChannels { peer, channels });
+        }
     }
 
     fn open(&mut self, peer: starling_media::id::PeerId, local: LocalTransport, channels: Channels) {

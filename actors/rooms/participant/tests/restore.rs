@@ -216,6 +216,18 @@ fn a_late_sync_state_restores_the_data_channels() {
     assert!(!seen.contains(&Seen::End));
 }
 
+#[test]
+fn a_late_sync_state_restores_the_data_channels_of_the_subscriber() {
+    let mut there = restore(&Client::v0(), |_| {});
+    there.state.resume(2, back(), there.now);
+    assert_eq!(media(&there.pass(SYNC_STATE_WAIT)), ["open", "open"]);
+
+    let target = lk::SignalTarget::Subscriber as i32;
+    let data_channels = vec![lk::DataChannelInfo { label: "_reliable".into(), id: 1, target }];
+    let seen = tell(&mut there, Request::SyncState(lk::SyncState { data_channels, ..Default::default() }));
+    assert_eq!(media(&seen), ["channels"], "{seen:?}");
+}
+
 /// A v1 client that receives two tracks, its last offer, and the server's answer.
 fn receiving() -> (Client, lk::SessionDescription, lk::SessionDescription) {
     let mut client = Client::v1();
