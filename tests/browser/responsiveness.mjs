@@ -32,7 +32,7 @@ async function publishCamera({ room, number }) {
 
 async function fill(stage) {
   const crowds = [];
-  for (let joined = 0; joined < PEOPLE - 1; ) {
+  for (let joined = 0; joined < PEOPLE - 1;) {
     const count = Math.min(joined === 0 ? CAMERAS : BOTS_PER_PAGE, PEOPLE - 1 - joined);
     const bots = await Bots.open(stage);
     await bots.join(

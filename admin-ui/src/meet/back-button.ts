@@ -33,7 +33,7 @@ export function guardBack(target: BackTarget): BackGuard {
   function update(): void {
     // A frame shares the history of its application.
     if (signal.aborted || parent !== window || target.isAsking()) return;
-    for (const needed = 1 + target.layers(); depth() < needed; ) history.pushState({ ...history.state, depth: depth() + 1 }, '');
+    for (const needed = 1 + target.layers(); depth() < needed;) history.pushState({ ...history.state, depth: depth() + 1 }, '');
     known = depth();
   }
 

@@ -74,7 +74,7 @@
   <header>
     <h2>{t('transcript')}</h2>
     {#each offersFiles && transcript?.cues.length ? ['TXT', 'VTT', 'JSON'] : [] as format (format)}
-      {@const label = t('transcriptDownload', { format })}
+      {const label = $derived(t('transcriptDownload', { format }))}
       <a href={transcriptUrl(file, format.toLowerCase())} download title={label} aria-label={label}>{format}</a>
     {/each}
   </header>

@@ -1,5 +1,6 @@
 <!-- Loss, round trip and bit rate of one participant of a past meeting. -->
 <script lang="ts">
+  import { fromAction } from 'svelte/attachments';
   import uPlot from 'uplot';
   import type { CallQuality } from '../api/types';
   import { connection } from '../connection.svelte';
@@ -67,7 +68,7 @@
                 <span class="key">sent</span><span class="key wanted">received</span>
               {/if}
             </figcaption>
-            <div use:draw={[call, measures, lowestTop]}></div>
+            <div {@attach fromAction(draw, (): [CallQuality, Measure[], number] => [call, measures, lowestTop])}></div>
           </figure>
         {/each}
       </div>

@@ -1,5 +1,6 @@
 <!-- Chart of one load value of a node, from minutes to a day back. -->
 <script lang="ts">
+  import { fromAction } from 'svelte/attachments';
   import uPlot from 'uplot';
   import 'uplot/dist/uPlot.min.css';
   import type { LoadMinute } from '../api/types';
@@ -44,5 +45,5 @@
 
 <figure class="chart">
   <figcaption>{title}</figcaption>
-  <div use:draw></div>
+  <div {@attach fromAction(draw)}></div>
 </figure>

@@ -11,7 +11,7 @@
 {#if latest.length}
   <ol class="events">
     {#each latest as event (keyOf(event))}
-      {@const route = routeOfEvent(event)}
+      {const route = $derived(routeOfEvent(event))}
       <li data-tone={tone(event)}>
         <time datetime={new Date(event.at_ms).toISOString()}>{moment(event.at_ms)}</time>
         <span>{#if route}<a href={pathOf(route)}>{describeEvent(event)}</a>{:else}{describeEvent(event)}{/if}{#if event.why} <small>{event.why}</small>{/if}{#if event.recovery}<small class="returns">{describeReturns(event.recovery)}</small>{/if}</span>

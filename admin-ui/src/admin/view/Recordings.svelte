@@ -37,7 +37,7 @@
             {#each recording.streams ?? [] as stream}<div>{stream.url} <small>{[stream.state, stream.error].filter(Boolean).join(': ')}</small></div>{/each}</td>
           <td class="acts">
             {#if mayAct && recording.status === 'active' && !recording.streams?.length}
-              {@const verb = isPaused(recording) ? 'Resume' : 'Pause'}
+              {const verb = $derived(isPaused(recording) ? 'Resume' : 'Pause')}
               <button class="plain" onclick={run(`${verb} ${recording.room}`, recording.id, isPaused(recording) ? 'resume' : 'pause')}>{verb}</button>
             {/if}
             {#if mayAct && (recording.status === 'active' || recording.status === 'starting')}

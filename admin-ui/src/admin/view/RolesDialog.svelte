@@ -7,11 +7,15 @@
   const ALL: [Role, string][] = [['room', 'Hosts rooms'], ['record', 'Captures recordings'], ['transcode', 'Composes recordings']];
   // svelte-ignore state_referenced_locally
   let selected = $state([...roles]);
+
+  function select(role: Role, isOn: boolean): void {
+    selected = ALL.map(([known]) => known).filter((known) => (known === role ? isOn : selected.includes(known)));
+  }
 </script>
 
 <Dialog wide title="Roles of {node}" {close}>
   {#each ALL as [role, does] (role)}
-    <label class="check"><input type="checkbox" value={role} bind:group={selected} /><span><b>{role}</b> {does}</span></label>
+    <label class="check"><input type="checkbox" value={role} bind:checked={() => selected.includes(role), (isOn) => select(role, isOn)} /><span><b>{role}</b> {does}</span></label>
   {/each}
   <p class="soft">Existing rooms stay on the node. After a restart, the roles from its configuration apply.</p>
   <footer>

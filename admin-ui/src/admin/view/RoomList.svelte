@@ -28,7 +28,7 @@
       <thead>
         <tr>
           {#each COLUMNS as [name, key] (key)}
-            <th aria-sort={sortedBy === key ? 'ascending' : undefined} class:number={key === 'participants' || key === 'subscriptions'}>
+            <th aria-sort={sortedBy === key ? 'ascending' : undefined} class={{ number: key === 'participants' || key === 'subscriptions' }}>
               <button class="plain" onclick={() => (sortedBy = key)}>{name}{sortedBy === key ? ' ▾' : ''}</button>
             </th>
           {/each}
@@ -38,7 +38,7 @@
       </thead>
       <tbody>
         {#each rooms.slice(0, SHOWN_MAX) as room (`${room.name}@${room.host}`)}
-          {@const others = new Set(partsOf(room).map(({ host }) => host)).size - 1}
+          {const others = $derived(new Set(partsOf(room).map(({ host }) => host)).size - 1)}
           <tr>
             <td><span class="dot" data-health={health(connection.cluster, room)}></span><a href={pathOf({ view: 'room', name: room.name })}>{room.name}</a></td>
             <td><a href={pathOf({ view: 'node', name: room.host })}>{room.host}</a>{#if others}<small>and {others} more</small>{/if}</td>

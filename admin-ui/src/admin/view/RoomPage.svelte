@@ -152,8 +152,8 @@
         <thead><tr><th>Identity</th><th>Nodes</th><th>State</th><th>RTT</th><th>Loss</th><th>Upstream</th><th>Layers, kbit/s</th><th>Estimate</th><th>Tracks in/out</th><th>Time in meeting</th>{#if operator}<th class="acts"><span class="visually-hidden">Actions</span></th>{/if}</tr></thead>
         <tbody>
           {#each room.participants as participant (participant.sid)}
-            {@const line = lines.get(participant.sid)}
-            {@const host = participant.host ?? room.host}
+            {const line = $derived(lines.get(participant.sid))}
+            {const host = $derived(participant.host ?? room.host)}
             <tr>
               <td>{participant.identity}{#if participant.name && participant.name !== participant.identity} <small>{participant.name}</small>{/if}</td>
               <td class="path"><span>{participant.entry}</span>{#if participant.entry !== host}{" → "}<span>{host}</span>{/if}</td>

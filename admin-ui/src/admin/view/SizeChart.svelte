@@ -1,5 +1,6 @@
 <!-- Chart of the wanted and running nodes of a pool. -->
 <script lang="ts">
+  import { fromAction } from 'svelte/attachments';
   import uPlot from 'uplot';
   import 'uplot/dist/uPlot.min.css';
   import type { SizeChange } from '../api/types';
@@ -55,5 +56,5 @@
 
 <figure class="chart">
   <figcaption>Nodes <span class="key">running</span> <span class="key wanted">wanted</span></figcaption>
-  <div use:draw></div>
+  <div {@attach fromAction(draw)}></div>
 </figure>

@@ -48,8 +48,8 @@
     {#if region || regions.length > 1}<h2>{region || 'no region'}</h2>{/if}
     <div class="boxes">
       {#each members.filter((member) => (member.region ?? '') === region) as member (member.node_id)}
-        {@const rooms = hosts.get(member.node_id) ?? []}
-        {@const effect = effectOf(member)}
+        {const rooms = $derived(hosts.get(member.node_id) ?? [])}
+        {const effect = $derived(effectOf(member))}
         <article class="box" data-state={statusOf(member)} data-node={member.node_id}>
           <header>
             <h3><a href={pathOf({ view: 'node', name: member.node_id })}>{member.node_id}</a></h3>

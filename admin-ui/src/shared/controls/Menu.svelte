@@ -45,7 +45,7 @@
 
 {#snippet entries(group: string | undefined)}
   {#each items.filter(item => item.group === group) as item (item.name)}
-    {@const role = item.isChecked === undefined ? { role: 'menuitem' } : { role: 'menuitemradio', 'aria-checked': item.isChecked }}
+    {const role = $derived(item.isChecked === undefined ? { role: 'menuitem' } : { role: 'menuitemradio', 'aria-checked': item.isChecked })}
     <button type="button" {...role} class={{ danger: item.isDangerous }} data-item={item.name} onclick={() => choose(item)}>
       <Icon name={item.icon} />
       <span>{item.label}</span>

@@ -120,7 +120,7 @@
     {/if}
     <ul class="people">
       {#each plan.open ? plan.rooms : [] as name, index (index)}
-        {@const room = index + 1}
+        {const room = $derived(index + 1)}
         <li class="person">
           <span class="person-name"><bdi>{name}</bdi></span>
           {#if breakouts.help.includes(room)}
@@ -144,8 +144,8 @@
     </ul>
     <ul class="people">
       {#each rows.items as person (person.identity)}
-        {@const name = person.name || person.identity}
-        {@const room = String(plan.open ? person.room : plannedRoom(person.identity))}
+        {const name = $derived(person.name || person.identity)}
+        {const room = $derived(String(plan.open ? person.room : plannedRoom(person.identity)))}
         <li class="person">
           <span class="person-name" title={name}><bdi>{name}</bdi></span>
           <select

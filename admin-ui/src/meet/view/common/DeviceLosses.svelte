@@ -12,9 +12,9 @@
 </script>
 
 {#each devices.losses as [role, { id, wasOn }] (role)}
-  {@const device = t(DEVICE_KINDS[role])}
-  {@const offer = deviceOrDefault(devices.found[role], id)}
-  {@const isPlaying = role === 'audiooutput' && offer === deviceOrDefault(devices.found[role], devices.inUse[role])}
+  {const device = $derived(t(DEVICE_KINDS[role]))}
+  {const offer = $derived(deviceOrDefault(devices.found[role], id))}
+  {const isPlaying = $derived(role === 'audiooutput' && offer === deviceOrDefault(devices.found[role], devices.inUse[role]))}
   <div class="stage-card device-loss" role="alert" data-card={DEVICE_KINDS[role]}>
     <Icon name="warning" />
     <div>

@@ -22,6 +22,6 @@
   </div>
 </AboveDialogs>
 {#if notices.question}
-  {@const question = notices.question}
+  {const question = $derived(notices.question)}
   <Confirm {...question} cancel={t('cancel')} act={() => confirm(question)} close={() => (notices.question = undefined)} />
 {/if}

@@ -39,7 +39,7 @@
   <p class="preview-state" role="status">{status}</p>
   <div class="preview-controls">
     {#if mic}
-      {@const { isOn, set } = mic}
+      {const { isOn, set } = $derived(mic)}
       <IconButton
         class="control"
         data-control="mic"
@@ -50,7 +50,7 @@
       />
     {/if}
     {#if camera}
-      {@const { isOn, set } = camera}
+      {const { isOn, set } = $derived(camera)}
       <IconButton
         class="control"
         data-control="camera"

@@ -53,7 +53,7 @@
         <p class="encrypted-mark"><Icon name="lock" />{t('endToEnd')}</p>
       {/if}
       {#if lobby.options.nextStart}
-        {@const date = startTime(lobby.options.nextStart, currentLocale())}
+        {const date = $derived(startTime(lobby.options.nextStart, currentLocale()))}
         <p class="hint">
           {t('scheduledFor', { date })}
           {#if lobby.options.calendar}

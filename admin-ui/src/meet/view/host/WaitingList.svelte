@@ -24,7 +24,7 @@
 {/if}
 <ul class="people waiting-list">
   {#each waiting as guest (guest.identity)}
-    {@const name = meeting.label(guest) || guest.identity}
+    {const name = $derived(meeting.label(guest) || guest.identity)}
     <li class="person">
       <span class="person-name whole" title={name}><bdi>{name}</bdi></span>
       <button

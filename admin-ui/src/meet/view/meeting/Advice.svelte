@@ -26,7 +26,7 @@
     </div>
   </div>
 {:else if microphone.warning && !isHidden('mic')}
-  {@const isMuted = microphone.warning === 'muted'}
+  {const isMuted = $derived(microphone.warning === 'muted')}
   <div class="stage-card device-loss" data-card={microphone.warning}>
     <Icon name="micOff" />
     <div>

@@ -134,8 +134,8 @@
       act={() => meeting.toggleCaptions()}
     />
     {#if may.record}
-      {@const isOff = meeting.options.hasOneRecording ? recording !== 'on' : recording === 'off'}
-      {@const isPaused = recording === 'paused'}
+      {const isOff = $derived(meeting.options.hasOneRecording ? recording !== 'on' : recording === 'off')}
+      {const isPaused = $derived(recording === 'paused')}
       <Control
         name="record"
         icon="record"

@@ -30,8 +30,8 @@
   <fieldset>
     <legend dir="auto">{poll.question}</legend>
     {#each poll.options as option, index (index)}
-      {@const result = poll.results?.[index]}
-      {@const names = result?.names.join(', ')}
+      {const result = $derived(poll.results?.[index])}
+      {const names = $derived(result?.names.join(', '))}
       <label class="poll-option" title={names || undefined} style:--share={share(poll, index)}>
         <input
           type={poll.multiple ? 'checkbox' : 'radio'}

@@ -34,7 +34,7 @@
     >
     <div class="field" bind:this={options}>
       {#each poll.options.keys() as index (index)}
-        {@const label = t('optionNumber', { number: index + 1 })}
+        {const label = $derived(t('optionNumber', { number: index + 1 }))}
         <input
           type="text"
           maxlength={OPTION_MAX}

@@ -36,7 +36,7 @@
       <Icon name="like" />{digits(question.votes)}
     </button>
     {#if meeting.host}
-      {@const { identity, author: name } = question}
+      {const { identity, author: name } = $derived(question)}
       <button type="button" class="secondary" onclick={() => notices.run(webinar.toggleAnswered(question))}>
         {t(question.answered ? 'reopenQuestion' : 'markAnswered')}
       </button>

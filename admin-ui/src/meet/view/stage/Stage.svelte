@@ -69,7 +69,7 @@
 <section class={['stage', { filled: filling, full: fullId }]} aria-label={t('peopleInMeeting')} bind:clientWidth={width} bind:clientHeight={height}>
   <div class={['floor', { still: isResizing }]}>
     {#if places?.vacancy && !isStrip}
-      {@const rect = places.vacancy}
+      {const rect = $derived(places.vacancy)}
       <div class="alone" style:transform="translate({rect.x}px, {rect.y}px)" style:width="{rect.width}px" style:height="{rect.height}px">
         <div class="alone-inner">
           <h2>{t('alone')}</h2>

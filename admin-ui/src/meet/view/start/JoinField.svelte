@@ -44,7 +44,7 @@
   <p class="error" role="alert">{task.problem}</p>
 {/if}
 {#if question}
-  {@const { name, meetings, exists } = question}
+  {const { name, meetings, exists } = $derived(question)}
   <Dialog title={exists ? t('whichMeeting') : t('noSuchMeeting', { name })} close={() => (question = undefined)}>
     {#each meetings as { room, title, path } (room)}
       <a class="secondary start-choice" href={basePath + path}><bdi>{title}</bdi> <small>{room}</small></a>

@@ -33,7 +33,7 @@
   {#if past.length > 0}
     <ul class="start-list">
       {#each past as { id, title, started_at, participants, recordings, shared, path } (id)}
-        {@const facts = [participants && t('people', { count: participants }), recordings > 0 && t('recording'), shared && t('isShared')]}
+        {const facts = $derived([participants && t('people', { count: participants }), recordings > 0 && t('recording'), shared && t('isShared')])}
         <li data-past={id}>
           <div class="start-facts" id="past-{id}">
             <h2><bdi>{title}</bdi></h2>
