@@ -34,7 +34,7 @@ class Case:
         self.is_changed = False
         self._pairs: list[tuple[Fields, Fields]] | None = None
 
-    def is_changed_by(self, rule: Callable[["Case"], None]) -> bool:
+    def is_changed_by(self, rule: Callable[[Case], None]) -> bool:
         self.is_changed = False
         rule(self)
         return self.is_changed

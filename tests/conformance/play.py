@@ -38,7 +38,7 @@ class Play:
         self.replaced: list[Observer] = []
         self.response: Any = None
 
-    async def __aenter__(self) -> "Play":
+    async def __aenter__(self) -> Play:
         self.server.listeners[self.room] = self.observers["webhooks"].record
         return self
 

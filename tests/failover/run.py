@@ -112,7 +112,7 @@ class Measurement:
                 )
                 self.journal.flush()
             self.keep_logs(f"{scenario.number}-{number}", stage)
-        except (NoSuchCommand, pytest.skip.Exception):
+        except NoSuchCommand, pytest.skip.Exception:
             raise
         except Exception as error:  # noqa: BLE001 - every failure of a run is a result
             self.missed.append(f"{scenario.number} run {number}: {type(error).__name__}: {str(error)[:400]}")

@@ -40,7 +40,7 @@ class Size:
     watched_s: float = 4  # shortest measurement after the fault: Chromium reports `reconnected` after 2 s at the earliest
 
     @staticmethod
-    def smoke() -> "Size":
+    def smoke() -> Size:
         # livekit-client waits 15 s for a resume whose host was lost meanwhile, and then joins again. So the time to
         # recover is not shorter.
         return Size(pause_s=9, cut_s=6, rooms=4, loaded_rooms=1, moves=2, far_s=5, soak_s=10, baseline_s=1.5, watched_s=3, timed=False)

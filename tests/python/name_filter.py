@@ -52,7 +52,7 @@ async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, name
         from_server, to_server = await asyncio.open_connection(socket.inet_ntoa(address), port)
         to_server.write(record)
         await asyncio.gather(copy(reader, to_server), copy(from_server, writer))
-    except (OSError, asyncio.IncompleteReadError, IndexError):
+    except OSError, asyncio.IncompleteReadError, IndexError:
         pass
     finally:
         writer.close()

@@ -35,7 +35,7 @@ class CpuLimit:
     def set(self, cores: float) -> None:
         (self.group / ("cpu.cfs_quota_us" if self.is_version_1 else "cpu.max")).write_text(str(round(cores * PERIOD_US)))
 
-    def __enter__(self) -> "CpuLimit":
+    def __enter__(self) -> CpuLimit:
         return self
 
     def __exit__(self, *_: object) -> None:

@@ -28,7 +28,7 @@ class SdkProgram:
     """One process with clients."""
 
     @classmethod
-    async def start(cls, kind: str, *command: str | Path, on_event: Callable[[dict], None] = lambda _: None) -> "SdkProgram":
+    async def start(cls, kind: str, *command: str | Path, on_event: Callable[[dict], None] = lambda _: None) -> SdkProgram:
         program = cls()
         program.kind, program.on_event, program.waiting, program.ids, program.log = kind, on_event, {}, itertools.count(1), b""
         program.process = await asyncio.create_subprocess_exec(

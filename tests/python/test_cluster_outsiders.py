@@ -60,7 +60,7 @@ def closed_after(stream: socket.socket, limit: float = 10) -> tuple[float, bytes
     while True:
         try:
             part = stream.recv(4096)
-        except (ConnectionResetError, ssl.SSLError):
+        except ConnectionResetError, ssl.SSLError:
             part = b""
         if not part:
             return time.monotonic() - started, got
@@ -84,7 +84,7 @@ def test_connections_without_the_cluster_key_are_closed_within_3_seconds(two):
         with socket.create_connection(target) as plain, context.wrap_socket(plain) as stream:
             stream.sendall(os.urandom(32))
             closed_after(stream)
-    except (ssl.SSLError, ConnectionResetError):
+    except ssl.SSLError, ConnectionResetError:
         pass
     assert time.monotonic() - started <= CLOSED_S + SLACK_S
 

@@ -42,7 +42,7 @@ class Person(Participant):
             (await asyncio.to_thread(ask, node, path, self.token, body))[0] for path, body in ((f"/files/{file}", None), ("/files?name=a.txt", b"a"))
         ]
 
-    async def reaches(self, other: "Person", to: list[str] | None = None) -> list[str]:
+    async def reaches(self, other: Person, to: list[str] | None = None) -> list[str]:
         """Sends each form of a chat message and a pointer; returns those that arrive."""
         me, to = self.room.local_participant, to or []
         other.chat.clear()

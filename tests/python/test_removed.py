@@ -91,7 +91,7 @@ class Wire:
         self.port, self.is_cut, self.tried = int(port), False, 0
         self.writers: list[asyncio.StreamWriter] = []
 
-    async def __aenter__(self) -> "Wire":
+    async def __aenter__(self) -> Wire:
         self.server = await asyncio.start_server(self._carry, "127.0.0.1", 0)
         self.url = f"ws://127.0.0.1:{self.server.sockets[0].getsockname()[1]}"
         return self

@@ -21,6 +21,7 @@ DEBIAN = {
     "promtool": "prometheus",
     "xz": "xz-utils",
 }
+PYTHON_VERSION = ROOT / ".python-version"  # LiveKit Agents has no build for a later one
 NEXTEST = ROOT / "target/tools/nextest"
 NEXTEST_VERSION = "0.9.132"
 PATHS = f"{os.environ.get('PATH', os.defpath)}:/usr/sbin"  # Debian's path of haproxy
@@ -54,12 +55,17 @@ def install_npm(folder: Path) -> bool:
     return stream(["npm", "ci", "--no-audit", "--no-fund"], folder)[0] == 0
 
 
+def python() -> str:
+    """The interpreter of the version in `.python-version` if it is installed, or else this one."""
+    return shutil.which(f"python{PYTHON_VERSION.read_text().strip()}") or sys.executable
+
+
 def install_python(environment: Path = VENV, requirements: Path = TESTS / "python/requirements.txt") -> bool:
     """Creates a Python environment, unless it has the packages of `requirements`."""
     stamp = environment / "installed"
-    if is_newer(stamp, requirements):
+    if is_newer(stamp, requirements, PYTHON_VERSION):
         return True
-    if stream([sys.executable, "-m", "venv", str(environment)])[0] != 0:
+    if stream([python(), "-m", "venv", "--clear", str(environment)])[0] != 0:
         return False
     if stream([str(environment / "bin/pip"), "install", "-q", "--disable-pip-version-check", "-r", str(requirements)])[0] != 0:
         return False

@@ -26,7 +26,7 @@ class Result:
     name: str
     status: Status
     reason: str = ""
-    again: Callable[[], "Result"] | None = None
+    again: Callable[[], Result] | None = None
 
 
 @dataclass

@@ -52,7 +52,7 @@ def measure(seconds: int, rooms: int, node: str, pid: int, data_dir: Path) -> Sa
             data_directory=disk_usage(data_dir),
             cpu_ms=(int(user_ticks) + int(system_ticks)) * 1000 // os.sysconf("SC_CLK_TCK"),
         )
-    except (OSError, KeyError):
+    except OSError, KeyError:
         return None
 
 
