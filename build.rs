@@ -101,7 +101,7 @@ fn npm(folder: &Path, arguments: &[&str]) -> io::Result<()> {
         Ok(status) if status.success() => Ok(()),
         Ok(status) => Err(io::Error::other(format!("{command} ended with {status}"))),
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            Err(io::Error::other("npm is missing; install Node 20 or newer with npm"))
+            Err(io::Error::other("npm is missing; install Node 26 or newer with npm"))
         }
         Err(error) => Err(error),
     }

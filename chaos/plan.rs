@@ -7,7 +7,7 @@ use crate::fault::{
 };
 use crate::history::RECOVERY_MS;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 /// Fault with its time, milliseconds since the start of the faults.
 #[derive(Clone, Debug, PartialEq, Eq)]

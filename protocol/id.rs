@@ -1,7 +1,7 @@
 //! Identifiers of rooms, participants, tracks and nodes. LiveKit's clients check the prefixes; the rest is random.
 
 use crate::livekit::{TrackSource, TrackType};
-use rand::Rng;
+use rand::{Rng, RngExt as _};
 use serde::{Deserialize, Serialize};
 
 /// Number of random characters after the prefix, as in LiveKit: 62^12 values, about 71 bits.

@@ -302,7 +302,7 @@ pub fn verify_signature(token: &str, keys: &KeyRing) -> Result<Value, TokenError
     let issuer = payload.get("iss").and_then(Value::as_str).unwrap_or_default();
     let unknown_key = || TokenError::UnknownKey { key: issuer.chars().take(64).collect() };
     let secret = keys.secret(issuer).ok_or_else(unknown_key)?;
-    let key = DecodingKey::from_secret(secret.reveal().as_bytes());
+    let key = DecodingKey::from_secret(secret.reveal().as_bytes()).map_err(|_| TokenError::Signature)?;
     let valid = jsonwebtoken::crypto::verify(signature, message.as_bytes(), &key, Algorithm::HS256);
     if !valid.unwrap_or(false) {
         return Err(TokenError::Signature);
@@ -332,7 +332,7 @@ pub fn check_dates(exp: i64, nbf: Option<i64>, now_s: i64) -> Result<(), TokenEr
 /// Signs claims for an API key; the `iss` claim becomes the key.
 ///
 /// # Errors
-/// [`SignError`] when the claims cannot be written as JSON.
+/// [`SignError`] when the secret is empty or the claims cannot be written as JSON.
 pub fn sign(claims: &Claims, key: &str, secret: &Secret) -> Result<String, SignError> {
     sign_claims(&Claims { iss: key.to_owned(), ..claims.clone() }, key, secret)
 }
@@ -340,10 +340,10 @@ pub fn sign(claims: &Claims, key: &str, secret: &Secret) -> Result<String, SignE
 /// Signs any claims with the secret of an API key.
 ///
 /// # Errors
-/// [`SignError`] when the claims cannot be written as JSON.
+/// [`SignError`] when the secret is empty or the claims cannot be written as JSON.
 pub fn sign_claims(claims: &impl Serialize, key: &str, secret: &Secret) -> Result<String, SignError> {
-    let encoding_key = EncodingKey::from_secret(secret.reveal().as_bytes());
-    jsonwebtoken::encode(&Header::new(Algorithm::HS256), claims, &encoding_key)
+    EncodingKey::from_secret(secret.reveal().as_bytes())
+        .and_then(|encoding_key| jsonwebtoken::encode(&Header::new(Algorithm::HS256), claims, &encoding_key))
         .map_err(|source| SignError { key: key.to_owned(), source })
 }
 
@@ -399,7 +399,7 @@ mod tests {
     fn token_of(header: &Value, payload: &Value, secret: &str) -> String {
         let encode = |value: &Value| URL_SAFE_NO_PAD.encode(value.to_string());
         let message = format!("{}.{}", encode(header), encode(payload));
-        let key = EncodingKey::from_secret(secret.as_bytes());
+        let key = EncodingKey::from_secret(secret.as_bytes()).expect("key");
         let signature = jsonwebtoken::crypto::sign(message.as_bytes(), &key, Algorithm::HS256).expect("signature");
         format!("{message}.{signature}")
     }

@@ -13,7 +13,7 @@ jobs:
   build:
     runs-on: ubuntu-24.04
     # The packages need the libc of the system that builds them, and the images are made of that system's release.
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     timeout-minutes: 180
     steps:
       - uses: actions/checkout@v4
@@ -29,7 +29,7 @@ jobs:
           fi
       - uses: actions/setup-node@v4
         with:
-          node-version: 20
+          node-version: 26
       - name: Install the tools
         run: |
           apt-get update

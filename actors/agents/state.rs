@@ -164,7 +164,7 @@ impl AgentsState {
                     self.announce_available(kind, now);
                 }
             }
-            FromWorker::UpdateJob(lk::UpdateJobStatus { job_id, status, error }) => {
+            FromWorker::UpdateJob(lk::UpdateJobStatus { job_id, status, error, join_timing: _ }) => {
                 if [JobStatus::JsSuccess as i32, JobStatus::JsFailed as i32].contains(&status) {
                     worker.jobs.remove(&job_id);
                 }
@@ -185,6 +185,11 @@ impl AgentsState {
             FromWorker::SimulateJob(request) => {
                 let kind = worker.registration.kind.clone();
                 self.effects.push_back(AgentEffect::Simulate { worker_id: worker_id.into(), kind, request });
+            }
+            FromWorker::CreateJobToken(lk::CreateJobTokenRequest { request_id, .. }) => {
+                let error = "create_job_token is not supported: sign the token with the worker's API key".into();
+                let refusal = lk::CreateJobTokenResponse { request_id, error, ..Default::default() };
+                self.send(worker_id, lk::server_message::Message::CreateJobToken(refusal));
             }
             FromWorker::Register(_) | FromWorker::Availability(_) => {}
         }

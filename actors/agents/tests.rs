@@ -151,7 +151,12 @@ fn rooms_learn_what_happens_to_their_jobs() {
     service.state.assign("AW_1", "AJ_2");
     service.effects();
 
-    let failed = lk::UpdateJobStatus { job_id: "AJ_1".into(), status: JobStatus::JsFailed as i32, error: "e".into() };
+    let failed = lk::UpdateJobStatus {
+        job_id: "AJ_1".into(),
+        status: JobStatus::JsFailed as i32,
+        error: "e".into(),
+        join_timing: None,
+    };
     service.state.handle_worker("AW_1", FromWorker::UpdateJob(failed), 0, service.now);
     let worker_id = "AW_1".to_owned();
     let job_id = "AJ_1".to_owned();
@@ -163,6 +168,22 @@ fn rooms_learn_what_happens_to_their_jobs() {
     service.state.command(AgentCommand::RoomClosed { room: RoomKey(1) }, service.now);
     service.state.reported(JobReport::WorkerReturned { worker_id: "AW_2".into(), job_id: "AJ_2".into() });
     assert!(service.reports().is_empty(), "the room is not here any more");
+}
+
+#[test]
+fn a_job_that_asks_for_a_token_gets_a_refusal() {
+    let mut service = Service::new();
+    service.connect("AW_1");
+    service.effects();
+
+    let request = lk::CreateJobTokenRequest { request_id: "7".into(), ..Default::default() };
+    service.state.handle_worker("AW_1", FromWorker::CreateJobToken(request), 0, service.now);
+    let effects = service.effects();
+    let [AgentEffect::Send { message: lk::server_message::Message::CreateJobToken(answer), .. }] = &effects[..] else {
+        panic!("{effects:?}")
+    };
+    assert_eq!((&*answer.request_id, &*answer.token), ("7", ""));
+    assert!(answer.error.contains("not supported"), "{}", answer.error);
 }
 
 #[test]

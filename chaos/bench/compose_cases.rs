@@ -170,7 +170,7 @@ impl Case {
             if person < MICROPHONES_MAX {
                 events.push(publish(streams.len(), format!("{sid}a"), Codec::Opus, Source::Microphone));
                 streams.push(Stream {
-                    frames: sound.chunks_exact(OPUS_BYTES).collect(),
+                    frames: sound.as_chunks::<OPUS_BYTES>().0.iter().map(|frame| &frame[..]).collect(),
                     rate: 50,
                     is_video: false,
                     packets: 0,

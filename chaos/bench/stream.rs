@@ -85,7 +85,7 @@ fn stream(folder: &Path, loops: u64) -> Result<(usize, Vec<u64>), Box<dyn Error>
     let camera = std::fs::read(folder.join("camera.ivf"))?;
     let sound = std::fs::read(folder.join("sound.opus"))?;
     let pictures = ivf_frames(&camera);
-    let sounds = Vec::from_iter(sound.chunks_exact(OPUS_BYTES));
+    let sounds = Vec::from_iter(sound.as_chunks::<OPUS_BYTES>().0.iter().map(|frame| &frame[..]));
     let (events, received) = std::sync::mpsc::channel();
     let on_event =
         move |event| drop(events.send(if let EngineEvent::Ended(result) = event { Some(result) } else { None }));

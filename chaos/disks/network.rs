@@ -4,7 +4,7 @@ use crate::disk::{Bug, Disk};
 use crate::mistakes::Clock;
 use bytes::Bytes;
 use parking_lot::Mutex;
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use starling_cluster::member::{LinkState, MemberId, NodeId, NodeMetadata, Role};
 use starling_cluster::messaging::{BoxFuture, CallError, CastError, ClusterHandle, IncomingMessage, Topic, Urgency};

@@ -6,7 +6,7 @@ use crate::bug::Bug;
 use crate::event::Event;
 use crate::payload::Payload;
 use crate::world::World;
-use rand::Rng;
+use rand::RngExt;
 use starling_cluster_types::member::{LinkState, MemberId};
 use starling_placement::{AttachRefusal, Epoch, Input, LocateError, Located, RoomHints};
 use starling_protocol::RoomName;

@@ -5,7 +5,7 @@ use crate::event::Event;
 use crate::plan::Report;
 use crate::violation::BrokenInvariant;
 use crate::world::World;
-use rand::Rng;
+use rand::RngExt;
 
 /// Difference of the nodes' loads above which rooms move, percent of capacity: the default of
 /// `cluster.rebalance_percent` in a node's configuration.

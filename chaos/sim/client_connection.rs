@@ -8,7 +8,7 @@ use crate::event::Event;
 use crate::membership::SLOW;
 use crate::payload::Payload;
 use crate::world::World;
-use rand::Rng;
+use rand::RngExt;
 use starling_cluster_types::member::MemberId;
 use starling_placement::{AttachRefusal, Epoch, Input, LocateError, Located, RoomHints};
 use starling_room_logic::{Routing, Ticket};

@@ -6,7 +6,7 @@ use crate::event::Event;
 use crate::node::Retired;
 use crate::payload::Payload;
 use crate::world::World;
-use rand::Rng;
+use rand::RngExt;
 use starling_protocol::RoomName;
 use starling_protocol::subroom::is_subroom;
 use starling_room_logic::{JoinError, Surroundings};

@@ -5,7 +5,7 @@ use crate::bug::Bug;
 use crate::campaign::{Campaign, Failure, shrink, summary};
 use crate::fencing::{FencingReport, ReusedIndex, simulate_fencing};
 use crate::plan::Plan;
-use rand::Rng;
+use rand::RngExt;
 use std::time::Instant;
 
 const USAGE: &str =

@@ -5,7 +5,7 @@ use crate::applications::Application;
 use crate::client::identity;
 use crate::event::Event;
 use crate::world::World;
-use rand::Rng;
+use rand::RngExt;
 use starling_protocol::RoomName;
 use starling_room_logic::{CallRefusal, CallRoute, HostReply, RoomAnswer, RoomCall};
 

@@ -8,7 +8,7 @@ use crate::payload::Payload;
 use crate::subrooms::ROOT_REQUESTS;
 use crate::violation::BrokenInvariant;
 use crate::world::World;
-use rand::Rng;
+use rand::RngExt;
 use starling_cluster_types::Urgency;
 use starling_cluster_types::member::MemberId;
 use starling_placement::{Effect, Input, Message, PlacementEvent, Table};

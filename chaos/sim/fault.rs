@@ -6,7 +6,7 @@ use crate::invariant::acknowledged::REPLICATED_AGAIN_MS;
 use crate::media::MEDIA_MS;
 use crate::node::{DuplicateNode, Seen};
 use crate::world::World;
-use rand::Rng;
+use rand::RngExt;
 use starling_placement::{Input, PlacementCore, PlacementSettings};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -4,7 +4,7 @@
 
 use crate::actors::{Connections, FencingBug, FencingMessage};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use starling_cluster_types::member::{BootId, MemberId};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::{Duration, Instant};

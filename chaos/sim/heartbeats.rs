@@ -2,7 +2,7 @@
 
 use crate::event::Event;
 use crate::world::World;
-use rand::Rng;
+use rand::RngExt;
 use starling_heartbeats::Effect;
 use starling_placement::Input;
 

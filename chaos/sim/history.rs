@@ -6,7 +6,7 @@ use crate::event::Event;
 use crate::plan::Report;
 use crate::violation::{BrokenInvariant, Violation};
 use crate::world::{GRACE_S, World};
-use rand::Rng;
+use rand::RngExt;
 
 /// Clients that disappear during the faults and do not return.
 const VANISHING_CLIENTS: usize = 2;

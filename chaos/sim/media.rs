@@ -7,7 +7,7 @@ use crate::event::Event;
 use crate::payload::Payload;
 use crate::violation::BrokenInvariant;
 use crate::world::World;
-use rand::Rng;
+use rand::RngExt;
 use starling_cluster_types::member::MemberId;
 use starling_protocol::RoomName;
 use std::collections::BTreeMap;

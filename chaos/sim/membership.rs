@@ -5,7 +5,7 @@ use crate::bug::Bug;
 use crate::event::Event;
 use crate::node::Differs;
 use crate::world::World;
-use rand::Rng;
+use rand::RngExt;
 use starling_cluster_types::View;
 use starling_cluster_types::member::{Capacity, LinkState, Load, Member, MemberState, NodeMetadata, Role};
 use starling_placement::Input;

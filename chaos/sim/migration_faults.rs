@@ -5,7 +5,7 @@
 use crate::event::{Event, FaultKind, MigrationFault, Phase, Victim};
 use crate::violation::BrokenInvariant;
 use crate::world::World;
-use rand::Rng;
+use rand::RngExt;
 use starling_cluster_types::member::MemberId;
 use starling_placement::Epoch;
 use starling_protocol::RoomName;

@@ -2,7 +2,7 @@
 //! they break.
 
 use crate::payload::Payload;
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::SmallRng;
 use std::collections::VecDeque;
 

@@ -7,7 +7,7 @@ use crate::delivery::HELD_MS;
 use crate::event::{Event, Response};
 use crate::retired_rooms::MERGE_CALLS;
 use crate::world::{Acknowledged, World};
-use rand::Rng;
+use rand::RngExt;
 use starling_protocol::RoomName;
 
 impl World {

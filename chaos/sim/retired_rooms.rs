@@ -6,7 +6,7 @@ use crate::event::Event;
 use crate::node::{Retired, Starting};
 use crate::payload::Payload;
 use crate::world::World;
-use rand::Rng;
+use rand::RngExt;
 use starling_cluster_types::member::MemberId;
 use starling_placement::Epoch;
 use starling_protocol::RoomName;

@@ -5,7 +5,7 @@ use crate::event::Event;
 use crate::node::{Node, RoomActor, Starting};
 use crate::payload::Payload;
 use crate::world::World;
-use rand::Rng;
+use rand::RngExt;
 use starling_cluster_types::member::{LinkState, MemberId};
 use starling_placement::{Epoch, Input};
 use starling_protocol::RoomName;

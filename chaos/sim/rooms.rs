@@ -7,7 +7,7 @@ use crate::node::RoomActor;
 use crate::payload::Payload;
 use crate::retired_rooms::MERGE_CALLS;
 use crate::world::World;
-use rand::Rng;
+use rand::RngExt;
 use starling_cluster_types::member::MemberId;
 use starling_placement::{Input, PrepareRefusal};
 use starling_protocol::RoomName;

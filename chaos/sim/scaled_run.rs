@@ -6,7 +6,7 @@ use crate::event::Event;
 use crate::plan::Report;
 use crate::violation::{BrokenInvariant, Violation};
 use crate::world::World;
-use rand::Rng;
+use rand::RngExt;
 use starling_cluster_types::member::{NodeId, Role};
 use starling_scaling::autoscaler::{Call, DrainState, Effect, Input, Options};
 use starling_scaling::{Advisor, Autoscaler, Policy, PoolPolicy};

@@ -4,7 +4,7 @@ use crate::client::Stage;
 use crate::event::Event;
 use crate::violation::Violation;
 use crate::world::{GRACE_S, World};
-use rand::Rng;
+use rand::RngExt;
 
 /// Time after the last participant has left within which all parts of a room end, milliseconds: a subroom waits 10 s for
 /// joins, a root keeps a ticket for 10 s and a lost subroom for the grace period, and ends 2 s later.

@@ -4,7 +4,7 @@ use crate::bug::Bug;
 use crate::event::Event;
 use crate::payload::Payload;
 use crate::world::World;
-use rand::Rng;
+use rand::RngExt;
 use starling_cluster_types::member::MemberId;
 use starling_placement::{Input, RoomHints};
 use starling_protocol::RoomName;

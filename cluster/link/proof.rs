@@ -44,7 +44,7 @@ pub(crate) fn acceptor_proof(
 ) -> Option<[u8; PROOF_BYTES]> {
     let shared = accepted_keys(keys).find(|key| {
         let expected = prove(key, Side::Dialler, exported);
-        proofs.chunks_exact(PROOF_BYTES).any(|proof| is_equal(proof, &expected))
+        proofs.as_chunks::<PROOF_BYTES>().0.iter().any(|proof| is_equal(proof, &expected))
     })?;
     Some(prove(shared, Side::Acceptor, exported))
 }

@@ -9,7 +9,7 @@ use crate::link::greeting::Refusal;
 use crate::link::types::LinkEvent;
 use crate::member::MemberId;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::time::Instant;

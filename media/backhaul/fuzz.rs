@@ -34,7 +34,7 @@ mod tests {
     use super::super::message::{Feedback, encode};
     use super::*;
     use rand::rngs::SmallRng;
-    use rand::{Rng, SeedableRng};
+    use rand::{RngExt, SeedableRng};
 
     #[test]
     fn changed_datagrams_never_panic() {

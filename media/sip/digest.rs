@@ -29,8 +29,8 @@ impl Credentials {
     /// The value of `response` for the other fields of an authorization.
     pub(crate) fn response(&self, method: &str, header: &str) -> Option<String> {
         let hash: fn(String) -> String = match field(header, "algorithm").map(|it| it.to_uppercase()).as_deref() {
-            None | Some("MD5") => |text| format!("{:x}", Md5::digest(text)),
-            Some("SHA-256") => |text| format!("{:x}", Sha256::digest(text)),
+            None | Some("MD5") => |text| hex::encode(Md5::digest(text)),
+            Some("SHA-256") => |text| hex::encode(Sha256::digest(text)),
             _ => return None,
         };
 

@@ -3,7 +3,7 @@
 use crate::digest::Credentials;
 use crate::fuzz::dialog;
 use crate::*;
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 use std::time::{Duration, Instant};
 
 pub(crate) struct Pair {

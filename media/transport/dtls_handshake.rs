@@ -354,7 +354,7 @@ fn has_fatal_alert(datagram: &[u8]) -> bool {
     records(datagram).any(|record| record.content_type == dtls_record::ALERT && record.fragment.first() == Some(&2))
 }
 
-/// Copy of rtc-dtls 0.21.1's private `SerializedState`: same fields, order and types.
+/// Copy of rtc-dtls 0.21.5's private `SerializedState`: same fields, order and types.
 #[derive(rkyv::Archive, rkyv::Serialize, rkyv::Deserialize)]
 struct SerializedState {
     local_epoch: u16,

@@ -118,9 +118,9 @@ fn replayed_packets_are_refused() {
     for (profile, _) in PROFILES {
         let mut ours = server(profile);
         let mut theirs = client(profile);
-        let bytes = encrypted(&theirs, &rtp(9, 5, b"x"), 9);
+        let mut bytes = encrypted(&theirs, &rtp(9, 5, b"x"), 9);
         assert!(ours.decrypt_rtp(&mut bytes.clone(), HEADER).is_ok());
-        assert_eq!(ours.decrypt_rtp(&mut bytes.clone(), HEADER), Err(SrtpError::Replayed));
+        assert_eq!(ours.decrypt_rtp(&mut bytes, HEADER), Err(SrtpError::Replayed));
         let mut control = rtcp(5);
         theirs.encrypt_rtcp(&mut control).unwrap();
         assert!(ours.decrypt_rtcp(&mut control.clone()).is_ok());

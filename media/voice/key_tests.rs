@@ -5,7 +5,7 @@ use crate::key_events::KeyEvents;
 use crate::key_tones::KeyTones;
 use crate::keypad::{COLUMN_HERTZ, LAYOUT, ROW_HERTZ};
 use crate::*;
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 use starling_sip::KEYS;
 
 #[test]

@@ -4,7 +4,7 @@ use crate::fuzz::{PHONE, line};
 use crate::keypad::tone;
 use crate::playout::Playout;
 use crate::*;
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 use starling_sip::Codec;
 
 fn encoded(encoder: &mut Encoder, frame: &Frame) -> Vec<u8> {

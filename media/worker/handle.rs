@@ -10,7 +10,7 @@ use crate::worker::standby_paths::StandbyPaths;
 use crate::worker::tcp::ConnectionServer;
 use crate::worker::wake::Waker;
 use bytes::Bytes;
-use rand::Rng;
+use rand::RngExt;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};

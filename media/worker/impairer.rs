@@ -3,7 +3,7 @@
 use crate::command::Impairment;
 use crate::transport::{DatagramClass, classify};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 /// The switch of one worker; it drops nothing by default.
 #[derive(Debug, Default)]

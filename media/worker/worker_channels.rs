@@ -2,7 +2,7 @@
 
 use crate::worker::core::{WorkerCore, WorkerMessage, packet_ring};
 use crate::worker::wake::Waker;
-use rand::Rng;
+use rand::RngExt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;

@@ -7,6 +7,7 @@ mod content;
 use content::ContentDecoder;
 use html_escape::decode_html_entities;
 use quick_xml::events::{BytesRef, BytesStart, Event};
+use std::borrow::Cow;
 
 /// Documents of a meeting.
 pub const DOCUMENTS_MAX: usize = 40;
@@ -62,7 +63,8 @@ impl From<quick_xml::Error> for SlidesError {
 /// # Errors
 /// [`SlidesError`] with the defect or the limit.
 pub fn read_offers(body: &[u8]) -> Result<Vec<Offer>, SlidesError> {
-    let mut reader = quick_xml::Reader::from_reader(body);
+    let body = text_of(body);
+    let mut reader = quick_xml::Reader::from_str(&body);
     reader.config_mut().expand_empty_elements = true;
 
     let mut documents = Documents::default();
@@ -73,9 +75,7 @@ pub fn read_offers(body: &[u8]) -> Result<Vec<Offer>, SlidesError> {
             Event::End(_) => documents.end(),
             Event::Text(text) => documents.text(&text)?,
             Event::CData(text) => documents.text(&text)?,
-            Event::GeneralRef(reference) => {
-                documents.text(character(&reference).encode_utf8(&mut [0; 4]).as_bytes())?
-            }
+            Event::GeneralRef(reference) => documents.text(character(&reference).encode_utf8(&mut [0; 4]))?,
             Event::Eof => return documents.finish(),
             _ => {}
         }
@@ -106,7 +106,7 @@ impl Documents {
             return Err(SlidesError::Xml(format!("it has more than {DEPTH_MAX} levels")));
         }
 
-        self.is_in_document = element.local_name().as_ref() == b"document";
+        self.is_in_document = element.local_name().as_ref() == "document";
         if self.is_in_document {
             self.offers.push((offer(element)?, ContentDecoder::default()));
         }
@@ -118,11 +118,11 @@ impl Documents {
         self.is_in_document = false;
     }
 
-    fn text(&mut self, text: &[u8]) -> Result<(), SlidesError> {
+    fn text(&mut self, text: &str) -> Result<(), SlidesError> {
         if self.is_in_document
             && let Some((_, decoder)) = self.offers.last_mut()
         {
-            decoder.push(text);
+            decoder.push(text.as_bytes());
         } else if self.depth == 0 && !text.trim_ascii().is_empty() {
             return Err(SlidesError::Xml("it has text outside of its elements, or is not UTF-8".into()));
         }
@@ -148,13 +148,13 @@ fn offer(element: &BytesStart<'_>) -> Result<Offer, quick_xml::Error> {
         let attribute = attribute?;
         // Moodle does not escape the ampersands of an address.
         let value = || {
-            let text = decode_html_entities(&text_of(&attribute.value)).into_owned();
+            let text = decode_html_entities(&attribute.value).into_owned();
             (!text.is_empty()).then_some(text)
         };
         match attribute.key.as_ref() {
-            b"name" | b"filename" => offer.name = value().or(offer.name),
-            b"url" => offer.url = value(),
-            b"current" => offer.is_current = value().is_some_and(|flag| flag.eq_ignore_ascii_case("true")),
+            "name" | "filename" => offer.name = value().or(offer.name),
+            "url" => offer.url = value(),
+            "current" => offer.is_current = value().is_some_and(|flag| flag.eq_ignore_ascii_case("true")),
             _ => {}
         }
     }
@@ -162,8 +162,17 @@ fn offer(element: &BytesStart<'_>) -> Result<Offer, quick_xml::Error> {
 }
 
 /// Bytes that are not UTF-8 count as ISO 8859-1, the only other encoding in which applications write these bodies.
-fn text_of(bytes: &[u8]) -> String {
-    str::from_utf8(bytes).map_or_else(|_| bytes.iter().copied().map(char::from).collect(), String::from)
+fn text_of(bytes: &[u8]) -> Cow<'_, str> {
+    if let Ok(text) = str::from_utf8(bytes) {
+        return text.into();
+    }
+
+    let mut text = String::with_capacity(bytes.len());
+    for chunk in bytes.utf8_chunks() {
+        text.push_str(chunk.valid());
+        text.extend(chunk.invalid().iter().copied().map(char::from));
+    }
+    text.into()
 }
 
 #[cfg(test)]
@@ -178,6 +187,8 @@ mod tests {
         assert_eq!(offers[0].url.as_deref(), Some("http://a/?b=1&c=2&d"));
         assert_eq!(offers[1].content.as_deref(), Some(&b"abc"[..]));
         assert_eq!(read_offers(b"<document name='\xdcbung.pdf'/>").unwrap()[0].name.as_deref(), Some("Übung.pdf"));
+        let mixed = read_offers(b"\xef\xbb\xbf<a><document name='\xdc'/><document name='\xc3\x9c'/></a>").unwrap();
+        assert_eq!([mixed[0].name.as_deref(), mixed[1].name.as_deref()], [Some("Ü"); 2]);
 
         let entities = "<!DOCTYPE a [<!ENTITY b 'c'>]><a>&b;</a>";
         for wrong in [entities, "<modules>", "{}", &"<document/>".repeat(41), &"<a>".repeat(9)] {

@@ -1,7 +1,7 @@
 //! Flags of the commands that sign tokens with an API key.
 
 use clap::Args;
-use rand::Rng as _;
+use rand::RngExt as _;
 use starling::config::{Sources, load, read_file};
 use starling_protocol::keys::Secret;
 use std::path::Path;

@@ -66,7 +66,7 @@ async fn control(view: &View, caller: &MemberId) -> Option<u32> {
     let is_third =
         |it: &&Member| it.id != view.me && it.id != *caller && hosts_rooms(it) && it.health().fault.is_none();
     let mut probes = FuturesUnordered::new();
-    let thirds = view.living().filter(is_third).choose_multiple(&mut rand::rng(), CONTROLS);
+    let thirds = view.living().filter(is_third).sample(&mut rand::rng(), CONTROLS);
     for third in thirds {
         probes.extend(control_addresses(view, third).into_iter().map(|to| probe(to, view.round_trip(&third.id))));
     }

@@ -8,7 +8,7 @@ use super::reachability::{Reachability, Round};
 use super::report::{PROBES, Report};
 use super::verdict::Verdict;
 use rand::rngs::StdRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use starling_cluster::View;
 use starling_cluster::member::{
     BootId, Fault, Health, LinkState, MediaAddresses, Member, MemberId, MemberState, NodeMetadata,

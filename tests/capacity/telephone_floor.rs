@@ -19,14 +19,14 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         socket.connect(socket.local_addr()?)?;
         let stages = [(Codec::Pcma, Codec::Opus), (Codec::Opus, Codec::Pcma)]
             .map(|(from, to)| (Decoder::new(from), Encoder::new(to)));
-        lines.push((socket, stages, speech.chunks_exact(FRAME / 2).cycle().skip(7 * number)));
+        lines.push((socket, stages, speech.as_chunks::<{ FRAME / 2 }>().0.iter().cycle().skip(7 * number)));
     }
 
     let began = Instant::now();
     let mut packet = Vec::new();
     for tick in 1..=50 * seconds.parse::<u32>()? {
         for (socket, stages, speech) in &mut lines {
-            speech.next().ok_or("the file is empty")?.clone_into(&mut packet);
+            speech.next().ok_or("the file is empty")?.as_slice().clone_into(&mut packet);
             for (decoder, encoder) in stages {
                 let frame = decoder.decode(&packet).first_chunk().unwrap_or(&[0; FRAME]);
                 packet.clear();

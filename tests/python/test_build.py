@@ -46,7 +46,7 @@ def test_build_makes_missing_pages_and_leaves_the_sources_alone(build):
 def test_build_without_npm_names_it(build):
     done = build(PATH="/nowhere")
     assert done.returncode == 1
-    assert "cannot build the web pages in admin-ui: npm is missing; install Node 20 or newer with npm" in done.stdout
+    assert "cannot build the web pages in admin-ui: npm is missing; install Node 26 or newer with npm" in done.stdout
 
 
 @pytest.mark.gate

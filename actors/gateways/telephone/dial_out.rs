@@ -170,13 +170,10 @@ impl Telephone {
 
         let id = Ids::random().sid("STR_");
         let timeout = duration(request.ringing_timeout).unwrap_or(TRANSFER_TIME);
-        let transfer = Transfer {
-            id: id.clone(),
-            uri,
-            headers: request.headers.into_iter().collect(),
-            plays_ringback: request.play_dialtone,
-            timeout,
-        };
+        #[expect(deprecated, reason = "older clients ask for the tone with play_dialtone")]
+        let plays_ringback = request.play_dialtone || request.dialtone != lk::SipDialtone::Disabled as i32;
+        let transfer =
+            Transfer { id: id.clone(), uri, headers: request.headers.into_iter().collect(), plays_ringback, timeout };
         self.ask(&node, Request::Transfer { call: call.id.clone(), transfer: transfer.into() }).await?;
 
         let is_done = |call: &CallSummary| call.transfer.as_ref().is_some_and(|(latest, _)| *latest == id);

@@ -200,7 +200,9 @@ pub(crate) fn plan(trunk: lk::SipOutboundTrunkInfo, request: lk::CreateSipPartic
         ringing_timeout: duration(request.ringing_timeout).or(Some(RINGING_TIME)),
         duration_max: duration(request.max_call_duration),
         media_timeout,
-        plays_ringback: request.play_dialtone || request.play_ringtone,
+        plays_ringback: request.play_dialtone
+            || request.play_ringtone
+            || request.dialtone != lk::SipDialtone::Disabled as i32,
         ..Options::default()
     };
 

@@ -2,7 +2,7 @@
 
 use super::role::Role;
 use crate::derived_keys::derive;
-use rand::Rng;
+use rand::RngExt;
 use serde_json::json;
 use starling_protocol::keys::Secret;
 use starling_protocol::{ParticipantIdentity, RoomName};

@@ -15,7 +15,7 @@ use crate::peaks::Peaks;
 use crate::standby::may_know;
 use rand::rngs::SmallRng;
 use rand::seq::SliceRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use starling_cluster_types::member::{Member, MemberId, MemberState};
 use starling_protocol::RoomName;
 use starling_protocol::subroom::is_subroom;

@@ -1,7 +1,7 @@
 //! Ids: LiveKit's sids, which clients see, and numbers for the media plane, which are valid in one process only.
 
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use starling_media_types::id::{PeerId, RoomKey, TrackKey};
 use starling_protocol::livekit as lk;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ impl Ids {
 
     /// A generator with a seed from the operating system.
     pub fn random() -> Self {
-        Self(StdRng::from_os_rng())
+        Self(rand::make_rng())
     }
 
     /// Seed for the [`Ids`] of another state machine.

@@ -140,7 +140,7 @@ impl Objects {
     }
 
     async fn keep_copied(&self) {
-        for round in 0_usize.. {
+        for round in (0..usize::MAX).cycle() {
             self.needs_copies.notified().await;
             let nodes = self.nodes();
             let mut short = self.select(|it| (nodes.work(it, false) == Some(Work::Copy)).then(|| it.id.clone())).await;

@@ -141,8 +141,8 @@ impl Verifier<'_> {
     /// The keys that may have signed a JWT. The key of an HMAC is the client's secret (§10.1), never a published key.
     fn decoding_keys(&self, header: &Header) -> Result<Vec<DecodingKey>, TokenError> {
         if matches!(header.alg, Algorithm::HS256 | Algorithm::HS384 | Algorithm::HS512) {
-            let secret = Some(&self.settings.client_secret).filter(|secret| !secret.is_empty());
-            return Ok(vec![DecodingKey::from_secret(secret.ok_or(TokenError::NoSecret)?.reveal().as_bytes())]);
+            let secret = self.settings.client_secret.reveal().as_bytes();
+            return Ok(vec![DecodingKey::from_secret(secret).map_err(|_| TokenError::NoSecret)?]);
         }
         let named = self.keys.iter().filter(|key| header.kid.is_none() || key.common.key_id == header.kid);
         Ok(named.filter_map(|key| DecodingKey::from_jwk(key).ok()).collect())
@@ -164,7 +164,7 @@ mod tests {
     use starling_protocol::keys::Secret;
 
     fn sign(claims: &Value, key: &str) -> String {
-        encode(&Header::default(), claims, &EncodingKey::from_secret(key.as_bytes())).unwrap()
+        encode(&Header::default(), claims, &EncodingKey::from_secret(key.as_bytes()).unwrap()).unwrap()
     }
 
     /// Verifies a token that is signed with the HMAC key `key`, while the provider publishes the key `public`.

@@ -6,7 +6,7 @@ use crate::persistence::Persistence;
 use crate::registry::now_ms;
 use crate::{PurgedTable, Registry, Replica, Table};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use starling_cluster::SingleNode;
 use starling_cluster::member::{BootId, MemberId, NodeMetadata};
 use starling_cluster::messaging::Topic;

@@ -6,7 +6,7 @@ use crate::event::Event;
 use crate::plan::Report;
 use crate::violation::Violation;
 use crate::world::World;
-use rand::Rng;
+use rand::RngExt;
 
 /// Start of the faults, milliseconds.
 const FAULTS_FROM_MS: u64 = 3_000;

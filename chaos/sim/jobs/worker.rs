@@ -5,7 +5,7 @@ use super::state::{Process, STEP_MS, Worker};
 use crate::bug::Bug;
 use crate::fault::READY_MS;
 use crate::world::World;
-use rand::Rng;
+use rand::RngExt;
 use starling_cluster_types::View;
 use starling_cluster_types::member::{LinkState, MemberId};
 use starling_jobs::{Cause, Effect, Jobs, Policy, Reach, Status};

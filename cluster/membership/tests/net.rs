@@ -2,7 +2,7 @@
 
 use crate::membership::MembershipChange;
 pub(super) use crate::membership::simulation::{Net, address, member};
-use rand_swim::RngExt as _;
+use rand::RngExt as _;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 

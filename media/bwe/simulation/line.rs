@@ -1,7 +1,7 @@
 //! The viewer's line: a bottleneck with a queue or a policer, random loss, and a rate that changes.
 
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::VecDeque;
 
 /// Bytes of IP, UDP and Ethernet headers, which count on the line but not in RTP's bit rates.

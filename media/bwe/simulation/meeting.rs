@@ -10,7 +10,7 @@ use crate::downtrack::LayerTarget;
 use crate::forward::allocation::{Budget, Demand, allocate};
 use crate::forward::layer::{SourceLayers, options};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};
 

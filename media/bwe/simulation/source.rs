@@ -1,7 +1,7 @@
 //! A publisher's camera or screen with three simulcast layers: frames of varying size, and large key frames.
 
 use crate::forward::bit_rate::BitRate;
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::SmallRng;
 
 pub(super) const LAYERS: usize = 3;

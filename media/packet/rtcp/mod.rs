@@ -272,7 +272,7 @@ fn visit_packet<'a>(
         }
         (PAYLOAD_FEEDBACK, FORMAT_FIR) => {
             need(16)?;
-            for entry in body.get(8..).unwrap_or_default().chunks_exact(8) {
+            for entry in body.get(8..).unwrap_or_default().as_chunks::<8>().0 {
                 f(RtcpItem::Fir { ssrc: word(entry, 0), sequence: entry.get(4).copied().unwrap_or(0) });
             }
         }
@@ -308,7 +308,7 @@ fn visit_extended_report<'a>(body: &'a [u8], f: &mut impl FnMut(RtcpItem<'a>)) {
                 f(RtcpItem::Rrtr { ssrc, ntp: u64::from(word(content, 0)) << 32 | u64::from(word(content, 4)) });
             }
             BLOCK_DLRR => {
-                for entry in content.chunks_exact(12) {
+                for entry in content.as_chunks::<12>().0 {
                     f(RtcpItem::Dlrr { ssrc: word(entry, 0), last_rr: word(entry, 4), delay: word(entry, 8) });
                 }
             }
@@ -319,8 +319,8 @@ fn visit_extended_report<'a>(body: &'a [u8], f: &mut impl FnMut(RtcpItem<'a>)) {
 
 fn visit_blocks<'a>(body: &'a [u8], start: usize, count: u8, f: &mut impl FnMut(RtcpItem<'a>)) {
     let reporter = word(body, 0);
-    let blocks = body.get(start..).unwrap_or_default().chunks_exact(24);
-    for bytes in blocks.take(usize::from(count)) {
+    let blocks = body.get(start..).unwrap_or_default().as_chunks::<24>().0;
+    for bytes in blocks.iter().take(usize::from(count)) {
         let lost = word(bytes, 4);
         let block = ReportBlock {
             ssrc: word(bytes, 0),

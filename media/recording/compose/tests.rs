@@ -51,7 +51,7 @@ pub(super) fn flash_times(video: &Path, area: &str) -> Vec<i64> {
 /// Times at which a video becomes loud.
 pub(super) fn beep_times(video: &Path) -> Vec<i64> {
     let samples = ffmpeg(&format!("-i {} -vn -ac 1 -ar 8000 -f s16le -", video.display()));
-    let samples: Vec<i16> = samples.chunks_exact(2).map(|pair| i16::from_le_bytes([pair[0], pair[1]])).collect();
+    let samples: Vec<i16> = samples.as_chunks().0.iter().map(|pair| i16::from_le_bytes(*pair)).collect();
     onsets(samples.chunks(16).map(|part| part.iter().any(|sample| sample.unsigned_abs() > 3000)), 2000.0)
 }
 
@@ -281,7 +281,7 @@ fn participants_are_heard_on_the_channels_of_the_audio_mixing() {
         let composition = Composition { audio_mixing, ..Composition::new(Layout::AudioOnly, Canvas::DEFAULT) };
         let path = compose(folder.path(), &manifest, &composition, &ThisMachine, |_| {}).unwrap().path;
         let samples = ffmpeg(&format!("-i {} -af pan=mono|c0=c{channel} -ar 8000 -f s16le -", path.display()));
-        let samples: Vec<i16> = samples.chunks_exact(2).map(|pair| i16::from_le_bytes([pair[0], pair[1]])).collect();
+        let samples: Vec<i16> = samples.as_chunks().0.iter().map(|pair| i16::from_le_bytes(*pair)).collect();
         onsets(samples.chunks(16).map(|part| part.iter().any(|sample| sample.unsigned_abs() > 3000)), 2000.0)
     };
 

@@ -6,6 +6,8 @@ use quick_xml::Reader;
 use quick_xml::escape::resolve_predefined_entity;
 use quick_xml::events::{BytesRef, BytesStart, Event};
 use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{self, BufRead as _, BufReader, Cursor, Read};
 use std::path::Path;
 
 const FILE_BYTES_MAX: u64 = 512 << 20;
@@ -45,7 +47,7 @@ fn read_elements(path: &Path, mut visit: impl FnMut(Element)) -> Result<(), AnyE
         return Err(format!("the file exceeds the limit of {FILE_BYTES_MAX} bytes").into());
     }
 
-    let mut reader = Reader::from_file(path)?;
+    let mut reader = Reader::from_reader(BufReader::new(DecodedFile::open(path)?));
     reader.config_mut().expand_empty_elements = true;
     let mut buffer = Vec::new();
     let mut open: Vec<Element> = Vec::new();
@@ -61,8 +63,8 @@ fn read_elements(path: &Path, mut visit: impl FnMut(Element)) -> Result<(), AnyE
                 open.pop().into_iter().for_each(&mut visit);
                 continue;
             }
-            Event::Text(text) => decode(&text),
-            Event::CData(text) => decode(&text),
+            Event::Text(text) => text.to_string(),
+            Event::CData(text) => text.to_string(),
             Event::GeneralRef(reference) => resolve(&reference)?,
             Event::Eof if open.is_empty() => return Ok(()),
             Event::Eof => return Err("the file is cut off".into()),
@@ -77,12 +79,12 @@ fn read_elements(path: &Path, mut visit: impl FnMut(Element)) -> Result<(), AnyE
 }
 
 fn element(parent: Option<&Element>, start: &BytesStart<'_>) -> Result<Element, AnyError> {
-    let name = decode(start.local_name().as_ref());
+    let name = start.local_name().as_ref().to_owned();
     let mut attributes = BTreeMap::new();
     for attribute in start.attributes() {
         let attribute = attribute?;
-        let value = quick_xml::escape::unescape(&decode(&attribute.value))?.into_owned();
-        attributes.insert(decode(attribute.key.local_name().as_ref()), value);
+        let value = quick_xml::escape::unescape(&attribute.value)?.into_owned();
+        attributes.insert(attribute.key.local_name().as_ref().to_owned(), value);
     }
 
     let path = parent.map_or_else(|| name.clone(), |parent| format!("{}/{name}", parent.path));
@@ -93,8 +95,31 @@ fn resolve(reference: &BytesRef<'_>) -> Result<String, AnyError> {
     if let Some(letter) = reference.resolve_char_ref()? {
         return Ok(letter.into());
     }
-    let name = decode(reference);
-    Ok(resolve_predefined_entity(&name).map_or_else(|| format!("&{name};"), str::to_owned))
+    let name: &str = reference;
+    Ok(resolve_predefined_entity(name).map_or_else(|| format!("&{name};"), str::to_owned))
+}
+
+/// A file as UTF-8, the only encoding that the parser takes. It is decoded tag by tag, which cuts no character in two.
+struct DecodedFile {
+    file: BufReader<File>,
+    piece: Cursor<String>,
+}
+
+impl DecodedFile {
+    fn open(path: &Path) -> io::Result<Self> {
+        Ok(Self { file: BufReader::new(File::open(path)?), piece: Cursor::default() })
+    }
+}
+
+impl Read for DecodedFile {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        if self.piece.fill_buf()?.is_empty() {
+            let mut bytes = Vec::new();
+            self.file.read_until(b'>', &mut bytes)?;
+            self.piece = Cursor::new(decode(&bytes));
+        }
+        self.piece.read(buffer)
+    }
 }
 
 /// BigBlueButton writes UTF-8. Other bytes come from an editor that saves Latin-1.

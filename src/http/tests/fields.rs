@@ -6,12 +6,12 @@ use starling_protocol::livekit::egress_info::Request;
 use starling_protocol::livekit::start_egress_request::Source;
 use starling_protocol::token::Claims;
 use starling_protocol::{SERVER_API, livekit as lk};
-use starling_room_logic::{Plan, PlanError, check_auto_egress};
+use starling_room_logic::{Plan, PlanError, check_auto_egress, hide_secrets};
 use std::collections::BTreeSet;
 
 const PAGE: &str = include_str!("../../../docs/livekit-fields.md");
 /// The crate from whose definitions `SERVER_API` was made.
-const DEFINITIONS: &str = "name = \"livekit-protocol\"\nversion = \"0.8.2\"";
+const DEFINITIONS: &str = "name = \"livekit-protocol\"\nversion = \"0.8.3\"";
 const SERVICES: [&str; 4] = ["RoomService", "AgentDispatchService", "Egress", "Ingress"];
 /// Messages that clients send outside of these services.
 const MESSAGES: [&str; 5] =
@@ -195,12 +195,35 @@ fn refusal(name: &str, message: &DynamicMessage) -> Option<PlanError> {
 }
 
 #[test]
+fn formats_and_destinations_that_a_recording_cannot_have_are_refused() {
+    let with = |name: &str, field: &str, value: Value| {
+        let mut message = DynamicMessage::new(definition(name));
+        message.set_field_by_name(field, value);
+        refusal(name, &message).map(|error| error.to_string())
+    };
+    let mcap = with("EncodedFileOutput", "file_type", Value::EnumNumber(lk::EncodedFileType::Mcap as i32));
+    assert_eq!(mcap.as_deref(), Some("the file_type MCAP is not supported"));
+    let fragments = Value::EnumNumber(lk::SegmentedFileProtocol::HlsFmp4Protocol as i32);
+    assert_eq!(with("SegmentedFileOutput", "protocol", fragments).as_deref(), Some("this protocol is not supported"));
+
+    let destinations =
+        vec![lk::StreamDestination { id: "a".into(), url: "rtmp://a.example/live/the-stream-key".into() }];
+    let stream_outputs = vec![lk::StreamOutput { destinations, ..Default::default() }];
+    let request = lk::RoomCompositeEgressRequest { room_name: "any".into(), stream_outputs, ..Default::default() };
+    let mut info = lk::EgressInfo { request: Some(Request::RoomComposite(request)), ..Default::default() };
+    let error = Plan::of_request(info.request.as_ref()).unwrap_err();
+    assert!(error.to_string().contains("takes urls, not destinations"), "{error}");
+    hide_secrets(&mut info);
+    assert!(!format!("{info:?}").contains("the-stream-key"));
+}
+
+#[test]
 fn fields_that_the_manual_lists_as_refused_are_refused() {
     let refused = listed(PAGE.split("## Without effect").next().unwrap());
     assert!(refused.len() > 10);
-    for (message, field) in
-        refused.iter().filter(|(message, _)| !["Egress", "CreateIngressRequest"].contains(&&**message))
-    {
+    // These never reach the plan of a recording, and have tests of their own.
+    let others = ["Egress", "CreateIngressRequest", "MediaSource", "AudioRoute", "WorkerMessage"];
+    for (message, field) in refused.iter().filter(|(message, _)| !others.contains(&&**message)) {
         let refusal = refusal(message, &with_field(message, field));
         let is_unsupported = refusal.as_ref().is_some_and(|error| error.to_string().ends_with("is not supported"));
         assert!(is_unsupported, "{message}.{field}: {refusal:?}");

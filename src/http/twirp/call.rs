@@ -2,7 +2,7 @@
 //! written out, and 64-bit numbers as text.
 
 use super::error::{Code, TwirpError};
-use super::newer_requests::{adapt, adapt_json};
+use super::newer_requests::{adapt, check_enums};
 use crate::http::response::json;
 use axum::body::Bytes;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
@@ -44,8 +44,8 @@ impl Call {
         let invalid = |why: String| TwirpError::new(Code::InvalidArgument, why);
         let mut message = if self.is_json {
             check_json(&self.body).map_err(malformed)?;
-            let mut json = serde_json::from_slice(&self.body).map_err(malformed)?;
-            adapt_json(&mut json, &self.method.input()).map_err(invalid)?;
+            let json: serde_json::Value = serde_json::from_slice(&self.body).map_err(malformed)?;
+            check_enums(&json, &self.method.input()).map_err(invalid)?;
             // Newer clients may send fields that this version does not know.
             let options = DeserializeOptions::new().deny_unknown_fields(false);
             DynamicMessage::deserialize_with_options(self.method.input(), json, &options).map_err(malformed)?
@@ -144,9 +144,18 @@ mod tests {
         let binary = Call { body: Bytes::from_static(b"\x22\x06\x0a\x01x\x12\x01b"), is_json: false, ..update };
         assert_eq!(binary.read::<lk::UpdateStreamRequest>().unwrap().add_output_urls, ["b"]);
 
-        let body = json!({"media": {"audio": {"routes": [{"participantIdentity": "a", "exclude": true}]}}});
-        let refusal = call("livekit.Egress", "StartEgress", &body).read::<lk::StartEgressRequest>().unwrap_err();
-        assert_eq!(refusal.to_string(), "AudioRoute.exclude is not supported");
+        assert_eq!(request.stream_outputs[0].destinations, []);
+
+        for (media, field) in [
+            (json!({"audio": {"routes": [{"participantIdentity": "a", "exclude": true}]}}), "AudioRoute.exclude"),
+            (json!({"audio": {"routes": [{"trackName": "a"}]}}), "AudioRoute.track_name"),
+            (json!({"videos": {}}), "MediaSource.videos"),
+            (json!({"data": {}}), "MediaSource.data"),
+        ] {
+            let start = call("livekit.Egress", "StartEgress", &json!({"media": media}));
+            let refusal = start.read::<lk::StartEgressRequest>().unwrap_err();
+            assert_eq!(refusal.to_string(), format!("{field} is not supported"));
+        }
     }
 
     #[test]

@@ -106,8 +106,9 @@ fn date(unix_ms: i64) -> String {
     jiff::Timestamp::from_millisecond(unix_ms).unwrap_or_default().to_string()
 }
 
-/// HMAC accepts every secret, so this cannot fail.
+/// Only an empty secret could fail, and the API is off without a secret.
 fn sign(algorithm: Algorithm, claims: &Value, secret: &Secret) -> String {
-    let key = EncodingKey::from_secret(secret.reveal().as_bytes());
-    jsonwebtoken::encode(&Header::new(algorithm), claims, &key).unwrap_or_default()
+    EncodingKey::from_secret(secret.reveal().as_bytes())
+        .and_then(|key| jsonwebtoken::encode(&Header::new(algorithm), claims, &key))
+        .unwrap_or_default()
 }

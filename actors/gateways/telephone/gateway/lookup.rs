@@ -2,7 +2,7 @@
 
 use super::Gateway;
 use futures_util::future::{join_all, select_ok};
-use rand::Rng;
+use rand::{Rng, RngExt as _};
 use simple_dns::rdata::{OPT, RData};
 use simple_dns::{CLASS, Name, Packet, PacketFlag, Question, RCODE, TYPE};
 use starling_sip::{Peer, Transport, Uri};
@@ -108,7 +108,7 @@ async fn query(server: SocketAddr, name: &str) -> io::Result<Vec<Target>> {
     let name = Name::new(name).map_err(io::Error::other)?;
     query.questions.push(Question::new(name, TYPE::SRV.into(), CLASS::IN.into(), false));
     query.set_flags(PacketFlag::RECURSION_DESIRED);
-    *query.opt_mut() = Some(OPT { opt_codes: Vec::new(), udp_packet_size: ANSWER_BYTES_MAX, version: 0 });
+    *query.opt_mut() = Some(OPT { opt_codes: Vec::new(), udp_packet_size: ANSWER_BYTES_MAX, version: 0, flags: 0 });
 
     let socket = UdpSocket::bind(if server.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" }).await?;
     socket.connect(server).await?;

@@ -5,7 +5,7 @@ use crate::host_selector::HostSelector;
 use crate::membership::Membership;
 use crate::tests::{member, serving, view_of};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use starling_cluster_types::member::{Load, MemberId, MemberState};
 use std::time::{Duration, Instant};
 

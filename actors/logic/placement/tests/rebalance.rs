@@ -4,7 +4,7 @@ use crate::cost::Cost;
 use crate::tests::{TestNode, member, room_of, serving, view_of};
 use crate::{Effect, Epoch, Input, Message, PlacementEvent, PlacementSettings, Registration, standby};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use starling_cluster_types::member::{Load, MemberId};
 use starling_protocol::RoomName;
 use std::collections::BTreeMap;

@@ -8,7 +8,7 @@ use crate::{
 };
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use starling_cluster_types::member::MemberState;
 use starling_protocol::RoomName;
 use std::time::Instant;

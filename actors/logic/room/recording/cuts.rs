@@ -171,7 +171,12 @@ impl Cuts {
 
 impl SegmentOutput {
     fn new(output: &lk::SegmentedFileOutput, provider: Option<Provider>) -> Result<Self, PlanError> {
-        lk::SegmentedFileProtocol::try_from(output.protocol).map_err(|_| PlanError::Unsupported("this protocol"))?;
+        match lk::SegmentedFileProtocol::try_from(output.protocol) {
+            Ok(lk::SegmentedFileProtocol::DefaultSegmentedFileProtocol | lk::SegmentedFileProtocol::HlsProtocol) => {}
+            Ok(lk::SegmentedFileProtocol::HlsFmp4Protocol) | Err(_) => {
+                return Err(PlanError::Unsupported("this protocol"));
+            }
+        }
         let suffix = lk::SegmentedFileSuffix::try_from(output.filename_suffix);
         if output.segment_duration > if provider.is_some() { SEGMENT_S_MAX.0 } else { SEGMENT_S_MAX.1 } {
             return Err(PlanError::Conflict(

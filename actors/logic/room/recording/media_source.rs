@@ -49,6 +49,7 @@ fn video_source(video: &Video) -> Result<VideoSource, PlanError> {
             identity: filled(&video.identity, "participant_video.identity")?.into(),
             screen: video.prefer_screen_share,
         },
+        Video::Videos(_) => return Err(PlanError::Unsupported("MediaSource.videos")),
     })
 }
 

@@ -159,6 +159,7 @@ impl Outputs {
             lk::EncodedFileType::Mp4 => FileType::Mp4,
             lk::EncodedFileType::Ogg => FileType::Ogg,
             lk::EncodedFileType::Mp3 => FileType::Mp3,
+            lk::EncodedFileType::Mcap => return Err(PlanError::Unsupported("the file_type MCAP")),
             lk::EncodedFileType::DefaultFiletype => {
                 match (content.audio_codec, &*media_ending(&requested.file.filepath)) {
                     (_, "mp3") if !is_first => FileType::Mp3,

@@ -66,8 +66,10 @@ macro_rules! hide_lists {
 /// Hides the credentials in the request of a recording.
 #[expect(deprecated, reason = "older clients name the output there")]
 pub fn hide_secrets(info: &mut lk::EgressInfo) {
-    let urls = outputs_mut(info.request.as_mut()).into_iter().flat_map(|output| &mut output.urls);
-    urls.for_each(|url| *url = hide_key(url));
+    for output in outputs_mut(info.request.as_mut()) {
+        let destinations = output.destinations.iter_mut().map(|destination| &mut destination.url);
+        output.urls.iter_mut().chain(destinations).for_each(|url| *url = hide_key(url));
+    }
     match &mut info.request {
         Some(Request::RoomComposite(request)) => {
             hide_lists!(request);

@@ -60,6 +60,11 @@ pub(super) fn destinations(request: &Request) -> Result<Option<Vec<StreamUrl>>, 
     let mut request = request.clone();
     let mut urls = Vec::new();
     let outputs = outputs_mut(Some(&mut request));
+    // The server API has turned those of its requests into URLs.
+    if outputs.iter().any(|output| !output.destinations.is_empty()) {
+        return Err(StreamError::Conflict("a stream output in a token or a preset takes urls, not destinations"));
+    }
+
     for (output, text) in outputs.iter().flat_map(|output| output.urls.iter().map(move |text| (output, text))) {
         let url: StreamUrl = text.parse()?;
         match (lk::StreamProtocol::try_from(output.protocol), &url.target) {

@@ -7,7 +7,7 @@ use crate::participant::message::{ImportedPeer, ParticipantMessage};
 use crate::participant::state::Transport;
 use crate::session::{Admission, SessionOutput, Successor};
 use ractor::ActorRef;
-use rand::Rng;
+use rand::RngExt;
 use starling_media::id::{PeerId, TrackKey};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;

@@ -7,7 +7,7 @@ use crate::codec::{Channel, Kind};
 use crate::command::{MediaCommand, MediaEvent};
 use crate::id::{RoomKey, TrackKey};
 use crate::transport::testing;
-use rand::Rng;
+use rand::RngExt;
 use std::time::Duration;
 
 impl World {
@@ -366,8 +366,8 @@ fn publisher_keeps_its_subscribers_at_another_worker() {
         }
     }
 
-    for client in 1..4 {
-        assert_decodable(&in_order(&world.clients[client].of(TrackKey(11))));
+    for client in &world.clients[1..4] {
+        assert_decodable(&in_order(&client.of(TrackKey(11))));
     }
 }
 

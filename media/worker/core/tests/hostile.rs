@@ -5,7 +5,7 @@ use crate::codec::Kind;
 use crate::id::TrackKey;
 use crate::packet::EncryptRtp;
 use crate::transport::testing;
-use rand::Rng;
+use rand::RngExt;
 use std::net::SocketAddr;
 
 fn meeting(seed: u64) -> World {

@@ -4,7 +4,7 @@ use super::*;
 use crate::codec::Kind;
 use crate::command::{MediaEvent, PeerEnd};
 use crate::id::{ConnectionId, Path, TrackKey};
-use rand::Rng;
+use rand::RngExt;
 
 #[test]
 fn media_continues_during_an_ice_restart() {

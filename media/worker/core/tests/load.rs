@@ -9,7 +9,7 @@ use crate::command::MediaCommand;
 use crate::id::{PeerId, TrackKey};
 use crate::packet::rtcp::{self, ReportBlock};
 use crate::transport::testing;
-use rand::Rng;
+use rand::RngExt;
 use std::time::Duration;
 
 #[test]

@@ -202,11 +202,11 @@ fn key_frame_requests_of_many_subscribers_are_merged() {
     world.run(1_000);
     let before = world.clients[0].received_rtcp.key_requests;
     for _ in 0..50 {
-        for client in 1..21 {
-            let ssrc = world.clients[client].senders[0].ssrc;
+        for client in &mut world.clients[1..21] {
+            let ssrc = client.senders[0].ssrc;
             let mut pli = Vec::new();
             rtcp::pli(&mut pli, 1, ssrc);
-            world.clients[client].send_rtcp(pli);
+            client.send_rtcp(pli);
         }
         world.run(100);
     }
@@ -286,9 +286,9 @@ fn data_reaches_the_listed_peers_on_both_channels() {
     world.send_data(0, &[0, 1, 2, 3], Channel::Lossy, b"to all");
     world.run(300);
 
-    for client in 0..4 {
-        let messages = testing::messages(&world.clients[client].dtls);
-        assert_eq!(messages.contains(&(1, b"to two".to_vec())), (1..3).contains(&client));
+    for (index, client) in world.clients[..4].iter().enumerate() {
+        let messages = testing::messages(&client.dtls);
+        assert_eq!(messages.contains(&(1, b"to two".to_vec())), (1..3).contains(&index));
         assert!(messages.contains(&(3, b"to all".to_vec())));
     }
 

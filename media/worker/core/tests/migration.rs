@@ -5,7 +5,7 @@ use crate::codec::{Channel, Kind};
 use crate::command::{DatagramRelay, ImportContext, MediaCommand, MediaEvent, RelayTarget};
 use crate::id::{ConnectionId, Path, TrackKey};
 use crate::transport::testing;
-use rand::Rng;
+use rand::RngExt;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;

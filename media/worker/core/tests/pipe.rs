@@ -1,6 +1,6 @@
 //! The network between a client and its node, with delay, loss and a bottleneck.
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::SmallRng;
 use std::time::{Duration, Instant};
 

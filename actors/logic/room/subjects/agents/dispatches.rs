@@ -21,15 +21,23 @@ impl Agents {
         // A repeated configuration adds nothing, but one configuration may name an agent twice.
         let known: BTreeSet<String> = self.dispatches.values().map(|known| known.agent_name.clone()).collect();
         for agent in agents.into_iter().filter(|agent| !known.contains(&agent.agent_name)) {
-            let lk::RoomAgentDispatch { agent_name, metadata, restart_policy, deployment, attributes } = agent;
+            let lk::RoomAgentDispatch { agent_name, metadata, restart_policy, deployment, attributes, thread_id } =
+                agent;
             if let Err(error) = check_deployment(&deployment) {
                 tracing::warn!(agent = agent_name, %error, "an agent of the room's configuration is not dispatched");
                 continue;
             }
 
             let room = cx.room.name.clone();
-            let request =
-                lk::CreateAgentDispatchRequest { agent_name, room, metadata, restart_policy, deployment, attributes };
+            let request = lk::CreateAgentDispatchRequest {
+                agent_name,
+                room,
+                metadata,
+                restart_policy,
+                deployment,
+                attributes,
+                thread_id,
+            };
             if self.create_dispatch(request, cx).is_none() {
                 tracing::warn!("the room's configuration names more than {DISPATCHES_MAX} agents");
                 break;
@@ -57,6 +65,7 @@ impl Agents {
             restart_policy: request.restart_policy,
             deployment: request.deployment,
             attributes: request.attributes,
+            thread_id: request.thread_id,
         };
         self.dispatches.insert(id.clone(), dispatch);
         self.create_jobs(None, cx);
@@ -153,7 +162,7 @@ impl Agents {
                     cx.effects.push_back(RoomEffect::Agent(watch));
                 }
                 JobStatus::JsFailed if self.may_restart(&job, cx.members) => self.restart_later(&job.id, cx.now),
-                JobStatus::JsSuccess | JobStatus::JsFailed => {}
+                JobStatus::JsSuccess | JobStatus::JsFailed | JobStatus::JsCancelled => {}
             }
         }
     }
@@ -172,6 +181,7 @@ fn slim(info: &lk::ParticipantInfo) -> lk::ParticipantInfo {
 fn new_job(dispatch: &lk::AgentDispatch, kind: &AgentKind, participant: Option<lk::ParticipantInfo>) -> lk::Job {
     lk::Job {
         dispatch_id: dispatch.id.clone(),
+        thread_id: dispatch.thread_id.clone(),
         r#type: kind.job_type,
         participant,
         namespace: kind.namespace.clone(),
