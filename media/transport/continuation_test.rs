@@ -121,6 +121,10 @@ fn channel_closes_and_opens_again_after_a_move() {
     net.server.send_data(net.now, Channel::Reliable, b"after").unwrap();
     assert!(net.run(5, |net| at_client(net, RELIABLE) == [&b"before"[..], b"after"]));
     assert!(net.server.export(net.now).unwrap().sent.is_none());
+
+    let (_, association) = net.client.association.as_mut().unwrap();
+    association.stream(LOSSY).unwrap().stop(net.now).unwrap();
+    assert!(net.run(5, |net| net.has(&TransportEvent::ChannelClosed(Channel::Lossy))), "a second request");
 }
 
 #[test]

@@ -249,7 +249,7 @@ impl Sctp {
                 self.has_gaps = super::sctp_filter::reports_gaps(&packet).unwrap_or(self.has_gaps);
                 receive_window::halve_if_small(&mut packet, &mut self.small_window);
                 self.sent.record_received(&packet);
-                if let Some(renumbering) = &self.renumbering {
+                if let Some(renumbering) = &mut self.renumbering {
                     renumbering.incoming(&mut packet);
                 }
             }

@@ -183,7 +183,7 @@ mod tests {
         let issuer = "https://login.example.org";
         assert_eq!(verify(issuer, issuer, "secret", "secret").unwrap().sub, "ada");
         assert!(matches!(verify(issuer, issuer, "secret", "public"), Err(TokenError::Signature(_))));
-        assert!(matches!(verify(issuer, issuer, "", ""), Err(TokenError::NoSecret)));
+        assert!(matches!(verify(issuer, issuer, "", "public"), Err(TokenError::NoSecret)));
     }
 
     #[test]

@@ -85,7 +85,7 @@ impl Sctp {
         }
         while association.poll().is_some() {}
 
-        Some(Renumbering::new(sent, header.tag, initial_tsn))
+        Some(Renumbering::new(sent, header.tag, initial_tsn, first_tsn))
     }
 
     /// Opens an association in the client's name. Returns the header of the client's packets, and rtc-sctp's initial TSN.

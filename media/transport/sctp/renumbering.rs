@@ -11,6 +11,8 @@ const RESET_REQUEST: u16 = 13;
 const RESET_RESPONSE: u16 = 16;
 /// Position of the request's number in both parameters.
 const REQUEST_NUMBER: usize = 4;
+/// Position in a request of the number of the other side's last request.
+const ANSWERED_NUMBER: usize = 8;
 /// Position of the sender's last TSN in a request.
 const REQUEST_TSN: usize = 12;
 /// Position of the streams in a request.
@@ -23,28 +25,37 @@ pub(super) struct Renumbering {
     tag: u32,
     tsn_offset: u32,
     request_offset: u32,
+    /// The number that rtc-sctp expects in the client's first request.
+    first_client_request: u32,
+    /// Known from the client's first request: an association that has answered one is not continued.
+    client_request_offset: Option<u32>,
     sequence_offsets: BTreeMap<u16, u16>,
 }
 
 impl Renumbering {
-    /// `tag` and `initial_tsn` are those in rtc-sctp's INIT ACK.
-    pub(super) fn new(state: &SendState, tag: u32, initial_tsn: u32) -> Self {
+    /// `tag` and `initial_tsn` are those in rtc-sctp's INIT ACK, and `client_tsn` is the initial TSN of the INIT that it has answered.
+    pub(super) fn new(state: &SendState, tag: u32, initial_tsn: u32, client_tsn: u32) -> Self {
         Self {
             tag,
             tsn_offset: state.last_tsn.wrapping_add(1).wrapping_sub(initial_tsn),
             request_offset: state.initial_tsn.wrapping_sub(initial_tsn),
+            first_client_request: client_tsn,
+            client_request_offset: None,
             sequence_offsets: state.next_sequence.clone(),
         }
     }
 
     /// Translates a packet of the client, which must have a common header.
-    pub(super) fn incoming(&self, received: &mut [u8]) {
+    pub(super) fn incoming(&mut self, received: &mut [u8]) {
         received[TAG..TAG + 4].copy_from_slice(&self.tag.to_be_bytes());
         packet::change_chunks(received, |chunk| match chunk[0] {
             SACK => add(chunk, TSN, self.tsn_offset.wrapping_neg()),
-            RECONFIG => change_parameters(chunk, RESET_RESPONSE, |response| {
-                add(response, REQUEST_NUMBER, self.request_offset.wrapping_neg());
-            }),
+            RECONFIG => {
+                change_parameters(chunk, RESET_REQUEST, |request| self.translate_client_request(request));
+                change_parameters(chunk, RESET_RESPONSE, |response| {
+                    add(response, REQUEST_NUMBER, self.request_offset.wrapping_neg());
+                });
+            }
             _ => {}
         });
     }
@@ -64,7 +75,12 @@ impl Renumbering {
                     self.shift_sequence(chunk, at);
                 }
             }
-            RECONFIG => change_parameters(chunk, RESET_REQUEST, |request| self.translate_request(request)),
+            RECONFIG => {
+                change_parameters(chunk, RESET_REQUEST, |request| self.translate_request(request));
+                change_parameters(chunk, RESET_RESPONSE, |response| {
+                    add(response, REQUEST_NUMBER, self.client_request_offset.unwrap_or_default());
+                });
+            }
             _ => {}
         });
     }
@@ -77,9 +93,17 @@ impl Renumbering {
         }
     }
 
+    fn translate_client_request(&mut self, request: &mut [u8]) {
+        let Some(number) = packet::word(request, REQUEST_NUMBER) else { return };
+        let offset = *self.client_request_offset.get_or_insert(number.wrapping_sub(self.first_client_request));
+        add(request, REQUEST_NUMBER, offset.wrapping_neg());
+        add(request, ANSWERED_NUMBER, self.request_offset.wrapping_neg());
+    }
+
     /// Both sides number a stream from 0 after its reset.
     fn translate_request(&mut self, request: &mut [u8]) {
         add(request, REQUEST_NUMBER, self.request_offset);
+        add(request, ANSWERED_NUMBER, self.client_request_offset.unwrap_or_default());
         add(request, REQUEST_TSN, self.tsn_offset);
         let (streams, _) = request.get(REQUEST_STREAMS..).unwrap_or_default().as_chunks();
         for stream in streams {
