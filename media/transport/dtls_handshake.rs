@@ -26,6 +26,7 @@ use super::certificate::{self, Certificate};
 use super::dtls::Session;
 use super::dtls_client_hello::ClientHelloReader;
 use super::dtls_record::{self, RecordLayer, Secrets, records};
+use super::dtls_server_hello::{ServerCrypto, corrected_datagram};
 use super::limits;
 use super::replay_window::ReplayWindow;
 use super::srtp::SrtpProfile;
@@ -213,6 +214,7 @@ impl Handshake {
         });
 
         let provider = rtc_crypto::default_provider().map_err(|error| Error::Other(error.to_string()))?;
+        let provider = if self.is_client { provider } else { Arc::new(ServerCrypto(provider)) };
         ConfigBuilder::default()
             .with_crypto_provider(provider)
             .with_certificates(vec![self.certificate.inner.clone()])
@@ -290,7 +292,7 @@ impl Handshake {
     fn drain(&mut self, out: &mut VecDeque<Vec<u8>>) -> Vec<Vec<u8>> {
         let mut sent = Vec::new();
         while let Some(transmit) = self.endpoint.as_mut().and_then(Endpoint::poll_transmit) {
-            sent.push(transmit.message.to_vec());
+            sent.push(corrected_datagram(&transmit.message));
         }
         out.extend(sent.iter().cloned());
         sent

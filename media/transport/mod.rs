@@ -12,6 +12,7 @@ mod dtls;
 mod dtls_client_hello;
 mod dtls_handshake;
 mod dtls_record;
+mod dtls_server_hello;
 mod error;
 mod event;
 mod handover;
