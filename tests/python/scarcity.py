@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 from netns import Namespaces, run
+from pidfd import pidfd_open
 
 GROUPS = Path("/sys/fs/cgroup")
 PERIOD_US = 100_000
@@ -64,7 +65,7 @@ def link_of(mbps: int) -> Iterator[Link]:
 
 def shrink_buffers(pid: int, send_bytes: int = DEBIAN_BUFFER_BYTES) -> None:
     """Gives the UDP sockets of a child process the buffers of an unprivileged one on Debian. The sysctls would change the whole machine."""
-    process, shrunk = os.pidfd_open(pid), 0
+    process, shrunk = pidfd_open(pid), 0
     for entry in Path(f"/proc/{pid}/fd").iterdir():
         with contextlib.suppress(FileNotFoundError):
             if os.readlink(entry).startswith("socket:") and (copy := ctypes.CDLL(None).syscall(PIDFD_GETFD, process, int(entry.name), 0)) >= 0:

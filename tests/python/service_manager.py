@@ -20,6 +20,8 @@ from collections import defaultdict
 from fnmatch import fnmatch
 from pathlib import Path
 
+from pidfd import pidfd_open
+
 SOCKET = "/run/systemd/system/manager"
 UNITS = ("/etc/systemd/system", "/lib/systemd/system")
 CREDENTIALS, RUNTIME, STATE, LOGS = Path("/run/credentials"), Path("/run"), Path("/var/lib"), Path("/var/log")
@@ -81,7 +83,7 @@ class Service:
         log = LOGS / f"{self.name}.log"
         with log.open("ab") as output:
             self.process = subprocess.Popen(command, env=environment, stdin=subprocess.DEVNULL, stdout=output, stderr=output)
-        ended = os.pidfd_open(self.process.pid)
+        ended = pidfd_open(self.process.pid)
         try:
             while self.notified in select.select([self.notified, ended], [], [])[0]:
                 if b"READY=1" in self.notified.recv(MESSAGE_BYTES):

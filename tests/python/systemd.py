@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 from netns import need
+from pidfd import pidfd_open
 
 START_S = 15
 COMMAND_S = 100
@@ -44,7 +45,7 @@ class Manager:
             start_new_session=True,
             env={**environment, "NOTIFY_SOCKET": notified.getsockname()},
         )
-        ended = os.pidfd_open(self.process.pid)
+        ended = pidfd_open(self.process.pid)
         try:
             while notified in select.select([notified, ended], [], [], START_S)[0]:
                 if b"READY=1" in notified.recv(MESSAGE_BYTES):
