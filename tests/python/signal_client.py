@@ -57,12 +57,12 @@ def open_socket(node, token: str, path: str, security: ssl.SSLContext | None = N
     url, headers = f"{'wss' if security else 'ws'}://{node.address}{path}", {"Authorization": f"Bearer {token}"}
     if security:
         security.sslsocket_class = LockedTlsSocket
-    return connect(url, ssl=security, additional_headers=headers, open_timeout=FRAME_S, close_timeout=2, max_size=None, compression=None)
+    return connect(url, ssl=security, additional_headers=headers, open_timeout=FRAME_S, close_timeout=2, max_size=None, compression=None, legacy=True)
 
 
 def open_feed(node, headers: dict, query: str = "") -> ClientConnection:
     """The admin page's feed, with a cookie or other credentials in `headers`."""
-    return connect(f"ws://{node.address}/admin/api/v1/live{query}", additional_headers=headers, subprotocols=["starling.admin"])
+    return connect(f"ws://{node.address}/admin/api/v1/live{query}", additional_headers=headers, subprotocols=["starling.admin"], legacy=True)
 
 
 class Session:

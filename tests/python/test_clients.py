@@ -2,6 +2,7 @@
 
 import pytest
 from livekit import rtc
+from livekit.rtc.participant import ParticipantError
 from node import token
 from participant import joined, participants, until
 
@@ -90,8 +91,8 @@ async def test_attributes_metadata_and_name_reach_other_participants(node, room_
 
 async def test_metadata_without_permission_is_refused(node, room_name, single):
     async with participants(node, room_name, single, "ada", "bob", grants={"canUpdateOwnMetadata": False}) as (ada, bob):
-        # This SDK raises no error for the refusal.
-        await ada.room.local_participant.set_metadata("mine")
+        with pytest.raises(ParticipantError):
+            await ada.room.local_participant.set_metadata("mine")
         await ada.room.local_participant.publish_data(b"after", reliable=True)
         await until("the message after it arrives", lambda: bob.data)
         assert not bob.room.remote_participants["ada"].metadata

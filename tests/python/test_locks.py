@@ -6,6 +6,7 @@ import json
 
 import pytest
 from livekit import rtc
+from livekit.rtc.participant import ParticipantError
 from node import token
 from participant import HEIGHT, WIDTH, Participant, until
 from test_storage import ask
@@ -95,7 +96,8 @@ async def test_each_lock_holds_against_the_sdk(room_name):
                 assert await eve.files(node, file) == [200, 201]
                 assert await Person(room_name, "stranger", GUEST).files(node, file) == [403, 403]
                 assert await teacher.request(node, "locks/set", locks={"chat": True, "notes": True, "whiteboard": True}) == 200
-                await eve.set_attributes({"starling.locks": "", "starling.host": "true"})
+                with pytest.raises(ParticipantError, match="only hosts change the attribute"):
+                    await eve.set_attributes({"starling.locks": "", "starling.host": "true"})
                 assert await eve.reaches(bob) == []
                 assert await eve.files(node, file) == [200, 403]
                 assert await eve.request(node, "polls/create", id="a", question="?", options=["a", "b"]) == 403
