@@ -37,7 +37,9 @@ const WITH_BROTLI = /^assets\/(?!pdf|vision_wasm|whiteboard)[^/]*\.(css|js|svg)$
 function firstScreenFiles(bundle: Rollup.OutputBundle): string[] {
   const entry = Object.values(bundle).find((file) => file.type === 'chunk' && file.isEntry && file.name === 'meet');
   const scripts = entry?.type === 'chunk' ? [entry.fileName, ...entry.imports] : [];
-  return [...scripts, ...Object.keys(bundle).filter((name) => name.endsWith('.css') && !name.startsWith('assets/board'))];
+  const styles = Object.keys(bundle).filter((name) => name.endsWith('.css') && !name.startsWith('assets/board'));
+  const languages = Object.values(bundle).filter((file) => file.type === 'chunk' && file.facadeModuleId?.includes('/src/meet/text/'));
+  return [...scripts, ...styles, ...languages.map((file) => file.fileName)];
 }
 
 /** Loads a module of Node.js, whose types the pages' sources must not see. */
@@ -79,7 +81,7 @@ const listBundledFiles: Plugin = {
 export default defineConfig({
   // Relative, because the node may be below a path. It inserts the path into the pages themselves.
   base: './',
-  plugins: [excalidraw(), svelte(), languageFiles, compressAssets, listBundledFiles],
+  plugins: [excalidraw(), svelte({ compilerOptions: { runes: true, discloseVersion: false } }), languageFiles, compressAssets, listBundledFiles],
   appType: 'mpa',
   build: {
     outDir: 'dist',

@@ -1,7 +1,6 @@
 <!-- The open dialog of the meeting. -->
 <script lang="ts">
   import type { Meeting } from '../../state/meeting.svelte';
-  import EndDialog from '../host/EndDialog.svelte';
   import LeaveDialog from '../host/LeaveDialog.svelte';
 
   let { meeting, later }: { meeting: Meeting; later: typeof import('./later') | undefined } = $props();
@@ -24,8 +23,8 @@
   <later.EncryptionDialog code={meeting.session.securityCode} {close} />
 {:else if meeting.dialog === 'rename' && later}
   <later.RenameDialog {meeting} {close} />
-{:else if meeting.dialog === 'end'}
-  <EndDialog {meeting} {close} />
+{:else if meeting.dialog === 'end' && later}
+  <later.EndDialog {meeting} {close} />
 {:else if later}
   <later.StreamDialogs {meeting} {close} />
 {/if}

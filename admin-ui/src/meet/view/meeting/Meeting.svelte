@@ -5,10 +5,7 @@
   import { bannerOf } from '../../core/connection';
   import type { Meeting } from '../../state/meeting.svelte';
   import { t } from '../../text';
-  import BreakoutCard from '../breakouts/BreakoutCard.svelte';
-  import ChatPanel from '../chat/ChatPanel.svelte';
   import Notices from '../common/Notices.svelte';
-  import Captions from '../stage/Captions.svelte';
   import Reactions from '../stage/Reactions.svelte';
   import Stage from '../stage/Stage.svelte';
   import Announcer from './Announcer.svelte';
@@ -17,7 +14,6 @@
   import Dialogs from './Dialogs.svelte';
   import Header from './Header.svelte';
   import Keyboard from './Keyboard.svelte';
-  import Prompts from './Prompts.svelte';
 
   let { meeting }: { meeting: Meeting } = $props();
   const banner = $derived(bannerOf(meeting.connection, meeting.now));
@@ -47,8 +43,8 @@
     <div class="stage-wrap">
       <Stage {meeting} />
       <Reactions reactions={meeting.reactions} />
-      {#if meeting.showsCaptions}
-        <Captions captions={meeting.captions} service={meeting.captionService} />
+      {#if meeting.showsCaptions && later}
+        <later.Captions captions={meeting.captions} service={meeting.captionService} />
       {/if}
       {#if later}
         {#each rooms as room (room)}
@@ -59,9 +55,9 @@
           {/if}
           <later.Whiteboard {meeting} {room} />
         {/each}
+        <later.BreakoutCard {meeting} />
+        <later.Prompts {meeting} bind:height={cardsHeight} />
       {/if}
-      <BreakoutCard {meeting} />
-      <Prompts {meeting} bind:height={cardsHeight} />
       {#if meeting.showsStatistics && later}
         <later.Statistics measure={() => meeting.session.statistics()} close={() => (meeting.showsStatistics = false)} />
       {/if}
@@ -75,8 +71,8 @@
       <Notices notices={meeting.notices} />
     </div>
     {#each rooms as room (room)}
-      <ChatPanel {meeting} chat={room.chat} />
       {#if later}
+        <later.ChatPanel {meeting} chat={room.chat} />
         <later.NotesPanel {meeting} {room} />
       {/if}
       {#if meeting.panel === 'people' && later}
