@@ -147,6 +147,9 @@ class School:
             if row.route.startswith(("GET /recordings/{id}/transcript", "POST /admin", "GET /admin/api")) or "{id}" in (row.path or row.route):
                 # These answer 404 for a missing thing, after the decision.
                 is_allowed = is_allowed or (status == 404 and role in row.allowed)
+            if row.route == "POST /files/{id}/pdf":
+                # The answer of a machine without LibreOffice, after the decision.
+                is_allowed = is_allowed or status == 501
             if not (is_allowed if role in row.allowed else is_refused):
                 found.append(f"{holder or role}: {row.route} {row.path or ''} {row.body or ''} -> {status} {text[:100]}")
         return found
