@@ -14,6 +14,8 @@ struct Plane {
     keeps: AtomicBool,
     /// Peers cannot be imported.
     refuses: AtomicBool,
+    /// Sessions are packed, and their peers are being exported.
+    exports: tokio::sync::Notify,
 }
 
 impl Plane {
@@ -21,6 +23,7 @@ impl Plane {
         let event = match command {
             MediaCommand::OpenPeer { peer, .. } => MediaEvent::PeerConnected { peer },
             MediaCommand::ExportPeer { reply, .. } => {
+                self.exports.notify_one();
                 let state = (!self.keeps.load(Ordering::Relaxed)).then(|| vec![7]);
                 return drop(reply.send(state));
             }
@@ -80,6 +83,29 @@ pub(crate) async fn pongs(session: &mut Session, received: &mut Vec<i64>) -> Opt
             SessionOutput::Close => return None,
         }
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn client_that_leaves_while_its_transfer_fails_is_gone_at_the_target() {
+    let (cluster, plane) = cluster(|_| {}).await;
+    plane.refuses.store(true, Ordering::Relaxed);
+    let (name, _keeper) = cluster.room_at(1).await;
+    let alice = cluster.nodes[1].rooms.join(migratable_join(&name, "alice")).await.unwrap();
+    settle().await;
+
+    // In a task, because the test's own future would wake only after the whole transfer.
+    let leaves = tokio::spawn(async move {
+        plane.exports.notified().await;
+        alice.requests.send(request(Request::Leave(lk::LeaveRequest::default()))).unwrap();
+        alice
+    });
+    cluster.nodes[0].rooms.move_room(RoomName::from_ref(&name), Some("ND_3")).await.unwrap();
+    let _alice = leaves.await.unwrap();
+    settle().await;
+
+    let room = cluster.room(&name).await;
+    assert_eq!(room.host.as_str(), "ND_3");
+    assert!(room.participants.iter().all(|participant| participant.identity != "alice"), "{:?}", room.participants);
 }
 
 #[tokio::test(start_paused = true)]

@@ -180,6 +180,16 @@ impl RunningParticipant {
                 }
                 return Some(message);
             }
+            // The next host gets the requests of a packed session, unless the transfer fails. A client that has left cannot resume there.
+            ParticipantMessage::Request { websocket, request, admission }
+                if self.migration.packed_websocket.is_some() && matches!(request.message, Some(Request::Leave(_))) =>
+            {
+                if let Some(paused) = &mut self.migration.paused
+                    && paused.requests.len() < PAUSED_REQUESTS_MAX
+                {
+                    paused.requests.push_back((websocket, request, admission));
+                }
+            }
             _ if self.migration.packed_websocket.is_some() => {}
             ParticipantMessage::Room(message)
                 if matches!(*message, ToEndpoint::ResumeElsewhere { reason: DisconnectReason::Migration }) =>
