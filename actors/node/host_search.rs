@@ -64,9 +64,7 @@ impl HostSearch {
                     }
 
                     // A new directory node has no entry for a room whose host has just failed.
-                    if located != Err(JoinError::RoomNotFound)
-                        || rooms.survey(Some(room)).await.is_some_and(|survey| survey.is_absent(room))
-                    {
+                    if located != Err(JoinError::RoomNotFound) || rooms.is_absent(room).await {
                         return located;
                     }
 

@@ -107,10 +107,7 @@ impl Rooms {
                         }
                     }
                     CallStep::Send { host, attempt } => self.send(&host, room, call.clone(), attempt).await?,
-                    CallStep::Survey => {
-                        let survey = self.survey(Some(room)).await;
-                        CallEvent::Surveyed { is_absent: survey.is_some_and(|survey| survey.is_absent(room)) }
-                    }
+                    CallStep::Survey => CallEvent::Surveyed { is_absent: self.is_absent(room).await },
                     CallStep::Finish(result) => return result.map_err(CallFailure::Unavailable),
                 };
                 step = route.handle(event, clock::now());

@@ -8,8 +8,9 @@ use starling_cluster::member::MemberId;
 use starling_placement::RoomHints;
 use starling_protocol::RoomName;
 use starling_protocol::livekit as lk;
-use starling_room_logic::{RoomCall, RoomsSnapshot, Survey};
+use starling_room_logic::{Holdings, RoomCall, RoomsSnapshot, Survey};
 use starling_runtime::calls::{REQUEST_WAIT_MAX, Unavailable};
+use starling_runtime::clock;
 use starling_runtime::node_calls::{call_all, ids};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -97,6 +98,16 @@ impl Rooms {
         }
     }
 
+    /// Whether the nodes confirm that the room does not exist. A replica counts as a leftover only if a second survey agrees.
+    pub(crate) async fn is_absent(&self, name: &RoomName) -> bool {
+        match self.survey(Some(name)).await {
+            Some(first) if first.is_absent(name) && first.has_replica(name) => {
+                self.survey(Some(name)).await.is_some_and(|second| second.is_absent(name))
+            }
+            first => first.is_some_and(|first| first.is_absent(name)),
+        }
+    }
+
     /// Asks all living nodes for one room or for all; `None` if too few answer.
     pub(crate) async fn survey(&self, name: Option<&RoomName>) -> Option<Survey> {
         let mut view = Arc::clone(&self.view().borrow());
@@ -108,11 +119,19 @@ impl Rooms {
 
         let asked = ids(view.living().filter(|member| !is_subroom || member.runs_subrooms()));
         let ask = async |node: &MemberId| match view.alive(node)?.link {
-            LinkState::Own => self.actors.held_rooms(name.cloned()).await,
+            LinkState::Own => self.holdings(name.cloned()).await,
             LinkState::Up => relay::held_rooms(&*self.context().cluster, node, name.cloned()).await,
             LinkState::Down | LinkState::Closed | LinkState::Silent | LinkState::Unresponsive => None,
         };
         Survey::of(&view, call_all(&asked, &ask).await.answered.into_iter().collect())
+    }
+
+    /// This node's answer to a survey; `None` if an actor does not answer.
+    pub(crate) async fn holdings(&self, name: Option<RoomName>) -> Option<Holdings> {
+        let rooms = self.actors.held_rooms(name).await?;
+        let view = Arc::clone(&self.view().borrow());
+        let has_recent_loss = self.losses.lock().has_recent(&view, clock::now());
+        Some(Holdings { rooms, has_recent_loss })
     }
 }
 

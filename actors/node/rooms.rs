@@ -10,6 +10,7 @@ use crate::room_logs::{self, RoomLogs};
 use crate::stalls::Stalls;
 use crate::{breakouts, colocation, relay, stalls};
 use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
 use ractor::ActorRef;
 use starling_agents::Agents;
 use starling_certificates::Issuer;
@@ -23,7 +24,7 @@ use starling_placement::{AttachRefusal, Epoch, Input, LocateError, Located, Room
 use starling_protocol::RoomName;
 use starling_protocol::id::NodeId;
 use starling_revocation::Revocations;
-use starling_room_logic::{JoinError, RoomSettings, RoomsSnapshot};
+use starling_room_logic::{JoinError, MemberLosses, RoomSettings, RoomsSnapshot};
 use starling_rooms::{
     NodeContext, PLACEMENT_TIMEOUT, PlacementMessage, RelocateError, RoomActors, RoomMessage, StartError,
     SupervisorMessage,
@@ -59,6 +60,7 @@ pub struct Rooms {
     pub(crate) load_history: Arc<LoadHistory>,
     pub(crate) overload: Arc<Overload>,
     pub(crate) stalls: Arc<Stalls>,
+    pub(crate) losses: Arc<Mutex<MemberLosses>>,
 }
 
 impl Rooms {
@@ -125,6 +127,7 @@ impl Rooms {
             load_history: Arc::default(),
             overload: Arc::default(),
             stalls: Arc::default(),
+            losses: Arc::default(),
             logs: Arc::default(),
             settings: watch::Sender::default(),
         };

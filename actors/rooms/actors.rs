@@ -169,13 +169,13 @@ impl RoomActors {
         // Replicas first: a room is starting before it takes its replica.
         let replicas =
             ask(&self.replica_store, |reply| ReplicaStoreMessage::Held { name: name.clone(), reply }).await?;
-        let mut left = ask(&self.placement, |reply| PlacementMessage::Unconfirmed { reply }).await?;
-        left.retain(|room| name.as_ref().is_none_or(|name| name == room));
+        let mut unconfirmed = ask(&self.placement, |reply| PlacementMessage::Unconfirmed { reply }).await?;
+        unconfirmed.retain(|room| name.as_ref().is_none_or(|name| name == room));
 
-        let left = left.into_iter().map(|name| HeldRoom { name, replica_of: None, is_starting: true });
+        let unconfirmed = unconfirmed.into_iter().map(|name| HeldRoom { name, replica_of: None, is_starting: true });
         let rooms = ask(&self.supervisor, |reply| SupervisorMessage::Held { name, reply }).await?;
         let by_name: BTreeMap<_, _> =
-            replicas.into_iter().chain(left).chain(rooms).map(|room| (room.name.clone(), room)).collect();
+            replicas.into_iter().chain(unconfirmed).chain(rooms).map(|room| (room.name.clone(), room)).collect();
         Some(by_name.into_values().collect())
     }
 

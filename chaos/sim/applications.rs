@@ -10,7 +10,9 @@ use rand::RngExt;
 use starling_cluster_types::member::{LinkState, MemberId};
 use starling_placement::{AttachRefusal, Epoch, Input, LocateError, Located, RoomHints};
 use starling_protocol::RoomName;
-use starling_room_logic::{Attempt, CallEvent, CallRoute, CallStep, HeldRoom, HostReply, RoomAnswer, RoomCall, Survey};
+use starling_room_logic::{
+    Attempt, CallEvent, CallRoute, CallStep, HeldRoom, Holdings, HostReply, RoomAnswer, RoomCall, Survey,
+};
 
 /// Interval at which an application starts a call or checks the pending one, milliseconds.
 const CHECK_MS: u64 = 50;
@@ -200,6 +202,7 @@ impl World {
         let linked = view.living().filter(|member| matches!(member.link, LinkState::Up | LinkState::Own));
         let answers = linked.filter_map(|member| {
             let peer = self.node_of(&member.id).filter(|peer| self.reaches(node, *peer))?;
+            let has_recent_loss = self.nodes[peer].losses.has_recent(&self.view(peer), self.instant());
             let peer = &self.nodes[peer];
             let mut unconfirmed = peer.core.iter().flat_map(|core| core.unconfirmed(self.instant()));
             let is_starting = peer.starting.contains_key(room) || unconfirmed.any(|it| it == *room);
@@ -207,7 +210,7 @@ impl World {
             if is_starting || peer.rooms.contains_key(room) {
                 held = vec![HeldRoom { name: room.clone(), replica_of: None, is_starting }];
             }
-            Some((member.id.clone(), held))
+            Some((member.id.clone(), Holdings { rooms: held, has_recent_loss }))
         });
         Survey::of(&view, answers.collect())
     }

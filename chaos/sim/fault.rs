@@ -8,6 +8,7 @@ use crate::node::{DuplicateNode, Seen};
 use crate::world::World;
 use rand::RngExt;
 use starling_placement::{Input, PlacementCore, PlacementSettings};
+use starling_room_logic::MemberLosses;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Time from a node's start until it is ready for rooms, milliseconds: by then it has joined the cluster.
@@ -74,6 +75,7 @@ impl World {
         dead.moves = BTreeSet::new();
         dead.replica_store = ReplicaStore::default();
         dead.replica_store_timer_at = None;
+        dead.losses = MemberLosses::default();
         dead.starting = BTreeMap::new();
         dead.retired = BTreeMap::new();
         dead.late_searches = BTreeMap::new();

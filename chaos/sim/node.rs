@@ -6,7 +6,7 @@ use starling_cluster_types::member::{BootId, MemberId, NodeId};
 use starling_heartbeats::{Heartbeats, Message};
 use starling_placement::{Epoch, PlacementCore};
 use starling_protocol::RoomName;
-use starling_room_logic::LateReplicas;
+use starling_room_logic::{LateReplicas, MemberLosses};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A simulated node.
@@ -49,6 +49,7 @@ pub(crate) struct Node {
     /// Replicas of other nodes' rooms.
     pub(crate) replica_store: ReplicaStore,
     pub(crate) replica_store_timer_at: Option<u64>,
+    pub(crate) losses: MemberLosses,
     /// Rooms that look for a replica to start from.
     pub(crate) starting: BTreeMap<RoomName, Starting>,
     /// Rooms that look for later replicas after their start.
@@ -173,6 +174,7 @@ impl Node {
             held: Vec::new(),
             replica_store: ReplicaStore::default(),
             replica_store_timer_at: None,
+            losses: MemberLosses::default(),
             starting: BTreeMap::new(),
             late_searches: BTreeMap::new(),
             retired: BTreeMap::new(),

@@ -234,6 +234,7 @@ impl World {
     /// Passes a view to the rooms and the replica store.
     pub(crate) fn distribute_view(&mut self, node: usize, view: &starling_cluster_types::View) {
         let now = self.instant();
+        self.nodes[node].losses.view_changed(view, now);
         self.nodes[node].replica_store.view_changed(view, now);
         self.perform_replica_store(node);
         let shared = Arc::new(view.clone());

@@ -204,12 +204,13 @@ impl PlacementCore {
         [self.tick_at, self.roles.host.next_deadline(), self.roles.directory.sweep_at()].into_iter().flatten().min()
     }
 
-    /// Rooms that have just left this node, and that their new host has not reported to serve. It may never have received the decision.
+    /// Rooms that may have no host yet: those that have just left this node for a host that may never have received the decision, and
+    /// those that this node reports as orphaned.
     #[must_use]
     pub fn unconfirmed(&self, now: Instant) -> Vec<RoomName> {
         // The loss of a target shows in the replicas.
         let pending = self.roles.host.unconfirmed(now).filter(|(_, target)| self.cluster.is_alive(target));
-        pending.map(|(room, _)| room.clone()).collect()
+        pending.map(|(room, _)| room).chain(self.roles.orphan_reports.rooms()).cloned().collect()
     }
 
     /// The current state, for operators.

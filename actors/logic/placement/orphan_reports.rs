@@ -29,6 +29,11 @@ impl OrphanReports {
         !self.rooms.is_empty()
     }
 
+    /// The rooms that still wait for a host.
+    pub(super) fn rooms(&self) -> impl Iterator<Item = &RoomName> {
+        self.rooms.keys()
+    }
+
     /// The host of a replicated room is lost.
     pub(super) fn add(&mut self, context: &mut Context<'_>, room: RoomName, epoch: Epoch, host: MemberId) {
         if self.rooms.len() >= ORPHANS_MAX && !self.rooms.contains_key(&room) {

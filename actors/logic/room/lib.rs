@@ -34,7 +34,7 @@ mod webhook;
 
 pub use agents::{AgentCommand, AgentEvent, AgentKind, JobAcceptance, JobReport, Termination, check_deployment};
 pub use calls::route::{CallEvent, CallRoute, CallStep};
-pub use calls::survey::{HeldRoom, Survey};
+pub use calls::survey::{HeldRoom, Holdings, MemberLosses, Survey};
 pub use calls::wire::{Attempt, CallRefusal, HostReply, RoomAnswer, RoomCall};
 pub use client::{Join, WHIP_CLIENT, WebSocket, supports_migration};
 pub use client_codecs::{DisabledCodecs, replace_disabled_codecs};

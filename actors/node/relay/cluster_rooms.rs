@@ -5,7 +5,7 @@ use crate::relay::wire::{Call, HeldQuery, RoomsPage};
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::ClusterHandle;
 use starling_protocol::RoomName;
-use starling_room_logic::{HeldRoom, RoomSnapshot, RoomsSnapshot};
+use starling_room_logic::{HeldRoom, Holdings, RoomSnapshot, RoomsSnapshot};
 use starling_runtime::encoding;
 use starling_runtime::node_calls::{call_all, other_nodes};
 use std::sync::Arc;
@@ -44,7 +44,7 @@ pub(crate) fn page_of_names(mut held: Vec<HeldRoom>, after: Option<&RoomName>) -
     let is_last = held.len() <= PAGE_NAMES_MAX;
     held.truncate(PAGE_NAMES_MAX);
     let next = if is_last { None } else { held.last().map(|last| last.name.clone()) };
-    RoomsPage { rooms: Vec::new(), held, next }
+    RoomsPage { held, next, ..RoomsPage::default() }
 }
 
 /// Adds the rooms of all other living members to the rooms of this node.
@@ -62,11 +62,11 @@ pub(crate) async fn held_rooms(
     cluster: &dyn ClusterHandle,
     member: &MemberId,
     name: Option<RoomName>,
-) -> Option<Vec<HeldRoom>> {
-    let RoomsPage { rooms, held, .. } = all_pages(cluster, member, Some(HeldQuery { name })).await?;
+) -> Option<Holdings> {
+    let RoomsPage { rooms, held, has_recent_loss, .. } = all_pages(cluster, member, Some(HeldQuery { name })).await?;
     // Nodes of earlier versions list their running rooms.
     let running = rooms.into_iter().map(|room| HeldRoom { name: room.name, ..HeldRoom::default() });
-    Some(running.chain(held).collect())
+    Some(Holdings { rooms: running.chain(held).collect(), has_recent_loss })
 }
 
 async fn all_pages(cluster: &dyn ClusterHandle, member: &MemberId, held: Option<HeldQuery>) -> Option<RoomsPage> {
@@ -80,6 +80,7 @@ async fn all_pages(cluster: &dyn ClusterHandle, member: &MemberId, held: Option<
         all.rooms.extend(page.rooms);
         all.held.extend(page.held);
         all.next = page.next;
+        all.has_recent_loss |= page.has_recent_loss;
 
         if all.next.is_none() {
             return Some(all);

@@ -29,7 +29,9 @@ pub(crate) async fn run(rooms: Rooms, mut inbox: InboxReceiver) {
     let dispatcher = Dispatcher::new(rooms.actors.clone());
     let mut silent_hosts = SilentHosts::default();
     let mut view = rooms.view();
-    silent_hosts.update(&view.borrow_and_update(), clock::now());
+    let first_view = view.borrow_and_update().clone();
+    silent_hosts.update(&first_view, clock::now());
+    rooms.losses.lock().view_changed(&first_view, clock::now());
 
     let prompt = || rooms.context().replace_all_connections();
     let mut isolation = std::pin::pin!(isolation::release_clients(rooms.view(), prompt).fuse());
@@ -48,6 +50,7 @@ pub(crate) async fn run(rooms: Rooms, mut inbox: InboxReceiver) {
             Ok(()) = view.changed() => {
                 let view = view.borrow_and_update().clone();
                 silent_hosts.update(&view, clock::now());
+                rooms.losses.lock().view_changed(&view, clock::now());
                 rooms.actors.view_changed(&view);
                 rooms.agents().view_changed(&view);
             }
@@ -137,10 +140,11 @@ async fn serve(rooms: &Rooms, from: MemberId, call: Call, reply: Reply) {
             let listed = rooms.listed_for(&from.node_id, rooms.snapshot().await.rooms, |room| &room.name);
             respond(reply, &cluster_rooms::page(listed, after.as_ref()));
         }
-        Call::Rooms { after, held: Some(query) } => match rooms.actors.held_rooms(query.name).await {
-            Some(held) => {
-                let listed = rooms.listed_for(&from.node_id, held, |room| &room.name);
-                respond(reply, &cluster_rooms::page_of_names(listed, after.as_ref()));
+        Call::Rooms { after, held: Some(query) } => match rooms.holdings(query.name).await {
+            Some(holdings) => {
+                let listed = rooms.listed_for(&from.node_id, holdings.rooms, |room| &room.name);
+                let page = cluster_rooms::page_of_names(listed, after.as_ref());
+                respond(reply, &wire::RoomsPage { has_recent_loss: holdings.has_recent_loss, ..page });
             }
             None => answer(Some(reply), Err(Unreadable { why: "the node's rooms do not answer".into() })),
         },

@@ -130,6 +130,9 @@ pub(crate) struct RoomsPage {
     pub held: Vec<HeldRoom>,
     /// Name to continue after; `None` on the last page.
     pub next: Option<RoomName>,
+    /// The node has recently lost a member. Set with `held`; false from nodes of earlier versions.
+    #[serde(default)]
+    pub has_recent_loss: bool,
 }
 
 #[cfg(test)]

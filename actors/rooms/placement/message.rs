@@ -32,7 +32,7 @@ pub enum PlacementMessage {
     Bind { supervisor: ActorRef<SupervisorMessage>, replica_store: ActorRef<ReplicaStoreMessage> },
     /// A placement message from another node.
     Received { from: MemberId, message: Box<Message>, admission: Admission },
-    /// Lists the rooms that have left this node and may have no host.
+    /// Lists the rooms that have left this node or lost their host, and may have no new one yet.
     Unconfirmed { reply: RpcReplyPort<Vec<RoomName>> },
     /// Returns the state of the placement core.
     Inspect { reply: RpcReplyPort<PlacementSnapshot> },

@@ -198,7 +198,8 @@ impl Directory {
         if self.entries.get(room).is_some_and(|entry| entry.host == *from && entry.epoch <= *epoch) {
             self.entries.remove(room);
             // The report of its former host's loss would start the room again.
-            if self.orphans.get(room).is_some_and(|orphan| orphan.epoch < *epoch) {
+            if let Some(orphan) = self.orphans.get(room).filter(|orphan| orphan.epoch < *epoch) {
+                context.send(&orphan.replica_node, Message::Placed { room: room.clone(), epoch: epoch.clone() });
                 self.orphans.remove(room);
             }
             self.abort_migrations(context, &MoveRefusal::NoSuchRoom, |of, _| of == room);

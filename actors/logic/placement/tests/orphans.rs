@@ -255,6 +255,33 @@ fn an_orphaned_room_is_reported_each_second_until_it_is_placed() {
 }
 
 #[test]
+fn an_orphaned_room_is_unconfirmed_while_it_is_reported() {
+    let [a, b, c, d] = four_nodes();
+    let room = RoomName::from(room_of(&a, &[&a, &b, &c, &d]));
+    let mut replica_node = TestNode::settled(&c, &[&a, &d]);
+    replica_node.input(Input::Orphaned { room: room.clone(), epoch: epoch(3, &a), host: b });
+    replica_node.advance(25_000);
+    assert_eq!(replica_node.core.unconfirmed(replica_node.now), std::slice::from_ref(&room));
+
+    replica_node.receive(&a, Message::Placed { room, epoch: epoch(4, &a) });
+    assert!(replica_node.core.unconfirmed(replica_node.now).is_empty());
+}
+
+#[test]
+fn reports_stop_if_the_room_ends_right_after_its_takeover() {
+    let [a, b, c, d] = four_nodes();
+    let room = room_of(&a, &[&a, &b, &c, &d]);
+    let mut directory = TestNode::settled(&a, &[&b, &c, &d]);
+    directory.receive(&b, registered(&room, &epoch(3, &a), &c));
+    directory.set_members(&[&c, &d]);
+    directory.receive(&c, orphaned(&room, &epoch(3, &a), &b));
+    directory.receive(&c, Message::AssignAck { room: room.clone().into(), epoch: epoch(4, &a) });
+
+    let effects = directory.receive(&c, Message::Unregister { room: room.into(), epoch: epoch(4, &a) });
+    assert!(matches!(sent(&effects)[..], [(to, Message::Placed { epoch, .. })] if *to == c && epoch.counter == 4));
+}
+
+#[test]
 fn a_lost_host_that_returns_does_not_regain_its_room() {
     let [a, b, c, d] = four_nodes();
     let room = room_of(&a, &[&a, &b, &c, &d]);
