@@ -23,10 +23,23 @@
   let bannerHeight = $state(0);
   let cardsHeight = $state(0);
 
-  import('./later').then(
-    parts => (later = parts),
-    () => meeting.notices.problem(t('serverUnreachable')),
-  );
+  const DOWNLOAD_RETRY_MS = 2000;
+  let failedDownloads = $state(0);
+
+  // The page's node may have just died. The download is repeated until another node, or the restarted one, answers.
+  $effect(() => {
+    const isFirst = failedDownloads === 0;
+    const download = () =>
+      import('./later').then(
+        parts => (later = parts),
+        () => {
+          if (isFirst) meeting.notices.problem(t('serverUnreachable'));
+          failedDownloads += 1;
+        },
+      );
+    const timer = setTimeout(download, isFirst ? 0 : DOWNLOAD_RETRY_MS);
+    return () => clearTimeout(timer);
+  });
 </script>
 
 <svelte:document onclick={() => meeting.isSoundBlocked && meeting.session.enableSound()} />
