@@ -1,7 +1,9 @@
 """Segments and images through moves and failures. They are made in real time at a low priority, so they lag on a busy machine."""
 
 import asyncio
+import os
 import re
+import shutil
 import threading
 import time
 
@@ -106,6 +108,36 @@ async def test_draining_composer_uploads_what_waits_or_the_egress_names_the_loss
     names = sorted(path.name for path in tmp_path.rglob("*.jpeg"))
     assert names == [f"x_{number:05}.jpeg" for number in range(info.image_results[0].image_count)]
     assert listed_s - 4 <= len(names) <= listed_s, playlist
+
+
+async def test_change_to_a_node_that_answers_too_late_is_counted(room_name, tmp_path):
+    # The first stream of a node waits for a trial of the encoder, and the host waits 3 s for the node.
+    is_slow = tmp_path / "slow"
+    slow_ffmpeg = tmp_path / "ffmpeg"
+    slow_ffmpeg.write_text(f'#!/bin/sh\nrm "{is_slow}" 2>/dev/null && sleep 4\nexec "{shutil.which("ffmpeg")}" "$@"\n')
+    slow_ffmpeg.chmod(0o755)
+
+    with s3_server() as store, cluster_of(args=(*ROOMY, "--set", "cluster.drain_notice=0s")) as cluster:
+        host = cluster.start("host", "--roles", "room")
+        old = cluster.start("old", "--roles", "transcode")
+        cluster.await_all()
+        call(host, "CreateRoom", room_name, name=room_name)
+        async with egress_api(host) as egress:
+            segments = {"playlist_name": "all.m3u8", "segment_duration": 1, "s3": target(store)}
+            begun = await egress.start_room_composite_egress(composite(room_name, segment_outputs=[segments]))
+            await status(egress, begun, segments_at_least(2))
+            cluster.start("new", "--roles", "transcode", prefix=("env", f"PATH={tmp_path}:{os.environ['PATH']}"))
+            cluster.await_all()
+
+            is_slow.touch()
+            assert await asyncio.to_thread(old.stop, DRAIN_S) == 0
+            before = await status(egress, begun, segments_at_least(2))
+            await status(egress, begun, segments_at_least(before.segment_results[0].segment_count + 3))
+            info = await stop(egress, begun)
+
+    assert not is_slow.exists()
+    assert (info.status, info.retry_count) == (api.EGRESS_COMPLETE, 1), info
+    assert "interrupted by a change of its composing node" in info.details
 
 
 @pytest.mark.parametrize("released", ["host", "old", "new"])

@@ -73,13 +73,15 @@ impl Link {
         let task = tokio::spawn(async move {
             let mut searches = tokio::time::interval(SEARCH_INTERVAL);
             searches.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+            let mut fed = None;
             loop {
                 searches.tick().await;
-                match self.find_or_start().await {
+                match self.find_or_start(fed.as_ref()).await {
                     Ok(node) => {
                         records.lock().open(clock::calendar().unix_ms.unsigned_abs());
                         self.feed(&node, &records, &recorder).await;
                         records.lock().close();
+                        fed = Some(node);
                     }
                     Err(why) => self.report(StreamUpdate::Waiting(why)),
                 }
@@ -98,7 +100,8 @@ impl Link {
     }
 
     /// The node that has the stream and can keep it, or else one that accepts it. A draining node keeps it until another one does.
-    async fn find_or_start(&self) -> Result<MemberId, String> {
+    /// `fed` is the node that this link has fed last.
+    async fn find_or_start(&self, fed: Option<&MemberId>) -> Result<MemberId, String> {
         let nodes = transcoders(&self.shared, &self.id);
         let answers = call_all(&nodes, |node| self.call(node, StreamCall::Find)).await;
         let running = answers.answered.iter().filter(|(_, answer)| *answer == StreamAnswer::Running);
@@ -106,6 +109,7 @@ impl Link {
         let answering = answers.answered.iter().map(|(node, _)| node);
         let mut found = running.iter().copied().find(|node| self.can_compose(node));
         let mut refusal = None;
+        let mut has_started = false;
         let egress = Blob::of(&*self.egress.borrow());
 
         for node in answering.filter(|node| self.can_compose(node)) {
@@ -129,7 +133,7 @@ impl Link {
 
             match answer {
                 Some(StreamAnswer::Running) => {
-                    self.report(StreamUpdate::Started);
+                    has_started = true;
                     found = Some(node);
                 }
                 Some(StreamAnswer::Refused(why)) => refusal = Some(format!("node {}: {why}", node.node_id)),
@@ -140,6 +144,11 @@ impl Link {
         let found = found.or(running.first().copied());
         let found =
             found.ok_or_else(|| refusal.unwrap_or_else(|| "none has the role transcode and answers".to_owned()))?;
+        // A node that was slow to start has the stream, although its answer came too late.
+        if has_started || fed.is_some_and(|fed| fed != found) {
+            self.report(StreamUpdate::Started);
+        }
+
         let others: Vec<MemberId> = running.into_iter().filter(|node| *node != found).cloned().collect();
         call_all(&others, |node| self.call(node, StreamCall::Stop)).await;
         Ok(found.clone())
