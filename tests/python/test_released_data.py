@@ -22,8 +22,8 @@ from cluster import admin, command, get, members, post
 # The folder becomes older than the default retention times of recordings, files and reports.
 KEEP_ALL = ("--set", "recording.keep_capture=0s", "--set", "upload.keep=0s", "--set", "report.keep=0s")
 LENGTH_DIFFERS_S = 0.1  # frames start at slightly different times when a log is composed again
-# Fields of a report's participant for BigBlueButton's callbacks and the attendance list, which the admin API has never served.
-UNSERVED_FIELDS = {"sid", "was_host", "acts", "earlier_names"}
+# Fields of a report's participant for BigBlueButton's callbacks, the attendance list and erasure, which the admin API has never served.
+UNSERVED_FIELDS = {"sid", "was_host", "acts", "earlier_names", "account"}
 
 
 @pytest.fixture
