@@ -17,6 +17,8 @@ trusted_proxies: []
 path_prefix: ""
 # Region of this node; clients and other nodes receive it.
 region: ""
+# Rack or availability zone of this node. Standbys, witnesses and copies go to other zones.
+zone: ""
 
 # Development mode (--dev): HTTP listens on loopback and media also on one other address, unless bind_addresses is set; the key
 # devkey with the secret `secret` is accepted if no keys are set, and /meet gets its tokens from the node. Never use it in production.

@@ -168,18 +168,10 @@ impl Rooms {
             names.push(room.name);
         }
 
-        census.rooms.extend(self.listed_for(signal_node, names, |name| name));
+        census.rooms.extend(names);
         let hosted = self.placement_snapshot().await.rooms.into_iter();
         census.roots = hosted.filter(|hosted| hosted.has_subrooms).map(|hosted| hosted.room).collect();
         census
-    }
-
-    /// Removes the subrooms from a list for a node that does not run them, and would take them for rooms.
-    pub(crate) fn listed_for<T>(&self, asker: &NodeId, mut rooms: Vec<T>, name: impl Fn(&T) -> &RoomName) -> Vec<T> {
-        if !self.view().borrow().members.get(asker).is_some_and(Member::runs_subrooms) {
-            rooms.retain(|room| !is_subroom(name(room)));
-        }
-        rooms
     }
 
     pub(crate) fn served(&self) -> BTreeSet<RoomKey> {

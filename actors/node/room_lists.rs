@@ -110,14 +110,8 @@ impl Rooms {
 
     /// Asks all living nodes for one room or for all; `None` if too few answer.
     pub(crate) async fn survey(&self, name: Option<&RoomName>) -> Option<Survey> {
-        let mut view = Arc::clone(&self.view().borrow());
-        let is_subroom = name.is_some_and(|name| starling_protocol::subroom::is_subroom(name));
-        if is_subroom {
-            // A member without metadata stays, and counts as silent.
-            Arc::make_mut(&mut view).members.retain(|_, member| !member.predates_subrooms());
-        }
-
-        let asked = ids(view.living().filter(|member| !is_subroom || member.runs_subrooms()));
+        let view = Arc::clone(&self.view().borrow());
+        let asked = ids(view.living());
         let ask = async |node: &MemberId| match view.alive(node)?.link {
             LinkState::Own => self.holdings(name.cloned()).await,
             LinkState::Up => relay::held_rooms(&*self.context().cluster, node, name.cloned()).await,

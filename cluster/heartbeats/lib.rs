@@ -77,7 +77,7 @@ impl Watch {
 /// One node's part as host, watcher and member. Its tables have at most one entry for each living member.
 #[derive(Debug, Default)]
 pub struct Heartbeats {
-    /// `None` while the cluster cannot use heartbeats.
+    /// `None` before the first view.
     view: Option<Arc<View>>,
     watchers: Vec<MemberId>,
     beat_at: Option<Instant>,
@@ -87,12 +87,8 @@ pub struct Heartbeats {
 }
 
 impl Heartbeats {
-    /// Follows the membership. Heartbeats pause while a member lacks them: it would disagree with the others about directory nodes.
+    /// Follows the membership.
     pub fn set_view(&mut self, view: &Arc<View>, now: Instant) {
-        if !is_supported(view) {
-            *self = Self::default();
-            return;
-        }
         self.watches.retain(|host, _| view.alive(host).is_some());
         self.patience.retain(|host, _| view.alive(host).is_some());
         self.watchers = watchers(view);
@@ -200,12 +196,6 @@ impl Heartbeats {
     pub fn poll_effect(&mut self) -> Option<Effect> {
         self.effects.pop_front()
     }
-}
-
-/// Whether no living member is known to lack heartbeats.
-#[must_use]
-pub fn is_supported(view: &View) -> bool {
-    view.living().filter_map(|member| member.metadata.as_ref()).all(|metadata| metadata.has_heartbeats)
 }
 
 /// The members that follow this node in the order of ids, those of its region first. None if the node has no participants or calls, or if no

@@ -147,13 +147,9 @@ fn wrong_suspicions_lengthen_the_deadline_for_some_minutes() {
 }
 
 #[test]
-fn heartbeats_end_with_the_participants_or_beside_a_released_node() {
-    let changes: [fn(usize, &mut NodeMetadata); 2] =
-        [|_, metadata| metadata.load.participants = 0, |node, metadata| metadata.has_heartbeats = node != 2];
-    for change in changes {
-        let mut cluster = Cluster::new(4, 0);
-        cluster.set_metadata(change);
-        assert_eq!(cluster.run(1_000, |_, _| true), 0);
-        assert!(cluster.nodes.iter().all(|node| node.next_deadline().is_none()));
-    }
+fn heartbeats_end_with_the_participants() {
+    let mut cluster = Cluster::new(4, 0);
+    cluster.set_metadata(|_, metadata| metadata.load.participants = 0);
+    assert_eq!(cluster.run(1_000, |_, _| true), 0);
+    assert!(cluster.nodes.iter().all(|node| node.next_deadline().is_none()));
 }

@@ -14,10 +14,12 @@ const HTTP: &str = "http";
 const MEDIA: &str = "media";
 const ROLES: &str = "roles";
 const REGION: &str = "region";
+const ZONE: &str = "zone";
 const VERSION: &str = "ver";
 const CAPACITY: &str = "cap";
 pub(super) const LOAD: &str = "load";
 const DRAINING: &str = "drain";
+/// Always set. Version 0.3.0 uses subrooms and heartbeats only with nodes that publish these keys.
 const SUBROOMS: &str = "sub";
 const HEARTBEATS: &str = "beat";
 const CATALOG: &str = "cat";
@@ -52,6 +54,7 @@ pub fn encode(metadata: &NodeMetadata) -> Result<Vec<(&'static str, String)>, Me
         (MEDIA, format_media(&metadata.media)),
         (ROLES, roles.join(",")),
         (REGION, metadata.region.clone()),
+        (ZONE, metadata.zone.clone()),
         (VERSION, metadata.version.clone()),
         (CAPACITY, format!("{cpu_millicores},{egress_mbps}")),
         (LOAD, format_load(quantised(metadata.load))),
@@ -59,8 +62,8 @@ pub fn encode(metadata: &NodeMetadata) -> Result<Vec<(&'static str, String)>, Me
         (PROBLEMS, Vec::from_iter(metadata.problems.iter().map(|problem| problem.name())).join(",")),
         (PAUSE, metadata.paused_since_ms.map(|since_ms| since_ms.to_string()).unwrap_or_default()),
         (DRAINING, format_flag(metadata.draining).to_owned()),
-        (SUBROOMS, format_flag(metadata.runs_subrooms).to_owned()),
-        (HEARTBEATS, format_flag(metadata.has_heartbeats).to_owned()),
+        (SUBROOMS, format_flag(true).to_owned()),
+        (HEARTBEATS, format_flag(true).to_owned()),
         (CATALOG, format_flag(metadata.has_catalog).to_owned()),
         (INTEGRATIONS, format_flag(metadata.has_integrations).to_owned()),
         (VOTES, format_flag(metadata.has_votes).to_owned()),
@@ -83,8 +86,6 @@ pub fn decode<'a>(
 ) -> Option<NodeMetadata> {
     let mut metadata = NodeMetadata {
         roles: BTreeSet::new(),
-        runs_subrooms: false,
-        has_heartbeats: false,
         has_catalog: false,
         has_integrations: false,
         has_votes: false,
@@ -99,6 +100,7 @@ pub fn decode<'a>(
             MEDIA => assign(&mut metadata.media, media(value)),
             ROLES => assign(&mut metadata.roles, roles(value)),
             REGION => assign(&mut metadata.region, parse_text(value)),
+            ZONE => assign(&mut metadata.zone, parse_text(value)),
             VERSION => assign(&mut metadata.version, parse_text(value)),
             CAPACITY => assign(&mut metadata.capacity, capacity(value)),
             LOAD => assign(&mut metadata.load, load(value)),
@@ -106,12 +108,10 @@ pub fn decode<'a>(
             PROBLEMS => assign(&mut metadata.problems, Some(problems(value))),
             PAUSE => value.is_empty() || assign(&mut metadata.paused_since_ms, value.parse().ok().map(Some)),
             DRAINING => assign(&mut metadata.draining, parse_flag(value)),
-            SUBROOMS => assign(&mut metadata.runs_subrooms, parse_flag(value)),
             CATALOG => assign(&mut metadata.has_catalog, parse_flag(value)),
             VOTES => assign(&mut metadata.has_votes, parse_flag(value)),
             TELEPHONE => assign(&mut metadata.has_telephone, parse_flag(value)),
             INTEGRATIONS => assign(&mut metadata.has_integrations, parse_flag(value)),
-            HEARTBEATS => assign(&mut metadata.has_heartbeats, parse_flag(value)),
             READY => {
                 complete = true;
                 assign(&mut metadata.ready, parse_flag(value))

@@ -17,6 +17,7 @@ fn metadata(member: &MemberId) -> NodeMetadata {
     NodeMetadata {
         member: member.clone(),
         region: "eu, west=1".to_owned(),
+        zone: "eu-west-1a".to_owned(),
         version: "0.1.0".to_owned(),
         roles: BTreeSet::from([Role::Room, Role::Transcode]),
         capacity: Capacity { cpu_millicores: 4_000, egress_mbps: 1_000 },
@@ -53,8 +54,6 @@ fn metadata(member: &MemberId) -> NodeMetadata {
                 .map(|address| address.parse().expect("address"))
                 .into(),
         ),
-        runs_subrooms: true,
-        has_heartbeats: true,
         has_catalog: true,
         has_integrations: true,
         has_votes: true,
@@ -89,7 +88,7 @@ fn metadata_has_the_keys_that_released_nodes_read() {
     let text: Vec<String> = pairs.iter().map(|(key, value)| format!("{key}={value}")).collect();
     assert_eq!(
         text.join(" "),
-        "http=http://10.0.0.1:7880 media=10.0.0.1@7882-7883,2001:db8::1@7882-7882 roles=room,transcode region=eu, west=1 ver=0.1.0 cap=4000,1000 load=350,20,3,17,0,64,5,2,1,1,18432,900,8,4,6,7,900,400,3,2,4,75,3 health=packet_loss,1 prob=disk_full,no_ffmpeg pause=1800000000000 drain=0 sub=1 beat=1 cat=1 int=1 vote=1 tel=1 ready=1"
+        "http=http://10.0.0.1:7880 media=10.0.0.1@7882-7883,2001:db8::1@7882-7882 roles=room,transcode region=eu, west=1 zone=eu-west-1a ver=0.1.0 cap=4000,1000 load=350,20,3,17,0,64,5,2,1,1,18432,900,8,4,6,7,900,400,3,2,4,75,3 health=packet_loss,1 prob=disk_full,no_ffmpeg pause=1800000000000 drain=0 sub=1 beat=1 cat=1 int=1 vote=1 tel=1 ready=1"
     );
 }
 
@@ -118,12 +117,6 @@ fn additions_of_later_versions_are_ignored() {
     let (metadata, unreadable) = read(&id("b", 2), &pairs);
     let metadata = metadata.expect("readable");
     assert_eq!((metadata.roles, metadata.capacity.egress_mbps, unreadable), (BTreeSet::from([Role::Room]), 2, 0));
-}
-
-#[test]
-fn a_released_node_runs_no_subrooms() {
-    let (metadata, _) = read(&id("b", 2), &[("roles", "room"), ("ready", "1")]);
-    assert!(!metadata.expect("readable").runs_subrooms);
 }
 
 #[test]

@@ -190,6 +190,9 @@ pub struct NodeMetadata {
     pub member: MemberId,
     /// Region that the operator configured; may be empty.
     pub region: String,
+    /// Rack or availability zone, whose machines may fail together; may be empty.
+    #[serde(default)]
+    pub zone: String,
     /// Version of the software.
     pub version: String,
     /// Work that the node takes on.
@@ -203,12 +206,6 @@ pub struct NodeMetadata {
     /// Addresses at which clients send media to the node. Relays of other nodes send to no other ones.
     #[serde(default)]
     pub media: Vec<MediaAddresses>,
-    /// The node can run subrooms, and rooms that have some. False from nodes of earlier versions.
-    #[serde(default)]
-    pub runs_subrooms: bool,
-    /// The node sends and watches heartbeats. False from nodes of earlier versions.
-    #[serde(default)]
-    pub has_heartbeats: bool,
     /// The node has the catalog of objects. False from nodes of earlier versions.
     #[serde(default)]
     pub has_catalog: bool,
@@ -243,14 +240,13 @@ impl NodeMetadata {
         Self {
             member,
             region: String::new(),
+            zone: String::new(),
             version: String::new(),
             roles: BTreeSet::from([Role::Room]),
             capacity: Capacity::default(),
             load: Load::default(),
             http: String::new(),
             media: Vec::new(),
-            runs_subrooms: true,
-            has_heartbeats: true,
             has_catalog: true,
             has_integrations: true,
             has_votes: true,
@@ -349,6 +345,12 @@ impl Member {
         self.metadata.as_ref().map_or("", |metadata| &metadata.region)
     }
 
+    /// The member's zone; empty if it has none, or until its metadata has arrived.
+    #[must_use]
+    pub fn zone(&self) -> &str {
+        self.metadata.as_ref().map_or("", |metadata| &metadata.zone)
+    }
+
     /// The member's health; without a fault until its metadata has arrived, and after its end.
     #[must_use]
     pub fn health(&self) -> Health {
@@ -362,18 +364,6 @@ impl Member {
     pub fn problems(&self) -> impl Iterator<Item = Problem> {
         let metadata = if self.is_alive() { self.metadata.as_ref() } else { None };
         metadata.into_iter().flat_map(|metadata| metadata.problems.iter().copied())
-    }
-
-    /// True if the member can run subrooms; false for earlier versions, and until its metadata has arrived.
-    #[must_use]
-    pub fn runs_subrooms(&self) -> bool {
-        self.metadata.as_ref().is_some_and(|metadata| metadata.runs_subrooms)
-    }
-
-    /// True if the member's metadata has arrived and shows a version without subrooms.
-    #[must_use]
-    pub fn predates_subrooms(&self) -> bool {
-        self.metadata.as_ref().is_some_and(|metadata| !metadata.runs_subrooms)
     }
 
     /// True if the member's metadata has arrived and shows a version without the catalog of objects.

@@ -62,6 +62,19 @@ impl View {
         self.members.get(&id.node_id).map_or("", Member::region)
     }
 
+    /// The zone of a member's node; empty if it has none, or is unknown.
+    #[must_use]
+    pub fn zone_of(&self, id: &MemberId) -> &str {
+        self.members.get(&id.node_id).map_or("", Member::zone)
+    }
+
+    /// Whether the nodes of both members are in the same zone, and so may fail together. Nodes without a zone share none.
+    #[must_use]
+    pub fn share_zone(&self, one: &MemberId, other: &MemberId) -> bool {
+        let zone = self.zone_of(one);
+        !zone.is_empty() && zone == self.zone_of(other)
+    }
+
     /// Members that are alive.
     pub fn living(&self) -> impl Iterator<Item = &Member> {
         self.members.values().filter(|member| member.is_alive())

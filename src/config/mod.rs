@@ -119,6 +119,8 @@ pub struct Config {
     pub limit: Limits,
     /// Region of this node; clients and other nodes receive it.
     pub region: String,
+    /// Rack or availability zone of this node. Standbys, witnesses and copies go to other zones.
+    pub zone: String,
     /// Id of this node; empty = the one stored in `data_dir`, or a random one.
     pub node_id: String,
     /// Directory for the node's id, the known members, recordings, chat files and reports; empty = nothing is stored.
@@ -194,6 +196,7 @@ impl Default for Config {
             enable_participant_data_blob: true,
             limit: Limits::default(),
             region: String::new(),
+            zone: String::new(),
             node_id: String::new(),
             data_dir: String::new(),
             roles: cluster::every_role(),

@@ -108,6 +108,7 @@ pub(super) fn identity(config: &Config) -> Result<Identity, IdentityError> {
 pub(super) fn node_metadata(config: &Config, identity: &Identity) -> NodeMetadata {
     NodeMetadata {
         region: config.region.clone(),
+        zone: config.zone.clone(),
         version: format!("{VERSION}+{COMMIT}"),
         roles: config.roles.iter().copied().collect(),
         capacity: capacity(config.capacity),

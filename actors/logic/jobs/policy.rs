@@ -23,8 +23,6 @@ pub struct Policy {
     pub is_able: fn(&NodeMetadata) -> bool,
     /// The order of the nodes that can.
     pub order: Order,
-    /// The order while a released node is a member, if that uses another.
-    pub released_order: Option<Order>,
     /// A draining node starts no jobs, and hands over those that it has.
     pub moves_in_drain: bool,
     /// A successor starts before the owner is declared dead.
@@ -42,7 +40,6 @@ pub struct Policy {
 const USUAL: Policy = Policy {
     is_able: |_| true,
     order: Order::Rendezvous,
-    released_order: None,
     moves_in_drain: true,
     acts_on_suspicion: false,
     minority_wait: Duration::from_secs(30),
@@ -75,13 +72,8 @@ pub const CALLS: Policy = Policy {
 pub const REGISTRATIONS: Policy = Policy { is_able: |node| node.has_telephone, ..USUAL };
 
 /// Meetings of BigBlueButton's API. Lessons start on both sides of a partition, and each step can be repeated.
-pub const MEETINGS: Policy = Policy {
-    is_able: |node| node.has_integrations,
-    order: Order::Sha256,
-    moves_in_drain: false,
-    minority_wait: Duration::ZERO,
-    ..USUAL
-};
+pub const MEETINGS: Policy =
+    Policy { order: Order::Sha256, moves_in_drain: false, minority_wait: Duration::ZERO, ..USUAL };
 
 /// Undelivered webhook events.
 pub const WEBHOOKS: Policy = Policy {
@@ -96,7 +88,6 @@ pub const WEBHOOKS: Policy = Policy {
 pub const INGRESSES: Policy = Policy {
     // The node that adopts the events of the lost one announces the end behind them.
     order: Order::OldestProcess,
-    released_order: Some(Order::LowestId),
     moves_in_drain: false,
     minority_wait: LONG_MINORITY_WAIT,
     unknown_wait: JOIN_TIME,

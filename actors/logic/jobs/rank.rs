@@ -57,14 +57,8 @@ impl Reach {
         let members = self.view().members.values().filter(|member| is_able(policy, member) && is_wanted(member));
         let mut members: Vec<MemberId> = members.map(|member| member.id.clone()).collect();
 
-        let is_released = |member: &Member| member.metadata.as_ref().is_some_and(|metadata| !metadata.has_votes);
-        let order = match policy.released_order {
-            Some(order) if self.view().living().any(is_released) => order,
-            _ => policy.order,
-        };
-
         // The members are in the order of their ids.
-        match order {
+        match policy.order {
             Order::Rendezvous => {
                 members.sort_by_cached_key(|it| Reverse((rendezvous_weight(&it.node_id, id), it.node_id.clone())));
             }

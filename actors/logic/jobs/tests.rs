@@ -221,11 +221,10 @@ fn drain_offers_every_job_to_every_node_five_at_a_time() {
 
 #[test]
 fn orders_are_those_of_released_nodes() {
-    let mut node = Node::among(4);
-    node.change(2, |member| member.metadata.as_mut().unwrap().has_votes = false);
+    let node = Node::among(4);
     let order = |policy| node.reach.rank(&policy, "maths");
     assert_eq!(order(CALLS), starling_placement::ranked(&node.view, "maths", |_| true));
     assert_eq!(order(MEETINGS), [2, 3, 0, 1].map(member));
     assert_eq!(order(WEBHOOKS), [3, 2, 1, 0].map(member));
-    assert_eq!(order(crate::policy::INGRESSES), [0, 1, 2, 3].map(member));
+    assert_eq!(order(crate::policy::INGRESSES), [3, 2, 1, 0].map(member));
 }

@@ -375,8 +375,6 @@ pub enum MessageRefusal {
     Unsolicited,
     /// The epoch is older than one that this node has recorded.
     StaleEpoch,
-    /// The message is about a subroom, and the sender's version has none.
-    NoSubrooms,
 }
 
 /// A bounded table of the core.

@@ -12,7 +12,6 @@ use crate::epoch::RoomHints;
 use crate::ledger::{Ledger, weight};
 use crate::membership::Membership;
 use crate::peaks::Peaks;
-use crate::standby::may_know;
 use rand::rngs::SmallRng;
 use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};
@@ -88,19 +87,11 @@ impl HostSelector {
         let cost = Cost::of_room(room, self.participants(room, hints));
         let mut able = 0;
         let mut candidates = Vec::new();
-        let mut too_old = 0;
         for member in cluster.members().filter(|member| member.takes_rooms() && !excluded(&member.id)) {
-            if !may_know(member, room) {
-                too_old += 1;
-                continue;
-            }
             able += 1;
             candidates.extend(self.candidate(member, cost, hints, now));
         }
 
-        if able == 0 && too_old > 0 {
-            return Err(format!("{too_old} nodes accept rooms, but their version does not support subrooms"));
-        }
         if candidates.is_empty() {
             return Err(refusal_reason(cluster, able, cost));
         }
@@ -162,8 +153,7 @@ impl HostSelector {
         now: Instant,
     ) -> bool {
         let cost = Cost::of_room(room, participants);
-        let mut able =
-            cluster.members().filter(|other| other.id == *member && other.takes_rooms() && may_know(other, room));
+        let mut able = cluster.members().filter(|other| other.id == *member && other.takes_rooms());
         let takes =
             able.any(|member| member.metadata.as_ref().is_some_and(|metadata| self.ledger.fits(metadata, cost, now)));
         if takes {

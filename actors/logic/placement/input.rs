@@ -70,8 +70,7 @@ pub enum Input {
         /// Whether a move would end a session. Such a room moves for a drain or an operator, but not for balance.
         is_pinned: bool,
     },
-    /// A room of this node has subrooms, or has none any more. With subrooms it needs nodes that run them, as its standby and as
-    /// the target of a move. The room repeats this after each start, also at the target of a move.
+    /// A room of this node has subrooms, or has none any more. The room repeats this after each start, also at the target of a move.
     RoomSubrooms {
         /// The room's name.
         room: RoomName,

@@ -48,12 +48,11 @@ pub use crate::message::{
 pub use crate::preview::{obstacle, preview};
 pub use crate::rendezvous::rendezvous_weight;
 pub use crate::snapshot::{DirectoryEntry, HostedRoom, MovingRoom, PlacementSnapshot};
-pub use crate::standby::{ranked, standby, standby_for, witness};
+pub use crate::standby::{ranked, standby, witness};
 
 use crate::context::Context;
 use crate::directory::Directory;
 use crate::host::Host;
-use crate::host::migrate_out::DRAIN_REQUEST;
 use crate::limits::{EPOCH_SWEEP_INTERVAL, FLOORS_MAX, NEEDED_TIME, ROOMS_MAX, TICK};
 use crate::locator::{LocateQuery, Locator};
 use crate::lru_map::LruMap;
@@ -64,7 +63,6 @@ use crate::stall_guard::StallGuard;
 use starling_cluster_types::View;
 use starling_cluster_types::member::MemberId;
 use starling_protocol::RoomName;
-use starling_protocol::subroom::is_subroom;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Instant;
@@ -263,7 +261,7 @@ impl Roles {
             Input::RoomStarted { room, .. } => host.room_started(context, &room),
             Input::RoomRefused { room, .. } => host.room_refused(context, &room),
             Input::RoomLoad { room, participants, is_pinned } => host.set_load(context, &room, participants, is_pinned),
-            Input::RoomSubrooms { room, has_subrooms } => host.set_has_subrooms(context, &room, has_subrooms),
+            Input::RoomSubrooms { room, has_subrooms } => host.set_has_subrooms(&room, has_subrooms),
             Input::RoomEnded { room } => host.room_ended(context, &room),
             Input::Attach { request, room, epoch } => host.attach(context, request, room, epoch),
             Input::Move { request, room, to } => operator_moves.request(context, request, room, to),
@@ -287,16 +285,7 @@ impl Roles {
         }
     }
 
-    fn receive(&mut self, context: &mut Context<'_>, from: MemberId, mut message: Message) {
-        // An earlier version treats such a name as that of an ordinary room. Its room must not replace the subroom.
-        if context.cluster.predates_subrooms(&from) {
-            if let Message::Register { rooms } = &mut message {
-                rooms.retain(|registration| !is_subroom(&registration.room));
-            } else if message.room().is_some_and(|room| is_subroom(room)) {
-                return context.refuse(&from, MessageRefusal::NoSubrooms);
-            }
-        }
-
+    fn receive(&mut self, context: &mut Context<'_>, from: MemberId, message: Message) {
         let Self { locator, directory, host, operator_moves, orphan_reports } = self;
         match message {
             Message::Locate(locate) => directory.locate(context, locate),
@@ -322,8 +311,6 @@ impl Roles {
                 context.send(&origin, Message::ProbeAnswer { origin: origin.clone(), target, nonce });
             }
             Message::Move(asked) => directory.request_move(context, asked),
-            // The directory node tries again if the move has failed.
-            Message::MoveAnswer { request: DRAIN_REQUEST, .. } => {}
             Message::MoveAnswer { request, room, result } => {
                 operator_moves.answered(context, &from, request, &room, result)
             }

@@ -1,39 +1,27 @@
 //! The cluster as placement needs it: living members, the directory node of each room name, draining members.
 
 use crate::rendezvous::{NodeKey, RoomKey, weight};
-use crate::standby::{first_by_rank, is_draining, needs_subroom_node, standby_among};
+use crate::standby::{first_by_rank, is_draining, standby_among};
 use starling_cluster_types::View;
-use starling_cluster_types::member::{LinkState, Member, MemberId, MemberState, NodeMetadata, Role};
+use starling_cluster_types::member::{LinkState, Member, MemberId, MemberState, NodeMetadata};
 use starling_protocol::RoomName;
-use starling_protocol::subroom::is_subroom;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 /// Members with a share of the directory.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct DirectoryNodes {
-    of_rooms: Vec<(NodeKey, MemberId)>,
-    of_subrooms: Vec<(NodeKey, MemberId)>,
-}
+pub(super) struct DirectoryNodes(Vec<(NodeKey, MemberId)>);
 
 impl DirectoryNodes {
     fn new(view: &View) -> Self {
-        let among = |fits: fn(&Member) -> bool| {
-            let living = || view.living().filter(|member| fits(member));
-            let staying: Vec<_> = living().filter(|member| !is_draining(member)).map(ranked).collect();
-            if staying.is_empty() { living().map(ranked).collect() } else { staying }
-        };
-        Self { of_rooms: among(|_| true), of_subrooms: among(Member::runs_subrooms) }
-    }
-
-    fn candidates(&self, room: &RoomName) -> &[(NodeKey, MemberId)] {
-        if is_subroom(room) { &self.of_subrooms } else { &self.of_rooms }
+        let staying: Vec<_> = view.living().filter(|member| !is_draining(member)).map(ranked).collect();
+        Self(if staying.is_empty() { view.living().map(ranked).collect() } else { staying })
     }
 
     /// The directory node of a room name.
     pub(super) fn of(&self, room: &RoomName) -> Option<&MemberId> {
-        first_by_rank(keys(self.candidates(room)), RoomKey::in_directory(room))
+        first_by_rank(keys(&self.0), RoomKey::in_directory(room))
     }
 }
 
@@ -46,10 +34,6 @@ pub(super) struct Change {
     pub(super) may_bring_rooms: bool,
     /// A member has ended without a drain.
     pub(super) has_lost_member: bool,
-    /// The metadata of a living member has arrived and shows that it runs subrooms.
-    pub(super) may_bring_subrooms: bool,
-    /// Nothing has changed for the names of ordinary rooms.
-    pub(super) concerns_only_subrooms: bool,
 }
 
 /// The members of the latest view, grouped for placement.
@@ -61,8 +45,6 @@ pub(super) struct Membership {
     directory_nodes: DirectoryNodes,
     /// Members that accept rooms. Their keys are kept, because hosts rank them for each room every second.
     able: Vec<(NodeKey, MemberId)>,
-    /// The members of `able` that run subrooms.
-    able_for_subrooms: Vec<(NodeKey, MemberId)>,
     draining: BTreeSet<MemberId>,
 }
 
@@ -78,29 +60,18 @@ impl Membership {
         let living: BTreeSet<MemberId> = view.living().map(|member| member.id.clone()).collect();
         let draining = view.living().filter(|member| is_draining(member)).map(|member| member.id.clone()).collect();
         let directory_nodes = DirectoryNodes::new(&view);
-        let concerns_only_subrooms = living == self.living && draining == self.draining;
-        let is_revealed = |member: &Member| self.is_alive(&member.id) && !self.runs_subrooms(&member.id);
-        let may_bring_subrooms = view.living().any(|member| member.runs_subrooms() && is_revealed(member));
-        let changed = !concerns_only_subrooms || directory_nodes != self.directory_nodes || may_bring_subrooms;
+        let changed = living != self.living || draining != self.draining;
         let may_have_rooms = |id: &MemberId| id.boot_id <= view.me.boot_id || self.has_ended(id);
         let may_bring_rooms = self.living.len() < 2 || living.difference(&self.living).any(may_have_rooms);
         let has_lost_member = self.living.difference(&living).any(|id| !self.draining.contains(id));
 
         self.able = view.living().filter(|member| member.takes_rooms()).map(ranked).collect();
-        self.able_for_subrooms =
-            view.living().filter(|member| member.takes_rooms() && member.runs_subrooms()).map(ranked).collect();
         self.view = Some(view);
         self.draining = draining;
         self.living = living;
 
         let directory_nodes_before = std::mem::replace(&mut self.directory_nodes, directory_nodes);
-        changed.then_some(Change {
-            directory_nodes_before,
-            may_bring_rooms,
-            has_lost_member,
-            may_bring_subrooms,
-            concerns_only_subrooms,
-        })
+        changed.then_some(Change { directory_nodes_before, may_bring_rooms, has_lost_member })
     }
 
     /// Whether this node has a link to every living member.
@@ -153,29 +124,6 @@ impl Membership {
         self.members().any(|member| member.id == *id && member.takes_rooms())
     }
 
-    /// Whether that living member runs subrooms.
-    pub(super) fn runs_subrooms(&self, id: &MemberId) -> bool {
-        self.view.as_ref().and_then(|view| view.alive(id)).is_some_and(Member::runs_subrooms)
-    }
-
-    /// Whether that living member is known to have a version without subrooms.
-    pub(super) fn predates_subrooms(&self, id: &MemberId) -> bool {
-        self.view.as_ref().and_then(|view| view.alive(id)).is_some_and(Member::predates_subrooms)
-    }
-
-    /// Whether a room with subrooms may move from `source` to `target`. A target without subrooms is the last resort of a drain.
-    /// A member that is only suspect or not ready is worth the wait, because the move would cut the room off from its subrooms.
-    pub(super) fn may_move_root(&self, source: &MemberId, target: &MemberId) -> bool {
-        self.runs_subrooms(target) || (self.is_member_draining(source) && !self.has_other_subroom_node(source))
-    }
-
-    /// Whether a member besides `host` runs subrooms, has the role `room` and does not drain.
-    pub(super) fn has_other_subroom_node(&self, host: &MemberId) -> bool {
-        let others = self.members().filter(|member| member.id != *host && member.is_alive() && !is_draining(member));
-        let mut metadata = others.filter_map(|member| member.metadata.as_ref());
-        metadata.any(|metadata| metadata.runs_subrooms && metadata.roles.contains(&Role::Room))
-    }
-
     /// The metadata that this node publishes.
     pub(super) fn own_metadata(&self) -> Option<&NodeMetadata> {
         let view = self.view.as_ref()?;
@@ -207,24 +155,16 @@ impl Membership {
         self.directory_nodes.of(room)
     }
 
-    /// The directory node of the subrooms of `root`. It is also that of the root, unless that one predates subrooms.
-    pub(super) fn directory_node_of_subrooms(&self, root: &RoomName) -> Option<&MemberId> {
-        first_by_rank(keys(&self.directory_nodes.of_subrooms), RoomKey::in_directory(root))
-    }
-
-    /// The standby of a room at `host`, as [`crate::standby_for`] selects it.
-    pub(super) fn standby(&self, room: &RoomName, host: &MemberId, has_subrooms: bool) -> Option<MemberId> {
-        let is_restricted = needs_subroom_node(room, has_subrooms, keys(&self.able_for_subrooms), host);
-        let able = if is_restricted { &self.able_for_subrooms } else { &self.able };
-        standby_among(self.view.as_ref()?, keys(able), keys(self.directory_nodes.candidates(room)), room, host)
+    /// The standby of a room at `host`, as [`crate::standby()`] selects it.
+    pub(super) fn standby(&self, room: &RoomName, host: &MemberId) -> Option<MemberId> {
+        standby_among(self.view.as_ref()?, keys(&self.able), keys(&self.directory_nodes.0), room, host)
     }
 
     /// The directory node of a room name, and the member that follows it when it leaves.
     pub(super) fn directory_and_successor(&self, room: &RoomName) -> [Option<&MemberId>; 2] {
-        let candidates = self.directory_nodes.candidates(room);
         let room = RoomKey::in_directory(room);
         let mut best: [Option<(u64, &MemberId)>; 2] = [None, None];
-        for (node, id) in candidates {
+        for (node, id) in &self.directory_nodes.0 {
             let ranked = Some((weight(*node, room), id));
             if ranked > best[0] {
                 best = [ranked, best[0]];

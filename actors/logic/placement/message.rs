@@ -294,8 +294,8 @@ pub enum FreezeRefusal {
     /// The source tried to send the remaining changes without success.
     #[error("it could not send the last changes")]
     Failed,
-    /// The room has subrooms, and the target cannot run them. Only sent to directory nodes that run subrooms.
-    #[error("the room has subrooms, which the target's version does not support")]
+    /// Sent by version 0.3.0 for a room with subrooms, until it has the target's metadata.
+    #[error("the target is not in its view")]
     NeedsSubrooms,
 }
 

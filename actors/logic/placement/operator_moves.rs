@@ -30,10 +30,7 @@ impl OperatorMoves {
 
     pub(super) fn request(&mut self, context: &mut Context<'_>, request: u64, room: RoomName, to: Option<MemberId>) {
         let cluster = context.cluster;
-        // Only the directory node of a room's subrooms has a record of them. It refuses such a target, or forwards the request.
-        let is_doubtful = to.as_ref().is_some_and(|to| cluster.predates_subrooms(to));
-        let of_subrooms = if is_doubtful { cluster.directory_node_of_subrooms(&room) } else { None };
-        let refusal = match of_subrooms.or_else(|| cluster.directory_node(&room)) {
+        let refusal = match cluster.directory_node(&room) {
             _ if self.pending.contains_key(&request) => return,
             _ if self.pending.len() >= MOVES_MAX => format!("{MOVES_MAX} other rooms are being moved"),
             None => "this node has no view of the cluster yet".to_owned(),

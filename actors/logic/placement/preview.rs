@@ -12,12 +12,12 @@ use std::time::Instant;
 /// A fixed seed, so that equal rooms in an equal cluster have an equal preview. The drain itself draws again.
 const SEED: u64 = 1;
 
-/// The host for each room of `node`, or the obstacle in words. `rooms` has names, numbers of participants, and whether
-/// the room has subrooms. Each room is charged to its host before the next one is placed.
+/// The host for each room of `node`, or the obstacle in words. `rooms` has names and numbers of participants.
+/// Each room is charged to its host before the next one is placed.
 pub fn preview<'a>(
     view: &Arc<View>,
     node: &MemberId,
-    rooms: impl Iterator<Item = (&'a RoomName, u32, bool)>,
+    rooms: impl Iterator<Item = (&'a RoomName, u32)>,
     now: Instant,
 ) -> Vec<Result<MemberId, String>> {
     let mut cluster = Membership::default();
@@ -25,11 +25,9 @@ pub fn preview<'a>(
     let mut selector = HostSelector::new(SEED);
     let hints = RoomHints { region: view.region_of(node).to_owned(), ..RoomHints::default() };
     let mut planned = Vec::new();
-    let is_restricted = cluster.has_other_subroom_node(node);
 
-    for (room, participants, has_subrooms) in rooms {
-        let excluded =
-            |member: &MemberId| member == node || (has_subrooms && is_restricted && !cluster.runs_subrooms(member));
+    for (room, participants) in rooms {
+        let excluded = |member: &MemberId| member == node;
         selector.record_participants(room, participants);
         planned.push(selector.choose(room, &hints, excluded, &cluster, now));
     }

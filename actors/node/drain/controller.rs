@@ -284,7 +284,7 @@ impl Rooms {
 
     fn planned_hosts(&self, rooms: &[HostedRoom]) -> Vec<Result<MemberId, String>> {
         let view = Arc::clone(&self.view().borrow());
-        let rooms = rooms.iter().map(|hosted| (&hosted.room, hosted.participants, hosted.has_subrooms));
+        let rooms = rooms.iter().map(|hosted| (&hosted.room, hosted.participants));
         preview(&view, &self.context().me, rooms, clock::now())
     }
 

@@ -137,13 +137,12 @@ async fn serve(rooms: &Rooms, from: MemberId, call: Call, reply: Reply) {
             respond(reply, &valid);
         }
         Call::Rooms { after, held: None } => {
-            let listed = rooms.listed_for(&from.node_id, rooms.snapshot().await.rooms, |room| &room.name);
+            let listed = rooms.snapshot().await.rooms;
             respond(reply, &cluster_rooms::page(listed, after.as_ref()));
         }
         Call::Rooms { after, held: Some(query) } => match rooms.holdings(query.name).await {
             Some(holdings) => {
-                let listed = rooms.listed_for(&from.node_id, holdings.rooms, |room| &room.name);
-                let page = cluster_rooms::page_of_names(listed, after.as_ref());
+                let page = cluster_rooms::page_of_names(holdings.rooms, after.as_ref());
                 respond(reply, &wire::RoomsPage { has_recent_loss: holdings.has_recent_loss, ..page });
             }
             None => answer(Some(reply), Err(Unreadable { why: "the node's rooms do not answer".into() })),

@@ -58,7 +58,7 @@ pub enum NodeCall {
         /// The dead node.
         node: NodeId,
     },
-    /// Report the node's backhauls. Only nodes that run subrooms can read this request.
+    /// Report the node's backhauls.
     #[serde(rename = "Trunks")]
     Backhauls,
     /// Return hashes of the settings that must be the same on all nodes.

@@ -1,12 +1,12 @@
 //! Messages between the parts of a large room, and a subroom's search for its root.
 
-use crate::node_context::{NodeContext, WantedRoom};
+use crate::node_context::NodeContext;
 use crate::placement::actor::PLACEMENT_TIMEOUT;
 use crate::placement::message::PlacementMessage;
 use crate::room::message::RoomMessage;
 use crate::room::state::RunningRoom;
 use crate::session::Admission;
-use starling_cluster::member::{Member, MemberId};
+use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{Topic, Urgency};
 use starling_placement::RoomHints;
 use starling_protocol::subroom::public_name;
@@ -71,21 +71,12 @@ impl RunningRoom {
         let placement = self.placement.clone();
         let myself = self.myself.clone();
         let root = public_name(&self.entry.name).to_owned();
-        let by = self.key();
 
         tokio::spawn(async move {
-            let room = root.clone();
             let hints = RoomHints { max_participants: 0, region: context.config.node.region.clone() };
-            let locate = |reply| PlacementMessage::Locate { room: room.into(), create, hints, failed_host, reply };
+            let locate = |reply| PlacementMessage::Locate { room: root.into(), create, hints, failed_host, reply };
             let located = ask_within(&placement, PLACEMENT_TIMEOUT, locate).await.and_then(Result::ok);
-            let mut host = located.map(|located| located.host);
-
-            let view = Arc::clone(&context.cluster.view().borrow());
-
-            if host.take_if(|host| view.alive(host).is_some_and(Member::predates_subrooms)).is_some() {
-                // Only a failure can have put the root there.
-                drop(context.wanted_rooms.send(WantedRoom { room: root.into(), by }));
-            }
+            let host = located.map(|located| located.host);
 
             // A subroom that has ended needs no root.
             let _ = myself.cast(RoomMessage::Input(RoomInput::Subroom(SubroomEvent::RootLocated(host))));

@@ -124,8 +124,7 @@ pub(super) async fn quality(
 pub(super) async fn trunks(_: Monitor, State(state): State<Arc<HttpState>>) -> Answer {
     let services = state.services()?;
     let view = Arc::clone(&services.view.borrow());
-    // Nodes of earlier versions have no trunks, and cannot read the request.
-    let asked = ids(view.living().filter(|member| member.runs_subrooms()));
+    let asked = ids(view.living());
     let read = |answer| if let NodeAnswer::Backhauls(it) = answer { Some(it) } else { None };
     let answers = ask_all(&*services.rooms, asked, |_| Some(NodeCall::Backhauls), read).await;
     let missing = answers.missing();

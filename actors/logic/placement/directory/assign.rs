@@ -7,7 +7,6 @@ use crate::effect::{LocateError, MessageRefusal, PlacementEvent, Table};
 use crate::epoch::{Epoch, Located, RoomHints};
 use crate::limits::{ASSIGN_TIMEOUT, ASSIGN_TRIES_MAX, ENTRIES_MAX, TOO_LOW_MAX};
 use crate::message::{DirectoryRefusal, Message, Registration};
-use crate::standby::may_know;
 use starling_cluster_types::member::MemberId;
 use starling_protocol::RoomName;
 use starling_protocol::subroom::is_subroom;
@@ -54,10 +53,7 @@ impl Directory {
     /// Sends the assignment to the next host, or fails it when no host is left.
     fn try_next_host(&mut self, context: &mut Context<'_>, room: RoomName, mut assignment: Assignment) {
         assignment.participants = self.selector.participants(&room, &assignment.hints);
-        // For a room with subrooms, a host that cannot run them is better than none.
-        let preferred = self.has_subrooms(&room).then(|| self.select_host(context, &room, &assignment, true).ok());
-        let chosen = preferred.flatten().map_or_else(|| self.select_host(context, &room, &assignment, false), Ok);
-        match chosen {
+        match self.select_host(context, &room, &assignment) {
             Ok(host) => {
                 assignment.host = host;
                 send_assign(context, &room, &mut assignment);
@@ -80,13 +76,10 @@ impl Directory {
         context: &Context<'_>,
         room: &RoomName,
         assignment: &Assignment,
-        needs_subrooms: bool,
     ) -> Result<MemberId, String> {
         let failed = &self.failed;
         let excluded = |member: &MemberId| {
-            assignment.tried.contains(member)
-                || failed.get(member).is_some_and(|until| context.now < *until)
-                || (needs_subrooms && !context.cluster.runs_subrooms(member))
+            assignment.tried.contains(member) || failed.get(member).is_some_and(|until| context.now < *until)
         };
 
         let replica_node = assignment.replica_at.clone().filter(|replica_node| !excluded(replica_node));
@@ -97,8 +90,7 @@ impl Directory {
             Ok(replica_node)
         } else if assignment.tried.len() < ASSIGN_TRIES_MAX {
             self.selector.choose(room, &assignment.hints, excluded, context.cluster, context.now).or_else(|why| {
-                let able =
-                    context.cluster.members().filter(|it| it.takes_rooms() && may_know(it, room) && !excluded(&it.id));
+                let able = context.cluster.members().filter(|it| it.takes_rooms() && !excluded(&it.id));
                 let full = able.map(|member| &member.id).max_by_key(|id| replica_node.as_ref() == Some(id));
                 match full {
                     Some(full) if assignment.replica_at.is_some() || context.is_needed(room) => Ok(full.clone()),
@@ -159,7 +151,7 @@ impl Directory {
                 context.event(PlacementEvent::Rescued { room: room.clone(), host, from: lost, replica_at, waited });
             }
 
-            let standby = context.cluster.standby(&room, from, self.has_subrooms(&room));
+            let standby = context.cluster.standby(&room, from);
             self.insert_entry(context, from, Registration { room: room.clone(), epoch, participants: 0, standby });
             if let Some(entry) = self.entries.get_mut(&room) {
                 // If the lost host returns, it still counts participants that have moved on, so its registration must
@@ -173,7 +165,7 @@ impl Directory {
 
         let same_host = self.entries.get(&room).filter(|entry| entry.host == *from);
         let participants = same_host.map_or(0, |entry| entry.participants);
-        let standby = context.cluster.standby(&room, from, self.has_subrooms(&room));
+        let standby = context.cluster.standby(&room, from);
         self.register_rooms(context, from, vec![Registration { room, epoch, participants, standby }]);
     }
 

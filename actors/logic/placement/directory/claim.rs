@@ -86,10 +86,9 @@ impl Directory {
 
     /// Rule 4: two living hosts serve the room. The one with more participants keeps it, then the one with the later
     /// epoch, then the one with the lower id. A host that recovers from a stall registers no participants, because they
-    /// may have resumed at the host with the later epoch. A room with subrooms stays at a host that runs them.
+    /// may have resumed at the host with the later epoch.
     fn resolve_conflict(&mut self, context: &mut Context<'_>, from: &MemberId, claim: Registration) {
         let Registration { room, epoch, participants, standby } = claim;
-        let has_subrooms = self.has_subrooms(&room);
         let Some(entry) = self.entries.get_mut(&room) else { return };
         let is_fresh = entry.decided_at.is_some_and(|decided_at| context.now < decided_at + DECISION_REPEAT);
         if is_fresh && epoch < entry.epoch && entry.epoch.decider == *context.me {
@@ -101,16 +100,9 @@ impl Directory {
         // A draining host with the earlier epoch has probably given the room away, under another directory node. It would not take the
         // room back, and no host would remain.
         let has_left = |host, own: &Epoch, other: &Epoch| context.cluster.is_member_draining(host) && own < other;
-        let is_fit = |host| !has_subrooms || !context.cluster.predates_subrooms(host);
-        let claims = (!has_left(from, &epoch, &entry.epoch), is_fit(from), participants, &epoch, Reverse(from));
-
-        let holds = (
-            !has_left(&entry.host, &entry.epoch, &epoch),
-            is_fit(&entry.host),
-            entry.participants,
-            &entry.epoch,
-            Reverse(&entry.host),
-        );
+        let claims = (!has_left(from, &epoch, &entry.epoch), participants, &epoch, Reverse(from));
+        let holds =
+            (!has_left(&entry.host, &entry.epoch, &epoch), entry.participants, &entry.epoch, Reverse(&entry.host));
 
         let wins = claims > holds;
         let loser = if wins { entry.host.clone() } else { from.clone() };

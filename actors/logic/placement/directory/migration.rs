@@ -19,14 +19,6 @@ impl Directory {
     /// An operator moves a room. The request is handled here or forwarded to the directory node of this node's view.
     pub(crate) fn request_move(&mut self, context: &mut Context<'_>, asked: MoveRequest) {
         let cluster = context.cluster;
-        if let Some(target) = asked.to.clone().filter(|to| cluster.predates_subrooms(to))
-            && (is_subroom(&asked.room) || self.has_subrooms(&asked.room))
-        {
-            let why = "the room has subrooms, which that node's version does not support".to_owned();
-            let refusal = MoveRefusal::TargetNotAble { target, why };
-            return answer(context, &asked.room, (asked.asker, asked.request), Err(refusal));
-        }
-
         let result = match cluster.directory_node(&asked.room) {
             Some(directory_node) if directory_node == context.me => self.request_move_here(context, &asked),
             Some(directory_node) if asked.hops < HOPS_MAX => {
@@ -53,7 +45,7 @@ impl Directory {
             return Err(MoveRefusal::AlreadyMoving);
         }
         let Some(entry) = self.entries.get(room).filter(|entry| self.is_active(context, &entry.host)) else {
-            let is_placing = self.settling.is_open_for(room, context.now) || self.assignments.contains_key(room);
+            let is_placing = self.settling.is_open(context.now) || self.assignments.contains_key(room);
             return Err(if is_placing { aborted("the room is being placed") } else { MoveRefusal::NoSuchRoom });
         };
         if to.as_ref() == Some(&entry.host) {
@@ -83,15 +75,10 @@ impl Directory {
             self.check_target(context, wanted)?;
         }
 
-        let has_subrooms = self.has_subrooms(room);
         let failed = &self.failed;
-        let without_migration = &self.without_migration;
         let excluded = |member: &MemberId| {
             let is_meant = *member != from && wanted.is_none_or(|wanted| wanted == member);
-            !is_meant
-                || without_migration.contains(member)
-                || (has_subrooms && !context.cluster.may_move_root(&from, member))
-                || failed.get(member).is_some_and(|until| context.now < *until)
+            !is_meant || failed.get(member).is_some_and(|until| context.now < *until)
         };
 
         // The target needs capacity for the current participants. Nodes in the region of the current host are
@@ -135,7 +122,6 @@ impl Directory {
                 "it is out of service; `starling status` has the reason"
             }
             Some(member) if !member.takes_rooms() => why_no_rooms(member),
-            Some(_) if self.without_migration.contains(to) => "it does not support moves",
             Some(_) if self.failed.get(to).is_some_and(|until| context.now < *until) => {
                 "it did not answer a recent probe"
             }
@@ -190,22 +176,18 @@ impl Directory {
 
         self.selector.refund(from, room, migration.participants, context.now);
         let mut reason = why.to_string();
-        match why {
-            PrepareRefusal::EpochTooLow { known } if migration.epoch_retries < TOO_LOW_MAX => {
-                context.floors.raise(room, &known);
-                // Rule 2: try again with a higher epoch, if the target still accepts the room.
-                if self.selector.try_charge(from, room, migration.participants, context.cluster, context.now) {
-                    migration.epoch_retries += 1;
-                    migration.epoch = next_epoch(context, room);
-                    send_prepare(context, room, migration);
-                    return;
-                }
-                "it filled up or no longer accepts rooms".clone_into(&mut reason);
+        if let PrepareRefusal::EpochTooLow { known } = why
+            && migration.epoch_retries < TOO_LOW_MAX
+        {
+            context.floors.raise(room, &known);
+            // Rule 2: try again with a higher epoch, if the target still accepts the room.
+            if self.selector.try_charge(from, room, migration.participants, context.cluster, context.now) {
+                migration.epoch_retries += 1;
+                migration.epoch = next_epoch(context, room);
+                send_prepare(context, room, migration);
+                return;
             }
-            PrepareRefusal::Unsupported => {
-                self.without_migration.insert(migration.to.clone());
-            }
-            _ => {}
+            "it filled up or no longer accepts rooms".clone_into(&mut reason);
         }
 
         let target = from.clone();
@@ -235,7 +217,7 @@ impl Directory {
             return;
         }
 
-        let standby = context.cluster.standby(room, &migration.to, self.has_subrooms(room));
+        let standby = context.cluster.standby(room, &migration.to);
         let is_unchanged = |entry: &&mut Entry| entry.host == *from && entry.epoch < *epoch;
         let Some(entry) = self.entries.get_mut(room).filter(is_unchanged) else {
             self.abort_migrations(context, &aborted("the room has another host now"), |of, _| of == room);
@@ -314,7 +296,6 @@ impl Directory {
     pub(super) fn migrations_cluster_changed(&mut self, context: &mut Context<'_>) {
         let cluster = context.cluster;
         let me = context.me;
-        self.without_migration.retain(|member| cluster.is_alive(member));
         let is_lost = |migration: &Migration| !cluster.is_alive(&migration.from) || !cluster.is_alive(&migration.to);
         self.abort_migrations(context, &aborted("the source or the target is lost"), |_, migration| is_lost(migration));
         let why = aborted("the room's name belongs to another directory node now");
@@ -353,9 +334,7 @@ impl Directory {
         }
 
         let mut due = Vec::new();
-        // Subrooms come last. If no other node runs them, their retries would take every turn of the other rooms.
-        let of_kind = |subrooms: bool| self.entries.iter().filter(move |(room, _)| is_subroom(room) == subrooms);
-        for (room, entry) in of_kind(false).chain(of_kind(true)) {
+        for (room, entry) in &self.entries {
             if remaining.values().all(|remaining| *remaining == 0) {
                 break;
             }

@@ -26,7 +26,7 @@ use crate::message::{DirectoryRefusal, Locate, Message};
 use crate::snapshot::{DirectoryEntry, MovingRoom};
 use starling_cluster_types::member::MemberId;
 use starling_protocol::RoomName;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 /// Interval at which stale entries are dropped.
@@ -48,8 +48,6 @@ pub(super) struct Directory {
     /// The last epoch under which a new subroom found no host. Such epochs do not show that it has run.
     unplaced: LruMap<u64>,
     rebalance: Rebalance,
-    /// Processes that do not support migrations.
-    without_migration: BTreeSet<MemberId>,
     selector: HostSelector,
     last_nonce: u64,
     sweep_at: Option<Instant>,
@@ -68,7 +66,6 @@ impl Directory {
             orphans: BTreeMap::new(),
             unplaced: LruMap::new(ROOMS_MAX),
             rebalance: Rebalance::new(spread),
-            without_migration: BTreeSet::new(),
             selector: HostSelector::new(seed),
             last_nonce: 0,
             sweep_at: None,

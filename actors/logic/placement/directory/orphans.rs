@@ -108,7 +108,7 @@ impl Directory {
         // A migrated room leaves a replica at its source.
         let known = reported.or(registered).or_else(|| entry?.previous_host.as_ref()).cloned();
         let lost_host = || waiters.values().find_map(|locate| locate.failed_host.as_ref());
-        let replica_node = known.or_else(|| context.cluster.standby(room, lost_host()?, self.has_subrooms(room)));
+        let replica_node = known.or_else(|| context.cluster.standby(room, lost_host()?));
 
         // The name of a subroom is used once, so an earlier epoch is one of this subroom.
         let is_earlier_subroom =
@@ -152,9 +152,8 @@ impl Directory {
 
         // A node that was the directory node before the change has the room's entry, so no other host can register it.
         // A new directory node waits for registrations if a later epoch is recorded.
-        let must_settle = entry.is_none()
-            && self.settling.is_open_for(room, context.now)
-            && context.floor(room) > orphan.epoch.counter;
+        let must_settle =
+            entry.is_none() && self.settling.is_open(context.now) && context.floor(room) > orphan.epoch.counter;
         if self.is_active(context, &orphan.host) || must_settle || self.assignments.contains_key(room) {
             return;
         }

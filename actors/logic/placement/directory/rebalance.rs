@@ -68,15 +68,9 @@ impl Directory {
             return;
         }
 
-        // An idle node of an earlier version must not keep subrooms from the other nodes.
-        let is_mixed = [&extremes.source, &extremes.target].iter().any(|id| !context.cluster.runs_subrooms(id));
-        let of_subrooms = is_mixed.then(|| uneven(Member::runs_subrooms)).flatten();
-        let mut pairs = [extremes].into_iter().chain(of_subrooms);
-        let Some((room, target)) = pairs.find_map(|pair| Some((self.select_room(context, &pair)?, pair.target))) else {
-            return;
-        };
-
-        self.move_for_balance(context, &room, &target);
+        if let Some(room) = self.select_room(context, &extremes) {
+            self.move_for_balance(context, &room, &extremes.target);
+        }
     }
 
     /// Starts a migration. If that fails, the room rests again.
@@ -126,14 +120,13 @@ impl Directory {
             let cost = Cost::of_room(room, participants.max(1)).plus(Cost::IDLE_ROOM);
             cost.utilisation(&from) + cost.utilisation(&to)
         };
-        let runs_subrooms = context.cluster.runs_subrooms(&extremes.target);
 
         let helps = rested.filter(|(room, entry)| {
             let step = step(room, entry.participants);
             if is_subroom(room) {
-                runs_subrooms && entry.participants >= SMALL_SUBROOM && step <= extremes.spread
+                entry.participants >= SMALL_SUBROOM && step <= extremes.spread
             } else {
-                step <= extremes.spread / 2.0 && (runs_subrooms || !self.has_subrooms(room))
+                step <= extremes.spread / 2.0
             }
         });
         helps.max_by_key(|(_, entry)| entry.participants).map(|(room, _)| room.clone())

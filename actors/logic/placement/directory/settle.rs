@@ -6,8 +6,6 @@ use crate::limits::{SETTLE_CHANGES_MAX, SETTLE_WINDOW};
 use crate::membership::Change;
 use crate::message::Locate;
 use starling_cluster_types::member::MemberId;
-use starling_protocol::RoomName;
-use starling_protocol::subroom::is_subroom;
 use std::time::Instant;
 
 /// The names that wait for registrations.
@@ -15,8 +13,6 @@ use std::time::Instant;
 pub(super) struct Settling {
     /// End of the window for all names.
     all_until: Option<Instant>,
-    /// End of the window for the names of all subrooms, after a change of the metadata that selects their directory nodes.
-    subrooms_until: Option<Instant>,
     /// Each recent change, and the end of its window.
     earlier: Vec<(Change, Instant)>,
 }
@@ -25,14 +21,6 @@ impl Settling {
     /// Starts the window of a change. A window for all names is prolonged by every change, because the view of a node
     /// that joins or returns fills step by step.
     pub(super) fn start(&mut self, change: Change, now: Instant) {
-        if change.may_bring_subrooms || change.concerns_only_subrooms {
-            self.subrooms_until = Some(now + SETTLE_WINDOW);
-        }
-
-        if change.concerns_only_subrooms {
-            return;
-        }
-
         self.earlier.retain(|(_, until)| now < *until);
         if change.may_bring_rooms || self.is_for_all(now) || self.earlier.len() >= SETTLE_CHANGES_MAX {
             *self = Self { all_until: Some(now + SETTLE_WINDOW), ..Self::default() };
@@ -46,11 +34,6 @@ impl Settling {
         self.is_for_all(now) || self.earlier.iter().any(|(_, until)| now < *until)
     }
 
-    /// Like [`Self::is_open`], with the window for subrooms if the name is that of one.
-    pub(super) fn is_open_for(&self, room: &RoomName, now: Instant) -> bool {
-        self.is_open(now) || self.is_for_subroom(room, now)
-    }
-
     /// Whether a request has to wait at `me`, the directory node of its name. After the loss of a member only a new room
     /// is exempt: any other may have lost its host, and the report of its replica may be on its way.
     pub(super) fn concerns(&self, locate: &Locate, me: &MemberId, now: Instant) -> bool {
@@ -58,13 +41,7 @@ impl Settling {
             let may_be_orphan = locate.failed_host.is_some() || (change.has_lost_member && !locate.create);
             may_be_orphan || change.directory_nodes_before.of(&locate.room) != Some(me)
         };
-        self.is_for_all(now)
-            || self.is_for_subroom(&locate.room, now)
-            || self.earlier.iter().any(|(change, until)| now < *until && is_concerned(change))
-    }
-
-    fn is_for_subroom(&self, room: &RoomName, now: Instant) -> bool {
-        self.subrooms_until.is_some_and(|until| now < until) && is_subroom(room)
+        self.is_for_all(now) || self.earlier.iter().any(|(change, until)| now < *until && is_concerned(change))
     }
 
     fn is_for_all(&self, now: Instant) -> bool {

@@ -1,5 +1,5 @@
 //! Rooms with subrooms, as their directory node sees them. All subrooms of a room have one directory node, which is also that of
-//! the root unless the root's predates subrooms.
+//! the root.
 
 use crate::context::Context;
 use crate::directory::Directory;
@@ -46,8 +46,7 @@ impl Directory {
 
         let has_other_part = |host: &MemberId| parts().any(|(name, part)| name != room && part.host == *host);
         let source = context.cluster.members().find(|member| member.id == entry.host && !has_other_part(&member.id))?;
-        let is_able =
-            |member: &Member| member.takes_rooms() && member.runs_subrooms() && member.region() == source.region();
+        let is_able = |member: &Member| member.takes_rooms() && member.region() == source.region();
         let targets = context.cluster.members().filter(|member| is_able(member) && has_other_part(&member.id));
         let shares = targets.filter_map(|member| Some((self.selector.utilisation(member, context.now)?, &member.id)));
 

@@ -3,17 +3,13 @@
 
 use crate::context::Context;
 use crate::effect::{AttachRefusal, Effect, MessageRefusal, Table};
-use crate::epoch::{Epoch, RoomHints};
+use crate::epoch::Epoch;
 use crate::host::{Host, Phase};
-use crate::host_selector::HostSelector;
 use crate::limits::{ATTACHES_MAX, FROZEN_MAX, FROZEN_ROOMS_MAX, OFFER_EXPIRY};
-use crate::message::{FreezeRefusal, Message, MoveRequest};
+use crate::message::{FreezeRefusal, Message};
 use starling_cluster_types::member::MemberId;
 use starling_protocol::RoomName;
 use std::time::Instant;
-
-/// The request number of a move that a draining host requests by itself. Operators' numbers count up from 1.
-pub(crate) const DRAIN_REQUEST: u64 = u64::MAX;
 
 /// A room that migrates to another host.
 #[derive(Debug)]
@@ -64,9 +60,6 @@ impl Host {
             Some(hand) if hand.frozen.is_some() => Some(FreezeRefusal::Busy),
             _ => self.why_not_freeze(context, &room, &epoch, &to),
         };
-        if refusal == Some(FreezeRefusal::NeedsSubrooms) {
-            return self.refuse_target(context, from, room, epoch);
-        }
         if let Some(why) = refusal {
             context.send(from, Message::FreezeFailed { room, epoch, why });
             return;
@@ -78,30 +71,6 @@ impl Host {
         let hand = Outgoing { to: to.clone(), epoch: epoch.clone(), until: context.now + FROZEN_MAX + network, frozen };
         self.outgoing.insert(room.clone(), hand);
         context.effects.push(Effect::FreezeRoom { room, to, epoch });
-    }
-
-    /// Keeps a room with subrooms from a target that cannot run them. A draining host then names a target itself, because a
-    /// directory node of an earlier version could select the wrong ones for ever.
-    fn refuse_target(&self, context: &mut Context<'_>, directory_node: &MemberId, room: RoomName, epoch: Epoch) {
-        let cluster = context.cluster;
-        let me = context.me;
-        let is_readable = cluster.runs_subrooms(directory_node);
-        let why = if is_readable { FreezeRefusal::NeedsSubrooms } else { FreezeRefusal::UnknownTarget };
-
-        // Each attempt has another epoch, and so draws again.
-        let mut selector = HostSelector::new(epoch.counter);
-        context.send(directory_node, Message::FreezeFailed { room: room.clone(), epoch, why });
-        let Some(hosted) = self.rooms.get(&room) else { return };
-        if !cluster.is_draining() {
-            return;
-        }
-
-        let region = cluster.own_metadata().map(|metadata| metadata.region.clone()).unwrap_or_default();
-        let hints = RoomHints { max_participants: hosted.participants, region };
-        if let Ok(to) = selector.choose(&room, &hints, |member| !cluster.runs_subrooms(member), cluster, context.now) {
-            let request = MoveRequest { asker: me.clone(), request: DRAIN_REQUEST, room, to: Some(to), hops: 0 };
-            context.send(directory_node, Message::Move(request));
-        }
     }
 
     fn why_not_freeze(
@@ -122,10 +91,6 @@ impl Host {
             return Some(FreezeRefusal::UnknownTarget);
         }
 
-        let has_subrooms = self.rooms.get(room).is_some_and(|hosted| hosted.has_subrooms);
-        if has_subrooms && !context.cluster.may_move_root(context.me, to) {
-            return Some(FreezeRefusal::NeedsSubrooms);
-        }
         let frozen = self.outgoing.values().filter(|hand| hand.frozen.is_some()).count();
         (frozen >= FROZEN_ROOMS_MAX).then_some(FreezeRefusal::Busy)
     }

@@ -328,10 +328,9 @@ impl Host {
         }
     }
 
-    pub(super) fn set_has_subrooms(&mut self, context: &Context<'_>, room: &RoomName, has_subrooms: bool) {
+    pub(super) fn set_has_subrooms(&mut self, room: &RoomName, has_subrooms: bool) {
         if let Some(hosted) = self.rooms.get_mut(room) {
             hosted.has_subrooms = has_subrooms;
-            hosted.standby = context.cluster.standby(room, context.me, has_subrooms);
         }
     }
 
@@ -371,7 +370,7 @@ impl Host {
 
         let mut batches = register::Batches::default();
         for (room, hosted) in &mut self.rooms {
-            hosted.standby = context.cluster.standby(room, context.me, hosted.has_subrooms);
+            hosted.standby = context.cluster.standby(room, context.me);
             self.served.raise(room, &hosted.epoch);
             context.floors.raise(room, &hosted.epoch.counter);
             for directory_node in context.cluster.directory_and_successor(room).into_iter().flatten() {
@@ -399,7 +398,7 @@ impl Host {
             self.register_at = Some(context.now + REGISTER_INTERVAL);
         }
 
-        let standby = context.cluster.standby(&room, context.me, false);
+        let standby = context.cluster.standby(&room, context.me);
         self.rooms.insert(
             room.clone(),
             Hosted {

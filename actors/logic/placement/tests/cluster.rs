@@ -2,8 +2,7 @@
 
 use crate::tests::{TestNode, member, serving, view_of};
 use crate::{
-    Effect, FreezeRefusal, HostedRoom, Input, LocateError, Located, Message, MoveRefusal, PlacementEvent,
-    PlacementSettings, RoomHints,
+    Effect, HostedRoom, Input, LocateError, Located, MoveRefusal, PlacementEvent, PlacementSettings, RoomHints,
 };
 use starling_cluster_types::View;
 use starling_cluster_types::member::{LinkState, Load, Member, MemberId, MemberState, NodeMetadata};
@@ -19,11 +18,10 @@ pub(super) fn subroom_of(root: &str, number: usize) -> RoomName {
     subroom::name(&root.into(), &format!("SR_{number:012}"))
 }
 
-/// Nodes by number. Every delivery checks that a released node receives nothing about subrooms.
+/// Nodes by number.
 pub(super) struct Cluster {
     pub(super) nodes: Vec<TestNode>,
     pub(super) members: Vec<Member>,
-    released: Vec<bool>,
     /// Participants that rooms report after a start.
     participants: BTreeMap<RoomName, u32>,
     /// Rooms that report subrooms after a start.
@@ -35,14 +33,13 @@ pub(super) struct Cluster {
 }
 
 impl Cluster {
-    /// A settled cluster with a node for each letter: `r` is a released one, `n` one that runs subrooms.
-    pub(super) fn new(versions: &str, capacity: u32) -> Self {
-        let ids: Vec<_> = (0..versions.len()).map(|node| member(&format!("ND_{node}"), 1)).collect();
+    /// A settled cluster of equal nodes.
+    pub(super) fn new(nodes: usize, capacity: u32) -> Self {
+        let ids: Vec<_> = (0..nodes).map(|node| member(&format!("ND_{node}"), 1)).collect();
         let settings = PlacementSettings { rebalance_percent: 30, ..PlacementSettings::default() };
         let mut cluster = Self {
             nodes: ids.iter().map(|id| TestNode::with_settings(id, &[], settings.clone())).collect(),
             members: ids.iter().map(|id| serving(id, id, capacity, Load::default())).collect(),
-            released: versions.chars().map(|version| version == 'r').collect(),
             participants: BTreeMap::new(),
             roots: BTreeSet::new(),
             events: Vec::new(),
@@ -50,10 +47,6 @@ impl Cluster {
             located: BTreeMap::new(),
             moved: BTreeMap::new(),
         };
-
-        for node in 0..ids.len() {
-            cluster.metadata(node).runs_subrooms = !cluster.released[node];
-        }
 
         cluster.gossip();
         cluster.run(1_000);
@@ -76,14 +69,10 @@ impl Cluster {
         (0..self.nodes.len()).filter(|node| self.members[*node].is_alive()).collect()
     }
 
-    /// A released node cannot read which members run subrooms.
     pub(super) fn view(&self, node: usize) -> Arc<View> {
         let mut members = self.members.clone();
         for (other, member) in members.iter_mut().enumerate() {
             member.link = if other == node { LinkState::Own } else { LinkState::Up };
-            if let Some(metadata) = &mut member.metadata {
-                metadata.runs_subrooms &= !self.released[node];
-            }
         }
         view_of(&self.id(node), members)
     }
@@ -130,9 +119,6 @@ impl Cluster {
         match effect {
             Effect::Send { to, message, .. } => {
                 let to = self.number(&to);
-                let is_new = format!("{message:?}").contains("~SR_")
-                    || matches!(message, Message::FreezeFailed { why: FreezeRefusal::NeedsSubrooms, .. });
-                assert!(!(is_new && self.released[to]), "released node {to} receives {message:?}");
                 let received = (to, Input::Received { from: self.id(node), message });
                 return Vec::from_iter(self.members[to].is_alive().then_some(received));
             }

@@ -186,21 +186,6 @@ fn rule_11_a_refusal_by_source_or_target_cancels_the_migration() {
 }
 
 #[test]
-fn rule_11_a_process_without_migration_support_is_asked_once() {
-    let (mut directory, [a, b, c], room) = directory();
-    ask(&mut directory, 1, &room, Some(&c));
-    let why = PrepareRefusal::Unsupported;
-    directory.receive(&c, Message::PrepareRefused { room: room.clone().into(), epoch: epoch(4, &a), why });
-
-    let effects = ask(&mut directory, 2, &room, Some(&c));
-    assert!(matches!(outcome(&effects), Some(Err(MoveRefusal::TargetNotAble { .. }))) && prepares(&effects).is_empty());
-    let reborn = member("ND_c", 2);
-    directory.set_members(&[&b, &reborn]);
-    directory.advance(1_000);
-    assert_eq!(prepares(&ask(&mut directory, 3, &room, Some(&reborn))).len(), 1);
-}
-
-#[test]
 fn rule_11_loss_of_a_node_or_of_the_name_cancels_the_migration() {
     let events = |effects: &[Effect]| {
         let is_abort = |effect: &&Effect| matches!(effect, Effect::Event(PlacementEvent::MoveAborted { .. }));

@@ -13,7 +13,6 @@ mod rules;
 mod settle;
 pub(crate) mod stall_guard;
 mod subroom_load;
-mod subroom_versions;
 
 use crate::{
     Effect, Epoch, Input, Message, MovingRoom, PlacementCore, PlacementSettings, PlacementSnapshot, RoomHints,

@@ -26,7 +26,7 @@ fn measure(cluster: &mut Cluster) {
 #[test]
 fn forty_subrooms_spread_evenly_without_load_reports() {
     for pause_ms in [0, 100, 1_500] {
-        let mut cluster = Cluster::new("nnnn", 1_000);
+        let mut cluster = Cluster::new(4, 1_000);
         // The limit of the whole room says nothing about one subroom.
         let hints = RoomHints { max_participants: 10_000, region: String::new() };
         for number in 0..40 {
@@ -39,7 +39,7 @@ fn forty_subrooms_spread_evenly_without_load_reports() {
 
 #[test]
 fn a_burst_of_subrooms_does_not_herd_on_the_emptiest_node() {
-    let mut cluster = Cluster::new("nnnn", 10_000);
+    let mut cluster = Cluster::new(4, 10_000);
     (1..4).for_each(|node| cluster.metadata(node).load.egress_mbps = 900);
     cluster.gossip();
     for number in 0..14 {
@@ -51,7 +51,7 @@ fn a_burst_of_subrooms_does_not_herd_on_the_emptiest_node() {
 #[test]
 fn the_first_subroom_avoids_the_busier_node_of_its_root() {
     for root_node in 0..2 {
-        let mut cluster = Cluster::new("nn", 1_000);
+        let mut cluster = Cluster::new(2, 1_000);
         cluster.metadata(root_node).load.participants = 250;
         cluster.metadata(1 - root_node).load.egress_mbps = 10;
         cluster.gossip();
@@ -61,7 +61,7 @@ fn the_first_subroom_avoids_the_busier_node_of_its_root() {
 
 #[test]
 fn a_subroom_needs_capacity_for_25_and_prefers_its_region() {
-    let mut cluster = Cluster::new("nn", 1_000);
+    let mut cluster = Cluster::new(2, 1_000);
     cluster.metadata(1).region = "eu".into();
     cluster.metadata(0).load.egress_mbps = 920;
     cluster.metadata(1).load.egress_mbps = 950;
@@ -77,7 +77,7 @@ fn a_subroom_needs_capacity_for_25_and_prefers_its_region() {
 
 #[test]
 fn a_moving_subroom_needs_capacity_for_all_its_participants() {
-    let mut cluster = Cluster::new("nn", 1_000);
+    let mut cluster = Cluster::new(2, 1_000);
     let room = subroom_of("hall", 1);
     cluster.put(0, &room, 250, false);
     cluster.run(60_000);
@@ -91,20 +91,8 @@ fn a_moving_subroom_needs_capacity_for_all_its_participants() {
 }
 
 #[test]
-fn subrooms_move_to_a_new_node_past_an_idle_released_one() {
-    let mut cluster = Cluster::new("rnn", 3_000);
-    (0..6).for_each(|number| cluster.put(1, &subroom_of("hall", number), 250, false));
-    for _ in 0..2 * RESTED_MS / 10_000 {
-        measure(&mut cluster);
-        cluster.run(10_000);
-    }
-    // A third move would close slightly more than the difference, because an idle room has a cost too.
-    assert_eq!((cluster.subrooms(), moves_for_balance(&cluster)), (vec![0, 4, 2], 2));
-}
-
-#[test]
 fn small_subrooms_gather_once_and_within_their_region() {
-    let mut cluster = Cluster::new("nnnnn", 10_000);
+    let mut cluster = Cluster::new(5, 10_000);
     cluster.metadata(4).region = "eu".into();
     cluster.put(0, "hall", 5, true);
     for (node, participants) in [(1, 3), (2, 9), (3, 10), (4, 2)] {
@@ -127,7 +115,7 @@ fn small_subrooms_gather_once_and_within_their_region() {
 
 #[test]
 fn a_refused_subroom_is_refused_again() {
-    let mut cluster = Cluster::new("nnn", 1_000);
+    let mut cluster = Cluster::new(3, 1_000);
     (0..3).for_each(|node| cluster.metadata(node).load.egress_mbps = 1_000);
     cluster.gossip();
     for _ in 0..3 {

@@ -205,7 +205,7 @@ impl HostedRoom {
             self.emit(RoomEffect::Load { participants: u32::try_from(connected).unwrap_or(u32::MAX), is_pinned });
         }
 
-        self.report_subrooms(now);
+        self.report_subrooms();
         self.answer_finished_rpcs();
         if self.room.is_closed() {
             self.replicator.end();

@@ -10,7 +10,7 @@ use crate::host::stage::late_inputs;
 use crate::input::RoomInput;
 use starling_cluster_types::View;
 use starling_cluster_types::member::MemberId;
-use starling_placement::{Epoch, standby_for};
+use starling_placement::{Epoch, standby};
 use std::collections::VecDeque;
 use std::time::Instant;
 
@@ -70,17 +70,16 @@ impl HostedRoom {
 
     pub(super) fn update_standby(&mut self, view: &View, now: Instant) {
         if !self.room.is_retired() {
-            let standby = standby_for(view, self.room.name(), &self.me, self.has_subrooms);
+            let standby = standby(view, self.room.name(), &self.me);
             self.replicator.view_changed(standby, |member| view.alive(member).is_some(), now);
         }
     }
 
-    /// Tells placement when the room gets its first subroom or loses its last. A root needs a standby that can continue it.
-    pub(super) fn report_subrooms(&mut self, now: Instant) {
+    /// Tells placement when the room gets its first subroom or loses its last.
+    pub(super) fn report_subrooms(&mut self) {
         let has_subrooms = self.room.has_subrooms();
         if std::mem::replace(&mut self.has_subrooms, has_subrooms) != has_subrooms && !self.room.is_retired() {
             self.emit(RoomEffect::HasSubrooms(has_subrooms));
-            self.view.clone().inspect(|view| self.update_standby(view, now));
         }
     }
 

@@ -72,7 +72,7 @@ impl Surroundings {
     /// The surroundings of a join through `signal_node`.
     #[must_use]
     pub fn of(view: &View, signal_node: &NodeId, full: Option<JoinError>) -> Self {
-        let others = || view.living().filter(|it| it.id != view.me && it.takes_rooms() && it.runs_subrooms());
+        let others = || view.living().filter(|it| it.id != view.me && it.takes_rooms());
         let is_far = |it: &&Member| it.round_trip > FAR_ROUND_TRIP && it.region() != view.region_of(&view.me);
         let far_region = view.members.get(signal_node).filter(is_far).map(Member::region);
         Self {

@@ -7,9 +7,9 @@ use crate::node_context::NodeContext;
 use crate::room::message::{CheckpointStep, RoomMessage};
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
+use starling_cluster::View;
 use starling_cluster::member::{LinkState, MemberId};
 use starling_cluster::messaging::{Unreadable, Urgency};
-use starling_cluster::{View, heartbeats};
 use starling_media::codec::Candidate;
 use starling_protocol::RoomName;
 use starling_room_logic::{
@@ -151,7 +151,7 @@ pub(crate) async fn claim(
             || host.is_some_and(|host| match host.link {
                 LinkState::Closed | LinkState::Unresponsive => true,
                 // The directory node has found the host unresponsive: before this node, or only for a moment.
-                LinkState::Up => heartbeats::is_supported(&view),
+                LinkState::Up => true,
                 LinkState::Own | LinkState::Down | LinkState::Silent => false,
             })
     };
