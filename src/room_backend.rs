@@ -8,6 +8,7 @@ use starling_node::{
     TransferError, Unavailable,
 };
 use starling_objects::{ChatFile, FileBody, FileError, NewFile, Report};
+use starling_placement::BalanceReport;
 use starling_protocol::livekit as lk;
 use starling_protocol::response::EncodedResponse;
 use starling_protocol::token::Claims;
@@ -128,6 +129,8 @@ room_backend! {
         /// Moves a room to the given node, or to the best one.
         fn move_room(room: &'a RoomName, to: Option<&'a str>) -> Result<MovedRoom, OperatorError> =
             rooms.move_room(room, to).await;
+        /// Evens out the loads of the nodes, or lists the moves that would.
+        fn rebalance(is_preview: bool) -> Result<BalanceReport, Unavailable> = rooms.rebalance(is_preview).await;
         /// Media quality of the participants of a room.
         fn room_quality(room: &'a RoomName) -> Result<Option<Vec<ParticipantQuality>>, Unavailable> =
             Ok(match rooms.call(room, RoomCall::Quality).await? {

@@ -215,6 +215,7 @@ const MUST_NOT_KNOW: [(&str, &[&str]); 74] = [
     ("chaos/invariant", &["std::process", "tokio::process"]),
     ("chaos/report", &["std::process", "tokio::process"]),
     ("chaos/sim", &[]),
+    ("chaos/days", &[]),
     ("chaos/disks", &[]),
     ("chaos/bench", &[]),
     ("deploy", &[]),
@@ -301,8 +302,14 @@ fn the_room_core_cannot_reach_a_runtime() {
 
 #[test]
 fn no_circle_of_modules_exceeds_five_files() {
-    let manifests =
-        ["Cargo.toml", "chaos/Cargo.toml", "chaos/sim/Cargo.toml", "chaos/disks/Cargo.toml", "chaos/bench/Cargo.toml"];
+    let manifests = [
+        "Cargo.toml",
+        "chaos/Cargo.toml",
+        "chaos/sim/Cargo.toml",
+        "chaos/days/Cargo.toml",
+        "chaos/disks/Cargo.toml",
+        "chaos/bench/Cargo.toml",
+    ];
     let others = CRATES.iter().filter(|(folder, _)| *folder != ".").map(|(folder, _)| format!("{folder}/Cargo.toml"));
     let crates: Vec<PathBuf> =
         manifests.into_iter().map(str::to_owned).chain(others).map(|path| root().join(path)).collect();

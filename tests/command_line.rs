@@ -140,7 +140,8 @@ fn check_warns_of_a_capacity_that_admits_nobody() {
     for (capacity, is_too_small) in [("4m", true), ("2,3Mbps", true), ("500m,100Mbps", false)] {
         let file = folder.file("node.yaml", format!("keys: {{key: '{SECRET}'}}\ncapacity: {capacity}\n"));
         let (is_accepted, output) = starling(&["config", "check", &file], &[]);
-        let warns = output.contains("warning: capacity: this node admits nobody, because a room needs 5m and 4Mbps");
+        let warns =
+            output.contains("warning: capacity: a single meeting of three would fill this node: it needs 5m and 4Mbps");
         assert!(is_accepted && warns == is_too_small, "{capacity}: {output}");
     }
 }

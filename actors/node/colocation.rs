@@ -4,6 +4,7 @@ use crate::rooms::Rooms;
 use parking_lot::Mutex;
 use ractor::ActorRef;
 use starling_media::id::RoomKey;
+use starling_placement::MoveCause;
 use starling_protocol::RoomName;
 use starling_room_logic::{ForwardMessage, RoomInput};
 use starling_rooms::{RoomMessage, WantedRoom};
@@ -50,7 +51,11 @@ async fn bring(rooms: &Rooms, wanted: &WantedRoom) {
     for attempt in 1..=ATTEMPTS_MAX {
         let Some(source) = forwarding_room(rooms, wanted.by).await else { return };
         let is_here = rooms.context().served.contains_key(&wanted.room);
-        let moved = if is_here { Ok(()) } else { rooms.move_room(&wanted.room, Some(me.as_str())).await.map(drop) };
+        let moved = if is_here {
+            Ok(())
+        } else {
+            rooms.move_room_for(MoveCause::Forwarding, &wanted.room, Some(me.as_str())).await.map(drop)
+        };
         match moved {
             Ok(()) => {
                 // A room that has ended forwards nothing.

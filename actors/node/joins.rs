@@ -46,7 +46,7 @@ impl Rooms {
             let located = match search.next(self, &join.claims.video.room, &hints, false).await {
                 // A resume is answered over its WebSocket.
                 Err(JoinError::RoomNotFound) if join.parameters.reconnect => return Ok(()),
-                Err(JoinError::RoomNotFound) if self.may_create(join) => return self.check_capacity(join),
+                Err(JoinError::RoomNotFound) if self.may_create(join) => return self.check_capacity(),
                 located => located?,
             };
 
@@ -67,10 +67,10 @@ impl Rooms {
     }
 
     /// Checks whether a node would accept a new room.
-    fn check_capacity(&self, join: &Join) -> Result<(), JoinError> {
+    fn check_capacity(&self) -> Result<(), JoinError> {
         let view = Arc::clone(&self.view().borrow());
         let full = self.actors.context.full();
-        match obstacle(&view, &join.claims.video.room, &self.hints(join), clock::now()) {
+        match obstacle(&view) {
             Some(why) => Err(full.unwrap_or(JoinError::NoCapacity { why })),
             None => match full {
                 Some(full) if !self.others_take_rooms() => Err(full),

@@ -26,6 +26,7 @@ mod relay;
 mod room_calls;
 mod room_lists;
 mod room_logs;
+mod room_traffic;
 mod rooms;
 mod server_api;
 mod session_reattach;

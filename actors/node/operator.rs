@@ -4,16 +4,19 @@ use crate::relay;
 use crate::relay::operator_call::{ForgetOutcome, NodeAnswer, NodeCall, OperatorError};
 use crate::rooms::Rooms;
 use starling_cluster::member::{Load, Member, MemberId};
-use starling_placement::MoveRefusal;
+use starling_placement::{BalanceReport, MoveCause, MoveRefusal};
 use starling_protocol::RoomName;
 use starling_protocol::id::NodeId;
 use starling_rooms::PlacementMessage;
-use starling_runtime::calls::ask_within;
+use starling_runtime::calls::{Unavailable, ask_within};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// Time limit for a move that an operator requests: longer than the placement actor's own limit.
 pub(crate) const OPERATOR_MOVE_TIMEOUT: Duration = Duration::from_secs(6);
+
+/// Time limit for a rebalance: longer than its survey, the time in which its moves start, and the last of them.
+const REBALANCE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Place of a room after an operator has moved it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,9 +45,29 @@ impl Rooms {
     /// # Errors
     /// [`OperatorError`] if the node is unknown or the room cannot be moved.
     pub async fn move_room(&self, room: &RoomName, to: Option<&str>) -> Result<MovedRoom, OperatorError> {
+        self.move_room_for(MoveCause::Ordered, room, to).await
+    }
+
+    /// Evens out the loads of the nodes now, or lists the moves that would.
+    ///
+    /// # Errors
+    /// [`Unavailable`] if placement does not answer.
+    pub async fn rebalance(&self, is_preview: bool) -> Result<BalanceReport, Unavailable> {
+        let request = |reply| PlacementMessage::Rebalance { is_preview, reply };
+        ask_within(self.placement(), REBALANCE_TIMEOUT, request)
+            .await
+            .ok_or_else(|| Unavailable::new("the placement does not answer"))
+    }
+
+    pub(crate) async fn move_room_for(
+        &self,
+        cause: MoveCause,
+        room: &RoomName,
+        to: Option<&str>,
+    ) -> Result<MovedRoom, OperatorError> {
         let to = to.map(|node| self.living_member(node)).transpose()?;
         let room = room.to_owned();
-        let moved = |reply| PlacementMessage::Move { room, to, reply };
+        let moved = |reply| PlacementMessage::Move { room, to, cause, reply };
         match ask_within(self.placement(), OPERATOR_MOVE_TIMEOUT, moved).await {
             Some(Ok(at)) => Ok(MovedRoom { host: at.host.node_id, epoch: at.epoch.counter }),
             Some(Err(refusal)) => Err(refusal.into()),

@@ -331,12 +331,9 @@ impl Rooms {
         match ask_within(&self.actors.placement, PLACEMENT_TIMEOUT, locate).await {
             Some(Ok(located)) => Ok(located),
             Some(Err(LocateError::NotFound)) => Err(JoinError::RoomNotFound),
-            Some(Err(LocateError::NoCapacity { why })) => Err(self
-                .actors
-                .context
-                .full()
-                .or_else(|| self.new_room_refusal())
-                .unwrap_or(JoinError::NoCapacity { why })),
+            Some(Err(LocateError::NoCapacity { why })) => {
+                Err(self.actors.context.full().unwrap_or(JoinError::NoCapacity { why }))
+            }
             Some(Err(LocateError::Unavailable { why })) => Err(JoinError::Unavailable { reason: why.into() }),
             None => Err(JoinError::Unavailable { reason: "the placement does not answer".into() }),
         }

@@ -7,9 +7,6 @@ use crate::violation::BrokenInvariant;
 use crate::world::World;
 use rand::RngExt;
 
-/// Difference of the nodes' loads above which rooms move, percent of capacity: the default of
-/// `cluster.rebalance_percent` in a node's configuration.
-pub(crate) const SPREAD_PERCENT: u8 = 30;
 /// Capacity of each node: all 48 participants together need almost all of it.
 pub(crate) const EGRESS_MBPS: u32 = 100;
 /// Duration of the history, milliseconds: more than three times the rest of a room between two moves for balance.

@@ -58,6 +58,7 @@ impl World {
             }
             Effect::Moved { request, .. } => self.moved(node, request),
             Effect::Drained => self.drained(node),
+            Effect::Rebalanced { .. } | Effect::DrainMoves { .. } => {}
             Effect::AdoptEpoch { room, epoch } => {
                 self.judge_cancelled_epoch(node, &room, &epoch);
                 self.judge_serving(node, &room, &epoch, RoomOrigin::Running);
@@ -116,9 +117,6 @@ impl World {
             let view = self.view(node);
             let is_rescue = matches!(message, Message::Assign { replica_at: Some(_), .. });
             self.judge_assigning(&view, to, room, is_rescue);
-            if let Message::Assign { participants, replica_at: None, .. } = &message {
-                self.judge_view_capacity(&view, to, room, *participants);
-            }
         }
 
         if let Message::Prepare { room, epoch, .. } = &message
@@ -180,7 +178,7 @@ impl World {
 
                 // In other plans the load never fills a node, so capacity is no reason for a refusal.
                 if !may_fill
-                    && why.contains("of its capacity")
+                    && (why.contains("out of bandwidth") || why.contains("out of CPU"))
                     && view.living().any(starling_cluster_types::member::Member::takes_rooms)
                 {
                     self.report_violation(BrokenInvariant::NotPlaced(format!("{room}: {why}")));
@@ -208,5 +206,6 @@ fn kind(effect: &Effect) -> u64 {
         Effect::ThawRoom { epoch, .. } => 1_004 + (epoch.counter << 12),
         Effect::Moved { request, result } => 1_005 + (request << 12) + (u64::from(result.is_ok()) << 11),
         Effect::Drained => 1_006,
+        Effect::Rebalanced { .. } | Effect::DrainMoves { .. } => 1_007,
     }
 }

@@ -131,7 +131,6 @@ impl World {
             self.trace(format_args!("node {node} <- {input:?}"));
         }
 
-        self.placing = Self::places(&input);
         let now = self.start + Duration::from_millis(self.now);
         let mut effects = Vec::new();
         let Some(core) = self.nodes[node].core.as_mut() else { return };

@@ -7,6 +7,7 @@ use crate::media::MEDIA_MS;
 use crate::node::{DuplicateNode, Seen};
 use crate::world::World;
 use rand::RngExt;
+use starling_placement::limits::REBALANCE_PERCENT;
 use starling_placement::{Input, PlacementCore, PlacementSettings};
 use starling_room_logic::MemberLosses;
 use std::collections::{BTreeMap, BTreeSet};
@@ -107,7 +108,7 @@ impl World {
         self.boots += 1;
         let seed: u64 = self.random.random();
         let peers = self.nodes.len();
-        let rebalance_percent = if self.plan.balanced { crate::balanced_run::SPREAD_PERCENT } else { 0 };
+        let rebalance_percent = if self.plan.balanced { REBALANCE_PERCENT } else { 0 };
         let settings = PlacementSettings { rebalance_percent, ..PlacementSettings::default() };
         let born = &mut self.nodes[node];
         born.boot = self.boots;

@@ -8,7 +8,7 @@ use crate::world::World;
 use rand::RngExt;
 use starling_cluster_types::member::MemberId;
 use starling_placement::limits::FROZEN_MAX;
-use starling_placement::{Epoch, Input, PrepareRefusal};
+use starling_placement::{Epoch, Input, MoveCause, PrepareRefusal};
 use starling_protocol::RoomName;
 use starling_room_logic::RoomInput;
 
@@ -46,7 +46,7 @@ impl World {
             let request = self.requested_moves;
             let room = if moves_part { &one.part } else { &one.room }.clone();
             self.nodes[node].moves.insert(request);
-            self.input(node, Input::Move { request, room, to });
+            self.input(node, Input::Move { request, room, to, cause: MoveCause::Ordered });
         }
     }
 
@@ -168,9 +168,6 @@ impl World {
             )));
         }
 
-        if !from_replica && replica_at.is_none() && !self.nodes[node].rooms.contains_key(&room) {
-            self.judge_host_capacity(node, &room);
-        }
         self.judge_serving(node, &room, &epoch, if from_replica { RoomOrigin::FromReplica } else { RoomOrigin::New });
         self.find_replica(node, room, epoch, replica_at);
     }

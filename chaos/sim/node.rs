@@ -76,8 +76,6 @@ pub(crate) struct DuplicateNode {
 /// A room's actor.
 #[derive(Debug)]
 pub(crate) struct RoomActor {
-    /// The room started from a replica.
-    pub(crate) is_restored: bool,
     /// Connected clients with their `PA_…`.
     pub(crate) participants: BTreeMap<usize, String>,
     pub(crate) began: u64,

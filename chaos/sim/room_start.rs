@@ -210,13 +210,8 @@ impl World {
             }
         });
 
-        let actor = RoomActor {
-            is_restored,
-            participants: std::collections::BTreeMap::new(),
-            began: self.now,
-            timer_at: None,
-            core,
-        };
+        let actor =
+            RoomActor { participants: std::collections::BTreeMap::new(), began: self.now, timer_at: None, core };
         self.nodes[node].rooms.insert(room.to_owned(), Box::new(actor));
         let view = self.view(node);
 

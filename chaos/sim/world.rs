@@ -114,8 +114,6 @@ pub(crate) struct World {
     pub(crate) healed: bool,
     /// No further steps of migrations fail.
     pub(crate) calm: bool,
-    /// The current input can place a room.
-    pub(crate) placing: bool,
     pub(crate) violation: Option<Violation>,
     pub(crate) report: Report,
     pub(crate) history: Fingerprint,
@@ -168,7 +166,6 @@ impl World {
             is_quiet: false,
             healed: false,
             calm: false,
-            placing: false,
             violation: None,
             report: Report::default(),
             history: Fingerprint::new(),

@@ -26,6 +26,7 @@ mod priority;
 #[cfg(test)]
 mod public_names;
 mod query;
+mod rebalance;
 mod recording;
 mod reload;
 mod secrets;

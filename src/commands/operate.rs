@@ -4,6 +4,7 @@ use crate::commands::admin_client::{AdminClient, AdminError, encode_segment};
 use crate::commands::operator_cli::{ApiFlags, NodeCommand, OneNode, ParticipantCommand, RoomCommand};
 use crate::commands::output::println;
 use crate::commands::query;
+use crate::commands::rebalance::rebalance;
 use crate::commands::status::{list, table, text};
 use serde_json::{Value, json};
 use starling::config::AdminRole;
@@ -73,6 +74,7 @@ pub(crate) fn room(command: &RoomCommand, now_s: fn() -> i64) -> Result<(), AnyE
             print_answer(flags, &moved, &format!("{} is on {}", text(&moved["room"]), text(&moved["host"])));
             Ok(())
         }
+        RoomCommand::Rebalance { preview, flags } => rebalance(*preview, flags, now_s),
         RoomCommand::Close { room, flags } => {
             let path = format!("/admin/api/v1/rooms/{}/close", encode_segment(room));
             post(flags, now_s, &path, |_| format!("{room} is closed"))

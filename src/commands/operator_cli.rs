@@ -81,6 +81,14 @@ pub(crate) enum RoomCommand {
         #[command(flatten)]
         flags: ApiFlags,
     },
+    /// Move rooms until the loads of the nodes are even, without waiting for the automatic rebalance.
+    Rebalance {
+        /// Only print which rooms would move.
+        #[arg(long)]
+        preview: bool,
+        #[command(flatten)]
+        flags: ApiFlags,
+    },
     /// Close a room and disconnect its participants.
     Close {
         /// Name of the room.

@@ -4,7 +4,7 @@ use crate::commands::admin_client::{AdminClient, AdminError};
 use crate::commands::large_room_tables::{all_trunks, large_rooms, nodes_and_trunks};
 use crate::commands::operator_cli::ApiFlags;
 use crate::commands::output::{print, println};
-use crate::commands::{storage_status, telephone_status};
+use crate::commands::{rebalance, storage_status, telephone_status};
 use serde_json::Value;
 use starling::config::AdminRole;
 
@@ -32,25 +32,31 @@ pub(crate) fn run(arguments: &ApiFlags, now_s: fn() -> i64) -> Result<(), Box<dy
     })?;
 
     let request = |path| storage_status::request(&client, path);
-    let (storage, settings, telephone) = runtime.block_on(async {
+    let (storage, settings, telephone, balance) = runtime.block_on(async {
         tokio::join!(
             request("/admin/api/v1/storage"),
             request("/admin/api/v1/settings"),
-            request("/admin/api/v1/telephone")
+            request("/admin/api/v1/telephone"),
+            request(rebalance::PATH)
         )
     });
 
     if arguments.json {
         let mut all = serde_json::json!({ "cluster": cluster, "rooms": rooms, "scaling": scaling });
-        for (name, part) in [("trunks", trunks), ("storage", storage), ("settings", settings), ("telephone", telephone)]
-        {
+        for (name, part) in [
+            ("trunks", trunks),
+            ("storage", storage),
+            ("settings", settings),
+            ("telephone", telephone),
+            ("rebalance", balance),
+        ] {
             if !part.is_null() {
                 all[name] = part;
             }
         }
         println!("{all}");
     } else {
-        print!("{}\n{}", members_table(&cluster), pools_table(&scaling));
+        print!("{}{}\n{}", members_table(&cluster), rebalance::status_line(&balance), pools_table(&scaling));
         if rooms.is_null() {
             print!("{}", all_trunks(&cluster, &trunks));
         } else {
@@ -74,7 +80,7 @@ pub(crate) fn members_table(cluster: &Value) -> String {
             format!("{}{own}", text(&member["node_id"])),
             state(member),
             cluster_address(member),
-            text(&member["region"]),
+            location(member),
             roles.join(","),
             of(&load["cpu_millicores"], &capacity["cpu_millicores"], "m"),
             of(&egress_mbps(load), &capacity["egress_mbps"], " Mbps"),
@@ -84,6 +90,15 @@ pub(crate) fn members_table(cluster: &Value) -> String {
         ]
     });
     table(&heads, rows.collect()) + &list(&cluster["members"]).iter().flat_map(problems).collect::<String>()
+}
+
+/// The region, followed by the zone if the node has one.
+fn location(member: &Value) -> String {
+    let region = text(&member["region"]);
+    match member["zone"].as_str() {
+        None | Some("") => region,
+        Some(_) => format!("{region} (zone {})", text(&member["zone"])),
+    }
 }
 
 /// A node without a cluster key opens no cluster port, and reports port 0.

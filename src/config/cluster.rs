@@ -83,7 +83,7 @@ impl Default for Cluster {
             join_wait: Duration::from_secs(5),
             drain_deadline: Duration::from_secs(60),
             drain_notice: Duration::from_secs(2),
-            rebalance_percent: 30,
+            rebalance_percent: starling_placement::limits::REBALANCE_PERCENT,
             handover: true,
             mobile_handover: false,
             takeover: true,

@@ -60,8 +60,9 @@ pub(crate) fn capacity_problem(config: &Config) -> Option<String> {
     let Capacity { cpu_millicores, egress_mbps } = starling_placement::smallest_capacity();
     let lacks_cpu = config.capacity.cpu_millicores.is_some_and(|given| given < cpu_millicores);
     let lacks_egress = config.capacity.egress_mbps.is_some_and(|given| given < egress_mbps);
-    (config.roles.contains(&Role::Room) && (lacks_cpu || lacks_egress))
-        .then(|| format!("this node admits nobody, because a room needs {cpu_millicores}m and {egress_mbps}Mbps"))
+    (config.roles.contains(&Role::Room) && (lacks_cpu || lacks_egress)).then(|| {
+        format!("a single meeting of three would fill this node: it needs {cpu_millicores}m and {egress_mbps}Mbps")
+    })
 }
 
 #[cfg(test)]

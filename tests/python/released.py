@@ -20,8 +20,8 @@ FOLDER = Path(os.environ.get("STARLING_RELEASED", ROOT.parent / "shared/released
 UNPACKED = ROOT / "target/released"
 # The first release with a Debian package and a Helm chart.
 FIRST_PACKAGES = "024fd779"
-# Releases without subrooms, and without an index of the reports.
-BEFORE_SUBROOMS = BEFORE_REPORT_INDEX = ("0058223", "9894c0e")
+# Releases without an index of the reports.
+BEFORE_REPORT_INDEX = ("0058223", "9894c0e")
 
 
 @dataclass(frozen=True)

@@ -198,14 +198,14 @@ SERVER_API = [
 
 ADMIN_API = [
     *admin(ADMINS, "GET", "session openapi.json cluster scaling settings storage trunks live"),
-    *admin(ADMINS, "GET", "nodes/{node}/load nodes/{node}/drain nodes/{node}/drain/preview"),
+    *admin(ADMINS, "GET", "nodes/{node}/load nodes/{node}/drain nodes/{node}/drain/preview rebalance"),
     *admin(READERS, "GET", "audit events files meetings recordings telephone rooms rooms/{room} rooms/{room}/quality"),
     *admin(READERS, "GET", "reports reports/{sid} reports/{sid}/participants/{identity}"),
     *admin(READERS, "GET", "nodes/{node}/actors nodes/{node}/actors/{actor}"),
     *admin(OPERATOR, "GET", "backup"),
     *admin(OPERATOR, "POST", "imports imports/check"),
     *admin(OPERATOR, "POST", "restore files/{id}/delete reports/{sid}/delete meetings/{room}/delete meetings/{room}/erase people/{identity}/erase"),
-    *admin(OPERATOR, "POST", "users/{user}/offboard"),
+    *admin(OPERATOR, "POST", "users/{user}/offboard rebalance"),
     *admin(OPERATOR, "POST", " ".join(f"nodes/{{node}}/{verb}" for verb in ("cordon", "uncordon", "drain", "undrain", "forget", "roles"))),
     *admin(OPERATOR, "POST", " ".join(f"recordings/{{id}}/{verb}" for verb in ("delete", "link", "pause", "resume", "retry", "stop", "transcribe"))),
     *admin(OPERATOR, "POST", " ".join(f"rooms/{{room}}/{verb}" for verb in ("close", "move", "record", "stream", "participants/{identity}/remove"))),

@@ -26,6 +26,7 @@ HEALTH = {
     "nodes/{node}/load",
     "nodes/{node}/drain",
     "nodes/{node}/drain/preview",
+    "rebalance",
 }
 
 

@@ -24,7 +24,7 @@ from livekit import api, rtc
 from machines import Machines
 from node import admin_token, token
 from participant import joined, until
-from released import BEFORE_SUBROOMS, releases_with
+from released import releases_with
 from signal_client import Session
 from test_load_test import LoadTest
 from test_regions import distant_port
@@ -226,42 +226,7 @@ async def test_clients_of_a_distant_region_get_a_subroom_there(room_name):
         await all_receive_messages(people, "across regions")
 
 
-@pytest.mark.parametrize("release", releases_with("starling.xz", among=BEFORE_SUBROOMS))
-async def test_a_released_node_hosts_no_subroom_and_its_clients_join(room_name, release):
-    with Cluster() as cluster:
-        entry = cluster.start("one", *ONE_EACH)
-        cluster.start("two", *ONE_EACH)
-        old = cluster.start("old", binary=release.binary())
-        cluster.await_all()
-        async with spread(entry, room_name, {"ada": "one", "bob": "two"}) as people, contextlib.AsyncExitStack() as stack:
-            for name in ("cem", "dan"):
-                people[name] = await stack.enter_async_context(joined(f"ws://{old.address}", token(room_name, name)))
-            placed = parts(entry, room_name)
-            assert len(placed) == 4 and "old" not in {part[role] for part in placed.values() for role in ("host", "standby")}
-            for part in placed:
-                status, _ = await asyncio.to_thread(post, entry, f"/admin/api/v1/rooms/{part}/move", admin_token("operator"), {"to": "old"})
-                assert status >= 400, part
-            await all_speak({name: people[name] for name in ("ada", "bob", "cem")})
-            await all_receive_messages(people, "across versions")
-            assert list(rooms(old)) == [room_name]
-
-            # The first release has no server API.
-            livekit = await stack.enter_async_context(server_api(old if release.folder.name != "0058223" else entry))
-            assert [(room.name, room.num_participants) for room in (await livekit.room.list_rooms(api.ListRoomsRequest())).rooms] == [(room_name, 4)]
-            await livekit.room.remove_participant(api.RoomParticipantIdentity(room=room_name, identity="dan"))
-            await until("dan is removed", lambda: "disconnected" in people["dan"].events)
-            del people["dan"]
-            for drained in ("two", "one"):
-                await asyncio.to_thread(operate, entry, f"nodes/{drained}/drain")
-                await until(f"{drained} is empty", lambda drained=drained: admin(entry, f"nodes/{drained}/drain")["stage"] == "drained")
-                await asyncio.to_thread(operate, entry, f"nodes/{drained}/undrain")
-                assert "old" not in hosts(entry, room_name).values()
-                await all_hear_each_other(people)
-                await all_receive_messages(people, drained)
-            assert members(entry)["old"]["load"]["rooms"] == 0
-
-
-@pytest.mark.parametrize("release", [each for each in releases_with("starling.xz") if each.id not in BEFORE_SUBROOMS])
+@pytest.mark.parametrize("release", releases_with("starling.xz"))
 async def test_a_room_spans_a_released_node_and_a_current_one(room_name, release):
     with Cluster() as cluster:
         entry = cluster.start("one", *ONE_EACH)

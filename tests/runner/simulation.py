@@ -12,6 +12,7 @@ from .stories import Choice, job
 
 CLUSTERS = ["starling-sim", "--from", os.environ.get("STARLING_FIRST_SEED", "random")]
 CAMPAIGNS = {
+    "5000 simulated days": ["starling-day-sim", "--seeds", "5000"],
     "20000 simulated clusters with failing disks": ["starling-disk-sim", "--seeds", "20000"],
     "10000 simulated clusters": [*CLUSTERS, "--seeds", "10000"],
     "20000 simulated clusters with subrooms": [*CLUSTERS, "--seeds", "20000", "--subrooms", "--twice-one-in", "100"],

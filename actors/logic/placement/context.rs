@@ -4,6 +4,7 @@ use crate::effect::{Effect, MessageRefusal, PlacementEvent, Table};
 use crate::lru_map::LruMap;
 use crate::membership::Membership;
 use crate::message::Message;
+use crate::rests::Rests;
 use starling_cluster_types::Urgency;
 use starling_cluster_types::member::MemberId;
 use starling_protocol::RoomName;
@@ -22,6 +23,7 @@ pub(super) struct Context<'a> {
     pub(super) floors: &'a mut LruMap<u64>,
     /// Rooms that a full node takes, until this time.
     pub(super) needed: &'a mut LruMap<Instant>,
+    pub(super) rests: &'a mut Rests,
     pub(super) effects: &'a mut Vec<Effect>,
     pub(super) to_self: &'a mut VecDeque<Message>,
 }

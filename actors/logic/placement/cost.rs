@@ -1,4 +1,4 @@
-//! Expected CPU and egress of a room before its load can be measured.
+//! CPU and egress of rooms and nodes. The estimates for rooms whose load cannot be measured yet only rank nodes.
 
 use crate::epoch::RoomHints;
 use starling_cluster_types::member::{Capacity, Load};
@@ -27,9 +27,11 @@ const VIEWER_EGRESS_MBPS: f64 = 1.9;
 /// Thousandths of a core for that video: 260 packets/s of 4.5 µs.
 const VIEWER_CPU_MILLICORES: f64 = 1.2;
 
-/// Share of a node's CPU load that the comparison of nodes ignores: housekeeping, joins, the overhead of a debug build.
-/// One empty room costs 0.5 thousandths of a core, while the load of an idle process varies by more than a hundred.
-const IDLE_SHARE: f64 = 0.4;
+/// CPU load that the choice of a new room's host ignores, thousandths of a core: housekeeping, joins, the overhead of a debug build.
+/// One empty room costs 0.5, while the load of an idle process varies by more than a hundred.
+const IDLE_MILLICORES: f64 = 400.0;
+/// The same on a small node, as a share of its capacity.
+const IDLE_SHARE_MAX: f64 = 0.4;
 
 /// Participants expected in a room: the hint, else the peak of earlier rooms of this name, else the default.
 pub(super) fn expected_participants(room: &RoomName, hints: &RoomHints, peak: Option<u32>) -> u32 {
@@ -88,9 +90,9 @@ impl Cost {
         Self::IDLE_ROOM.times(rooms).plus(Self { cpu_millicores: people, egress_mbps: 0.0 })
     }
 
-    /// Subtracts the CPU that a process needs for itself: up to [`IDLE_SHARE`] of the capacity is unrelated to rooms.
+    /// Subtracts the CPU that a process needs for itself.
     pub(super) fn above_idle(self, capacity: &Capacity) -> Self {
-        let idle = f64::from(capacity.cpu_millicores) * IDLE_SHARE;
+        let idle = (f64::from(capacity.cpu_millicores) * IDLE_SHARE_MAX).min(IDLE_MILLICORES);
         Self { cpu_millicores: (self.cpu_millicores - idle).max(0.0), ..self }
     }
 
@@ -125,15 +127,20 @@ impl Cost {
         Self { cpu_millicores: self.cpu_millicores * factor, egress_mbps: self.egress_mbps * factor }
     }
 
-    /// The used share of a capacity, taken from the scarcer resource. A resource that the node does not declare (0) is
-    /// unlimited.
-    pub(super) fn utilisation(self, capacity: &Capacity) -> f64 {
+    /// The used shares of a capacity's CPU and egress. A resource that the node does not declare (0) is unlimited.
+    pub(super) fn shares(self, capacity: &Capacity) -> (f64, f64) {
         let share = |amount: f64, of: u32| if of == 0 { 0.0 } else { amount / f64::from(of) };
-        share(self.cpu_millicores, capacity.cpu_millicores).max(share(self.egress_mbps, capacity.egress_mbps))
+        (share(self.cpu_millicores, capacity.cpu_millicores), share(self.egress_mbps, capacity.egress_mbps))
+    }
+
+    /// The used share of a capacity, taken from the scarcer resource.
+    pub(super) fn utilisation(self, capacity: &Capacity) -> f64 {
+        let (cpu, egress) = self.shares(capacity);
+        cpu.max(egress)
     }
 }
 
-/// The smallest capacity on which a room of unknown size is placed.
+/// The capacity that a meeting of three people needs.
 #[must_use]
 pub fn smallest_capacity() -> Capacity {
     let Cost { cpu_millicores, egress_mbps } = Cost::of_participants(0);

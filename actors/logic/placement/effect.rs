@@ -1,7 +1,10 @@
 //! Effects: actions that the placement core requests from its caller.
 
+use crate::balance::BalanceReport;
 use crate::epoch::{Epoch, Located};
+use crate::host::drain_plan::DrainMove;
 use crate::message::Message;
+use crate::move_cause::MoveCause;
 use serde::{Deserialize, Serialize};
 use starling_cluster_types::Urgency;
 use starling_cluster_types::member::MemberId;
@@ -111,6 +114,20 @@ pub enum Effect {
         /// The room's host, or the reason why the room was not moved.
         result: Result<Located, MoveRefusal>,
     },
+    /// The answer to [`crate::Input::Rebalance`].
+    Rebalanced {
+        /// The number from the input.
+        request: u64,
+        /// The loads and the moves.
+        report: BalanceReport,
+    },
+    /// The answer to [`crate::Input::ListDrainMoves`].
+    DrainMoves {
+        /// The number from the input.
+        request: u64,
+        /// The rooms of this node, by name.
+        moves: Vec<DrainMove>,
+    },
     /// This node drains and hosts no room any more (rule 12). Sent once per drain, and again if a room returned
     /// meanwhile.
     Drained,
@@ -202,27 +219,6 @@ pub enum AttachRefusal {
     /// This node neither hosts the room nor has a redirect for it: the session locates it again.
     #[error("the room is not here")]
     NotHere,
-}
-
-/// The reason for a move.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MoveCause {
-    /// An operator requested it.
-    Ordered,
-    /// The host drains.
-    Drain,
-    /// The loads of two nodes differed for too long.
-    Balance,
-}
-
-impl std::fmt::Display for MoveCause {
-    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        formatter.write_str(match self {
-            Self::Ordered => "as ordered",
-            Self::Drain => "its node drains",
-            Self::Balance => "the loads of the nodes were uneven",
-        })
-    }
 }
 
 /// A decision or fault that operators can see in the log, the journal or the metrics.

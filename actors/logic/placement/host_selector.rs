@@ -2,7 +2,8 @@
 //! (power of two choices), and take the one with more headroom.
 //!
 //! Measured load is late by up to a second of gossip, and by the time that participants need to join. Each placement is
-//! therefore charged to its host at once, and the charge decays while the real load arrives.
+//! therefore charged to its host at once, and the charge decays while the real load arrives. Charges are estimates, so they only
+//! rank the members: no member is filtered out for them.
 //!
 //! A subroom goes to the member with the most headroom, without a draw: one directory node places all subrooms of a room, so
 //! its charges are complete.
@@ -11,11 +12,12 @@ use crate::cost::{Cost, expected_participants};
 use crate::epoch::RoomHints;
 use crate::ledger::{Ledger, weight};
 use crate::membership::Membership;
+use crate::obstacle::{Obstacle, Obstacles};
 use crate::peaks::Peaks;
 use rand::rngs::SmallRng;
 use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};
-use starling_cluster_types::member::{Member, MemberId, MemberState};
+use starling_cluster_types::member::{Member, MemberId};
 use starling_protocol::RoomName;
 use starling_protocol::subroom::is_subroom;
 use std::time::Instant;
@@ -25,8 +27,7 @@ use std::time::Instant;
 pub(super) struct HostSelector {
     random: SmallRng,
     ledger: Ledger,
-    /// Charges for the participants that new subrooms have yet to receive. These count in the comparison of members, but not against
-    /// a capacity: idle nodes would refuse a burst of subrooms.
+    /// Charges for the participants that new subrooms have yet to receive.
     growth: Ledger,
     peaks: Peaks,
 }
@@ -75,7 +76,7 @@ impl HostSelector {
     /// Selects a host and charges the room to it.
     ///
     /// # Errors
-    /// The obstacle, in words, when no member can take the room.
+    /// The obstacles of the members that are not excluded, when none of them can take the room.
     pub(super) fn choose(
         &mut self,
         room: &RoomName,
@@ -83,19 +84,10 @@ impl HostSelector {
         excluded: impl Fn(&MemberId) -> bool,
         cluster: &Membership,
         now: Instant,
-    ) -> Result<MemberId, String> {
+    ) -> Result<MemberId, Obstacles> {
         let cost = Cost::of_room(room, self.participants(room, hints));
-        let mut able = 0;
-        let mut candidates = Vec::new();
-        for member in cluster.members().filter(|member| member.takes_rooms() && !excluded(&member.id)) {
-            able += 1;
-            candidates.extend(self.candidate(member, cost, hints, now));
-        }
-
-        if candidates.is_empty() {
-            return Err(refusal_reason(cluster, able, cost));
-        }
-
+        let members = || cluster.members().filter(|member| !excluded(&member.id));
+        let mut candidates: Vec<_> = members().filter_map(|member| self.candidate(member, cost, hints, now)).collect();
         if candidates.iter().any(|candidate| candidate.same_region) {
             candidates.retain(|candidate| candidate.same_region);
         }
@@ -107,7 +99,7 @@ impl HostSelector {
             self.better_of_two(candidates)
         };
 
-        let chosen = best.map(|candidate| candidate.member.id.clone()).ok_or_else(|| "no candidate".to_owned())?;
+        let chosen = best.ok_or_else(|| Obstacles::of(members()))?.member.id.clone();
         self.ledger.charge(&chosen, cost, now);
         Ok(chosen)
     }
@@ -143,7 +135,8 @@ impl HostSelector {
         Some(best)
     }
 
-    /// Charges the room to this member if it has the capacity; otherwise returns `false`.
+    /// Charges the room to this member if it accepts rooms and has measured capacity left; otherwise returns `false`. It may reduce
+    /// video, as a standby does in advance of a takeover.
     pub(super) fn try_charge(
         &mut self,
         member: &MemberId,
@@ -152,12 +145,10 @@ impl HostSelector {
         cluster: &Membership,
         now: Instant,
     ) -> bool {
-        let cost = Cost::of_room(room, participants);
-        let mut able = cluster.members().filter(|other| other.id == *member && other.takes_rooms());
-        let takes =
-            able.any(|member| member.metadata.as_ref().is_some_and(|metadata| self.ledger.fits(metadata, cost, now)));
+        let metadata = cluster.member(member).filter(|it| it.takes_rooms()).and_then(|it| it.metadata.as_ref());
+        let takes = metadata.is_some_and(|metadata| Obstacle::of_load(metadata).is_none());
         if takes {
-            self.ledger.charge(member, cost, now);
+            self.ledger.charge(member, Cost::of_room(room, participants), now);
         }
         takes
     }
@@ -167,10 +158,10 @@ impl HostSelector {
         member.metadata.as_ref().map(|metadata| self.ledger.utilisation(metadata, Cost::default(), now))
     }
 
-    /// `None` when the room would exceed the member's declared capacity, or the member reduces video already.
+    /// `None` when the member has an obstacle.
     fn candidate<'a>(&self, member: &'a Member, cost: Cost, hints: &RoomHints, now: Instant) -> Option<Candidate<'a>> {
         let metadata = member.metadata.as_ref()?;
-        if metadata.load.shedding > 0 || !self.ledger.fits(metadata, cost, now) {
+        if Obstacle::of(member).is_some() {
             return None;
         }
 
@@ -196,31 +187,4 @@ impl HostSelector {
         });
         Some(candidates.swap_remove(drawn.unwrap_or(candidates.len() - 1)))
     }
-}
-
-/// The reason why no member can take the room. Clients receive it with HTTP status 503.
-fn refusal_reason(cluster: &Membership, able: usize, cost: Cost) -> String {
-    if able > 0 {
-        let egress = cost.egress_mbps.ceil();
-        let cpu = cost.cpu_millicores.ceil();
-        return format!("none of {able} nodes has {egress} Mbit/s and {cpu} millicores of its capacity left for it");
-    }
-
-    let mut draining = 0;
-    let mut suspect = 0;
-    let mut unfit = 0;
-    let mut dead = 0;
-    for member in cluster.members() {
-        match member.state {
-            MemberState::Dead => dead += 1,
-            MemberState::Left | MemberState::Forgotten => {}
-            MemberState::Suspect => suspect += 1,
-            MemberState::Draining => draining += 1,
-            MemberState::Serving => unfit += 1,
-        }
-    }
-
-    format!(
-        "{draining} nodes drain or are out of service, {suspect} are suspect, {dead} are dead, {unfit} are cordoned, without link, without the role, too busy, or just failed"
-    )
 }

@@ -2,10 +2,22 @@
 
 use crate::epoch::{Epoch, RoomHints};
 use crate::message::{Message, PrepareRefusal};
+use crate::move_cause::MoveCause;
 use starling_cluster_types::View;
 use starling_cluster_types::member::MemberId;
 use starling_protocol::RoomName;
 use std::sync::Arc;
+
+/// The measured traffic of a room.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct RoomTraffic {
+    /// Outgoing kilobits per second.
+    pub egress_kbps: u32,
+    /// Incoming and outgoing packets.
+    pub packets_per_second: u32,
+    /// A client would have to resume after a move.
+    pub is_noticed: bool,
+}
 
 /// An event that the caller reports to the placement core.
 #[derive(Clone, Debug)]
@@ -91,7 +103,9 @@ pub enum Input {
         /// The epoch from the directory or from a redirect; `None` if the session has none.
         epoch: Option<Epoch>,
     },
-    /// An operator moves a room.
+    /// The latest measurements of rooms of this node.
+    Traffic(Vec<(RoomName, RoomTraffic)>),
+    /// An operator or this node moves a room.
     Move {
         /// The caller's number for the answer, [`crate::Effect::Moved`].
         request: u64,
@@ -99,6 +113,22 @@ pub enum Input {
         room: RoomName,
         /// The target; `None` = the node with the most headroom.
         to: Option<MemberId>,
+        /// The reason, for the journal.
+        cause: MoveCause,
+    },
+    /// An operator evens out the loads now, even with rooms that rest.
+    Rebalance {
+        /// The caller's number for the answer, [`crate::Effect::Rebalanced`].
+        request: u64,
+        /// Whether to only list the moves.
+        is_preview: bool,
+    },
+    /// An operator asks where a drain takes the rooms of this node.
+    ListDrainMoves {
+        /// The caller's number for the answer, [`crate::Effect::DrainMoves`].
+        request: u64,
+        /// Whether a drain within [`crate::limits::DRAIN_PLAN_KEPT`] has to keep these targets.
+        is_preview: bool,
     },
     /// The answer to [`crate::Effect::PrepareRoom`]: the replica exists and receives changes.
     Prepared {

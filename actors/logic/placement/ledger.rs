@@ -1,7 +1,4 @@
 //! Charges for recently placed rooms, until the load of those rooms is measured.
-//!
-//! Each directory node keeps a ledger of all members. Each host keeps one of itself, which includes the placements of
-//! every directory node.
 
 use crate::cost::Cost;
 use starling_cluster_types::member::{Capacity, Load, MemberId, NodeMetadata};
@@ -32,12 +29,6 @@ struct Charge {
 impl Ledger {
     pub(super) fn retain(&mut self, keeps: impl Fn(&MemberId) -> bool) {
         self.charges.retain(|member, _| keeps(member));
-    }
-
-    /// Whether the member stays within its declared capacity with this additional cost.
-    pub(super) fn fits(&self, metadata: &NodeMetadata, cost: Cost, now: Instant) -> bool {
-        let expected = Cost::measured(&metadata.load).plus(self.remaining(&metadata.member, now));
-        expected.plus(cost).utilisation(&metadata.capacity) <= 1.0
     }
 
     /// Utilisation of the member with this additional cost and at least the cost of its idle rooms, for comparison with

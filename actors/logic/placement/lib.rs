@@ -7,8 +7,9 @@
 //! Every node has three roles. As a signal node (`locator`) it finds the hosts of its sessions' rooms. As a directory
 //! node (`directory`) it stores the hosts of the room names that rendezvous hashing assigns to it. As a host (`host`)
 //! it serves rooms. A migration (rule 11) passes through `directory/migration`, `host/migrate_in` at its target and
-//! `host/migrate_out` at its source.
+//! `host/migrate_out` at its source. One node also plans the moves for `balance`.
 
+mod balance;
 pub(crate) mod context;
 mod cost;
 pub(crate) mod directory;
@@ -23,33 +24,38 @@ mod locator;
 pub(crate) mod lru_map;
 mod membership;
 mod message;
+mod move_cause;
+mod obstacle;
 mod operator_moves;
 mod orphan_reports;
 mod peaks;
-mod preview;
 mod redirects;
 mod rendezvous;
+mod rests;
 mod snapshot;
 pub(crate) mod stall_guard;
 mod standby;
 #[cfg(test)]
 mod tests;
 
+pub use crate::balance::{BalanceMove, BalanceReport, BalanceWait, ListedRoom, Listing, NodeShare};
 pub use crate::cost::smallest_capacity;
-pub use crate::effect::{
-    AttachRefusal, Effect, LocateError, MessageRefusal, MoveCause, MoveRefusal, PlacementEvent, Table,
-};
+pub use crate::effect::{AttachRefusal, Effect, LocateError, MessageRefusal, MoveRefusal, PlacementEvent, Table};
 pub use crate::epoch::{Epoch, Located, RoomHints};
-pub use crate::input::Input;
+pub use crate::host::drain_plan::DrainMove;
+pub use crate::input::{Input, RoomTraffic};
 pub use crate::message::{
     BODY_VERSION, DirectoryRefusal, FreezeRefusal, Locate, Message, MessageError, MoveRequest, PrepareRefusal,
     Registration,
 };
-pub use crate::preview::{obstacle, preview};
+pub use crate::move_cause::MoveCause;
+pub use crate::obstacle::{Obstacle, PARTICIPANTS_MIN, obstacle};
 pub use crate::rendezvous::rendezvous_weight;
+pub use crate::rests::Rest;
 pub use crate::snapshot::{DirectoryEntry, HostedRoom, MovingRoom, PlacementSnapshot};
 pub use crate::standby::{ranked, standby, witness};
 
+use crate::balance::{Balancer, Purpose};
 use crate::context::Context;
 use crate::directory::Directory;
 use crate::host::Host;
@@ -59,9 +65,10 @@ use crate::lru_map::LruMap;
 use crate::membership::{Change, Membership};
 use crate::operator_moves::OperatorMoves;
 use crate::orphan_reports::OrphanReports;
+use crate::rests::Rests;
 use crate::stall_guard::StallGuard;
-use starling_cluster_types::View;
-use starling_cluster_types::member::MemberId;
+use starling_cluster_types::member::{LinkState, MemberId};
+use starling_cluster_types::{Urgency, View};
 use starling_protocol::RoomName;
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -92,6 +99,7 @@ pub struct PlacementCore {
     /// When the epochs of ended rooms are dropped next; `None` before the first input.
     sweep_epochs_at: Option<Instant>,
     needed: LruMap<Instant>,
+    rests: Rests,
     stall_guard: StallGuard,
     roles: Roles,
     /// [`Effect::Drained`] was returned for the current drain.
@@ -109,6 +117,7 @@ struct Roles {
     host: Host,
     operator_moves: OperatorMoves,
     orphan_reports: OrphanReports,
+    balancer: Balancer,
 }
 
 impl PlacementCore {
@@ -118,10 +127,11 @@ impl PlacementCore {
         let rooms_max = if settings.rooms_max == 0 { ROOMS_MAX } else { settings.rooms_max.min(ROOMS_MAX) };
         let roles = Roles {
             locator: Locator::default(),
-            directory: Directory::new(f64::from(settings.rebalance_percent) / 100.0, seed),
+            directory: Directory::new(settings.rebalance_percent > 0, seed),
             host: Host::new(rooms_max),
             operator_moves: OperatorMoves::default(),
             orphan_reports: OrphanReports::default(),
+            balancer: Balancer::new(settings.rebalance_percent),
         };
 
         Self {
@@ -130,6 +140,7 @@ impl PlacementCore {
             floors: LruMap::new(FLOORS_MAX),
             sweep_epochs_at: None,
             needed: LruMap::new(ROOMS_MAX),
+            rests: Rests::default(),
             stall_guard: StallGuard::default(),
             roles,
             reported_drained: false,
@@ -145,13 +156,13 @@ impl PlacementCore {
         let is_tick = matches!(input, Input::Tick);
         let was_stalled = self.stall_guard.detect_stall(self.next_deadline(), now);
         let change = match &input {
-            Input::View(view) => self.update_view(view, now),
+            Input::View(view) => self.update_view(view, now, effects),
             _ => None,
         };
-        let Self { me, cluster, floors, needed, stall_guard, roles, to_self, .. } = self;
+        let Self { me, cluster, floors, needed, rests, stall_guard, roles, to_self, .. } = self;
         let is_recovering = stall_guard.is_recovering(now);
 
-        let mut context = Context { now, me, cluster, is_recovering, floors, needed, effects, to_self };
+        let mut context = Context { now, me, cluster, is_recovering, floors, needed, rests, effects, to_self };
         if was_stalled {
             roles.host.register_now(&mut context);
         }
@@ -189,17 +200,31 @@ impl PlacementCore {
     }
 
     /// Stores a view; returns the change of the living members, the directory nodes or the draining members.
-    fn update_view(&mut self, view: &Arc<View>, now: Instant) -> Option<Change> {
+    fn update_view(&mut self, view: &Arc<View>, now: Instant, effects: &mut Vec<Effect>) -> Option<Change> {
         if !self.cluster.is_linked() {
             self.stall_guard.extend_recovery(now);
         }
+
+        // A member without a link has missed the rests that began meanwhile.
+        for linked in view.living().filter(|it| it.link == LinkState::Up && !self.cluster.is_reachable(&it.id)) {
+            let rests = self.rests.remaining(now);
+            if !rests.is_empty() {
+                effects.push(Effect::Send {
+                    to: linked.id.clone(),
+                    message: Message::Rests { rests },
+                    urgency: Urgency::Needed,
+                });
+            }
+        }
+
         self.cluster.update(Arc::clone(view))
     }
 
     /// The time at which the core needs [`Input::Tick`].
     #[must_use]
     pub fn next_deadline(&self) -> Option<Instant> {
-        [self.tick_at, self.roles.host.next_deadline(), self.roles.directory.sweep_at()].into_iter().flatten().min()
+        let Roles { host, directory, balancer, .. } = &self.roles;
+        [self.tick_at, host.next_deadline(), directory.sweep_at(), balancer.next_deadline()].into_iter().flatten().min()
     }
 
     /// Rooms that may have no host yet: those that have just left this node for a host that may never have received the decision, and
@@ -236,6 +261,7 @@ impl Roles {
             || self.locator.len() > 0
             || self.operator_moves.is_busy()
             || self.orphan_reports.is_busy()
+            || self.balancer.is_busy()
             || self.host.has_delayed_attaches()
     }
 
@@ -244,12 +270,16 @@ impl Roles {
         self.directory.cluster_changed(context, change);
         self.locator.cluster_changed(context);
         self.orphan_reports.cluster_changed(context);
+        self.balancer.cluster_changed();
     }
 
     fn handle(&mut self, context: &mut Context<'_>, input: Input) {
-        let Self { locator, directory, host, operator_moves, orphan_reports } = self;
+        let Self { locator, directory, host, operator_moves, orphan_reports, balancer } = self;
         match input {
-            Input::View(_) => {}
+            Input::View(_) => {
+                host.observe_load(context);
+                balancer.observe(context);
+            }
             Input::Locate { request, room, create, hints, failed_host } => {
                 locator.locate(context, request, LocateQuery { room, create, hints, failed_host });
             }
@@ -264,7 +294,14 @@ impl Roles {
             Input::RoomSubrooms { room, has_subrooms } => host.set_has_subrooms(&room, has_subrooms),
             Input::RoomEnded { room } => host.room_ended(context, &room),
             Input::Attach { request, room, epoch } => host.attach(context, request, room, epoch),
-            Input::Move { request, room, to } => operator_moves.request(context, request, room, to),
+            Input::Traffic(rooms) => host.set_traffic(rooms),
+            Input::Move { request, room, to, cause } => operator_moves.request(context, cause.mark(request), room, to),
+            Input::Rebalance { request, is_preview: true } => balancer.request(context, request, Purpose::Preview),
+            Input::Rebalance { request, is_preview: false } => balancer.request(context, request, Purpose::Ordered),
+            Input::ListDrainMoves { request, is_preview } => {
+                let moves = host.drain_moves(context, is_preview);
+                context.effects.push(Effect::DrainMoves { request, moves });
+            }
             Input::Prepared { room, epoch } => host.prepared(context, room, epoch),
             Input::PrepareRefused { room, epoch, why } => host.prepare_refused(context, room, epoch, why),
             Input::Synced { room, epoch } => host.synced(context, room, epoch),
@@ -281,17 +318,18 @@ impl Roles {
                 locator.tick(context);
                 operator_moves.tick(context);
                 orphan_reports.tick(context);
+                balancer.tick(context);
             }
         }
     }
 
     fn receive(&mut self, context: &mut Context<'_>, from: MemberId, message: Message) {
-        let Self { locator, directory, host, operator_moves, orphan_reports } = self;
+        let Self { locator, directory, host, operator_moves, orphan_reports, balancer } = self;
         match message {
             Message::Locate(locate) => directory.locate(context, locate),
             Message::LocateAnswer { request, room, result } => locator.answered(context, &from, request, &room, result),
-            Message::Assign { room, epoch, participants, replica_at } => {
-                host.assign(context, &from, room, epoch, participants, replica_at);
+            Message::Assign { room, epoch, replica_at, .. } => {
+                host.assign(context, &from, room, epoch, replica_at);
             }
             Message::AssignAck { room, epoch } => directory.assign_acknowledged(context, &from, room, epoch),
             Message::AssignRefused { room, epoch } => directory.assign_refused(context, &from, &room, &epoch),
@@ -311,9 +349,12 @@ impl Roles {
                 context.send(&origin, Message::ProbeAnswer { origin: origin.clone(), target, nonce });
             }
             Message::Move(asked) => directory.request_move(context, asked),
-            Message::MoveAnswer { request, room, result } => {
-                operator_moves.answered(context, &from, request, &room, result)
-            }
+            Message::MoveAnswer { request, room, result } => match MoveCause::of(request) {
+                MoveCause::Balance | MoveCause::OrderedBalance => {
+                    balancer.answered(context, request, &room, result.as_ref().err());
+                }
+                _ => operator_moves.answered(context, &from, request, &room, result),
+            },
             Message::Prepare { room, epoch, from: source } => host.prepare(context, &from, room, epoch, source),
             Message::Prepared { room, epoch } => directory.prepared(context, &from, room, epoch),
             Message::PrepareRefused { room, epoch, why } => {
@@ -328,7 +369,15 @@ impl Roles {
             Message::Needed { room } => context.needed.raise(&room, &(context.now + NEEDED_TIME)),
             Message::Replaces { room, epoch, host: former } => host.replaces(&room, epoch, former),
             Message::TakenOver { room, epoch } => host.taken_over(context, &from, room, epoch),
-            Message::Pinned { room } => directory.postpone_rebalance(context, &from, &room),
+            Message::Pinned { room } => directory.postpone_gathering(context, &from, &room),
+            Message::Declined { room, why } => directory.declined(&from, &room, why),
+            Message::DrainTargets { rooms } => directory.set_drain_targets(&from, rooms),
+            Message::Rests { rests } => context.rests.extend(&rests, context.now),
+            Message::ListRooms { number, with_rooms } => {
+                let listing = host.listing(context, with_rooms);
+                context.send(&from, Message::Listed { number, listing });
+            }
+            Message::Listed { number, listing } => balancer.listed(from, number, listing),
             Message::Placed { room, epoch } => orphan_reports.placed(&room, &epoch),
         }
     }

@@ -32,7 +32,7 @@ pub const ASSIGN_TIMEOUT: Duration = Duration::from_millis(800);
 pub const RESCUE_EXTENSION: Duration = Duration::from_secs(10);
 /// A host repeats for this long that it has taken over a room, once the former host has returned. Their link may open later.
 pub const TAKEOVER_NOTICE_PERIOD: Duration = Duration::from_secs(5);
-/// Hosts that a directory node tries for one room. Then the waiting locate requests fail.
+/// Silent hosts that a directory node tries for one room. Then the waiting locate requests fail.
 pub const ASSIGN_TRIES_MAX: usize = 5;
 /// Times that a directory node repeats one assignment because the host has recorded a higher epoch. Each repetition
 /// raises the epoch, so a second one is rare and a fifth indicates a bug.
@@ -107,12 +107,37 @@ pub const MOVES_MAX: usize = 1_024;
 /// Pause before a drain moves a room again after a failed migration, doubled with each further failure. A message that
 /// was 200 ms late has arrived by then.
 pub const MOVE_BACKOFF: Backoff = Backoff::from_millis(500, 4_000);
-/// Loads have to differ for this long before rooms move. Joins and restarts are over sooner.
-pub const REBALANCE_AFTER: Duration = Duration::from_secs(30);
-/// Pause of a directory node after a move for balance, until the load has followed and is measured and gossiped.
-pub const REBALANCE_INTERVAL: Duration = Duration::from_secs(15);
-/// A room stays at its host for at least this long before it moves for balance, also after a failed migration.
+/// Failed migrations to the target that a draining host has selected. Then the directory node selects one.
+pub const DRAIN_TARGET_TRIES: u32 = 3;
+/// A drain that starts within this time after a preview keeps its targets.
+pub const DRAIN_PLAN_KEPT: Duration = Duration::from_secs(300);
+
+/// The default of `cluster.rebalance_percent`: the difference between two nodes above which rooms move, percent of capacity.
+pub const REBALANCE_PERCENT: u8 = 15;
+/// Loads have to differ for this long before rooms move. Joins and takeovers are over sooner.
+pub const REBALANCE_AFTER: Duration = Duration::from_secs(10);
+/// Time until a move shows in the gossiped loads. Its nodes take no part in a plan meanwhile, and the planner pauses for as long.
+pub const LOAD_SETTLE_TIME: Duration = Duration::from_secs(8);
+/// A room does not move for balance for this long after a move. Drains and failures do not count: their rooms may have to return.
 pub const REBALANCE_COOLDOWN: Duration = Duration::from_secs(600);
+/// A room whose move for balance has failed is left out of the plans for this long.
+pub const FAILED_MOVE_REST: Duration = Duration::from_secs(30);
+/// Resting rooms that a node records; they fit into one message. Further ones may move again early.
+pub const RESTS_MAX: usize = 15_000;
+/// A node that has reduced video receives no rooms for balance for this long. Its load may be low only because rooms have fled.
+pub const OVERLOAD_MEMORY: Duration = Duration::from_secs(120);
+/// A plan is made without the hosts that have not listed their rooms within this time.
+pub const SURVEY_TIMEOUT: Duration = Duration::from_secs(1);
+/// Encoded size of a host's list of rooms, or of a batch of its drain's targets, bytes. A list leaves out the smallest rooms.
+pub const LISTED_BYTES_MAX: usize = 100 * 1_000;
+/// Moves of one plan for one region. The next round plans further ones.
+pub const BALANCE_MOVES_MAX: usize = 1_024;
+/// Moves for balance of which one node is the source or the target at the same time; fewer than [`FROZEN_ROOMS_MAX`].
+pub const BALANCE_MOVES_PER_NODE: usize = 3;
+/// Time in which the moves of a plan have to start.
+pub const BALANCE_MOVES_TIME: Duration = Duration::from_secs(20);
+/// Interval at which a directory node moves one small subroom to another part of its room.
+pub const GATHER_INTERVAL: Duration = Duration::from_secs(15);
 /// A subroom with fewer participants moves to another part of its room, and never for balance: its node receives the room's
 /// tracks for only a few people.
 pub const SMALL_SUBROOM: u32 = 10;

@@ -110,8 +110,13 @@ impl Membership {
         matches!(self.link(id), Some(LinkState::Own | LinkState::Up))
     }
 
+    /// That process, alive or not.
+    pub(super) fn member(&self, id: &MemberId) -> Option<&Member> {
+        self.view.as_ref()?.members.get(&id.node_id).filter(|member| member.id == *id)
+    }
+
     fn link(&self, id: &MemberId) -> Option<LinkState> {
-        self.view.as_ref()?.members.get(&id.node_id).filter(|member| member.id == *id).map(|member| member.link)
+        self.member(id).map(|member| member.link)
     }
 
     /// Whether this node drains.
@@ -121,7 +126,7 @@ impl Membership {
 
     /// Whether the member accepts rooms, by this node's view.
     pub(super) fn takes_rooms(&self, id: &MemberId) -> bool {
-        self.members().any(|member| member.id == *id && member.takes_rooms())
+        self.member(id).is_some_and(Member::takes_rooms)
     }
 
     /// The metadata that this node publishes.
@@ -153,6 +158,11 @@ impl Membership {
     /// The directory node of a room name; `None` before the first view.
     pub(super) fn directory_node(&self, room: &RoomName) -> Option<&MemberId> {
         self.directory_nodes.of(room)
+    }
+
+    /// The member that plans the automatic moves for balance.
+    pub(super) fn planner(&self) -> Option<&MemberId> {
+        first_by_rank(keys(&self.directory_nodes.0), RoomKey::of(""))
     }
 
     /// The standby of a room at `host`, as [`crate::standby()`] selects it.

@@ -1,9 +1,12 @@
 //! Placement messages between nodes and their encoding: MessagePack, with the version before the message. Names in
 //! `serde(rename)` are those that nodes of released versions send and expect.
 
+use crate::balance::Listing;
 use crate::effect::{LocateError, MoveRefusal};
 use crate::epoch::{Epoch, Located, RoomHints};
 use crate::limits::{MESSAGE_BYTES_MAX, REGISTRATIONS_MAX, ROOM_NAME_BYTES_MAX};
+use crate::obstacle::Obstacle;
+use crate::rests::Rest;
 use serde::{Deserialize, Serialize};
 use starling_cluster_types::member::MemberId;
 use starling_protocol::RoomName;
@@ -32,7 +35,7 @@ pub enum Message {
         room: RoomName,
         /// The epoch that the sender decided.
         epoch: Epoch,
-        /// Expected participants, for the host to check its capacity; 0 = unknown.
+        /// Always 0. Hosts of version 0.3.0 need the field, and would refuse a room for the people that it announces.
         #[serde(default)]
         participants: u32,
         /// Set if the room's host died: the node with a replica, from which the room starts.
@@ -201,7 +204,7 @@ pub enum Message {
         /// The room's epoch.
         epoch: Epoch,
     },
-    /// From the host to the directory node: a move would end a session, so the room's rest starts again. Released nodes drop it.
+    /// From the host to the directory node: a move would end a session, so the directory node starts none for balance.
     Pinned {
         /// The room's name.
         room: RoomName,
@@ -227,6 +230,37 @@ pub enum Message {
         /// The room's name.
         room: RoomName,
     },
+    /// From the host, before [`Message::AssignRefused`]: its reason.
+    Declined {
+        /// The room's name.
+        room: RoomName,
+        /// The reason.
+        why: Obstacle,
+    },
+    /// From a draining host to a directory node, after its registrations.
+    DrainTargets {
+        /// Rooms with their targets; `None` if the room fits on no other node.
+        rooms: Vec<(RoomName, Option<MemberId>)>,
+    },
+    /// To all members after a move, and to a member whose link has opened: these rooms do not move for balance.
+    Rests {
+        /// The rooms.
+        rests: Vec<Rest>,
+    },
+    /// From a node that plans moves for balance to a host.
+    ListRooms {
+        /// The number of the survey.
+        number: u64,
+        /// Whether the host may have to give rooms away. Otherwise only its state counts.
+        with_rooms: bool,
+    },
+    /// The answer to [`Message::ListRooms`].
+    Listed {
+        /// The number of the survey.
+        number: u64,
+        /// The host's state and rooms.
+        listing: Listing,
+    },
 }
 
 /// An operator's request to move a room.
@@ -234,7 +268,7 @@ pub enum Message {
 pub struct MoveRequest {
     /// The node that receives the answer.
     pub asker: MemberId,
-    /// The number of the request.
+    /// The number of the request, with its [`crate::MoveCause`] in the highest byte.
     pub request: u64,
     /// The room's name.
     pub room: RoomName,
@@ -427,7 +461,7 @@ impl Message {
         Ok(message)
     }
 
-    /// The room that the message is about; `None` for registrations and probes.
+    /// The room that the message is about; `None` for probes and for messages about several rooms.
     pub(crate) fn room(&self) -> Option<&RoomName> {
         match self {
             Self::Locate(Locate { room, .. })
@@ -451,10 +485,18 @@ impl Message {
             | Self::Orphaned { room, .. }
             | Self::Pinned { room }
             | Self::Needed { room }
+            | Self::Declined { room, .. }
             | Self::Replaces { room, .. }
             | Self::TakenOver { room, .. }
             | Self::Placed { room, .. } => Some(room),
-            Self::Register { .. } | Self::Probe { .. } | Self::ProbeVia { .. } | Self::ProbeAnswer { .. } => None,
+            Self::Register { .. }
+            | Self::Probe { .. }
+            | Self::ProbeVia { .. }
+            | Self::ProbeAnswer { .. }
+            | Self::DrainTargets { .. }
+            | Self::Rests { .. }
+            | Self::ListRooms { .. }
+            | Self::Listed { .. } => None,
         }
     }
 
@@ -464,6 +506,7 @@ impl Message {
                 Err(MessageError::Registrations { rooms: rooms.len(), limit: REGISTRATIONS_MAX })
             }
             Self::Register { rooms } => rooms.iter().try_for_each(|registration| check_name(&registration.room)),
+            Self::Listed { listing, .. } => listing.rooms.iter().try_for_each(|listed| check_name(&listed.room)),
             _ => self.room().map_or(Ok(()), check_name),
         }
     }

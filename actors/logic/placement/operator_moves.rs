@@ -5,6 +5,7 @@ use crate::effect::{Effect, MessageRefusal, MoveRefusal};
 use crate::epoch::Located;
 use crate::limits::{MOVE_TIMEOUT, MOVES_MAX};
 use crate::message::{Message, MoveRequest};
+use crate::move_cause::MoveCause;
 use starling_cluster_types::member::MemberId;
 use starling_protocol::RoomName;
 use std::collections::BTreeMap;
@@ -46,7 +47,7 @@ impl OperatorMoves {
                 return;
             }
         };
-        context.effects.push(Effect::Moved { request, result: Err(MoveRefusal::Aborted { why: refusal }) });
+        answer(context, request, Err(MoveRefusal::Aborted { why: refusal }));
     }
 
     pub(super) fn answered(
@@ -62,21 +63,25 @@ impl OperatorMoves {
             return;
         }
         self.pending.remove(&request);
-        context.effects.push(Effect::Moved { request, result });
+        answer(context, request, result);
     }
 
     /// The request or its answer is lost; the room may have moved or not.
     pub(super) fn link_lost(&mut self, context: &mut Context<'_>, member: &MemberId) {
         for (request, _) in self.pending.extract_if(.., |_, pending| pending.directory_node == *member) {
             let why = "the link to the room's directory node broke; the room may have moved".to_owned();
-            context.effects.push(Effect::Moved { request, result: Err(MoveRefusal::Aborted { why }) });
+            answer(context, request, Err(MoveRefusal::Aborted { why }));
         }
     }
 
     pub(super) fn tick(&mut self, context: &mut Context<'_>) {
         let now = context.now;
         for (request, _) in self.pending.extract_if(.., |_, pending| pending.ends_at <= now) {
-            context.effects.push(Effect::Moved { request, result: Err(MoveRefusal::TimedOut) });
+            answer(context, request, Err(MoveRefusal::TimedOut));
         }
     }
+}
+
+fn answer(context: &mut Context<'_>, request: u64, result: Result<Located, MoveRefusal>) {
+    context.effects.push(Effect::Moved { request: MoveCause::unmark(request), result });
 }

@@ -5,6 +5,7 @@
 //! finaliser as `mix`. The greatest weight wins, then the greatest node id. The boot id is left out: a restarted node
 //! keeps its share of names. The vectors in the tests are part of the protocol.
 
+use serde::{Deserialize, Serialize};
 use starling_cluster_types::member::NodeId;
 use starling_protocol::RoomName;
 use starling_protocol::subroom::public_name;
@@ -14,7 +15,7 @@ use starling_protocol::subroom::public_name;
 pub(super) struct NodeKey(u64);
 
 /// The room's part of the weight.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct RoomKey(u64);
 
 impl NodeKey {

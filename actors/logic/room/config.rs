@@ -87,7 +87,7 @@ impl RoomsConfig {
 
             webhook_urls: LiveSetting::new(Vec::new()),
             token_signer,
-            rebalance_percent: 30,
+            rebalance_percent: starling_placement::limits::REBALANCE_PERCENT,
             handover: true,
             mobile_handover: false,
             takeover: true,

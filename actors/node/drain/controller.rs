@@ -5,8 +5,7 @@ use super::{DrainPlan, DrainProgress, PlannedMove, RemainingRoom};
 use crate::drain::data::{DataLeft, Evacuation};
 use crate::rooms::Rooms;
 use parking_lot::Mutex;
-use starling_cluster::member::MemberId;
-use starling_placement::{HostedRoom, PlacementSnapshot, preview};
+use starling_placement::{DrainMove, HostedRoom, PlacementSnapshot};
 use starling_rooms::PlacementMessage;
 use starling_runtime::calls::ask;
 use starling_runtime::clock;
@@ -248,20 +247,16 @@ impl Rooms {
 
     /// Progress of the drain, with the rooms that are left.
     pub async fn drain_progress(&self) -> DrainProgress {
-        let placed = self.placement_snapshot().await;
+        let left = self.drain_moves(false).await;
         let stage = *self.drain_controller.stage.borrow();
-        let planned = self.planned_hosts(&placed.rooms);
-        let left = placed.rooms.iter().zip(planned).take(DRAIN_ROOMS_LISTED_MAX);
-        let rooms = left.map(|(hosted, to)| RemainingRoom {
-            room: hosted.room.clone(),
-            participants: hosted.participants,
-            why: to.err(),
-        });
+        let rooms_left = left.len();
+        let remaining = |DrainMove { room, participants, to }| RemainingRoom { room, participants, why: to.err() };
+        let rooms = left.into_iter().take(DRAIN_ROOMS_LISTED_MAX).map(remaining);
 
         DrainProgress {
             node: self.context().me.node_id.clone(),
             stage,
-            rooms_left: placed.rooms.len(),
+            rooms_left,
             rooms: rooms.collect(),
             entries: self.relayed().0,
             data: self.data_left(),
@@ -270,22 +265,15 @@ impl Rooms {
         }
     }
 
-    /// Moves that a drain would perform now.
+    /// Moves that a drain would perform now. One that starts soon keeps their targets.
     pub async fn drain_preview(&self) -> Vec<PlannedMove> {
-        let placed = self.placement_snapshot().await;
-        let planned = self.planned_hosts(&placed.rooms);
-        let moves = placed.rooms.into_iter().zip(planned).map(|(hosted, to)| PlannedMove {
-            room: hosted.room,
-            participants: hosted.participants,
-            to: to.map(|member| member.node_id),
-        });
-        moves.take(DRAIN_ROOMS_LISTED_MAX).collect()
+        let planned =
+            |DrainMove { room, participants, to }| PlannedMove { room, participants, to: to.map(|to| to.node_id) };
+        self.drain_moves(true).await.into_iter().take(DRAIN_ROOMS_LISTED_MAX).map(planned).collect()
     }
 
-    fn planned_hosts(&self, rooms: &[HostedRoom]) -> Vec<Result<MemberId, String>> {
-        let view = Arc::clone(&self.view().borrow());
-        let rooms = rooms.iter().map(|hosted| (&hosted.room, hosted.participants));
-        preview(&view, &self.context().me, rooms, clock::now())
+    async fn drain_moves(&self, is_preview: bool) -> Vec<DrainMove> {
+        ask(self.placement(), |reply| PlacementMessage::ListDrainMoves { is_preview, reply }).await.unwrap_or_default()
     }
 
     pub(crate) async fn placement_snapshot(&self) -> PlacementSnapshot {

@@ -10,7 +10,7 @@ const PEOPLE_CPU_SHARE: f64 = 0.85;
 /// The same for new rooms; lower, so that latecomers still get into their meetings.
 pub(super) const ROOMS_CPU_SHARE: f64 = 0.8;
 /// Participants that a node admits whatever its load: so few are not its cause.
-pub(super) const PARTICIPANTS_MIN: usize = 10;
+pub(super) const PARTICIPANTS_MIN: usize = starling_placement::PARTICIPANTS_MIN as usize;
 /// CPU time of one join, milliseconds.
 const JOIN_CPU_MS: f64 = 8.0;
 /// CPU time of a refusal that has asked other nodes, milliseconds.

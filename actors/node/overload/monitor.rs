@@ -11,7 +11,7 @@ use starling_cluster::View;
 use starling_cluster::member::Capacity;
 use starling_media::command::{MediaCommand, Pressure, Shedding};
 use starling_media::worker::{MediaPlane, process_cpu_time};
-use starling_placement::Input;
+use starling_placement::{Input, MoveCause};
 use starling_runtime::clock;
 use starling_runtime::journal::{EventFacts, EventKind};
 use std::sync::Arc;
@@ -37,7 +37,12 @@ impl Rooms {
     pub fn monitor_overload(&self, capacity: Capacity, read_cpu_limit: fn() -> u32) -> BoxFuture<'_, ()> {
         self.overload.admission.get_or_init(|| Mutex::new(Admission::new(capacity, read_cpu_limit(), clock::now())));
         Box::pin(async move {
-            tokio::join!(self.watch_load(read_cpu_limit), self.serve_join_queue(), self.keep_seats());
+            tokio::join!(
+                self.watch_load(read_cpu_limit),
+                self.serve_join_queue(),
+                self.keep_seats(),
+                self.report_room_traffic()
+            );
         })
     }
 
@@ -213,7 +218,7 @@ async fn pass_on(rooms: Rooms, Move { room, to, .. }: Move) {
     };
     rooms.journal().record(EventKind::Ordered, facts);
 
-    match rooms.move_room(&room, Some(to.node_id.as_str())).await {
+    match rooms.move_room_for(MoveCause::Overload, &room, Some(to.node_id.as_str())).await {
         Ok(_) => metrics::counter!("starling_node_overload_moves_total").increment(1),
         Err(error) => tracing::info!(room = room.as_str(), %to, %error, "room stays on this overloaded node"),
     }

@@ -1,5 +1,5 @@
-//! The rooms that an overloaded node passes to nodes with space. The host decides, and not the directory nodes as for balance: each of
-//! those would move rooms for the same overload, and only the host has the overload without the delay of gossip.
+//! The rooms that an overloaded node passes to nodes with space. The host decides, and not the planner of moves for balance: only
+//! the host has the overload without the delay of gossip, and its declared capacity may not show it at all.
 
 use super::admission::{PARTICIPANTS_MIN, share};
 use starling_cluster::View;

@@ -10,8 +10,8 @@ use ractor::{Actor, ActorProcessingErr, ActorRef, RpcReplyPort};
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{ClusterHandle, Urgency};
 use starling_placement::{
-    AttachRefusal, Effect, Epoch, Input, LocateError, Located, Message, MoveRefusal, PlacementCore, PlacementEvent,
-    PlacementSettings,
+    AttachRefusal, BalanceReport, DrainMove, Effect, Epoch, Input, LocateError, Located, Message, MoveRefusal,
+    PlacementCore, PlacementEvent, PlacementSettings,
 };
 use starling_protocol::RoomName;
 use starling_room_logic::RoomInput;
@@ -53,6 +53,8 @@ pub(crate) struct Placement {
     locates: Callers<RpcReplyPort<Result<Located, LocateError>>>,
     attaches: Callers<RpcReplyPort<Result<Epoch, AttachRefusal>>>,
     moves: Callers<RpcReplyPort<Result<Located, MoveRefusal>>>,
+    rebalances: Callers<RpcReplyPort<BalanceReport>>,
+    drain_lists: Callers<RpcReplyPort<Vec<DrainMove>>>,
     /// Next removal of callers that no longer wait.
     remove_closed_at: Instant,
     effects: Vec<Effect>,
@@ -81,6 +83,8 @@ impl Actor for PlacementActor {
             locates: Callers::new(PLACEMENT_CALLERS_MAX),
             attaches: Callers::new(PLACEMENT_CALLERS_MAX),
             moves: Callers::new(PLACEMENT_CALLERS_MAX),
+            rebalances: Callers::new(PLACEMENT_CALLERS_MAX),
+            drain_lists: Callers::new(PLACEMENT_CALLERS_MAX),
             remove_closed_at: clock::now() + PLACEMENT_TIMEOUT,
             effects: Vec::new(),
             journal,
@@ -122,13 +126,24 @@ impl Placement {
                 Ok(request) => self.handle_input(Input::Attach { request, room, epoch }, now),
                 Err(reply) => respond(reply, Err(AttachRefusal::NotHere)),
             },
-            PlacementMessage::Move { room, to, reply } => match self.moves.add(reply) {
-                Ok(request) => self.handle_input(Input::Move { request, room, to }, now),
+            PlacementMessage::Move { room, to, cause, reply } => match self.moves.add(reply) {
+                Ok(request) => self.handle_input(Input::Move { request, room, to, cause }, now),
                 Err(reply) => {
                     let why = "too many moves wait for placement".to_owned();
                     let _ = reply.send(Err(MoveRefusal::Aborted { why }));
                 }
             },
+            // A caller beyond the limit is dropped, and so gets an error.
+            PlacementMessage::Rebalance { is_preview, reply } => {
+                if let Ok(request) = self.rebalances.add(reply) {
+                    self.handle_input(Input::Rebalance { request, is_preview }, now);
+                }
+            }
+            PlacementMessage::ListDrainMoves { is_preview, reply } => {
+                if let Ok(request) = self.drain_lists.add(reply) {
+                    self.handle_input(Input::ListDrainMoves { request, is_preview }, now);
+                }
+            }
             PlacementMessage::Input(input) => self.handle_input(input, now),
             PlacementMessage::Bind { supervisor, replica_store } => {
                 self.supervisor = Some(supervisor);
@@ -200,6 +215,12 @@ impl Placement {
                 Effect::ThawRoom { room, epoch } => self.send_to_room(room, RoomMessage::Input(RoomInput::Thaw(epoch))),
                 Effect::Moved { request, result } => {
                     let _ = self.moves.take(request).map(|reply| reply.send(result));
+                }
+                Effect::Rebalanced { request, report } => {
+                    let _ = self.rebalances.take(request).map(|reply| reply.send(report));
+                }
+                Effect::DrainMoves { request, moves } => {
+                    let _ = self.drain_lists.take(request).map(|reply| reply.send(moves));
                 }
                 Effect::Drained => tracing::info!("drain: this node hosts no rooms any more"),
                 Effect::Event(event) => {

@@ -6,7 +6,8 @@ use crate::supervisor::message::SupervisorMessage;
 use ractor::{ActorRef, RpcReplyPort};
 use starling_cluster::member::MemberId;
 use starling_placement::{
-    AttachRefusal, Epoch, Input, LocateError, Located, Message, MoveRefusal, PlacementSnapshot, RoomHints,
+    AttachRefusal, BalanceReport, DrainMove, Epoch, Input, LocateError, Located, Message, MoveCause, MoveRefusal,
+    PlacementSnapshot, RoomHints,
 };
 use starling_protocol::RoomName;
 
@@ -26,8 +27,12 @@ pub enum PlacementMessage {
     },
     /// Asks whether a session may enter a room of this node.
     Attach { room: RoomName, epoch: Option<Epoch>, reply: RpcReplyPort<Result<Epoch, AttachRefusal>> },
-    /// An operator moves a room.
-    Move { room: RoomName, to: Option<MemberId>, reply: RpcReplyPort<Result<Located, MoveRefusal>> },
+    /// An operator or this node moves a room.
+    Move { room: RoomName, to: Option<MemberId>, cause: MoveCause, reply: RpcReplyPort<Result<Located, MoveRefusal>> },
+    /// An operator evens out the loads, or previews that.
+    Rebalance { is_preview: bool, reply: RpcReplyPort<BalanceReport> },
+    /// Lists where a drain takes the rooms of this node. A drain keeps the targets of a preview.
+    ListDrainMoves { is_preview: bool, reply: RpcReplyPort<Vec<DrainMove>> },
     /// Sets the actors that run rooms and store replicas.
     Bind { supervisor: ActorRef<SupervisorMessage>, replica_store: ActorRef<ReplicaStoreMessage> },
     /// A placement message from another node.

@@ -57,7 +57,7 @@ impl World {
         let fits = member.and_then(|member| member.metadata.as_ref()).is_some_and(|metadata| {
             is_rescue
                 || (metadata.load.cpu_millicores <= metadata.capacity.cpu_millicores
-                    && metadata.load.egress_mbps <= metadata.capacity.egress_mbps)
+                    && metadata.load.egress_mbps < metadata.capacity.egress_mbps)
         });
         if !fits {
             self.report_violation(BrokenInvariant::WrongPlace(format!("{room} at {host}: {member:?}")));

@@ -22,6 +22,7 @@ mod objects;
 mod offboarding;
 mod person_search;
 mod queries;
+mod rebalance;
 mod room_search;
 pub(super) mod state;
 mod stream;
@@ -127,6 +128,7 @@ fn api() -> OpenApiRouter<Arc<HttpState>> {
         .routes(routes!(changes::roles))
         .routes(routes!(changes::forget))
         .routes(routes!(changes::move_room))
+        .routes(routes!(rebalance::preview_rebalance, rebalance::rebalance))
         .routes(routes!(changes::close_room))
         .routes(routes!(changes::remove_participant))
         .routes(routes!(document));

@@ -15,7 +15,7 @@ use starling_node::{
     ParticipantQuality, PlannedMove, RemainingRoom, RoomAnswer, RoomCall, Transfer, TransferError, Unavailable,
 };
 use starling_objects::{ChatFile, FileBody, FileError, NewFile, Report};
-use starling_placement::MoveRefusal;
+use starling_placement::{BalanceReport, MoveRefusal};
 use starling_protocol::id::NodeId;
 use starling_protocol::livekit as lk;
 use starling_protocol::token::Claims;
@@ -220,6 +220,10 @@ impl RoomBackend for FakeRooms {
                 _ => Err(MoveRefusal::NoSuchRoom.into()),
             }
         })
+    }
+
+    fn rebalance(&self, _: bool) -> BoxFuture<'_, Result<BalanceReport, Unavailable>> {
+        Box::pin(async { Ok(BalanceReport { limit_percent: 15, waits: None, nodes: Vec::new(), moves: Vec::new() }) })
     }
 
     fn room_quality<'a>(

@@ -1,16 +1,17 @@
 //! Assignment of a room to a host. The directory node tries one host after the other, each under a greater epoch.
 
 use crate::context::Context;
-use crate::directory::records::{Assignment, Entry, Waiters};
+use crate::directory::records::{Assignment, DrainTarget, Entry, Waiters};
 use crate::directory::{Directory, SWEEP_INTERVAL, answer_all};
 use crate::effect::{LocateError, MessageRefusal, PlacementEvent, Table};
 use crate::epoch::{Epoch, Located, RoomHints};
 use crate::limits::{ASSIGN_TIMEOUT, ASSIGN_TRIES_MAX, ENTRIES_MAX, TOO_LOW_MAX};
 use crate::message::{DirectoryRefusal, Message, Registration};
+use crate::obstacle::Obstacle;
 use starling_cluster_types::member::MemberId;
 use starling_protocol::RoomName;
 use starling_protocol::subroom::is_subroom;
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 impl Directory {
@@ -27,8 +28,7 @@ impl Directory {
             hints.max_participants = self.entries.get(room).map_or(0, |entry| entry.participants);
         }
 
-        // The next request for this name may come from a node with a replica, without hints. Without this record a full
-        // node would then accept a large room.
+        // The next request for this name may come from a node with a replica, without hints.
         self.selector.record_participants(room, hints.max_participants);
         let replica_at = self.find_replica_node(context, room, &waiters);
         let lost = self.entries.get(room).map(|entry| &entry.host).or_else(|| Some(&self.orphans.get(room)?.host));
@@ -40,8 +40,7 @@ impl Directory {
             began: context.now,
             hints,
             participants: 0,
-            tried: BTreeSet::new(),
-            was_refused: false,
+            tried: BTreeMap::new(),
             epoch_retries: 0,
             ends_at: context.now,
             repeat_at: context.now,
@@ -60,8 +59,7 @@ impl Directory {
                 self.assignments.insert(room, assignment);
             }
             Err(why) => {
-                let is_refused = assignment.tried.is_empty() || assignment.was_refused;
-                if is_subroom(&room) && is_refused && assignment.replica_at.is_none() {
+                if is_subroom(&room) && !assignment.is_unanswered() && assignment.replica_at.is_none() {
                     self.unplaced.raise(&room, &assignment.epoch.counter);
                 }
                 fail_assignment(context, room, assignment, why);
@@ -78,9 +76,8 @@ impl Directory {
         assignment: &Assignment,
     ) -> Result<MemberId, String> {
         let failed = &self.failed;
-        let excluded = |member: &MemberId| {
-            assignment.tried.contains(member) || failed.get(member).is_some_and(|until| context.now < *until)
-        };
+        let has_failed = |member: &MemberId| failed.get(member).is_some_and(|until| context.now < *until);
+        let excluded = |member: &MemberId| assignment.tried.contains_key(member) || has_failed(member);
 
         let replica_node = assignment.replica_at.clone().filter(|replica_node| !excluded(replica_node));
         let takes = |replica_node: &MemberId| {
@@ -88,17 +85,25 @@ impl Directory {
         };
         if let Some(replica_node) = replica_node.clone().filter(takes) {
             Ok(replica_node)
-        } else if assignment.tried.len() < ASSIGN_TRIES_MAX {
-            self.selector.choose(room, &assignment.hints, excluded, context.cluster, context.now).or_else(|why| {
-                let able = context.cluster.members().filter(|it| it.takes_rooms() && !excluded(&it.id));
-                let full = able.map(|member| &member.id).max_by_key(|id| replica_node.as_ref() == Some(id));
-                match full {
-                    Some(full) if assignment.replica_at.is_some() || context.is_needed(room) => Ok(full.clone()),
-                    _ => Err(why),
-                }
-            })
+        } else if assignment.silent_hosts() < ASSIGN_TRIES_MAX {
+            self.selector.choose(room, &assignment.hints, excluded, context.cluster, context.now).or_else(
+                |mut obstacles| {
+                    let able = context.cluster.members().filter(|it| it.takes_rooms() && !excluded(&it.id));
+                    let full = able.map(|member| &member.id).max_by_key(|id| replica_node.as_ref() == Some(id));
+                    match full {
+                        Some(full) if assignment.replica_at.is_some() || context.is_needed(room) => Ok(full.clone()),
+                        _ => {
+                            let untried =
+                                failed.keys().filter(|it| has_failed(it) && !assignment.tried.contains_key(it));
+                            obstacles.extend(untried.map(|_| Obstacle::Silent));
+                            obstacles.extend(assignment.tried.values().copied());
+                            Err(obstacles.to_string())
+                        }
+                    }
+                },
+            )
         } else {
-            Err(format!("{} nodes did not take the room", assignment.tried.len()))
+            Err(format!("{ASSIGN_TRIES_MAX} nodes are {}", Obstacle::Silent.words()))
         }
     }
 
@@ -110,7 +115,7 @@ impl Directory {
     ) {
         let again: Vec<_> = self.assignments.extract_if(.., |room, assignment| failed(room, assignment)).collect();
         for (room, mut assignment) in again {
-            assignment.tried.insert(assignment.host.clone());
+            assignment.tried.entry(assignment.host.clone()).or_insert(Obstacle::Silent);
             assignment.epoch = next_epoch(context, &room);
             self.try_next_host(context, room, assignment);
         }
@@ -190,8 +195,18 @@ impl Directory {
             send_assign(context, room, assignment);
         } else {
             // The host started to drain, failed or filled up meanwhile.
-            assignment.was_refused |= may_retry;
+            if may_retry {
+                let why = context.cluster.member(from).and_then(Obstacle::of);
+                assignment.tried.insert(from.clone(), why.unwrap_or(Obstacle::Refused));
+            }
             self.reassign_where(context, |of, _| of == room);
+        }
+    }
+
+    /// The reason for the refusal that follows.
+    pub(crate) fn declined(&mut self, from: &MemberId, room: &RoomName, why: Obstacle) {
+        if let Some(assignment) = self.assignments.get_mut(room).filter(|assignment| assignment.host == *from) {
+            assignment.tried.insert(from.clone(), why);
         }
     }
 
@@ -208,7 +223,7 @@ impl Directory {
             context.refuse(from, MessageRefusal::Unsolicited);
             return;
         };
-        assignment.was_refused = true;
+        assignment.tried.entry(from.clone()).or_insert(Obstacle::Refused);
         self.selector.refund(from, room, assignment.participants, context.now);
         // Match the room too: assignments sent at the same time often have equal epochs.
         self.reassign_where(context, |of, _| of == room);
@@ -233,6 +248,7 @@ impl Directory {
             previous_host: None,
             next_move_at: None,
             failed_moves: 0,
+            drain_target: DrainTarget::Unknown,
         };
         self.entries.insert(room, entry);
         self.sweep_at.get_or_insert(context.now + SWEEP_INTERVAL);
@@ -268,14 +284,14 @@ fn send_assign(context: &mut Context<'_>, room: &RoomName, assignment: &mut Assi
 }
 
 fn send_messages(context: &mut Context<'_>, room: &RoomName, assignment: &Assignment) {
-    let Assignment { epoch, participants, replica_at, .. } = assignment;
+    let Assignment { epoch, replica_at, .. } = assignment;
     let room = room.to_owned();
     let epoch = epoch.clone();
     let replaced = assignment.replaces.clone().filter(|host| *host != assignment.host);
     let notice = replaced.map(|host| Message::Replaces { room: room.clone(), epoch: epoch.clone(), host });
     let needed = context.is_needed(&room).then(|| Message::Needed { room: room.clone() });
 
-    let message = Message::Assign { room, epoch, participants: *participants, replica_at: replica_at.clone() };
+    let message = Message::Assign { room, epoch, participants: 0, replica_at: replica_at.clone() };
     for message in needed.into_iter().chain([message]).chain(notice) {
         context.send(&assignment.host, message);
     }
@@ -283,8 +299,8 @@ fn send_messages(context: &mut Context<'_>, room: &RoomName, assignment: &Assign
 
 /// Answers the waiting requests. If no host refused and some did not answer, the clients may retry.
 fn fail_assignment(context: &mut Context<'_>, room: RoomName, assignment: Assignment, why: String) {
-    let silent = !assignment.tried.is_empty() && !assignment.was_refused;
-    let error = if silent { LocateError::Unavailable { why } } else { LocateError::NoCapacity { why } };
+    let error =
+        if assignment.is_unanswered() { LocateError::Unavailable { why } } else { LocateError::NoCapacity { why } };
     if let LocateError::NoCapacity { why } = &error {
         context.event(PlacementEvent::NoCapacity { room, why: why.clone() });
     }

@@ -5,15 +5,17 @@ use crate::context::Context;
 use crate::directory::Directory;
 use crate::directory::assign::next_epoch;
 use crate::directory::claim::send_decision;
-use crate::directory::records::{Entry, Migration, Stage};
-use crate::effect::{MessageRefusal, MoveCause, MoveRefusal, PlacementEvent};
+use crate::directory::records::{DrainTarget, Entry, Migration, Stage};
+use crate::effect::{MessageRefusal, MoveRefusal, PlacementEvent};
 use crate::epoch::{Epoch, Located, RoomHints};
-use crate::limits::{COMMIT_TIMEOUT, HOPS_MAX, MOVES_MAX, MOVES_PER_SOURCE, PREPARE_TIMEOUT, TOO_LOW_MAX};
+use crate::limits::{COMMIT_TIMEOUT, HOPS_MAX, MOVES_MAX, PREPARE_TIMEOUT, REBALANCE_COOLDOWN, TOO_LOW_MAX};
 use crate::message::{FreezeRefusal, Message, MoveRequest, PrepareRefusal};
-use starling_cluster_types::member::{Member, MemberId, Role};
+use crate::move_cause::MoveCause;
+use crate::obstacle::Obstacle;
+use crate::rests::Rest;
+use starling_cluster_types::member::MemberId;
 use starling_protocol::RoomName;
 use starling_protocol::subroom::is_subroom;
-use std::collections::BTreeMap;
 
 impl Directory {
     /// An operator moves a room. The request is handled here or forwarded to the directory node of this node's view.
@@ -52,7 +54,12 @@ impl Directory {
             return Ok(Some(Located { host: entry.host.clone(), epoch: entry.epoch.clone() }));
         }
 
-        self.start_migration(context, room, to.as_ref(), MoveCause::Ordered, Some((asker.clone(), *request)))?;
+        let cause = MoveCause::of(*request);
+        if cause == MoveCause::Balance && context.rests.contains(room, context.now) {
+            return Err(aborted("the room has moved recently"));
+        }
+
+        self.start_migration(context, room, to.as_ref(), cause, Some((asker.clone(), *request)))?;
         Ok(None)
     }
 
@@ -81,17 +88,14 @@ impl Directory {
             !is_meant || failed.get(member).is_some_and(|until| context.now < *until)
         };
 
-        // The target needs capacity for the current participants. Nodes in the region of the current host are
-        // preferred.
-        let region =
-            context.cluster.members().find(|member| member.id == from).and_then(|member| member.metadata.as_ref());
-        let region = region.map(|metadata| metadata.region.clone()).unwrap_or_default();
+        // Nodes in the region of the current host are preferred.
+        let region = context.cluster.member(&from).map(|member| member.region().to_owned()).unwrap_or_default();
 
         // Without participants a room is charged for its peak, which a subroom does not reach again.
         let hints = RoomHints { max_participants: entry.participants.max(is_subroom(room).into()), region };
         let to = match self.selector.choose(room, &hints, excluded, context.cluster, context.now) {
             Ok(to) => to,
-            Err(why) => return Err(MoveRefusal::NoCapacity { why }),
+            Err(obstacles) => return Err(MoveRefusal::NoCapacity { why: obstacles.to_string() }),
         };
         let participants = self.selector.participants(room, &hints);
 
@@ -115,19 +119,17 @@ impl Directory {
     }
 
     fn check_target(&self, context: &Context<'_>, to: &MemberId) -> Result<(), MoveRefusal> {
-        let member = context.cluster.members().find(|member| member.id == *to);
-        let why = match member {
-            None => "it is not a member",
-            Some(member) if member.health().is_out_of_service => {
-                "it is out of service; `starling status` has the reason"
+        let has_failed = self.failed.get(to).is_some_and(|until| context.now < *until);
+        let why = match context.cluster.member(to).map(|member| (member.takes_rooms(), Obstacle::of(member))) {
+            None => "it is not a member".to_owned(),
+            Some((false, Some(Obstacle::OutOfService))) => {
+                "it is out of service; `starling status` has the reason".to_owned()
             }
-            Some(member) if !member.takes_rooms() => why_no_rooms(member),
-            Some(_) if self.failed.get(to).is_some_and(|until| context.now < *until) => {
-                "it did not answer a recent probe"
-            }
+            Some((false, Some(obstacle))) => format!("it is {}", obstacle.words()),
+            Some(_) if has_failed => "it did not answer a recent probe".to_owned(),
             Some(_) => return Ok(()),
         };
-        Err(MoveRefusal::TargetNotAble { target: to.clone(), why: why.to_owned() })
+        Err(MoveRefusal::TargetNotAble { target: to.clone(), why })
     }
 
     /// The target has its replica: the source has to freeze the room.
@@ -235,10 +237,15 @@ impl Directory {
         entry.previous_host = Some(from.clone());
         entry.failed_moves = 0;
         entry.next_move_at = None;
+        entry.drain_target = DrainTarget::Unknown;
 
         // Inform the target first, so that clients sent there find the room.
         send_decision(context, &to, room, entry);
         send_decision(context, &from, room, entry);
+        if cause != MoveCause::Drain {
+            start_rest(context, room);
+        }
+
         let located = Located { host: to.clone(), epoch: epoch.clone() };
         let copied = frozen_at.saturating_duration_since(began);
         let frozen = context.now.saturating_duration_since(frozen_at);
@@ -318,43 +325,7 @@ impl Directory {
             self.drain(context);
         }
         if !self.settling.is_open(now) {
-            self.rebalance(context);
-        }
-    }
-
-    /// Starts to move rooms away from draining hosts, a few at a time.
-    fn drain(&mut self, context: &mut Context<'_>) {
-        let cluster = context.cluster;
-        let mut remaining: BTreeMap<&MemberId, usize> =
-            cluster.draining().map(|source| (source, MOVES_PER_SOURCE)).collect();
-        for migration in self.migrations.values() {
-            if let Some(remaining) = remaining.get_mut(&migration.from) {
-                *remaining = remaining.saturating_sub(1);
-            }
-        }
-
-        let mut due = Vec::new();
-        for (room, entry) in &self.entries {
-            if remaining.values().all(|remaining| *remaining == 0) {
-                break;
-            }
-            let Some(remaining) = remaining.get_mut(&entry.host).filter(|remaining| **remaining > 0) else { continue };
-            let rests = entry.next_move_at.is_some_and(|until| context.now < until);
-            if !rests && !self.migrations.contains_key(room) && self.is_active(context, &entry.host) {
-                *remaining -= 1;
-                due.push(room.clone());
-            }
-        }
-
-        for room in due {
-            let Err(why) = self.start_migration(context, &room, None, MoveCause::Drain, None) else { continue };
-            if let Some(entry) = self.entries.get_mut(&room) {
-                entry.back_off(context.now);
-                let source = entry.host.clone();
-                context.event(PlacementEvent::NotDrained { room, source, why });
-            }
-            // The remaining rooms would fail for the same reason, each with a log line.
-            return;
+            self.gather_subroom(context);
         }
     }
 }
@@ -365,6 +336,15 @@ fn send_prepare(context: &mut Context<'_>, room: &RoomName, migration: &Migratio
     context.send(&migration.to, Message::Prepare { room: room.to_owned(), epoch, from });
 }
 
+/// Keeps all nodes from moving the room for balance.
+fn start_rest(context: &mut Context<'_>, room: &RoomName) {
+    let rest = Rest::new(room, REBALANCE_COOLDOWN);
+    let cluster = context.cluster;
+    for member in cluster.living() {
+        context.send(member, Message::Rests { rests: vec![rest] });
+    }
+}
+
 fn aborted(why: &str) -> MoveRefusal {
     MoveRefusal::Aborted { why: why.to_owned() }
 }
@@ -372,14 +352,4 @@ fn aborted(why: &str) -> MoveRefusal {
 fn answer(context: &mut Context<'_>, room: &RoomName, asker: (MemberId, u64), result: Result<Located, MoveRefusal>) {
     let (asker, request) = asker;
     context.send(&asker, Message::MoveAnswer { request, room: room.to_owned(), result });
-}
-
-/// The reason why a member takes no rooms.
-fn why_no_rooms(member: &Member) -> &'static str {
-    match &member.metadata {
-        Some(metadata) if metadata.draining => "it is draining",
-        Some(metadata) if !metadata.ready => "it is cordoned, or still starting",
-        Some(metadata) if !metadata.roles.contains(&Role::Room) => "it lacks the role room",
-        _ => "it is not serving",
-    }
 }

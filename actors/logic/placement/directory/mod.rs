@@ -3,17 +3,16 @@
 
 mod assign;
 mod claim;
+mod drain;
 mod locate;
 mod migration;
 mod orphans;
 mod probe;
-mod rebalance;
 mod records;
 mod settle;
 mod subrooms;
 
 use crate::context::Context;
-use crate::directory::rebalance::Rebalance;
 use crate::directory::records::{Assignment, Entry, Migration, Orphan, PendingProbe, Stage, Waiters};
 use crate::directory::settle::Settling;
 use crate::effect::{MoveRefusal, PlacementEvent};
@@ -47,14 +46,17 @@ pub(super) struct Directory {
     orphans: BTreeMap<RoomName, Orphan>,
     /// The last epoch under which a new subroom found no host. Such epochs do not show that it has run.
     unplaced: LruMap<u64>,
-    rebalance: Rebalance,
+    /// Whether small subrooms move to other parts of their rooms.
+    gathers_subrooms: bool,
+    /// The next search for such a subroom, which reads all entries.
+    gather_at: Option<Instant>,
     selector: HostSelector,
     last_nonce: u64,
     sweep_at: Option<Instant>,
 }
 
 impl Directory {
-    pub(super) fn new(spread: f64, seed: u64) -> Self {
+    pub(super) fn new(gathers_subrooms: bool, seed: u64) -> Self {
         Self {
             entries: BTreeMap::new(),
             assignments: BTreeMap::new(),
@@ -65,7 +67,8 @@ impl Directory {
             migrations: BTreeMap::new(),
             orphans: BTreeMap::new(),
             unplaced: LruMap::new(ROOMS_MAX),
-            rebalance: Rebalance::new(spread),
+            gathers_subrooms,
+            gather_at: None,
             selector: HostSelector::new(seed),
             last_nonce: 0,
             sweep_at: None,

@@ -1,12 +1,13 @@
 //! Records of the directory role: rooms with their hosts, and what is in progress for them.
 
-use crate::effect::MoveCause;
 use crate::epoch::{Epoch, RoomHints};
 use crate::limits::{MOVE_BACKOFF, RESCUE_EXTENSION};
 use crate::membership::Membership;
 use crate::message::Locate;
+use crate::move_cause::MoveCause;
+use crate::obstacle::Obstacle;
 use starling_cluster_types::member::MemberId;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Instant;
 
 /// Requests by sender and number, so that a repeated request is answered once.
@@ -20,7 +21,7 @@ pub(crate) struct Entry {
     /// The node with the room's replica.
     pub standby: Option<MemberId>,
     pub registered_at: Instant,
-    /// Start of the room's rest before it may move for balance: its placement, its last move, its last failed move or
+    /// Start of a small subroom's rest before it may move to another part of its room: its placement, its last move, its last failed move or
     /// the last time that its host pinned it.
     pub since: Instant,
     /// The time of this node's last decision between two hosts, or of its last commit of a migration.
@@ -32,6 +33,17 @@ pub(crate) struct Entry {
     pub next_move_at: Option<Instant>,
     /// Failed migrations since the room came to this host.
     pub failed_moves: u32,
+    pub drain_target: DrainTarget,
+}
+
+/// The target that a room's host has selected for its drain.
+#[derive(Debug)]
+pub(crate) enum DrainTarget {
+    /// The host has sent none, so the directory node selects it.
+    Unknown,
+    Node(MemberId),
+    /// The room fits on no other node.
+    Nowhere,
 }
 
 impl Entry {
@@ -54,10 +66,8 @@ pub(crate) struct Assignment {
     pub hints: RoomHints,
     /// Participants that the host is charged for.
     pub participants: u32,
-    /// Hosts that did not take the room.
-    pub tried: BTreeSet<MemberId>,
-    /// Whether at least one host refused, rather than none answered.
-    pub was_refused: bool,
+    /// Hosts that did not take the room, with their reasons.
+    pub tried: BTreeMap<MemberId, Obstacle>,
     pub epoch_retries: usize,
     pub ends_at: Instant,
     /// When the host is asked again, if it has more time than `ends_at`.
@@ -66,6 +76,16 @@ pub(crate) struct Assignment {
 }
 
 impl Assignment {
+    /// The number of tried hosts that have not answered.
+    pub(crate) fn silent_hosts(&self) -> usize {
+        self.tried.values().filter(|why| **why == Obstacle::Silent).count()
+    }
+
+    /// Whether hosts were tried, and none of them has answered.
+    pub(crate) fn is_unanswered(&self) -> bool {
+        !self.tried.is_empty() && self.silent_hosts() == self.tried.len()
+    }
+
     /// Whether the host has taken too long, so that the next one is tried.
     pub(crate) fn is_overdue(&self, cluster: &Membership, now: Instant) -> bool {
         let is_extended = self.replica_at.is_some() && cluster.is_reachable(&self.host);

@@ -4,7 +4,8 @@
 use crate::context::Context;
 use crate::directory::Directory;
 use crate::directory::records::Entry;
-use crate::limits::{REBALANCE_COOLDOWN, SMALL_SUBROOM};
+use crate::limits::{GATHER_INTERVAL, REBALANCE_COOLDOWN, SMALL_SUBROOM};
+use crate::move_cause::MoveCause;
 use starling_cluster_types::member::{Member, MemberId};
 use starling_protocol::RoomName;
 use starling_protocol::subroom::{self, ID_PREFIX, root_of};
@@ -25,12 +26,28 @@ impl Directory {
     /// Moves at most one small subroom that is the only part of its room on its node to a node with another part. Each such move
     /// takes a node from the room, and small subrooms never move for balance, so no move is reversed.
     pub(super) fn gather_subroom(&mut self, context: &mut Context<'_>) {
+        let is_calm = context.cluster.draining().next().is_none();
+        if !self.gathers_subrooms || !is_calm || self.gather_at.is_some_and(|at| context.now < at) {
+            return;
+        }
+        self.gather_at = Some(context.now + GATHER_INTERVAL);
+
         let is_due =
             |entry: &Entry| entry.participants < SMALL_SUBROOM && context.now >= entry.since + REBALANCE_COOLDOWN;
         let mut due = self.entries.iter().filter(|(_, entry)| is_due(entry));
         let found = due.find_map(|(room, entry)| Some((room.clone(), self.gathering_node(context, room, entry)?)));
-        if let Some((room, target)) = found {
-            self.move_for_balance(context, &room, &target);
+        if let Some((room, target)) = found
+            && self.start_migration(context, &room, Some(&target), MoveCause::Balance, None).is_err()
+            && let Some(entry) = self.entries.get_mut(&room)
+        {
+            entry.since = context.now;
+        }
+    }
+
+    /// Starts the rest of a pinned room again. A new entry rests anyway, so a new directory node needs no earlier message.
+    pub(crate) fn postpone_gathering(&mut self, context: &Context<'_>, from: &MemberId, room: &RoomName) {
+        if let Some(entry) = self.entries.get_mut(room).filter(|entry| entry.host == *from) {
+            entry.since = context.now;
         }
     }
 

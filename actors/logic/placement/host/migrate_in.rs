@@ -1,10 +1,10 @@
 //! The target's side of a migration (rule 11): a replica that serves no clients until the directory node commits.
 
 use crate::context::Context;
-use crate::cost::Cost;
 use crate::effect::Effect;
 use crate::epoch::Epoch;
 use crate::host::Host;
+use crate::host::capacity::exhausted_resource;
 use crate::limits::{OFFER_EXPIRY, PREPARED_MAX};
 use crate::message::{Message, PrepareRefusal};
 use starling_cluster_types::member::MemberId;
@@ -57,7 +57,6 @@ impl Host {
 
         self.drop_prepared_if(context, &room, |_| true);
         context.floors.raise(&room, &epoch.counter);
-        self.ledger.charge(context.me, Cost::of_participants(0), context.now);
 
         let ends_at = context.now + PREPARED_MAX;
         let prepared = Prepared { epoch: epoch.clone(), source: source.clone(), is_ready: false, ends_at };
@@ -83,8 +82,8 @@ impl Host {
         } else if !context.cluster.is_alive(source) || source == context.me {
             Some(PrepareRefusal::UnknownSource)
         } else {
-            let full = !self.prepared.contains_key(room)
-                && (self.is_full(context) || self.would_exceed_capacity(context, Cost::of_participants(0)));
+            let full =
+                !self.prepared.contains_key(room) && (self.is_full(context) || exhausted_resource(context).is_some());
             full.then_some(PrepareRefusal::Full)
         }
     }
@@ -136,6 +135,7 @@ impl Host {
         }
 
         if let Some(prepared) = self.prepared.remove(&room) {
+            self.moved_at = Some(context.now);
             context.effects.push(Effect::ServeRoom { room: room.clone(), epoch: epoch.clone() });
             context.send(&prepared.source, Message::Migrated { room: room.clone(), epoch: epoch.clone() });
             self.arrivals.insert(room, Arrival { source: prepared.source, epoch, until: context.now + OFFER_EXPIRY });

@@ -1,23 +1,27 @@
 //! The host role: the rooms of this node with their epochs, and redirects for rooms that left.
 
 mod attach;
+mod capacity;
+pub(crate) mod drain_plan;
 pub(crate) mod migrate_in;
 pub(crate) mod migrate_out;
 mod register;
+mod room_costs;
 mod takeover;
 
 use crate::context::Context;
-use crate::cost::Cost;
-use crate::effect::{AttachRefusal, Effect, MessageRefusal, PlacementEvent, Table};
+use crate::effect::{AttachRefusal, Effect, MessageRefusal, PlacementEvent};
 use crate::epoch::Epoch;
 use crate::host::attach::DelayedAttach;
+use crate::host::drain_plan::DrainPlan;
 use crate::host::migrate_in::{Arrival, Prepared};
 use crate::host::migrate_out::Outgoing;
 use crate::host::takeover::Takeover;
-use crate::ledger::Ledger;
+use crate::input::RoomTraffic;
 use crate::limits::{FLOORS_MAX, PIN_INTERVAL, REGISTER_FAST_INTERVAL, REGISTER_FAST_PERIOD, REGISTER_INTERVAL};
 use crate::lru_map::LruMap;
 use crate::message::{FreezeRefusal, Message, Registration};
+use crate::obstacle::Obstacle;
 use crate::redirects::Redirects;
 use crate::snapshot::HostedRoom;
 use starling_cluster_types::member::MemberId;
@@ -46,8 +50,12 @@ pub(super) struct Host {
     /// The node keeps its remaining capacity for the rooms that it has.
     pub(super) refuses_new_rooms: bool,
     pub(super) is_link_in_doubt: bool,
-    /// Charges for rooms that this node accepted recently, from every directory node.
-    ledger: Ledger,
+    drain_plan: DrainPlan,
+    /// The last arrival or departure of a running room.
+    moved_at: Option<Instant>,
+    is_shedding: bool,
+    /// The last time at which the node reduced video.
+    overloaded_at: Option<Instant>,
     register_at: Option<Instant>,
     /// Until then the node registers more often, because the cluster changed.
     register_fast_until: Option<Instant>,
@@ -62,6 +70,7 @@ struct Hosted {
     /// The time of the next [`Message::Pinned`]; `None` unless the room is pinned.
     pin_at: Option<Instant>,
     has_subrooms: bool,
+    traffic: Option<RoomTraffic>,
     takeover: Option<Takeover>,
     phase: Phase,
 }
@@ -96,7 +105,6 @@ impl Host {
         let outgoing = BTreeMap::new();
         let prepared = BTreeMap::new();
         let arrivals = BTreeMap::new();
-        let ledger = Ledger::default();
 
         Self {
             rooms,
@@ -109,7 +117,10 @@ impl Host {
             rooms_max,
             refuses_new_rooms: false,
             is_link_in_doubt: false,
-            ledger,
+            drain_plan: DrainPlan::default(),
+            moved_at: None,
+            is_shedding: false,
+            overloaded_at: None,
             register_at: None,
             register_fast_until: None,
         }
@@ -155,7 +166,6 @@ impl Host {
         from: &MemberId,
         room: RoomName,
         epoch: Epoch,
-        participants: u32,
         replica_at: Option<MemberId>,
     ) {
         if !self.is_valid_decider(context, from, &epoch) {
@@ -179,15 +189,10 @@ impl Host {
             return;
         }
 
-        let cost = Cost::of_room(&room, participants);
         // A room that has lost its host may have no other place.
         let is_new = replica_at.is_none() && !context.is_needed(&room);
-        if context.cluster.is_draining()
-            || self.is_full(context)
-            || (is_new && (self.refuses_new_rooms || self.would_exceed_capacity(context, cost)))
-        {
-            context.send(from, Message::AssignRefused { room, epoch });
-            return;
+        if let Some(why) = self.obstacle(context, is_new) {
+            return decline(context, from, room, epoch, why);
         }
 
         if !self.accepts_epoch(context, &room, &epoch) {
@@ -197,7 +202,6 @@ impl Host {
             return;
         }
 
-        self.ledger.charge(context.me, cost, context.now);
         self.start(
             context,
             room,
@@ -277,6 +281,8 @@ impl Host {
         let moved = AttachRefusal::Moved { winner: winner.clone(), epoch: epoch.clone() };
         self.end_outgoing(context, &room, &moved);
         let Some(lost) = self.rooms.remove(&room) else { return };
+        self.drain_plan.room_left(&room, &winner, context);
+        self.moved_at = Some(context.now);
 
         if let Phase::Starting { attaches, .. } = lost.phase {
             for request in attaches {
@@ -311,7 +317,7 @@ impl Host {
 
         if let Phase::Starting { assigned, attaches } = hosted.phase {
             if let Some((directory_node, epoch)) = assigned {
-                context.send(&directory_node, Message::AssignRefused { room: room.to_owned(), epoch });
+                decline(context, &directory_node, room.to_owned(), epoch, Obstacle::StartFailed);
             }
             for request in attaches {
                 context.effects.push(Effect::Attached { request, result: Err(AttachRefusal::NotHere) });
@@ -385,6 +391,9 @@ impl Host {
 
         batches.send_remaining(context);
         self.notify_sources(context);
+        if context.cluster.is_draining() {
+            self.send_drain_targets(context);
+        }
     }
 
     fn start(&mut self, context: &mut Context<'_>, room: RoomName, epoch: Epoch, options: StartOptions) {
@@ -407,6 +416,7 @@ impl Host {
                 standby,
                 pin_at: None,
                 has_subrooms: false,
+                traffic: None,
                 takeover: None,
                 phase,
             },
@@ -436,25 +446,6 @@ impl Host {
         false
     }
 
-    fn is_full(&self, context: &mut Context<'_>) -> bool {
-        let full = self.rooms.len() + self.prepared.len() >= self.rooms_max;
-        if full {
-            context.full(Table::Rooms);
-        }
-        full
-    }
-
-    /// Whether the cost exceeds this node's declared capacity. Directory nodes cannot check this exactly: they receive
-    /// the load late, and not each other's placements.
-    fn would_exceed_capacity(&self, context: &mut Context<'_>, cost: Cost) -> bool {
-        let cluster = context.cluster;
-        let laden = cluster.own_metadata().is_some_and(|metadata| !self.ledger.fits(metadata, cost, context.now));
-        if laden {
-            context.full(Table::Capacity);
-        }
-        laden
-    }
-
     /// Rule 2: the epoch must be above every epoch served here, and not below any recorded one.
     fn accepts_epoch(&self, context: &Context<'_>, room: &RoomName, epoch: &Epoch) -> bool {
         self.served.get(room).is_none_or(|served| epoch > served) && epoch.counter >= context.floor(room)
@@ -475,6 +466,11 @@ impl Host {
         };
         context.send(directory_node, message);
     }
+}
+
+fn decline(context: &mut Context<'_>, directory_node: &MemberId, room: RoomName, epoch: Epoch, why: Obstacle) {
+    context.send(directory_node, Message::Declined { room: room.clone(), why });
+    context.send(directory_node, Message::AssignRefused { room, epoch });
 }
 
 fn raise_epoch(

@@ -2,7 +2,8 @@
 
 use crate::tests::{TestNode, member, serving, view_of};
 use crate::{
-    Effect, HostedRoom, Input, LocateError, Located, MoveRefusal, PlacementEvent, PlacementSettings, RoomHints,
+    BalanceReport, DrainMove, Effect, HostedRoom, Input, LocateError, Located, MoveCause, MoveRefusal, PlacementEvent,
+    PlacementSettings, RoomHints,
 };
 use starling_cluster_types::View;
 use starling_cluster_types::member::{LinkState, Load, Member, MemberId, MemberState, NodeMetadata};
@@ -28,6 +29,8 @@ pub(super) struct Cluster {
     roots: BTreeSet<RoomName>,
     pub(super) events: Vec<PlacementEvent>,
     requests: u64,
+    report: Option<BalanceReport>,
+    drain_moves: Vec<DrainMove>,
     located: BTreeMap<u64, Result<Located, LocateError>>,
     moved: BTreeMap<u64, Result<Located, MoveRefusal>>,
 }
@@ -36,7 +39,7 @@ impl Cluster {
     /// A settled cluster of equal nodes.
     pub(super) fn new(nodes: usize, capacity: u32) -> Self {
         let ids: Vec<_> = (0..nodes).map(|node| member(&format!("ND_{node}"), 1)).collect();
-        let settings = PlacementSettings { rebalance_percent: 30, ..PlacementSettings::default() };
+        let settings = PlacementSettings { rebalance_percent: 15, ..PlacementSettings::default() };
         let mut cluster = Self {
             nodes: ids.iter().map(|id| TestNode::with_settings(id, &[], settings.clone())).collect(),
             members: ids.iter().map(|id| serving(id, id, capacity, Load::default())).collect(),
@@ -44,6 +47,8 @@ impl Cluster {
             roots: BTreeSet::new(),
             events: Vec::new(),
             requests: 0,
+            report: None,
+            drain_moves: Vec::new(),
             located: BTreeMap::new(),
             moved: BTreeMap::new(),
         };
@@ -134,6 +139,8 @@ impl Cluster {
             Effect::FreezeRoom { room, epoch, .. } => return vec![(node, Input::Synced { room, epoch })],
             Effect::Located { request, result } => drop(self.located.insert(request, result)),
             Effect::Moved { request, result } => drop(self.moved.insert(request, result)),
+            Effect::Rebalanced { report, .. } => self.report = Some(report),
+            Effect::DrainMoves { moves, .. } => self.drain_moves = moves,
             Effect::Event(event) => self.events.push(event),
             _ => {}
         }
@@ -155,11 +162,27 @@ impl Cluster {
     pub(super) fn move_room(&mut self, asker: usize, room: &str, to: Option<usize>) -> Result<usize, MoveRefusal> {
         self.requests += 1;
         let request = self.requests;
-        self.input(asker, Input::Move { request, room: room.into(), to: to.map(|to| self.id(to)) });
+        self.input(
+            asker,
+            Input::Move { request, room: room.into(), to: to.map(|to| self.id(to)), cause: MoveCause::Ordered },
+        );
         while !self.moved.contains_key(&request) {
             self.run(STEP_MS);
         }
         self.moved[&request].clone().map(|located| self.number(&located.host))
+    }
+
+    pub(super) fn rebalance(&mut self, asker: usize, is_preview: bool) -> BalanceReport {
+        self.input(asker, Input::Rebalance { request: 1, is_preview });
+        while self.report.is_none() {
+            self.run(STEP_MS);
+        }
+        self.report.take().unwrap()
+    }
+
+    pub(super) fn preview_drain(&mut self, node: usize) -> Vec<DrainMove> {
+        self.input(node, Input::ListDrainMoves { request: 1, is_preview: true });
+        std::mem::take(&mut self.drain_moves)
     }
 
     /// Creates a room with participants at a given node. A room that is no subroom reports subrooms if `is_root`.

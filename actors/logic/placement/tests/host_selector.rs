@@ -1,4 +1,4 @@
-//! Distribution of rooms over hosts: in proportion to capacity, without herding, and never above the declared capacity.
+//! Distribution of rooms over hosts: in proportion to capacity, and without herding.
 
 use crate::RoomHints;
 use crate::host_selector::HostSelector;
@@ -126,24 +126,6 @@ fn a_hundred_rooms_in_one_second_do_not_herd() {
         assert!(shares[0] <= 35 && shares[1] <= 35 && shares[2] <= 65, "seed {seed}: {shares:?}");
     }
     println!("100 rooms in 1 s over 1:1:2, {SEEDS} seeds: most on one node {most:?}");
-}
-
-#[test]
-fn rooms_above_the_declared_capacity_are_refused_with_the_reason() {
-    let cluster = gossip([0, 0, 0]);
-    let hints = RoomHints { max_participants: 100, region: String::new() };
-    let mut selector = HostSelector::new(1);
-    let now = start();
-
-    // Each room costs 540 Mbit/s: three fit on each small node, seven on the large one.
-    for number in 0..13 {
-        assert!(selector.choose(&format!("r{number}").into(), &hints, |_| false, &cluster, now).is_ok(), "{number}");
-    }
-
-    let why = selector.choose(&"one more".into(), &hints, |_| false, &cluster, now).unwrap_err();
-    assert!(why.contains("none of 3 nodes has 540 Mbit/s"), "{why}");
-    let later = now + Duration::from_secs(20);
-    assert!(selector.choose(&"one more".into(), &hints, |_| false, &cluster, later).is_ok(), "charges decay");
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use crate::tests::{TestNode, member, room_of, sent, serving, view_of};
 use crate::{
-    DirectoryRefusal, Effect, Epoch, FreezeRefusal, Input, Locate, Message, MoveRefusal, PlacementEvent,
+    DirectoryRefusal, Effect, Epoch, FreezeRefusal, Input, Locate, Message, MoveCause, MoveRefusal, PlacementEvent,
     PrepareRefusal, Registration, RoomHints,
 };
 use starling_cluster_types::member::MemberId;
@@ -43,7 +43,7 @@ fn directory() -> (TestNode, [MemberId; 3], String) {
 }
 
 fn ask(directory: &mut TestNode, request: u64, room: &str, to: Option<&MemberId>) -> Vec<Effect> {
-    directory.input(Input::Move { request, room: room.into(), to: to.cloned() })
+    directory.input(Input::Move { request, room: room.into(), to: to.cloned(), cause: MoveCause::Ordered })
 }
 
 fn outcome(effects: &[Effect]) -> Option<Result<(MemberId, Epoch), MoveRefusal>> {

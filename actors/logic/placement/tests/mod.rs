@@ -1,18 +1,20 @@
 //! Tests of single placement cores, driven by inputs and a manual clock.
 
+mod balance;
 mod cluster;
 mod host_selector;
 mod messages;
 mod migration_directory;
 mod migration_hosts;
 mod orphans;
-mod rebalance;
+mod refusals;
 mod regions;
 mod regressions;
 mod rules;
 mod settle;
 pub(crate) mod stall_guard;
 mod subroom_load;
+mod zones;
 
 use crate::{
     Effect, Epoch, Input, Message, MovingRoom, PlacementCore, PlacementSettings, PlacementSnapshot, RoomHints,

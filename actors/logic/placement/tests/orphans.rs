@@ -2,7 +2,7 @@
 
 use crate::tests::cluster::subroom_of;
 use crate::tests::{TestNode, member, room_of, sent, serving, view_of};
-use crate::{Effect, Epoch, Input, Locate, Message, PlacementEvent, Registration, RoomHints, standby};
+use crate::{Effect, Epoch, Input, Locate, Message, MoveCause, PlacementEvent, Registration, RoomHints, standby};
 use starling_cluster_types::member::{LinkState, Load, Member, MemberId};
 use starling_protocol::RoomName;
 
@@ -350,7 +350,12 @@ fn a_moved_room_that_loses_its_host_returns_to_its_source() {
 
     let rooms = rooms.into_iter().map(|of| Registration { standby: None, ..of }).collect();
     directory.receive(&b, Message::Register { rooms });
-    directory.input(Input::Move { request: 1, room: room.clone().into(), to: Some(c.clone()) });
+    directory.input(Input::Move {
+        request: 1,
+        room: room.clone().into(),
+        to: Some(c.clone()),
+        cause: MoveCause::Ordered,
+    });
     directory.receive(&c, Message::Prepared { room: room.clone().into(), epoch: epoch(4, &a) });
     directory.receive(&b, Message::Synced { room: room.clone().into(), epoch: epoch(4, &a) });
     assert_eq!(directory.entry_host(&room), Some(c));

@@ -3,7 +3,7 @@
 use crate::membership::Membership;
 use crate::tests::migration_directory::{epoch, three_nodes};
 use crate::tests::{TestNode, member, room_of, sent, serving, view_of};
-use crate::{Effect, Input, Message, PlacementEvent, Registration, preview, standby, witness};
+use crate::{Effect, Input, Message, MoveCause, PlacementEvent, Registration, preview, standby, witness};
 use starling_cluster_types::View;
 use starling_cluster_types::member::{Load, Member, MemberId};
 use starling_protocol::RoomName;
@@ -100,7 +100,12 @@ fn a_move_has_time_for_the_round_trips_to_its_source_and_target() {
         [(0, 350, false), (150, 700, true), (150, 800, false), (9_000, 1_250, false)]
     {
         let (mut directory, [a, b, c], room) = directory(round_trip_ms);
-        directory.input(Input::Move { request: 1, room: room.clone().into(), to: Some(c.clone()) });
+        directory.input(Input::Move {
+            request: 1,
+            room: room.clone().into(),
+            to: Some(c.clone()),
+            cause: MoveCause::Ordered,
+        });
         directory.receive(&c, Message::Prepared { room: room.clone().into(), epoch: epoch(4, &a) });
         directory.advance(takes_ms);
         directory.receive(&b, Message::Synced { room: room.clone().into(), epoch: epoch(4, &a) });

@@ -2,7 +2,7 @@
 
 use crate::tests::migration_directory::{epoch, set_draining, three_nodes};
 use crate::tests::{TestNode, member, room_of, sent, serving, view_of};
-use crate::{Effect, Epoch, FreezeRefusal, Input, Message, PrepareRefusal, Registration};
+use crate::{Effect, Epoch, FreezeRefusal, Input, Message, MoveCause, PrepareRefusal, Registration};
 use starling_cluster_types::member::{Load, MemberId};
 use starling_protocol::RoomName;
 
@@ -26,7 +26,12 @@ fn a_moved_room_under_a_foreign_epoch_is_decided_again() {
     let room = room_of(&a, &[&a, &b, &c]);
     let mut directory = TestNode::settled(&a, &[&b, &c]);
     directory.receive(&b, register(&room, &epoch(3, &b), 5));
-    directory.input(Input::Move { request: 1, room: room.clone().into(), to: Some(c.clone()) });
+    directory.input(Input::Move {
+        request: 1,
+        room: room.clone().into(),
+        to: Some(c.clone()),
+        cause: MoveCause::Ordered,
+    });
     directory.receive(&c, Message::Prepared { room: room.clone().into(), epoch: epoch(4, &a) });
     directory.receive(&b, Message::Synced { room: room.clone().into(), epoch: epoch(4, &a) });
     assert_eq!(directory.entry_host(&room), Some(c.clone()));
@@ -101,7 +106,12 @@ fn a_target_that_starts_to_drain_gets_no_second_prepare() {
     let room = room_of(&a, &all);
     let mut directory = TestNode::settled(&a, &[&b, &c]);
     directory.receive(&b, register(&room, &epoch(3, &b), 5));
-    directory.input(Input::Move { request: 1, room: room.clone().into(), to: Some(c.clone()) });
+    directory.input(Input::Move {
+        request: 1,
+        room: room.clone().into(),
+        to: Some(c.clone()),
+        cause: MoveCause::Ordered,
+    });
     set_draining(&mut directory, &all, &[&c]);
 
     let why = PrepareRefusal::EpochTooLow { known: 8 };
@@ -130,7 +140,12 @@ fn a_target_that_filled_up_gets_no_second_prepare() {
     for (egress_mbps, is_retried) in [(980, true), (995, false)] {
         let mut directory = TestNode::settled(&a, &[&b, &c]);
         directory.receive(&b, register(&room, &epoch(3, &b), 5));
-        directory.input(Input::Move { request: 1, room: room.clone().into(), to: Some(c.clone()) });
+        directory.input(Input::Move {
+            request: 1,
+            room: room.clone().into(),
+            to: Some(c.clone()),
+            cause: MoveCause::Ordered,
+        });
         set_load(&mut directory, &all, &c, egress_mbps);
         let why = PrepareRefusal::EpochTooLow { known: 8 };
         let effects =

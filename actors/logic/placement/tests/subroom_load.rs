@@ -1,7 +1,7 @@
 //! Distribution of subrooms by their cost (rule 15).
 
 use crate::tests::cluster::{Cluster, subroom_of};
-use crate::{LocateError, MoveCause, MoveRefusal, PlacementEvent, RoomHints};
+use crate::{LocateError, MoveCause, PlacementEvent, RoomHints};
 
 /// Longer than the rest of a room, milliseconds.
 const RESTED_MS: u64 = 700_000;
@@ -60,34 +60,19 @@ fn the_first_subroom_avoids_the_busier_node_of_its_root() {
 }
 
 #[test]
-fn a_subroom_needs_capacity_for_25_and_prefers_its_region() {
+fn a_subroom_prefers_its_region_until_the_measured_load_fills_it() {
     let mut cluster = Cluster::new(2, 1_000);
     cluster.metadata(1).region = "eu".into();
-    cluster.metadata(0).load.egress_mbps = 920;
-    cluster.metadata(1).load.egress_mbps = 950;
-    cluster.gossip();
-
     let hints = RoomHints { max_participants: 0, region: "eu".into() };
-    let hosts = [1, 2, 3].map(|number| cluster.locate(0, &subroom_of("hall", number), hints.clone()));
+    let hosts = [[0, 995], [0, 1_000], [1_000, 1_000]].map(|loads| {
+        (0..2).for_each(|node| cluster.metadata(node).load.egress_mbps = loads[node]);
+        cluster.gossip();
+        cluster.locate(0, &subroom_of("hall", (loads[0] + loads[1]) as usize), hints.clone())
+    });
     assert!(matches!(hosts, [Ok(1), Ok(0), Err(LocateError::NoCapacity { .. })]), "{hosts:?}");
 
     let is_counted = cluster.events.iter().any(|event| matches!(event, PlacementEvent::NoCapacity { .. }));
     assert!(is_counted, "the scaling advice counts these events");
-}
-
-#[test]
-fn a_moving_subroom_needs_capacity_for_all_its_participants() {
-    let mut cluster = Cluster::new(2, 1_000);
-    let room = subroom_of("hall", 1);
-    cluster.put(0, &room, 250, false);
-    cluster.run(60_000);
-    cluster.metadata(1).load.egress_mbps = 530;
-    cluster.gossip();
-    assert!(matches!(cluster.move_room(0, &room, None), Err(MoveRefusal::NoCapacity { .. })));
-
-    cluster.metadata(1).load.egress_mbps = 520;
-    cluster.gossip();
-    assert_eq!(cluster.move_room(0, &room, None), Ok(1));
 }
 
 #[test]
