@@ -28,7 +28,8 @@ impl Rooms {
             }
 
             let served = self.served();
-            let rooms = by_room.into_iter().filter(|(key, _)| served.contains(key)).filter_map(|(key, samples)| {
+            by_room.retain(|key, samples| served.contains(key) && !samples.is_empty());
+            let rooms = by_room.into_iter().filter_map(|(key, samples)| {
                 let room = self.context().rooms.get(&key)?;
                 Some((room.name.clone(), traffic(&samples, room.noticing.load(Ordering::Relaxed) > 0)))
             });

@@ -248,10 +248,10 @@ impl Balancer {
         let lowest = region.nodes.iter().min_by(|one, other| share(one).total_cmp(&share(other)));
         let overloaded = lowest.filter(|node| listings.get(&node.member).is_some_and(|it| it.was_overloaded));
 
-        if self.percent == 0 {
-            BalanceWait::Off
-        } else if answers.any(|listing| listing.is_settling) {
+        if answers.any(|listing| listing.is_settling) {
             BalanceWait::Settling
+        } else if self.percent == 0 && helps(&|listed| !listed.is_pinned) {
+            BalanceWait::Off
         } else if helps(&|listed| !listed.is_pinned && !context.rests.contains(&listed.room, context.now)) {
             BalanceWait::Observing
         } else if helps(&|listed| !listed.is_pinned) {

@@ -35,7 +35,16 @@ impl Host {
         let load = context.cluster.own_metadata().map(|own| own.load).unwrap_or_default();
         let cpu_millicores = f64::from(load.cpu_millicores.saturating_sub(load.recordings.stream_millicores));
 
-        let weights: Vec<_> = self.rooms.iter().map(|(room, hosted)| (room, Weight::of(room, hosted))).collect();
+        // Samples that explain less than half of the egress are from before it began.
+        let sampled_kbps: f64 =
+            self.rooms.values().filter_map(|it| it.traffic).map(|it| f64::from(it.egress_kbps)).sum();
+        let are_samples_current = sampled_kbps / 1_000.0 >= f64::from(load.egress_mbps) / 2.0;
+        let weigh = |room, hosted: &Hosted| {
+            let traffic = if are_samples_current { hosted.traffic } else { None };
+            Weight::of(room, hosted.participants, traffic)
+        };
+
+        let weights: Vec<_> = self.rooms.iter().map(|(room, hosted)| (room, weigh(room, hosted))).collect();
         let packets: f64 = weights.iter().map(|(_, weight)| weight.packets).sum();
         let mbps: f64 = weights.iter().map(|(_, weight)| weight.mbps).sum();
         let per_packet = (cpu_millicores / packets.max(1.0)).min(PACKET_MILLICORES_MAX);
@@ -91,19 +100,19 @@ struct Weight {
 
 impl Weight {
     /// A room that has not been measured counts by its participants.
-    fn of(room: &RoomName, hosted: &Hosted) -> Self {
-        if hosted.participants == 0 {
+    fn of(room: &RoomName, participants: u32, traffic: Option<RoomTraffic>) -> Self {
+        if participants == 0 {
             return Self { packets: 0.0, mbps: 0.0 };
         }
 
-        let sessions = f64::from(hosted.participants) * PARTICIPANT_PACKETS;
-        match hosted.traffic {
+        let sessions = f64::from(participants) * PARTICIPANT_PACKETS;
+        match traffic {
             Some(traffic) => Self {
                 packets: sessions + f64::from(traffic.packets_per_second),
                 mbps: f64::from(traffic.egress_kbps) / 1_000.0,
             },
             None => {
-                let mbps = Cost::of_room(room, hosted.participants).egress_mbps;
+                let mbps = Cost::of_room(room, participants).egress_mbps;
                 Self { packets: sessions + mbps * PACKETS_PER_MBPS, mbps }
             }
         }

@@ -6,7 +6,7 @@ use crate::{
     PlacementSettings, RoomHints,
 };
 use starling_cluster_types::View;
-use starling_cluster_types::member::{LinkState, Load, Member, MemberId, MemberState, NodeMetadata};
+use starling_cluster_types::member::{LinkState, Load, Member, MemberId, NodeMetadata};
 use starling_protocol::RoomName;
 use starling_protocol::subroom::{self, is_subroom};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -90,11 +90,6 @@ impl Cluster {
             effects.extend(self.nodes[node].input(Input::View(view)).into_iter().map(|effect| (node, effect)));
         }
         self.perform(effects);
-    }
-
-    pub(super) fn set_state(&mut self, node: usize, state: MemberState) {
-        self.members[node].state = state;
-        self.gossip();
     }
 
     pub(super) fn input(&mut self, node: usize, input: Input) {
@@ -210,11 +205,5 @@ impl Cluster {
     pub(super) fn subrooms(&self) -> Vec<usize> {
         let count = |node| self.rooms(node).iter().filter(|hosted| is_subroom(&hosted.room)).count();
         (0..self.nodes.len()).map(count).collect()
-    }
-
-    /// A room name with this directory node.
-    pub(super) fn room_of(&self, directory_node: usize) -> RoomName {
-        let all: Vec<_> = self.members.iter().map(|member| &member.id).collect();
-        crate::tests::room_of(all[directory_node], &all).into()
     }
 }

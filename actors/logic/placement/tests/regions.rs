@@ -1,15 +1,16 @@
 //! Standbys and witnesses in their host's region, and deadlines that grow with the round trips.
 
 use crate::membership::Membership;
+use crate::tests::cluster::Cluster;
 use crate::tests::migration_directory::{epoch, three_nodes};
 use crate::tests::{TestNode, member, room_of, sent, serving, view_of};
-use crate::{Effect, Input, Message, MoveCause, PlacementEvent, Registration, preview, standby, witness};
+use crate::{Effect, Input, Message, MoveCause, PlacementEvent, Registration, standby, witness};
 use starling_cluster_types::View;
 use starling_cluster_types::member::{Load, Member, MemberId};
 use starling_protocol::RoomName;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// The view of the first node. Each node is named after its region and a digit.
 fn regions(nodes: &[&str]) -> Arc<View> {
@@ -31,7 +32,7 @@ fn standbys(nodes: &[&str]) -> Vec<String> {
     let chosen = (0..200).map(|number| {
         let room = format!("room-{number}");
         let chosen = standby(&view, &RoomName::from(&room), &view.me);
-        assert_eq!(chosen, membership.standby(&RoomName::from(&room), &view.me, false));
+        assert_eq!(chosen, membership.standby(&RoomName::from(&room), &view.me));
         chosen.unwrap().node_id.to_string()
     });
     chosen.collect::<BTreeSet<_>>().into_iter().collect()
@@ -82,16 +83,17 @@ fn the_witness_is_in_the_region_of_the_host_if_that_has_a_third_node() {
 }
 
 #[test]
-#[expect(clippy::disallowed_methods, reason = "an instant cannot be made from nothing")]
 fn the_preview_of_a_drain_keeps_rooms_in_their_region() {
-    let view = regions(&["eu1", "eu2", "us1", "us2"]);
-    let planned = preview(
-        &view,
-        &view.me,
-        ["a", "b", "c", "d", "e"].map(RoomName::from).iter().map(|room| (room, 2, false)),
-        Instant::now(),
-    );
-    assert_eq!(planned, vec![Ok(member("eu2", 1)); 5]);
+    let mut cluster = Cluster::new(4, 1_000);
+    for (node, region) in ["eu", "eu", "us", "us"].into_iter().enumerate() {
+        cluster.metadata(node).region = region.into();
+    }
+    cluster.metadata(1).load.egress_mbps = 500;
+    cluster.gossip();
+    ["a", "b", "c"].into_iter().for_each(|room| cluster.put(0, room, 2, false));
+
+    let targets: Vec<_> = cluster.preview_drain(0).into_iter().map(|planned| planned.to).collect();
+    assert_eq!(targets, vec![Ok(cluster.id(1)); 3]);
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use crate::tests::migration_directory::{epoch, set_draining, three_nodes};
 use crate::tests::{TestNode, member, room_of, sent, serving, view_of};
-use crate::{Effect, Epoch, FreezeRefusal, Input, Message, MoveCause, PrepareRefusal, Registration};
+use crate::{Effect, Epoch, FreezeRefusal, Input, Message, MoveCause, Obstacle, PrepareRefusal, Registration};
 use starling_cluster_types::member::{Load, MemberId};
 use starling_protocol::RoomName;
 
@@ -136,8 +136,7 @@ fn a_target_that_filled_up_gets_no_second_prepare() {
     let all = [&a, &b, &c];
     let room = room_of(&a, &all);
 
-    // A room with five participants is charged 12 Mbit/s.
-    for (egress_mbps, is_retried) in [(980, true), (995, false)] {
+    for (egress_mbps, is_retried) in [(995, true), (1_000, false)] {
         let mut directory = TestNode::settled(&a, &[&b, &c]);
         directory.receive(&b, register(&room, &epoch(3, &b), 5));
         directory.input(Input::Move {
@@ -170,7 +169,7 @@ fn a_host_that_filled_up_gets_no_second_assignment() {
     let [a, b, c] = three_nodes();
     let all = [&a, &b, &c];
     let room = room_of(&a, &all);
-    for (egress_mbps, is_retried) in [(980, true), (999, false)] {
+    for (egress_mbps, is_retried) in [(995, true), (1_000, false)] {
         let mut directory = TestNode::settled(&a, &[&b, &c]);
         let first = assigned(&directory.locate(1, &room, None));
         let host = &first[0].0;
@@ -209,25 +208,20 @@ fn a_refusal_does_not_affect_other_rooms_under_an_equal_epoch() {
 }
 
 #[test]
-fn a_host_refuses_rooms_above_its_capacity_from_any_node() {
+fn a_host_refuses_rooms_only_by_its_measured_load() {
     let [a, b, c] = three_nodes();
     let mut host = TestNode::settled(&a, &[&b, &c]);
-    let mut place = |number: u64, directory: &MemberId| {
-        // Each room costs 81 Mbit/s of 1,000.
-        let room = format!("room-{number}");
-        let effects = host.receive(
-            directory,
-            Message::Assign { room: room.into(), epoch: epoch(1, directory), participants: 15, replica_at: None },
-        );
-        host.advance(1);
-        effects.iter().any(|effect| matches!(effect, Effect::StartRoom { .. }))
-    };
+    let assign =
+        |room: &str| Message::Assign { room: room.into(), epoch: epoch(1, &b), participants: 100, replica_at: None };
+    for number in 0..40 {
+        let effects = host.receive(&b, assign(&format!("room-{number}")));
+        assert!(effects.iter().any(|effect| matches!(effect, Effect::StartRoom { .. })), "{number}");
+    }
 
-    let taken = (0..40).filter(|number| place(*number, if number % 2 == 0 { &b } else { &c })).count();
-    assert_eq!(taken, 12, "81 Mbit/s each");
-    host.advance(20_000);
-
-    let effects = host
-        .receive(&b, Message::Assign { room: "late".into(), epoch: epoch(1, &b), participants: 15, replica_at: None });
-    assert!(effects.iter().any(|effect| matches!(effect, Effect::StartRoom { .. })), "the measured load is nothing");
+    set_load(&mut host, &[&a, &b, &c], &a, 1_000);
+    let effects = host.receive(&b, assign("late"));
+    assert!(matches!(
+        sent(&effects)[..],
+        [(_, Message::Declined { why: Obstacle::Bandwidth, .. }), (_, Message::AssignRefused { .. })]
+    ));
 }

@@ -384,7 +384,7 @@ fn rule_11_a_draining_node_has_no_names_and_accepts_no_rooms() {
     node.input(Input::View(crate::tests::view_of(&a, vec![mine, other])));
     let effects =
         node.receive(&b, Message::Assign { room: "r".into(), epoch: epoch(1, &b), participants: 0, replica_at: None });
-    assert!(matches!(sent(&effects)[..], [(_, Message::AssignRefused { .. })]));
+    assert!(matches!(sent(&effects)[..], [(_, Message::Declined { .. }), (_, Message::AssignRefused { .. })]));
     assert!(matches!(sent(&node.locate(1, "r", None))[..], [(to, Message::Locate(_))] if *to == b));
 }
 
@@ -397,5 +397,5 @@ fn rule_13_a_node_that_is_not_ready_receives_no_room() {
     node.input(Input::View(crate::tests::view_of(&a, vec![mine])));
     let effects = node.locate(1, "r", None);
     assert!(effects.iter().any(|effect| matches!(effect,
-        Effect::Located { result: Err(LocateError::NoCapacity { why }), .. } if why.contains("are cordoned"))));
+        Effect::Located { result: Err(LocateError::NoCapacity { why }), .. } if why == "1 node is cordoned or still starting")));
 }
