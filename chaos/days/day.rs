@@ -87,6 +87,9 @@ impl Day {
         }
         self.continue_drain(judge)?;
         self.request_rooms();
+        if judge.take_overdue_change(self.second) {
+            self.cluster.input(self.cluster.serving()[0], Input::Rebalance { request: 0, is_preview: true });
+        }
         self.cluster.run_until(self.cluster.now + Duration::from_secs(1));
 
         let outputs: Vec<(usize, Effect)> = std::mem::take(&mut self.cluster.outputs);

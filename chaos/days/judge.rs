@@ -3,7 +3,7 @@
 use crate::day::{Day, Open};
 use crate::load::{refuses_rooms, share};
 use starling_cluster_types::member::{MemberId, NodeMetadata};
-use starling_placement::{DrainMove, Effect, MoveCause, PlacementEvent};
+use starling_placement::{BalanceWait, DrainMove, Effect, MoveCause, PlacementEvent};
 use starling_protocol::RoomName;
 use std::collections::BTreeMap;
 
@@ -53,6 +53,11 @@ impl Judge {
         self.improvable_since = None;
     }
 
+    /// Whether the time for even loads after the last change of the nodes has just passed.
+    pub(crate) fn take_overdue_change(&mut self, second: u32) -> bool {
+        self.changed_at.take_if(|at| *at + EVEN_S <= second).is_some()
+    }
+
     /// Judges an answer or event of a core.
     pub(crate) fn output(&mut self, day: &Day, output: Effect) -> Result<(), String> {
         match output {
@@ -63,6 +68,13 @@ impl Judge {
                     return Err(format!("a room is refused although n{node} has space: {error}"));
                 }
             }
+            Effect::Rebalanced { report, .. } => self.count(match report.waits {
+                None => "even in time",
+                Some(BalanceWait::Resting) => "uneven because rooms rest",
+                Some(BalanceWait::NoRoom) => "uneven because rooms are too large",
+                Some(BalanceWait::Observing | BalanceWait::Settling) => "uneven because loads have changed again",
+                Some(_) => "uneven because of pinned rooms or an overload",
+            }),
             Effect::DrainMoves { moves, .. } => {
                 self.previewed =
                     moves.into_iter().filter_map(|DrainMove { room, to, .. }| Some((room, to.ok()?))).collect();
@@ -121,16 +133,8 @@ impl Judge {
         if !is_even {
             self.uneven_at = Some(day.second);
         }
-        if self
-            .changed_at
-            .take_if(|at| *at + EVEN_S <= day.second || (is_even && *at + GOSSIP_S < day.second))
-            .is_some()
-        {
-            self.count(if is_even {
-                "changes after which the loads were even in time"
-            } else {
-                "changes after which they were not"
-            });
+        if self.changed_at.take_if(|at| is_even && *at + GOSSIP_S < day.second).is_some() {
+            self.count("even in time");
         }
 
         let source = shares.iter().find(|(share, source)| self.could_improve(day, *source, target, share - lowest));

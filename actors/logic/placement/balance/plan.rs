@@ -62,10 +62,11 @@ pub(super) fn plan(mut nodes: Vec<Node>, limit: f64) -> Vec<Move> {
         nodes[source].is_target = false;
         nodes[target].load = nodes[target].load.plus(room.cost());
         sources.remove(&target);
-        moves.push((source, Move { room, from: nodes[source].id.clone(), to: nodes[target].id.clone() }));
+        moves.push(([source, target], Move { room, from: nodes[source].id.clone(), to: nodes[target].id.clone() }));
     }
 
-    moves.retain(|(source, _)| before[*source] - nodes[*source].share() >= GAIN_MIN);
+    let has_gained = |node: &usize| (before[*node] - nodes[*node].share()).abs() >= GAIN_MIN;
+    moves.retain(|(ends, _)| ends.iter().any(has_gained));
     moves.into_iter().map(|(_, planned)| planned).collect()
 }
 
@@ -93,8 +94,7 @@ fn best_room(source: &Node, target: &Node, level: f64, limit: f64) -> Option<usi
         let target_after = target.load.plus(room.cost()).utilisation(&target.capacity);
         let helps = source_after < high
             && target_after <= (high - GAIN_MIN).min(1.0)
-            && target_after - source_after <= difference - GAIN_MIN
-            && (!room.is_noticed || difference > limit);
+            && target_after - source_after <= difference - GAIN_MIN;
 
         let overshoot = (target_after - level).max(level - source_after);
         helps.then_some((room.is_noticed, overshoot.max(limit / 2.0), source_after))

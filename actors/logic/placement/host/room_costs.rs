@@ -18,6 +18,8 @@ const PACKETS_PER_MBPS: f64 = 120.0;
 /// Most CPU that one packet per second can explain, thousandths of a core: twenty times the usual cost. A node's other CPU load, as from
 /// relayed sessions or the API, would stay if its rooms left.
 const PACKET_MILLICORES_MAX: f64 = 0.1;
+/// CPU of a node without rooms, thousandths of a core.
+const IDLE_MILLICORES: u32 = 25;
 /// Bytes of a listed room besides its name.
 const LISTED_OVERHEAD_BYTES: usize = 32;
 
@@ -33,7 +35,8 @@ impl Host {
     /// Divides the node's load among its rooms: egress by their bytes, and CPU by their packets.
     pub(super) fn room_costs(&self, context: &Context<'_>) -> BTreeMap<&RoomName, Cost> {
         let load = context.cluster.own_metadata().map(|own| own.load).unwrap_or_default();
-        let cpu_millicores = f64::from(load.cpu_millicores.saturating_sub(load.recordings.stream_millicores));
+        let other_millicores = IDLE_MILLICORES.saturating_add(load.recordings.stream_millicores);
+        let cpu_millicores = f64::from(load.cpu_millicores.saturating_sub(other_millicores));
 
         // Samples that explain less than half of the egress are from before it began.
         let sampled_kbps: f64 =
