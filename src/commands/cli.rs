@@ -176,6 +176,9 @@ pub(crate) struct Serve {
     /// Region of this node; clients receive it.
     #[arg(long)]
     pub(crate) region: Option<String>,
+    /// Rack or availability zone of this node. Standbys, witnesses and copies go to other zones.
+    #[arg(long)]
+    pub(crate) zone: Option<String>,
     /// IP address that clients use for media.
     #[arg(long, value_name = "ADDRESS")]
     pub(crate) node_ip: Option<String>,
@@ -239,6 +242,7 @@ impl Serve {
         add("port", self.port.map(|port| port.to_string()));
         add("key_file", self.key_file.as_ref().map(quoted));
         add("region", self.region.as_ref().map(quoted));
+        add("zone", self.zone.as_ref().map(quoted));
         add("rtc.node_ip", self.node_ip.as_ref().map(quoted));
         add("rtc.udp_port", self.udp_port.as_ref().map(quoted));
 

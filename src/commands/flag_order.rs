@@ -5,10 +5,11 @@ use clap::{ArgMatches, CommandFactory, FromArgMatches};
 use std::ffi::OsString;
 
 /// The flags of a node that have a name of their own, each with its setting.
-const NAMED: [(&str, &str); 21] = [
+const NAMED: [(&str, &str); 22] = [
     ("port", "port"),
     ("key_file", "key_file"),
     ("region", "region"),
+    ("zone", "zone"),
     ("node_ip", "rtc.node_ip"),
     ("udp_port", "rtc.udp_port"),
     ("udp_port", "rtc.port_range_start"),

@@ -245,7 +245,7 @@ pub fn variables(path: &str) -> Vec<String> {
 
     let name = livekit_variable(path);
     let is_ours = ["cluster.", "tls.", "meetings."].iter().any(|section| path.starts_with(section))
-        || ["node_id", "data_dir", "storage", "roles", "capacity", "region"].contains(&path);
+        || ["node_id", "data_dir", "storage", "roles", "capacity", "region", "zone"].contains(&path);
     let our_name = is_ours.then(|| name.replacen("LIVEKIT_", "STARLING_", 1));
     let older = older.iter().find(|(older_path, _)| *older_path == path).map(|(_, name)| (*name).to_owned());
     our_name.into_iter().chain([name]).chain(older).collect()

@@ -297,6 +297,7 @@ impl Config {
             (interval == 0).then(|| ("signal.ping_interval", "0".into(), "at least 1 s, because clients crash on 0")),
             (!self.storage.is_empty() && !self.storage.starts_with("s3://"))
                 .then(|| ("storage", quoted(&self.storage), "s3://BUCKET or s3://BUCKET/PREFIX")),
+            (!is_zone(&self.zone)).then(|| ("zone", quoted(&self.zone), ZONE_RULE)),
             (!is_path_prefix(&self.path_prefix)).then(|| ("path_prefix", quoted(&self.path_prefix), PATH_PREFIX_RULE)),
             (!self.link_key.is_empty() && self.keys.secret(&self.link_key).is_none())
                 .then(|| ("link_key", "unknown".into(), "the name of one of the API keys")),
@@ -377,6 +378,14 @@ impl Config {
     }
 }
 
+const ZONE_BYTES_MAX: usize = 64;
+const ZONE_RULE: &str = "at most 64 letters, digits, '-', '_' and '.'";
+
+/// Whether the text is empty or names a zone. With a stray space, one zone would count as two.
+fn is_zone(zone: &str) -> bool {
+    zone.len() <= ZONE_BYTES_MAX && zone.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_.".contains(letter))
+}
+
 const PATH_PREFIX_RULE: &str =
     "a path such as /video, without a slash at its end, whose first part is no route of the node such as /admin";
 /// First parts of routes that a prefix would hide. Newer routes are left out, because released configurations may have them as their prefix.
@@ -418,6 +427,19 @@ mod tests {
     fn default_configuration_needs_only_api_keys() {
         assert_eq!(valid().validate(), Ok(()));
         assert_eq!(Config::default().validate(), Err(ConfigError::NoKeys));
+    }
+
+    #[test]
+    fn zone_has_at_most_64_plain_characters() {
+        let validate = |zone: &str| Config { zone: zone.into(), ..valid() }.validate();
+        for zone in ["", "eu-west-1a", "Rack_1.2", &"a".repeat(64)] {
+            assert_eq!(validate(zone), Ok(()));
+        }
+
+        for zone in ["rack 1", "a\n", "zoné", &"a".repeat(65)] {
+            let expected = format!("zone is {zone:?}, but must be at most 64 letters, digits, '-', '_' and '.'");
+            assert_eq!(validate(zone).unwrap_err().to_string(), expected);
+        }
     }
 
     #[test]
