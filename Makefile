@@ -40,7 +40,7 @@ cluster: node
 test:
 	tests/run $(ARGS)
 
-## runs every test and story, failover and chaos scenarios, and 70,000 simulated clusters
+## runs every test and story, failover and chaos scenarios, and 75,000 simulated clusters
 test-all:
 	tests/run --all $(ARGS)
 

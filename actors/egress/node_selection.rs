@@ -14,6 +14,7 @@ use starling_placement::standby;
 use starling_protocol::RoomName;
 use starling_protocol::livekit as lk;
 use starling_runtime::blob::Blob;
+use starling_runtime::zones::Spread;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -21,12 +22,14 @@ use std::sync::Arc;
 /// Error of a recording on a node with the role `record`, but without a folder for recordings.
 const NO_FOLDER: &str = "this node keeps no recordings: it has no data_dir";
 
-/// The nodes that can store replicas of a room's recordings, the best first: the room's standby if it has a recording role.
+/// The nodes that can store replicas of a room's recordings, the best first: those in other zones, and then the room's
+/// standby if it has a recording role.
 pub(crate) fn replica_nodes(reach: &Reach, room: &RoomName) -> Vec<MemberId> {
     let mut candidates = reach.candidates(&REPLICAS, room);
     candidates.retain(|candidate| candidate != reach.me());
     let standby = standby(reach.view(), room, reach.me());
     candidates.sort_by_key(|candidate| Some(candidate) != standby.as_ref());
+    Spread::on(reach.view(), [reach.me()]).prefer_widening(reach.view(), &mut candidates);
     candidates
 }
 

@@ -4,9 +4,10 @@ use crate::effect::EgressEffect;
 use crate::recording::{Recording, Stage, is_final};
 use crate::state::EgressState;
 use starling_cluster::member::MemberId;
-use starling_jobs::policy::COMPOSITIONS;
+use starling_jobs::policy::{COMPOSITIONS, REPLICAS};
 use starling_jobs::{Effect, Job, Jobs, Owner, Reach};
 use starling_protocol::livekit::EgressStatus;
+use starling_runtime::zones::Spread;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -17,6 +18,12 @@ const MOVED_WAIT: Duration = Duration::from_secs(50);
 
 fn claim_of(member: &MemberId) -> Owner<'_> {
     Owner::Claim { epoch: 0, member }
+}
+
+/// Whether a replica on this member would be lost with this node's zone, although a node in another zone could store one.
+fn is_replica_too_near(reach: &Reach, replica_node: &MemberId) -> bool {
+    let spread = Spread::on(reach.view(), [reach.me(), replica_node]);
+    spread.widening(reach.view()).any(|member| reach.is_candidate(&REPLICAS, &member.id))
 }
 
 impl Recording {
@@ -64,6 +71,7 @@ impl EgressState {
         for (id, recording) in &mut self.recordings {
             // A node that has restarted may have an empty disk.
             recording.replicated.take_if(|(_, node)| !is_living(node));
+            recording.replicated.take_if(|(_, node)| is_replica_too_near(reach, node));
             let has_failed = recording.egress.status() == EgressStatus::EgressFailed;
             recording.origin.take_if(|origin| has_failed && !is_living(origin));
             recording.log_node.take_if(|to| !recording.has_recorder && reach.loss(&COMPOSITIONS, to).is_some());

@@ -3,10 +3,11 @@
 use crate::config::Retention;
 use crate::disk_store::DiskUsage;
 use crate::effect::EgressEffect;
+use crate::node_selection::replica_nodes;
 use crate::recording::{Composed, ComposedFile, Stage};
 use crate::state::EgressState;
 use starling_cluster::View;
-use starling_cluster::member::{BootId, MemberId, NodeMetadata};
+use starling_cluster::member::{BootId, MemberId, NodeMetadata, Role};
 use starling_jobs::Reach;
 use starling_media::id::RoomKey;
 use starling_protocol::livekit as lk;
@@ -323,6 +324,48 @@ fn replica_is_composed_once_no_other_node_has_the_recording() {
     assert_eq!(drive(&mut state, 32 * S), ["search a"]);
     state.search_finished("a", false, 33 * S);
     assert_eq!((drive(&mut state, 33 * S), state.has_original("a")), (vec!["compose a".to_owned()], true));
+}
+
+/// A cluster of this node in the zone `a`, and of others with their zones. All store recordings.
+fn reach_in_zones(others: &[(&str, &str)]) -> Reach {
+    let metadata = |(name, zone): &(&str, &str)| NodeMetadata {
+        zone: (*zone).into(),
+        roles: [Role::Room, Role::Record].into(),
+        ..NodeMetadata::new(member(name))
+    };
+    let members = others.iter().chain(&[("ND_me", "a")]).map(metadata);
+    Reach::new(View::of_serving(member("ND_me"), members).into(), starling_runtime::clock::now())
+}
+
+#[test]
+fn replicas_go_to_other_zones_first() {
+    let reach = reach_in_zones(&[("ND_1", "a"), ("ND_2", "a"), ("ND_3", "b"), ("ND_4", "c")]);
+    for room in 0..50 {
+        let nodes = replica_nodes(&reach, &room.to_string().as_str().into());
+        let is_near: Vec<bool> = nodes.iter().map(|node| reach.view().zone_of(node) == "a").collect();
+        assert_eq!(is_near, [false, false, true, true], "room {room}");
+    }
+}
+
+#[test]
+fn segments_in_one_zone_are_sent_again_when_another_zone_returns() {
+    let mut state = EgressState::default();
+    state.record(ROOM, 0, info("a"), false, 0, S);
+    drive(&mut state, S);
+    state.stop("a", S);
+    drive(&mut state, S);
+
+    state.replicated("a", S, member("ND_near"));
+    state.follow_cluster(&reach_in_zones(&[("ND_near", "a")]));
+    assert_eq!(state.unreplicated(), []);
+
+    let two_zones = reach_in_zones(&[("ND_near", "a"), ("ND_far", "b")]);
+    state.follow_cluster(&two_zones);
+    assert_eq!(state.unreplicated().len(), 1);
+
+    state.replicated("a", S, member("ND_far"));
+    state.follow_cluster(&two_zones);
+    assert_eq!(state.unreplicated(), []);
 }
 
 #[test]

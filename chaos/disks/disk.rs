@@ -29,6 +29,8 @@ pub(crate) enum Bug {
     TrustedClock,
     /// No node answers a request for its vote.
     NoVotes,
+    /// No node publishes its zone.
+    NoZones,
 }
 
 /// The content of a file; missing pages are zero.

@@ -43,12 +43,17 @@ impl Network {
     pub(crate) fn start(
         network: &Arc<Mutex<Self>>,
         me: MemberId,
+        zone: &str,
         disk: Disk,
         bucket: Option<Disk>,
         config: ObjectsConfig,
         clock: Clock,
     ) {
-        let metadata = NodeMetadata { roles: [Role::Room, Role::Record].into(), ..NodeMetadata::new(me.clone()) };
+        let metadata = NodeMetadata {
+            roles: [Role::Room, Role::Record].into(),
+            zone: zone.into(),
+            ..NodeMetadata::new(me.clone())
+        };
         let view = watch::Sender::new(Arc::clone(&SingleNode::new(metadata).view().borrow()));
         let storage =
             Storage::simulated(Store::of(disk.clone()), Database::in_directory(disk.clone()), bucket.map(Store::of));

@@ -100,7 +100,7 @@ impl Promise {
     }
 
     /// The number of disks with the bytes that this promise is about.
-    fn copies(&self, disks: &[Disk]) -> usize {
+    pub(crate) fn copies(&self, disks: &[Disk]) -> usize {
         let is_good = |bytes: &Bytes| match self {
             Self::File(key) => bytes == key,
             Self::Attended(..) | Self::Erased(..) => self.is_in(serde_json::from_slice(bytes).ok()),

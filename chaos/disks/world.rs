@@ -13,30 +13,33 @@ use starling_objects::{Entry, Evacuation, Objects, Unsecured, VOTE_INTERVAL};
 use starling_runtime::{clock, simulation};
 use starling_storage::Database;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::sleep;
 
 const STEPS: usize = 50;
 /// Time in which the nodes have to put everything right.
-const QUIET_TIME: Duration = Duration::from_secs(40);
+pub(crate) const QUIET_TIME: Duration = Duration::from_secs(40);
 
 /// How often each thing has happened.
 pub(crate) type Counts = BTreeMap<&'static str, usize>;
 
-struct World {
-    random: StdRng,
-    network: Arc<Mutex<Network>>,
-    nodes: Vec<NodeId>,
+pub(crate) struct World {
+    pub random: StdRng,
+    pub network: Arc<Mutex<Network>>,
+    pub nodes: Vec<NodeId>,
+    /// The zone with which each node starts; may be empty.
+    pub zones: Vec<&'static str>,
     /// One for each node, and then the bucket.
-    disks: Vec<Disk>,
+    pub disks: Vec<Disk>,
     /// Earlier states of the disks.
     snapshots: Vec<Disk>,
     /// Nodes that start from now on use the bucket.
     has_bucket: bool,
     boots: u64,
-    requested: Vec<Promise>,
-    acknowledged: Arc<Mutex<BTreeSet<Promise>>>,
+    pub requested: Vec<Promise>,
+    pub acknowledged: Arc<Mutex<BTreeSet<Promise>>>,
     excused: BTreeSet<Promise>,
     /// Keys of which a copy has been changed or cut.
     damaged: BTreeSet<String>,
@@ -48,50 +51,44 @@ struct World {
     misconfigured: Option<usize>,
 }
 
-pub(crate) fn simulate(seed: u64, bug: Option<Bug>, has_mistakes: bool, is_verbose: bool) -> Result<Counts, String> {
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_time()
-        .start_paused(true)
-        .build()
-        .map_err(|it| it.to_string())?;
-
-    let mut random = StdRng::seed_from_u64(seed);
-    let nodes: Vec<_> =
-        (0..random.random_range(1..=4)).filter_map(|number| NodeId::try_from(format!("n{number}")).ok()).collect();
-    let [disks, snapshots] = [(); 2].map(|()| (0..=nodes.len()).map(|_| Disk::default()).collect());
-    let loss = if random.random() { 0.0 } else { 0.05 };
-    let network = Network {
-        processes: BTreeMap::new(),
-        apart: BTreeSet::new(),
-        loss,
-        random: StdRng::from_rng(&mut random),
-        vote_random: StdRng::seed_from_u64(!seed),
-    };
-    let network = Arc::new(Mutex::new(network));
-    let (requested, acknowledged, excused, damaged) = Default::default();
-
-    let world = World {
-        random,
-        network,
-        clocks: nodes.iter().map(|_| Clock::default()).collect(),
-        nodes,
-        disks,
-        snapshots,
-        has_bucket: false,
-        boots: 0,
-        requested,
-        acknowledged,
-        excused,
-        damaged,
-        bug,
-        has_mistakes,
-        misconfigured: None,
-    };
-    runtime.block_on(world.run(is_verbose))
-}
-
 impl World {
-    async fn run(mut self, is_verbose: bool) -> Result<Counts, String> {
+    pub(crate) fn new(seed: u64, sizes: RangeInclusive<i32>, bug: Option<Bug>, has_mistakes: bool) -> Self {
+        let mut random = StdRng::seed_from_u64(seed);
+        let nodes: Vec<_> =
+            (0..random.random_range(sizes)).filter_map(|number| NodeId::try_from(format!("n{number}")).ok()).collect();
+        let [disks, snapshots] = [(); 2].map(|()| (0..=nodes.len()).map(|_| Disk::default()).collect());
+        let loss = if random.random() { 0.0 } else { 0.05 };
+        let network = Network {
+            processes: BTreeMap::new(),
+            apart: BTreeSet::new(),
+            loss,
+            random: StdRng::from_rng(&mut random),
+            vote_random: StdRng::seed_from_u64(!seed),
+        };
+        let network = Arc::new(Mutex::new(network));
+        let (requested, acknowledged, excused, damaged) = Default::default();
+
+        Self {
+            random,
+            network,
+            clocks: nodes.iter().map(|_| Clock::default()).collect(),
+            zones: vec![""; nodes.len()],
+            nodes,
+            disks,
+            snapshots,
+            has_bucket: false,
+            boots: 0,
+            requested,
+            acknowledged,
+            excused,
+            damaged,
+            bug,
+            has_mistakes,
+            misconfigured: None,
+        }
+    }
+
+    pub(crate) async fn run(mut self, is_verbose: bool) -> Result<Counts, String> {
         simulation::begin(clock::now(), START_MS);
         let bucket_from = self.random.random_range(0..5 * STEPS).saturating_sub(STEPS / 2);
         let mut counts = Counts::new();
@@ -121,8 +118,7 @@ impl World {
         }
 
         self.heal().await;
-        let mut promises = self.acknowledged.lock().clone();
-        promises.retain(|promise| !self.requested.iter().any(|other| other.ends(promise)));
+        let promises = self.promises();
 
         let wanted_copies = if self.has_bucket { 1 } else { self.nodes.len().min(2) };
         for objects in (0..self.nodes.len()).filter_map(|node| self.objects(node)) {
@@ -142,18 +138,25 @@ impl World {
         Ok(counts)
     }
 
-    fn print_copies(&self, promise: &Promise) {
+    /// The acknowledged requests that no later one has undone.
+    pub(crate) fn promises(&self) -> BTreeSet<Promise> {
+        let mut promises = self.acknowledged.lock().clone();
+        promises.retain(|promise| !self.requested.iter().any(|other| other.ends(promise)));
+        promises
+    }
+
+    pub(crate) fn print_copies(&self, promise: &Promise) {
         for node in 0..self.nodes.len() {
             let entry = self.objects(node).and_then(|objects| objects.entry(&promise.entry().id));
             println!("n{node} has {} and {:?}", serde_json::json!(entry), self.disks[node].object(promise.key()));
         }
     }
 
-    fn objects(&self, node: usize) -> Option<Arc<Objects>> {
+    pub(crate) fn objects(&self, node: usize) -> Option<Arc<Objects>> {
         self.network.lock().processes.get(&self.nodes[node]).map(|process| Arc::clone(&process.objects))
     }
 
-    fn request(&mut self, node: usize, step: usize) -> &'static str {
+    pub(crate) fn request(&mut self, node: usize, step: usize) -> &'static str {
         let promise = match (self.random.random_range(0..10), self.requested.choose(&mut self.random).cloned()) {
             (0..2, Some(earlier)) => Promise::Deleted(earlier.key().into()),
             (2..4, Some(Promise::Attended(key, identity))) => Promise::Erased(key, identity),
@@ -164,7 +167,11 @@ impl World {
             _ if self.has_mistakes => Promise::File(Promise::file_key(step, 100)),
             _ => Promise::File(format!("uploads/{:032}/FI_{step:020}/a.txt", 0)),
         };
+        self.submit(node, promise)
+    }
 
+    /// Makes a request in a task of the node, if that runs.
+    pub(crate) fn submit(&mut self, node: usize, promise: Promise) -> &'static str {
         let mut network = self.network.lock();
         let disk = self.disks[node].clone();
         let acknowledged = Arc::clone(&self.acknowledged);
@@ -304,7 +311,7 @@ impl World {
             .collect()
     }
 
-    fn stop(&mut self, node: usize) {
+    pub(crate) fn stop(&mut self, node: usize) {
         self.disks[node] = self.disks[node].crash(&mut self.random);
         self.network.lock().processes.remove(&self.nodes[node]);
     }
@@ -315,32 +322,34 @@ impl World {
                 self.stop(node);
             }
 
-            if self.objects(node).is_some() || !self.random.random_bool(share) {
-                continue;
+            if self.objects(node).is_none() && self.random.random_bool(share) {
+                self.start(node).await;
             }
-
-            let disk = self.disks[node].clone();
-            self.boots += 1;
-            disk.state().bug = self.bug;
-
-            if self.bug == Some(Bug::ForgottenDeletions) {
-                let deleted = stored_entries(&self.disks[node..=node]).await.into_iter().filter(Entry::is_deleted);
-                let _ =
-                    Database::in_directory(disk.clone()).write(TABLE, deleted.map(|it| (it.id, None)).collect()).await;
-            }
-
-            let me = MemberId { node_id: self.nodes[node].clone(), boot_id: BootId::after(None, self.boots) };
-            let bucket = if self.has_bucket { self.disks.last().cloned() } else { None };
-            let keep = match self.misconfigured {
-                _ if !self.has_mistakes => Duration::ZERO,
-                Some(wrong) if wrong == node => SHORT_KEEP,
-                _ => KEEP,
-            };
-
-            let has_others = self.nodes.len() > 1 && self.bug != Some(Bug::LoneRetention);
-            let config = settings(keep, has_others, self.bug != Some(Bug::TrustedClock));
-            Network::start(&self.network, me, disk, bucket, config, self.clocks[node].clone());
         }
+    }
+
+    pub(crate) async fn start(&mut self, node: usize) {
+        let disk = self.disks[node].clone();
+        self.boots += 1;
+        disk.state().bug = self.bug;
+
+        if self.bug == Some(Bug::ForgottenDeletions) {
+            let deleted = stored_entries(&self.disks[node..=node]).await.into_iter().filter(Entry::is_deleted);
+            let _ = Database::in_directory(disk.clone()).write(TABLE, deleted.map(|it| (it.id, None)).collect()).await;
+        }
+
+        let me = MemberId { node_id: self.nodes[node].clone(), boot_id: BootId::after(None, self.boots) };
+        let bucket = if self.has_bucket { self.disks.last().cloned() } else { None };
+        let keep = match self.misconfigured {
+            _ if !self.has_mistakes => Duration::ZERO,
+            Some(wrong) if wrong == node => SHORT_KEEP,
+            _ => KEEP,
+        };
+
+        let has_others = self.nodes.len() > 1 && self.bug != Some(Bug::LoneRetention);
+        let config = settings(keep, has_others, self.bug != Some(Bug::TrustedClock));
+        let zone = if self.bug == Some(Bug::NoZones) { "" } else { self.zones[node] };
+        Network::start(&self.network, me, zone, disk, bucket, config, self.clocks[node].clone());
     }
 
     /// Ends all faults. As the manual says, the operator then deletes damaged databases.

@@ -13,6 +13,7 @@ from .stories import Choice, job
 CLUSTERS = ["starling-sim", "--from", os.environ.get("STARLING_FIRST_SEED", "random")]
 CAMPAIGNS = {
     "20000 simulated clusters with failing disks": ["starling-disk-sim", "--seeds", "20000"],
+    "5000 simulated clusters that lose a zone": ["starling-disk-sim", "--zones", "--seeds", "5000"],
     "10000 simulated clusters": [*CLUSTERS, "--seeds", "10000"],
     "20000 simulated clusters with subrooms": [*CLUSTERS, "--seeds", "20000", "--subrooms", "--twice-one-in", "100"],
     "20000 simulated clusters with jobs": [*CLUSTERS, "--seeds", "20000", "--jobs", "--twice-one-in", "100"],

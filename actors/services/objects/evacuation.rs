@@ -6,13 +6,20 @@
 use crate::entry::{Content, CopyState, Entry};
 use crate::keys::Kind;
 use crate::own_copies::Depth;
+use crate::plan::Nodes;
 use crate::repair::SCRUB_AGE;
 use crate::service::{CHUNK, Objects};
 use crate::wire::{STAYING, StorageAnswer, StorageCall};
+use parking_lot::Mutex;
 use starling_cluster::member::{MemberId, MemberState};
 use starling_runtime::node_calls::{call_all, ids};
-use std::collections::BTreeMap;
+use starling_runtime::zones::spread_within;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+/// Time in which a leaving node gives its objects a second zone. The repair of their other holders continues after that.
+const SPREAD_TIME: Duration = Duration::from_secs(15);
 
 /// Data that only this node has.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -68,6 +75,9 @@ impl Objects {
                 done.0.remove(&entry.id);
             }
 
+            // Recordings are left to the repair, or each restart of a node would copy all of its recordings.
+            let small = left.iter().filter(|it| it.kind() != Kind::Recording).map(|it| it.id.clone()).collect();
+
             for node in staying.iter().filter(|node| nodes.older().all(|older| older != *node)) {
                 self.confirm_copies(node, &left, done).await;
                 left.retain(|entry| !done.0.contains_key(&entry.id));
@@ -75,12 +85,14 @@ impl Objects {
 
             let has_target = |entry: &Entry| nodes.targets(entry).iter().any(|node| staying.contains(node));
             let ids = left.iter().filter(|entry| has_target(entry)).map(|entry| entry.id.clone()).collect();
-            for (entry, node) in self.copy_all(ids, true).await {
+            for (entry, node) in self.copy_all(ids, &Nodes::targets).await {
                 // A node that could not read this version of a report has kept another one.
                 if self.entry(&entry.id).is_some_and(|now| now.content == entry.content || now.is_deleted()) {
                     done.0.insert(entry.id, (entry.content, node));
                 }
             }
+
+            self.spread_without_me(small, done).await;
 
             // Older nodes cannot store connection logs and transcripts, which must not prevent a rollback.
             left.retain(|it| !done.0.contains_key(&it.id) && (!it.kind().is_part() || has_target(it)));
@@ -90,6 +102,32 @@ impl Objects {
 
         let recordings = left.iter().filter(|entry| entry.kind() == Kind::Recording).count();
         Unsecured { objects: left.len() - recordings + unknown, recordings, lacks_target }
+    }
+
+    /// Gives objects a copy outside the zone of the node that has confirmed one, so that they outlast that zone once this node is gone.
+    async fn spread_without_me(&self, ids: Vec<String>, done: &Evacuation) {
+        let targets = &|nodes: &Nodes, entry: &Entry| match done.0.get(&entry.id) {
+            Some((_, keeper)) if entry.is_held_by(self.name()) => nodes.targets_beside(entry, keeper),
+            _ => Vec::new(),
+        };
+
+        let remaining = &Mutex::new(BTreeSet::from_iter(ids));
+        let attempt = || async move {
+            let nodes = self.nodes();
+            let is_due = |entry: &Entry| remaining.lock().contains(&entry.id) && !targets(&nodes, entry).is_empty();
+            let due = self.select(|entry| is_due(entry).then(|| entry.id.clone())).await;
+            let wanted = due.len();
+
+            let copied = self.copy_all(due, targets).await;
+            for (entry, _) in &copied {
+                remaining.lock().remove(&entry.id);
+            }
+            copied.len() == wanted
+        };
+
+        if self.nodes().has_zones() && !spread_within(SPREAD_TIME, attempt).await {
+            tracing::warn!("some objects of this leaving node have not reached a second zone; the repair continues");
+        }
     }
 
     /// The other nodes that store objects and do not leave, by their own word.

@@ -5,6 +5,7 @@ use crate::keys::Kind;
 use starling_cluster::View;
 use starling_cluster::member::{LinkState, Member, MemberId, MemberState, Role};
 use starling_placement::ranked;
+use starling_runtime::zones::Spread;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -48,7 +49,7 @@ pub(crate) fn judge(entry: &Entry, me: &str, found: Option<Measured>) -> Verdict
 pub enum Shortage {
     /// No running node and no bucket has it.
     NoCopy,
-    /// The object is on one node only, or not in the bucket yet.
+    /// The object is on one node only, in one of several zones only, or not in the bucket yet.
     OneCopy,
 }
 
@@ -95,6 +96,8 @@ pub(crate) struct Nodes {
     pub view: Arc<View>,
     has_bucket: bool,
     living: BTreeSet<String>,
+    /// The zone of each node that has one.
+    zones: BTreeMap<String, String>,
     /// When each node was last alive, for [`REBOOT_TIME`].
     seen: BTreeMap<String, Instant>,
     started: Instant,
@@ -103,11 +106,22 @@ pub(crate) struct Nodes {
 
 impl Nodes {
     pub(crate) fn new(view: Arc<View>, has_bucket: bool, now: Instant) -> Self {
-        Self { view, has_bucket, living: BTreeSet::new(), seen: BTreeMap::new(), started: now, now }
+        Self {
+            view,
+            has_bucket,
+            living: BTreeSet::new(),
+            zones: BTreeMap::new(),
+            seen: BTreeMap::new(),
+            started: now,
+            now,
+        }
     }
 
     pub(crate) fn update(&mut self, view: Arc<View>, now: Instant) {
         self.living = view.living().map(|member| member.id.node_id.to_string()).collect();
+        let zoned = view.members.values().filter(|member| !member.zone().is_empty());
+        self.zones = zoned.map(|member| (member.id.node_id.to_string(), member.zone().to_owned())).collect();
+
         self.seen.extend(self.living.iter().map(|node| (node.clone(), now)));
         self.seen.retain(|_, at| now < *at + REBOOT_TIME);
         self.view = view;
@@ -116,6 +130,10 @@ impl Nodes {
 
     pub(crate) fn is_living(&self, holder: &str) -> bool {
         self.living.contains(holder)
+    }
+
+    pub(crate) fn has_zones(&self) -> bool {
+        !self.zones.is_empty()
     }
 
     /// The living nodes of versions without a catalog.
@@ -129,6 +147,53 @@ impl Nodes {
         targets.retain(|node| *node != self.view.me && !has_given_up(entry, node));
         targets.sort_by_key(|node| entry.state_at(node.node_id.as_str()).is_none());
         targets
+    }
+
+    /// The nodes for the further copy that an object needs, those in another zone first. Once it has enough copies, only those remain.
+    pub(crate) fn repair_targets(&self, entry: &Entry) -> Vec<MemberId> {
+        if self.work(entry, false) != Some(Work::Copy) {
+            return Vec::new();
+        }
+
+        let mut targets = self.targets(entry);
+        targets.retain(|node| !entry.is_held_by(node.node_id.as_str()));
+
+        let spread = self.spread(self.counted_holders(entry));
+        if self.counted_holders(entry).count() >= COPIES {
+            targets.retain(|node| spread.is_widened_by(self.view.zone_of(node)));
+        }
+        spread.prefer_widening(&self.view, &mut targets);
+        targets
+    }
+
+    /// The nodes for a further copy when this node leaves, and `keeper` has confirmed one: those outside the keeper's zone.
+    pub(crate) fn targets_beside(&self, entry: &Entry, keeper: &MemberId) -> Vec<MemberId> {
+        let spread = Spread::on(&self.view, [keeper]);
+        let mut targets = self.targets(entry);
+        targets.retain(|node| spread.is_widened_by(self.view.zone_of(node)));
+        targets
+    }
+
+    /// Whether the loss of one zone would destroy the object, although a node in another one could take a copy.
+    pub(crate) fn lacks_zone(&self, entry: &Entry) -> bool {
+        !self.has_bucket && self.can_widen(entry, self.spread(self.counted_holders(entry)))
+    }
+
+    fn can_widen(&self, entry: &Entry, spread: Spread<'_>) -> bool {
+        // A suspect node may only have paused.
+        spread.widening(&self.view).any(|member| {
+            member.state != MemberState::Draining && can_hold(member, entry.kind()) && !has_given_up(entry, &member.id)
+        })
+    }
+
+    fn spread<'a>(&self, holders: impl Iterator<Item = &'a str>) -> Spread<'_> {
+        Spread::of(holders.map(|holder| self.zones.get(holder).map_or("", String::as_str)))
+    }
+
+    /// The holders whose copies need no replacement: the living ones, and for a recording those that may be rebooting.
+    fn counted_holders<'a>(&self, entry: &'a Entry) -> impl Iterator<Item = &'a str> {
+        let may_return = |holder: &str| self.seen.contains_key(holder) || self.now < self.started + REBOOT_TIME;
+        entry.holders().filter(move |it| self.is_living(it) || entry.kind() == Kind::Recording && may_return(it))
     }
 
     pub(crate) fn ranked(&self, entry: &Entry) -> Vec<MemberId> {
@@ -164,9 +229,11 @@ impl Nodes {
         };
 
         let had_more = entry.claims.len() - entry.given_up() > 1;
-        match entry.holders().filter(|holder| self.is_living(holder)).count() {
+        let living_holders = || entry.holders().filter(|holder| self.is_living(holder));
+        match living_holders().count() {
             0 => Some(Shortage::NoCopy),
             copies if self.has_bucket || copies < COPIES && (had_more || could_have_more()) => Some(Shortage::OneCopy),
+            _ if self.can_widen(entry, self.spread(living_holders())) => Some(Shortage::OneCopy),
             _ => None,
         }
     }
@@ -174,7 +241,6 @@ impl Nodes {
     /// `is_expired`: the retention has passed, by the agreement of the nodes.
     pub(crate) fn work(&self, entry: &Entry, is_expired: bool) -> Option<Work> {
         let me = self.view.me.node_id.as_str();
-        let may_return = |holder: &str| self.seen.contains_key(holder) || self.now < self.started + REBOOT_TIME;
         if entry.is_deleted() {
             return None;
         }
@@ -188,9 +254,9 @@ impl Nodes {
             return entry.holders().next().is_none().then_some(Work::Delete(Reason::DiskLimit));
         }
 
-        let counts = |holder: &&str| self.is_living(holder) || entry.kind() == Kind::Recording && may_return(holder);
+        let lacks_copy = || self.counted_holders(entry).count() < COPIES || self.lacks_zone(entry);
         let has_others = self.living.len() > 1 && !self.has_bucket;
-        (has_others && entry.is_held_by(me) && entry.holders().filter(counts).count() < COPIES).then_some(Work::Copy)
+        (has_others && entry.is_held_by(me) && lacks_copy()).then_some(Work::Copy)
     }
 
     /// Whether this node may give up its copy for space: not while it is the only one, and another node could take a second.

@@ -3,7 +3,7 @@
 use crate::entry::Entry;
 use crate::keys::Kind;
 use crate::own_copies::Depth;
-use crate::plan::{Reason, Shortage, Work};
+use crate::plan::{Nodes, Reason, Shortage, Work};
 use crate::service::{Objects, now_ms};
 use futures_util::future::BoxFuture;
 use starling_protocol::RoomName;
@@ -147,7 +147,7 @@ impl Objects {
             // Objects that always fail must not hold up the others.
             let first = round.wrapping_mul(7_919) % short.len().max(1);
             short.rotate_left(first);
-            self.copy_all(short, false).await;
+            self.copy_all(short, &Nodes::repair_targets).await;
             sleep(ROUND / 5).await;
         }
     }

@@ -22,11 +22,12 @@ fn recording(holders: &[&str]) -> Entry {
     held(recording_key("EG_000000000000"), holders)
 }
 
-/// The view of the first node, some time after its start.
+/// The view of the first node, some time after its start. A name such as `a@x` puts the node `a` into the zone `x`.
 fn nodes(living: &[&str], after_s: u64) -> Nodes {
     let views = living.iter().map(|name| {
-        let id = MemberId { node_id: (*name).to_owned().try_into().unwrap(), boot_id: BootId::after(None, 1) };
-        let metadata = NodeMetadata { roles: [Role::Record].into(), ..NodeMetadata::new(id) };
+        let (name, zone) = name.split_once('@').unwrap_or((name, ""));
+        let id = MemberId { node_id: name.to_owned().try_into().unwrap(), boot_id: BootId::after(None, 1) };
+        let metadata = NodeMetadata { roles: [Role::Record].into(), zone: zone.into(), ..NodeMetadata::new(id) };
         (**SingleNode::new(metadata).view().borrow()).clone()
     });
     let view = views.reduce(|mut all, other| {
@@ -106,6 +107,32 @@ fn copy_that_one_node_has_given_up_is_replaced_by_another() {
     let entry = recording(&["a", "b"]).claimed("b", CopyState::Expired, 2);
     let three = nodes(&["a", "b", "c"], 999);
     assert_eq!((three.work(&entry, false), three.shortage(&entry)), (Some(Work::Copy), Some(Shortage::OneCopy)));
+}
+
+fn repair_targets(nodes: &Nodes, holders: &[&str]) -> Vec<String> {
+    nodes.repair_targets(&recording(holders)).iter().map(|node| node.node_id.to_string()).collect()
+}
+
+#[test]
+fn copies_in_one_zone_get_a_further_one_in_another() {
+    let nodes = nodes(&["a@x", "b@x", "c@x", "d@y"], 999);
+    assert_eq!(repair_targets(&nodes, &["a"])[0], "d");
+    assert_eq!(repair_targets(&nodes, &["a"]).len(), 3);
+
+    assert_eq!(repair_targets(&nodes, &["a", "b"]), ["d"]);
+    assert_eq!(nodes.shortage(&recording(&["a", "b"])), Some(Shortage::OneCopy));
+
+    assert_eq!(repair_targets(&nodes, &["a", "d"]), [""; 0]);
+    assert_eq!(nodes.shortage(&recording(&["a", "d"])), None);
+}
+
+#[test]
+fn two_copies_suffice_without_a_node_in_another_zone() {
+    let entry = recording(&["a", "b"]);
+    for living in [["a@x", "b@x", "c@x"], ["a@x", "b@x", "c"], ["a@x", "b", "c@y"], ["a", "b", "c"]] {
+        let nodes = nodes(&living, 999);
+        assert_eq!((nodes.work(&entry, false), nodes.shortage(&entry)), (None, None), "{living:?}");
+    }
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use crate::entry::{CopyState, Entry};
 use crate::keys::Kind;
 use crate::own_copies::Depth;
-use crate::plan::{COPIES, Work};
+use crate::plan::{COPIES, Nodes, Work};
 use crate::reads::Source;
 use crate::service::{Objects, now_ms};
 use crate::wire::{NodeCall, StorageAnswer, StorageCall, from_json, to_json};
@@ -14,6 +14,7 @@ use starling_cluster::member::MemberId;
 use starling_runtime::calls::Unavailable;
 use starling_runtime::clock;
 use starling_runtime::node_calls::call_node;
+use starling_runtime::zones::{SECOND_COPY_WAIT, Spread, spread_within};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -23,31 +24,33 @@ const PARALLEL_COPIES: usize = 4;
 const FAILURES_MAX: u32 = 8;
 /// Time for which a request to keep an object waits for a transfer that is running.
 const BUSY_AFTER: Duration = Duration::from_secs(20);
-/// Time for which a write waits for its second copy. The repair continues after that.
-const SECOND_COPY_WAIT: Duration = Duration::from_secs(5);
 
 impl Objects {
+    /// Makes the second copy of an object that was just written. Only a copy for another zone gets several attempts.
     pub(crate) async fn copy_now(&self, id: &str) {
-        if self.entry(id).is_some_and(|entry| self.nodes().work(&entry, false) == Some(Work::Copy)) {
-            let _ = timeout(SECOND_COPY_WAIT, self.copy_all(vec![id.into()], false)).await;
-        }
+        let attempt = || async move {
+            if self.entry(id).is_some_and(|entry| self.nodes().work(&entry, false) == Some(Work::Copy)) {
+                self.copy_all(vec![id.into()], &Nodes::repair_targets).await;
+            }
+            !self.entry(id).is_some_and(|entry| self.nodes().lacks_zone(&entry))
+        };
+
+        // After a failure, the object counts as at risk until the repair has copied it.
+        spread_within(SECOND_COPY_WAIT, attempt).await;
     }
 
-    /// Gives one more node a copy of each object, and returns those that have succeeded. With `accepts_holders`, a node that has one will do.
-    pub(crate) async fn copy_all(&self, ids: Vec<String>, accepts_holders: bool) -> Vec<(Entry, MemberId)> {
+    /// Gives each object to the first of its `targets` that accepts it, and returns those that have succeeded.
+    pub(crate) async fn copy_all(
+        &self,
+        ids: Vec<String>,
+        targets: &(dyn Fn(&Nodes, &Entry) -> Vec<MemberId> + Sync),
+    ) -> Vec<(Entry, MemberId)> {
         let failures = &Mutex::new(BTreeMap::<(MemberId, Kind), u32>::new());
         let copy = |id: String| async move {
             let entry = self.entry(&id).filter(|entry| entry.is_held_by(self.name()))?;
-            let nodes = self.nodes();
-            if !accepts_holders && nodes.work(&entry, false) != Some(Work::Copy) {
-                return None;
-            }
-
-            for node in nodes.targets(&entry) {
+            for node in targets(&self.nodes(), &entry) {
                 let key = (node.clone(), entry.kind());
-                if !accepts_holders && entry.is_held_by(node.node_id.as_str())
-                    || failures.lock().get(&key) >= Some(&FAILURES_MAX)
-                {
+                if failures.lock().get(&key) >= Some(&FAILURES_MAX) {
                     continue;
                 }
                 if self.copy_to(&entry, &node).await {
@@ -64,13 +67,17 @@ impl Objects {
         stream::iter(ids).map(copy).buffer_unordered(PARALLEL_COPIES).filter_map(std::future::ready).collect().await
     }
 
-    /// Moves an object to the nodes that rank first for it, so that a restore through one node fills all disks evenly.
+    /// Moves an object to the nodes that rank first for it in two zones, so that a restore through one node fills all disks evenly.
     pub(crate) async fn spread(&self, id: &str) -> Result<(), Unavailable> {
         let Some(entry) = self.entry(id).filter(|entry| entry.is_held_by(self.name())) else { return Ok(()) };
+        let nodes = self.nodes();
+        let mut candidates = nodes.ranked(&entry);
         let mut holders = Vec::new();
-        for node in self.nodes().ranked(&entry) {
-            if holders.len() < COPIES && (node == self.me || self.copy_to(&entry, &node).await) {
+        while holders.len() < COPIES && !candidates.is_empty() {
+            let node = candidates.remove(0);
+            if node == self.me || self.copy_to(&entry, &node).await {
                 holders.push(node);
+                Spread::on(&nodes.view, &holders).prefer_widening(&nodes.view, &mut candidates);
             }
         }
 

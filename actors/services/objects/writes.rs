@@ -33,7 +33,8 @@ impl From<PutError> for Unavailable {
 }
 
 impl Objects {
-    /// Stores a new object, and returns its length once it and its entry are synced. A second node has it too, if one accepts it.
+    /// Stores a new object, and returns its length once it and its entry are synced. A second node has it too, if one
+    /// accepts it: in another zone, if possible.
     ///
     /// # Errors
     /// [`PutError`]. The object does not exist then.

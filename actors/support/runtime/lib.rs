@@ -1,5 +1,5 @@
 //! Foundation of all actors: the clock, one timer for each actor, calls with a time limit, counted mailboxes, ids, log
-//! spans, settings that change while the node runs, and the encoding of messages between nodes.
+//! spans, settings that change while the node runs, the encoding of messages between nodes, and the spread of copies over zones.
 
 pub mod alarm;
 
@@ -15,5 +15,6 @@ pub mod reach;
 pub mod simulation;
 pub mod span;
 pub mod steady_clock;
+pub mod zones;
 
 pub use starling_actor_types::{address, blob, bucket, encoding, ids, live_setting, stream_url};

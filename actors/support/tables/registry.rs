@@ -4,14 +4,17 @@ use crate::digest::{Digest, Transfer, entries_of};
 use crate::persistence::Persistence;
 use crate::replica::Replica;
 use crate::table::Table;
+use futures_util::StreamExt;
 use futures_util::future::join_all;
+use futures_util::stream::FuturesUnordered;
 use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{CallError, ClusterHandle, IncomingMessage, Unreadable};
 use starling_runtime::calls::Unavailable;
-use starling_runtime::node_calls::{answer, other_nodes, silent};
+use starling_runtime::node_calls::{answer, ids, other_nodes, silent};
 use starling_runtime::steady_clock::SteadyClock;
+use starling_runtime::zones::{SECOND_COPY_WAIT, Spread, spread_within};
 use starling_runtime::{clock, encoding};
 use starling_storage::Storage;
 use std::collections::BTreeSet;
@@ -224,7 +227,8 @@ impl<T: Table> Registry<T> {
         is_changed
     }
 
-    /// Applies a change here and on the other nodes. Those that do not answer get it with the next sync.
+    /// Applies a change here and on the other nodes. Those that do not answer get it with the next sync. Without a bucket, it
+    /// waits up to [`SECOND_COPY_WAIT`] for a node in another zone, as long as one is alive.
     pub async fn publish(&self, entry: T::Entry) {
         self.publish_all(&[entry]).await;
     }
@@ -236,12 +240,44 @@ impl<T: Table> Registry<T> {
         let send = async |to: MemberId| {
             let mut delivery = Delivery { exchange: &self.exchange, to: &to, is_acknowledged: false };
             delivery.is_acknowledged = self.send_all(&to, entries).await;
+            delivery.is_acknowledged.then(|| to.clone())
         };
         let others = other_nodes(&*self.cluster);
 
         // A node that is missing only for a moment may be back before the next sync looks at the view.
         self.exchange.lock().synced.retain(|member| others.contains(member));
-        join_all(others.into_iter().map(send)).await;
+        let receivers = join_all(others.into_iter().map(send)).await;
+
+        let outside = self.nodes_in_other_zones();
+        let is_spread = outside.is_empty() || receivers.iter().flatten().any(|node| outside.contains(node));
+        if is_spread || self.persistence.shared.is_some() {
+            return;
+        }
+
+        if !spread_within(SECOND_COPY_WAIT, || self.send_to_other_zones(entries)).await {
+            tracing::warn!("no node in another zone has acknowledged a change of the {}", T::NAME);
+        }
+    }
+
+    fn nodes_in_other_zones(&self) -> Vec<MemberId> {
+        let view = Arc::clone(&self.cluster.view().borrow());
+        ids(Spread::on(&view, [&view.me]).widening(&view))
+    }
+
+    /// Returns whether a node in another zone has answered, or none is alive.
+    async fn send_to_other_zones(&self, entries: &[T::Entry]) -> bool {
+        let outside = self.nodes_in_other_zones();
+        let mut calls = FuturesUnordered::new();
+        for node in &outside {
+            calls.push(self.send_all(node, entries));
+        }
+
+        while let Some(is_acknowledged) = calls.next().await {
+            if is_acknowledged {
+                return true;
+            }
+        }
+        outside.is_empty()
     }
 
     /// Answers the call of another node.

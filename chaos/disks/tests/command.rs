@@ -68,6 +68,18 @@ fn good_copy_replaces_a_damaged_one_of_the_same_length_in_the_bucket() {
 }
 
 #[test]
+fn loss_of_a_zone_loses_nothing_acknowledged() {
+    let output = simulate("--zones --from 0 --seeds 12");
+    assert!(output.starts_with("12 seeds from 0, 0 failed"), "{output}");
+}
+
+#[test]
+fn loss_of_a_zone_loses_objects_if_nodes_ignore_zones() {
+    let is_lost = |seed| simulate(&format!("--zones --from {seed} --seeds 1 --bug no-zones")).contains("is lost");
+    assert!((0..50).any(is_lost));
+}
+
+#[test]
 fn each_check_finds_its_deliberate_bug() {
     for (bug, verdict) in [
         ("no-sync", "is lost"),
