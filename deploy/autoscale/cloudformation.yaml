@@ -13,7 +13,7 @@ Parameters:
     AllowedPattern: ^[0-9.]+/[0-9]+$
   Subnets:
     Type: List<AWS::EC2::Subnet::Id>
-    Description: Public subnets in at least two availability zones.
+    Description: Public subnets in at least two availability zones, better three. The group spreads its nodes over them.
   Certificate:
     Type: String
     Description: ARN of the certificate for the cluster's domain, in Certificate Manager.
@@ -273,7 +273,10 @@ Resources:
           apt-get update
           apt-get -o DPkg::Lock::Timeout=300 install -y --no-install-recommends /var/tmp/starling.deb awscli jq
           /usr/lib/starling/autoscale/aws-files '${Secret}' node.yaml environment
-          /usr/lib/starling/autoscale/start-node --node-id="seed-$(cat /var/lib/cloud/data/instance-id)" --roles=
+          metadata=${!AWS_EC2_METADATA_SERVICE_ENDPOINT:-http://169.254.169.254}/latest
+          token=$(curl -fsS --retry 5 -X PUT -H 'X-aws-ec2-metadata-token-ttl-seconds: 60' "$metadata/api/token")
+          zone=$(curl -fsS --retry 5 -H "X-aws-ec2-metadata-token: $token" "$metadata/meta-data/placement/availability-zone")
+          /usr/lib/starling/autoscale/start-node --node-id="seed-$(cat /var/lib/cloud/data/instance-id)" --roles= --zone="$zone"
   Zone:
     Type: AWS::Route53::HostedZone
     Properties:
@@ -316,13 +319,14 @@ Resources:
             metadata=${!AWS_EC2_METADATA_SERVICE_ENDPOINT:-http://169.254.169.254}/latest
             token=$(curl -fsS --retry 5 -X PUT -H 'X-aws-ec2-metadata-token-ttl-seconds: 60' "$metadata/api/token")
             address=$(curl -fsS --retry 5 -H "X-aws-ec2-metadata-token: $token" "$metadata/meta-data/public-ipv4")
+            zone=$(curl -fsS --retry 5 -H "X-aws-ec2-metadata-token: $token" "$metadata/meta-data/placement/availability-zone")
             systemctl enable --now starling-aws-notices.service
             [ -z '${TcpDomain}' ] || set -- --set=turn.enabled=true --set=turn.tls_port=5349 --set=turn.external_tls=true --set=turn.domain=${TcpDomain}
             [ -z '${RtmpSenders}' ] || set -- "$@" --set=ingress.rtmp_port=1935 --set=ingress.rtmp_base_url=rtmp://${TcpDomain}/live
             # A node that does not find the seed must not serve alone: the load balancer would send clients to it.
             /usr/lib/starling/autoscale/start-node --node-id="$(cat /var/lib/cloud/data/instance-id)" --roles=${Roles} \
               --seed=seed.${AWS::StackName}.internal:7946 --set=cluster.join_wait=10m \
-              --node-ip="$address" --capacity=${Capacity} '--set=trusted_proxies=[${VpcCidr}]' "$@"
+              --zone="$zone" --node-ip="$address" --capacity=${Capacity} '--set=trusted_proxies=[${VpcCidr}]' "$@"
   # It has no desired capacity, which an update of the stack would restore.
   Nodes:
     Type: AWS::AutoScaling::AutoScalingGroup

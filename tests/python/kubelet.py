@@ -39,7 +39,8 @@ def start_container(folder: Path, pod: str, container: dict, address: str) -> Pr
     local = [f"--set={each}" for each in (f"bind_addresses=[{address}]", f"cluster.bind={address}", "rtc.ips.includes=[127.0.0.1/32]")]
     if not (folder / "starling").exists():
         (folder / "starling").symlink_to(Path(BINARY).absolute())
-    environment = {**os.environ, "POD_NAME": pod, "PATH": f"{folder}:{os.environ['PATH']}"}
+    # As on a machine without the label of a zone.
+    environment = {**os.environ, "POD_NAME": pod, "STARLING_ZONE": "", "PATH": f"{folder}:{os.environ['PATH']}"}
     return Process([*command, *local], folder / f"{pod}.log", env=environment)
 
 

@@ -9,6 +9,7 @@ import shutil
 import socket
 import subprocess
 import sys
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -25,6 +26,7 @@ TEMPLATE = COMMANDS / "cloudformation.yaml"
 STACK, GROUP, MOST = "demo", "demo-rooms", 3
 # One of moto's built-in images.
 IMAGE = "ami-03cf127a"
+ZONE = "us-east-1b"
 
 
 def create_stack(aws: Moto, files: dict[str, str], checksum: str = "0" * 64, **further: str) -> None:
@@ -112,29 +114,40 @@ def account(folder: Path, package: Path, settings: dict):  # noqa: F811
         yield system, aws, configuration
 
 
-def test_seed_starts_without_roles(tmp_path, package):  # noqa: F811
-    with account(tmp_path, package, {}) as (system, aws, _):
+@contextlib.contextmanager
+def metadata_service(items: Path, prefix: tuple[str, ...]) -> Iterator[dict[str, str]]:
+    """The metadata of a running instance, as files in the folder `items`. Yields the variable that leads to the service."""
+    for folder in ("spot", "autoscaling", "placement"):
+        (items / folder).mkdir(parents=True)
+    (items / "public-ipv4").write_text("127.0.0.1")
+    (items / "placement/availability-zone").write_text(ZONE)
+    (items / "autoscaling/target-lifecycle-state").write_text("InService")
+
+    port = free_port(socket.SOCK_STREAM)
+    service = [sys.executable, Path(__file__).with_name("metadata_service.py"), str(port), items]
+    with Process([*prefix, *service], items.with_suffix(".log")) as process:
+        process.await_ready("the metadata service listens", lambda: "listening" in process.tail())
+        yield {"AWS_EC2_METADATA_SERVICE_ENDPOINT": f"http://127.0.0.1:{port}"}
+
+
+def test_seed_starts_in_its_zone_without_roles(tmp_path, package):  # noqa: F811
+    with account(tmp_path, package, {}) as (system, aws, _), metadata_service(tmp_path / "metadata", system.prefix) as endpoint:
         seed = instance_named(aws, "seed")
-        first_boot(system, user_data(aws, seed), seed, **aws.variables)
+        first_boot(system, user_data(aws, seed), seed, **aws.variables, **endpoint)
         assert await_unit(system, "starling", "the seed serves", lambda: members(system).get(f"seed-{seed}"))["roles"] == []
+        assert f"--zone={ZONE}" in system.run("systemctl", "show", "-p", "ExecStart", "starling").stdout
 
 
 def test_autoscaler_starts_an_instance_that_joins_and_leaves_at_a_notice(tmp_path, package):  # noqa: F811
     """One system stands for the autoscaler's instance and the node's. The seed runs beside it, so the node has other ports."""
     settings = {"port": 7885, "cluster": {"port": 7947}, "scaling": {"pools": {"rooms": {"max": 1}}}}
-    items, port = tmp_path / "metadata", free_port(socket.SOCK_STREAM)
-    for folder in ("spot", "autoscaling"):
-        (items / folder).mkdir(parents=True)
-    (items / "public-ipv4").write_text("127.0.0.1")
-    (items / "autoscaling/target-lifecycle-state").write_text("InService")
-    service = [sys.executable, Path(__file__).with_name("metadata_service.py"), str(port), items]
+    items = tmp_path / "metadata"
     with (
         account(tmp_path, package, settings) as (system, aws, configuration),
         Node(("--config", str(configuration), "--roles=", "--port", "7880", "--cluster-port", "7946"), system.prefix),
-        Process([*system.prefix, *service], tmp_path / "metadata.log") as metadata,
+        metadata_service(items, system.prefix) as endpoint,
     ):
-        metadata.await_ready("the metadata service listens", lambda: "listening" in metadata.tail())
-        environment = {**aws.variables, "AWS_EC2_METADATA_SERVICE_ENDPOINT": f"http://127.0.0.1:{port}", "NOTICE_INTERVAL_SECONDS": "0.5"}
+        environment = {**aws.variables, **endpoint, "NOTICE_INTERVAL_SECONDS": "0.5"}
         # The CLI of the tests may be in a home folder.
         system.path("/run/systemd/system/starling-autoscale.service.d").mkdir(parents=True)
         system.path("/run/systemd/system/starling-autoscale.service.d/test.conf").write_text("[Service]\nProtectHome=read-only\n")
@@ -147,6 +160,7 @@ def test_autoscaler_starts_an_instance_that_joins_and_leaves_at_a_notice(tmp_pat
         first_boot(system, user_data(aws, node), node, **environment)
         member = await_unit(system, "starling", "the node has joined", lambda: members(system).get(node))
         assert member["roles"] == ["room", "record", "transcode"]
+        assert f"--zone={ZONE}" in system.run("systemctl", "show", "-p", "ExecStart", "starling").stdout
         assert len(group(aws)["TargetGroupARNs"]) == 3 and not system.path("/var/tmp/is-off").exists()
         for target in aws("elbv2", "describe-target-groups", "--query=TargetGroups[?Protocol=='TCP'].Port"):
             system.run("bash", "-c", f": < /dev/tcp/127.0.0.1/{target}")

@@ -81,6 +81,28 @@ def test_server_is_deleted_only_when_it_has_shut_down(api, hetzner):
     assert (list(nodes(api)), api.power_cuts) == (["starling-rooms-1"], []), "grow replaces the server of an unfinished removal"
 
 
+def zones(api: HetznerApi) -> list[str]:
+    """Location of each requested server, which has to be the zone of its node too."""
+    for request in api.requests.values():
+        assert f" --zone={request['location']}\n" in request["user_data"]
+    return [request["location"] for request in api.requests.values()]
+
+
+def test_servers_are_spread_over_the_locations_which_are_their_zones(api, hetzner, tmp_path):
+    description = tmp_path / "hetzner-rooms.json"
+    description.write_text(json.dumps({**SERVER, "location": "fsn1"}))
+    hetzner("grow", "rooms", 2)
+    assert zones(api) == ["fsn1", "fsn1"]
+
+    description.write_text(json.dumps({**SERVER, "location": ["fsn1", "nbg1", "hel1"]}))
+    hetzner("grow", "rooms", 6)
+    assert zones(api)[2:] == ["nbg1", "hel1", "nbg1", "hel1"]
+
+    for wrong in ([], "fsn1; reboot", ["fsn1", ""]):
+        description.write_text(json.dumps({**SERVER, "location": wrong}))
+        assert "must be a name such as fsn1" in hetzner.error("grow", "rooms", 7)
+
+
 def test_two_processes_create_each_server_once(api, hetzner):
     with ThreadPoolExecutor() as threads:
         list(threads.map(lambda _: hetzner("grow", "rooms", 4), range(2)))

@@ -32,6 +32,7 @@ POOLS = (
 )
 HPA = (*POOLS, "--set=autoscaler.kind=hpa")
 KEDA = (*POOLS, "--set=autoscaler.kind=keda,autoscaler.keda.prometheus=http://prometheus:9090")
+ZONE_LABEL = "topology.kubernetes.io/zone"
 PODS = 4
 ROOMS = 6
 
@@ -115,6 +116,22 @@ def test_values_select_policy_account_and_media_services():
     for values, error in (("podManagementPolicy=parallel", "must be Parallel"), ("serviceAccount.annotations.a=b", "need serviceAccount.create")):
         with pytest.raises(AssertionError, match=error):
             rendered("StatefulSet", values)
+
+
+@pytest.mark.gate
+def test_pods_get_the_zone_of_their_machine_and_avoid_that_of_others():
+    def zone_variables(values: str) -> list[dict]:
+        (nodes,) = rendered("StatefulSet", values)
+        return [each for each in nodes["spec"]["template"]["spec"]["containers"][0]["env"] if each["name"] == "STARLING_ZONE"]
+
+    (variable,) = zone_variables("replicas=3")
+    assert variable["valueFrom"]["fieldRef"]["fieldPath"] == f"metadata.labels['{ZONE_LABEL}']"
+    assert zone_variables("config.zone=own") == []
+    assert zone_variables("env[0].name=STARLING_ZONE,env[0].value=own") == [{"name": "STARLING_ZONE", "value": "own"}]
+
+    for nodes in rendered("StatefulSet", "config.roles={room},pools.recorders.roles={record}"):
+        (rule,) = nodes["spec"]["template"]["spec"]["affinity"]["podAntiAffinity"]["preferredDuringSchedulingIgnoredDuringExecution"]
+        assert rule["podAffinityTerm"] == {"topologyKey": ZONE_LABEL, "labelSelector": nodes["spec"]["selector"]}
 
 
 def objects(*flags: str) -> dict[tuple[str, str], dict]:

@@ -46,7 +46,8 @@ image:
 # `config`, which becomes a ConfigMap.
 secret: starling
 
-# Settings of the nodes, as in node.example.yaml, except for those that have a value below.
+# Settings of the nodes, as in node.example.yaml, except for those that have a value below. Without `zone`, each pod has that of its
+# machine, from Kubernetes 1.35 on.
 config:
   rtc:
     # Clients reach a pod at the public address of its machine.

@@ -76,6 +76,15 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: {{- toYaml $pool.selector | nindent 14 }}
+      # Not a second spread constraint: the scheduler would ignore both on machines without the label of a zone.
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: topology.kubernetes.io/zone
+                labelSelector:
+                  matchLabels: {{- toYaml $pool.selector | nindent 20 }}
       containers:
         - name: starling
           image: "{{ $.Values.image.repository }}:{{ $tag }}"
@@ -104,6 +113,15 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.name
+            {{- $hasZone := ($.Values.config | default dict).zone }}
+            {{- range $pool.env }}{{ if eq .name "STARLING_ZONE" }}{{ $hasZone = true }}{{ end }}{{ end }}
+            {{- if not $hasZone }}
+            # Kubernetes 1.35 and later copy this label from the machine to the pod. Without it, the node has no zone.
+            - name: STARLING_ZONE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.labels['topology.kubernetes.io/zone']
+            {{- end }}
             {{- with $pool.env }}{{ toYaml . | nindent 12 }}{{ end }}
           ports:
             - name: http
