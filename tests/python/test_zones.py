@@ -14,7 +14,7 @@ from test_tables import assert_whole, fill, folder_of, power_off
 from cluster import Cluster, admin, post, rooms, until
 
 ROOMS = 60
-FILES = 30
+FILES_PER_NODE = 10
 RECOVERY_S = 60
 
 
@@ -42,14 +42,17 @@ def listed_states(node: Node) -> dict[str, tuple[str, str]]:
 
 
 def upload_files(nodes: list[Node]) -> dict[str, bytes]:
-    """Sends chat files through the nodes in turn. Returns their paths with their contents."""
+    """Sends chat files through each of the nodes. Returns their paths with their contents."""
     files = {}
     bearer = token("board", "ada")
-    for number in range(FILES):
-        content = f"notes {number}".encode()
-        status, body, _ = ask(nodes[number % len(nodes)], "/files?name=notes.txt", bearer, content)
-        assert status < 300, body
-        files[f"/files/{json.loads(body)['id']}"] = content
+    for node in nodes:
+        # A session without media soon ends, so each node gets a new one.
+        with Session(node, bearer):
+            for number in range(FILES_PER_NODE):
+                content = f"notes {number} of {node.name}".encode()
+                status, body, _ = ask(node, "/files?name=notes.txt", bearer, content)
+                assert status < 300, body
+                files[f"/files/{json.loads(body)['id']}"] = content
     return files
 
 
@@ -78,10 +81,9 @@ def test_loss_of_a_zone_loses_no_room_and_no_object(names: str) -> None:
         orphans = [name for name, room in placed.items() if room["host"].startswith("a")]
         assert len(orphans) >= ROOMS / 6
 
-        with Session(survivor, token("board", "ada")):
-            links = fill(doomed[0])
-            files = upload_files(doomed)
-            power_off(*doomed)
+        links = fill(doomed[0])
+        files = upload_files(doomed)
+        power_off(*doomed)
 
         # Clients ask for half of the lost rooms at once. The others continue without a request.
         asked = orphans[::2]
