@@ -194,7 +194,9 @@ impl Objects {
             Some(_) if new.is_some() || entry.holders().all(|holder| holder == self.name()) => {
                 self.read_report(&entry).await.ok()
             }
-            Some(_) => Some(self.read_report(&entry).await?),
+            // An unacknowledged version must not hide the acknowledged one on this disk.
+            Some(_) if self.nodes().has_lost_version(&entry) => self.read_report(&entry).await.ok(),
+            Some(_) => Some(self.read_report(&entry).await.inspect_err(|_| self.merge_later(&entry))?),
             None => None,
         };
 
@@ -207,6 +209,13 @@ impl Objects {
 
         let bytes = current.filter(|it| it.0 == merged).map_or_else(|| encode(&merged), |it| it.1);
         Ok(self.write(updated(entry, &merged, &bytes), &mut stream::iter([Ok(bytes)])).await.map(drop)?)
+    }
+
+    /// Repeats a failed merge in the next round, when the holder of the present version may have turned out to be dead.
+    fn merge_later(&self, entry: &Entry) {
+        if self.nodes().has_unmerged_version(entry) {
+            self.catalog().set_unchecked(&entry.id);
+        }
     }
 
     async fn merge_into_bucket(&self, bucket: &Store, entry: Entry, mut report: Report) -> Result<(), Unavailable> {

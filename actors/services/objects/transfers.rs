@@ -29,10 +29,16 @@ impl Objects {
     /// Makes the second copy of an object that was just written. Only a copy for another zone gets several attempts.
     pub(crate) async fn copy_now(&self, id: &str) {
         let attempt = || async move {
+            if self.entry(id).is_some_and(|entry| self.nodes().has_unmerged_version(&entry)) {
+                // The next attempt repeats a merge that fails.
+                let _ = self.check_all(&[id], Depth::Length).await;
+            }
             if self.entry(id).is_some_and(|entry| self.nodes().work(&entry, false) == Some(Work::Copy)) {
                 self.copy_all(vec![id.into()], &Nodes::repair_targets).await;
             }
-            !self.entry(id).is_some_and(|entry| self.nodes().lacks_zone(&entry))
+
+            let nodes = self.nodes();
+            !self.entry(id).is_some_and(|entry| nodes.lacks_zone(&entry) || nodes.has_unmerged_version(&entry))
         };
 
         // After a failure, the object counts as at risk until the repair has copied it.

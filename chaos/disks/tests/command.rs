@@ -74,6 +74,12 @@ fn loss_of_a_zone_loses_nothing_acknowledged() {
 }
 
 #[test]
+fn version_of_a_report_that_is_lost_with_its_zone_hides_no_earlier_one() {
+    let output = simulate("--zones --from 305 --seeds 1");
+    assert!(output.contains(", 0 failed"), "{output}");
+}
+
+#[test]
 fn loss_of_a_zone_loses_objects_if_nodes_ignore_zones() {
     let is_lost = |seed| simulate(&format!("--zones --from {seed} --seeds 1 --bug no-zones")).contains("is lost");
     assert!((0..50).any(is_lost));
