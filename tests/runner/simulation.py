@@ -14,6 +14,7 @@ CLUSTERS = ["starling-sim", "--from", os.environ.get("STARLING_FIRST_SEED", "ran
 CAMPAIGNS = {
     "5000 simulated days": ["starling-day-sim", "--seeds", "5000"],
     "20000 simulated clusters with failing disks": ["starling-disk-sim", "--seeds", "20000"],
+    "5000 simulated clusters that lose a zone": ["starling-disk-sim", "--zones", "--seeds", "5000"],
     "10000 simulated clusters": [*CLUSTERS, "--seeds", "10000"],
     "20000 simulated clusters with subrooms": [*CLUSTERS, "--seeds", "20000", "--subrooms", "--twice-one-in", "100"],
     "20000 simulated clusters with jobs": [*CLUSTERS, "--seeds", "20000", "--jobs", "--twice-one-in", "100"],
