@@ -2,6 +2,7 @@
 
 mod admin;
 mod admin_changes;
+mod admin_titles;
 mod development;
 mod egress;
 mod fake_rooms;

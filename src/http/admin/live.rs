@@ -7,6 +7,7 @@ use super::body::{EventBody, LiveRoom, MemberBody, RoomCounts};
 use super::live_feed::{Channel, ClusterState, Feed};
 use super::live_health;
 use super::queries::journal;
+use super::titles::title_of;
 use crate::http::refusal::Refusal;
 use crate::http::state::{ClusterServices, HttpState};
 use crate::http::{access, clock};
@@ -224,16 +225,17 @@ async fn read_cluster(
     let listed = view.members.values().filter(|member| member.is_listed());
     let nodes = listed.map(|member| (member.id.node_id.to_string(), json!(MemberBody::of(member))));
     let audit = state.admin.audit.lock().clone();
+    let title = |room: &str| title_of(state, room);
     let cluster = ClusterState {
         nodes: nodes.collect(),
-        rooms: by_name_and_host(rooms),
+        rooms: by_name_and_host(rooms, title),
         missing: overview.missing.iter().map(ToString::to_string).collect(),
         audit,
     };
 
     let health = ClusterState {
         nodes: cluster.nodes.clone(),
-        rooms: by_name_and_host(&live_health::rooms(rooms, pseudonyms)),
+        rooms: by_name_and_host(&live_health::rooms(rooms, pseudonyms), |_| None),
         missing: cluster.missing.clone(),
         audit: live_health::audit(&cluster.audit),
     };
@@ -243,7 +245,7 @@ async fn read_cluster(
         let number = live.feeds.fetch_add(1, Ordering::Relaxed);
         Feed::new(format!("{}/{number}", view.me), view.me.node_id.to_string())
     };
-    let events = entries.iter().map(|entry| json!(EventBody::of(entry))).collect();
+    let events = entries.iter().map(|entry| json!(EventBody::titled(entry, title))).collect();
     live.with_content.publish(cluster, events, new_feed);
     live.health_only.publish(health, entries.iter().filter_map(live_health::event).collect(), new_feed);
 }
@@ -254,7 +256,7 @@ fn update_rooms(rooms: &mut Vec<RoomCounts>, overview: &RoomsSnapshot) {
     rooms.extend(overview.rooms.iter().map(RoomCounts::of));
 }
 
-fn by_name_and_host(rooms: &[RoomCounts]) -> BTreeMap<String, Value> {
-    let rooms = LiveRoom::all(rooms).into_iter();
+fn by_name_and_host(rooms: &[RoomCounts], title_of: impl Fn(&str) -> Option<String>) -> BTreeMap<String, Value> {
+    let rooms = LiveRoom::all(rooms, title_of).into_iter();
     rooms.map(|room| (format!("{}@{}", room.whole.name, room.whole.host), json!(room))).collect()
 }

@@ -26,6 +26,7 @@ mod room_search;
 pub(super) mod state;
 mod stream;
 mod telephone;
+pub(super) mod titles;
 mod whole_room;
 
 use crate::http::clock;

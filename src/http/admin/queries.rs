@@ -7,6 +7,7 @@ use super::body::{
     ActorsBody, ClusterBody, DrainBody, EventBody, EventsBody, LoadHistoryBody, PersonQuality, PreviewBody,
     QualityBody, RoomBody, RoomsBody, StateBody, TrunksBody,
 };
+use super::titles::title_of;
 use crate::http::access;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
@@ -154,7 +155,8 @@ pub(super) async fn events(_: Viewer, State(state): State<Arc<HttpState>>, uri: 
     let of_room = entries
         .iter()
         .filter(|entry| query.get("room").is_none_or(|room| entry.facts.is_about(RoomName::from_ref(room))));
-    let mut events: Vec<EventBody> = of_room.map(EventBody::of).collect();
+    let title = |room: &str| title_of(&state, room);
+    let mut events: Vec<EventBody> = of_room.map(|entry| EventBody::titled(entry, title)).collect();
     events.retain(|event| {
         let of_node = is("node", event.from.as_ref()) || is("node", event.to.as_ref());
         is("kind", Some(&event.kind)) && of_node && event.at_ms > after_ms

@@ -14,7 +14,7 @@ async fn cluster_and_rooms_have_the_documented_fields() {
 
     let cluster = json!({"node_id": "one", "members": [{
         "node_id": "one", "boot_id": 1_700_000_000_000_u64, "state": "serving", "address": "127.0.0.1:0",
-        "roles": ["room", "record"], "region": "eu", "version": "0.1.0",
+        "roles": ["room", "record"], "region": "eu", "zone": null, "version": "0.1.0",
         "capacity": {"cpu_millicores": 2000, "egress_mbps": 1000},
         "load": {"cpu_millicores": 0, "egress_mbps": 0, "egress_kbps": 0, "rooms": 4, "participants": 0, "control_lag_ms": 0, "media_lag_ms": 0,
             "shedding_level": 0, "shedding": null,

@@ -29,6 +29,9 @@ pub(crate) struct EventBody {
     /// `recording`, `stream`, `recovered`, `lost`.
     pub(crate) kind: String,
     room: Option<String>,
+    /// Title of the room's meeting; absent if it has none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    title: Option<String>,
     pub(crate) from: Option<String>,
     pub(crate) to: Option<String>,
     epoch: Option<u64>,
@@ -69,6 +72,12 @@ impl ReturnsBody {
 }
 
 impl EventBody {
+    /// The event with the title of its room's meeting.
+    pub(crate) fn titled(entry: &JournalEntry, title_of: impl Fn(&str) -> Option<String>) -> Self {
+        let title = entry.facts.room.as_ref().and_then(|room| title_of(room.as_str()));
+        Self { title, ..Self::of(entry) }
+    }
+
     pub(crate) fn of(entry: &JournalEntry) -> Self {
         let facts = &entry.facts;
         Self {
@@ -77,6 +86,7 @@ impl EventBody {
             at_ms: entry.at_ms,
             kind: name_of(&entry.kind),
             room: facts.room.clone().map(String::from),
+            title: None,
             from: facts.from.as_ref().map(ToString::to_string),
             to: facts.to.as_ref().map(ToString::to_string),
             epoch: facts.epoch,

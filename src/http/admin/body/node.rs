@@ -176,6 +176,8 @@ pub(crate) struct MemberBody {
     address: String,
     roles: Option<Vec<RoleName>>,
     region: Option<String>,
+    /// Rack or availability zone; `null` if the node has none.
+    zone: Option<String>,
     version: Option<String>,
     capacity: Option<CapacityBody>,
     load: Option<LoadBody>,
@@ -247,6 +249,7 @@ impl MemberBody {
             address: member.address.to_string(),
             roles: metadata.map(|metadata| metadata.roles.iter().map(|role| (*role).into()).collect()),
             region: metadata.map(|metadata| metadata.region.clone()),
+            zone: metadata.map(|metadata| metadata.zone.clone()).filter(|zone| !zone.is_empty()),
             version: metadata.map(|metadata| metadata.version.clone()),
             capacity: metadata.map(CapacityBody::of),
             load: metadata.map(LoadBody::of),

@@ -214,6 +214,9 @@ impl PersonQuality {
 pub(crate) struct LiveRoom {
     #[serde(flatten)]
     pub(crate) whole: RoomCounts,
+    /// Title of the room's meeting; absent if it has none, and for monitors.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    title: Option<String>,
     /// Root and subrooms of a large room, the root first; absent for other rooms.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     parts: Vec<RoomCounts>,
@@ -221,11 +224,12 @@ pub(crate) struct LiveRoom {
 
 impl LiveRoom {
     /// Rooms of the nodes' lists; a large room is one room.
-    pub(crate) fn all(listed: &[RoomCounts]) -> Vec<Self> {
-        WholeRoom::group(listed, |room| (room.name.as_str(), room.epoch)).iter().map(Self::of).collect()
+    pub(crate) fn all(listed: &[RoomCounts], title_of: impl Fn(&str) -> Option<String>) -> Vec<Self> {
+        let rooms = WholeRoom::group(listed, |room| (room.name.as_str(), room.epoch));
+        rooms.iter().map(|room| Self::of(room, title_of(room.name))).collect()
     }
 
-    fn of(room: &WholeRoom<'_, RoomCounts>) -> Self {
+    fn of(room: &WholeRoom<'_, RoomCounts>, title: Option<String>) -> Self {
         let whole = RoomCounts {
             name: room.name.to_owned(),
             participants: room.parts().map(|part| part.participants).sum(),
@@ -233,7 +237,7 @@ impl LiveRoom {
             subscriptions: room.parts().map(|part| part.subscriptions).sum(),
             ..room.first.clone()
         };
-        Self { whole, parts: if room.is_large { room.parts().cloned().collect() } else { Vec::new() } }
+        Self { whole, title, parts: if room.is_large { room.parts().cloned().collect() } else { Vec::new() } }
     }
 }
 
