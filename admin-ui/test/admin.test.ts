@@ -164,9 +164,9 @@ describe('cluster state', () => {
     expect(health(cluster({ nodes: { one: member('one') } }), room('r', 'one', { standby: null }))).toBe('good');
     expect(health(cluster(), room('r', 'nine'))).toBe('bad');
     const [known, state] = [new WeakMap(), cluster()];
-    const [first] = cellsByHost(state, known).get('one') ?? [];
-    expect(cellsByHost({ ...state }, known).get('one')?.[0]).toBe(first);
-    expect(cellsByHost({ ...state, nodes: { one: member('one', { state: 'suspect' }) } }, known).get('one')?.[0]?.health).toBe('warn');
+    const [first] = cellsByHost(state, new Map(), known).get('one') ?? [];
+    expect(cellsByHost({ ...state }, new Map(), known).get('one')?.[0]).toBe(first);
+    expect(cellsByHost({ ...state, nodes: { one: member('one', { state: 'suspect' }) } }, new Map(), known).get('one')?.[0]?.health).toBe('warn');
     expect([weight(room('r', 'one', { subscriptions: 0, participants: 0 })), weight(room('r', 'one', { subscriptions: 900 }))]).toEqual([1, 8]);
   });
 });

@@ -3,7 +3,8 @@ import { describe, expect, it } from 'vitest';
 import type { Part, Room, Trunk } from '../src/admin/api/types';
 import { EMPTY_CLUSTER, roomsByHost, totals } from '../src/admin/core/cluster';
 import { pathOf } from '../src/admin/core/route';
-import { partLabel, publicName } from '../src/admin/core/subroom';
+import { publicName } from '../src/admin/core/subroom';
+import { labelOfPart } from '../src/admin/core/titles';
 import { BOX, draw, DRAWN_MAX, LABEL, nodesOf, trunksBetween } from '../src/admin/core/trunks';
 
 const SUBROOM = 'hall~SR_abcDEF012345';
@@ -35,12 +36,12 @@ const nodes = (count: number) => nodesOf(Array.from({ length: count }, (_, index
 
 describe('subrooms', () => {
   it('have the name and the page of their room', () => {
-    expect([publicName(SUBROOM), partLabel(SUBROOM), pathOf({ view: 'room', name: SUBROOM })]).toEqual([
+    expect([publicName(SUBROOM), labelOfPart(SUBROOM, null), pathOf({ view: 'room', name: SUBROOM })]).toEqual([
       'hall',
       'hall, subroom',
       '/admin/rooms/hall',
     ]);
-    for (const other of ['hall', '~SR_abcDEF012345', `${SUBROOM}6`]) expect(partLabel(other)).toBe(other);
+    for (const other of ['hall', '~SR_abcDEF012345', `${SUBROOM}6`]) expect(labelOfPart(other, null)).toBe(other);
   });
 
   it('count as one room, and appear at their own hosts', () => {

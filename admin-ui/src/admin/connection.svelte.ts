@@ -6,6 +6,7 @@ import { protectDots } from './core/route';
 import { occurrences } from './core/occurrences';
 import { originsToTry } from './core/origins';
 import { recordLoad, type History } from './core/history';
+import { titlesOf } from './core/titles';
 import { basePath } from '../shared/base-path';
 import { EMPTY_CLUSTER, apply, type Cluster } from './core/cluster';
 
@@ -33,6 +34,8 @@ export class Connection {
   private reported = $derived(this.cluster.events);
   /** The cluster's events, each only once. */
   events = $derived(occurrences(this.reported));
+  private rooms = $derived(this.cluster.rooms);
+  titles = $derived(titlesOf(this.rooms));
   identity = $state.raw<Identity | undefined>();
   phase = $state<'starting' | 'login' | 'connecting' | 'live' | 'reconnecting'>('starting');
   /** URL of the node that is used. */

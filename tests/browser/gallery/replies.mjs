@@ -38,6 +38,7 @@ const room = (name, host, participants, more = {}) => ({
   recordings: 0,
   ...more,
 });
+const MATHS = { room: 'kfw-qzrm-tpa', title: 'Maths 7B' };
 const event = (number, minutes, kind, more) => ({
   node: 'one',
   number,
@@ -53,14 +54,15 @@ const event = (number, minutes, kind, more) => ({
   took_ms: null,
   ...more,
 });
+const PHASES = '; copied in 71 ms, frozen for 13 ms';
 const events = [
   event(1, 90, 'placed', { room: 'standup', to: 'three' }),
   event(2, 70, 'placed', { room: 'all hands', to: 'one' }),
   event(3, 41, 'login', { who: 'ada' }),
   event(4, 40, 'ordered', { who: 'ada', action: 'move', room: 'design review', to: 'two' }),
-  event(5, 40, 'moved', { room: 'design review', from: 'one', to: 'two', epoch: 3, took_ms: 84 }),
+  event(5, 40, 'moved', { room: 'design review', from: 'one', to: 'two', epoch: 3, took_ms: 84, why: `as ordered${PHASES}` }),
   event(6, 12, 'member', { to: 'three', action: 'dead', rooms: 2, participants: 9 }),
-  event(7, 12, 'rescued', { room: 'standup', from: 'three', to: 'two', took_ms: 410 }),
+  event(7, 12, 'rescued', { room: 'standup', title: 'Daily stand-up', from: 'three', to: 'two', took_ms: 410 }),
   event(8, 12, 'recovered', {
     room: 'standup',
     from: 'three',
@@ -71,12 +73,15 @@ const events = [
   }),
   event(9, 11.75, 'lost', { room: 'interview', from: 'three', participants: 2 }),
   event(10, 3, 'recording', { room: 'all hands', action: 'active' }),
+  event(11, 2, 'moved', { ...MATHS, from: 'two', to: 'one', took_ms: 84, why: `the loads of the nodes were uneven${PHASES}` }),
 ];
 const rooms = [
   room('all hands', 'one', 38, { recordings: 1 }),
   room('support', 'one', 2),
   room('quarterly-planning-of-the-whole-department', 'one', 1, { standby: null }),
-  room('standup', 'two', 7),
+  room(MATHS.room, 'one', 25, { title: MATHS.title }),
+  room('standup', 'two', 7, { title: 'Daily stand-up' }),
+  room('xbd-hnwe-rsu', 'two', 3, { title: 'Parents’ evening of the classes 7A, 7B and 7C, with the head teacher' }),
   room('design review', 'two', 4),
 ];
 
@@ -107,6 +112,7 @@ const busyNode = (name, index) => {
   const traffic = { cpu_millicores: 45 * participants, egress_mbps: 11 * participants, egress_kbps: 11_000 * participants };
   return node(name, {
     address: `10.0.1.${index + 1}:7946`,
+    zone: `fra-${'abc'[index % 3]}`,
     rooms: own.length,
     load: { ...node(name).load, ...traffic, rooms: own.length, participants },
   });
@@ -115,7 +121,7 @@ const busyNode = (name, index) => {
 /** A larger cluster, whose other nodes have taken over the rooms of the dead one. */
 export const SIX_NODES = {
   ...SNAPSHOT,
-  nodes: { ...Object.fromEntries(hosts.map((name, index) => [name, busyNode(name, index)])), three: SNAPSHOT.nodes.three },
+  nodes: { ...Object.fromEntries(hosts.map((name, index) => [name, busyNode(name, index)])), three: { ...SNAPSHOT.nodes.three, zone: 'fra-c' } },
   rooms: Object.fromEntries(manyRooms.map(each => [`${each.name}@${each.host}`, each])),
 };
 
@@ -169,12 +175,22 @@ const recording = (id, name, status, more = {}) => ({
   ...more,
 });
 const minutes = Array.from({ length: 240 }, (_, index) => ({
-  at_s: Math.floor(now / 1000) - (240 - index) * 60,
+  at_s: Math.floor(now / 1000) - (239 - index) * 60,
   cpu_millicores: 900 + 500 * Math.sin(index / 30),
   egress_kbps: 200_000 + 110_000 * Math.sin(index / 30),
   lag_ms: 2,
   participants: 30 + Math.round(12 * Math.sin(index / 30)),
 }));
+/** Minutes that end at a node's present load. */
+const minutesOf = ({ load }, phase) =>
+  minutes.map((minute, index) => {
+    const ago = minutes.length - 1 - index;
+    const factor = 1 + 0.5 * (Math.sin(phase + ago / 9) - Math.sin(phase)) * Math.exp(-ago / 90) + 0.04 * Math.sin(ago * 2.3);
+    return { ...minute, cpu_millicores: load.cpu_millicores * factor, egress_kbps: load.egress_kbps * factor };
+  });
+const loadsOf = ({ nodes }) =>
+  Object.fromEntries(Object.values(nodes).map((each, index) => [`${API}/nodes/${each.node_id}/load`, { minutes: minutesOf(each, 2 * index) }]));
+const even = { state: 'even', limit_percent: 15, waits: null, nodes: [], moves: [] };
 const file = { name: 'standup-2026-03-02.mp4', bytes: 412_000_000, duration_ms: 60 * MINUTE_MS, location: '/files/standup.mp4' };
 
 export const admin = {
@@ -183,9 +199,9 @@ export const admin = {
   [`${API}/rooms/all%20hands`]: { name: 'all hands', sid: 'RM_demo', host: 'one', epoch: 3, standby: 'two', participants, recordings: ['EG_1'] },
   [`${API}/rooms/all%20hands/quality`]: { participants: quality },
   [`${API}/nodes/one/drain`]: { stage: 'serving', rooms_left: 3, entries: 41, rooms: [] },
-  [`${API}/nodes/one/load`]: { minutes },
   [`${API}/nodes/three/drain`]: { stage: 'serving', rooms_left: 0, entries: 0, rooms: [] },
-  [`${API}/nodes/three/load`]: { minutes },
+  ...loadsOf(SNAPSHOT),
+  [`${API}/rebalance`]: even,
   [`${API}/recordings`]: {
     recordings: [
       recording('EG_1', 'all hands', 'active', { started_ms: now - 3 * MINUTE_MS, ended_ms: 0 }),
@@ -229,6 +245,43 @@ export const admin = {
   [`${API}/meetings`]: { meetings: [{ room: 'standup', title: 'Daily stand-up', owner: 'password:ada', created_ms: now }] },
 };
 
+export const SIX_NODES_REPLIES = { ...admin, ...loadsOf(SIX_NODES) };
+
+const newcomer = node('four', {
+  load: { ...node('four').load, cpu_millicores: 80, egress_mbps: 0, egress_kbps: 0, rooms: 0, participants: 0 },
+  rooms: 0,
+});
+const zoned = [node('one'), node('two'), newcomer].map((each, index) => [each.node_id, { ...each, zone: `eu-central-1${'abc'[index]}` }]);
+const uneven = {
+  state: 'uneven',
+  limit_percent: 15,
+  waits: 'the rooms that would help have moved in the last ten minutes',
+  nodes: [
+    { node_id: 'four', percent: 2, percent_after: 22 },
+    { node_id: 'one', percent: 34, percent_after: 21 },
+    { node_id: 'two', percent: 34, percent_after: 27 },
+  ],
+  moves: [
+    { room: MATHS.room, participants: 25, from: 'one', to: 'four', is_noticed: false, error: null },
+    { room: 'xbd-hnwe-rsu', participants: 3, from: 'two', to: 'four', is_noticed: true, error: null },
+  ],
+};
+
+/** Three zones, of which one has a node that has just started and is still empty. */
+export const UNEVEN = {
+  snapshot: { ...SNAPSHOT, nodes: Object.fromEntries(zoned) },
+  replies: { ...admin, [`${API}/nodes/four/load`]: { minutes: minutesOf(newcomer, 0).slice(-4) }, [`${API}/rebalance`]: uneven },
+};
+
+/** The same cluster, where the second move of a rebalance fails. */
+export const FAILED_MOVE = {
+  ...UNEVEN,
+  replies: {
+    ...UNEVEN.replies,
+    [`${API}/rebalance`]: { ...uneven, moves: [uneven.moves[0], { ...uneven.moves[1], error: 'node four did not answer' }] },
+  },
+};
+
 const parts = [
   ['one', 'fra', 12],
   ['two', 'fra', 250],
@@ -258,7 +311,7 @@ const trunk = (from, to, more) => ({
 export const LARGE_ROOM = {
   snapshot: { ...SIX_NODES, rooms: { ...SIX_NODES.rooms, 'lecture@one': lecture } },
   replies: {
-    ...admin,
+    ...SIX_NODES_REPLIES,
     [`${API}/events`]: { events: [] },
     [`${API}/rooms/lecture`]: {
       ...lecture,

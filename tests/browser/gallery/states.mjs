@@ -12,7 +12,7 @@ import { allowDevices, pluggableDevices, unplug } from '../lib/devices.mjs';
 import { BLUE, presentPdf, RED } from '../lib/pdf.mjs';
 import { playVideo } from '../lib/video_file.mjs';
 import { KEPT, NEXT_START, OWN_MEETINGS, PAST_MEETING } from './own_meetings.mjs';
-import { admin, LARGE_ROOM, loggedOut, SIX_NODES, TROUBLED } from './replies.mjs';
+import { admin, FAILED_MOVE, LARGE_ROOM, loggedOut, SIX_NODES, SIX_NODES_REPLIES, TROUBLED, UNEVEN } from './replies.mjs';
 
 const press = key => page => page.keyboard.press(key);
 const wait = ms => page => page.waitForTimeout(ms);
@@ -250,6 +250,10 @@ export const STATES = [
   // The admin page
   { name: 'admin login', open: '/admin/', replies: loggedOut },
   { name: 'admin overview', open: '/admin/', replies: admin, quick: true },
+  { name: 'admin placement', open: '/admin/', ...UNEVEN },
+  { name: 'admin placement, moves', open: '/admin/', ...UNEVEN, act: page => page.locator('.moves').scrollIntoViewIfNeeded() },
+  { name: 'admin placement, preview', open: '/admin/', ...UNEVEN, act: button('Rebalance…'), quick: true },
+  { name: 'admin placement, failed move', open: '/admin/', ...FAILED_MOVE, act: steps(button('Rebalance…'), button(/^Rebalance$/)) },
   { name: 'admin dead node', open: '/admin/nodes/three', replies: admin },
   { name: 'admin unusable node, overview', open: '/admin/', replies: admin, snapshot: TROUBLED },
   { name: 'admin unusable node', open: '/admin/nodes/three', replies: admin, snapshot: TROUBLED },
@@ -274,5 +278,5 @@ export const STATES = [
     act: steps(press('Control+Alt+c'), page => page.getByText(/ joined$/).waitFor({ state: 'hidden' })),
     readme: 'meeting',
   },
-  { name: 'readme admin', open: '/admin/', replies: admin, snapshot: SIX_NODES, readme: 'admin' },
+  { name: 'readme admin', open: '/admin/', replies: SIX_NODES_REPLIES, snapshot: SIX_NODES, readme: 'admin' },
 ];

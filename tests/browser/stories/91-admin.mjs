@@ -248,7 +248,7 @@ export default {
           15_000,
         );
         await page.screenshot({ path: path.join(SHOTS, 'killed-1440.png') });
-        await page.getByRole('link', { name: 'standup' }).click();
+        await page.getByRole('link', { name: 'standup', exact: true }).click();
         await page.getByRole('button', { name: 'Close', exact: true }).click();
         await page.getByRole('button', { name: 'Close room' }).click();
         await page.getByText('Close room: done').waitFor();

@@ -430,6 +430,24 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/admin/api/v1/rebalance": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Whether the loads of the nodes are even, and the moves that a rebalance would make now. */
+        get: operations["preview_rebalance"];
+        put?: never;
+        /** Moves rooms until the loads are even, and answers when the moves have ended. */
+        post: operations["rebalance"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/admin/api/v1/recordings": {
         parameters: {
             query?: never;
@@ -1212,6 +1230,8 @@ export interface components {
              * @description Of `member`: the rooms that the node last reported.
              */
             rooms?: number | null;
+            /** @description Title of the room's meeting; absent if it has none. */
+            title?: string | null;
             to?: string | null;
             /**
              * Format: int64
@@ -1525,6 +1545,8 @@ export interface components {
             /** @description `serving`, `suspect`, `draining`, `dead` or `left`. A node that left is listed for another minute. */
             state: string;
             version?: string | null;
+            /** @description Rack or availability zone; `null` if the node has none. */
+            zone?: string | null;
         };
         /** @description Target of a room. */
         MoveRequest: {
@@ -1836,6 +1858,36 @@ export interface components {
          * @enum {string}
          */
         Rank: "monitor" | "viewer" | "operator";
+        /** @description The balance of the nodes' loads, and the moves of a rebalance. */
+        RebalanceBody: {
+            /** Format: int32 */
+            limit_percent: number;
+            moves: components["schemas"]["RebalanceMoveBody"][];
+            nodes: components["schemas"]["RebalanceNodeBody"][];
+            /** @description `even` or `uneven`. */
+            state: string;
+            /** @description Why rooms do not move automatically now. */
+            waits?: string | null;
+        };
+        /** @description A move of a rebalance. */
+        RebalanceMoveBody: {
+            /** @description Why the move failed. */
+            error?: string | null;
+            from: string;
+            is_noticed: boolean;
+            /** Format: int32 */
+            participants: number;
+            room: string;
+            to: string;
+        };
+        /** @description Load of a node before and after a rebalance. */
+        RebalanceNodeBody: {
+            node_id: string;
+            /** Format: int32 */
+            percent: number;
+            /** Format: int32 */
+            percent_after: number;
+        };
         /** @description A recording. */
         RecordingBody: {
             /**
@@ -3063,6 +3115,62 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["Erasure"];
+                };
+            };
+            /** @description Refused, with a reason as text: 400 invalid request, 401 no valid login, 403 not allowed, 404 not found, 409 not possible now, 415 not JSON, 429 too many attempts, 503 starting, stopping or no capacity, 504 another node did not answer */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+        };
+    };
+    preview_rebalance: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RebalanceBody"];
+                };
+            };
+            /** @description Refused, with a reason as text: 400 invalid request, 401 no valid login, 403 not allowed, 404 not found, 409 not possible now, 415 not JSON, 429 too many attempts, 503 starting, stopping or no capacity, 504 another node did not answer */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+        };
+    };
+    rebalance: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["Empty"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RebalanceBody"];
                 };
             };
             /** @description Refused, with a reason as text: 400 invalid request, 401 no valid login, 403 not allowed, 404 not found, 409 not possible now, 415 not JSON, 429 too many attempts, 503 starting, stopping or no capacity, 504 another node did not answer */

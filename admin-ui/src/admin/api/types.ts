@@ -22,6 +22,7 @@ export type LoadMinute = Schemas['LoadMinuteBody'];
 export type Login = Schemas['Login'];
 export type MovedRoom = Schemas['MovedBody'];
 export type Quality = Schemas['PersonQuality'];
+export type Rebalance = Schemas['RebalanceBody'];
 export type Recording = Schemas['RecordingBody'];
 export type Report = Schemas['ReportSummary'];
 export type Role = Schemas['RoleName'];
@@ -52,6 +53,8 @@ export interface NarrowedResponses {
 /** `LiveRoom` of src/http/admin/body/room.rs. */
 export interface Room {
   name: string;
+  /** Title of the room's meeting. Monitors get none, and the parts of a large room have none. */
+  title?: string;
   host: string;
   epoch: number;
   standby: string | null;

@@ -1,6 +1,7 @@
 // State of the cluster from the live stream: a snapshot, then numbered changes. Pure.
 import type { Change, ClusterEvent, Member, Patch, Room, Snapshot } from '../api/types';
-import { partLabel } from './subroom';
+import { publicName } from './subroom';
+import { roomLabel, type Titles } from './titles';
 
 export type Cluster = Omit<Snapshot, 'type'>;
 
@@ -182,6 +183,8 @@ function hasOtherServingNode(cluster: Cluster, host: string): boolean {
 export interface Cell {
   name: string;
   label: string;
+  /** The label, followed by the room's name if the label is a title. */
+  fullLabel: string;
   health: Health;
   weight: number;
   participants: number;
@@ -190,7 +193,7 @@ export interface Cell {
 export type Cells = WeakMap<Room, Cell>;
 
 /** Cells by host. A cell without changes stays the same object, so that Svelte does not render it again. */
-export function cellsByHost(cluster: Cluster, known: Cells): Map<string, Cell[]> {
+export function cellsByHost(cluster: Cluster, titles: Titles, known: Cells): Map<string, Cell[]> {
   const cells = new Map<string, Cell[]>();
   for (const [host, rooms] of roomsByHost(cluster)) {
     const [state, others] = [cluster.nodes[host]?.state, hasOtherServingNode(cluster, host)];
@@ -198,7 +201,10 @@ export function cellsByHost(cluster: Cluster, known: Cells): Map<string, Cell[]>
       const found = known.get(room);
       const current = healthOnHost(state, others, room);
       if (found?.health === current) return found;
-      const cell = { name: room.name, label: partLabel(room.name), health: current, weight: weight(room), participants: room.participants };
+      const label = roomLabel(room.name, titles);
+      const whole = publicName(room.name);
+      const fullLabel = titles.has(whole) ? `${label} (${whole})` : label;
+      const cell = { name: room.name, label, fullLabel, health: current, weight: weight(room), participants: room.participants };
       known.set(room, cell);
       return cell;
     });

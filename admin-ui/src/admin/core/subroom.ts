@@ -6,8 +6,3 @@ const SUFFIX = /(?<=.)~SR_[A-Za-z0-9]{12}$/s;
 export function publicName(name: string): string {
   return name.replace(SUFFIX, '');
 }
-
-/** `lecture, subroom` for a subroom, otherwise the name. */
-export function partLabel(name: string): string {
-  return name.replace(SUFFIX, ', subroom');
-}

@@ -7,7 +7,9 @@ import { publicName } from './subroom';
 /** Describes an event in one sentence. */
 export function describeEvent(event: Occurrence): string {
   const name = event.room ?? 'a room';
-  const room = publicName(name) === name ? name : `A subroom of ${publicName(name)}`;
+  const whole = event.title ?? publicName(name);
+  const isSubroom = publicName(name) !== name;
+  const room = isSubroom ? `A subroom of ${whole}` : whole;
   const [from, to] = [event.from ?? '?', event.to ?? '?'];
   switch (event.kind) {
     case 'placed':
@@ -25,7 +27,7 @@ export function describeEvent(event: Occurrence): string {
     case 'merged':
       return `${room} was on two nodes and continues on ${to}`;
     case 'refused':
-      return `No node accepts ${room === name ? name : `a subroom of ${publicName(name)}`}`;
+      return `No node accepts ${isSubroom ? `a subroom of ${whole}` : whole}`;
     case 'host_failed':
       return `${to} does not respond`;
     case 'drain_started':

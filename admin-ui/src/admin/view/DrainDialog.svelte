@@ -1,8 +1,8 @@
 <!-- Plan of a drain, with its deadline and the button that starts it. -->
 <script lang="ts">
   import type { DrainPreview } from '../api/types';
-  import { partLabel } from '../core/subroom';
   import { describePlan } from '../core/text';
+  import { roomLabel } from '../core/titles';
   import Scroll from './Scroll.svelte';
   import { connection } from '../connection.svelte';
   import Dialog from '../../shared/controls/Dialog.svelte';
@@ -38,7 +38,7 @@
         <thead><tr><th>Room</th><th class="number">Participants</th><th>New host</th></tr></thead>
         <tbody>
           {#each preview.rooms as room (room.room)}
-            <tr><td>{partLabel(room.room)}</td><td class="number">{room.participants}</td><td>{room.to ?? room.why}</td></tr>
+            <tr><td class="room-label" title={room.room}>{roomLabel(room.room, connection.titles)}</td><td class="number">{room.participants}</td><td>{room.to ?? room.why}</td></tr>
           {/each}
         </tbody>
       </table>

@@ -14,7 +14,7 @@
       {const route = $derived(routeOfEvent(event))}
       <li data-tone={tone(event)}>
         <time datetime={new Date(event.at_ms).toISOString()}>{moment(event.at_ms)}</time>
-        <span>{#if route}<a href={pathOf(route)}>{describeEvent(event)}</a>{:else}{describeEvent(event)}{/if}{#if event.why} <small>{event.why}</small>{/if}{#if event.recovery}<small class="returns">{describeReturns(event.recovery)}</small>{/if}</span>
+        <span>{#if route}<a href={pathOf(route)} title={event.title ? event.room : undefined}>{describeEvent(event)}</a>{:else}{describeEvent(event)}{/if}{#if event.why} <small>{event.why}</small>{/if}{#if event.recovery}<small class="returns">{describeReturns(event.recovery)}</small>{/if}</span>
         {#if event.took_ms !== null}<b>{event.took_ms} ms</b>{/if}
       </li>
     {/each}

@@ -5,7 +5,7 @@
   import { ago, counted, delayText, moment, roomCount, traffic } from '../core/text';
   import { egressKbps, isAlive, nodeAlarms, partsOf, statusOf } from '../core/cluster';
   import { lastOutage } from '../core/outage';
-  import { partLabel } from '../core/subroom';
+  import { roomLabel } from '../core/titles';
   import { connection } from '../connection.svelte';
   import { Operation } from '../operation.svelte';
   import Actors from './Actors.svelte';
@@ -111,7 +111,7 @@
   </PageHeader>
   {#if stuck.length}
     <ul class="left" aria-label="Rooms that cannot move">
-      {#each stuck.slice(0, 10) as room, index (room.room || index)}<li>{#if connection.seesContent}<a href={pathOf({ view: 'room', name: room.room })}>{partLabel(room.room)}</a>{:else}A room{/if} cannot move: {room.why}</li>{/each}
+      {#each stuck.slice(0, 10) as room, index (room.room || index)}<li>{#if connection.seesContent}<a href={pathOf({ view: 'room', name: room.room })}>{roomLabel(room.room, connection.titles)}</a>{:else}A room{/if} cannot move: {room.why}</li>{/each}
     </ul>
   {/if}
   {#if !member}<p class="soft">No such node{outage ? ' is listed any more' : ''}.</p>{/if}
@@ -120,6 +120,7 @@
     <dl class="facts">
       <div><dt>Address</dt><dd><code>{member.address}</code></dd></div>
       <div><dt>Region</dt><dd>{member.region || '–'}</dd></div>
+      {#if member.zone}<div><dt>Zone</dt><dd>{member.zone}</dd></div>{/if}
       <div><dt>Roles</dt><dd>{member.roles?.join(', ') || 'none'}</dd></div>
       <div><dt>Version</dt><dd>{member.version ?? '–'}</dd></div>
       <div><dt>Uptime</dt><dd>{alive ? ago(now - member.boot_id) : '–'}</dd></div>
@@ -149,7 +150,7 @@
             <thead><tr><th>Room</th><th class="number">Participants</th><th>Standby</th></tr></thead>
             <tbody>
               {#each rooms.slice(0, 100) as room, index (room.name)}
-                <tr><td>{#if connection.seesContent}<a href={pathOf({ view: 'room', name: room.name })}>{partLabel(room.name)}</a>{:else}Room {index + 1}{/if}</td><td class="number">{room.participants}</td><td>{room.standby ?? '–'}</td></tr>
+                <tr><td class="room-label">{#if connection.seesContent}<a href={pathOf({ view: 'room', name: room.name })} title={room.name}>{roomLabel(room.name, connection.titles)}</a>{:else}Room {index + 1}{/if}</td><td class="number">{room.participants}</td><td>{room.standby ?? '–'}</td></tr>
               {/each}
             </tbody>
           </table>

@@ -5,8 +5,8 @@
   import type { Outage } from '../core/outage';
   import { describeEffect, describeFate, describeOutage, describeUnlisted, nextSteps, toneOfFate } from '../core/outage-text';
   import { pathOf } from '../core/route';
-  import { partLabel } from '../core/subroom';
   import { roomCount } from '../core/text';
+  import { labelOfPart } from '../core/titles';
 
   /** Rooms in the list; a number stands for the rest. */
   const ROOMS_MAX = 100;
@@ -28,7 +28,7 @@
     <ul class="fates" aria-label="Rooms that the node hosted">
       {#each rooms.slice(0, ROOMS_MAX) as event (event.room)}
         <li data-tone={toneOfFate(event)}>
-          <a href={pathOf({ view: 'room', name: event.room ?? '' })}>{partLabel(event.room ?? '')}</a>
+          <a href={pathOf({ view: 'room', name: event.room ?? '' })}>{labelOfPart(event.room ?? '', event.title)}</a>
           <span>{describeFate(event)}</span>
           <span>{describeEffect(event, now)}</span>
         </li>

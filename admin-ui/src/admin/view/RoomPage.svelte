@@ -101,7 +101,7 @@
 {/snippet}
 
 <section class="panel">
-  <PageHeader {name} status={isGone ? 'closed' : undefined} tone="accent" message={operation.message}>
+  <PageHeader name={live?.title ?? name} status={isGone ? 'closed' : undefined} tone="accent" message={operation.message}>
     {#if operator && !isGone}
       <label class="inline">Move to
         <select bind:value={target}>
@@ -125,6 +125,7 @@
   </PageHeader>
   {#if room}
     <dl class="facts">
+      {#if live?.title}<div><dt>Room name</dt><dd><code>{name}</code></dd></div>{/if}
       <div><dt>Host</dt><dd><a href={pathOf({ view: 'node', name: room.host })}>{room.host}</a></dd></div>
       <div><dt>Standby</dt><dd>{#if room.standby}<a href={pathOf({ view: 'node', name: room.standby })}>{room.standby}</a>{:else}<span data-tone="warn">none: a failure of the host would end the room</span>{/if}</dd></div>
       <div><dt>Epoch</dt><dd>{room.epoch}</dd></div>

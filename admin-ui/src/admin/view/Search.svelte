@@ -32,7 +32,8 @@
       key: `n ${node.node_id}`, kind: 'node', name: node.node_id, more: node.state, route: { view: 'node', name: node.node_id },
     }));
     const rooms: Result[] = Object.values(connection.cluster.rooms).map((room) => ({
-      key: `r ${room.name} ${room.host}`, kind: 'room', name: room.name, more: `on ${room.host}, ${participantCount(room.participants)}`, route: { view: 'room', name: room.name },
+      key: `r ${room.name} ${room.host}`, kind: 'room', name: room.title ?? room.name,
+      more: `${room.title ? `${room.name} ` : ''}on ${room.host}, ${participantCount(room.participants)}`, route: { view: 'room', name: room.name },
     }));
     const all = connection.seesContent ? [...nodes, ...rooms, ...participants] : nodes;
     return all.filter((result) => `${result.name} ${result.more}`.toLowerCase().includes(query)).slice(0, RESULTS_MAX);

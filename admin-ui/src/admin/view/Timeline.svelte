@@ -17,7 +17,7 @@
   const shown = $derived(
     connection.events.filter((event) => {
       const selected = KINDS[kinds] ?? [];
-      const text = `${event.room ?? ''} ${event.from ?? ''} ${event.to ?? ''} ${event.who ?? ''}`.toLowerCase();
+      const text = `${event.room ?? ''} ${event.title ?? ''} ${event.from ?? ''} ${event.to ?? ''} ${event.who ?? ''}`.toLowerCase();
       return (selected.length === 0 || selected.includes(event.kind)) && text.includes(search.toLowerCase()) && event.at_ms <= end;
     }),
   );
