@@ -131,9 +131,14 @@ describe('rebalance', () => {
   };
 
   it('names the extremes, and says why it waits', () => {
-    expect(describeBalance(uneven)).toBe('Loads are uneven: 60 % on a, 5 % on d.');
-    expect(describeBalance({ ...uneven, waits: 'b drains' })).toBe('Loads are uneven: 60 % on a, 5 % on d. The automatic rebalance waits: b drains.');
-    expect(describeBalance({ ...uneven, state: 'even', waits: 'b drains' })).toBe('Loads are even.');
+    const line = (more: Partial<Rebalance>): string => describeBalance({ ...uneven, ...more }, () => '');
+    expect(line({})).toBe('Loads are uneven: 60 % on a, 5 % on d.');
+    expect(line({ waits: 'b is busy' })).toBe('Loads are uneven: 60 % on a, 5 % on d. A rebalance waits: b is busy.');
+    expect(line({ state: 'even' })).toBe('Loads are even.');
+  });
+
+  it('compares only the nodes of one region', () => {
+    expect(describeBalance(uneven, node => (node === 'a' ? 'us' : 'eu'))).toBe('Loads are uneven: 40 % on b, 5 % on d.');
   });
 
   it('sums up a preview, also one without moves', () => {

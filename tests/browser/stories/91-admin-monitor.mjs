@@ -46,6 +46,8 @@ export default {
         };
         assert.deepEqual(await page.locator('nav a').allTextContents(), ['Topology', 'Scaling', 'Timeline']);
         assert.equal(await page.locator('.cell').textContent(), '1');
+        await page.getByText(/^Loads are (un)?even/).waitFor();
+        assert.equal(await page.getByRole('button', { name: 'Rebalance…' }).count(), 0);
         await check('topology');
         await page.locator('.box:has(.cell) h3 a').click();
         await page.getByRole('cell', { name: 'Room 1' }).waitFor();

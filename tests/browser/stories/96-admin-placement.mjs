@@ -73,7 +73,7 @@ async function peakOf(page, name) {
 
 /** Returns the title of the meeting that has moved. */
 async function rebalance(stage, page) {
-  await page.getByText(/^Loads are uneven: \d+ % on one, \d+ % on t\w+\. The automatic rebalance waits: /).waitFor();
+  await page.getByText(/^Loads are uneven: \d+ % on one, \d+ % on t\w+\. A rebalance waits: automatic rebalancing is off/).waitFor();
   await clickButton(page, 'Rebalance…');
   await page.getByText('1 room with 2 participants would move').waitFor();
   const title = await page.locator('.planned-moves b').innerText();
@@ -84,7 +84,7 @@ async function rebalance(stage, page) {
   await page.getByText('1 room moved').waitFor();
   await clickButton(page, 'Close');
   await box(page, target).getByRole('link', { name: title, exact: true }).waitFor();
-  await move(page, `${title} moved from one to ${target}`).waitFor();
+  await move(page, `${title} moved from one to ${target}`).getByText('an operator rebalanced the cluster', { exact: true }).waitFor();
   return title;
 }
 

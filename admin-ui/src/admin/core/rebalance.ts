@@ -3,17 +3,28 @@ import type { Rebalance } from '../api/types';
 import { participantCount, roomCount } from './text';
 
 type Move = Rebalance['moves'][number];
+type NodeLoad = Rebalance['nodes'][number];
 
 /** Whether the loads are even. If they are not, the extremes, and the reason why rooms do not move by themselves. */
-export function describeBalance({ state, waits, nodes }: Rebalance): string {
+export function describeBalance({ state, waits, nodes }: Rebalance, regionOf: (node: string) => string): string {
   if (state === 'even') return 'Loads are even.';
 
-  const byLoad = nodes.toSorted((one, other) => one.percent - other.percent);
-  const lowest = byLoad.at(0);
-  const highest = byLoad.at(-1);
-  const extremes = lowest && highest ? `: ${highest.percent} % on ${highest.node_id}, ${lowest.percent} % on ${lowest.node_id}` : '';
-  const reason = waits ? ` The automatic rebalance waits: ${waits}.` : '';
+  const widest = widestGap(nodes, regionOf);
+  const extremes = widest ? `: ${widest.map(({ node_id, percent }) => `${percent} % on ${node_id}`).join(', ')}` : '';
+  const reason = waits ? ` A rebalance waits: ${waits}.` : '';
   return `Loads are uneven${extremes}.${reason}`;
+}
+
+/** The two nodes of one region whose loads differ most, the busier one first. Rooms never leave their region for balance. */
+function widestGap(nodes: NodeLoad[], regionOf: (node: string) => string): [NodeLoad, NodeLoad] | undefined {
+  const extremes = new Map<string, [NodeLoad, NodeLoad]>();
+  for (const node of nodes.toSorted((one, other) => other.percent - one.percent)) {
+    const region = regionOf(node.node_id);
+    extremes.set(region, [extremes.get(region)?.[0] ?? node, node]);
+  }
+
+  const gap = ([highest, lowest]: [NodeLoad, NodeLoad]): number => highest.percent - lowest.percent;
+  return [...extremes.values()].sort((one, other) => gap(other) - gap(one))[0];
 }
 
 /** Summary of a preview: `2 rooms with 31 participants would move`. */

@@ -11,6 +11,8 @@
   let balance = $state.raw<Rebalance | undefined>();
   let showsDialog = $state(false);
 
+  const regionOf = (node: string): string => connection.cluster.nodes[node]?.region ?? '';
+
   async function refresh(): Promise<void> {
     try {
       balance = await connection.get('/rebalance', {});
@@ -40,7 +42,7 @@
 </script>
 
 <div class="balance" data-state={balance?.state}>
-  <p>{balance ? describeBalance(balance) : ''}</p>
+  <p>{balance ? describeBalance(balance, regionOf) : ''}</p>
   {#if connection.identity?.role === 'operator'}
     <button type="button" class="secondary" onclick={() => (showsDialog = true)}>Rebalance…</button>
   {/if}

@@ -50,7 +50,7 @@
 </script>
 
 <h1 class="visually-hidden">Topology</h1>
-{#if connection.seesContent && members.filter(isAlive).length > 1}<Balance />{/if}
+{#if members.filter(isAlive).length > 1}<Balance />{/if}
 {#each regions as region (region)}
   <section class="region" aria-label={region ? `Region ${region}` : 'Nodes'}>
     {#if region || regions.length > 1}<h2>{region || 'no region'}</h2>{/if}
