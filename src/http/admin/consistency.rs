@@ -24,7 +24,7 @@ struct StorageBody {
     bytes: u64,
     /// Objects that neither a running node nor the bucket has.
     no_copy: usize,
-    /// Objects that are on one node only, or not in the bucket yet.
+    /// Objects that are on one node only, in only one of several zones, or not in the bucket yet.
     one_copy: usize,
     /// The first 1000 of both, the worst first. Empty for monitors, because ids contain the names of files.
     at_risk: Vec<ObjectAtRisk>,
