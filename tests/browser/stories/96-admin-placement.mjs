@@ -76,12 +76,14 @@ async function rebalance(stage, page) {
   await page.getByText(/^Loads are uneven: \d+ % on one, \d+ % on t\w+\. A rebalance waits: automatic rebalancing is off/).waitFor();
   await clickButton(page, 'Rebalance…');
   await page.getByText('1 room with 2 participants would move').waitFor();
-  const title = await page.locator('.planned-moves b').innerText();
-  const [, target] = /one → (\w+)/.exec(await page.locator('.planned-moves li').innerText());
   assert.deepEqual(await lookAt(stage, page, 'admin-rebalance'), []);
 
   await clickButton(page, 'Rebalance');
   await page.getByText('1 room moved').waitFor();
+
+  // The node plans again, and equal rooms or equally idle targets may swap.
+  const title = await page.locator('.planned-moves b').innerText();
+  const [, target] = /one → (\w+)/.exec(await page.locator('.planned-moves li').innerText());
   await clickButton(page, 'Close');
   await box(page, target).getByRole('link', { name: title, exact: true }).waitFor();
   await move(page, `${title} moved from one to ${target}`).getByText('an operator rebalanced the cluster', { exact: true }).waitFor();
