@@ -105,6 +105,9 @@ cluster:
   # Whether a standby stores checkpoints of a room's connections, including their keys, in memory. When the host dies,
   # the same clients continue after a short silence. Needs three nodes. false = all clients resume.
   takeover: true
+  # Silence of a host after which other nodes take over its rooms, 200ms to 2s. A power loss interrupts media for this
+  # long. Raise it on all nodes if short pauses of their machines should not move rooms.
+  heartbeat_timeout: 300ms
   # Whether a node that clients cannot use gives up its rooms until it works again; see docs/operating.md.
   # false = it only reports its fault.
   drain_on_fault: true

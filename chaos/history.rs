@@ -57,6 +57,9 @@ pub struct RoomReport {
     pub sid: String,
     /// Name of the host.
     pub host: String,
+    /// Name of the standby; empty without one.
+    #[serde(default)]
+    pub standby: String,
     /// Epoch of the placement.
     pub epoch: u64,
     /// Identities and sids of the participants.

@@ -82,7 +82,10 @@ struct Run {
     /// Seed of the fault plan.
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// Duration of the faults over all scenarios, seconds.
+    /// Runs of each scenario, each on a new cluster and with the next seed.
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
+    runs: u64,
+    /// Duration of the faults over all scenarios and runs, seconds.
     #[arg(long, default_value_t = 60)]
     duration: u64,
     /// Factor by which time limits are extended on a busy machine.
@@ -147,21 +150,21 @@ fn play(arguments: &Run) -> Result<ExitCode, Box<dyn Error>> {
         nodes: arguments.nodes.max(1),
         rooms: arguments.rooms.max(1),
         bots_per_room: arguments.people,
-        duration_ms: arguments.duration * 1_000 / scenarios.len().max(1) as u64,
+        duration_ms: arguments.duration * 1_000 / (scenarios.len().max(1) as u64 * arguments.runs),
         has_network: missing.is_none(),
     };
 
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
     let binary = std::path::absolute(&arguments.binary)?;
     let mut runs: Vec<Judged> = Vec::new();
-    for scenario in scenarios {
-        println!("\n{} (seed {}): {}", scenario.name, arguments.seed, scenario.about);
-        let folder = std::path::absolute(&arguments.output)?.join(format!("{}-{}", scenario.name, arguments.seed));
+    let seeds = (0..arguments.runs).map(|run| arguments.seed.wrapping_add(run));
+    for (scenario, seed) in scenarios.into_iter().flat_map(|scenario| seeds.clone().map(move |seed| (scenario, seed))) {
+        println!("\n{} (seed {seed}): {}", scenario.name, scenario.about);
+        let folder = std::path::absolute(&arguments.output)?.join(format!("{}-{seed}", scenario.name));
 
         // Files of an earlier run would count for this one.
         let _ = std::fs::remove_dir_all(&folder);
-        let options =
-            RunOptions { scenario, seed: arguments.seed, size, slack: arguments.slack, binary: binary.clone(), folder };
+        let options = RunOptions { scenario, seed, size, slack: arguments.slack, binary: binary.clone(), folder };
         let history = runtime.block_on(run(&options, |line| println!("{line}")))?;
         std::fs::write(options.folder.join("history.json"), serde_json::to_vec(&history)?)?;
 

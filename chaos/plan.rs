@@ -91,6 +91,13 @@ impl Plan {
         self.add_overlapping(vec![(0, duration_ms, fault.into())]);
     }
 
+    /// Adds a fault after which the next one starts within `interval_ms`, without time for recovery.
+    pub fn add_with_interval(&mut self, duration_ms: u64, fault: Fault, interval_ms: u64) {
+        let to_ms = self.at_ms + duration_ms;
+        self.steps.push(Step { from_ms: self.at_ms, to_ms, fault });
+        self.at_ms = to_ms + interval_ms;
+    }
+
     /// Adds several faults, each with its delay after the recovery from all previous ones, its duration and the
     /// fault.
     pub fn add_overlapping(&mut self, faults: Vec<(u64, u64, Fault)>) {

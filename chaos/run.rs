@@ -135,19 +135,17 @@ async fn inject_faults(
     for (at_ms, number, begins) in turns {
         start_ms = start_ms.max(testbed.clock.now_ms().saturating_sub(at_ms));
         observe_until(testbed, start_ms + at_ms).await;
-        let fault = &steps[number].fault;
-        let now_ms = testbed.clock.now_ms();
         if begins {
+            let fault = steps[number].fault.aim(testbed).await;
+            let now_ms = testbed.clock.now_ms();
             let record = fault.record(&history.nodes, now_ms, u64::MAX);
             print(&format!("{now_ms:>7} ms  {} {}: {}", record.kind, record.nodes.join(" "), record.description));
-            injected.insert(number, history.faults.len());
-            history.faults.push(record);
             fault.inject(number, testbed).await?;
-        } else {
+            injected.insert(number, (history.faults.len(), fault));
+            history.faults.push(record);
+        } else if let Some((index, fault)) = injected.remove(&number) {
             fault.revert(number, testbed).await?;
-            if let Some(record) = injected.get(&number).and_then(|index| history.faults.get_mut(*index)) {
-                record.to_ms = testbed.clock.now_ms();
-            }
+            history.faults[index].to_ms = testbed.clock.now_ms();
         }
     }
 
@@ -221,12 +219,7 @@ async fn finish(mut testbed: Testbed, history: &mut History) {
         testbed.bots.leave(&log.identity);
     }
 
-    sleep(LEAVE_TIME).await;
-    let stale =
-        testbed.request_reports().await.into_iter().flat_map(|report| report.rooms).flat_map(|room| {
-            room.participants.into_iter().map(move |(identity, _)| format!("{}/{identity}", room.name))
-        });
-    history.stale_participants = stale.collect::<BTreeSet<_>>().into_iter().collect();
+    history.stale_participants = await_departures(&testbed).await;
     testbed.stop(STOP_TIMEOUT).await;
     history.recordings = testbed.recorded();
     history.stalls = testbed.bots.stalls();
@@ -236,6 +229,22 @@ async fn finish(mut testbed: Testbed, history: &mut History) {
     let panics = testbed.nodes.iter().flat_map(|node| node.panics().into_iter().map(|line| (node.name.clone(), line)));
 
     history.panics = panics.collect();
+}
+
+/// Waits until no node lists a participant; returns those that are still listed after [`LEAVE_TIME`], as `ROOM/IDENTITY`.
+async fn await_departures(testbed: &Testbed) -> Vec<String> {
+    let end_ms = testbed.clock.now_ms() + u64::try_from(LEAVE_TIME.as_millis()).unwrap_or(0);
+    loop {
+        sleep(Duration::from_millis(REPORT_INTERVAL_MS)).await;
+
+        let mut listed = BTreeSet::new();
+        for room in testbed.request_reports().await.into_iter().flat_map(|report| report.rooms) {
+            listed.extend(room.participants.iter().map(|(identity, _)| format!("{}/{identity}", room.name)));
+        }
+        if listed.is_empty() || testbed.clock.now_ms() >= end_ms {
+            return listed.into_iter().collect();
+        }
+    }
 }
 
 /// Waits until all bots are in their rooms and receive each other; returns the remaining problems after the timeout.

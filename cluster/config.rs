@@ -25,4 +25,6 @@ pub struct ClusterConfig {
     pub metadata: NodeMetadata,
     /// Time that a node with seeds waits for their answers before it serves alone; it goes on trying to join.
     pub join_wait: Duration,
+    /// Silence after which this node reports a host, so that other nodes take over its rooms.
+    pub heartbeat_timeout: Duration,
 }

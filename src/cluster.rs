@@ -202,6 +202,7 @@ pub(crate) fn cluster_config(
         data_dir: data_dir(config),
         metadata,
         join_wait: config.cluster.join_wait,
+        heartbeat_timeout: config.cluster.heartbeat_timeout,
     }
 }
 

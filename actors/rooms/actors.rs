@@ -132,6 +132,7 @@ impl RoomActors {
             join_notes: JoinNotes::default(),
             rooms: DashMap::new(),
             served: DashMap::new(),
+            former_peers: parking_lot::Mutex::default(),
             subroom_messages: Arc::default(),
             participants: DashMap::new(),
             datagram_relays: DatagramRelays::default(),

@@ -3,12 +3,14 @@
 //! state of a room or participant is in its actor.
 
 use crate::continuity::checkpoint::checkpoints::Checkpoints;
+use crate::continuity::former_peers::FormerPeers;
 use crate::continuity::migration::datagram_relay::DatagramRelays;
 use crate::join_notes::JoinNotes;
 use crate::participant::message::ParticipantMessage;
 use crate::peers::Peers;
 use crate::room::message::RoomMessage;
 use dashmap::DashMap;
+use parking_lot::Mutex;
 use ractor::{ActorId, ActorRef, DerivedActorRef};
 use starling_backhaul::Backhauls;
 use starling_cluster::member::{MemberId, RecordingLoad};
@@ -37,7 +39,7 @@ use tokio::sync::{broadcast, oneshot, watch};
 use tokio::time::timeout;
 
 /// Time limit for the answer of a media worker; the peers of a slower one are left out.
-const PEERS_TIMEOUT: Duration = Duration::from_millis(500);
+pub(crate) const PEERS_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Numbers of actors that have failed, by a panic or an error, since the process started.
 #[derive(Debug, Default)]
@@ -65,6 +67,8 @@ pub struct NodeContext {
     pub reach: Arc<SharedReach>,
     /// Recent events for operators.
     pub journal: Arc<Journal>,
+    /// The peers of retired rooms.
+    pub(crate) former_peers: Mutex<FormerPeers>,
     /// Counters of failed actors.
     pub failures: Failures,
     /// The egress service of this node; set once it runs.

@@ -6,6 +6,7 @@ mod drain;
 mod duplicate_node;
 mod freeze;
 mod full_disk;
+mod hiccup;
 mod injectable;
 mod join_burst;
 mod latency;
@@ -27,6 +28,7 @@ pub use drain::Drain;
 pub use duplicate_node::DuplicateNode;
 pub use freeze::Freeze;
 pub use full_disk::FullDisk;
+pub use hiccup::{Hiccup, Interruption, Role};
 pub use join_burst::JoinBurst;
 pub use latency::Latency;
 pub use low_bandwidth::LowBandwidth;
@@ -97,6 +99,7 @@ faults!(
     Latency,
     Freeze,
     FullDisk,
+    Hiccup,
     RoomGrowth,
     ClockJump,
     Restart,
@@ -109,3 +112,13 @@ faults!(
     DuplicateNode,
     UsageBaseline
 );
+
+impl Fault {
+    /// The fault as it is injected now. A hiccup follows the role at which it aims.
+    pub async fn aim(&self, testbed: &mut Testbed) -> Self {
+        match self {
+            Self::Hiccup(hiccup) => hiccup.aim(testbed).await.into(),
+            fault => fault.clone(),
+        }
+    }
+}

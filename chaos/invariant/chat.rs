@@ -28,27 +28,34 @@ pub(super) fn judge(history: &History) -> Vec<String> {
             }
         }
 
-        let others =
-            history.bot_logs.iter().filter(|other| other.room == receiver.room && other.identity != receiver.identity);
-        for sender in others {
-            let lost = lost(history, sender, receiver);
-            if let Some((number, at_ms)) = lost.first() {
-                let who = &receiver.identity;
-                let whom = &sender.identity;
-                let count = lost.len();
-                let more: Vec<u32> = lost.iter().take(LISTED_MAX).map(|(number, _)| *number).collect();
-                broken.push(format!(
-                    "{who} did not receive {count} messages of {whom}: {more:?}; {number} was sent at {at_ms} ms"
-                ));
-            }
+        for sender in senders(history, receiver) {
+            let mut lost = missing(history, sender, receiver);
+            lost.retain(|(_, at_ms)| !may_be_lost(history, sender, *at_ms));
+            broken.extend(describe_loss(sender, receiver, &lost));
         }
     }
 
     broken
 }
 
-/// Lost messages with their times of sending.
-fn lost(history: &History, sender: &BotLog, receiver: &BotLog) -> Vec<(u32, u64)> {
+/// The other bots in the receiver's room.
+pub(super) fn senders<'a>(history: &'a History, receiver: &'a BotLog) -> impl Iterator<Item = &'a BotLog> {
+    history.bot_logs.iter().filter(|other| other.room == receiver.room && other.identity != receiver.identity)
+}
+
+/// The violation for lost messages, if there are any.
+pub(super) fn describe_loss(sender: &BotLog, receiver: &BotLog, lost: &[(u32, u64)]) -> Option<String> {
+    let (number, at_ms) = lost.first()?;
+    let who = &receiver.identity;
+    let whom = &sender.identity;
+    let count = lost.len();
+    let more: Vec<u32> = lost.iter().take(LISTED_MAX).map(|(number, _)| *number).collect();
+
+    Some(format!("{who} did not receive {count} messages of {whom}: {more:?}; {number} was sent at {at_ms} ms"))
+}
+
+/// Messages that did not arrive although both bots were in the room, with their times of sending.
+pub(super) fn missing(history: &History, sender: &BotLog, receiver: &BotLog) -> Vec<(u32, u64)> {
     let nothing = Vec::new();
     let received: &Vec<Message> = receiver.received_chat.get(&sender.identity).unwrap_or(&nothing);
     let received: std::collections::BTreeSet<u32> = received.iter().map(|message| message.number).collect();
@@ -70,11 +77,15 @@ fn lost(history: &History, sender: &BotLog, receiver: &BotLog) -> Vec<(u32, u64)
                 && !received.contains(number)
                 && !has_left(sender, *at_ms + ARRIVED_MS)
                 && !has_left(receiver, *at_ms + ARRIVED_MS)
-                && !history.exceeds_single_failure(*at_ms, *at_ms + ARRIVED_MS)
-                && !is_lost_in_migration(history, sender, *at_ms)
-                && !is_lost_in_flight(history, sender, *at_ms)
         })
         .collect()
+}
+
+/// True for a message that the faults around its time may have taken.
+fn may_be_lost(history: &History, sender: &BotLog, at_ms: u64) -> bool {
+    history.exceeds_single_failure(at_ms, at_ms + ARRIVED_MS)
+        || is_lost_in_migration(history, sender, at_ms)
+        || is_lost_in_flight(history, sender, at_ms)
 }
 
 /// Time since when a bot has its present participant sid.

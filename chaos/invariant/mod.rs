@@ -5,6 +5,7 @@ mod admission;
 mod api_answers;
 mod chat;
 mod fault_isolation;
+mod hiccups;
 mod identity;
 mod membership;
 mod one_host;
@@ -66,6 +67,21 @@ pub const INVARIANTS: &[Invariant] = &[
         name: "recovery",
         promise: "media are back within 2 s of a node's crash, and within 7 s of its pause",
         judge: recovery::judge,
+    },
+    Invariant {
+        name: "hiccup_sessions",
+        promise: "pauses and cuts of up to 2 s end no session",
+        judge: hiccups::judge_sessions,
+    },
+    Invariant {
+        name: "hiccup_audio",
+        promise: "no audio gap exceeds such a pause or cut by more than 0.5 s, if the clients can be migrated",
+        judge: hiccups::judge_audio,
+    },
+    Invariant {
+        name: "hiccup_messages",
+        promise: "such pauses and cuts lose no reliable message",
+        judge: hiccups::judge_messages,
     },
     Invariant {
         name: "recording",
@@ -147,6 +163,7 @@ mod sample {
             name: "room".into(),
             sid: "RM_1".into(),
             host: "n2".into(),
+            standby: "n3".into(),
             epoch: 2,
             participants: participants.clone(),
         };

@@ -1,6 +1,7 @@
 //! Planned operations disconnect no participant, and the silence is short.
 
 use crate::bot::BotEvent;
+use crate::fault::Hiccup;
 use crate::fault_cost::{FaultCost, percentile};
 use crate::history::{FaultClass, History, RECOVERY_MS};
 
@@ -12,11 +13,12 @@ pub(super) fn judge(history: &History) -> Vec<String> {
     for operation in history.faults.iter().filter(|fault| fault.class == FaultClass::Planned) {
         let is_alone =
             history.faults_at(operation.from_ms, operation.to_ms).all(|other| other.class == FaultClass::Planned);
-        if !is_alone {
+        let until_ms = operation.to_ms + RECOVERY_MS;
+        // Hiccups leave no time for recovery. Their own invariants judge the operations between them.
+        let has_hiccup = history.faults_at(operation.from_ms, until_ms).any(|other| other.kind == Hiccup::KIND);
+        if !is_alone || has_hiccup {
             continue;
         }
-
-        let until_ms = operation.to_ms + RECOVERY_MS;
         for log in &history.bot_logs {
             let disconnect = log.events.iter().find(|(at_ms, event)| {
                 (operation.from_ms..until_ms).contains(at_ms)

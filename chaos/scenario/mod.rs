@@ -5,6 +5,7 @@ mod churn;
 mod crowds;
 mod deaths;
 mod frozen;
+mod hiccups;
 mod machines;
 mod mixed;
 mod oddities;
@@ -44,6 +45,7 @@ pub const SCENARIOS: &[Scenario] = &[
     Scenario { name: "crowds", about: "bursts of joins into existing and new rooms", draw: crowds::draw },
     Scenario { name: "deaths", about: "kill -9 of one node after the other", draw: deaths::draw },
     Scenario { name: "frozen", about: "SIGSTOP of one node after the other", draw: frozen::draw },
+    Scenario { name: "hiccups", about: "short pauses and cuts in quick succession, and moves", draw: hiccups::draw },
     Scenario { name: "machines", about: "power loss, cut private and public links, overload", draw: machines::draw },
     Scenario {
         name: "mixed",

@@ -114,6 +114,7 @@ fn room(room: &Value) -> RoomReport {
         name: text(&room["name"]),
         sid: text(&room["sid"]),
         host: text(&room["host"]),
+        standby: text(&room["standby"]),
         epoch: room["epoch"].as_u64().unwrap_or(0),
         participants: participants.map(|one| (text(&one["identity"]), text(&one["sid"]))).collect(),
     }

@@ -18,10 +18,19 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+/// Silence after which a host that has been punctual is unresponsive, unless the operator sets another.
+pub const DEFAULT_TIMEOUT: Duration = Duration::from_millis(300);
+/// Shortest such timeout: three intervals until the first probe, one until the report, and four to confirm it.
+pub const TIMEOUT_MIN: Duration = Duration::from_millis(200);
+/// Longest such timeout. After it, signal nodes report the silence of the host's links.
+pub const TIMEOUT_MAX: Duration = Duration::from_secs(2);
+
 /// Interval of a host's heartbeats.
 const BEAT_INTERVAL: Duration = Duration::from_millis(50);
 /// Watchers of one host. One is enough to report it; the others may fail together with the host.
 const WATCHERS: usize = 3;
+/// Watchers outside the host's zone. When that zone fails, each confirms the other's report as quickly as all members do.
+const OUTSIDE_WATCHERS: usize = 2;
 /// Interval of probes, and the unit of the counts below.
 const PROBE_INTERVAL: Duration = Duration::from_millis(25);
 /// Intervals from a heartbeat to the first probe.
@@ -75,8 +84,10 @@ impl Watch {
 }
 
 /// One node's part as host, watcher and member. Its tables have at most one entry for each living member.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct Heartbeats {
+    /// Unanswered probes after which this node reports a host that has been punctual.
+    probes_min: u32,
     /// `None` before the first view.
     view: Option<Arc<View>>,
     watchers: Vec<MemberId>,
@@ -86,7 +97,26 @@ pub struct Heartbeats {
     effects: VecDeque<Effect>,
 }
 
+impl Default for Heartbeats {
+    fn default() -> Self {
+        Self::new(DEFAULT_TIMEOUT)
+    }
+}
+
 impl Heartbeats {
+    /// A node that reports hosts after a silence of `timeout`, within [`TIMEOUT_MIN`] and [`TIMEOUT_MAX`].
+    #[must_use]
+    pub fn new(timeout: Duration) -> Self {
+        Self {
+            probes_min: patience::probes_within(timeout.clamp(TIMEOUT_MIN, TIMEOUT_MAX)),
+            view: None,
+            watchers: Vec::new(),
+            beat_at: None,
+            watches: BTreeMap::new(),
+            patience: BTreeMap::new(),
+            effects: VecDeque::new(),
+        }
+    }
     /// Follows the membership.
     pub fn set_view(&mut self, view: &Arc<View>, now: Instant) {
         self.watches.retain(|host, _| view.alive(host).is_some());
@@ -161,7 +191,7 @@ impl Heartbeats {
 
     /// Sends the heartbeats, probes and reports that are due. The caller passes all waiting datagrams first.
     pub fn tick(&mut self, now: Instant) {
-        let Self { view: Some(view), watchers, beat_at, watches, patience, effects } = self else { return };
+        let Self { probes_min, view: Some(view), watchers, beat_at, watches, patience, effects } = self else { return };
         if let Some(at) = beat_at.as_mut().filter(|at| **at <= now) {
             *at = now + BEAT_INTERVAL;
             effects.extend(watchers.iter().map(|watcher| Effect::Send(watcher.clone(), Message::Beat)));
@@ -169,7 +199,7 @@ impl Heartbeats {
 
         for (host, watch) in watches.iter_mut().filter(|(_, watch)| watch.probe_at <= now) {
             let report_to = |to: &MemberId| Effect::Send(to.clone(), Message::Silent(host.clone()));
-            let allowed = patience.get(host).copied().unwrap_or_default().probes(now);
+            let allowed = patience.get(host).copied().unwrap_or_default().probes(now).max(*probes_min);
 
             // Reports may be lost, so they are repeated, less and less often.
             if watch.is_watcher && watch.unanswered.saturating_add(1).saturating_sub(allowed).is_power_of_two() {
@@ -198,8 +228,8 @@ impl Heartbeats {
     }
 }
 
-/// The members that follow this node in the order of ids, those of its region first. None if the node has no participants or calls, or if no
-/// third node could confirm a report.
+/// The members that follow this node in the order of ids, those of its region first, and two outside its zone if possible. None if the node
+/// has no participants or calls, or if no third node could confirm a report.
 fn watchers(view: &View) -> Vec<MemberId> {
     let own = view.alive(&view.me).and_then(|me| me.metadata.as_ref());
     let Some(own) = own.filter(|own| own.load.participants > 0 || own.load.calls > 0) else { return Vec::new() };
@@ -208,5 +238,9 @@ fn watchers(view: &View) -> Vec<MemberId> {
         return Vec::new();
     }
     others.sort_by_key(|member| (member.region() != own.region, member.id < view.me));
-    others.into_iter().take(WATCHERS).map(|member| member.id.clone()).collect()
+    let ids = others.into_iter().map(|member| &member.id);
+    let outside: Vec<&MemberId> =
+        ids.clone().filter(|id| !view.share_zone(&view.me, id)).take(OUTSIDE_WATCHERS).collect();
+    let nearest = ids.filter(|id| !outside.contains(id));
+    outside.iter().copied().chain(nearest).take(WATCHERS).cloned().collect()
 }

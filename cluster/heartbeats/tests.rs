@@ -153,3 +153,24 @@ fn heartbeats_end_with_the_participants() {
     assert_eq!(cluster.run(1_000, |_, _| true), 0);
     assert!(cluster.nodes.iter().all(|node| node.next_deadline().is_none()));
 }
+
+#[test]
+fn a_host_is_marked_within_300_ms_when_its_whole_zone_fails() {
+    let mut cluster = Cluster::new(12, 0);
+    cluster.set_metadata(|number, metadata| metadata.zone = format!("zone-{}", number / 4));
+    cluster.run(1_000, |_, _| true);
+
+    assert_eq!(cluster.run(300, |node, _| node >= 4), 8);
+}
+
+#[test]
+fn a_pause_within_the_configured_timeout_causes_no_mark() {
+    for (pause_ms, marks) in [(1_000, 0), (1_200, 2)] {
+        let mut cluster = Cluster::new(3, 0);
+        cluster.nodes.fill_with(|| Heartbeats::new(Duration::from_millis(1_150)));
+        cluster.set_metadata(|_, _| {});
+        cluster.run(1_000, |_, _| true);
+
+        assert_eq!(cluster.pause_host(pause_ms), marks, "{pause_ms} ms");
+    }
+}

@@ -280,6 +280,7 @@ async fn start_tasks(
     let duplicate_id = DuplicateId::new(me.node_id.clone());
 
     let views = thread::start(run::Parts {
+        heartbeat_timeout: config.heartbeat_timeout,
         cluster_name: config.name.clone(),
         keys,
         address,
@@ -341,6 +342,7 @@ mod tests {
             data_dir: None,
             metadata,
             join_wait: Duration::from_secs(5),
+            heartbeat_timeout: crate::heartbeats::DEFAULT_TIMEOUT,
         }
     }
 

@@ -22,7 +22,7 @@ use crate::view::View;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use tokio::net::UdpSocket;
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -44,6 +44,7 @@ pub(super) struct Parts {
     pub(super) keys: ClusterKeys,
     pub(super) address: SocketAddr,
     pub(super) data_dir: Option<PathBuf>,
+    pub(super) heartbeat_timeout: Duration,
     pub(super) udp: UdpSocket,
     pub(super) own: watch::Receiver<NodeMetadata>,
     pub(super) metadata: Box<dyn MetadataGossip>,
@@ -120,7 +121,7 @@ impl Runner {
             encryptor: Encryptor::new(&parts.keys, &parts.cluster_name, &me)?,
             decryptor: Decryptor::new(&parts.keys, &parts.cluster_name).refusing(&me),
             membership: Membership::new(me.clone(), parts.address, rand::random(), now),
-            heartbeats: Heartbeats::default(),
+            heartbeats: Heartbeats::new(parts.heartbeat_timeout),
             views: watch::Sender::new(roster.view()),
             duplicate_id: parts.duplicate_id,
             has_joined: false,

@@ -79,6 +79,13 @@ pub const RETRANSMISSION_WAIT: Duration = Duration::from_millis(1_100);
 /// Time for which a migrated association waits for a missing message, before it restarts. Browsers retransmit twice in
 /// this time.
 pub const GAP_WAIT: Duration = Duration::from_millis(1_500);
+/// Time for which an association waits after a takeover for the client's retransmission, which shows what the former host
+/// lacks. The client's timeout doubles during the silence, in libwebrtc up to 3 s.
+pub const TAKEOVER_WAIT: Duration = Duration::from_millis(3_200);
+/// Time after that retransmission in which the client may send the rest of its backlog …
+pub const BACKLOG_WAIT: Duration = Duration::from_secs(1);
+/// … and the silence that shows its end. It exceeds most round trips.
+pub const BACKLOG_QUIET: Duration = Duration::from_millis(300);
 /// Time in which a client receives candidates that replace its pairs, and has checked a new pair.
 pub const OUTAGE: Duration = Duration::from_millis(500);
 /// Bytes of unacknowledged SCTP chunks with which an association continues at another host. With more, it restarts there.

@@ -496,6 +496,8 @@ mod replaced_server_test;
 #[cfg(test)]
 mod session_test;
 #[cfg(test)]
+mod takeover_test;
+#[cfg(test)]
 mod test_client;
 #[cfg(test)]
 pub(crate) mod testing;

@@ -112,6 +112,10 @@ pub(super) struct Sctp {
     last_data_at: Option<Instant>,
     /// Time at which a migrated association restarts, unless all missing messages arrive earlier.
     restart_at: Option<Instant>,
+    /// Present if the association is restarted from a checkpoint.
+    takeover: Option<restart::TakeoverWait>,
+    /// The association has restarted since the last checkpoint, which lacks its tags.
+    pub(super) outdates_checkpoint: bool,
     /// Until this time, the client may lose messages after the ones that arrive.
     outage_until: Option<Instant>,
     /// The SACK for a previous association that is about to be sent.
@@ -170,6 +174,8 @@ impl Sctp {
             previous: Vec::new(),
             last_data_at: None,
             restart_at: None,
+            takeover: None,
+            outdates_checkpoint: false,
             outage_until: None,
             previous_sack: None,
             channel_start,
@@ -339,6 +345,7 @@ impl Sctp {
         self.pending_init = None;
         let restarted = std::mem::take(&mut self.restarting);
         if restarted {
+            self.outdates_checkpoint = true;
             self.finish_previous();
             for (id, state) in self.channels.clone() {
                 self.open_stream(id, state.reliability);

@@ -41,6 +41,9 @@ pub(super) struct PreviousAssociation {
     /// Next stream sequence number of each ordered stream: up to `highest_tsn`, and in an export after all delivered messages.
     #[serde(default)]
     pub(super) next_sequence: BTreeMap<u16, u16>,
+    /// The state is that of a checkpoint: the former host has acknowledged an unknown number of chunks after `highest_tsn`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_outdated: bool,
     /// Missing TSNs that later chunks no longer wait for; they are still accepted.
     #[serde(skip)]
     late_tsns: BTreeSet<u32>,
@@ -72,6 +75,14 @@ pub(super) struct Message {
 impl PreviousAssociation {
     pub(super) fn new(tag: u32, highest_tsn: u32) -> Self {
         Self { tag, highest_tsn, ..Self::default() }
+    }
+
+    /// The state of an association that began after the checkpoint, from a packet with DATA on it.
+    pub(super) fn discovered(packet: &[u8]) -> Option<Self> {
+        let (_, _, data) = chunks(packet).find(|(kind, ..)| *kind == DATA)?;
+        let highest_tsn = word(data, 4)?.wrapping_sub(limits::MAX_TSN_AHEAD);
+
+        Some(Self { is_outdated: true, ..Self::new(verification_tag(packet)?, highest_tsn) })
     }
 
     /// Whether a packet belongs to the previous association.
@@ -155,6 +166,7 @@ impl PreviousAssociation {
     /// Drops chunks after a gap, and the beginning of an incomplete message. A checkpoint omits them: by the time it is
     /// used, the association itself has delivered them. The client may have sent others to the lost host just before.
     pub(super) fn drop_out_of_order(&mut self) {
+        self.is_outdated = true;
         self.last_data_age = Some(Duration::ZERO);
         self.out_of_order.clear();
         self.partial = None;
@@ -194,14 +206,34 @@ impl PreviousAssociation {
             return;
         }
 
+        if self.is_outdated {
+            self.catch_up(tsn);
+        }
+
         let ahead = tsn.wrapping_sub(self.highest_tsn);
         // The next expected chunk is always accepted, since it releases those that wait.
         let has_room = ahead == 1 || self.out_of_order.len() < OUT_OF_ORDER_MAX;
-        if ahead == 0 || ahead > limits::MAX_TSN_AHEAD || !has_room {
+        if ahead == 0 || ahead > self.reach(limits::MAX_TSN_AHEAD) || !has_room {
             return;
         }
         self.out_of_order.entry(ahead).or_insert(chunk);
         self.deliver(self.contiguous(), messages);
+    }
+
+    /// Ends the uncertainty of a checkpoint if this chunk is a retransmission, or follows the checkpoint directly. A client
+    /// retransmits its earliest unacknowledged chunk first (RFC 9260 §6.3.3), so the former host has all earlier ones.
+    fn catch_up(&mut self, tsn: u32) {
+        let ahead = tsn.wrapping_sub(self.highest_tsn);
+        let earliest = self.out_of_order.first_key_value().map_or(1, |(earliest, _)| *earliest);
+        if (1..=earliest).contains(&ahead) {
+            self.is_outdated = false;
+            self.advance(ahead - 1);
+        }
+    }
+
+    /// The largest accepted distance from `highest_tsn`. A checkpoint may be any number of chunks behind.
+    fn reach(&self, usual: u32) -> u32 {
+        if self.is_outdated { i32::MAX.cast_unsigned() } else { usual }
     }
 
     /// Number of stored chunks that follow `highest_tsn` without a gap.
@@ -212,9 +244,10 @@ impl PreviousAssociation {
     /// Handles a FORWARD-TSN: delivers the stored chunks up to `tsn`, and expects no others.
     fn skip_to(&mut self, tsn: u32, messages: &mut Vec<Message>) {
         let ahead = tsn.wrapping_sub(self.highest_tsn);
-        if ahead == 0 || ahead > limits::MAX_FORWARD_TSN {
+        if ahead == 0 || ahead > self.reach(limits::MAX_FORWARD_TSN) {
             return;
         }
+        self.is_outdated = false;
 
         self.deliver(self.out_of_order.range(..=ahead).count(), messages);
         let rest = tsn.wrapping_sub(self.highest_tsn);

@@ -123,6 +123,7 @@ impl Transport {
     /// numbers that they have received already.
     pub fn reserve_for_checkpoint(&mut self, checkpoint: &mut TransportState) {
         checkpoint.sent = None;
+        self.sctp.outdates_checkpoint = false;
         if let (Some(srtp), Some(record)) = (&mut self.srtp, self.dtls.record_mut()) {
             checkpoint.next_rtcp_index = checkpoint.next_rtcp_index.saturating_add(limits::RESERVED_PACKETS);
             checkpoint.next_record = checkpoint.next_record.saturating_add(limits::RESERVED_PACKETS.into());
@@ -151,13 +152,14 @@ impl Transport {
         }
     }
 
-    /// Whether half of a reserved range is used.
+    /// Whether half of a reserved range is used, or SCTP has restarted since the last checkpoint.
     #[must_use]
     pub fn needs_checkpoint(&self) -> bool {
         let half = u64::from(limits::RESERVED_PACKETS / 2);
         let srtcp = self.srtp.as_ref().is_some_and(|srtp| srtp.reserved.is_low(srtp.next_rtcp_index.into(), half));
         let record = self.dtls.session().map(|session| &session.record);
-        srtcp || record.is_some_and(|record| record.reserved.is_low(record.next_sequence, half))
+        let records = record.is_some_and(|record| record.reserved.is_low(record.next_sequence, half));
+        srtcp || records || self.sctp.outdates_checkpoint
     }
 
     /// Number of decrypted SRTP packets. The rollover counters in a checkpoint are valid for the next 2¹⁵ packets of

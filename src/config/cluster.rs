@@ -4,6 +4,7 @@ use super::duration;
 use super::error::ConfigError;
 use serde::de::{Error as _, IntoDeserializer, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use starling_cluster::heartbeats;
 use starling_cluster::member::{NodeId, Role};
 use starling_protocol::keys::Secret;
 use std::marker::PhantomData;
@@ -63,6 +64,9 @@ pub struct Cluster {
     /// Whether a standby stores checkpoints of a room's connections, including their keys, and continues them when the
     /// host dies; otherwise the clients resume. Needs three nodes.
     pub takeover: bool,
+    /// Silence of a host after which other nodes take over its rooms. A power loss interrupts media for this long.
+    #[serde(with = "duration")]
+    pub heartbeat_timeout: Duration,
     /// Whether a node that clients cannot use gives up its rooms; otherwise it only reports its fault.
     pub drain_on_fault: bool,
     /// Codes from the errors with which the node has refused a data directory or a bucket; it then uses these.
@@ -87,6 +91,7 @@ impl Default for Cluster {
             handover: true,
             mobile_handover: false,
             takeover: true,
+            heartbeat_timeout: heartbeats::DEFAULT_TIMEOUT,
             drain_on_fault: true,
             adopt: Vec::new(),
         }
@@ -128,6 +133,8 @@ impl Cluster {
             (!is_advertisable).then(|| ("cluster.advertise", quoted(advertise), "HOST or HOST:PORT")),
             (self.join_wait.is_zero() || self.join_wait > JOIN_WAIT_MAX)
                 .then(|| ("cluster.join_wait", time(self.join_wait), "more than 0 and at most 10m")),
+            (!(heartbeats::TIMEOUT_MIN..=heartbeats::TIMEOUT_MAX).contains(&self.heartbeat_timeout))
+                .then(|| ("cluster.heartbeat_timeout", time(self.heartbeat_timeout), "200ms to 2s")),
             (self.drain_deadline > DRAIN_DEADLINE_MAX)
                 .then(|| ("cluster.drain_deadline", time(self.drain_deadline), "at most 24h")),
             (self.drain_notice > self.drain_deadline)

@@ -84,6 +84,8 @@ fn invalid_setting_is_reported_with_its_value_and_limits() {
         ),
         ("cluster: {bind: here}", "cluster.bind is \"here\", but must be an IP address"),
         ("cluster: {advertise: \"a b\"}", "cluster.advertise is \"a b\", but must be HOST or HOST:PORT"),
+        ("cluster: {heartbeat_timeout: 100ms}", "cluster.heartbeat_timeout is 100ms, but must be 200ms to 2s"),
+        ("cluster: {heartbeat_timeout: 3s}", "cluster.heartbeat_timeout is 3s, but must be 200ms to 2s"),
         ("cluster: {join_wait: 0s}", "cluster.join_wait is 0ns, but must be more than 0 and at most 10m"),
     ];
 

@@ -8,7 +8,7 @@ from figures import concealed_percent, gaps_by_node, percentile
 QUIET_MS = 200  # scenario 3: no packet may be lost, and a shorter silence is caused by the machine
 RTP_MS = {1: (1_000, 500), 2: (1_000, 500)}  # p95 for all clients, and for Python clients in v1
 AUDIO_GAP_MS = {1: 2_000, 2: 2_000, 3: QUIET_MS, 4: 1_000, 5: 300, 6: 300, 7: 300, 9: 300, 10: 350, 11: 450, 15: 2_000, 16: 300, 19: 2_000}
-AUDIO_GAP_MS |= {20: 1_000, 21: 1_000, 22: 1_000, 23: 5_000, 24: 1_000, 26: 1_000, 27: QUIET_MS, 28: 1_000, 29: 300}
+AUDIO_GAP_MS |= {20: 1_000, 21: 1_000, 22: 1_000, 23: 5_000, 24: 1_000, 26: 1_000, 27: QUIET_MS, 28: 1_000, 29: 300, 30: 600}
 MACHINES = {20, 21, 22, 23, 24, 25, 26, 28}
 RESUMED_MS = 8_000  # Firefox has no path to the standby, and may hear nothing until its ping has timed out
 UNITED_MS = 2_000
@@ -32,6 +32,7 @@ KEEPS_CHAT = {
     19,
     27,
     29,
+    30,
 } | MACHINES  # in scenario 8 the two sides of the partition cannot reach each other
 # Messages that the SDK had passed to the connection of a dead or paused server are lost with it; only messages that
 # the server received must arrive.
@@ -39,9 +40,10 @@ DIES = {1, 2, 4, 15, 19} | MACHINES
 # With packet loss, a message may be lost if it was sent while its SCTP association restarted and the restart needed a
 # second attempt.
 LOSES = {12}
-KEEPS_IDS = {1, 2, 3, 4, 5, 6, 7, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 27, 29} | MACHINES
+KEEPS_IDS = {1, 2, 3, 4, 5, 6, 7, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 27, 29, 30} | MACHINES
 # Planned operations: no client may reconnect, and only the silences that the cluster added count.
 PLANNED = {5, 6, 7, 9, 10, 11, 12, 16, 18, 29}
+HICCUPS = {30}  # no client may reconnect either
 SEAMLESS = {6: 0, 9: 0, 10: 50, 11: 150, 29: 0}  # migrations without packet loss and added gaps, with their round trip, ms
 TAKEN_OVER_MS = {1: 300}  # the standby takes over 250 ms after the crash is detected, and the end of a process is detected within 50
 BYSTANDER_MS = 300  # p95 of the gaps between two clients whose nodes have not failed
@@ -69,7 +71,7 @@ def judge(number: int, version: str, kind: str, row: dict, timed: bool) -> list[
         # Without timing goals, packets lost in a silence that the machine caused are allowed.
         allowed = 0 if timed else row["people"] * QUIET_MS // PACKET_MS
         must(row["packets_lost"] <= allowed, f"{row['packets_lost']} audio packets lost")
-    if number in PLANNED:
+    if number in PLANNED | HICCUPS:
         must(not row["reconnected"], f"{len(row['reconnected'])} clients reconnected")
     if number in KEEPS_CHAT and kind != "crowd":
         for name in ("lost_settled", "lost_away", "doubled") if number in DIES else ("lost_settled", "lost_away", "lost_in_flight", "doubled"):

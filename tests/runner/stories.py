@@ -16,7 +16,8 @@ from .shell import OUTPUT, ROOT, TESTS, VENV, stream
 
 CHROMIUM = shutil.which("chromium") or "/usr/bin/chromium"
 PYTHON = str(VENV / "bin/python")
-CHAOS = {"smoke": (3, 3, 30), "returns": (2, 2, 12)}  # scenario: nodes, rooms, seconds
+CHAOS = {"smoke": (3, 3, 30), "returns": (2, 2, 12), "hiccups": (3, 2, 45)}  # scenario: nodes, rooms, seconds
+GATE_CHAOS = ("smoke", "hiccups")
 GATE_FAILOVER = "1,3,5"
 PYTEST_NOTHING_CHOSEN = 5
 # pytest's totals of single files would hide the totals at the end.
@@ -196,7 +197,7 @@ def _failover(chosen: list[str]) -> list[Result]:
 
 def chaos_jobs(choice: Choice) -> Iterator[Job]:
     """Short scenarios with a fixed seed and extended time limits; `make chaos` runs them at length."""
-    return (job(f"chaos: {scenario}", Lane.ALONE, _chaos, scenario) for scenario in (["smoke"] if choice.gate else CHAOS))
+    return (job(f"chaos: {scenario}", Lane.ALONE, _chaos, scenario) for scenario in (GATE_CHAOS if choice.gate else CHAOS))
 
 
 def _chaos(scenario: str) -> list[Result]:

@@ -4,5 +4,7 @@
 
 pub(crate) mod awaited_connections;
 pub(crate) mod checkpoint;
+pub(crate) mod former_peers;
+pub(crate) mod losing_host;
 pub(crate) mod migration;
 pub(crate) mod replication;

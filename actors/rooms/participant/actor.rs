@@ -227,6 +227,7 @@ impl RunningParticipant {
             ParticipantMessage::AttachWebSocket { websocket, output, ticket, reply } => {
                 respond(reply, self.attach_websocket(websocket, output, ticket, now))
             }
+            ParticipantMessage::TakenOver { successor, reply } => respond(reply, self.follow_takeover(successor, now)),
             ParticipantMessage::RelayLost { peer } => self.state.relay_lost(peer, now),
             // Handled by `hold_back`.
             ParticipantMessage::PauseRequests { .. }

@@ -34,8 +34,12 @@ pub(crate) struct CheckpointSchedule {
     rests_until: Option<Instant>,
     /// Until when the last checkpoint may be acknowledged.
     ack_by: Option<Instant>,
-    /// Number of negotiated descriptions at the last checkpoint.
+    /// Number of negotiated descriptions when a checkpoint was last scheduled.
     negotiations: u32,
+    /// The same at the last checkpoint that the standby has acknowledged.
+    stored_negotiations: Option<u32>,
+    /// The same at the checkpoint that waits for its acknowledgement.
+    sent_negotiations: u32,
 }
 
 impl CheckpointSchedule {
@@ -69,6 +73,7 @@ impl CheckpointSchedule {
 
     fn begin(&mut self, serial: u64, now: Instant) -> u64 {
         self.serial = serial;
+        self.sent_negotiations = self.negotiations;
         self.due_at = None;
         self.ack_by = Some(now + CHECKPOINT_ACK_TIMEOUT);
         self.serial
@@ -85,8 +90,14 @@ impl CheckpointSchedule {
         let is_last = self.ack_by.is_some() && self.serial == serial;
         if is_last {
             self.ack_by = None;
+            self.stored_negotiations = Some(self.sent_negotiations);
         }
         is_last
+    }
+
+    /// Whether the standby has acknowledged a checkpoint after this number of descriptions.
+    pub(crate) fn has_negotiations(&self, negotiations: u32) -> bool {
+        self.stored_negotiations == Some(negotiations)
     }
 }
 
@@ -122,8 +133,8 @@ impl RunningParticipant {
             return;
         }
 
-        let mut session = match self.state.pack(0) {
-            Some(session) if self.held_commands.is_none() => session,
+        let mut session = match self.state.checkpoint() {
+            Some(session) if self.held_commands.is_none() && !self.migration.awaits_client() => session,
             _ => {
                 self.checkpoints.packed(0, now);
                 return;

@@ -62,6 +62,9 @@ pub enum ParticipantMessage {
     /// Returns the ticket with which the client's WebSocket attaches, and the number of its handled requests. The signal node asks
     /// for them after the former host was lost.
     Ticket { reply: RpcReplyPort<Option<(u64, u64)>> },
+    /// Another node has taken over the connections while this one was silent. The reply is whether the WebSocket follows them to
+    /// `successor`; otherwise the client has to resume.
+    TakenOver { successor: Box<Successor>, reply: RpcReplyPort<bool> },
     /// The former host, which relayed the datagrams of this peer, is gone.
     RelayLost { peer: PeerId },
     /// Replies after the participant has handled all earlier messages, and sent the room the changes that they caused.

@@ -186,6 +186,7 @@ impl RunningRoom {
             RoomMessage::Join { join, .. } => {
                 join.parameters.reconnect && (self.connections.is_claiming || self.awaits_transfer(join))
             }
+            RoomMessage::Successors { .. } => self.connections.is_claiming,
             RoomMessage::Freeze { .. } => self.expects_connections(),
             RoomMessage::Input(input) | RoomMessage::Admitted(input, _) => {
                 self.begins_migration(input) && self.expects_connections()
@@ -258,6 +259,7 @@ impl RunningRoom {
                 respond(reply, self.attach_websocket(sid, ticket, signal_node).await);
             }
             RoomMessage::Checkpoint(step) => self.checkpoint_step(step).await,
+            RoomMessage::Successors { sids, reply } => respond(reply, self.successors(sids).await),
             RoomMessage::Inspect { reply } => respond(reply, self.core.snapshot(self.worker)),
             RoomMessage::ReportSoFar { reply } => respond(reply, self.core.room().report_so_far()),
             RoomMessage::Describe { reply } => respond(reply, self.core.describe(self.worker, clock::now())),

@@ -2,7 +2,7 @@
 
 use crate::continuity::replication::message::ReplicaStoreMessage;
 use crate::continuity::replication::replica_search::await_drop;
-use crate::continuity::replication::send::{merge_into, send_replication};
+use crate::continuity::replication::send::send_replication;
 use crate::node_context::{BreakoutCommand, WantedRoom};
 use crate::participant::message::ParticipantMessage;
 use crate::placement::message::PlacementMessage;
@@ -13,20 +13,18 @@ use crate::session::{Opened, Session};
 use starling_cluster::member::MemberId;
 use starling_meeting::EndedTokens;
 use starling_objects::Report;
-use starling_placement::Epoch;
 use starling_placement::Input;
 use starling_protocol::RoomName;
 use starling_protocol::subroom::public_name;
 use starling_revocation::Revocation;
 use starling_room_logic::{
-    AgentCommand, Document, EgressCommand, ForwardMessage, ForwardedParticipant, HostReply, MergeSource, RecoveryCause,
-    RecoveryReport, RequestId, RoomAnswer, RoomEffect, RoomInput, RoomReply, ToEndpoint,
+    AgentCommand, EgressCommand, ForwardMessage, ForwardedParticipant, HostReply, RecoveryCause, RecoveryReport,
+    RequestId, RoomAnswer, RoomEffect, RoomInput, RoomReply, ToEndpoint,
 };
 use starling_runtime::calls::{ask, respond};
 use starling_runtime::clock;
 use starling_runtime::journal::{EventFacts, EventKind};
 use starling_webhooks::WebhookMessage;
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -121,7 +119,7 @@ impl RunningRoom {
             RoomEffect::ContinueRequests => self.send_to_all(|| ParticipantMessage::ContinueRequests),
             RoomEffect::KeepDeparted(room) => drop(self.replica_store.cast(ReplicaStoreMessage::KeepDeparted(room))),
             RoomEffect::TransferSessions { winner, epoch } => self.ask_target(winner, epoch),
-            RoomEffect::MergeInto { winner, epoch, document } => self.merge_into(winner, epoch, document),
+            RoomEffect::MergeInto { winner, epoch, document } => self.yield_to(winner, epoch, document),
             RoomEffect::Departed { .. } => {
                 context.send_to_egress(EgressCommand::RoomClosed { room, is_elsewhere: true })
             }
@@ -173,16 +171,6 @@ impl RunningRoom {
             }
             None => drop(self.context.wanted_rooms.send(WantedRoom { room, by: self.key() })),
         }
-    }
-
-    fn merge_into(&self, winner: MemberId, epoch: Epoch, document: Box<Document>) {
-        let context = Arc::clone(&self.context);
-        let room = self.name();
-        let myself = self.myself.clone();
-        tokio::spawn(async move {
-            merge_into(&context, &winner, room, epoch, document, MergeSource::LosingHost).await;
-            let _ = myself.cast(RoomMessage::Input(RoomInput::Depart { transferred: BTreeSet::new() }));
-        });
     }
 
     fn record_recovery(&self, RecoveryReport { cause, epoch, returns, longest }: RecoveryReport) {

@@ -3,7 +3,7 @@
 use crate::continuity::checkpoint::wire::SessionCheckpoint;
 use crate::continuity::migration::wire::TransferBatch;
 use crate::error::RelocateError;
-use crate::session::{Admission, Opened, Session, SuccessorAnswer};
+use crate::session::{Admission, Opened, Session, Successor, SuccessorAnswer};
 use ractor::RpcReplyPort;
 use starling_cluster::View;
 use starling_cluster::member::MemberId;
@@ -60,6 +60,8 @@ pub enum RoomMessage {
     AttachWebSocket { sid: String, ticket: u64, signal_node: NodeId, reply: RpcReplyPort<Option<Session>> },
     /// An event of the session checkpoints.
     Checkpoint(CheckpointStep),
+    /// Returns those of the sessions that have arrived by a takeover, and wait for their WebSockets.
+    Successors { sids: Vec<String>, reply: RpcReplyPort<Vec<Successor>> },
     /// Returns a summary of the room.
     Inspect { reply: RpcReplyPort<RoomSnapshot> },
     /// Returns the room, unless it is a subroom, and its report so far.

@@ -209,7 +209,9 @@ impl Supervisor {
                 Some(room) => {
                     ask_within(&room, MERGE_TIMEOUT, |reply| RoomMessage::Merge { document, source, reply }).await;
                 }
-                None => merge_into(&context, &winner, name, epoch, document, source).await,
+                None => {
+                    merge_into(&context, &winner, name, epoch, document, source).await;
+                }
             }
         });
     }
@@ -296,6 +298,9 @@ impl Supervisor {
             self.context.served.remove(name);
             slot.moved_to.send_replace(Some(winner.clone()));
             self.state.retired.insert(slot.actor.get_id(), slot.key);
+
+            let peers = self.context.peers.of_room(slot.key).into_iter().map(|(peer, entry)| (peer, entry.sid));
+            self.context.former_peers.lock().add(name, slot.key, peers);
             if slot.actor.cast(RoomMessage::Input(RoomInput::ServedElsewhere { winner, epoch })).is_err() {
                 self.actor_ended(slot.actor.get_id(), None);
             }
@@ -318,6 +323,7 @@ impl Supervisor {
             self.end_participants_of(slot.key);
         } else if let Some(key) = self.state.retired.remove(&id) {
             self.context.rooms.remove(&key);
+            self.context.former_peers.lock().remove(key);
             self.context.backhauls.remove_room(key);
             self.end_participants_of(key);
         } else if let Some(entry) = self.context.forget_participant(id, false)

@@ -99,6 +99,7 @@ fn config(setting: &NodeSetting, member: MemberId) -> ClusterConfig {
         data_dir: setting.data_dir.clone(),
         metadata,
         join_wait: Duration::from_millis(setting.join_wait_ms),
+        heartbeat_timeout: starling_cluster::heartbeats::DEFAULT_TIMEOUT,
     }
 }
 

@@ -12,6 +12,27 @@ use crate::transport::limits;
 use crate::transport::sctp_filter::PacketFilter;
 use crate::transport::sctp_previous_association::{self as previous_association, PreviousAssociation};
 
+/// The wait for the messages that a client has sent to a silent host. It retransmits only one packet at first, and the others
+/// once that is acknowledged.
+#[derive(Debug, Default)]
+pub(super) struct TakeoverWait {
+    /// Latest time of the restart, from the client's first message on.
+    until: Option<Instant>,
+}
+
+impl TakeoverWait {
+    /// Returns the time of the restart. `is_complete`: no chunk is missing before the one that has arrived.
+    fn data_received(&mut self, is_complete: bool, now: Instant) -> Instant {
+        let until = self.until.get_or_insert(now + limits::TAKEOVER_WAIT);
+        if !is_complete {
+            return *until;
+        }
+
+        *until = (*until).min(now + limits::BACKLOG_WAIT);
+        (*until).min(now + limits::BACKLOG_QUIET)
+    }
+}
+
 impl Sctp {
     /// Continues with the data channels of an exported association. A new INIT restarts the association; the client
     /// keeps its channels (RFC 9260 §5.2.4.1), but drops its unacknowledged messages. Therefore the INIT waits until
@@ -22,8 +43,10 @@ impl Sctp {
         now: Instant,
     ) -> Self {
         let last_data_age = previous.iter().filter_map(|previous| previous.last_data_age).min();
+        let is_takeover = previous.iter().any(|previous| previous.is_outdated);
         let mut sctp = Self {
             channels,
+            takeover: is_takeover.then(TakeoverWait::default),
             last_data_at: last_data_age.and_then(|age| now.checked_sub(age)),
             previous,
             restarting: true,
@@ -50,7 +73,7 @@ impl Sctp {
     pub(in super::super) fn expect_outage(&mut self, now: Instant) {
         self.outage_until = Some(now + limits::OUTAGE);
         self.last_data_at = self.last_data_at.and(Some(now));
-        self.restart_at = self.restart_at.and(Some(now + limits::GAP_WAIT));
+        self.restart_at = self.restart_at.map(|at| at.max(now + limits::GAP_WAIT));
     }
 
     /// Delivers the messages that wait for missing ones of previous associations, on which the client sends nothing more.
@@ -77,7 +100,8 @@ impl Sctp {
     /// Handles a packet of the previous association, and delivers its messages. Returns false if the packet belongs to
     /// another association.
     pub(super) fn receive_from_previous(&mut self, now: Instant, packet: &[u8]) -> bool {
-        let Some(index) = self.previous.iter().position(|previous| previous.owns(packet)) else { return false };
+        let known = self.previous.iter().position(|previous| previous.owns(packet));
+        let Some(index) = known.or_else(|| self.discover_previous(packet)) else { return false };
         let was_complete = self.previous.iter().all(PreviousAssociation::is_complete);
         let messages = self.previous[index].receive(packet);
         let is_complete = self.previous.iter().all(PreviousAssociation::is_complete);
@@ -93,6 +117,9 @@ impl Sctp {
             }
 
             match self.restart_at {
+                Some(_) if let Some(takeover) = &mut self.takeover => {
+                    self.restart_at = Some(takeover.data_received(is_complete, now)).max(self.outage_until);
+                }
                 Some(_) if is_complete && self.outage_until.is_some_and(|until| now < until) => {}
                 Some(_) if is_complete => self.connect(now),
                 Some(_) if was_complete => self.restart_at = Some(now + limits::GAP_WAIT),
@@ -101,6 +128,17 @@ impl Sctp {
         }
 
         true
+    }
+
+    /// Adds an association that the former host has opened after its checkpoint. Returns its index.
+    fn discover_previous(&mut self, packet: &[u8]) -> Option<usize> {
+        if self.takeover.is_none() || self.restart_at.is_none() {
+            return None;
+        }
+
+        self.previous.insert(0, PreviousAssociation::discovered(packet)?);
+        self.previous.truncate(limits::MAX_PREVIOUS_ASSOCIATIONS);
+        Some(0)
     }
 
     fn deliver_from_previous(&mut self, messages: Vec<previous_association::Message>) {

@@ -211,7 +211,7 @@ impl WorkerCore {
         let going_on = |ssrc: &u32| state.subscriptions.iter().any(|it| it.ssrc() == *ssrc || it.rtx_ssrc() == *ssrc);
         peer.used_ssrcs = state.used_ssrcs.into_iter().filter(|ssrc| !going_on(ssrc)).collect();
         self.migrated_peers.remove(id);
-
+        self.end_former_peers(&peer.ufrags);
         let index = self.insert_peer(peer, now);
         self.import_receivers(index);
         self.import_layers(now, index, state.layers);

@@ -62,6 +62,16 @@ impl WorkerCore {
         index
     }
 
+    /// Ends the peers that a connection with these ufrags has left here before another node took it over. They would keep its
+    /// paths, and their end would remove its ufrags from the indexes.
+    pub(super) fn end_former_peers(&mut self, ufrags: &[Box<[u8]>]) {
+        for ufrag in ufrags {
+            if let Some(&index) = self.by_ufrag.get(ufrag) {
+                self.end_peer(index, None);
+            }
+        }
+    }
+
     pub(super) fn set_remote(&mut self, now: Instant, peer: PeerId, remote: RemoteTransport, arena: &mut SendArena) {
         let Some(&index) = self.by_id.get(&peer) else { return };
         self.peers[index].transport.set_remote(remote);

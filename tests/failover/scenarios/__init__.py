@@ -84,4 +84,5 @@ SCENARIOS = (
         age_s=AGED_S,
     ),
     Scenario(29, f"room migration, {AGED_S} s after the joins", migration.back_and_forth, network=True, once=True, long=True, age_s=AGED_S),
+    Scenario(30, "SIGSTOP of the host for 0.6 s, and 5 s later of the next one", crash.hosts_paused_briefly, network=True),
 )

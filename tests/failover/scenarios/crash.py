@@ -1,4 +1,4 @@
-"""Scenarios 1 to 4, 13 and 19: a node crashes or is paused."""
+"""Scenarios 1 to 4, 13, 19 and 30: a node crashes or is paused."""
 
 import asyncio
 import signal
@@ -11,6 +11,9 @@ from testbed import NAMES
 from cluster import until
 
 PAUSES_S = (60, 3, 1, 10)  # by run number; run 1 is of 3 s
+HICCUP_S = 0.6
+HICCUP_INTERVAL_S = 5
+RETIRED_S = 12  # longer than a former host keeps a retired room
 
 
 async def host_without_websockets(stage, _number: int) -> list[Record]:
@@ -111,3 +114,34 @@ async def host_paused(stage, _number: int, pause_s: float | None = None) -> list
     finally:
         testbed.node_for_requests = None
         await resuming
+
+
+async def hosts_paused_briefly(stage, _number: int) -> list[Record]:
+    """The room returns to a node that has just lost it, and that has the WebSockets."""
+    testbed = stage.testbed
+    room, _ = await asyncio.to_thread(testbed.place, f"hiccup-{uuid.uuid4().hex[:8]}")
+    # The two nodes that are not the room's directory node are each other's standby.
+    first = await asyncio.to_thread(_move_to_standby, testbed, room)
+    testbed.load_balancer.use_only({first})
+    meeting = await stage.open_meeting(room)
+    testbed.load_balancer.use_all()
+    await stage.measure_baseline(meeting)
+
+    async def pause(node: str) -> float:
+        at_ms = await asyncio.to_thread(testbed.signal, node, signal.SIGSTOP)
+        await asyncio.sleep(HICCUP_S)
+        await asyncio.to_thread(testbed.signal, node, signal.SIGCONT)
+        return at_ms
+
+    record = Record(room, await pause(first))
+    await asyncio.sleep(HICCUP_INTERVAL_S)
+    second = await asyncio.to_thread(testbed.host, room)
+    await pause(second)
+    record.notes = {"host": first, "victim": first, "second": second}
+
+    try:
+        return [await measure_recovery(stage, meeting, record, RETIRED_S)]
+    finally:
+        # A new process has none of the longer deadlines that follow a pause, so that all runs start alike.
+        for name in {first, second}:
+            await asyncio.to_thread(testbed.signal, name, signal.SIGKILL)

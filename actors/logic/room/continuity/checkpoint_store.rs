@@ -243,6 +243,12 @@ impl<T> CheckpointStore<T> {
         old.iter().for_each(|room| self.forget_room(room));
     }
 
+    /// Sids of the room's sessions of which `host` has stored checkpoints.
+    pub fn sids(&self, room: &RoomName, host: &MemberId) -> Vec<String> {
+        let held = self.rooms.get(room).filter(|held| held.host == *host);
+        held.into_iter().flat_map(|held| held.sessions.keys().cloned()).collect()
+    }
+
     /// Number of sessions with a checkpoint.
     pub fn sessions(&self) -> usize {
         self.rooms.values().map(|held| held.sessions.len()).sum()

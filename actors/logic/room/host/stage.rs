@@ -237,7 +237,8 @@ impl HostedRoom {
             Stage::Frozen { epoch: frozen, target_caught_up, queued, .. } => {
                 (*frozen == epoch && *target_caught_up, std::mem::take(queued))
             }
-            Stage::Serving => (false, VecDeque::new()),
+            // Messages that wait for an earlier one are in no document, so they follow as late data.
+            Stage::Serving => (false, self.room.take_reordered()),
             Stage::Leaving { .. } | Stage::Gone { .. } => return,
         };
 

@@ -78,6 +78,7 @@ impl RoomState {
         let missing = self.deliver_missing(reliable_messages, now);
         self.share_merged(&missing, now);
         self.log.merge(missing, calls, self.calendar.unix_ms(now));
+        self.forward_unblocked(now);
         self.server_calls.restore(&self.log, now);
         self.settle_entries(now);
         self.apply_rules(now);

@@ -1,6 +1,6 @@
-//! Restores the order of one sender's reliable messages. Its association keeps them in order except during a migration:
-//! then some arrive directly and some through the former host, which takes longer. Receivers drop messages that arrive
-//! after a later one.
+//! Restores the order of one sender's reliable messages. Its association keeps them in order except when the host changes:
+//! then some arrive directly and some through the former host, which takes longer, or is paused. Receivers drop messages
+//! that arrive after a later one.
 
 use crate::input::RoomInput;
 use crate::room::RoomState;
@@ -18,6 +18,13 @@ impl RoomState {
         let next = |member: &mut Member| member.reorder_buffer.pop(member.reliable_sequence, now);
         while let Some(packet) = self.members.get_mut(sid).and_then(next) {
             DropReason::count(self.forward(sid, Channel::Reliable, packet, now));
+        }
+    }
+
+    /// Forwards the messages of all participants that waited for those of a merged document.
+    pub(super) fn forward_unblocked(&mut self, now: Instant) {
+        for sid in self.members.select(|member| !member.reorder_buffer.waiting.is_empty()) {
+            self.forward_reordered(&sid, now);
         }
     }
 

@@ -203,10 +203,13 @@ impl RoomState {
                 Duration::from_millis(self.calendar.unix_ms(now).saturating_sub(since_ms).try_into().unwrap_or(0));
             session.inbox.doubt(if is_rescued { RESCUED_REPLAY_AGE + lag } else { IN_FLIGHT_REPLAY_AGE });
 
-            if !is_rescued {
-                self.await_relayed(&sid, now);
+            if is_rescued {
+                // The repeated messages wait for a restart of SCTP. If this host fails first, the next one repeats them too.
+                session.inbox.behind_since_ms = Some(since_ms);
+            } else {
                 self.note_return(&sid, Way::Kept, now);
             }
+            self.await_relayed(&sid, now);
             self.speakers.schedule_resync(&sid, now);
             self.replay(&sid, now);
         }

@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 /// Maximum wait for a missing message.
 pub(crate) const REORDER_WAIT: Duration = Duration::from_millis(250);
 
-/// Time after a migration for which a missing message may be on its way through the former host. Busy nodes relay slowly, while the
-/// client's later messages arrive directly.
+/// Time after a migration or takeover for which a missing message may come from the former host. It covers a pause or cut of 2 s
+/// and the TCP retransmission after it.
 pub(crate) const RELAYED_WAIT: Duration = Duration::from_secs(5);
 
 /// Messages that wait in one buffer. A full buffer no longer waits for missing ones.

@@ -11,6 +11,7 @@ use crate::participant::message::ParticipantMessage;
 use crate::room::message::{CheckpointStep, RoomMessage};
 use crate::room::state::RunningRoom;
 use crate::session::{Successor, SuccessorAnswer};
+use futures_util::future::join_all;
 use starling_cluster::View;
 use starling_placement::witness;
 use starling_room_logic::{Fencing, FencingEffect};
@@ -219,16 +220,29 @@ impl RunningRoom {
         }
     }
 
-    #[expect(clippy::needless_pass_by_ref_mut, reason = "a context reference to the room is not Send")]
     async fn successor(&mut self, sid: String) -> SuccessorAnswer {
         if self.connections.is_claiming {
             return SuccessorAnswer::Wait;
         }
-        let Some(actor) = self.participants.get(&sid) else { return SuccessorAnswer::Nowhere };
-        let ticket = ask_within(actor, PACK_TIMEOUT, |reply| ParticipantMessage::Ticket { reply }).await.flatten();
-        let Some((ticket, taken)) = ticket else { return SuccessorAnswer::Nowhere };
-        let host = self.context.me.clone();
-        let room = self.name();
-        SuccessorAnswer::Here(Box::new(Successor { host, room, sid, ticket, taken }))
+        let successor = self.successors(vec![sid]).await.pop();
+        successor.map_or(SuccessorAnswer::Nowhere, |successor| SuccessorAnswer::Here(Box::new(successor)))
+    }
+
+    /// Those of the sessions that wait for their WebSockets.
+    #[expect(clippy::needless_pass_by_ref_mut, reason = "a shared reference to the room is not Send")]
+    pub(crate) async fn successors(&mut self, sids: Vec<String>) -> Vec<Successor> {
+        let mut asked = Vec::new();
+        for sid in sids {
+            let Some(actor) = self.participants.get(&sid).cloned() else { continue };
+            let host = self.context.me.clone();
+            let room = self.name();
+            asked.push(async move {
+                let (ticket, taken) =
+                    ask_within(&actor, PACK_TIMEOUT, |reply| ParticipantMessage::Ticket { reply }).await??;
+                Some(Successor { host, room, sid, ticket, taken })
+            });
+        }
+
+        join_all(asked).await.into_iter().flatten().collect()
     }
 }

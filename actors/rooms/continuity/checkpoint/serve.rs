@@ -59,6 +59,8 @@ pub(crate) fn receive(context: &NodeContext, from: &MemberId, body: &[u8]) {
 
                 if let Err(refusal) = &kept {
                     tracing::debug!(%from, room = room.as_str(), %refusal, "session checkpoint not stored");
+                } else {
+                    context.drop_former_peers(&room, &sid);
                 }
 
                 // The acknowledgement raises the limit of the indices that the host may use. It is also sent after `TooMuch`,

@@ -88,6 +88,11 @@ impl RunningRoom {
             });
         }
 
+        // A former peer at another worker would keep the client's paths.
+        let name = self.name();
+        let dropped = importing.iter().flat_map(|it| self.context.drop_former_peers(&name, &it.session.sid)).collect();
+        self.context.await_workers(dropped).await;
+
         return_paths.start(&self.context, from);
         for (worker, commands) in commands {
             // An overloaded worker refuses the batch. Then its imports count as failed.

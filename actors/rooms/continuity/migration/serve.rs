@@ -1,5 +1,6 @@
 //! Target of a migration: handles the source's messages.
 
+use crate::continuity::losing_host::find_successors;
 use crate::continuity::migration::wire::{AWAIT_ROOM_TIMEOUT, Call, Cast, TRANSFER_TIMEOUT};
 use crate::node_context::NodeContext;
 use crate::room::message::RoomMessage;
@@ -38,6 +39,7 @@ pub(crate) async fn serve(context: &Arc<NodeContext>, from: MemberId, body: &[u8
             };
             encode(&imported)
         }
+        Ok(Call::Successors { room, sids }) => encode(&find_successors(context, &room, sids).await),
         Err(error) => Err(error),
     };
     answer.map_err(|error| Unreadable { why: error.to_string() })

@@ -85,6 +85,11 @@ impl SessionMigration {
         Self { restored: Some(Box::new(restored.clone())), pending_outputs: Some(VecDeque::new()), ..Self::default() }
     }
 
+    /// Whether the session has neither its client nor its connections yet.
+    pub(crate) fn awaits_client(&self) -> bool {
+        self.restored.is_some()
+    }
+
     /// Whether the session is packed for a target.
     pub(crate) fn is_packed(&self) -> bool {
         self.packed_websocket.is_some()
@@ -329,6 +334,25 @@ impl RunningParticipant {
         self.websocket = None;
     }
 
+    /// Sends the WebSocket after the connections that another node has taken over, and ends the session here. Returns `false`
+    /// if the session has changed since the state from which that node continues.
+    pub(crate) fn follow_takeover(&mut self, successor: Box<Successor>, now: Instant) -> bool {
+        let is_unchanged = successor.taken == self.recorded.handled_requests
+            && self.checkpoints.has_negotiations(self.state.negotiations);
+        if !is_unchanged || self.websocket.is_none() || self.state.ended {
+            return false;
+        }
+
+        let held = self.output_commit.flush();
+        self.release(held);
+        self.send_to_client(SessionOutput::HandedOver(successor));
+        self.websocket = None;
+
+        self.state.departs_at = Some(now);
+        self.state.end(DisconnectReason::Migration, None, true);
+        true
+    }
+
     /// Step 8: continues a packed session, unless the client has resumed by itself.
     pub(crate) fn import_session(
         &mut self,
@@ -410,6 +434,12 @@ impl RunningParticipant {
         self.migration.detached = None;
         self.websocket = Some((websocket, output));
         self.state.websocket_attached(websocket, now);
+        // The acknowledgement of the next checkpoint brings the standby's candidates, which need a WebSocket.
+        self.checkpoints.mark_stale(now);
+        // The record counts the requests since the last attachment.
+        if std::mem::take(&mut self.recorded.handled_requests) > 0 {
+            self.publish_record();
+        }
 
         for output in outputs {
             self.send_to_client(output);

@@ -28,10 +28,19 @@ impl ParticipantState {
     /// Everything that the target needs besides the session's record. `None` if the client has to resume. The session must not
     /// change afterwards.
     pub(crate) fn pack(&self, ticket: u64) -> Option<SessionTransfer> {
-        let is_settled = self.client_return.as_ref().is_none_or(ClientReturn::is_settled);
         // A client without a WebSocket resumes in any case. It takes its connections along only if it cannot do without them.
         let is_reachable = matches!(self.websocket, WebSocketState::Open(_)) || self.keeps_dtls_session;
-        let is_here = is_reachable && !self.ended && self.departs_at.is_none();
+        if !is_reachable {
+            return None;
+        }
+
+        self.checkpoint().map(|session| SessionTransfer { ticket, ..session })
+    }
+
+    /// The same for a standby. It needs no WebSocket, which may still be at a paused former host when this one fails too.
+    pub(crate) fn checkpoint(&self) -> Option<SessionTransfer> {
+        let is_settled = self.client_return.as_ref().is_none_or(ClientReturn::is_settled);
+        let is_here = !self.ended && self.departs_at.is_none();
         let is_plain = (self.has_movable_connections() || self.has_fixed_address)
             && self.deferred.is_none()
             && !self.disconnect_on_resume;
@@ -44,7 +53,7 @@ impl ParticipantState {
 
         Some(SessionTransfer {
             sid: self.sid.clone(),
-            ticket,
+            ticket: 0,
             open_channels: Vec::new(),
             publisher: peer_transfer(&self.publisher),
             answerer: self.answerer.clone(),

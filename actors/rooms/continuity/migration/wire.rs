@@ -32,6 +32,9 @@ pub(crate) enum Call {
         #[serde(rename = "handed")]
         batch: Box<TransferBatch>,
     },
+    /// Former host to new host, after a takeover: which of these sessions wait for their WebSockets there? The reply lists
+    /// their [`Successor`](crate::session::Successor)s. Without a reply the clients resume.
+    Successors { room: RoomName, sids: Vec<String> },
 }
 
 /// Messages without a reply. Peers have the ids that the source gave them.

@@ -11,7 +11,7 @@ use starling_placement::Epoch;
 use starling_protocol::RoomName;
 use starling_room_logic::continuity::wire::{Call, Message};
 use starling_room_logic::{Document, Failure, MergeSource};
-use starling_runtime::encoding::{WireError, encode};
+use starling_runtime::encoding::{WireError, decode, encode};
 
 /// Bodies of [`Message`] (casts) and [`Call`].
 pub(crate) const REPLICATION: Topic = Topic(0x0300);
@@ -57,7 +57,7 @@ fn encode_within_limit<M: Serialize>(message: &mut M, document: fn(&mut M) -> Op
     }
 }
 
-/// Sends this node's document of a room to `winner`, which merges it into its own.
+/// Sends this node's document of a room to `winner`, which merges it into its own. Returns whether it has.
 pub(crate) async fn merge_into(
     context: &NodeContext,
     winner: &MemberId,
@@ -65,16 +65,20 @@ pub(crate) async fn merge_into(
     epoch: Epoch,
     document: Box<Document>,
     source: MergeSource,
-) {
+) -> bool {
     let body =
         encode_within_limit(&mut Call::Merge { room: room.clone(), epoch, document, source }, |call| match call {
             Call::Merge { document, .. } => Some(document),
             Call::Fetch { .. } => None,
         });
 
-    if let Some(body) = body
-        && let Err(error) = context.cluster.call(winner, REPLICATION, body, MERGE_TIMEOUT).await
-    {
-        tracing::info!(%room, %winner, %error, "room document not merged by the new host");
+    let Some(body) = body else { return false };
+
+    match context.cluster.call(winner, REPLICATION, body, MERGE_TIMEOUT).await {
+        Ok(answer) => decode(&answer).unwrap_or(false),
+        Err(error) => {
+            tracing::info!(%room, %winner, %error, "room document not merged by the new host");
+            false
+        }
     }
 }

@@ -130,6 +130,7 @@ fn a_session_that_cannot_migrate_is_not_packed() {
     client.state.publisher.connected = true;
     client.state.websocket_closed(1, client.now);
     assert!(client.state.pack(1).is_none(), "the WebSocket is closed");
+    assert!(client.state.checkpoint().is_some(), "a checkpoint needs no WebSocket");
 
     let mut returning = restore(&publishing().0, |_| {});
     returning.state.websocket_attached(2, returning.now);

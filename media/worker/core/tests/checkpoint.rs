@@ -91,6 +91,46 @@ fn node_continues_from_checkpoints_after_the_host_dies() {
 }
 
 #[test]
+fn connection_returns_to_a_node_that_still_has_its_former_peer() {
+    let mut world = meeting(84);
+    let former = [0, 1].map(|client| world.clients[client].peer);
+    let checkpoints = vec![checkpoint(&mut world, 0), checkpoint(&mut world, 1)];
+    world.freeze(0);
+    continue_from_checkpoints(&mut world, checkpoints, Duration::from_millis(300));
+    world.run(600);
+    world.thaw(0);
+    world.run(3_000);
+
+    let checkpoints = former.map(|peer| {
+        let (reply, mut answer) = tokio::sync::oneshot::channel();
+        world.command(1, MediaCommand::CheckpointPeer { peer, reply });
+        answer.try_recv().unwrap().unwrap()
+    });
+    world.freeze(1);
+    world.former_node = Some(1);
+    let tracks: BTreeMap<_, _> = [510, 511].map(|track| (TrackKey(track), TrackKey(track + 500))).into();
+    for (client, state) in checkpoints.into_iter().enumerate() {
+        let peer = crate::id::PeerId(former[client].0 + 1_000);
+        let room = crate::id::RoomKey(1_000);
+        let (reply, mut answer) = tokio::sync::oneshot::channel();
+        let age = Duration::from_millis(300);
+        let context = Some(Box::new(ImportContext { tracks: tracks.clone(), relay: None, generation: 80, age }));
+        world.home[client] = Some(0);
+        world.clients[client].peer = peer;
+        world.command(0, MediaCommand::ImportPeer { peer, room, state, context, reply });
+        answer.try_recv().unwrap().unwrap();
+    }
+    assert!(world.run_until(100, |world| world.clients.iter().all(|client| client.node == 0)));
+
+    // The retired room ends, and the clients' checks must still find their peers.
+    former.into_iter().for_each(|peer| world.command(0, MediaCommand::DropPeer { peer }));
+    world.run(35_000);
+    let before = world.clients[1].of(TrackKey(10)).len();
+    world.run(1_000);
+    assert!(world.clients[1].of(TrackKey(10)).len() >= before + 45);
+}
+
+#[test]
 fn resumed_host_never_reuses_nonces_of_its_checkpoints() {
     for seed in 0..12 {
         let mut world = meeting(820 + seed);

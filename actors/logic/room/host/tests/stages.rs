@@ -141,6 +141,18 @@ fn loser_of_a_conflict_has_its_document_merged() {
 }
 
 #[test]
+fn loser_of_a_conflict_passes_on_messages_that_wait_for_others() {
+    let mut host = Host::new();
+    let sid = host.join("ada");
+    host.send(&sid, Channel::Reliable, 1, Vec::new());
+    host.send(&sid, Channel::Reliable, 3, Vec::new());
+
+    host.input(RoomInput::ServedElsewhere { winner: member("ND_standby"), epoch: epoch(2) });
+
+    assert_eq!(host.room.late_data().len(), 1);
+}
+
+#[test]
 fn members_of_a_large_room_share_the_bytes_of_each_update() {
     let mut host = Host::new();
     (0..200).for_each(|number| drop(host.join(&format!("listener {number}"))));

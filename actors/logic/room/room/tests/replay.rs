@@ -191,3 +191,43 @@ fn messages_of_the_server_api_are_repeated_to_clients_that_lack_them() {
         assert_eq!(sequences(&mut room), expected, "protocol {protocol}, received {received}");
     }
 }
+
+fn take_over(room: &mut Room, sids: &[&String]) {
+    let session = |sid: &&String| crate::ImportedSession {
+        data_peer: peer(sid),
+        sid: (*sid).clone(),
+        open_channels: vec![0, 1],
+        is_rescued: true,
+    };
+    room.state.sessions_imported(sids.iter().map(session).collect(), room.now);
+}
+
+#[test]
+fn messages_wait_for_those_that_only_a_paused_host_has_received() {
+    let (mut paused, alice, bob) = conversation();
+    let mut room = restored(&paused, paused.state.document());
+    take_over(&mut room, &[&alice, &bob]);
+    room.effects();
+    paused.send(&alice, &user(4, &[]));
+
+    assert!(room.send(&alice, &user(5, &[])).is_empty());
+    room.pass(Duration::from_secs(3));
+    assert!(room.sent().is_empty());
+
+    room.merge(paused.state.document());
+    assert_eq!(sequences(&mut room), [4, 5]);
+}
+
+#[test]
+fn second_takeover_repeats_what_the_first_has_not_delivered() {
+    let (first, _, bob) = conversation();
+    let mut second = restored(&first, first.state.document());
+    take_over(&mut second, &[&bob]);
+    second.pass(Duration::from_secs(4));
+    second.state.send_data(&user(0, &[]), Channel::Reliable, second.now);
+
+    let mut third = restored(&second, second.state.document());
+    take_over(&mut third, &[&bob]);
+
+    assert_eq!(sequences(&mut third)[..2], [2, 3]);
+}
