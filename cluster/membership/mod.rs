@@ -10,6 +10,7 @@ mod ended;
 mod foca_config;
 mod identity;
 mod inspect;
+mod reminder;
 pub mod simulation;
 #[cfg(test)]
 mod tests;
@@ -31,6 +32,7 @@ use foca_config::{foca_config, suspicion};
 use identity::SwimIdentity;
 use rand::SeedableRng as _;
 use rand::rngs::SmallRng;
+use reminder::{REMINDER_INTERVAL, reminder};
 use std::collections::{BTreeSet, VecDeque};
 use std::net::SocketAddr;
 use std::num::NonZeroU32;
@@ -61,6 +63,8 @@ pub struct Membership {
     /// Time of the next announcements to dead members; set when a member has returned from the dead.
     next_heal: Option<Instant>,
     last_heal: Option<Instant>,
+    /// Time of the next reminders; set while a suspicion that this node has raised is open.
+    next_reminder: Option<Instant>,
     sized_for: NonZeroU32,
     cut_off: bool,
     has_left: bool,
@@ -120,6 +124,7 @@ impl Membership {
             settling_asked: 0,
             next_heal: None,
             last_heal: None,
+            next_reminder: None,
             sized_for,
             cut_off: false,
             has_left: false,
@@ -250,6 +255,8 @@ impl Membership {
         }
 
         self.collect_outputs(now);
+        self.remind_suspects(now);
+
         if now >= self.next_isolated_announce {
             self.next_isolated_announce = now + ISOLATED_ANNOUNCE_INTERVAL;
             self.announce_if_isolated(now);
@@ -277,7 +284,7 @@ impl Membership {
             return None;
         }
         let ours = self.next_isolated_announce.min(self.next_absent_seed_announce);
-        [self.timers.next_due(), self.next_heal].into_iter().flatten().chain([ours]).min()
+        [self.timers.next_due(), self.next_heal, self.next_reminder].into_iter().flatten().chain([ours]).min()
     }
 
     /// The next output for the caller.
@@ -317,6 +324,40 @@ impl Membership {
         !self.swim.iter_membership_state().any(|known| {
             known.id() == member_id && known.incarnation() == *incarnation && known.state() == State::Suspect
         })
+    }
+
+    /// Repeats the open suspicions that this node has raised to the suspected members.
+    fn remind_suspects(&mut self, now: Instant) {
+        let open = self.timers.iter().filter_map(|timer| match timer {
+            Timer::ChangeSuspectToDown { member_id, incarnation, .. } if !self.is_refuted_suspicion(timer) => {
+                Some((member_id.clone(), *incarnation))
+            }
+            _ => None,
+        });
+        let open: Vec<_> = open.collect();
+        if open.is_empty() {
+            self.next_reminder = None;
+            return;
+        }
+        if now < *self.next_reminder.get_or_insert(now + REMINDER_INTERVAL) {
+            return;
+        }
+
+        self.next_reminder = Some(now + REMINDER_INTERVAL);
+        for (suspect, incarnation) in open {
+            if let Some(payload) = reminder(self.swim.identity(), &suspect, incarnation) {
+                self.send(suspect.address, payload);
+            }
+        }
+    }
+
+    fn send(&mut self, to: SocketAddr, payload: bytes::Bytes) {
+        if self.sends_waiting >= SWIM_SENDS_WAITING_MAX {
+            self.counts.sends_dropped += 1;
+            return;
+        }
+        self.sends_waiting += 1;
+        self.outputs.push_back(Output::Send { to, payload });
     }
 
     fn announce_if_isolated(&mut self, now: Instant) {
@@ -387,12 +428,7 @@ impl Membership {
     fn collect_outputs(&mut self, now: Instant) {
         self.schedule(now);
         while let Some((to, payload)) = self.runtime.to_send() {
-            if self.sends_waiting >= SWIM_SENDS_WAITING_MAX {
-                self.counts.sends_dropped += 1;
-                continue;
-            }
-            self.sends_waiting += 1;
-            self.outputs.push_back(Output::Send { to: to.address, payload });
+            self.send(to.address, payload);
         }
 
         if self.swim.updates_backlog() > 0 {

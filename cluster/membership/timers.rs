@@ -31,6 +31,10 @@ impl Timers {
         self.waiting.insert((due, urgency(&timer), self.arrived), timer);
     }
 
+    pub(super) fn iter(&self) -> impl Iterator<Item = &Timer<SwimIdentity>> {
+        self.waiting.values()
+    }
+
     pub(super) fn next_due(&self) -> Option<Instant> {
         self.waiting.first_key_value().map(|((due, ..), _)| *due)
     }

@@ -9,38 +9,46 @@ use std::time::Instant;
 /// Time between the detection of a silent link, after [`starling_cluster::limits::LINK_SILENCE`], and the report to the
 /// directory nodes. Both together are 2 s, so that the rooms move before clients reconnect by themselves.
 pub(crate) const SILENCE_REPORT_DELAY: Duration = Duration::from_millis(500);
+/// The same in a cluster whose heartbeats show a failed host. After a cut of 2 s, TCP's retransmissions keep a link silent for
+/// up to 3.7 s, while its host serves its clients.
+const WATCHED_REPORT_DELAY: Duration = Duration::from_secs(2);
+/// Nodes that heartbeats need: the host, a watcher, and one that confirms its report.
+const WATCHED_CLUSTER_MIN: usize = 3;
 /// Interval of the reports about a host that stays silent: longer than a probe and a new placement take.
 pub(crate) const SILENT_HOST_RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Members with a silent link, and the time of the next report about each.
+/// Silent members, with the state of their link and the time of the next report about each.
 #[derive(Debug, Default)]
 pub(crate) struct SilentHosts {
-    members: BTreeMap<MemberId, Instant>,
+    members: BTreeMap<MemberId, (LinkState, Instant)>,
 }
 
 impl SilentHosts {
     /// Adds and removes members after a change of the cluster.
     pub(crate) fn update(&mut self, view: &View, now: Instant) {
+        let is_watched = view.living().count() >= WATCHED_CLUSTER_MIN;
         let delay = |member: &Member| match member.link {
+            LinkState::Silent if is_watched => Some(WATCHED_REPORT_DELAY),
             LinkState::Silent => Some(SILENCE_REPORT_DELAY),
             LinkState::Unresponsive => Some(Duration::ZERO),
             _ => None,
         };
-        self.members.retain(|member, _| view.alive(member).and_then(delay).is_some());
+
+        self.members.retain(|member, (link, _)| view.alive(member).is_some_and(|member| member.link == *link));
         for (member, delay) in view.living().filter_map(|member| Some((member, delay(member)?))) {
-            self.members.entry(member.id.clone()).or_insert(now + delay);
+            self.members.entry(member.id.clone()).or_insert((member.link, now + delay));
         }
     }
 
     /// Time at which [`SilentHosts::due`] returns something.
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
-        self.members.values().min().copied()
+        self.members.values().map(|(_, at)| *at).min()
     }
 
     /// Hosts to report now. Each is returned again after [`SILENT_HOST_RETRY_INTERVAL`] while it is silent.
     pub(crate) fn due(&mut self, now: Instant) -> Vec<MemberId> {
         let mut due = Vec::new();
-        for (member, at) in self.members.iter_mut().filter(|(_, at)| **at <= now) {
+        for (member, (_, at)) in self.members.iter_mut().filter(|(_, (_, at))| *at <= now) {
             *at = now + SILENT_HOST_RETRY_INTERVAL;
             due.push(member.clone());
         }
@@ -74,6 +82,27 @@ mod tests {
         let mut silent_hosts = SilentHosts::default();
         let now = starling_runtime::clock::now();
         silent_hosts.update(&view(LinkState::Unresponsive, MemberState::Suspect), now);
+        assert_eq!(silent_hosts.due(now).len(), 1);
+    }
+
+    #[test]
+    fn silent_link_waits_for_tcp_unless_the_heartbeats_stop_too() {
+        let among_three = |link| {
+            let mut view = view(link, MemberState::Suspect);
+            let silent = view.living().next().unwrap().clone();
+            for name in ["ND_a", "ND_c"] {
+                let id = crate::tests::node_metadata(name).member;
+                view.members.insert(id.node_id.clone(), Member { id, link: LinkState::Up, ..silent.clone() });
+            }
+            view
+        };
+        let mut silent_hosts = SilentHosts::default();
+        let now = starling_runtime::clock::now();
+
+        silent_hosts.update(&among_three(LinkState::Silent), now);
+        assert_eq!(silent_hosts.next_deadline(), Some(now + WATCHED_REPORT_DELAY));
+
+        silent_hosts.update(&among_three(LinkState::Unresponsive), now);
         assert_eq!(silent_hosts.due(now).len(), 1);
     }
 

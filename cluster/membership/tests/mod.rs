@@ -355,3 +355,17 @@ fn idle_nodes_send_few_datagrams() {
         assert_eq!(net.count(|_| true), 0);
     }
 }
+
+#[test]
+fn a_cut_of_two_seconds_kills_no_member() {
+    for seed in 0..40 {
+        let mut net = Net::joined(3 + seed as usize % 3, 0.0, seed);
+
+        net.partition(|node| usize::from(node == 0));
+        net.run(2 * SECOND);
+        net.partition(|_| 0);
+        net.run(5 * SECOND);
+
+        assert_eq!(net.count(is_down), 0, "seed {seed}");
+    }
+}
