@@ -210,6 +210,10 @@ impl RunningRoom {
                 self.postponed.retain(|it| !matches!(it, RoomMessage::Freeze { epoch, .. } if *epoch == cancelled));
                 self.input(RoomInput::Thaw(cancelled));
             }
+            RoomMessage::Input(input @ RoomInput::Adopt(_)) => {
+                self.input(input);
+                self.host_confirmed();
+            }
             RoomMessage::Input(input) | RoomMessage::Admitted(input, _) => {
                 self.note_departure(&input);
                 self.input(input);

@@ -34,6 +34,8 @@ pub(crate) struct Connections {
     pub is_claiming: bool,
     /// The standby has taken over the connections. The room should move there by this time.
     must_move_by: Option<Instant>,
+    /// Placement has confirmed this host since the present fencing term began, so the room will not follow its connections.
+    is_confirmed: bool,
 }
 
 impl Connections {
@@ -73,7 +75,10 @@ impl RunningRoom {
     fn apply_fencing(&mut self, effect: Option<FencingEffect>) {
         match effect {
             None => {}
-            Some(FencingEffect::Begin(term)) => self.set_checkpoint_term(Some(term.number)),
+            Some(FencingEffect::Begin(term)) => {
+                self.connections.is_confirmed = false;
+                self.set_checkpoint_term(Some(term.number));
+            }
             Some(FencingEffect::Revoke(term)) => {
                 let context = Arc::clone(&self.context);
                 let room = self.name();
@@ -91,9 +96,21 @@ impl RunningRoom {
             }
             Some(FencingEffect::TakenOver) => {
                 tracing::info!(room = %self.entry.name, "another node has taken over the connections");
-                self.connections.must_move_by = Some(clock::now() + TAKEOVER_GRACE);
+                let grace = if self.connections.is_confirmed { Duration::ZERO } else { TAKEOVER_GRACE };
+                self.connections.must_move_by = Some(clock::now() + grace);
                 self.replace_connections(false);
             }
+        }
+    }
+
+    /// The room stays here under a new epoch, usually after a conflict. The other host may have claimed the connections, and
+    /// clients that have switched to it hear nothing until they resume. The end of the fencing term shows whether it has.
+    pub(crate) fn host_confirmed(&mut self) {
+        self.connections.is_confirmed = true;
+        self.connections.must_move_by = self.connections.must_move_by.map(|_| clock::now());
+
+        if let Some(term) = self.connections.fencing.active() {
+            self.renew_term(term.number);
         }
     }
 
@@ -181,14 +198,14 @@ impl RunningRoom {
                     self.awaited = AwaitedConnections::Claimed { host, batch, at: clock::now() };
                 }
             }
-            CheckpointStep::Refused { term } => self.end_refused_term(term),
+            CheckpointStep::Refused { term } => self.renew_term(term),
             CheckpointStep::Successor { sid, reply } => respond(reply, self.successor(sid).await),
         }
     }
 
-    /// Revokes a term that the standby has claimed while this host was silent. Without acknowledged checkpoints, the connections
+    /// Revokes a term that the standby may have claimed while this host was silent, and begins the next one. Without acknowledged checkpoints, the connections
     /// would stop at the end of their reserved indices.
-    fn end_refused_term(&mut self, term: u64) {
+    fn renew_term(&mut self, term: u64) {
         if self.connections.fencing.active().is_some_and(|standing| standing.number == term) {
             let effect = self.connections.fencing.set_candidates(None, self.context.numbers.next(), clock::now());
             self.apply_fencing(effect);
