@@ -264,13 +264,18 @@ impl Replicator {
         }
     }
 
+    /// Whether this incarnation of the room has had the epoch. Answers reach a room by its name, also those to a former
+    /// incarnation on this node.
+    pub(crate) fn has_had(&self, epoch: &Epoch) -> bool {
+        self.begun <= *epoch && *epoch <= self.epoch
+    }
+
     /// A node has applied all versions up to `version`.
     pub(crate) fn acknowledged(&mut self, from: &MemberId, epoch: &Epoch, version: u64, now: Instant) {
-        let of_this = self.begun <= *epoch && *epoch <= self.epoch;
-        let Some(follower) = self.followers.get_mut(from) else { return };
-        if !of_this {
+        if !self.has_had(epoch) {
             return;
         }
+        let Some(follower) = self.followers.get_mut(from) else { return };
 
         follower.received(version, now);
         if let Some((after, version, changes)) = follower.take_backlog() {

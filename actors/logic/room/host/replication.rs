@@ -95,6 +95,7 @@ impl HostedRoom {
             Message::Ack { epoch, version, .. } => replicator.acknowledged(from, &epoch, version, now),
             Message::NeedSnapshot { epoch, .. } => replicator.snapshot_requested(from, &epoch, now),
             Message::KeepOnlyAsStandby { .. } => replicator.migration_cancelled(from, now),
+            Message::Refused { epoch, .. } if !replicator.has_had(&epoch) => {}
             Message::Refused { known, epoch, room } => {
                 tracing::debug!(%room, keeper = %from, ?known, %epoch, "replica refused");
                 replicator.refused(from, now);
@@ -181,6 +182,8 @@ impl HostedRoom {
         let room = self.room.name().to_owned();
         let epoch = self.epoch().clone();
         let (to, message) = match effect {
+            // A room that has left would plant outdated replicas, from which it could start again.
+            ReplicatorEffect::Snapshot { .. } | ReplicatorEffect::Changes { .. } if self.stage.has_left() => return,
             ReplicatorEffect::Snapshot { to, version } => {
                 (to, Message::Snapshot { room, epoch, version, document: Box::new(self.room.document()) })
             }

@@ -61,6 +61,11 @@ impl Stage {
         }
     }
 
+    /// Whether another node is the host.
+    pub(super) fn has_left(&self) -> bool {
+        matches!(self, Self::Leaving { .. } | Self::Gone { .. })
+    }
+
     pub(super) fn name(&self) -> &'static str {
         match self {
             Self::Serving => "serving",

@@ -153,6 +153,32 @@ fn loser_of_a_conflict_passes_on_messages_that_wait_for_others() {
 }
 
 #[test]
+fn room_that_has_left_sends_no_further_replica() {
+    let mut host = Host::new();
+    let sid = host.join("ada");
+    host.send(&sid, Channel::Reliable, 1, Vec::new());
+    host.input(RoomInput::ServedElsewhere { winner: member("ND_standby"), epoch: epoch(2) });
+    host.input(RoomInput::Depart { transferred: std::collections::BTreeSet::new() });
+    host.in_flight.clear();
+
+    (0..12).for_each(|_| host.pass(Duration::from_secs(1)));
+
+    assert!(matches!(host.in_flight[..], [Message::Drop { .. }]), "{:?}", host.in_flight);
+}
+
+#[test]
+fn refusal_for_a_former_incarnation_does_not_interrupt_replication() {
+    let mut host = Host::new();
+    let sid = host.join("ada");
+    let refusal = Message::Refused { room: "room".into(), epoch: epoch(0), known: Some(epoch(1)) };
+    host.input(RoomInput::Replication { from: member("ND_standby"), message: Box::new(refusal) });
+
+    host.send(&sid, Channel::Reliable, 1, Vec::new());
+
+    assert!(matches!(host.in_flight[..], [Message::Changes { .. }]), "{:?}", host.in_flight);
+}
+
+#[test]
 fn members_of_a_large_room_share_the_bytes_of_each_update() {
     let mut host = Host::new();
     (0..200).for_each(|number| drop(host.join(&format!("listener {number}"))));
