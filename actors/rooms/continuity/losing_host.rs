@@ -23,8 +23,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Further hosts that are offered the document. The winner may have lost or moved the room in turn.
-const MERGE_RETRIES: usize = 3;
+/// Hosts that are offered the document. The winner may have lost or moved the room in turn.
+const MERGE_ATTEMPTS: usize = 3;
 /// Pause before the room is located again, in which a move ends and views agree.
 const MERGE_RETRY_PAUSE: Duration = Duration::from_millis(100);
 /// Time limit for locating the room. It exceeds placement's settle window.
@@ -67,20 +67,27 @@ impl RunningRoom {
 }
 
 impl LostRoom {
-    /// Returns the host that has merged the document.
+    /// Returns the host that has the document.
     async fn merge(&self, mut located: Located, document: &Document) -> Option<MemberId> {
-        for _ in 0..MERGE_RETRIES {
-            if self.merge_at(&located, document).await {
+        for _ in 0..MERGE_ATTEMPTS {
+            let is_merged = self.merge_at(&located, document).await;
+            if is_merged == Some(true) {
                 return Some(located.host);
             }
+
             tokio::time::sleep(MERGE_RETRY_PAUSE).await;
-            located = self.locate().await?;
+            let before = std::mem::replace(&mut located, self.locate().await?);
+            // A slow host still merges the document, and a repetition would only add to its load.
+            if is_merged.is_none() && before.host == located.host {
+                return Some(located.host);
+            }
         }
 
-        self.merge_at(&located, document).await.then_some(located.host)
+        None
     }
 
-    async fn merge_at(&self, Located { host, epoch }: &Located, document: &Document) -> bool {
+    /// Whether the host has merged the document; `None` without an answer.
+    async fn merge_at(&self, Located { host, epoch }: &Located, document: &Document) -> Option<bool> {
         let document = Box::new(document.clone());
         let source = MergeSource::LosingHost;
         if *host != self.context.me {
@@ -88,8 +95,8 @@ impl LostRoom {
         }
 
         // The room has returned to this node.
-        let Some(room) = self.context.served.get(&self.name).map(|entry| entry.clone()) else { return false };
-        ask_within(&room, MERGE_TIMEOUT, |reply| RoomMessage::Merge { document, source, reply }).await == Some(true)
+        let Some(room) = self.context.served.get(&self.name).map(|entry| entry.clone()) else { return Some(false) };
+        ask_within(&room, MERGE_TIMEOUT, |reply| RoomMessage::Merge { document, source, reply }).await
     }
 
     async fn locate(&self) -> Option<Located> {

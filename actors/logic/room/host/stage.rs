@@ -43,6 +43,8 @@ pub(super) enum Stage {
         winner: MemberId,
         epoch: Epoch,
         is_exporting: bool,
+        /// Otherwise this host has lost a conflict, and passes data messages on at once.
+        is_migration: bool,
         queued: VecDeque<RoomInput>,
     },
     /// All participants were sent to `winner`. Media is still forwarded for clients that have not left; `until` is `None` afterwards.
@@ -144,6 +146,7 @@ impl HostedRoom {
         );
 
         match &mut self.stage {
+            Stage::Leaving { is_migration: false, .. } if matches!(input, I::Data { .. }) => self.pass_on(input),
             Stage::Frozen { queued, .. } | Stage::Leaving { queued, .. } if is_for_old_host || is_for_new_host => {
                 queued.push_back(input)
             }
@@ -249,7 +252,13 @@ impl HostedRoom {
 
         self.replicator.end_migration();
         self.room.stop_webhooks();
-        self.stage = Stage::Leaving { winner: winner.clone(), epoch: epoch.clone(), is_exporting: false, queued };
+        self.stage = Stage::Leaving {
+            winner: winner.clone(),
+            epoch: epoch.clone(),
+            is_exporting: false,
+            is_migration: target_has_all,
+            queued,
+        };
 
         let room = self.room.name().to_owned();
         let document = self.room.document();
@@ -261,6 +270,12 @@ impl HostedRoom {
         };
         self.emit(RoomEffect::KeepDeparted(Box::new(departed)));
         self.emit(next);
+
+        // The winner holds back their senders' later messages, but not for long.
+        if !target_has_all {
+            let late = self.take_late_data();
+            self.send_late(&late);
+        }
     }
 
     pub(super) fn begin_export(&mut self) {
@@ -327,7 +342,7 @@ impl HostedRoom {
     }
 
     fn send_to_new_host(&mut self, messages: Vec<LateMessage>, left: Vec<String>) {
-        let Stage::Gone { winner, epoch, .. } = &self.stage else { return };
+        let (Stage::Leaving { winner, epoch, .. } | Stage::Gone { winner, epoch, .. }) = &self.stage else { return };
         let message = Message::LateData { room: self.room.name().clone(), epoch: epoch.clone(), messages, left };
         self.emit(RoomEffect::Replicate { to: winner.clone(), message: Box::new(message) });
     }

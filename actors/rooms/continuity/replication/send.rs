@@ -57,7 +57,7 @@ fn encode_within_limit<M: Serialize>(message: &mut M, document: fn(&mut M) -> Op
     }
 }
 
-/// Sends this node's document of a room to `winner`, which merges it into its own. Returns whether it has.
+/// Sends this node's document of a room to `winner`, which merges it into its own. Returns whether it has, or `None` without an answer.
 pub(crate) async fn merge_into(
     context: &NodeContext,
     winner: &MemberId,
@@ -65,20 +65,18 @@ pub(crate) async fn merge_into(
     epoch: Epoch,
     document: Box<Document>,
     source: MergeSource,
-) -> bool {
+) -> Option<bool> {
     let body =
         encode_within_limit(&mut Call::Merge { room: room.clone(), epoch, document, source }, |call| match call {
             Call::Merge { document, .. } => Some(document),
             Call::Fetch { .. } => None,
         });
 
-    let Some(body) = body else { return false };
-
-    match context.cluster.call(winner, REPLICATION, body, MERGE_TIMEOUT).await {
-        Ok(answer) => decode(&answer).unwrap_or(false),
+    match context.cluster.call(winner, REPLICATION, body?, MERGE_TIMEOUT).await {
+        Ok(answer) => decode(&answer).ok(),
         Err(error) => {
             tracing::info!(%room, %winner, %error, "room document not merged by the new host");
-            false
+            None
         }
     }
 }

@@ -149,7 +149,10 @@ fn loser_of_a_conflict_passes_on_messages_that_wait_for_others() {
 
     host.input(RoomInput::ServedElsewhere { winner: member("ND_standby"), epoch: epoch(2) });
 
-    assert_eq!(host.room.late_data().len(), 1);
+    host.send(&sid, Channel::Reliable, 4, Vec::new());
+
+    let is_late = |message: &Message| matches!(message, Message::LateData { messages, .. } if messages.len() == 1);
+    assert_eq!(host.count(|it| matches!(it, RoomEffect::Replicate { message, .. } if is_late(message))), 2);
 }
 
 #[test]
