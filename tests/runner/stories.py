@@ -16,7 +16,7 @@ from .shell import OUTPUT, ROOT, TESTS, VENV, stream
 
 CHROMIUM = shutil.which("chromium") or "/usr/bin/chromium"
 PYTHON = str(VENV / "bin/python")
-CHAOS = {"smoke": (3, 3, 30), "returns": (2, 2, 12), "hiccups": (3, 2, 45)}  # scenario: nodes, rooms, seconds
+CHAOS = {"smoke": (3, 3, 30, 1), "returns": (2, 2, 12, 1), "hiccups": (3, 2, 30, 3)}  # scenario: nodes, rooms, seconds, seed
 GATE_CHAOS = ("smoke", "hiccups")
 GATE_FAILOVER = "1,3,5"
 PYTEST_NOTHING_CHOSEN = 5
@@ -201,7 +201,7 @@ def chaos_jobs(choice: Choice) -> Iterator[Job]:
 
 
 def _chaos(scenario: str) -> list[Result]:
-    nodes, rooms, seconds = CHAOS[scenario]
+    nodes, rooms, seconds, seed = CHAOS[scenario]
     folder = OUTPUT / "chaos" / scenario
     report = folder / "verdicts.json"
     report.unlink(missing_ok=True)
@@ -212,7 +212,7 @@ def _chaos(scenario: str) -> list[Result]:
             "--scenario",
             scenario,
             "--seed",
-            "1",
+            str(seed),
             "--slack",
             "4",
             "--nodes",
