@@ -76,6 +76,8 @@ pub const MAX_SOURCES: usize = 512;
 /// Time after which the client has retransmitted a lost SCTP message: the minimum retransmission timeout is 1 s (RFC
 /// 9260 §16), in browsers 400 ms.
 pub const RETRANSMISSION_WAIT: Duration = Duration::from_millis(1_100);
+/// The same after a takeover, whose silence of up to 2 s may have taken the first retransmission too, and doubled the timeout.
+pub const BACKED_OFF_WAIT: Duration = Duration::from_millis(2_100);
 /// Time for which a migrated association waits for a missing message, before it restarts. Browsers retransmit twice in
 /// this time.
 pub const GAP_WAIT: Duration = Duration::from_millis(1_500);

@@ -154,6 +154,7 @@ impl PreviousAssociation {
         match self.last_data_age {
             None => Duration::ZERO,
             Some(_) if !self.is_complete() => limits::GAP_WAIT,
+            Some(_) if self.is_outdated => limits::BACKED_OFF_WAIT,
             Some(ago) => limits::RETRANSMISSION_WAIT.saturating_sub(ago),
         }
     }

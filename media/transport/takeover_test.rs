@@ -62,7 +62,7 @@ fn messages_on_an_association_newer_than_the_checkpoint_arrive() {
     let first = checkpoint(&mut net);
     take_over(&mut net, first);
     let second = checkpoint(&mut net);
-    net.run(2, |_| false);
+    net.run(3, |_| false);
     chat(&mut net, &mut sent, 8, Duration::from_secs(1));
     net.run(1, |_| false);
 
@@ -82,7 +82,7 @@ fn restart_of_the_association_outdates_the_checkpoint() {
     checkpoint(&mut net);
     assert!(!net.server.needs_checkpoint());
 
-    assert!(net.run(2, |net| net.server.needs_checkpoint()));
+    assert!(net.run(3, |net| net.server.needs_checkpoint()));
 
     checkpoint(&mut net);
     assert!(!net.server.needs_checkpoint());

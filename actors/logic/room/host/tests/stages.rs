@@ -173,6 +173,7 @@ fn room_that_has_left_sends_no_further_replica() {
 fn refusal_for_a_former_incarnation_does_not_interrupt_replication() {
     let mut host = Host::new();
     let sid = host.join("ada");
+    host.replicate();
     let refusal = Message::Refused { room: "room".into(), epoch: epoch(0), known: Some(epoch(1)) };
     host.input(RoomInput::Replication { from: member("ND_standby"), message: Box::new(refusal) });
 
