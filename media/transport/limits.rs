@@ -82,8 +82,8 @@ pub const BACKED_OFF_WAIT: Duration = Duration::from_millis(2_100);
 /// this time.
 pub const GAP_WAIT: Duration = Duration::from_millis(1_500);
 /// Time for which an association waits after a takeover for the client's retransmission, which shows what the former host
-/// lacks. The client's timeout doubles during the silence, in libwebrtc up to 3 s.
-pub const TAKEOVER_WAIT: Duration = Duration::from_millis(3_200);
+/// lacks. The client's timeout doubles during the silence: up to 4 s, in libwebrtc up to 3 s.
+pub const TAKEOVER_WAIT: Duration = Duration::from_millis(4_200);
 /// Time after that retransmission in which the client may send the rest of its backlog …
 pub const BACKLOG_WAIT: Duration = Duration::from_secs(1);
 /// … and the silence that shows its end. It exceeds most round trips.

@@ -47,7 +47,7 @@ fn messages_sent_into_any_silence_arrive_once_and_in_order() {
             chat(&mut net, &mut sent, size, Duration::from_millis(silence_ms));
             take_over(&mut net, checkpoint);
             chat(&mut net, &mut sent, size, Duration::from_millis(500));
-            net.run(6, |_| false);
+            net.run(8, |_| false);
 
             let received = net.received(Channel::Reliable);
             assert!(received == sent, "{} of {} with {size} bytes after {silence_ms} ms", received.len(), sent.len());
@@ -69,7 +69,7 @@ fn messages_on_an_association_newer_than_the_checkpoint_arrive() {
     net.loss = 100;
     chat(&mut net, &mut sent, 8, Duration::from_millis(300));
     take_over(&mut net, second);
-    net.run(6, |_| false);
+    net.run(8, |_| false);
 
     assert_eq!(net.received(Channel::Reliable), sent);
 }

@@ -1,6 +1,6 @@
 //! One attempt to deliver a call of the server API to a room on another node.
 
-use crate::relay::silent_hosts::SILENCE_REPORT_DELAY;
+use crate::relay::silent_hosts::{SILENCE_REPORT_DELAY, silent_link_delay};
 use crate::relay::wire::Call;
 use crate::relay::{Relay, wire};
 use starling_cluster::View;
@@ -66,9 +66,17 @@ pub(crate) async fn send_attempt(
 /// never reported, so that calls cannot cause a failover.
 async fn silence(relay: &Relay, host: &MemberId) {
     let is_up = |view: &Arc<View>| view.alive(host).is_some_and(|member| member.link == LinkState::Up);
+    let is_silent = |view: &Arc<View>| view.alive(host).is_some_and(|member| member.link == LinkState::Silent);
     let mut view = relay.cluster.view();
     while view.wait_for(|view| !is_up(view)).await.is_ok() {
-        if timeout(SILENCE_REPORT_DELAY, view.wait_for(is_up)).await.is_err() {
+        if timeout(SILENCE_REPORT_DELAY, view.wait_for(is_up)).await.is_ok() {
+            continue;
+        }
+
+        // This node may be the one that is cut off, and would take the room from a working host.
+        let rest = silent_link_delay(&view.borrow()).saturating_sub(SILENCE_REPORT_DELAY);
+        drop(timeout(rest, view.wait_for(|view| !is_silent(view))).await);
+        if !is_up(&view.borrow()) {
             return;
         }
     }

@@ -17,6 +17,11 @@ const WATCHED_CLUSTER_MIN: usize = 3;
 /// Interval of the reports about a host that stays silent: longer than a probe and a new placement take.
 pub(crate) const SILENT_HOST_RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
+/// Time for which a silent link is tolerated.
+pub(crate) fn silent_link_delay(view: &View) -> Duration {
+    if view.living().count() >= WATCHED_CLUSTER_MIN { WATCHED_REPORT_DELAY } else { SILENCE_REPORT_DELAY }
+}
+
 /// Silent members, with the state of their link and the time of the next report about each.
 #[derive(Debug, Default)]
 pub(crate) struct SilentHosts {
@@ -26,10 +31,8 @@ pub(crate) struct SilentHosts {
 impl SilentHosts {
     /// Adds and removes members after a change of the cluster.
     pub(crate) fn update(&mut self, view: &View, now: Instant) {
-        let is_watched = view.living().count() >= WATCHED_CLUSTER_MIN;
         let delay = |member: &Member| match member.link {
-            LinkState::Silent if is_watched => Some(WATCHED_REPORT_DELAY),
-            LinkState::Silent => Some(SILENCE_REPORT_DELAY),
+            LinkState::Silent => Some(silent_link_delay(view)),
             LinkState::Unresponsive => Some(Duration::ZERO),
             _ => None,
         };
