@@ -170,7 +170,7 @@ impl RoomState {
         permission: lk::ParticipantPermission,
         now: Instant,
     ) {
-        let Some(old) = self.members.remove(sid) else { return };
+        let Some(mut old) = self.members.remove(sid) else { return };
         let keys = old.tracks().iter().map(|(track_sid, track)| (track_sid.clone(), track.facts.key)).collect();
         if !self.restore_session(sid, SessionRecord { permission: Blob::of(&permission), ..record }, &keys, now) {
             return self.members.insert(old);
@@ -181,6 +181,7 @@ impl RoomState {
         // The clients of this host have received this listing.
         member.listing = old.listing;
         member.known_at = old.known_at;
+        member.reorder_buffer = std::mem::take(&mut old.reorder_buffer);
         member.info.version = member.info.version.max(old.info.version);
         member.reliable_sequence = member.reliable_sequence.max(old.reliable_sequence);
 

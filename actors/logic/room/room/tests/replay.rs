@@ -231,3 +231,19 @@ fn second_takeover_repeats_what_the_first_has_not_delivered() {
 
     assert_eq!(sequences(&mut third)[..2], [2, 3]);
 }
+
+#[test]
+fn late_message_survives_a_merge_that_replaces_its_sender() {
+    let (mut paused, alice, bob) = conversation();
+    let mut room = restored(&paused, paused.state.document());
+    take_over(&mut room, &[&bob]);
+    room.effects();
+    paused.send(&alice, &user(4, &[]));
+    let mut document = paused.state.document();
+    document.sessions.get_mut(&alice).unwrap().own.handled_requests += 1;
+
+    assert!(room.send(&alice, &user(5, &[])).is_empty());
+    room.merge(document);
+
+    assert_eq!(sequences(&mut room), [4, 5]);
+}
