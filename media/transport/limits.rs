@@ -76,9 +76,18 @@ pub const MAX_SOURCES: usize = 512;
 /// Time after which the client has retransmitted a lost SCTP message: the minimum retransmission timeout is 1 s (RFC
 /// 9260 §16), in browsers 400 ms.
 pub const RETRANSMISSION_WAIT: Duration = Duration::from_millis(1_100);
+/// The same after a takeover, whose silence of up to 2 s may have taken the first retransmission too, and doubled the timeout.
+pub const BACKED_OFF_WAIT: Duration = Duration::from_millis(2_100);
 /// Time for which a migrated association waits for a missing message, before it restarts. Browsers retransmit twice in
 /// this time.
 pub const GAP_WAIT: Duration = Duration::from_millis(1_500);
+/// Time for which an association waits after a takeover for the client's retransmission, which shows what the former host
+/// lacks. The client's timeout doubles during the silence: up to 4 s, in libwebrtc up to 3 s.
+pub const TAKEOVER_WAIT: Duration = Duration::from_millis(4_200);
+/// Time after that retransmission in which the client may send the rest of its backlog …
+pub const BACKLOG_WAIT: Duration = Duration::from_secs(1);
+/// … and the silence that shows its end. It exceeds most round trips.
+pub const BACKLOG_QUIET: Duration = Duration::from_millis(300);
 /// Time in which a client receives candidates that replace its pairs, and has checked a new pair.
 pub const OUTAGE: Duration = Duration::from_millis(500);
 /// Bytes of unacknowledged SCTP chunks with which an association continues at another host. With more, it restarts there.

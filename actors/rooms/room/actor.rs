@@ -186,6 +186,7 @@ impl RunningRoom {
             RoomMessage::Join { join, .. } => {
                 join.parameters.reconnect && (self.connections.is_claiming || self.awaits_transfer(join))
             }
+            RoomMessage::Successors { .. } => self.connections.is_claiming,
             RoomMessage::Freeze { .. } => self.expects_connections(),
             RoomMessage::Input(input) | RoomMessage::Admitted(input, _) => {
                 self.begins_migration(input) && self.expects_connections()
@@ -208,6 +209,10 @@ impl RunningRoom {
                 // Participants need not pause for a migration that is cancelled.
                 self.postponed.retain(|it| !matches!(it, RoomMessage::Freeze { epoch, .. } if *epoch == cancelled));
                 self.input(RoomInput::Thaw(cancelled));
+            }
+            RoomMessage::Input(input @ RoomInput::Adopt(_)) => {
+                self.input(input);
+                self.host_confirmed();
             }
             RoomMessage::Input(input) | RoomMessage::Admitted(input, _) => {
                 self.note_departure(&input);
@@ -258,6 +263,7 @@ impl RunningRoom {
                 respond(reply, self.attach_websocket(sid, ticket, signal_node).await);
             }
             RoomMessage::Checkpoint(step) => self.checkpoint_step(step).await,
+            RoomMessage::Successors { sids, reply } => respond(reply, self.successors(sids).await),
             RoomMessage::Inspect { reply } => respond(reply, self.core.snapshot(self.worker)),
             RoomMessage::ReportSoFar { reply } => respond(reply, self.core.room().report_so_far()),
             RoomMessage::Describe { reply } => respond(reply, self.core.describe(self.worker, clock::now())),

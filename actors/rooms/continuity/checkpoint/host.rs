@@ -11,6 +11,7 @@ use crate::participant::message::ParticipantMessage;
 use crate::room::message::{CheckpointStep, RoomMessage};
 use crate::room::state::RunningRoom;
 use crate::session::{Successor, SuccessorAnswer};
+use futures_util::future::join_all;
 use starling_cluster::View;
 use starling_placement::witness;
 use starling_room_logic::{Fencing, FencingEffect};
@@ -33,6 +34,8 @@ pub(crate) struct Connections {
     pub is_claiming: bool,
     /// The standby has taken over the connections. The room should move there by this time.
     must_move_by: Option<Instant>,
+    /// Placement has confirmed this host since the present fencing term began, so the room will not follow its connections.
+    is_confirmed: bool,
 }
 
 impl Connections {
@@ -72,7 +75,10 @@ impl RunningRoom {
     fn apply_fencing(&mut self, effect: Option<FencingEffect>) {
         match effect {
             None => {}
-            Some(FencingEffect::Begin(term)) => self.set_checkpoint_term(Some(term.number)),
+            Some(FencingEffect::Begin(term)) => {
+                self.connections.is_confirmed = false;
+                self.set_checkpoint_term(Some(term.number));
+            }
             Some(FencingEffect::Revoke(term)) => {
                 let context = Arc::clone(&self.context);
                 let room = self.name();
@@ -90,9 +96,21 @@ impl RunningRoom {
             }
             Some(FencingEffect::TakenOver) => {
                 tracing::info!(room = %self.entry.name, "another node has taken over the connections");
-                self.connections.must_move_by = Some(clock::now() + TAKEOVER_GRACE);
+                let grace = if self.connections.is_confirmed { Duration::ZERO } else { TAKEOVER_GRACE };
+                self.connections.must_move_by = Some(clock::now() + grace);
                 self.replace_connections(false);
             }
+        }
+    }
+
+    /// The room stays here under a new epoch, usually after a conflict. The other host may have claimed the connections, and
+    /// clients that have switched to it hear nothing until they resume. The end of the fencing term shows whether it has.
+    pub(crate) fn host_confirmed(&mut self) {
+        self.connections.is_confirmed = true;
+        self.connections.must_move_by = self.connections.must_move_by.map(|_| clock::now());
+
+        if let Some(term) = self.connections.fencing.active() {
+            self.renew_term(term.number);
         }
     }
 
@@ -180,14 +198,14 @@ impl RunningRoom {
                     self.awaited = AwaitedConnections::Claimed { host, batch, at: clock::now() };
                 }
             }
-            CheckpointStep::Refused { term } => self.end_refused_term(term),
+            CheckpointStep::Refused { term } => self.renew_term(term),
             CheckpointStep::Successor { sid, reply } => respond(reply, self.successor(sid).await),
         }
     }
 
-    /// Revokes a term that the standby has claimed while this host was silent. Without acknowledged checkpoints, the connections
+    /// Revokes a term that the standby may have claimed while this host was silent, and begins the next one. Without acknowledged checkpoints, the connections
     /// would stop at the end of their reserved indices.
-    fn end_refused_term(&mut self, term: u64) {
+    fn renew_term(&mut self, term: u64) {
         if self.connections.fencing.active().is_some_and(|standing| standing.number == term) {
             let effect = self.connections.fencing.set_candidates(None, self.context.numbers.next(), clock::now());
             self.apply_fencing(effect);
@@ -219,16 +237,29 @@ impl RunningRoom {
         }
     }
 
-    #[expect(clippy::needless_pass_by_ref_mut, reason = "a context reference to the room is not Send")]
     async fn successor(&mut self, sid: String) -> SuccessorAnswer {
         if self.connections.is_claiming {
             return SuccessorAnswer::Wait;
         }
-        let Some(actor) = self.participants.get(&sid) else { return SuccessorAnswer::Nowhere };
-        let ticket = ask_within(actor, PACK_TIMEOUT, |reply| ParticipantMessage::Ticket { reply }).await.flatten();
-        let Some((ticket, taken)) = ticket else { return SuccessorAnswer::Nowhere };
-        let host = self.context.me.clone();
-        let room = self.name();
-        SuccessorAnswer::Here(Box::new(Successor { host, room, sid, ticket, taken }))
+        let successor = self.successors(vec![sid]).await.pop();
+        successor.map_or(SuccessorAnswer::Nowhere, |successor| SuccessorAnswer::Here(Box::new(successor)))
+    }
+
+    /// Those of the sessions that wait for their WebSockets.
+    #[expect(clippy::needless_pass_by_ref_mut, reason = "a shared reference to the room is not Send")]
+    pub(crate) async fn successors(&mut self, sids: Vec<String>) -> Vec<Successor> {
+        let mut asked = Vec::new();
+        for sid in sids {
+            let Some(actor) = self.participants.get(&sid).cloned() else { continue };
+            let host = self.context.me.clone();
+            let room = self.name();
+            asked.push(async move {
+                let (ticket, taken) =
+                    ask_within(&actor, PACK_TIMEOUT, |reply| ParticipantMessage::Ticket { reply }).await??;
+                Some(Successor { host, room, sid, ticket, taken })
+            });
+        }
+
+        join_all(asked).await.into_iter().flatten().collect()
     }
 }
