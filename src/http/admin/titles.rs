@@ -16,5 +16,8 @@ pub(crate) fn title_of(state: &HttpState, room: &str) -> Option<String> {
 }
 
 fn meeting_title(state: &HttpState, room: &RoomName) -> Option<String> {
-    state.meetings.stored.get()?.title_at(room, i64::MAX)
+    match state.application_of(room).ok()? {
+        Some(application) => application.title(room),
+        None => state.meetings.stored.get()?.title_at(room, i64::MAX),
+    }
 }

@@ -1,8 +1,9 @@
 // The admin page's topology on three nodes: zones, titles, the load of the last hour, a rebalance, and the reasons of moves.
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
+import { callApi, INTEGRATIONS } from '../lib/applications.mjs';
 import { until } from '../lib/check.mjs';
-import { awaitMembers, getAdmin, moveRoom, withCluster } from '../lib/cluster.mjs';
+import { awaitMembers, getAdmin, moveRoom, openWebSocket, withCluster } from '../lib/cluster.mjs';
 import { clickButton, lookAt, WITH_LOGIN } from '../lib/meeting.mjs';
 import { BINARY } from '../lib/node.mjs';
 
@@ -11,7 +12,7 @@ const ZONES = { one: 'rack-a', two: 'rack-b' };
 const ROOMS = ['class-1', 'class-2'];
 const TITLES = ['Maths <img src=x> 7B', 'Art & <b>design</b>'];
 /** A call takes about a fifth of this capacity. Only the operator moves rooms. */
-const FLAGS = [...WITH_LOGIN, '--capacity', '64000m,20Mbps', '--set', 'cluster.rebalance_percent=0'];
+const FLAGS = [...WITH_LOGIN, ...INTEGRATIONS, '--capacity', '64000m,20Mbps', '--set', 'cluster.rebalance_percent=0'];
 
 const flagsOf = name => (ZONES[name] ? [...FLAGS, '--set', `zone=${ZONES[name]}`] : FLAGS);
 const box = (page, name) => page.locator(`[data-node=${name}]`);
@@ -64,6 +65,14 @@ async function checkTitles(page) {
   await page.getByRole('heading', { name: TITLES[0] }).waitFor();
   await page.locator('.facts').getByText(ROOMS[0]).waitFor();
   await page.getByRole('link', { name: 'Topology' }).click();
+}
+
+async function checkApplicationTitle(stage, page, node) {
+  const created = await callApi(node, 'create', { meetingID: 'physics', name: 'Physics 9C' });
+  const [, id] = /<internalMeetingID>(.+?)</.exec(created);
+  const socket = await openWebSocket(node, stage.token('cem', { room: `bbb-${id}` }));
+  await page.getByRole('link', { name: 'Physics 9C', exact: true }).waitFor();
+  socket.terminate();
 }
 
 async function peakOf(page, name) {
@@ -123,6 +132,7 @@ async function checkTopology(stage, nodes) {
 
   process.kill(three.pid, 'SIGKILL');
   await move(page, `${other} continues on`).getByText('because three is gone').waitFor();
+  await checkApplicationTitle(stage, page, two);
   assert.deepEqual(await lookAt(stage, page, 'admin-placement'), []);
   assert.deepEqual(
     lines.filter(line => /Content Security Policy|pageerror/.test(line)),

@@ -130,6 +130,12 @@ impl BigBlueButton {
         Ok(Some(messages))
     }
 
+    /// The name that the application has given to a room's meeting.
+    pub fn title(&self, room: &RoomName) -> Option<String> {
+        let name = self.registry.table().get(id_of_room(room)?)?.origin.name.clone();
+        (!name.is_empty()).then_some(name)
+    }
+
     /// Whether the public chat of a room becomes a part of its meeting's recording.
     pub fn records_chat(&self, room: &RoomName) -> bool {
         let meeting = id_of_room(room).and_then(|id| self.get(id));
