@@ -142,7 +142,7 @@ const STATE_MACHINES: [&str; 11] = [
 ];
 
 /// The code map's column "what it must not know", as paths that do not occur in the folder's code.
-const MUST_NOT_KNOW: [(&str, &[&str]); 74] = [
+const MUST_NOT_KNOW: [(&str, &[&str]); 75] = [
     ("protocol", &["starling_"]),
     ("protocol/address", EFFECTS),
     ("protocol/backoff", EFFECTS),

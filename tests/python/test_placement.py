@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import re
 import time
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
@@ -131,6 +132,7 @@ def test_rebalance_and_drain_do_what_their_previews_say(tmp_path):
 
             done = command(one, "room", "rebalance")
             assert (done.returncode, done.stdout.count(" moved")) == (0, 4), done
+            assert sorted(re.findall(r"test-\d", done.stdout)) == sorted(re.findall(r"test-\d", preview.stdout))
             assert room_counts(one) == {"one": 2, "two": 2, "three": 2}
             reasons = [event["why"] for event in admin(one, "events")["events"] if event["kind"] == "moved"]
             assert [why.split(";")[0] for why in reasons] == ["an operator rebalanced the cluster"] * 4

@@ -127,7 +127,7 @@ pub enum Input {
     ListDrainMoves {
         /// The caller's number for the answer, [`crate::Effect::DrainMoves`].
         request: u64,
-        /// Whether a drain within [`crate::limits::DRAIN_PLAN_KEPT`] has to keep these targets.
+        /// Whether a drain within [`crate::limits::PREVIEW_KEPT`] has to keep these targets.
         is_preview: bool,
     },
     /// The answer to [`crate::Effect::PrepareRoom`]: the replica exists and receives changes.

@@ -109,8 +109,8 @@ pub const MOVES_MAX: usize = 1_024;
 pub const MOVE_BACKOFF: Backoff = Backoff::from_millis(500, 4_000);
 /// Failed migrations to the target that a draining host has selected. Then the directory node selects one.
 pub const DRAIN_TARGET_TRIES: u32 = 3;
-/// A drain that starts within this time after a preview keeps its targets.
-pub const DRAIN_PLAN_KEPT: Duration = Duration::from_secs(300);
+/// A drain or a rebalance that starts within this time after its preview keeps the moves of that.
+pub const PREVIEW_KEPT: Duration = Duration::from_secs(300);
 
 /// The default of `cluster.rebalance_percent`: the difference between two nodes above which rooms move, percent of capacity.
 pub const REBALANCE_PERCENT: u8 = 15;

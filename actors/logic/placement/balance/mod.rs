@@ -10,10 +10,11 @@ pub use report::{BalanceMove, BalanceReport, BalanceWait, NodeShare};
 pub use survey::{ListedRoom, Listing};
 
 use crate::balance::moves::Moves;
+use crate::balance::plan::Move;
 use crate::balance::survey::{Region, share};
 use crate::context::Context;
 use crate::effect::{Effect, MoveRefusal};
-use crate::limits::{LOAD_SETTLE_TIME, REBALANCE_AFTER, REBALANCE_PERCENT, SURVEY_TIMEOUT};
+use crate::limits::{LOAD_SETTLE_TIME, PREVIEW_KEPT, REBALANCE_AFTER, REBALANCE_PERCENT, SURVEY_TIMEOUT};
 use crate::membership::Membership;
 use crate::message::Message;
 use crate::move_cause::MoveCause;
@@ -45,6 +46,8 @@ pub(super) struct Balancer {
     /// The earliest such start.
     paused_until: Option<Instant>,
     rounds: BTreeMap<Purpose, Round>,
+    /// The rooms of the last preview, and the time until which an operator's plan prefers them.
+    previewed: Option<(BTreeSet<RoomName>, Instant)>,
     /// The last number of a survey or a move.
     last_number: u64,
 }
@@ -78,6 +81,7 @@ impl Balancer {
             due_at: None,
             paused_until: None,
             rounds: BTreeMap::new(),
+            previewed: None,
             last_number: 0,
         }
     }
@@ -211,16 +215,12 @@ impl Balancer {
     fn decide(&mut self, context: &Context<'_>, purpose: Purpose, listings: &BTreeMap<MemberId, Listing>) -> Stage {
         let regions: Vec<Region<'_>> = self.regions(context.cluster).collect();
         let is_automatic = purpose == Purpose::Automatic;
-        let has_lasted = |region: &Region<'_>| {
-            self.uneven_since.get(region.name).is_some_and(|since| *since + REBALANCE_AFTER <= context.now)
-        };
-        let may_move = |listed: &ListedRoom| {
-            let rests = is_automatic && context.rests.contains(&listed.room, context.now);
-            !listed.is_pinned && !rests
+        let planned = if is_automatic {
+            self.automatic_plan(context, &regions, listings)
+        } else {
+            self.operator_plan(&regions, listings, context.now)
         };
 
-        let due = regions.iter().filter(|region| !is_automatic || has_lasted(region));
-        let planned: Vec<_> = due.flat_map(|region| region.plan(listings, may_move)).collect();
         let uneven = regions.iter().find(|region| region.is_uneven());
         let report = BalanceReport {
             limit_percent: self.limit_percent(),
@@ -234,6 +234,46 @@ impl Balancer {
         let cause = if is_automatic { MoveCause::Balance } else { MoveCause::OrderedBalance };
         let moves = planned.into_iter().map(BalanceMove::from).collect();
         Stage::Moving(report, Moves::new(moves, cause, first, context.now))
+    }
+
+    fn automatic_plan(
+        &self,
+        context: &Context<'_>,
+        regions: &[Region<'_>],
+        listings: &BTreeMap<MemberId, Listing>,
+    ) -> Vec<Move> {
+        let has_lasted = |region: &&Region<'_>| {
+            self.uneven_since.get(region.name).is_some_and(|since| *since + REBALANCE_AFTER <= context.now)
+        };
+        let may_move = |listed: &ListedRoom| !listed.is_pinned && !context.rests.contains(&listed.room, context.now);
+        regions.iter().filter(has_lasted).flat_map(|region| region.plan(listings, may_move)).collect()
+    }
+
+    /// Keeps the rooms of the last preview while as many moves are needed. Noise would otherwise decide between similar rooms.
+    fn operator_plan(
+        &mut self,
+        regions: &[Region<'_>],
+        listings: &BTreeMap<MemberId, Listing>,
+        now: Instant,
+    ) -> Vec<Move> {
+        let plan = |is_wanted: &dyn Fn(&RoomName) -> bool| -> Vec<Move> {
+            let may_move = |listed: &ListedRoom| !listed.is_pinned && is_wanted(&listed.room);
+            regions.iter().flat_map(|region| region.plan(listings, may_move)).collect()
+        };
+
+        let fresh = plan(&|_| true);
+        if let Some((rooms, until)) = &self.previewed
+            && now < *until
+        {
+            let kept = plan(&|room| rooms.contains(room));
+            if kept.len() == fresh.len() {
+                return kept;
+            }
+        }
+
+        let rooms = fresh.iter().map(|planned| planned.room.room.clone()).collect();
+        self.previewed = Some((rooms, now + PREVIEW_KEPT));
+        fresh
     }
 
     fn why_uneven(

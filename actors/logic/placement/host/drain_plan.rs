@@ -5,7 +5,7 @@ use crate::context::Context;
 use crate::cost::Cost;
 use crate::host::Host;
 use crate::ledger::Ledger;
-use crate::limits::{DRAIN_PLAN_KEPT, LISTED_BYTES_MAX};
+use crate::limits::{LISTED_BYTES_MAX, PREVIEW_KEPT};
 use crate::message::Message;
 use crate::obstacle::{Obstacle, Obstacles};
 use starling_cluster_types::Urgency;
@@ -57,7 +57,7 @@ impl Host {
     /// The moves of the running drain, or of one that starts now. A preview replaces the targets of an earlier one.
     pub(crate) fn drain_moves(&mut self, context: &Context<'_>, is_preview: bool) -> Vec<DrainMove> {
         let is_draining = context.cluster.is_draining();
-        let is_expired = self.drain_plan.planned_at.is_none_or(|at| context.now >= at + DRAIN_PLAN_KEPT);
+        let is_expired = self.drain_plan.planned_at.is_none_or(|at| context.now >= at + PREVIEW_KEPT);
         if is_expired || (is_preview && !is_draining) {
             self.drain_plan.targets.clear();
         }

@@ -103,6 +103,14 @@ fn a_rebalance_does_what_its_preview_said() {
 }
 
 #[test]
+fn noise_after_a_preview_does_not_change_its_rooms() {
+    let mut cluster = cluster_with(2, &[("a", 31), ("b", 29)]);
+    let previewed = cluster.rebalance(0, true).moves;
+    measure(&mut cluster, &[("a", 29), ("b", 31)]);
+    assert_eq!(cluster.rebalance(0, false).moves, previewed);
+}
+
+#[test]
 fn a_room_that_an_operator_has_moved_stays_until_a_rebalance() {
     let rooms = [("a", 30), ("b", 30)];
     let mut cluster = cluster_with(2, &rooms);
