@@ -437,10 +437,16 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Whether the loads of the nodes are even, and the moves that a rebalance would make now. */
+        /**
+         * Moves that a rebalance would perform now, and the reason why they do not happen automatically. For monitors, the names of the rooms
+         *     are empty.
+         */
         get: operations["preview_rebalance"];
         put?: never;
-        /** Moves rooms until the loads are even, and answers when the moves have ended. */
+        /**
+         * Evens out the loads now, even with rooms that have moved recently. Answers when the moves have ended, within 30 s. Each move that
+         *     has failed has an `error`.
+         */
         post: operations["rebalance"];
         delete?: never;
         options?: never;
@@ -1044,6 +1050,19 @@ export interface components {
              */
             time_ms: number;
         };
+        /** @description A move for balance. */
+        BalanceMoveBody: {
+            /** @description Reason why the move has failed; always `null` in a preview. */
+            error: string | null;
+            from: string;
+            /** @description Whether a client has to resume. */
+            is_noticed: boolean;
+            /** Format: int32 */
+            participants: number;
+            /** @description Room name; empty for monitors. */
+            room: string;
+            to: string;
+        };
         /** @description A telephone call. */
         CallBody: {
             /** @description `in` or `out`. */
@@ -1563,6 +1582,20 @@ export interface components {
             host: string;
             room: string;
         };
+        /** @description Load of a node, percent of its capacity by the scarcer of CPU and egress. */
+        NodeShareBody: {
+            node_id: string;
+            /**
+             * Format: int32
+             * @description Measured before the moves.
+             */
+            percent: number;
+            /**
+             * Format: int32
+             * @description Expected after them.
+             */
+            percent_after: number;
+        };
         /** @description An object with too few copies. */
         ObjectAtRisk: {
             /**
@@ -1858,35 +1891,20 @@ export interface components {
          * @enum {string}
          */
         Rank: "monitor" | "viewer" | "operator";
-        /** @description The balance of the nodes' loads, and the moves of a rebalance. */
+        /** @description Loads of the nodes, and the moves that even them out. */
         RebalanceBody: {
-            /** Format: int32 */
+            /**
+             * Format: int32
+             * @description Difference between two nodes of a region above which the loads are uneven, percent of capacity.
+             */
             limit_percent: number;
-            moves: components["schemas"]["RebalanceMoveBody"][];
-            nodes: components["schemas"]["RebalanceNodeBody"][];
-            /** @description `even` or `uneven`. */
+            moves: components["schemas"]["BalanceMoveBody"][];
+            /** @description Nodes that accept rooms. */
+            nodes: components["schemas"]["NodeShareBody"][];
+            /** @description `even` or `uneven`, before the moves. */
             state: string;
-            /** @description Why rooms do not move automatically now. */
-            waits?: string | null;
-        };
-        /** @description A move of a rebalance. */
-        RebalanceMoveBody: {
-            /** @description Why the move failed. */
-            error?: string | null;
-            from: string;
-            is_noticed: boolean;
-            /** Format: int32 */
-            participants: number;
-            room: string;
-            to: string;
-        };
-        /** @description Load of a node before and after a rebalance. */
-        RebalanceNodeBody: {
-            node_id: string;
-            /** Format: int32 */
-            percent: number;
-            /** Format: int32 */
-            percent_after: number;
+            /** @description Reason why no rooms move automatically; `null` if the loads are even. */
+            waits: string | null;
         };
         /** @description A recording. */
         RecordingBody: {
@@ -2196,7 +2214,7 @@ export interface components {
             /** @description Objects that neither a running node nor the bucket has. */
             no_copy: number;
             objects: number;
-            /** @description Objects that are on one node only, or not in the bucket yet. */
+            /** @description Objects that are on one node only, in only one of several zones, or not in the bucket yet. */
             one_copy: number;
         };
         /** @description A live stream that has been started. */
