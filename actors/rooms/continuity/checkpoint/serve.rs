@@ -133,7 +133,7 @@ pub(crate) async fn revoke(context: &NodeContext, room: RoomName, term: &Fencing
 /// Condition for claiming the connections of a room's previous host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Claim {
-    /// The host's process or its heartbeats have ended. Where only its links are silent, seconds have passed, and clients are
+    /// The host's process or its heartbeats have ended. Where its link has only timed out, seconds have passed, and clients are
     /// resuming already.
     IfHostEnded,
     /// A client has left the host, and cannot resume without its connections.
@@ -152,9 +152,10 @@ pub(crate) async fn claim(
         claim == Claim::EvenIfSilent
             || host.is_some_and(|host| match host.link {
                 LinkState::Closed | LinkState::Unresponsive => true,
-                // The directory node has found the host unresponsive: before this node, or only for a moment.
-                LinkState::Up => true,
-                LinkState::Own | LinkState::Down | LinkState::Silent => false,
+                // The directory node has found the host unresponsive: before this node, or only for a moment. After a cut, heartbeats
+                // return seconds before the link, whose retransmissions have backed off.
+                LinkState::Up | LinkState::Silent => true,
+                LinkState::Own | LinkState::Down => false,
             })
     };
 
