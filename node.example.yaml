@@ -94,8 +94,8 @@ cluster:
   drain_deadline: 60s
   # Shortest time for which a stopping node keeps its WebSockets, so that load balancers notice that /ready fails.
   drain_notice: 2s
-  # Difference between the loads of two nodes, in percent of their capacity, above which rooms migrate after 10 s, each
-  # at most once in ten minutes. 0 = only for `starling room rebalance`, and not even from an overloaded node.
+  # Difference between the loads of two nodes, in percent of their capacity (up to 100), above which rooms migrate after
+  # 10 s, each at most once in ten minutes. 0 = only for `starling room rebalance`, and not even from an overloaded node.
   rebalance_percent: 15
   # Whether a migrating room takes the connections of its clients along. Chromium, Edge and the SDKs for Rust, Python,
   # Node and C++ then continue without an interruption. false = all clients resume at the new node.

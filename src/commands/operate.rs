@@ -133,7 +133,8 @@ async fn drain(client: &AdminClient, node: &str, body: &Value, is_quiet: bool) -
     let mut printed = None;
     while progress["stage"] == "moving" {
         if !is_quiet && printed.as_ref() != Some(&progress["rooms_left"]) {
-            println!("{} rooms left", text(&progress["rooms_left"]));
+            let rooms = if progress["rooms_left"] == 1 { "room" } else { "rooms" };
+            println!("{} {rooms} left", text(&progress["rooms_left"]));
             printed = Some(progress["rooms_left"].clone());
         }
         tokio::time::sleep(PROGRESS_INTERVAL).await;

@@ -40,9 +40,12 @@ fn describe(report: &Value, is_preview: bool) -> String {
     let node = |node: &Value| {
         vec![text(&node["node_id"]), format!("{} %", node["percent"]), format!("{} %", node["percent_after"])]
     };
-    let nodes = table(&["NODE", "LOAD", "EXPECTED"], list(&report["nodes"]).iter().map(node).collect());
+    let nodes = table(&["NODE", "LOAD", "LOAD AFTER"], list(&report["nodes"]).iter().map(node).collect());
 
     let moves = list(&report["moves"]);
+    if list(&report["nodes"]).len() < 2 {
+        return "fewer than two nodes accept rooms, so there is nothing to balance".to_owned();
+    }
     if report["state"] == "even" {
         return format!("{nodes}\nloads are within {} points, so no room has to move", report["limit_percent"]);
     }
@@ -60,6 +63,7 @@ fn describe(report: &Value, is_preview: bool) -> String {
         let cells = ["room", "participants", "from", "to"].map(|name| text(&planned[name]));
         cells.into_iter().chain([noticed.to_owned(), result]).collect()
     };
-    let moves = table(&["ROOM", "PARTICIPANTS", "FROM", "TO", "NOTICED", "RESULT"], moves.iter().map(row).collect());
+    let moves =
+        table(&["ROOM", "PARTICIPANTS", "FROM", "TO", "CLIENTS RESUME", "RESULT"], moves.iter().map(row).collect());
     format!("{nodes}\n{}", moves.trim_end())
 }

@@ -379,7 +379,7 @@ impl Config {
 }
 
 const ZONE_BYTES_MAX: usize = 64;
-const ZONE_RULE: &str = "at most 64 letters, digits, '-', '_' and '.'";
+const ZONE_RULE: &str = "at most 64 ASCII letters, digits, '-', '_' and '.'";
 
 /// Whether the text is empty or names a zone. With a stray space, one zone would count as two.
 fn is_zone(zone: &str) -> bool {
@@ -437,7 +437,7 @@ mod tests {
         }
 
         for zone in ["rack 1", "a\n", "zoné", &"a".repeat(65)] {
-            let expected = format!("zone is {zone:?}, but must be at most 64 letters, digits, '-', '_' and '.'");
+            let expected = format!("zone is {zone:?}, but must be at most 64 ASCII letters, digits, '-', '_' and '.'");
             assert_eq!(validate(zone).unwrap_err().to_string(), expected);
         }
     }

@@ -37,7 +37,9 @@ def room_counts(node):
 
 
 def spread(node):
-    shares = [100 * member["load"]["egress_mbps"] / member["capacity"]["egress_mbps"] for member in members(node).values() if member["state"] == "serving"]
+    shares = [
+        100 * member["load"]["egress_mbps"] / member["capacity"]["egress_mbps"] for member in members(node).values() if member["state"] == "serving"
+    ]
     return max(shares) - min(shares)
 
 

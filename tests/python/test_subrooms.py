@@ -22,7 +22,7 @@ from large_room import (
 )
 from livekit import api, rtc
 from machines import Machines
-from node import admin_token, token
+from node import token
 from participant import joined, until
 from released import releases_with
 from signal_client import Session
@@ -30,7 +30,7 @@ from test_load_test import LoadTest
 from test_regions import distant_port
 from test_webhooks import receiver
 
-from cluster import Cluster, admin, cluster_of, command, members, metric, operate, post, rooms
+from cluster import Cluster, admin, cluster_of, command, members, metric, operate, rooms
 from cluster import until as wait_until
 
 pytestmark = pytest.mark.machine

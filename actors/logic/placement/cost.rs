@@ -33,6 +33,10 @@ const IDLE_MILLICORES: f64 = 400.0;
 /// The same on a small node, as a share of its capacity.
 const IDLE_SHARE_MAX: f64 = 0.4;
 
+/// Traffic below which a node publishes its kilobits in finer steps than its megabits. On a thin link, one step of those would look
+/// like an uneven load.
+const FINE_EGRESS_KBPS: u32 = 32_000;
+
 /// Participants expected in a room: the hint, else the peak of earlier rooms of this name, else the default.
 pub(super) fn expected_participants(room: &RoomName, hints: &RoomHints, peak: Option<u32>) -> u32 {
     let given = Some(hints.max_participants).filter(|given| *given > 0);
@@ -113,7 +117,11 @@ impl Cost {
     }
 
     pub(super) fn measured(load: &Load) -> Self {
-        Self { cpu_millicores: f64::from(load.cpu_millicores), egress_mbps: f64::from(load.egress_mbps) }
+        let egress_mbps = match load.egress_kbps {
+            1..FINE_EGRESS_KBPS => f64::from(load.egress_kbps) / 1_000.0,
+            _ => f64::from(load.egress_mbps),
+        };
+        Self { cpu_millicores: f64::from(load.cpu_millicores), egress_mbps }
     }
 
     pub(super) fn plus(self, other: Self) -> Self {

@@ -134,6 +134,8 @@ pub const LISTED_BYTES_MAX: usize = 100 * 1_000;
 pub const BALANCE_MOVES_MAX: usize = 1_024;
 /// Moves for balance of which one node is the source or the target at the same time; fewer than [`FROZEN_ROOMS_MAX`].
 pub const BALANCE_MOVES_PER_NODE: usize = 3;
+/// Tries of one move for balance. The usual cause of a cancelled one is a single late message.
+pub const BALANCE_MOVE_TRIES: u32 = 3;
 /// Time in which the moves of a plan have to start.
 pub const BALANCE_MOVES_TIME: Duration = Duration::from_secs(20);
 /// Interval at which a directory node moves one small subroom to another part of its room.

@@ -69,7 +69,6 @@ pub async fn spread_within<F: Future<Output = bool>>(limit: Duration, mut attemp
 mod tests {
     use super::*;
     use std::future::ready;
-    use tokio::time::Instant;
 
     #[test]
     fn only_copies_in_one_zone_are_widened_and_only_by_another_zone() {
@@ -87,8 +86,8 @@ mod tests {
         let mut results = [false, false, true].into_iter();
         assert!(spread_within(SECOND_COPY_WAIT, || ready(results.next().unwrap())).await);
 
-        let began = Instant::now();
+        let began = crate::clock::now();
         assert!(!spread_within(SECOND_COPY_WAIT, || ready(false)).await);
-        assert_eq!(began.elapsed(), SECOND_COPY_WAIT);
+        assert_eq!(crate::clock::now() - began, SECOND_COPY_WAIT);
     }
 }

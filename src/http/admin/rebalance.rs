@@ -19,7 +19,7 @@ struct RebalanceBody {
     state: &'static str,
     /// Difference between two nodes of a region above which the loads are uneven, percent of capacity.
     limit_percent: u8,
-    /// Reason why no rooms move automatically; `null` if the loads are even.
+    /// Reason why no rooms had moved automatically; `null` if the loads were even.
     #[schema(required)]
     waits: Option<String>,
     /// Nodes that accept rooms.

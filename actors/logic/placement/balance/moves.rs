@@ -3,7 +3,9 @@
 use crate::balance::report::BalanceMove;
 use crate::context::Context;
 use crate::effect::MoveRefusal;
-use crate::limits::{BALANCE_MOVES_PER_NODE, BALANCE_MOVES_TIME, FAILED_MOVE_REST, MOVE_TIMEOUT};
+use crate::limits::{
+    BALANCE_MOVE_TRIES, BALANCE_MOVES_PER_NODE, BALANCE_MOVES_TIME, FAILED_MOVE_REST, MOVE_BACKOFF, MOVE_TIMEOUT,
+};
 use crate::message::{Message, MoveRequest};
 use crate::move_cause::MoveCause;
 use crate::rests::Rest;
@@ -19,7 +21,9 @@ pub(super) struct Moves {
     cause: MoveCause,
     /// The request number of the first move; the others follow it.
     first: u64,
-    /// Indices of the moves that have not started.
+    /// The number of failures and the earliest next try of each move that has failed, by index.
+    retries: BTreeMap<usize, (u32, Instant)>,
+    /// Indices of the moves that wait for their turn.
     waiting: Vec<usize>,
     /// The deadline of each running move, by index.
     running: BTreeMap<usize, Instant>,
@@ -30,7 +34,15 @@ pub(super) struct Moves {
 impl Moves {
     pub(super) fn new(all: Vec<BalanceMove>, cause: MoveCause, first: u64, now: Instant) -> Self {
         let waiting = (0..all.len()).collect();
-        Self { all, cause, first, waiting, running: BTreeMap::new(), last_start: now + BALANCE_MOVES_TIME }
+        Self {
+            all,
+            cause,
+            first,
+            retries: BTreeMap::new(),
+            waiting,
+            running: BTreeMap::new(),
+            last_start: now + BALANCE_MOVES_TIME,
+        }
     }
 
     pub(super) fn is_done(&self) -> bool {
@@ -56,7 +68,9 @@ impl Moves {
                 *error = Some(MoveRefusal::Aborted { why: "its plan was outdated before its turn".to_owned() });
                 continue;
             }
-            if [&*from, &*to].iter().any(|node| busy.get(*node).is_some_and(|moves| *moves >= BALANCE_MOVES_PER_NODE)) {
+            let is_busy = |node: &MemberId| busy.get(node).is_some_and(|moves| *moves >= BALANCE_MOVES_PER_NODE);
+            let is_paused = self.retries.get(&index).is_some_and(|(_, retry_at)| now < *retry_at);
+            if is_paused || is_busy(from) || is_busy(to) {
                 self.waiting.push(index);
                 continue;
             }
@@ -90,7 +104,14 @@ impl Moves {
             && self.running.remove(&index).is_some()
             && let Some(error) = error
         {
-            self.fail(context, index, error.clone());
+            let failures = self.retries.get(&index).map_or(0, |(failures, _)| *failures) + 1;
+            let may_pass = matches!(error, MoveRefusal::Aborted { .. } | MoveRefusal::TimedOut);
+            if may_pass && failures < BALANCE_MOVE_TRIES {
+                self.retries.insert(index, (failures, context.now + MOVE_BACKOFF.pause(failures)));
+                self.waiting.push(index);
+            } else {
+                self.fail(context, index, error.clone());
+            }
         }
     }
 

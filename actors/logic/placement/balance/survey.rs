@@ -83,6 +83,12 @@ impl<'a> Region<'a> {
         listings: &BTreeMap<MemberId, Listing>,
         may_move: impl Fn(&ListedRoom) -> bool,
     ) -> Vec<Move> {
+        // Without the least loaded node, rooms would take a detour and then rest there.
+        let is_settling = |node: &&NodeMetadata| listings.get(&node.member).is_some_and(|listing| listing.is_settling);
+        if self.nodes.iter().filter(|node| share(node) <= self.lowest).all(is_settling) {
+            return Vec::new();
+        }
+
         let silent = Listing::default();
         let node = |metadata: &&NodeMetadata| {
             let listing = listings.get(&metadata.member).unwrap_or(&silent);

@@ -38,10 +38,12 @@ impl Host {
         let other_millicores = IDLE_MILLICORES.saturating_add(load.recordings.stream_millicores);
         let cpu_millicores = f64::from(load.cpu_millicores.saturating_sub(other_millicores));
 
+        let egress_mbps = Cost::measured(&load).egress_mbps;
+
         // Samples that explain less than half of the egress are from before it began.
         let sampled_kbps: f64 =
             self.rooms.values().filter_map(|it| it.traffic).map(|it| f64::from(it.egress_kbps)).sum();
-        let are_samples_current = sampled_kbps / 1_000.0 >= f64::from(load.egress_mbps) / 2.0;
+        let are_samples_current = sampled_kbps / 1_000.0 >= egress_mbps / 2.0;
         let weigh = |room, hosted: &Hosted| {
             let traffic = if are_samples_current { hosted.traffic } else { None };
             Weight::of(room, hosted.participants, traffic)
@@ -51,7 +53,7 @@ impl Host {
         let packets: f64 = weights.iter().map(|(_, weight)| weight.packets).sum();
         let mbps: f64 = weights.iter().map(|(_, weight)| weight.mbps).sum();
         let per_packet = (cpu_millicores / packets.max(1.0)).min(PACKET_MILLICORES_MAX);
-        let per_mbps = if mbps > 0.0 { f64::from(load.egress_mbps) / mbps } else { 0.0 };
+        let per_mbps = if mbps > 0.0 { egress_mbps / mbps } else { 0.0 };
 
         let cost =
             |weight: Weight| Cost { cpu_millicores: weight.packets * per_packet, egress_mbps: weight.mbps * per_mbps };

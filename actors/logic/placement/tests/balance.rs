@@ -103,6 +103,43 @@ fn a_rebalance_does_what_its_preview_said() {
 }
 
 #[test]
+fn a_cancelled_move_is_tried_three_times_and_then_reported() {
+    for (failing_freezes, moved_rooms) in [(2, 1), (3, 0)] {
+        let mut cluster = cluster_with(2, &[("a", 30), ("b", 30)]);
+        cluster.failing_freezes = failing_freezes;
+        let report = cluster.rebalance(0, false);
+        assert_eq!(cluster.rooms(1).len(), moved_rooms);
+        assert_eq!(report.moves[0].error.is_some(), moved_rooms == 0);
+    }
+}
+
+#[test]
+fn a_step_of_the_published_megabits_is_no_uneven_load() {
+    let mut cluster = Cluster::new(2, 30);
+    for (node, egress_mbps) in [(0, 5), (1, 0)] {
+        cluster.metadata(node).load.egress_mbps = egress_mbps;
+        cluster.metadata(node).load.egress_kbps = 3_600;
+    }
+    cluster.gossip();
+    let report = cluster.rebalance(0, true);
+    assert_eq!((percentages(&report), report.waits), (vec![(12, 12); 2], None));
+}
+
+#[test]
+fn no_room_takes_a_detour_while_the_emptiest_node_settles() {
+    let rooms = [("a", 20), ("b", 20), ("c", 20), ("d", 10)];
+    let mut cluster = cluster_with(4, &rooms);
+    cluster.put(2, "empty", 0, false);
+    cluster.move_room(0, "d", Some(1)).unwrap();
+    cluster.run(9_000);
+    measure(&mut cluster, &rooms);
+    cluster.move_room(0, "empty", Some(3)).unwrap();
+
+    let report = cluster.rebalance(0, false);
+    assert_eq!((report.waits, report.moves), (Some(BalanceWait::Settling), Vec::new()));
+}
+
+#[test]
 fn noise_after_a_preview_does_not_change_its_rooms() {
     let mut cluster = cluster_with(2, &[("a", 31), ("b", 29)]);
     let previewed = cluster.rebalance(0, true).moves;

@@ -28,6 +28,8 @@ pub(super) struct Cluster {
     /// Rooms that report subrooms after a start.
     roots: BTreeSet<RoomName>,
     pub(super) events: Vec<PlacementEvent>,
+    /// The number of next freezes that fail.
+    pub(super) failing_freezes: u32,
     requests: u64,
     report: Option<BalanceReport>,
     drain_moves: Vec<DrainMove>,
@@ -46,6 +48,7 @@ impl Cluster {
             participants: BTreeMap::new(),
             roots: BTreeSet::new(),
             events: Vec::new(),
+            failing_freezes: 0,
             requests: 0,
             report: None,
             drain_moves: Vec::new(),
@@ -131,6 +134,10 @@ impl Cluster {
                 ];
             }
             Effect::PrepareRoom { room, epoch, .. } => return vec![(node, Input::Prepared { room, epoch })],
+            Effect::FreezeRoom { room, epoch, .. } if self.failing_freezes > 0 => {
+                self.failing_freezes -= 1;
+                return vec![(node, Input::FreezeFailed { room, epoch })];
+            }
             Effect::FreezeRoom { room, epoch, .. } => return vec![(node, Input::Synced { room, epoch })],
             Effect::Located { request, result } => drop(self.located.insert(request, result)),
             Effect::Moved { request, result } => drop(self.moved.insert(request, result)),

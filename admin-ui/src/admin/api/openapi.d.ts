@@ -1903,7 +1903,7 @@ export interface components {
             nodes: components["schemas"]["NodeShareBody"][];
             /** @description `even` or `uneven`, before the moves. */
             state: string;
-            /** @description Reason why no rooms move automatically; `null` if the loads are even. */
+            /** @description Reason why no rooms had moved automatically; `null` if the loads were even. */
             waits: string | null;
         };
         /** @description A recording. */
