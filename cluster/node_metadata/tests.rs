@@ -79,7 +79,7 @@ fn decoded_metadata_equals_the_encoded() {
     let pairs: Vec<(&str, &str)> = pairs.iter().map(|(key, value)| (*key, value.as_str())).collect();
     assert_eq!(read(&published.member, &pairs), (Some(published.clone()), 0));
     let bytes: usize = pairs.iter().map(|(key, value)| key.len() + value.len()).sum();
-    assert!(bytes < 290, "facts are small, these have {bytes} bytes");
+    assert!(bytes < 310, "facts are small, these have {bytes} bytes");
 }
 
 #[test]

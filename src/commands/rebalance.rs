@@ -1,11 +1,11 @@
-//! `starling room rebalance`, and the line about uneven loads in `starling status`.
+//! `starling room rebalance`.
 
 use crate::commands::operate::{print_answer, run};
 use crate::commands::operator_cli::ApiFlags;
 use crate::commands::status::{list, table, text};
 use serde_json::{Value, json};
 
-pub(crate) const PATH: &str = "/admin/api/v1/rebalance";
+const PATH: &str = "/admin/api/v1/rebalance";
 
 /// Prints the moves, and fails if any of them has.
 pub(crate) fn rebalance(
@@ -23,17 +23,6 @@ pub(crate) fn rebalance(
         0 => Ok(()),
         failed => Err(format!("{failed} of {} rooms did not move", moves.len()).into()),
     }
-}
-
-/// Nothing if the loads are even.
-pub(crate) fn status_line(report: &Value) -> String {
-    if !report["error"].is_null() {
-        return format!("the balance of the loads cannot be checked: {}\n", text(&report["error"]));
-    }
-    if report["state"] != "uneven" {
-        return String::new();
-    }
-    format!("loads differ by more than {} points: {}\n", report["limit_percent"], text(&report["waits"]))
 }
 
 fn describe(report: &Value, is_preview: bool) -> String {

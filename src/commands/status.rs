@@ -4,7 +4,7 @@ use crate::commands::admin_client::{AdminClient, AdminError};
 use crate::commands::large_room_tables::{all_trunks, large_rooms, nodes_and_trunks};
 use crate::commands::operator_cli::ApiFlags;
 use crate::commands::output::{print, println};
-use crate::commands::{rebalance, storage_status, telephone_status};
+use crate::commands::{storage_status, telephone_status};
 use serde_json::Value;
 use starling::config::AdminRole;
 
@@ -37,7 +37,7 @@ pub(crate) fn run(arguments: &ApiFlags, now_s: fn() -> i64) -> Result<(), Box<dy
             request("/admin/api/v1/storage"),
             request("/admin/api/v1/settings"),
             request("/admin/api/v1/telephone"),
-            request(rebalance::PATH)
+            request("/admin/api/v1/rebalance")
         )
     });
 
@@ -56,7 +56,7 @@ pub(crate) fn run(arguments: &ApiFlags, now_s: fn() -> i64) -> Result<(), Box<dy
         }
         println!("{all}");
     } else {
-        print!("{}{}\n{}", members_table(&cluster), rebalance::status_line(&balance), pools_table(&scaling));
+        print!("{}{}\n{}", members_table(&cluster), balance_line(&balance), pools_table(&scaling));
         if rooms.is_null() {
             print!("{}", all_trunks(&cluster, &trunks));
         } else {
@@ -90,6 +90,17 @@ pub(crate) fn members_table(cluster: &Value) -> String {
         ]
     });
     table(&heads, rows.collect()) + &list(&cluster["members"]).iter().flat_map(problems).collect::<String>()
+}
+
+/// Nothing if the loads are even.
+fn balance_line(report: &Value) -> String {
+    if !report["error"].is_null() {
+        return format!("the balance of the loads cannot be checked: {}\n", text(&report["error"]));
+    }
+    if report["state"] != "uneven" {
+        return String::new();
+    }
+    format!("loads differ by more than {} points: {}\n", report["limit_percent"], text(&report["waits"]))
 }
 
 /// The region, followed by the zone if the node has one.

@@ -91,7 +91,7 @@ impl Obstacle {
             Self::Draining => "draining",
             Self::OutOfService => "out of service",
             Self::Cordoned => "cordoned or still starting",
-            Self::Unreachable => "unreachable",
+            Self::Unreachable => "suspect or unreachable",
             Self::NoRole => "without the role room",
             Self::Dead => "dead",
         }
