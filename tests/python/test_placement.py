@@ -36,10 +36,14 @@ def room_counts(node):
     return Counter(room["host"] for room in rooms(node).values())
 
 
+def published_counts(node):
+    """Unlike the list of rooms, which asks one node after the other, this can be read during moves."""
+    return Counter({name: member["load"]["rooms"] for name, member in members(node).items() if member["state"] == "serving"})
+
+
 def spread(node):
-    shares = [
-        100 * member["load"]["egress_mbps"] / member["capacity"]["egress_mbps"] for member in members(node).values() if member["state"] == "serving"
-    ]
+    """The difference of the loads, as `starling room rebalance` prints them."""
+    shares = [each["percent"] for each in admin(node, "rebalance")["nodes"]]
     return max(shares) - min(shares)
 
 
@@ -104,13 +108,13 @@ def test_a_new_and_a_returning_node_have_their_share_within_a_minute(tmp_path, s
                 started = time.monotonic()
                 four = cluster.start("four")
                 cluster.await_all()
-                until("the loads are even", lambda: room_counts(one)["four"] > 0 and spread(one) <= 15, SHARE_S)
-                say(f"the {what} node has its share after {time.monotonic() - started:.0f} s: {room_counts(one)}")
-                assert room_counts(one)["four"] <= 8
+                until("the loads are even", lambda: published_counts(one)["four"] > 0 and spread(one) <= 15, SHARE_S)
+                say(f"the {what} node has its share after {time.monotonic() - started:.0f} s: {published_counts(one)}")
+                assert published_counts(one)["four"] <= 8
 
                 if what == "new":
                     four.process.kill()
-                    until("its rooms continue elsewhere", lambda: "four" not in room_counts(one) and room_counts(one).total() == 28)
+                    until("its rooms continue elsewhere", lambda: "four" not in published_counts(one) and published_counts(one).total() == 28)
         assert sessions(test.result(passed=False)) == [56, 0, 0, 0]
 
 

@@ -2,9 +2,9 @@
 
 use crate::balance::BalanceReport;
 use crate::epoch::{Epoch, Located};
-use crate::host::drain_plan::DrainMove;
 use crate::message::Message;
 use crate::move_cause::MoveCause;
+use crate::snapshot::DrainMove;
 use serde::{Deserialize, Serialize};
 use starling_cluster_types::Urgency;
 use starling_cluster_types::member::MemberId;

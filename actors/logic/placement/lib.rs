@@ -42,7 +42,6 @@ pub use crate::balance::{BalanceMove, BalanceReport, BalanceWait, ListedRoom, Li
 pub use crate::cost::smallest_capacity;
 pub use crate::effect::{AttachRefusal, Effect, LocateError, MessageRefusal, MoveRefusal, PlacementEvent, Table};
 pub use crate::epoch::{Epoch, Located, RoomHints};
-pub use crate::host::drain_plan::DrainMove;
 pub use crate::input::{Input, RoomTraffic};
 pub use crate::message::{
     BODY_VERSION, DirectoryRefusal, FreezeRefusal, Locate, Message, MessageError, MoveRequest, PrepareRefusal,
@@ -52,7 +51,7 @@ pub use crate::move_cause::MoveCause;
 pub use crate::obstacle::{Obstacle, PARTICIPANTS_MIN, obstacle};
 pub use crate::rendezvous::rendezvous_weight;
 pub use crate::rests::Rest;
-pub use crate::snapshot::{DirectoryEntry, HostedRoom, MovingRoom, PlacementSnapshot};
+pub use crate::snapshot::{DirectoryEntry, DrainMove, HostedRoom, MovingRoom, PlacementSnapshot};
 pub use crate::standby::{ranked, standby, witness};
 
 use crate::balance::{Balancer, Purpose};

@@ -73,3 +73,14 @@ pub struct DirectoryEntry {
     /// The last registered standby.
     pub standby: Option<MemberId>,
 }
+
+/// A room of this node, and where a drain takes it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DrainMove {
+    /// The room's name.
+    pub room: RoomName,
+    /// The number of participants.
+    pub participants: u32,
+    /// The target, or the reason why the room has none.
+    pub to: Result<MemberId, String>,
+}

@@ -17,7 +17,7 @@ impl Host {
         } else if self.refuses_new_rooms {
             Some(if is_shedding(context) { Obstacle::Overloaded } else { Obstacle::Cpu })
         } else {
-            exhausted_resource(context)
+            Self::exhausted_resource(context)
         }
     }
 
@@ -29,6 +29,15 @@ impl Host {
         full
     }
 
+    /// The resource whose measured use has reached this node's capacity.
+    pub(super) fn exhausted_resource(context: &mut Context<'_>) -> Option<Obstacle> {
+        let exhausted = context.cluster.own_metadata().and_then(Obstacle::of_load);
+        if exhausted.is_some() {
+            context.full(Table::Capacity);
+        }
+        exhausted
+    }
+
     /// Follows the load that this node publishes.
     pub(crate) fn observe_load(&mut self, context: &Context<'_>) {
         let is_shedding = is_shedding(context);
@@ -36,15 +45,6 @@ impl Host {
             self.overloaded_at = Some(context.now);
         }
     }
-}
-
-/// The resource whose measured use has reached this node's capacity.
-pub(super) fn exhausted_resource(context: &mut Context<'_>) -> Option<Obstacle> {
-    let exhausted = context.cluster.own_metadata().and_then(Obstacle::of_load);
-    if exhausted.is_some() {
-        context.full(Table::Capacity);
-    }
-    exhausted
 }
 
 fn is_shedding(context: &Context<'_>) -> bool {

@@ -4,7 +4,6 @@ use crate::context::Context;
 use crate::effect::Effect;
 use crate::epoch::Epoch;
 use crate::host::Host;
-use crate::host::capacity::exhausted_resource;
 use crate::limits::{OFFER_EXPIRY, PREPARED_MAX};
 use crate::message::{Message, PrepareRefusal};
 use starling_cluster_types::member::MemberId;
@@ -82,8 +81,8 @@ impl Host {
         } else if !context.cluster.is_alive(source) || source == context.me {
             Some(PrepareRefusal::UnknownSource)
         } else {
-            let full =
-                !self.prepared.contains_key(room) && (self.is_full(context) || exhausted_resource(context).is_some());
+            let full = !self.prepared.contains_key(room)
+                && (self.is_full(context) || Self::exhausted_resource(context).is_some());
             full.then_some(PrepareRefusal::Full)
         }
     }

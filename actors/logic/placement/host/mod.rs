@@ -2,7 +2,8 @@
 
 mod attach;
 mod capacity;
-pub(crate) mod drain_plan;
+mod drain;
+mod drain_plan;
 pub(crate) mod migrate_in;
 pub(crate) mod migrate_out;
 mod register;
