@@ -193,7 +193,7 @@ impl Plan {
     pub fn mixed(seed: u64) -> Self {
         match seed % 100 {
             99 => Self::balanced(seed),
-            24 | 74 => Self::crowded(seed),
+            25 | 75 => Self::crowded(seed),
             2 | 10 | 21 | 31 | 43 | 50 | 62 | 73 | 84 | 94 => Self::with_applications(seed),
             _ => Self::of_seed(seed),
         }

@@ -2,6 +2,7 @@
 //! the reliable messages that only this host has received, and then its clients.
 
 use crate::continuity::migration::migrate_out::PACK_TIMEOUT;
+use crate::continuity::migration::serve::find_successors;
 use crate::continuity::migration::wire::{Call, MIGRATION, TRANSFER_TIMEOUT};
 use crate::continuity::replication::message::MERGE_TIMEOUT;
 use crate::continuity::replication::send::merge_into;
@@ -130,11 +131,4 @@ impl LostRoom {
         let body = encode(&Call::Successors { room, sids }).ok()?;
         decode(&self.context.cluster.call(host, MIGRATION, body, TRANSFER_TIMEOUT).await.ok()?).ok()
     }
-}
-
-/// New host: the sessions among `sids` that continue here with their connections, and wait for their WebSockets.
-pub(crate) async fn find_successors(context: &NodeContext, room: &RoomName, sids: Vec<String>) -> Vec<Successor> {
-    let Some(room) = context.served.get(room).map(|entry| entry.clone()) else { return Vec::new() };
-
-    ask_within(&room, TRANSFER_TIMEOUT, |reply| RoomMessage::Successors { sids, reply }).await.unwrap_or_default()
 }

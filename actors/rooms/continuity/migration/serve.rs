@@ -1,9 +1,9 @@
 //! Target of a migration: handles the source's messages.
 
-use crate::continuity::losing_host::find_successors;
 use crate::continuity::migration::wire::{AWAIT_ROOM_TIMEOUT, Call, Cast, TRANSFER_TIMEOUT};
 use crate::node_context::NodeContext;
 use crate::room::message::RoomMessage;
+use crate::session::Successor;
 use bytes::Bytes;
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::Unreadable;
@@ -60,4 +60,11 @@ async fn await_room(context: &Arc<NodeContext>, room: &RoomName) -> bool {
     }
 
     false
+}
+
+/// New host: the sessions among `sids` that continue here with their connections, and wait for their WebSockets.
+pub(crate) async fn find_successors(context: &NodeContext, room: &RoomName, sids: Vec<String>) -> Vec<Successor> {
+    let Some(room) = context.served.get(room).map(|entry| entry.clone()) else { return Vec::new() };
+
+    ask_within(&room, TRANSFER_TIMEOUT, |reply| RoomMessage::Successors { sids, reply }).await.unwrap_or_default()
 }
