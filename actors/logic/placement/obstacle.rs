@@ -13,31 +13,31 @@ pub const PARTICIPANTS_MIN: u32 = 10;
 /// The reason why one node takes no room.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Obstacle {
-    /// It reduces video.
+    /// The node reduces video.
     Overloaded,
     /// Its measured traffic has reached its capacity.
     Bandwidth,
-    /// It needs its remaining CPU for the rooms that it has.
+    /// The node needs its remaining CPU for the rooms that it has.
     Cpu,
-    /// It hosts as many rooms as it may.
+    /// The node hosts as many rooms as it may.
     RoomLimit,
     /// The room did not start there.
     StartFailed,
-    /// It has refused the room, and its reason has not arrived.
+    /// The node has refused the room, and its reason has not arrived.
     Refused,
-    /// It has not answered an assignment or a probe.
+    /// The node has not answered an assignment or a probe.
     Silent,
-    /// It drains.
+    /// The node drains.
     Draining,
     /// Its self-check has failed.
     OutOfService,
-    /// It is not ready.
+    /// The node is not ready.
     Cordoned,
-    /// It is suspect, or has no link to this node.
+    /// The node is suspect, or has no link to this node.
     Unreachable,
-    /// It lacks the role `room`.
+    /// The node lacks the role `room`.
     NoRole,
-    /// It has died.
+    /// The node has died.
     Dead,
 }
 

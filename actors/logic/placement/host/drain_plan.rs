@@ -1,4 +1,4 @@
-//! What a host keeps of a drain between two selections of its targets.
+//! The targets of a drain that its host keeps between two selections.
 
 use crate::context::Context;
 use crate::cost::Cost;
