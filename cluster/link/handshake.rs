@@ -4,8 +4,8 @@
 use crate::gateway::LinkStream;
 use crate::key::ClusterKeys;
 use crate::link::greeting::{self, Answer, Greeting, Refusal};
-use crate::link::proof;
 use crate::link::tls::{NAME, Tls};
+use crate::link::{proof, retransmission};
 use crate::{clock, limits};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -169,6 +169,10 @@ fn since(earlier: Instant) -> Duration {
 
 fn set_options(stream: &TcpStream) -> io::Result<()> {
     stream.set_nodelay(true)?;
+    if let Err(error) = retransmission::limit_pause(stream) {
+        tracing::debug!(%error, "link keeps TCP's default pauses between retransmissions");
+    }
+
     let socket = SockRef::from(stream);
     socket.set_tcp_user_timeout(Some(limits::TCP_USER_TIMEOUT))?;
     let keepalive =

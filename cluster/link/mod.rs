@@ -13,6 +13,7 @@ mod listener;
 mod local_node;
 mod manager;
 mod proof;
+mod retransmission;
 mod state;
 #[cfg(test)]
 pub(crate) mod testing;
