@@ -8,6 +8,8 @@ use starling_cluster_types::member::Capacity;
 
 /// Participants that each client announces for its room.
 pub(crate) const PARTICIPANTS: u32 = 4;
+/// Time between the first joins of two rooms, milliseconds. Rooms that open together are all placed before any load is measured.
+pub(crate) const OPENING_INTERVAL_MS: u64 = 400;
 /// Time after which all remaining rooms are placed once most participants have left, milliseconds: rooms end, charges
 /// decay, metadata and registrations spread.
 const RELIEVED_MS: u64 = 20_000;

@@ -2,6 +2,7 @@
 
 use crate::client::Client;
 use crate::client_connection::SILENCE_MS;
+use crate::crowded_run::OPENING_INTERVAL_MS;
 use crate::event::Event;
 use crate::plan::Report;
 use crate::violation::{BrokenInvariant, Violation};
@@ -22,8 +23,10 @@ impl World {
         // Clients join once the nodes are ready. Faults start at the same time.
         let come = 3_000;
         for client in 0..self.plan.clients {
-            let comes_at = come + self.random.random_range(0..1_000);
-            self.clients.push(Client::new(format!("room-{}", client % self.plan.rooms).into(), comes_at));
+            let room = client % self.plan.rooms;
+            let opens_after = if self.plan.crowded { room as u64 * OPENING_INTERVAL_MS } else { 0 };
+            let comes_at = come + opens_after + self.random.random_range(0..1_000);
+            self.clients.push(Client::new(format!("room-{room}").into(), comes_at));
             self.schedule(come + client as u64, Event::ClientTick { client });
         }
 
