@@ -75,9 +75,11 @@ impl AuditEntry {
     }
 
     /// The entry without a person's name and address; `None` if it does not name the person.
-    pub(super) fn without_person(&self, is_person: impl Fn(&str) -> bool) -> Option<Self> {
-        let names =
-            |text: &str| !text.is_empty() && text != ERASED && is_person(text.strip_prefix(IDENTITY).unwrap_or(text));
+    pub(super) fn without_person(&self, is_person: impl Fn(&RoomName, &str) -> bool) -> Option<Self> {
+        let room = RoomName::from_ref(&self.room);
+        let names = |text: &str| {
+            !text.is_empty() && text != ERASED && is_person(room, text.strip_prefix(IDENTITY).unwrap_or(text))
+        };
         let is_actor = names(&self.actor);
         let is_object = names(&self.object);
         if !is_actor && !is_object {

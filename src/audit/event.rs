@@ -16,7 +16,7 @@ pub(super) const APPLICATION: &str = "application:";
 /// Prefix of an identity that would otherwise pass for an account.
 pub(super) const IDENTITY: &str = "identity:";
 /// Prefixes of the actors whose names a stranger cannot choose.
-const ACCOUNTS: [&str; 7] = [ADMIN, KEY, APPLICATION, "password:", "openid:", "bigbluebutton:", "jitsi:"];
+const ACCOUNTS: [&str; 8] = [ADMIN, KEY, APPLICATION, "password:", "openid:", "bbb:", "bigbluebutton:", "jitsi:"];
 
 /// The kind of an entry in the audit trail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

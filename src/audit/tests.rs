@@ -97,8 +97,8 @@ fn erasure_wins_over_other_copies_in_any_order() {
     let removed = AuditEvent::new("password:ada", AuditAction::Removed).room("a").object("bob").address(address(1));
     let original = entry(&removed, 1);
     let mut copies = [
-        original.without_person(|name| name == "password:ada").unwrap(),
-        original.without_person(|name| name == "bob").unwrap(),
+        original.without_person(|_, name| name == "password:ada").unwrap(),
+        original.without_person(|_, name| name == "bob").unwrap(),
         AuditEntry { count: 2, ..original.clone() },
     ];
 
@@ -130,7 +130,7 @@ fn identity_cannot_pass_for_an_account() {
 
     assert_eq!(entry.actor, "identity:admin:root");
     assert_eq!(Pool::of(&entry), Pool::Guests);
-    assert!(entry.without_person(|name| name == "admin:root").is_some());
+    assert!(entry.without_person(|_, name| name == "admin:root").is_some());
 }
 
 #[test]

@@ -114,7 +114,11 @@ impl AuditTrail {
     ///
     /// # Errors
     /// [`Unavailable`] if this node lacks the trail, or the storage fails.
-    pub async fn erase_person(&self, is_person: impl Fn(&str) -> bool, dry_run: bool) -> Result<usize, Unavailable> {
+    pub async fn erase_person(
+        &self,
+        is_person: impl Fn(&RoomName, &str) -> bool,
+        dry_run: bool,
+    ) -> Result<usize, Unavailable> {
         self.erase(move |entry| entry.without_person(&is_person), dry_run).await
     }
 

@@ -23,7 +23,12 @@ pub(crate) enum Name<'a> {
     /// One past room.
     Sid(&'a str),
     Identity(&'a str),
-    /// A `userID` of BigBlueButton's API, on any device.
+    /// A `userID` of BigBlueButton's API in one meeting, on any device.
+    UserIn {
+        meeting: &'a str,
+        user: &'a str,
+    },
+    /// A `userID` in all meetings, as 0.3.0 has stored it.
     User(&'a str),
     /// A login, or a user id in any account.
     Account(&'a str),
@@ -32,10 +37,15 @@ pub(crate) enum Name<'a> {
 impl Name<'_> {
     /// Identities and accounts have the same hashes as in the catalog of objects.
     fn digest(self) -> u64 {
+        let scoped;
         let (kind, text) = match self {
             Self::Room(room) => ("room ", room),
             Self::Sid(sid) => ("sid ", sid),
             Self::Identity(identity) => ("identity ", identity),
+            Self::UserIn { meeting, user } => {
+                scoped = format!("{meeting} {user}");
+                ("user in ", scoped.as_str())
+            }
             Self::User(user) => ("user ", user),
             Self::Account(account) => ("account ", account),
         };
@@ -78,8 +88,11 @@ impl Subject {
 
     /// Whether a participant of this room is the person. Callbacks have a `userID` in place of the identity.
     pub(crate) fn has_participant(&self, room: &RoomName, identity: &ParticipantIdentity) -> bool {
+        let has_user =
+            |user: &str| self.has(Name::UserIn { meeting: &meeting_of(room), user }) || self.has(Name::User(user));
+
         self.has(Name::Identity(identity))
-            || user_in(room, identity).is_some_and(|user| self.has(Name::User(user)) || self.has(Name::User(identity)))
+            || user_in(room, identity).is_some_and(|user| has_user(user) || has_user(identity))
     }
 
     /// Whether the erasure would have deleted or changed this object.
@@ -154,6 +167,8 @@ mod tests {
             (Name::Sid("RM_board"), "board", "bob", true),
             (Name::Identity("ada"), "board", "ada", true),
             (Name::Identity("ada"), "ada", "adam", false),
+            (Name::UserIn { meeting: LESSON, user: "ada" }, LESSON, "ada~phone", true),
+            (Name::UserIn { meeting: "board", user: "ada" }, LESSON, "ada~phone", false),
             (Name::User("ada"), LESSON, "ada~phone", true),
             (Name::User("ada"), LESSON, "adam~phone", false),
             (Name::User("ada"), "board", "ada~phone", false),

@@ -167,7 +167,7 @@ def test_calls_of_applications_are_recorded():
 
         found = trail(app.node)
         room = found[0][2]
-        assert found == [("bigbluebutton:17", "host_joined", room, "", "moodle"), ("application:moodle", "meeting_ended", room, "", "")]
+        assert found == [("bbb:moodle:17", "host_joined", room, "", ""), ("application:moodle", "meeting_ended", room, "", "")]
 
 
 def test_logins_of_both_pages_are_recorded_without_what_was_typed():

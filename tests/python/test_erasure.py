@@ -17,6 +17,7 @@ from node import Node, claims, sign, token
 from participant import joined
 from released import releases_with
 from signal_client import Session
+from test_audit import entries
 from test_buckets import store  # noqa: F401
 from test_ingress import OFFER, SDP
 from test_meetings import join
@@ -195,10 +196,13 @@ async def test_no_planted_word_survives_its_erasure(place, tmp_path, request):
 
         assert three.stop() == 0
         cluster.await_all()
-        erased = run(one, "erase", "person", PERSON)
-        assert (len(erased["identities"]), len(erased["erased"])) == (6, 7), erased
-        assert [line for line in erased["remaining"] if line.startswith("copies on node")][0].startswith("copies on node three")
-        of_person = {*OF_PERSON, *erased["identities"]}
+        names = choices(one, PERSON)
+        assert names == [f"{kind}:{PERSON}" for kind in ("bbb:moodle", "identity", "jitsi:mattermost", "password")]
+        erased = [run(one, "erase", "person", name) for name in names]
+        identities, objects = ({each for it in erased for each in it[key]} for key in ("identities", "erased"))
+        assert (len(identities), len(objects)) == (6, 7), erased
+        assert [line for line in erased[0]["remaining"] if line.startswith("copies on node")][0].startswith("copies on node three")
+        of_person = {*OF_PERSON, *identities}
         assert places.search(of_person, ("one", "two")) == {}, erased
         assert PERSON in search(files_in(folder_of(cluster, "three")), of_person)
         assert places.search(of_meetings, ("one", "two")).keys() == of_meetings, "the data of other people stay"
@@ -221,6 +225,40 @@ async def test_no_planted_word_survives_its_erasure(place, tmp_path, request):
         until("the other events arrive", lambda: ("room_finished", "") in webhooks.names("support"), LONG_S)
         assert "agent" in dict(map(reversed, webhooks.names("support")))
         assert search({"delivered": repr([webhooks.events, app.received]).encode()}, of_person | {series.room}) == {}
+
+
+def choices(node, name: str) -> list[str]:
+    """The full names with which an ambiguous erasure is refused."""
+    done = command(node, "erase", "person", name)
+    assert done.returncode == 1 and "Choose from: " in done.stderr, done
+    return done.stderr.strip().split("Choose from: ")[1].split(", ")
+
+
+@pytest.mark.gate
+def test_an_erasure_leaves_the_same_user_id_of_another_application():
+    with (
+        cluster_of("one", args=bigbluebutton.FLAGS) as cluster,
+        bigbluebutton.Application(cluster) as moodle,
+        bigbluebutton.Application(cluster, "canvas") as canvas,
+    ):
+        node = cluster.nodes["one"]
+        for app, name in ((moodle, "Nightjar"), (canvas, "Bystander")):
+            made = app.call("create", meetingID="maths", name="Maths")
+            visit(node, app.join(meetingID="maths", userID="42", fullName=name, role="MODERATOR"), (f"{name}.txt", b"a text"))
+            close(node, f"bbb-{made.findtext('internalMeetingID')}")
+
+        def kept() -> tuple[list[str], list[str]]:
+            reports = [admin(node, f"reports/{it['sid']}") for it in admin(node, "reports")["reports"]]
+            actors = [it["actor"] for it in entries(node, action="host_joined")]
+            return sorted(it["name"] for report in reports for it in report["participants"]), sorted(actors)
+
+        for name in ("bigbluebutton:42", "42"):
+            assert choices(node, name) == ["bbb:canvas:42", "bbb:moodle:42"]
+        assert kept()[0] == ["Bystander", "Nightjar"]
+
+        assert len(run(node, "erase", "person", "bbb:moodle:42")["erased"]) == 2
+        assert kept() == (["Bystander"], ["(erased)", "bbb:canvas:42"])
+        assert len(run(node, "erase", "person", "bigbluebutton:42")["erased"]) == 2
 
 
 def whip_status(node, key: str) -> int:

@@ -80,7 +80,7 @@ def test_each_click_on_join_is_the_same_pupil_also_after_a_dead_host():
         ask_room(app.node, phone, "polls/vote", id="a", choices=[1])
         (poll,) = ask_room(app.node, teacher, "polls/list")["polls"]
         assert [result["names"] for result in poll["results"]] == [[], ["Bob"]]
-        assert "bigbluebutton:" not in json.dumps(ask_room(app.node, teacher, "attendance/state"))
+        assert "bbb:moodle" not in json.dumps(ask_room(app.node, teacher, "attendance/state"))
 
         assert room_service(app.node, "RemoveParticipant", teacher, identity=identity_of(phone))[0] == 200
         assert is_removed(first) and is_removed(second)

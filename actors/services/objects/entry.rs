@@ -172,7 +172,7 @@ impl Person {
 #[must_use]
 pub fn user_of(account: &str) -> Option<&str> {
     match account.split_once(':')? {
-        ("jitsi", rest) => rest.split_once(':').map(|(_, user)| user),
+        ("jitsi" | "bbb", rest) => rest.split_once(':').map(|(_, user)| user),
         ("password" | "openid" | "bigbluebutton", user) => Some(user),
         _ => None,
     }

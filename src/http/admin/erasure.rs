@@ -85,7 +85,7 @@ pub(super) async fn erase_meeting(change: ChangeRequest<ErasureRequest>) -> Answ
 /// Removes a person with all their devices from reports, kept chats and undelivered webhooks, and deletes the chat files that they
 /// sent. Recordings stay, and are named.
 #[utoipa::path(post, path = "/people/{identity}/erase", tag = "act", request_body = ErasureRequest,
-    params(("identity" = String, Path, description = "An identity, a login's name or an application's user id; or one account, such as `password:ada`")),
+    params(("identity" = String, Path, description = "An identity, a login's name or an application's user id. If it fits several people, the response has status 409 and lists their full names, such as `password:ada`")),
     responses((status = 200, body = Erasure), (status = "default", description = COMMON)))]
 pub(super) async fn erase_person(change: ChangeRequest<ErasureRequest>) -> Answer {
     let state = &change.state;

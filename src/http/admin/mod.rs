@@ -20,6 +20,7 @@ mod meetings;
 mod object_search;
 mod objects;
 mod offboarding;
+mod person_name;
 mod person_search;
 mod queries;
 mod rebalance;

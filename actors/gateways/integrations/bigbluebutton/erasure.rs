@@ -14,6 +14,12 @@ use starling_runtime::calls::Unavailable;
 use starling_tables::next_version;
 use starling_webhooks::Callback;
 
+/// The account of an application's user. Applications number their users independently.
+#[must_use]
+pub fn account(application: &str, user: &str) -> String {
+    format!("bbb:{application}:{user}")
+}
+
 /// The `userID` of a participant; `None` in a room that no application has created.
 #[must_use]
 pub fn user_in<'a>(room: &RoomName, identity: &'a ParticipantIdentity) -> Option<&'a str> {
@@ -50,6 +56,23 @@ pub fn without_attendees(callback: &Callback, is_erased: impl Fn(&str) -> bool) 
 }
 
 impl BigBlueButton {
+    /// Whether more than one application is configured.
+    pub fn has_several_applications(&self) -> bool {
+        self.options.secrets.iter().count() > 1
+    }
+
+    /// The application that has created a room. `None` if the meeting is deleted and several applications exist, or none.
+    pub fn creator_of(&self, room: &RoomName) -> Option<String> {
+        let table = self.registry.table();
+        let meeting = id_of_room(room).and_then(|id| table.get(id)).filter(|it| it.stage != Stage::Deleted);
+
+        match meeting {
+            Some(meeting) => Some(meeting.origin.application.clone()),
+            None if self.has_several_applications() => None,
+            None => self.options.secrets.first().map(|(name, _)| name.into()),
+        }
+    }
+
     /// Whether the table has the meeting of a main room, or hooks that only this meeting has used.
     ///
     /// # Errors

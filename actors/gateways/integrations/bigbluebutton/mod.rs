@@ -38,7 +38,7 @@ mod xml;
 
 pub use auditor::{Auditor, Change};
 pub use calls::{Answer, version};
-pub use erasure::{attendees_in, user_in, without_attendees};
+pub use erasure::{account, attendees_in, user_in, without_attendees};
 pub use failure::Failure;
 pub use import::{ImportState, ImportStatus, OldMeeting, OldRecording};
 pub use meeting::is_meeting_room;

@@ -2,6 +2,7 @@
 
 use super::Answer;
 use crate::bigbluebutton::auditor::Change;
+use crate::bigbluebutton::erasure::account;
 use crate::bigbluebutton::failure::Failure;
 use crate::bigbluebutton::meeting::Meeting;
 use crate::bigbluebutton::request::{Request, is_same};
@@ -114,7 +115,7 @@ fn claims(meeting: &Meeting, request: &Request, now_ms: i64) -> Result<(Claims, 
             .get("userID")
             .map_or_else(|| format!("w_{device}"), |id| format!("{id}{DEVICE_SEPARATOR}{device}"))
             .into(),
-        account: request.get("userID").map(|id| format!("bigbluebutton:{id}")).unwrap_or_default(),
+        account: request.get("userID").map(|id| account(&request.application, id)).unwrap_or_default(),
         issued_ms: now_ms,
         name: request.required("fullName")?.into(),
         attributes: avatar.into_iter().collect(),
