@@ -8,8 +8,8 @@ from types import SimpleNamespace
 @contextlib.asynccontextmanager
 async def proxy(node, path: str):
     """Forwards connections to a node. `connections` has those whose request begins with `path`, so that a test can close them.
-    On new connections, what follows the request's head waits for `hold_s` seconds."""
-    state = SimpleNamespace(connections=[], hold_s=0)
+    On new connections, what follows the request's head waits for `hold_s` seconds. Requests that contain `refused` are cut."""
+    state = SimpleNamespace(connections=[], hold_s=0, refused=None)
 
     async def copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, hold_s: float = 0) -> None:
         await asyncio.sleep(hold_s)
@@ -21,6 +21,10 @@ async def proxy(node, path: str):
         try:
             request = await reader.readuntil(b"\r\n\r\n")
         except asyncio.IncompleteReadError:
+            writer.close()
+            return
+
+        if state.refused and state.refused in request:
             writer.close()
             return
 

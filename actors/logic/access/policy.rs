@@ -64,7 +64,11 @@ fn check_grants(caller: &Caller, grants: &VideoGrants, action: Action, object: O
         Action::ReadLobby if grants.room_join => Ok(()),
         Action::UseRoom if grants.room_join || grants.room_admin => is_own_room.then_some(()).ok_or(Denial::NoRoom),
         Action::ReadLobby | Action::UseRoom => Err(Denial::Unauthorized),
-        Action::RegisterAgent => require(grants.agent, || "agent".into()),
+        Action::RegisterAgent => {
+            // The token of a job has the grant too. A worker receives tokens for all rooms.
+            let is_for_one_room = grants.room_join || !grants.room.is_empty();
+            require(grants.agent && !is_for_one_room, || "agent for all rooms".into())
+        }
         Action::CreateRoom => require(grants.room_create && !grants.only_room, || "roomCreate for all rooms".into()),
         Action::ListRooms => require(grants.room_list, || "roomList".into()),
         Action::EndMeeting => require(grants.room_create && grants.applies_to(room), || "roomCreate".into()),

@@ -42,7 +42,7 @@ pub use config::{IceServer, Limits, NodeIdentity, RoomRules, RoomsConfig, TRACK_
 pub use continuity::checkpoint_store::{
     CheckpointRefusal, CheckpointStore, Claimed, NewCheckpoint, SILENT_HOST_CHECKPOINTS_KEPT,
 };
-pub use continuity::document::{DOCUMENT_SESSIONS_MAX, Document, ParticipantRecord, TrackRecord};
+pub use continuity::document::{DOCUMENT_SESSIONS_MAX, Document, ParticipantRecord, TrackLabel, TrackRecord};
 pub use continuity::early_messages::EarlyMessages;
 pub use continuity::fencing::{Fencing, FencingEffect, FencingTerm, RevokeOutcome};
 pub use continuity::late_replicas::{LATE_REPLICA_SEARCH, LateReplicas};

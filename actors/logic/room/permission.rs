@@ -66,7 +66,7 @@ pub fn into_grants(permission: &lk::ParticipantPermission, grants: &mut VideoGra
     grants.can_update_own_metadata = Some(permission.can_update_metadata);
     grants.hidden = permission.hidden;
 
-    // `agent` stays as it is: that grant also lets a token register workers for all rooms.
+    // `agent` stays as it is: as in LiveKit, only a token that was signed with the API secret has that grant.
     grants.recorder = legacy::is_recorder(permission);
     grants.can_subscribe_metrics = Some(permission.can_subscribe_metrics);
     grants.can_manage_agent_session = Some(permission.can_manage_agent_session);
@@ -76,6 +76,17 @@ pub fn into_grants(permission: &lk::ParticipantPermission, grants: &mut VideoGra
 pub fn may_publish(permission: &lk::ParticipantPermission, source: i32) -> bool {
     let sources = &permission.can_publish_sources;
     permission.can_publish && (sources.is_empty() || sources.contains(&source))
+}
+
+/// Whether a track of this type can have this source. Otherwise a client could send video with the permission for a microphone.
+pub fn fits_type(source: i32, track_type: i32) -> bool {
+    use lk::TrackSource::{Camera, Microphone, ScreenShare, ScreenShareAudio, Unknown};
+
+    match lk::TrackSource::try_from(source) {
+        Ok(Camera | ScreenShare) => track_type == lk::TrackType::Video as i32,
+        Ok(Microphone | ScreenShareAudio) => track_type == lk::TrackType::Audio as i32,
+        Ok(Unknown) | Err(_) => true,
+    }
 }
 
 /// The locks that apply to a participant.

@@ -13,7 +13,9 @@ use starling_media::sdp::Negotiated;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::request_response::{Reason, Request};
 use starling_room_logic::signal::Message;
-use starling_room_logic::{FromEndpoint, SessionLimit, TrackFacts, legacy, permission, replace_disabled_codecs};
+use starling_room_logic::{
+    FromEndpoint, SessionLimit, TrackFacts, TrackLabel, legacy, permission, replace_disabled_codecs,
+};
 use std::collections::BTreeMap;
 use std::time::Instant;
 
@@ -63,6 +65,8 @@ impl ParticipantState {
             Some((Reason::UnsupportedType, "track type is neither audio nor video"))
         } else if !permission::may_publish(&self.permission, request.source) {
             Some((Reason::NotAllowed, "does not have permission to publish this source"))
+        } else if !permission::fits_type(request.source, request.r#type) {
+            Some((Reason::InvalidRequest, "track source does not match the track's type"))
         } else if request.sid.is_empty() && self.is_locked(request) {
             Some((Reason::NotAllowed, "a host has locked this source"))
         } else if request.sid.is_empty() && permission::lacks_encryption(&self.info, request.encryption) {
@@ -116,8 +120,9 @@ impl ParticipantState {
             layers,
             codecs: Vec::new(),
         };
-        self.tracks.insert(sid, track);
+        self.tracks.insert(sid.clone(), track);
         self.send(Message::TrackPublished(lk::TrackPublishedResponse { cid, track: Some(info) }));
+        self.inherit_mute(&sid, now);
         self.mute_forbidden_tracks(now);
         self.apply_late_publish(now);
     }
@@ -265,6 +270,7 @@ impl ParticipantState {
     /// Ends a track: its section has ended, or the participant may not publish it any more.
     pub(crate) fn unpublish(&mut self, track_sid: &str) {
         let Some(track) = self.tracks.remove(track_sid) else { return };
+        self.unconfirmed_mutes.remove(&TrackLabel::of(&track.info));
         self.answerer.unpublish(track.key);
         self.repeat_receivers();
         if track.announced {
@@ -291,10 +297,7 @@ impl ParticipantState {
 
         let sid = sid.clone();
         let has_changed = before.as_ref() != Some(&track.info);
-        if self.must_stay_muted(&sid) {
-            // Clients ignore the request until they have finished publishing the track.
-            self.mute_by_server(&sid, true, now);
-        }
+        self.repeat_early_mute(&sid, now);
 
         if has_changed {
             self.announce_track(&sid, now);

@@ -31,6 +31,7 @@ impl ParticipantState {
             handled_requests: 0,
             offered_sections: self.offered_sections.clone(),
             tracks: self.tracks.values().map(track_record).collect(),
+            unconfirmed_mutes: self.unconfirmed_mutes.clone(),
             settings: self.settings.iter().map(|(sid, settings)| (sid.clone(), Blob::of(settings))).collect(),
         }
     }

@@ -15,6 +15,7 @@ use starling_media_types::codec::{Codec, Kind};
 use starling_media_types::id::TrackKey;
 use starling_meeting::Record;
 use starling_protocol::id::NodeId;
+use starling_protocol::livekit as lk;
 use starling_protocol::token::Claims;
 use starling_protocol::{ParticipantIdentity, RoomName};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -103,13 +104,16 @@ pub struct RoomRecord {
     pub parts: PartsRecord,
 }
 
-/// Metadata and attributes of a participant who may join again with a token that lacks some of them.
+/// Values of a participant who may join again, which its token lacks.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct OmittedValues {
     pub identity: ParticipantIdentity,
     pub metadata: String,
     pub attributes: BTreeMap<String, String>,
+    /// Tracks that the server has muted, without a response of the client.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub unconfirmed_mutes: BTreeSet<TrackLabel>,
     /// Unix time at which they are dropped.
     pub until_ms: i64,
 }
@@ -117,7 +121,8 @@ pub struct OmittedValues {
 impl OmittedValues {
     pub(crate) fn bytes(&self) -> usize {
         let attributes: usize = self.attributes.iter().map(|(key, value)| key.len() + value.len()).sum();
-        self.identity.len() + self.metadata.len() + attributes
+        let mutes: usize = self.unconfirmed_mutes.iter().map(|label| size_of::<i32>() + label.name.len()).sum();
+        self.identity.len() + self.metadata.len() + attributes + mutes
     }
 }
 
@@ -262,8 +267,27 @@ pub struct ParticipantRecord {
     pub handled_requests: u64,
     /// Announced and pending tracks.
     pub tracks: Vec<TrackRecord>,
+    /// Tracks that the server has muted, without a response of the client so far.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub unconfirmed_mutes: BTreeSet<TrackLabel>,
     /// `lk::UpdateTrackSettings`, by track sid.
     pub settings: BTreeMap<String, Blob>,
+}
+
+/// The properties by which a track is recognised when its client publishes it again, with another sid.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct TrackLabel {
+    /// `lk::TrackSource`.
+    source: i32,
+    name: String,
+}
+
+impl TrackLabel {
+    /// The label of a track.
+    #[must_use]
+    pub fn of(track: &lk::TrackInfo) -> Self {
+        Self { source: track.source, name: track.name.clone() }
+    }
 }
 
 /// One published track.

@@ -247,7 +247,10 @@ impl RoomState {
     }
 
     fn new_session(&self, join: &Join) -> Session {
-        let record = first_record(join, &self.config, self.room.settings.media);
+        let record = ParticipantRecord {
+            unconfirmed_mutes: self.room.omitted_values.mutes_of(&join.claims.sub),
+            ..first_record(join, &self.config, self.room.settings.media)
+        };
         Session { record, protocol: join.parameters.client.protocol, ..Session::default() }
     }
 

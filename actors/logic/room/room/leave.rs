@@ -102,7 +102,11 @@ impl RoomState {
             if is_removed {
                 self.room.remember_removal(sid);
             }
-            self.room.omitted_values.keep(&member.info, &session.record.claims, self.calendar.unix_ms(now));
+            let now_ms = self.calendar.unix_ms(now);
+            self.room.omitted_values.keep(&member.info, &session.record.claims, now_ms);
+            if reason != DisconnectReason::ClientInitiated {
+                self.room.omitted_values.keep_mutes(&info.identity, &session.record.unconfirmed_mutes, now_ms);
+            }
             self.effects.push_back(RoomEffect::SessionEnded { sid: sid.into() });
         }
 

@@ -1,17 +1,17 @@
-//! Metadata and attributes that were too large for a participant's refreshed token (`token_values.rs`). A client that
-//! reconnects in full leaves first, so the room keeps them for a while.
+//! Values that a participant's refreshed token lacks: metadata and attributes that were too large (`token_values.rs`), and mutes
+//! that the client has missed. A client that reconnects in full leaves first, so the room keeps them for a while.
 
-use crate::continuity::document::OmittedValues;
+use crate::continuity::document::{OmittedValues, TrackLabel};
 use crate::token_values::TokenValues;
 use starling_actor_types::calendar::Calendar;
 use starling_protocol::ParticipantIdentity;
 use starling_protocol::livekit as lk;
 use starling_protocol::token::Claims;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-/// Time for which the values are kept, milliseconds. livekit-client stops reconnecting after less than a minute.
-const KEEP_MS: i64 = 120_000;
+/// Time for which the values are kept, milliseconds. The meeting page reconnects for five minutes without a network.
+const KEEP_MS: i64 = 6 * 60_000;
 /// Size of all kept values, which are part of the room's document. Beyond it the oldest are dropped, but never the newest.
 const KEPT_BYTES_MAX: usize = 1024 * 1024;
 
@@ -38,14 +38,45 @@ impl KeptValues {
             return;
         }
 
-        let kept = &mut self.0;
-        kept.retain(|values| values.identity != info.identity);
-        kept.push(OmittedValues {
+        let earlier = self.take(&info.identity).unwrap_or_default();
+        self.push(OmittedValues {
             identity: info.identity.as_str().into(),
             metadata: info.metadata.clone(),
             attributes: info.attributes.clone().into_iter().collect(),
             until_ms: now_ms + KEEP_MS,
+            ..earlier
         });
+    }
+
+    /// Keeps the mutes that the client of a lost session has not confirmed.
+    pub(crate) fn keep_mutes(&mut self, identity: &str, mutes: &BTreeSet<TrackLabel>, now_ms: i64) {
+        if mutes.is_empty() {
+            return;
+        }
+
+        let earlier = self.take(identity).unwrap_or_default();
+        self.push(OmittedValues {
+            identity: identity.into(),
+            unconfirmed_mutes: mutes.clone(),
+            until_ms: now_ms + KEEP_MS,
+            ..earlier
+        });
+    }
+
+    /// The mutes that a participant's next session has to repeat.
+    pub(crate) fn mutes_of(&self, identity: &ParticipantIdentity) -> BTreeSet<TrackLabel> {
+        let values = self.0.iter().find(|values| values.identity == *identity);
+        values.map(|values| values.unconfirmed_mutes.clone()).unwrap_or_default()
+    }
+
+    fn take(&mut self, identity: &str) -> Option<OmittedValues> {
+        let at = self.0.iter().position(|values| values.identity == identity)?;
+        Some(self.0.remove(at))
+    }
+
+    fn push(&mut self, values: OmittedValues) {
+        let kept = &mut self.0;
+        kept.push(values);
 
         while kept.len() > 1 && kept.iter().map(OmittedValues::bytes).sum::<usize>() > KEPT_BYTES_MAX {
             kept.remove(0);
@@ -59,11 +90,7 @@ impl KeptValues {
 
     /// Adds the values that the token of a joining participant lacks. A token of the application starts afresh.
     pub(crate) fn give_back(&mut self, claims: &Claims, info: &mut lk::ParticipantInfo) {
-        let Some(at) = self.0.iter().position(|values| values.identity == info.identity) else {
-            return;
-        };
-
-        let OmittedValues { metadata, attributes, .. } = self.0.remove(at);
+        let Some(OmittedValues { metadata, attributes, .. }) = self.take(&info.identity) else { return };
         if !claims.omits_values {
             return;
         }

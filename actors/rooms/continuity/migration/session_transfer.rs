@@ -241,6 +241,7 @@ impl ParticipantState {
             subscriber.offered_at = Some(now);
         }
         self.refresh_at = now + TOKEN_REFRESH_INTERVAL;
+        self.repeat_unconfirmed_mutes(now);
         self.negotiate_soon(now);
     }
 }

@@ -26,7 +26,7 @@ use starling_protocol::token::Claims;
 use starling_room_logic::signal::Message;
 use starling_room_logic::{
     DisabledCodecs, FromEndpoint, MediaSettings, ReachedLimits, Resume, RoomsConfig, SessionOrigin, SessionStart,
-    ToEndpoint, TokenValues, TrackFacts, is_waiting, permission, signal,
+    ToEndpoint, TokenValues, TrackFacts, TrackLabel, is_waiting, permission, signal,
 };
 use starling_runtime::clock::Calendar;
 use starling_runtime::ids::{Ids, Numbers};
@@ -177,6 +177,10 @@ pub(crate) struct ParticipantState {
     pub negotiations: u32,
     pub tracks: BTreeMap<String, OwnTrack>,
     pub queued_tracks: VecDeque<lk::AddTrackRequest>,
+    /// Tracks that the server has muted, without a response of the client so far.
+    pub unconfirmed_mutes: BTreeSet<TrackLabel>,
+    /// The time until which the client's requests to unmute these tracks are refused.
+    pub unmutes_outdated_until: Option<Instant>,
     pub subscriptions: BTreeMap<String, Box<Subscription>>,
     /// Subscriptions that start later, because the client rejoins.
     pub deferred: Option<DeferredSubscriptions>,
@@ -291,6 +295,8 @@ impl ParticipantState {
             negotiations: start.negotiations,
             tracks: BTreeMap::new(),
             queued_tracks: VecDeque::new(),
+            unconfirmed_mutes: start.unconfirmed_mutes.clone(),
+            unmutes_outdated_until: None,
             subscriptions: BTreeMap::new(),
             deferred: None,
             settings: BTreeMap::new(),
@@ -428,6 +434,8 @@ impl ParticipantState {
 
         self.restart_closed_grace(now);
         self.claims.renew(&resume.claims);
+        // Before the updates, to which livekit-client responds with its own state of each track.
+        self.repeat_unconfirmed_mutes(now);
         self.effects.extend(resume.updates.into_iter().map(ParticipantEffect::Forward));
 
         if std::mem::take(&mut self.disconnect_on_resume) {

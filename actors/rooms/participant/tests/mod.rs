@@ -4,6 +4,7 @@ mod checkpoint;
 mod firefox;
 mod limits;
 mod migration;
+mod mute;
 mod negotiation;
 mod publish;
 mod rejoin;
