@@ -15,6 +15,11 @@ const QUOTED_LINES: usize = 3;
 /// Time between the end of ffmpeg's output and the end of its log.
 const LOG_WAIT: Duration = Duration::from_millis(500);
 
+/// Longest value of a secret option. ffmpeg reads presets in lines of 1,000 bytes, which also hold the name.
+const SECRET_BYTES_MAX: usize = 980;
+/// The arguments that apply the options of [`command_with_secrets`] to the next output.
+pub const SECRET_OPTIONS: [&str; 2] = ["-fpre", "/proc/self/fd/3"];
+
 /// A command whose further arguments go to ffmpeg, with pipes as its input and output.
 ///
 /// The kernel kills the process when the thread that has started it ends, and so when the node is killed. That takes util-linux's
@@ -23,7 +28,30 @@ const LOG_WAIT: Duration = Duration::from_millis(500);
 /// # Errors
 /// [`io::ErrorKind::NotFound`] if ffmpeg is not installed.
 pub fn command() -> io::Result<Command> {
-    command_with_niceness(NICENESS)
+    command_with(NICENESS, "")
+}
+
+/// Like [`command`], with options that must not be among the arguments, which every user of the machine can read. They apply to the
+/// output after the arguments [`SECRET_OPTIONS`].
+///
+/// # Errors
+/// As [`command`], and [`io::ErrorKind::InvalidInput`] for a value that a preset file cannot hold.
+pub fn command_with_secrets(options: &[(&str, &str)]) -> io::Result<Command> {
+    // Only the node's own user can read the environment. The shell turns it into a file without a name.
+    const PRESET: &str = "exec 3<<END\n$SECRET_OPTIONS\nEND\nunset SECRET_OPTIONS;";
+
+    let mut preset = String::new();
+    for (name, value) in options.iter().filter(|(_, value)| !value.is_empty()) {
+        if value.len() > SECRET_BYTES_MAX || value.contains(['\r', '\n']) {
+            let reason = format!("{name} must be one line of at most {SECRET_BYTES_MAX} bytes");
+            return Err(io::Error::new(io::ErrorKind::InvalidInput, reason));
+        }
+        preset.extend([*name, "=", *value, "\n"]);
+    }
+
+    let mut command = command_with(NICENESS, PRESET)?;
+    command.env("SECRET_OPTIONS", preset);
+    Ok(command)
 }
 
 /// Like [`command`], at the priority of rooms: for the sound of a participant, which needs little CPU and must not lag.
@@ -31,18 +59,20 @@ pub fn command() -> io::Result<Command> {
 /// # Errors
 /// As [`command`].
 pub fn urgent_command() -> io::Result<Command> {
-    command_with_niceness(0)
+    command_with(0, "")
 }
 
-fn command_with_niceness(niceness: u8) -> io::Result<Command> {
+/// `preparation` is a part of the shell's script.
+fn command_with(niceness: u8, preparation: &str) -> io::Result<Command> {
     const TIE: &str = "tie='setpriv --pdeathsig KILL'; $tie true 2>/dev/null && set -- $tie \"$@\";";
     let folders = std::env::var_os("PATH").unwrap_or_else(|| "/usr/local/bin:/usr/bin:/bin".into());
     let program = std::env::split_paths(&folders).map(|folder| folder.join("ffmpeg")).find(|path| path.is_file());
     let program = program.ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, "ffmpeg is not installed"))?;
 
     // A lower limit that the node has stays in force.
-    let script =
-        format!("ulimit -d {MEMORY_MAX_KIB} 2>/dev/null; PATH=$PATH:/usr/bin; {TIE} exec nice -n {niceness} \"$@\"");
+    let script = format!(
+        "{preparation} ulimit -d {MEMORY_MAX_KIB} 2>/dev/null; PATH=$PATH:/usr/bin; {TIE} exec nice -n {niceness} \"$@\""
+    );
     let mut command = Command::new("/bin/sh");
     command.args(["-c", &script, "ffmpeg"]).arg(std::path::absolute(program)?).arg("-nostdin");
     command.stdin(Stdio::piped()).stdout(Stdio::piped());

@@ -72,20 +72,19 @@ impl Sender {
     async fn connect_and_send(&mut self, tags: (FlvWriter, Receiver<Tag>)) -> Result<(), String> {
         let addresses = resolve(&self.url, &self.allowed).await.map_err(|error| error.to_string())?;
         let first = addresses.first().ok_or_else(|| format!("the name {} is not known", self.url.host))?;
-        let mut command = Command::from(ffmpeg::command().map_err(|error| ffmpeg::start_error(&error))?);
-        command.args(COPY.split_whitespace());
+        let command = ffmpeg::command_with_secrets(&secret_options(&self.url.target));
+        let mut command = Command::from(command.map_err(|error| ffmpeg::start_error(&error))?);
+        command.args(COPY.split_whitespace()).args(ffmpeg::SECRET_OPTIONS);
 
         match &self.url.target {
-            Target::Srt(options) => {
-                command.args(options.iter().flat_map(|(option, value)| [*option, value]));
+            Target::Srt(_) => {
                 command.args(["-pkt_size", "1316", "-f", "mpegts", &format!("srt://{first}")]);
                 self.send(command, tags).await
             }
-            Target::Rtmp { has_tls, server_url, application, key } => {
+            Target::Rtmp { has_tls, .. } => {
                 let relay = timeout(TIMEOUT, Relay::connect(&addresses, has_tls.then_some(&self.url.host))).await;
                 let relay = relay.map_err(|_| "the server does not answer")?.map_err(|error| error.to_string())?;
                 let local = relay.address().map_err(|error| error.to_string())?;
-                command.args(["-rtmp_tcurl", server_url, "-rtmp_app", application, "-rtmp_playpath", key]);
                 command.args(["-flvflags", "no_duration_filesize", "-f", "flv", &format!("rtmp://{local}")]);
 
                 let relay = tokio::spawn(relay.run());
@@ -131,6 +130,16 @@ impl Sender {
                     _ => return Err(explain(&first_message.unwrap_or_default(), &self.url.target)),
                 },
             }
+        }
+    }
+}
+
+/// The options of ffmpeg that hold a part of the URL. Any of them may be a credential.
+fn secret_options(target: &Target) -> Vec<(&str, &str)> {
+    match target {
+        Target::Srt(options) => options.iter().map(|(name, value)| (name.trim_start_matches('-'), &**value)).collect(),
+        Target::Rtmp { server_url, application, key, .. } => {
+            vec![("rtmp_tcurl", server_url), ("rtmp_app", application), ("rtmp_playpath", key)]
         }
     }
 }
