@@ -103,6 +103,17 @@ def test_values_in_a_file_keep_their_meaning(tmp_path):
 
 
 @pytest.mark.gate
+def test_nodes_trust_the_ingress_controller() -> None:
+    def proxies(values: str) -> list[str] | None:
+        (configuration,) = rendered("ConfigMap", values)
+        return yaml.safe_load(configuration["data"]["node.yaml"]).get("trusted_proxies")
+
+    assert proxies("replicas=3") is None
+    assert "10.0.0.0/8" in (proxies("ingress.host=meet.example.org") or [])
+    assert proxies("ingress.host=meet.example.org,config.trusted_proxies={10.1.0.0/16}") == ["10.1.0.0/16"]
+
+
+@pytest.mark.gate
 def test_values_select_policy_account_and_media_services():
     accounts = {"replicas=3": None, "serviceAccount=null": None, "serviceAccount.create=true": "demo-starling", "serviceAccount.name=own": "own"}
     for values, account in accounts.items():

@@ -24,7 +24,7 @@ from cluster import answers, get, until
 pytestmark = pytest.mark.machine
 
 
-KEY, SECRET = "mykey", "a-secret-of-32-characters-or-more"
+KEY, SECRET = "mykey", "the-secret-of-the-node-in-the-image"
 STOP_S = 20
 
 
@@ -150,7 +150,8 @@ async def test_package_is_installed_upgraded_and_purged_on_minimal_debian(minima
 
         system.run("apt-get", "purge", "-y", "-q", "starling")
         assert unit(system, "ActiveState") == ("inactive",)
-        assert system.run("find", "/etc", "/usr", "/var/lib", "-name", "*starling*").stdout == ""
+        (kept,) = system.run("find", "/etc", "/usr", "/var/lib", "-name", "*starling*").stdout.split()
+        assert kept.startswith("/var/lib/private/starling.purged-")
 
 
 @pytest.mark.timeout(900)

@@ -80,8 +80,8 @@ rtmpService:
   type: ""
   annotations: {}
 
-# Host name with HTTPS, without which browsers allow no cameras. The pods see the addresses of clients if `config.trusted_proxies` has
-# those of the ingress controller.
+# Host name with HTTPS, without which browsers allow no cameras. With a host, the nodes trust proxies at all private addresses,
+# unless `config.trusted_proxies` names the network of the ingress controller.
 ingress:
   host: ""
   className: ""

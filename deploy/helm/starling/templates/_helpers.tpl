@@ -13,6 +13,15 @@ app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- end }}
 
+{{/* The configuration file. The ingress controller has an address of the cluster's network, which the chart cannot look up. */}}
+{{- define "starling.config" -}}
+{{- $config := deepCopy (.Values.config | default dict) }}
+{{- if and (.Values.ingress | default dict).host (not (hasKey $config "trusted_proxies")) }}
+{{- $_ := set $config "trusted_proxies" (list "10.0.0.0/8" "100.64.0.0/10" "172.16.0.0/12" "192.168.0.0/16" "fc00::/7") }}
+{{- end }}
+{{- toYaml $config }}
+{{- end }}
+
 {{/* Kubernetes refuses to change the policy of a StatefulSet, so that an existing one keeps its own. Takes the chart and a name. */}}
 {{- define "starling.podManagementPolicy" -}}
 {{- $name := last . }}

@@ -4,4 +4,4 @@ metadata:
   name: {{ include "starling.name" . }}
   labels: {{- include "starling.labels" . | nindent 4 }}
 data:
-  node.yaml: {{ toYaml .Values.config | quote }}
+  node.yaml: {{ include "starling.config" . | quote }}

@@ -43,7 +43,7 @@ spec:
       labels: {{- include "starling.labels" $ | fromYaml | merge (dict) $pool.selector | toYaml | nindent 8 }}
       annotations:
         # Pods restart after a change of their configuration.
-        checksum/config: {{ toYaml $.Values.config | sha256sum }}
+        checksum/config: {{ include "starling.config" $ | sha256sum }}
         {{- with $pool.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
       terminationGracePeriodSeconds: {{ add $pool.drainSeconds 30 }}
