@@ -10,7 +10,8 @@ port: 7880
 # IP addresses on which HTTP and WebSocket listen; [] or [""] = all. Media has rtc.interfaces, rtc.ips and rtc.node_ip.
 bind_addresses: []
 # Proxies in front of this node, as addresses or blocks such as 10.0.0.0/8. They name the client to which limits apply, such as
-# that of wrong passwords: with the X-Forwarded-For header, or by the PROXY protocol before the first byte of a connection.
+# that of wrong passwords: with the X-Forwarded-For header, or by the PROXY protocol before the first byte of a connection. Logins
+# without HTTPS work only through them, or from this machine.
 trusted_proxies: []
 # Path below which a proxy serves this node, such as /video: the meeting page is then https://meet.example.org/video/meet, and
 # LiveKit's SDKs connect to wss://meet.example.org/video. The proxy may forward the path with or without it. Empty = none.
@@ -20,12 +21,12 @@ region: ""
 # Rack or availability zone of this node. Standbys, witnesses and copies go to other zones.
 zone: ""
 
-# Development mode (--dev): HTTP listens on loopback and media also on one other address, unless bind_addresses is set; the key
-# devkey with the secret `secret` is accepted if no keys are set, and /meet gets its tokens from the node. Never use it in production.
+# Development mode (--dev): HTTP listens on loopback and media also on one other address, unless bind_addresses is set. A node
+# without keys accepts devkey with the secret `secret`, and issues tokens to anybody. With keys of its own, it checks access as usual.
 development: false
 
 # HTTPS and secure WebSockets, with a certificate from Let's Encrypt for `domain`, or with the one in `cert_file`. The HTTP port
-# stays open. These settings also have variables such as STARLING_TLS_DOMAIN.
+# stays open for tokens, but takes no logins. These settings also have variables such as STARLING_TLS_DOMAIN.
 tls:
   # DNS names of the cluster, such as [meet.example.org]. The nodes order one certificate for all of them, and renew it.
   # Ports 80 and 443 of these names have to lead to the nodes.
@@ -60,7 +61,8 @@ link_key: ""
 # Id of this node: 1 to 64 letters, digits, '-', '_' and '.'; empty = the one stored in data_dir, or a random one.
 node_id: ""
 # Directory for the node's id, the known members, recordings, chat files and reports. With it, a node rejoins its
-# cluster even if all seeds are dead. Empty = nothing is stored, and the node records nothing.
+# cluster even if all seeds are dead. Empty = $XDG_STATE_HOME/starling if that variable is set, otherwise /var/lib/starling for root
+# and ~/.local/state/starling for other users. `none` = the node records nothing, and a restart of all nodes forgets their meetings.
 data_dir: ""
 # Roles of this node: host rooms, capture recordings, compose recordings. Every node accepts WebSockets.
 roles: [room, record, transcode]
@@ -488,7 +490,8 @@ meetings:
     client_secret_file: ""
     # Scopes that a login requests.
     scopes: [openid, profile, email]
-    # Only users with an email address of these domains, such as [example.org]; empty = all.
+    # Only users with a verified email address at these domains, such as [example.org]; ["*"] = every account at the provider. A
+    # provider needs `domains` or `groups`.
     domains: []
     # `domains` also accepts addresses that the provider has not verified, as authentik needs, and personal accounts at Google and
     # Microsoft. See docs/meetings.md#providers before setting it.
@@ -510,9 +513,9 @@ meetings:
   help_url: ""
   # Folder with files such as sv.json, which add languages to the pages or correct their texts; empty = none.
   languages: ""
-  # Whether the page /meet/check may send test media, for which its visitors need no link or login. Always on in development mode.
+  # Whether the page /meet/check may send test media, for which its visitors need no link or login. Always on with the development key.
   connection_check: false
-  # Whether anybody can open the start page as the user "demo", as long as there is no other login. Only in development mode.
+  # Whether anybody can open the start page as the user "demo", as long as there is no other login. Only with the development key.
   demo: false
 
 # Port of /metrics; 0 = off. LiveKit's older name of prometheus.port, which overrides it when set.
@@ -528,7 +531,7 @@ prometheus:
 webhook:
   # Receivers, such as ["https://app.example.org/livekit"]; empty = no webhooks.
   urls: []
-  # One of `keys`; its secret signs the events.
+  # One of `keys`; its secret signs the events. Empty = the only key.
   api_key: ""
   # Events to send, such as [room_started, room_finished] (empty = all), or to leave out.
   filter_params:

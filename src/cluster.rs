@@ -43,7 +43,7 @@ pub(crate) fn keys(config: &Config) -> Result<Option<ClusterKeys>, KeyError> {
 
 /// The configured data directory, if any.
 pub(crate) fn data_dir(config: &Config) -> Option<PathBuf> {
-    (!config.data_dir.is_empty()).then(|| PathBuf::from(&config.data_dir))
+    config.data_path().map(Path::to_owned)
 }
 
 /// Addresses of the cluster port.

@@ -49,12 +49,6 @@ fn playout_delay(room: &config::Room) -> Option<PlayoutDelay> {
     enabled.then_some(PlayoutDelay { min_ms: min, max_ms: max.max(min) })
 }
 
-/// URLs that receive every event. Without its API key, the node sends none.
-pub(crate) fn webhook_urls(config: &Config) -> Vec<String> {
-    let can_sign = config.keys.secret(&config.webhook.api_key).is_some();
-    if can_sign { config.webhook.urls.clone() } else { Vec::new() }
-}
-
 /// Applies the section `limit` to the limits of the rooms.
 pub(crate) fn set_limits(limits: &mut Limits, config: &starling_protocol::limits::Limits) {
     let limit = |value: u32| usize::try_from(value).unwrap_or(usize::MAX);
@@ -122,7 +116,7 @@ pub fn rooms_config(
     };
     rooms.ice_servers = ice_servers(&config.rtc.stun_servers);
     rooms.ice_servers.extend(config.rtc.turn_servers.iter().map(|server| Arc::new(turn_server(server)) as _));
-    rooms.webhook_urls.set(webhook_urls(config));
+    rooms.webhook_urls.set(config.webhook.urls.clone());
 
     rooms.node = NodeIdentity {
         node_id: metadata.member.node_id.to_string(),
@@ -171,7 +165,7 @@ fn egress_config(config: &Config, directory: Option<&Path>) -> EgressConfig {
             captures_tile_layers: config.recording.tile_layers,
         },
         retention,
-        delivery: config.egress.delivery(config.development),
+        delivery: config.egress.delivery(config.is_open_to_all()),
         video_encoder: config.egress.video_encoder,
         is_hls_public: config.egress.public_hls,
     }
@@ -196,10 +190,11 @@ fn objects_config(config: &Config) -> ObjectsConfig {
     }
 }
 
-/// Directory for recordings and objects: the data directory, or a temporary one in development mode.
+/// Directory for recordings and objects: the data directory, or a temporary one for a node with the development key.
 fn storage_directory(config: &Config) -> Option<PathBuf> {
     let directory = crate::cluster::data_dir(config);
-    directory.or_else(|| config.development.then(|| std::env::temp_dir().join("starling-development")))
+    let is_temporary = config.is_open_to_all() && !config.declines_data_dir();
+    directory.or_else(|| is_temporary.then(|| std::env::temp_dir().join("starling-development")))
 }
 
 fn turn_server(server: &config::TurnServer) -> TurnServer {

@@ -72,7 +72,7 @@ pub fn start_warnings(config: &Config) -> Vec<Warning> {
     let warning = |setting: &str, consequence| Warning { setting: setting.to_owned(), consequence };
     let mut warnings = Vec::new();
     for (setting, keys) in [("keys", &config.keys)].into_iter().chain(config.integrations.settings()) {
-        let short = keys.iter().filter(|(_, secret)| !config.development && secret.len() < SECRET_BYTES_MIN);
+        let short = keys.iter().filter(|(_, secret)| !config.is_open_to_all() && secret.len() < SECRET_BYTES_MIN);
         warnings.extend(short.map(|(key, secret)| {
             let bytes = secret.len();
             let text =
@@ -85,21 +85,15 @@ pub fn start_warnings(config: &Config) -> Vec<Warning> {
         warnings.push(warning("telephone.providers", "this node takes no calls until telephone.port is set".into()));
     }
 
-    let has_webhooks = !config.webhook.urls.is_empty() && !config.keys.is_empty();
-    if has_webhooks && config.keys.secret(&config.webhook.api_key).is_none() {
-        warnings
-            .push(warning("webhook.api_key", "no webhooks are sent, because it is not one of the API keys".to_owned()));
-    }
-
     let problems = config.webhook.urls.iter().filter_map(|url| starling_webhooks::url_problem(url));
     warnings.extend(problems.map(|problem| warning("webhook.urls", problem.to_owned())));
-    if !config.tls.domain.is_empty() && config.data_dir.is_empty() {
+    if !config.tls.domain.is_empty() && config.declines_data_dir() {
         let text =
             "without data_dir, each start orders a new certificate, and Let's Encrypt issues at most five per week";
         warnings.push(warning("tls.domain", text.to_owned()));
     }
 
-    let stores = !config.data_dir.is_empty() || !config.storage.is_empty();
+    let stores = !config.declines_data_dir() || !config.storage.is_empty();
     if stores && config.roles.contains(&Role::Transcode) && !has_program("ffmpeg") {
         let text =
             "this node composes no recordings, because ffmpeg is not installed; install it, or leave out transcode";

@@ -2,11 +2,13 @@
 
 use crate::commands::cli::{ConfigCheck, Serve};
 use crate::commands::error::AnyError;
-use crate::commands::key_flags::{DEV_KEY, DEV_SECRET};
 use crate::commands::output::println;
-use starling::config::{Config, ConfigError, Loaded, Sources, load, read_file};
+use starling::config::{Config, ConfigError, DEV_KEY, DEV_SECRET, Loaded, Sources, SystemUser, load, read_file};
 use starling::{start_errors, start_warnings};
 use starling_protocol::keys::KeyRing;
+
+/// Variable with which the tests run nodes outside development mode with the well-known key.
+const TEST_SECRETS: &str = "STARLING_TEST_SECRETS";
 
 /// Loads the configuration.
 ///
@@ -23,12 +25,15 @@ pub(crate) fn load_configuration(arguments: &Serve) -> Result<Loaded, AnyError> 
 /// # Errors
 /// All errors that would stop the start.
 pub(crate) fn load_checked(arguments: &Serve) -> Result<Loaded, AnyError> {
-    let loaded = load_sources(arguments)?;
-    report(all_errors(&loaded, false))?;
+    let mut loaded = load_sources(arguments)?;
+    let data_dir = loaded.config.complete_data_dir(&SystemUser::of_process());
+    let mut errors = all_errors(&loaded, false);
+    errors.extend(data_dir.err().map(|error| format!("configuration: {error}")));
+    report(errors)?;
     Ok(loaded)
 }
 
-/// Checks a configuration file and prints its warnings.
+/// Checks a configuration file and prints its warnings. The default `data_dir` is left out, because a flag may replace it.
 ///
 /// # Errors
 /// All errors that would stop the start.
@@ -68,7 +73,7 @@ fn load_sources(arguments: &Serve) -> Result<Loaded, AnyError> {
     }
 
     // With keys of its own, a node must not accept secrets that everybody knows.
-    if loaded.config.development && loaded.config.keys.secret(DEV_KEY).is_some() {
+    if loaded.config.is_open_to_all() {
         loaded.config.integrations.add_development_secrets();
     }
     Ok(loaded)
@@ -80,7 +85,12 @@ fn all_errors(loaded: &Loaded, allow_no_keys: bool) -> Vec<String> {
         let is_allowed = allow_no_keys && *invalid == ConfigError::NoKeys;
         !is_allowed && !loaded.errors.iter().any(|error| error.explains(invalid))
     };
-    let invalid = loaded.config.errors().into_iter().filter(is_new);
+    let mut invalid = loaded.config.errors();
+    if std::env::var_os(TEST_SECRETS).is_none() {
+        invalid.extend(loaded.config.weak_secrets());
+    }
+
+    let invalid = invalid.into_iter().filter(is_new);
     let errors = loaded.errors.iter().map(ToString::to_string);
     let errors = errors.chain(invalid.map(|error| format!("configuration: {error}")));
     errors.chain(start_errors(&loaded.config).iter().map(|error| crate::commands::output::with_causes(error))).collect()

@@ -2,14 +2,9 @@
 
 use clap::Args;
 use rand::RngExt as _;
-use starling::config::{Sources, load, read_file};
+use starling::config::{DEV_KEY, DEV_SECRET, Sources, load, read_file};
 use starling_protocol::keys::Secret;
 use std::path::Path;
-
-/// API key of development mode, the same as LiveKit's.
-pub(crate) const DEV_KEY: &str = "devkey";
-/// Secret of [`DEV_KEY`].
-pub(crate) const DEV_SECRET: &str = "secret";
 
 /// Configuration of the node on this machine, whose first API key signs if no other one is given. Only root can read it.
 pub(crate) const NODE_FILE: &str = "/etc/starling/node.yaml";

@@ -2,14 +2,12 @@
 
 use crate::commands::cli::{Cli, Command, Serve, TokenCommand};
 use crate::commands::error::AnyError;
-use crate::commands::key_flags::DEV_KEY;
 use crate::commands::{config, open_files, priority, reload, token};
 use clap::Parser;
-use starling::config::{Config, Loaded};
+use starling::config::{Config, DEV_KEY, DEV_SECRET, Loaded};
 use starling::fd_store::{self, FdStore, Inherited};
 use starling::http::clock::now_s;
 use starling::{Node, start_warnings, telemetry};
-use starling_protocol::keys::KeyRing;
 use std::io::{IsTerminal as _, Write as _};
 use std::net::SocketAddr;
 use std::os::unix::process::CommandExt as _;
@@ -95,7 +93,7 @@ async fn run_node(config: Config, inherited: Inherited, arguments: &Serve) -> Re
 
     fd_store::notify_ready();
     if running.development
-        && let Err(error) = print_banner(node.http_addresses(), &running.keys)
+        && let Err(error) = print_banner(node.http_addresses(), &running)
     {
         tracing::warn!(%error, "addresses of the pages not printed");
     }
@@ -157,7 +155,7 @@ fn write_ports(path: &Path, node: &Node) -> Result<(), AnyError> {
     Ok(std::fs::rename(&partial, path)?)
 }
 
-fn print_banner(addresses: &[SocketAddr], keys: &KeyRing) -> Result<(), AnyError> {
+fn print_banner(addresses: &[SocketAddr], config: &Config) -> Result<(), AnyError> {
     let Some(address) = addresses.first() else { return Ok(()) };
     let host = if address.ip().is_unspecified() || address.ip().is_loopback() {
         format!("localhost:{}", address.port())
@@ -171,12 +169,12 @@ fn print_banner(addresses: &[SocketAddr], keys: &KeyRing) -> Result<(), AnyError
     writeln!(output, "  admin page     http://{host}/admin")?;
     writeln!(output, "  signalling     ws://{host}")?;
 
-    if let Some((key, secret)) = keys.first().filter(|(key, _)| *key == DEV_KEY) {
+    if config.is_open_to_all() {
         let arguments = ["starling", "token", "create", "--dev", "--room", "R", "--identity", "I"];
         if let Some(Command::Token { command: TokenCommand::Create(create) }) = Cli::try_parse_from(arguments)?.command
         {
             let token = token::create(&create, now_s())?;
-            writeln!(output, "  API key        {key} / {}", secret.reveal())?;
+            writeln!(output, "  API key        {DEV_KEY} / {DEV_SECRET}")?;
             writeln!(output, "\n  {}\n  {token}", arguments.join(" "))?;
         }
     }

@@ -14,6 +14,25 @@ pub enum ConfigError {
     /// An API key is invalid.
     #[error(transparent)]
     Keys(#[from] KeyRingError),
+    /// Strangers know a secret, or can guess it.
+    #[error("{setting}: the secret of {key:?} {weakness}; replace it with one from `starling generate-keys`")]
+    WeakSecret {
+        /// Path of the setting.
+        setting: &'static str,
+        /// The API key or the application.
+        key: String,
+        /// The reason.
+        weakness: &'static str,
+    },
+    /// The data directory has no default.
+    #[error("data_dir is not set, and this user has no home directory: name a directory, or `none` to store nothing")]
+    NoDataDir,
+    /// No rule selects among the accounts of the OpenID Connect provider.
+    #[error(
+        "meetings.openid needs domains or groups to select who may log in; domains: [\"*\"] admits every account at the \
+         provider"
+    )]
+    OpenIdAdmitsAll,
     /// A port range is empty.
     #[error("{name}: the port range {first}-{last} must be ascending and start above 0")]
     Range {

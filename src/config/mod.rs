@@ -6,6 +6,7 @@ mod api_keys;
 mod audit;
 mod brand;
 pub mod cluster;
+mod data_dir;
 pub mod duration;
 mod egress;
 mod error;
@@ -21,7 +22,9 @@ mod load;
 mod load_error;
 mod meetings;
 mod presets;
+mod relations;
 mod scaling;
+mod secrets;
 mod section;
 mod shared;
 mod telephone;
@@ -38,6 +41,7 @@ pub use admin::{Admin, User};
 pub use audit::Audit;
 pub(crate) use brand::Logo;
 pub use cluster::{Cluster, ConfiguredCapacity};
+pub use data_dir::{SYSTEM_DATA_DIR, SystemUser};
 pub use egress::{Egress, EgressStorage};
 pub use error::ConfigError;
 pub use ingress::Ingress;
@@ -49,10 +53,12 @@ pub use load::{Loaded, Sources, load, variables};
 pub use load_error::LoadError;
 pub use meetings::{MeetingAccess, MeetingUser, Meetings, OpenId};
 pub use scaling::{Pool, Scaling, ScheduleEntry};
+pub(crate) use secrets::has_development_key;
+pub use secrets::{DEV_KEY, DEV_SECRET};
 use section::cidr_errors;
 pub use section::{
     Audio, CodecSpec, CongestionControl, Filter, Logging, PlayoutDelay, PortRange, Prometheus, Recording, Report, Room,
-    Rtc, Signal, TurnServer, Upload, Video,
+    Rtc, Signal, TurnServer, Upload, Video, is_block,
 };
 pub use shared::shared_settings;
 pub use starling_access::AdminRole;
@@ -123,7 +129,7 @@ pub struct Config {
     pub zone: String,
     /// Id of this node; empty = the one stored in `data_dir`, or a random one.
     pub node_id: String,
-    /// Directory for the node's id, the known members, recordings, chat files and reports; empty = nothing is stored.
+    /// Directory for the node's id, the known members, recordings, chat files and reports; empty = the default, `none` = no directory.
     pub data_dir: String,
     /// Roles of this node in the cluster.
     #[serde(deserialize_with = "cluster::list")]
@@ -160,8 +166,8 @@ pub struct Config {
     pub audit: Audit,
     /// Webhooks.
     pub webhook: Webhook,
-    /// Development mode: HTTP and media listen on loopback unless `bind_addresses` is set, the key `devkey` with the
-    /// secret `secret` is accepted, and the meeting page gets its tokens from the node.
+    /// Development mode: HTTP and media listen on loopback unless `bind_addresses` is set, and a node without keys
+    /// accepts `devkey` with the secret `secret` and issues tokens to anybody.
     pub development: bool,
     /// Whether routes such as `/debug/impair` exist, which break things on purpose; only set by a flag.
     #[serde(skip)]
@@ -272,14 +278,7 @@ impl Config {
         self.transcription.add_errors(&mut errors);
         errors.extend(self.admin.validate().err());
         self.meetings.add_errors(&mut errors);
-
-        if self.meetings.demo && !self.development {
-            errors.push(ConfigError::Bounds {
-                name: "meetings.demo",
-                value: "true".into(),
-                bounds: "false outside development mode",
-            });
-        }
+        errors.extend(relations::errors(self));
 
         if !self.report.keep.is_zero() && self.report.keep_content > self.report.keep {
             let value = format!("{}s", self.report.keep_content.as_secs());

@@ -82,7 +82,9 @@ pub(super) fn cidr_errors(name: &'static str, entries: &[String]) -> impl Iterat
     })
 }
 
-fn is_block(text: &str) -> bool {
+/// Whether the text is an IP address, or a block of them such as `10.0.0.0/8`.
+#[must_use]
+pub fn is_block(text: &str) -> bool {
     let (address, length) = text.split_once('/').map_or((text, None), |(address, length)| (address, Some(length)));
     address.parse::<IpAddr>().is_ok_and(|address| {
         let longest = if address.is_ipv4() { 32 } else { 128 };

@@ -17,6 +17,7 @@ mod reachability;
 mod report;
 #[cfg(test)]
 mod tests;
+pub(crate) mod unlisted_proxy;
 mod verdict;
 
 pub(crate) use monitor::run;

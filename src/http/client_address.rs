@@ -5,8 +5,11 @@ use super::public_name::FORWARDED_HOST;
 use axum::extract::{ConnectInfo, Request, State};
 use axum::http::HeaderMap;
 use starling_runtime::address::contains;
+use starling_runtime::clock;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
+
+const FORWARDED_FOR: &str = "x-forwarded-for";
 
 /// Replaces the address of a trusted proxy by that of its client. Other senders may not name the requested host either.
 pub(super) async fn replace_proxy(State(state): State<Arc<HttpState>>, mut request: Request) -> Request {
@@ -17,6 +20,11 @@ pub(super) async fn replace_proxy(State(state): State<Arc<HttpState>>, mut reque
             request.extensions_mut().insert(ConnectInfo(SocketAddr::new(client, remote.port())));
         }
         _ => {
+            if let Some(ConnectInfo(remote)) = remote
+                && request.headers().contains_key(FORWARDED_FOR)
+            {
+                state.unlisted_proxy.record(remote.ip().to_canonical(), clock::now());
+            }
             request.headers_mut().remove(FORWARDED_HOST);
         }
     }
@@ -26,7 +34,7 @@ pub(super) async fn replace_proxy(State(state): State<Arc<HttpState>>, mut reque
 
 /// The last address that no trusted proxy has. Clients can send this header too, so that earlier addresses may be invented.
 fn client(remote: IpAddr, headers: &HeaderMap, trusted: &[String]) -> IpAddr {
-    let lines: Vec<&str> = headers.get_all("x-forwarded-for").iter().filter_map(|line| line.to_str().ok()).collect();
+    let lines: Vec<&str> = headers.get_all(FORWARDED_FOR).iter().filter_map(|line| line.to_str().ok()).collect();
     let mut addresses = lines.iter().rev().flat_map(|line| line.rsplit(',')).map(|address| parse(address.trim()));
     let mut client = remote;
     while is_trusted(client, trusted) {

@@ -4,7 +4,7 @@ use super::response::{json, text};
 use super::state::HttpState;
 use super::{access, clock};
 use axum::body::Bytes;
-use axum::extract::State;
+use axum::extract::{Request, State};
 use axum::http::{HeaderMap, StatusCode, Uri};
 use axum::response::Response;
 use serde::Deserialize;
@@ -24,6 +24,14 @@ struct TokenRequest {
     room: RoomName,
     identity: ParticipantIdentity,
     name: String,
+}
+
+/// Middleware that hides a route from a development node with API keys of its own.
+pub(super) async fn require_development_key(
+    State(state): State<Arc<HttpState>>,
+    request: Request,
+) -> Result<Request, StatusCode> {
+    if state.is_open_to_all() { Ok(request) } else { Err(StatusCode::NOT_FOUND) }
 }
 
 /// Issues a token to anybody.

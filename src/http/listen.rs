@@ -2,6 +2,7 @@
 
 use super::backlog::Backlog;
 use super::client_address::is_trusted;
+use super::exposed::Exposed;
 use super::http2;
 use super::proxy_protocol::read_client;
 use axum::Router;
@@ -152,6 +153,14 @@ impl Service {
         if is_trusted(remote.ip(), &self.trusted_proxies) { read_client(stream, remote).await } else { Ok(remote) }
     }
 
+    /// The mark for the requests of a new connection, if others can read them on their way.
+    fn exposure(&self, stream: &TcpStream, remote: SocketAddr) -> Option<Exposed> {
+        let sender = remote.ip().to_canonical();
+        let is_local = sender.is_loopback() || stream.local_addr().is_ok_and(|own| own.ip() == remote.ip());
+        let is_protected = self.tls.is_some() || is_local || is_trusted(sender, &self.trusted_proxies);
+        (!is_protected).then_some(Exposed(sender))
+    }
+
     /// Finds the protocol of a new connection. On an HTTPS port, this includes the TLS handshake.
     async fn open(&self, stream: TcpStream, remote: SocketAddr) -> std::io::Result<Opened> {
         if let Some(turn) = &self.turn {
@@ -286,6 +295,7 @@ async fn serve_stream(
         tracing::debug!(%error, "TCP_NODELAY not set");
     }
 
+    let exposed = service.exposure(&stream, remote);
     let opening = async {
         // Proxies may open a connection before they need it.
         let remote = timeout(limits.idle_time, service.client(&mut stream, remote)).await??;
@@ -298,7 +308,7 @@ async fn serve_stream(
     };
     match opened {
         Ok((remote, Opened::Http(connection))) => {
-            serve_connection(connection, remote, service.routes, limits.idle_time, phase).await;
+            serve_connection(connection, remote, exposed, service.routes, limits.idle_time, phase).await;
             drop(permit);
         }
         Ok((remote, Opened::Turn(stream, turn))) => {
@@ -318,6 +328,7 @@ async fn serve_stream(
 async fn serve_connection(
     connection: Connection,
     remote: SocketAddr,
+    exposed: Option<Exposed>,
     routes: Router,
     request_time: Duration,
     mut phase: watch::Receiver<ServerPhase>,
@@ -329,7 +340,7 @@ async fn serve_connection(
     let ended = if matches!(&connection, Either::Right(tls) if tls.get_ref().1.alpn_protocol() == Some(b"h2")) {
         Box::pin(http2::serve(connection, remote, routes, request_time, stop)).await
     } else {
-        serve_http1(connection, remote, routes, request_time, stop).await
+        serve_http1(connection, remote, exposed, routes, request_time, stop).await
     };
 
     if let Err(error) = ended {
@@ -340,6 +351,7 @@ async fn serve_connection(
 async fn serve_http1(
     connection: Connection,
     remote: SocketAddr,
+    exposed: Option<Exposed>,
     routes: Router,
     request_time: Duration,
     stop: impl Future<Output = ()>,
@@ -351,6 +363,9 @@ async fn serve_http1(
     let routes = TowerToHyperService::new(routes);
     let service = service_fn(move |mut request: Request<Incoming>| {
         request.extensions_mut().insert(ConnectInfo(remote));
+        if let Some(exposed) = exposed {
+            request.extensions_mut().insert(exposed);
+        }
         super::dot_names::restore(request.uri_mut());
         super::request_body::serve(&routes, request)
     });

@@ -18,7 +18,9 @@ mod egress;
 mod egress_facts;
 mod embedded;
 mod encoding;
+mod exposed;
 mod files;
+mod foreign_pages;
 mod http2;
 mod ingress_state;
 mod json_body;
@@ -31,6 +33,7 @@ mod monitoring;
 mod other_nodes;
 mod passwords;
 mod pasted_links;
+mod plain_http;
 mod proxy_protocol;
 mod public_name;
 mod recording_access;
@@ -106,9 +109,11 @@ pub fn router(state: Arc<HttpState>) -> Router {
     }
 
     if state.development {
-        router = router
+        let shortcuts = Router::new()
             .route("/metrics", get(monitoring::metrics))
-            .route("/meet/token", get(development::token_by_query).post(development::token_by_body));
+            .route("/meet/token", get(development::token_by_query).post(development::token_by_body))
+            .route_layer(map_request_with_state(Arc::clone(&state), development::require_development_key));
+        router = router.merge(shortcuts);
     }
 
     if state.test_switches {
@@ -118,7 +123,10 @@ pub fn router(state: Arc<HttpState>) -> Router {
             .route("/debug/move", post(development::relocate));
     }
 
-    router = router.layer(map_request_with_state(Arc::clone(&state), meetings::login::await_ended_logins));
+    router = router
+        .layer(map_request_with_state(Arc::clone(&state), meetings::login::await_ended_logins))
+        .layer(from_fn_with_state(Arc::clone(&state), plain_http::guard))
+        .layer(from_fn_with_state(Arc::clone(&state), foreign_pages::guard));
     let replace_proxy = map_request_with_state(Arc::clone(&state), client_address::replace_proxy);
     let clean_links = from_fn_with_state(Arc::clone(&state), pasted_links::redirect);
     let prefix = state.path_prefix.clone();

@@ -76,12 +76,12 @@ pub(super) async fn metrics(State(state): State<Arc<HttpState>>, headers: Header
     }
 }
 
-/// `/debug/rooms`: rooms, participants and media workers. Needs the grant roomList, except in development mode.
+/// `/debug/rooms`: rooms, participants and media workers. Needs the grant roomList, except with the development key.
 pub(super) async fn rooms(
     State(state): State<Arc<HttpState>>,
     permitted: Result<Permitted<ListRooms>, Refusal>,
 ) -> Result<Response, Refusal> {
-    if !state.development {
+    if !state.is_open_to_all() {
         // This route answers 401 for a missing grant, as the server API does.
         permitted
             .map_err(|refusal| if matches!(refusal, Refusal::Denied(_)) { Refusal::Permission } else { refusal })?;

@@ -17,16 +17,17 @@ pub(crate) fn router(https_port: u16, certificates: Certificates) -> Router {
         async move |Path(token): Path<String>| certificates.challenge_response(&token).ok_or(StatusCode::NOT_FOUND);
     Router::new()
         .route("/.well-known/acme-challenge/{token}", get(challenge))
-        .fallback(async move |uri: Uri, headers: HeaderMap| redirect(https_port, &uri, &headers))
+        .fallback(async move |uri: Uri, headers: HeaderMap| redirect(https_port, "", &uri, &headers))
 }
 
-fn redirect(port: u16, uri: &Uri, headers: &HeaderMap) -> Response {
+/// A redirect to the same host and path, with HTTPS at `port`. `prefix` is the part of the path that a router has removed.
+pub(super) fn redirect(port: u16, prefix: &str, uri: &Uri, headers: &HeaderMap) -> Response {
     let host = headers.get(header::HOST).and_then(|host| host.to_str().ok()?.parse::<Authority>().ok());
     let Some(host) = host else { return StatusCode::BAD_REQUEST.into_response() };
     let port = if port == HTTPS_PORT { String::new() } else { format!(":{port}") };
     let path = uri.path_and_query().map_or("/", |path| path.as_str());
     // Status 308 keeps the method, so that requests to the server API work too.
-    Redirect::permanent(&format!("https://{}{port}{path}", host.host())).into_response()
+    Redirect::permanent(&format!("https://{}{port}{prefix}{path}", host.host())).into_response()
 }
 
 #[cfg(test)]
@@ -37,7 +38,7 @@ mod tests {
     fn request_is_redirected_to_the_same_host_and_path() {
         let location = |port, host: &str, uri: &'static str| {
             let headers = HeaderMap::from_iter([(header::HOST, host.parse().expect("host"))]);
-            let response = redirect(port, &Uri::from_static(uri), &headers);
+            let response = redirect(port, "", &Uri::from_static(uri), &headers);
             let location = response.headers().get(header::LOCATION)?.to_str().expect("location").to_owned();
             assert_eq!(response.status(), StatusCode::PERMANENT_REDIRECT);
             Some(location)

@@ -11,9 +11,10 @@ use super::rtc::connected_participants::{ConnectedParticipants, Registration};
 use super::rtc::websocket_handoff::HandoffQueue;
 use super::start_wait::StartWait;
 use crate::audit::{AuditEvent, AuditTrail};
-use crate::config::{Config, Integrations, Upload};
+use crate::config::{Config, Integrations, Upload, has_development_key};
 use crate::ended_logins::EndedLogins;
 use crate::erasure::{self, Eraser, Stores};
+use crate::health::unlisted_proxy::UnlistedProxy;
 use crate::room_backend::RoomBackend;
 use metrics_exporter_prometheus::PrometheusHandle;
 use parking_lot::Mutex;
@@ -84,11 +85,15 @@ pub struct HttpState {
     pub(crate) drain_deadline: Duration,
     /// Proxies that name their clients.
     pub(crate) trusted_proxies: Vec<String>,
+    pub(crate) unlisted_proxy: Arc<UnlistedProxy>,
     /// Origins of this node's pages, besides the requested host.
     pub(super) origins: Vec<String>,
     /// Path below which browsers reach this node; empty = the root.
     pub(super) path_prefix: String,
-    pub(crate) development: bool,
+    /// `development`. Access rules depend on [`Self::is_open_to_all`] instead.
+    pub(super) development: bool,
+    /// Set if the node serves HTTPS.
+    pub(crate) https_port: OnceLock<u16>,
     pub(crate) test_switches: bool,
     pub(crate) metrics: Option<PrometheusHandle>,
     pub(crate) metrics_user: String,
@@ -122,7 +127,7 @@ impl HttpState {
             audit_trail: AuditTrail::new(config.audit.keep),
             meetings: MeetingState::new(config),
             ingress: IngressState::new(config.ingress.clone()),
-            allowed_addresses: config.egress.delivery(config.development).allowed,
+            allowed_addresses: config.egress.delivery(config.is_open_to_all()).allowed,
             telephone_settings: config.telephone.clone(),
             telephone: OnceLock::new(),
             integrations: config.integrations.clone(),
@@ -138,9 +143,11 @@ impl HttpState {
             upload: config.upload.clone(),
             drain_deadline: config.cluster.drain_deadline,
             trusted_proxies: config.trusted_proxies.clone(),
+            unlisted_proxy: Arc::default(),
             origins: configured_origins(config),
             path_prefix: config.path_prefix.clone(),
             development: config.development,
+            https_port: OnceLock::new(),
             test_switches: config.test_switches,
             metrics,
             metrics_user: config.prometheus.username.clone(),
@@ -152,6 +159,11 @@ impl HttpState {
             session_guard: Mutex::new(Some(guard)),
         };
         (Arc::new(state), all_gone)
+    }
+
+    /// [`Config::is_open_to_all`] with the present keys, which a reload can replace.
+    pub(super) fn is_open_to_all(&self) -> bool {
+        self.development && has_development_key(&self.keys.get())
     }
 
     /// Accepts sessions from now on. A second call has no effect.

@@ -203,6 +203,10 @@ impl HttpServers {
             metrics_servers: Vec::new(),
         };
 
+        if let Some(https) = ports.https_addresses().first() {
+            state.https_port.get_or_init(|| https.port());
+        }
+
         let routes = router(Arc::clone(state));
         let phase = &servers.clients;
         let tasks = &mut servers.client_servers;

@@ -18,6 +18,7 @@ use starling_node::{ClusterConnection, NodeConfig};
 use starling_objects::ALONE_TIME;
 use starling_tables::Calls;
 use std::net::IpAddr;
+use std::os::unix::fs::DirBuilderExt as _;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -102,7 +103,14 @@ fn url_for_browsers(config: &Config, http_servers: &HttpServers, advertised: Opt
 pub(super) fn identity(config: &Config) -> Result<Identity, IdentityError> {
     let now_ms = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis());
     let wanted = (!config.node_id.is_empty()).then_some(config.node_id.as_str());
-    Identity::load(cluster::data_dir(config).as_deref(), wanted, u64::try_from(now_ms).unwrap_or(u64::MAX))
+    if let Some(folder) = config.data_path() {
+        // With the usual umask, every user of the machine could read the recordings.
+        let made = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(folder);
+        made.map_err(|error| IdentityError::Io { path: folder.to_owned(), action: "made", error })?;
+        tracing::info!(data_dir = %folder.display(), "using the data directory");
+    }
+
+    Identity::load(config.data_path(), wanted, u64::try_from(now_ms).unwrap_or(u64::MAX))
 }
 
 pub(super) fn node_metadata(config: &Config, identity: &Identity) -> NodeMetadata {

@@ -32,7 +32,7 @@ use crate::node::media_start::start_media;
 use crate::node::watchers::{start_tasks, watch_problems};
 use crate::reload::{ChangedSettings, adopt};
 use crate::room_backend::BoxFuture;
-use crate::rooms::{rooms_config, set_limits, webhook_urls};
+use crate::rooms::{rooms_config, set_limits};
 use crate::turn::{media_addresses, urls_by_name};
 use crate::{health, telemetry};
 use starling_cluster::identity::Identity;
@@ -290,7 +290,7 @@ impl Node {
 
         let rooms = &self.rooms.context().config;
         rooms.limits.change(|limits| set_limits(limits, &running.limit));
-        rooms.webhook_urls.set(webhook_urls(running));
+        rooms.webhook_urls.set(running.webhook.urls.clone());
         self.webhook.config.set(running.webhook.clone());
 
         // The caller has checked the filter.

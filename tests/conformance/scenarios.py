@@ -179,7 +179,6 @@ scenario(
     join("fay", claims={"iss": "unknown"}),
     join("gus", claims={"roomPreset": "unknown"}),
 )
-scenario("join-to-publish", join("ada"), join("bob", publish="screen"))
 scenario("resume-unknown-session", join("ada"), join("bob", reconnect="1", sid="PA_unknown"))
 scenario("remove", join("ada"), join("bob"), do("ada", "publish"), call("RemoveParticipant", **ADA), join("ada"))
 

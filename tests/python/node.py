@@ -23,6 +23,8 @@ KEY, SECRET = "devkey", "secret"
 # Below Linux's ephemeral ports, one of which any connection could take before the server has opened it.
 PORTS = range(10_100, 23_000)
 PORTS_GIVEN: set[int] = set()
+# Nodes outside development mode would refuse the secret of the tests.
+os.environ["STARLING_TEST_SECRETS"] = "1"
 
 
 def is_free(kind: socket.SocketKind, port: int) -> bool:
@@ -74,8 +76,9 @@ class Node(Process):
         if "--udp-port" not in args:
             command += ["--udp-port", str(free_port(socket.SOCK_DGRAM)), "--set", f"rtc.tcp_port={free_port(socket.SOCK_STREAM)}"]
         command += [*args, *(("--set", f"logging.level={level}") if level else ())]
-        # In development mode, recordings go to the folder of temporary files.
-        environment = {**os.environ, "RUST_BACKTRACE": "1", "TMPDIR": str(folder), **(store.environment() if store else {})}
+        # Without a data_dir, a node stores in one of these folders.
+        folders = {"TMPDIR": str(folder), "XDG_STATE_HOME": str(folder)}
+        environment = {**os.environ, "RUST_BACKTRACE": "1", **folders, **(store.environment() if store else {})}
         options = {"cwd": folder, "env": environment, "pass_fds": store.descriptors() if store else (), **options}
         super().__init__(command, Path(kept) / f"{folder.name}.log" if kept else folder / "node.log", **options)
         if wait:

@@ -33,7 +33,7 @@ class OpenIdProvider:
         self.other_keys: list[dict] = []
         self.key = rsa.generate_private_key(public_exponent=65537, key_size=2048)
         self.signing_key = self.key
-        self.claims = {"sub": "u-1", "name": "Ada Lovelace", "email": "ada@example.org", "groups": ["staff"]}
+        self.claims = {"sub": "u-1", "name": "Ada Lovelace", "email": "ada@example.org", "email_verified": True, "groups": ["staff"]}
         self.codes: dict[str, dict] = {}
         provider = self
 
@@ -54,7 +54,8 @@ class OpenIdProvider:
 
     def settings(self, **more: str) -> tuple[str, ...]:
         """Flags of a node that uses the provider."""
-        settings = {"issuer": self.url, "client_id": self.client, "client_secret": self.secret, **more}
+        everybody = {} if "groups" in more else {"domains": '["*"]'}
+        settings = {"issuer": self.url, "client_id": self.client, "client_secret": self.secret, **everybody, **more}
         return tuple(part for name, value in settings.items() for part in ("--set", f"meetings.openid.{name}={value}"))
 
     @staticmethod

@@ -92,7 +92,7 @@ async def test_bucket_and_login_by_http_need_no_root_certificates(roots, monkeyp
     ("setting", "text"),
     [
         ("webhook.urls", f"webhook: {{api_key: key, urls: ['{HTTPS}']}}"),
-        ("meetings.openid.issuer", f"meetings: {{access: login, openid: {{issuer: '{HTTPS}', client_id: starling}}}}"),
+        ("meetings.openid.issuer", f"meetings: {{access: login, openid: {{issuer: '{HTTPS}', client_id: starling, groups: [staff]}}}}"),
         ("tls.domain", f"tls: {{domain: meet.example.org, acme_url: '{HTTPS}', port: 8443, redirect_port: 0}}"),
         ("s3://meetings", "storage: s3://meetings"),
     ],
@@ -101,7 +101,7 @@ def test_setting_that_needs_https_is_refused_without_root_certificates(tmp_path,
     for name, value in {"AWS_ENDPOINT_URL": HTTPS, "AWS_ACCESS_KEY_ID": "test", "AWS_SECRET_ACCESS_KEY": "test"}.items():
         monkeypatch.setenv(name, value)
     file = tmp_path / "node.yaml"
-    file.write_text(f"keys: {{key: {'s' * 32}}}\nbind_addresses: [127.0.0.1]\n{text}\n")
+    file.write_text(f"keys: {{key: {'s' * 32}}}\nbind_addresses: [127.0.0.1]\ndata_dir: {tmp_path}/data\n{text}\n")
     for arguments in (("config", "check", str(file)), ("--config", str(file))):
         done = starling(*arguments)
         assert done.returncode == 1 and all(part in done.stderr for part in (setting, "no root certificates", "SSL_CERT_FILE")), done.stderr

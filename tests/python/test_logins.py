@@ -100,6 +100,7 @@ def test_user_info_counts_only_for_the_user_of_the_id_token(provider):
 
 def test_id_token_suffices_if_user_info_fails_or_a_key_is_unknown(provider):
     provider.other_keys = [{"kid": 7}]
+    provider.claims = {**ADA, "name": None, "preferred_username": "Ada Lovelace"}
     with node_of(provider, **RULES) as node:
         expect(node, "Ada Lovelace", "login continues without UserInfo")
 
@@ -112,11 +113,13 @@ def test_trust_email_admits_unverified_addresses_of_the_domains(provider):
         assert log_in(node) == "login=refused"
 
 
-def test_entra_address_needs_an_organisation_and_no_unverified_domain(provider):
+def test_entra_address_needs_an_organisation_and_a_verified_domain(provider):
     member = {"sub": "u-1", "name": "Ada Lovelace", "email": "ada@example.org", "tid": "0b1c2d3e-0000-4000-8000-123456789abc"}
     with node_of(provider, domains="[example.org]") as node:
-        provider.claims = member
+        provider.claims = {**member, "xms_edov": True}
         assert log_in(node) == "Ada Lovelace"
+        provider.claims = member
+        expect(node, "login=refused", "no claim xms_edov")
         provider.claims = {**member, "xms_edov": False}
         expect(node, "login=refused", "xms_edov is false")
         provider.claims = {**member, "tid": "9188040d-6c67-4c5b-b112-36a304b66dad"}
@@ -130,6 +133,7 @@ def test_log_has_the_cause_of_each_refusal(provider):
         provider.user_info = {"sub": "u-1"}
         for changed, result, cause in [
             ({"email_verified": False}, "refused", "email_verified is false; set meetings.openid.trust_email"),
+            ({"email_verified": None}, "refused", "no claim email_verified"),
             ({"email": None}, "refused", "no claim email"),
             ({"email": "eve@example.com"}, "refused", "example.com"),
             ({"groups": None}, "refused", "no claim groups"),
@@ -150,6 +154,16 @@ def test_log_has_the_cause_of_each_refusal(provider):
         expect(node, "login=failed", "invalid_client")
         provider.close()
         expect(node, "login=failed", "Connection refused")
+
+
+def test_login_ends_when_the_rules_change(provider: OpenIdProvider) -> None:
+    browser = requests.Session()
+    with node_of(provider, groups="[staff, board]") as node:
+        browser.get(f"http://{node.address}/meet/login", timeout=30)
+
+    for groups, user in (("[board, staff]", "Ada Lovelace"), ("[board]", None)):
+        with node_of(provider, groups=groups) as node:
+            assert browser.get(f"http://{node.address}/meet/session", timeout=10).json()["user"] == user
 
 
 def test_earlier_tab_does_not_end_the_login_of_a_later_one(provider):

@@ -68,7 +68,7 @@ def test_the_printed_playlist_plays(room_name):
 
 
 class NodeWithoutData(Node):
-    MODE = ("--keys", f"{KEY}: {SECRET}", "--bind", "127.0.0.1", "--set", "rtc.node_ip=127.0.0.1")
+    MODE = ("--keys", f"{KEY}: {SECRET}", "--bind", "127.0.0.1", "--set", "rtc.node_ip=127.0.0.1", "--data-dir", "none")
 
 
 def test_a_recording_that_cannot_begin_fails_its_command_with_the_reason(room_name):

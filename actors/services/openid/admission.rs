@@ -19,7 +19,12 @@ pub enum Denial {
     Domain(String),
     #[error("the claim {0} is false; set meetings.openid.trust_email if users cannot choose their own addresses")]
     Unverified(&'static str),
-    #[error("Google has not verified the address: the claim email_verified is false")]
+    #[error(
+        "the provider sent no claim {0}; let it send one, or set meetings.openid.trust_email if users cannot choose their own \
+         addresses"
+    )]
+    NoVerification(&'static str),
+    #[error("Google has not verified the address: the claim email_verified is not true")]
     UnverifiedAtGoogle,
     #[error("the account is a personal Google account: it has no claim hd")]
     PersonalGoogleAccount,
@@ -40,7 +45,7 @@ pub(crate) fn needs_user_info(claims: &UserClaims, settings: &Settings) -> bool 
     let lacks_address = claims.email().is_none() || claims.email_verified().is_none() && !settings.trust_email;
     let requests = |scope: &str| settings.scopes.iter().any(|it| it == scope);
     // Co-owners are named by address and by group.
-    let uses_address = !settings.domains.is_empty() || requests("email");
+    let uses_address = settings.restricts_domains() || requests("email");
     let uses_groups = !settings.groups.is_empty() || requests("groups");
     claims.name().is_none()
         || uses_address && lacks_address && claims.tenant().is_none()
@@ -52,7 +57,7 @@ pub(crate) fn needs_user_info(claims: &UserClaims, settings: &Settings) -> bool 
 /// # Errors
 /// [`Denial`].
 pub(crate) fn check(claims: &UserClaims, settings: &Settings) -> Result<(), Denial> {
-    if !settings.domains.is_empty() {
+    if settings.restricts_domains() {
         check_domain(claims, settings)?;
     }
     if !settings.groups.is_empty() {
@@ -70,23 +75,19 @@ pub(crate) fn aliases(claims: &UserClaims, settings: &Settings) -> Vec<Alias> {
 
 fn check_domain(claims: &UserClaims, settings: &Settings) -> Result<(), Denial> {
     let is_allowed = |domain: &str| {
-        settings.domains.is_empty() || settings.domains.iter().any(|allowed| allowed.eq_ignore_ascii_case(domain))
+        !settings.restricts_domains() || settings.domains.iter().any(|allowed| allowed.eq_ignore_ascii_case(domain))
     };
     let (_, domain) = claims.email().and_then(|email| email.rsplit_once('@')).ok_or(Denial::NoEmail)?;
     if !is_allowed(domain) {
         return Err(Denial::Domain(domain.to_owned()));
     }
 
-    let is_unverified = claims.email_verified() == Some(false);
     // No administrator assigns the addresses of Google's accounts, so `trust_email` cannot vouch for unverified ones.
-    if settings.is_google() && is_unverified {
+    if settings.is_google() && claims.email_verified() != Some(true) {
         return Err(Denial::UnverifiedAtGoogle);
     }
     if settings.trust_email {
         return Ok(());
-    }
-    if is_unverified {
-        return Err(Denial::Unverified("email_verified"));
     }
 
     // A personal account keeps its verified company address after its owner has left the company.
@@ -101,11 +102,18 @@ fn check_domain(claims: &UserClaims, settings: &Settings) -> Result<(), Denial> 
     if claims.tenant() == Some(PERSONAL_MICROSOFT_TENANT) {
         return Err(Denial::PersonalMicrosoftAccount);
     }
-    if claims.domain_owner_verified() == Some(false) {
-        return Err(Denial::Unverified("xms_edov"));
-    }
+    check_verification(claims)
+}
 
-    Ok(())
+/// Checks that the provider vouches for the address. Entra ID has a claim of its own for that.
+fn check_verification(claims: &UserClaims) -> Result<(), Denial> {
+    match (claims.email_verified(), claims.domain_owner_verified()) {
+        (Some(false), _) => Err(Denial::Unverified("email_verified")),
+        (_, Some(false)) => Err(Denial::Unverified("xms_edov")),
+        (Some(true), _) | (_, Some(true)) => Ok(()),
+        (None, None) if claims.tenant().is_some() => Err(Denial::NoVerification("xms_edov")),
+        (None, None) => Err(Denial::NoVerification("email_verified")),
+    }
 }
 
 fn check_groups(claims: &UserClaims, settings: &Settings) -> Result<(), Denial> {
@@ -146,7 +154,7 @@ mod tests {
         for google in [settings(GOOGLE), settings("https://accounts.google.com/")] {
             assert_eq!(result(&google, json!({ "email_verified": true })), Err(Denial::PersonalGoogleAccount));
             assert_eq!(
-                result(&google, json!({ "hd": "example.com" })),
+                result(&google, json!({ "email_verified": true, "hd": "example.com" })),
                 Err(Denial::HostedDomain("example.com".into()))
             );
             assert_eq!(result(&google, json!({ "email_verified": true, "hd": "example.org" })), Ok(()));
@@ -164,9 +172,10 @@ mod tests {
     }
 
     #[test]
-    fn entra_admits_its_tenant_unless_the_domain_is_unverified() {
+    fn entra_admits_its_tenant_if_the_domain_is_verified() {
         let entra = settings(&format!("https://login.microsoftonline.com/{TENANT}/v2.0"));
-        for verified in [Value::Null, json!(true), json!("1")] {
+        assert_eq!(result(&entra, json!({ "tid": TENANT })), Err(Denial::NoVerification("xms_edov")));
+        for verified in [json!(true), json!("1")] {
             assert_eq!(result(&entra, json!({ "tid": TENANT, "xms_edov": verified })), Ok(()));
         }
 
@@ -176,6 +185,17 @@ mod tests {
         }
         let personal = json!({ "tid": PERSONAL_MICROSOFT_TENANT, "xms_edov": true });
         assert_eq!(result(&entra, personal), Err(Denial::PersonalMicrosoftAccount));
+    }
+
+    #[test]
+    fn address_without_verification_is_no_alias_and_fits_no_domain() {
+        let strict = settings("https://login.example.org");
+        let everybody = Settings { domains: vec![crate::EVERY_DOMAIN.into()], ..strict.clone() };
+        assert_eq!(result(&strict, json!({})), Err(Denial::NoVerification("email_verified")));
+        assert_eq!(result(&everybody, json!({})), Ok(()));
+
+        assert_eq!(aliases(&user(json!({})), &everybody), []);
+        assert_eq!(aliases(&user(json!({ "email_verified": true })), &everybody), [Alias::of_email("ada@example.org")]);
     }
 
     #[test]

@@ -17,4 +17,4 @@ pub use admission::Denial;
 pub use id_token::TokenError;
 pub use login::{LOGIN_SECONDS, LoginError, PendingLogin, User};
 pub use provider::{Provider, ProviderError};
-pub use settings::{DEFAULT_SCOPES, Settings, is_google};
+pub use settings::{DEFAULT_SCOPES, EVERY_DOMAIN, Settings};

@@ -5,6 +5,9 @@ use starling_protocol::keys::Secret;
 /// Scopes that a login requests unless the operator names others.
 pub const DEFAULT_SCOPES: [&str; 3] = ["openid", "profile", "email"];
 
+/// The only entry of `domains` if every account at the provider may log in.
+pub const EVERY_DOMAIN: &str = "*";
+
 /// The settings of `meetings.openid`.
 #[derive(Clone, Debug)]
 pub struct Settings {
@@ -16,7 +19,7 @@ pub struct Settings {
     pub client_secret: Secret,
     /// Scopes that the login requests.
     pub scopes: Vec<String>,
-    /// Domains of the users' email addresses; empty = all.
+    /// Domains of the users' email addresses; empty or [`EVERY_DOMAIN`] = all.
     pub domains: Vec<String>,
     /// Whether `domains` also accepts unverified addresses and personal accounts.
     pub trust_email: bool,
@@ -25,15 +28,14 @@ pub struct Settings {
 }
 
 impl Settings {
+    /// Whether the provider is Google, whose accounts anybody can create with an address at any domain.
     pub(crate) fn is_google(&self) -> bool {
-        is_google(&self.issuer)
+        self.issuer.trim_end_matches('/') == "https://accounts.google.com"
     }
-}
 
-/// Whether the provider is Google, whose accounts anybody can create with an address at any domain.
-#[must_use]
-pub fn is_google(issuer: &str) -> bool {
-    issuer.trim_end_matches('/') == "https://accounts.google.com"
+    pub(crate) fn restricts_domains(&self) -> bool {
+        self.domains.iter().any(|domain| domain != EVERY_DOMAIN)
+    }
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 pub struct Webhook {
     /// URLs that receive every event; empty = webhooks are off.
     pub urls: Vec<String>,
-    /// API key whose secret signs the events.
+    /// API key whose secret signs the events; empty = the only one.
     pub api_key: String,
     /// Selection of events.
     pub filter_params: WebhookFilter,

@@ -1,5 +1,5 @@
-//! Authentication for the admin API: by a token with the claim `admin`, by the cookie of a login, or, in development
-//! mode, by a connection from this machine.
+//! Authentication for the admin API: by a token with the claim `admin`, by the cookie of a login, or, with the
+//! development key, by a connection from this machine.
 
 use crate::ended_logins::LoginStamp;
 use crate::http::cookies::Cookie;
@@ -199,7 +199,7 @@ pub(super) fn read_request(
 
     let at_this_machine =
         remote.is_some_and(|remote| remote.to_canonical().is_loopback()) && names_this_machine(headers);
-    if state.development && at_this_machine {
+    if state.is_open_to_all() && at_this_machine {
         let until = now + i64::from(state.admin.config.get().session);
         return Ok(Administrator {
             name: "development".into(),

@@ -22,7 +22,7 @@ pub(crate) struct EmbedOrigins {
 impl EmbedOrigins {
     pub(super) fn new(config: &Config) -> Self {
         let mut origins: Vec<&str> = config.meetings.embed_origins.iter().map(String::as_str).collect();
-        if config.development {
+        if config.is_open_to_all() {
             origins.extend(LOOPBACK);
         }
 

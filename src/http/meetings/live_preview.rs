@@ -43,7 +43,7 @@ pub(super) async fn before_join(
     state.limits.get().check_room_name(&room).map_err(Refusal::from)?;
     if let Some(jwt) = jwt {
         jitsi::verify(&jwt, &room, &state.integrations.jitsi, clock::now_s()).map_err(MeetingRefusal::Jwt)?;
-    } else if !state.development {
+    } else if !state.is_open_to_all() {
         entitlement(&state, &headers, &room, link.as_deref(), clock::now_s()).await?;
     }
 

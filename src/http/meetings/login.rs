@@ -4,7 +4,7 @@ use super::aliases;
 use super::refusal::MeetingRefusal;
 use super::state::LOGINS;
 use crate::audit::{AuditAction, AuditEvent};
-use crate::config::MeetingAccess;
+use crate::config::{MeetingAccess, OpenId};
 use crate::ended_logins::LoginStamp;
 use crate::http::clock;
 use crate::http::cookies::Cookie;
@@ -18,10 +18,11 @@ use axum::extract::{ConnectInfo, Request, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
-use starling_access::derived_keys::derive_all;
+use starling_access::derived_keys::{derive, derive_all};
 use starling_access::{Alias, User};
 use starling_protocol::keys::Secret;
 use starling_protocol::token::{self, Claims};
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
@@ -29,8 +30,12 @@ use std::sync::Arc;
 const COOKIE: Cookie = Cookie { name: "starling_meetings", path: "/meet", same_site: "Lax" };
 /// Value of the token's `metadata` after a login with a password. It is valid only while the user has that password.
 const PASSWORD: &str = "password";
-/// Value of the token's `metadata` after a login at the provider. Versions that leave it empty admit personal Google accounts.
+/// Value of the token's `metadata` after a login at the provider. It is valid only under the rules that admitted the user.
 const OPENID: &str = "openid";
+/// Token attribute with the fingerprint of those rules.
+const RULES_ATTRIBUTE: &str = "rules";
+/// Hexadecimal digits of that fingerprint.
+const RULES_DIGITS: usize = 16;
 
 /// Makes a request that of the user `demo`. Unlike a cookie, it lets one tab be the host and another one a guest.
 const DEMO_HEADER: &str = "x-starling-demo";
@@ -102,13 +107,12 @@ pub(super) fn user(state: &HttpState, headers: &HeaderMap, now: i64) -> Option<M
 fn read_cookie(state: &HttpState, headers: &HeaderMap, now: i64) -> Option<CookieLogin> {
     let claims = token::verify(COOKIE.read(headers)?, &derive_all(&state.keys.get(), LOGINS), now).ok()?;
     let by_password = claims.metadata == PASSWORD;
-    let config = &state.meetings.config;
     let is_valid = match claims.metadata.as_str() {
         PASSWORD => {
             password_hash(state, &claims.sub).map(PasswordFingerprint::of) == Some(PasswordFingerprint::read(&claims))
         }
-        OPENID => true,
-        _ => !starling_openid::is_google(&config.openid.issuer) || config.openid.domains.is_empty(),
+        OPENID => claims.attributes.get(RULES_ATTRIBUTE) == Some(&admission_rules(state)),
+        _ => false,
     };
     if !is_valid {
         return None;
@@ -119,6 +123,13 @@ fn read_cookie(state: &HttpState, headers: &HeaderMap, now: i64) -> Option<Cooki
     let aliases = aliases::read(&claims);
     let user = MeetingUser { id: claims.sub.into(), name: claims.name, by_password, aliases };
     Some(CookieLogin { user, stamp, until_s })
+}
+
+/// A value that changes with the provider, and with the rules that select its users.
+fn admission_rules(state: &HttpState) -> String {
+    let OpenId { issuer, domains, trust_email, groups, .. } = &state.meetings.config.openid;
+    let rules = serde_json::json!([issuer, BTreeSet::from_iter(domains), trust_email, BTreeSet::from_iter(groups)]);
+    derive(&rules.to_string(), "starling admission rules").reveal().chars().take(RULES_DIGITS).collect()
 }
 
 fn password_hash<'a>(state: &'a HttpState, name: &str) -> Option<&'a Secret> {
@@ -226,6 +237,9 @@ pub(super) async fn set_cookie(
     };
     stamp.write(&mut claims);
     aliases::write(state, &user.aliases, &mut claims).await?;
+    if !user.by_password {
+        claims.attributes.insert(RULES_ATTRIBUTE.to_owned(), admission_rules(state));
+    }
 
     if user.by_password
         && let Some(hash) = password_hash(state, &user.id)

@@ -31,7 +31,11 @@ pub(crate) fn join(
 ) -> Result<Join, Refusal> {
     let query = query(uri);
     claims.sub = claims.identity().to_owned();
-    publish_only(&mut claims, query.get("publish").map_or("", String::as_str))?;
+    // Each further identity would escape a removal, a mute or a change of permissions.
+    if query.get("publish").is_some_and(|suffix| !suffix.is_empty()) {
+        return Err(Refusal::Query("publish is not supported; use a token for the other identity".into()));
+    }
+
     limits.check_room_name(&claims.video.room)?;
     limits.check_identity(&claims.sub)?;
     limits.check_name(&claims.name)?;
@@ -118,24 +122,6 @@ fn browser_version(headers: &HeaderMap) -> String {
     };
     let version = marks.iter().find_map(|mark| user_agent(headers).split_once(mark)).map_or("", |(_, version)| version);
     version.split(' ').next().unwrap_or_default().replace('_', ".")
-}
-
-/// Supports LiveKit's older publish-only connections: a second session of the same participant that receives nothing.
-fn publish_only(claims: &mut Claims, suffix: &str) -> Result<(), Refusal> {
-    if suffix.is_empty() {
-        return Ok(());
-    }
-
-    // With another identity, a guest of the meeting page would escape the rules that a host has set for that guest.
-    if claims.video.can_publish == Some(false) || claims.video.meeting_page {
-        return Err(Refusal::Permission);
-    }
-
-    claims.video.can_subscribe = Some(false);
-    // Revocations of the participant's tokens apply to this id.
-    claims.jti = Some(claims.sub.clone());
-    claims.sub = format!("{}#{suffix}", claims.sub).into();
-    Ok(())
 }
 
 #[cfg(test)]

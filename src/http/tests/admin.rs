@@ -79,12 +79,13 @@ async fn development_mode_accepts_only_same_origin_local_requests() {
     let open = server(|config| config.development = true).await;
     let cluster = "/admin/api/v1/cluster";
     assert_eq!(open.get(cluster, HERE).await.0, 200);
-    assert_eq!(open.get(cluster, &format!("{HERE}Origin: https://evil.example\r\n")).await.0, 401);
+    assert_eq!(open.get(cluster, &format!("{HERE}Origin: https://evil.example\r\n")).await.0, 403);
+    assert_eq!(open.get(cluster, &format!("{HERE}Origin: http://localhost:3000\r\n")).await.0, 401);
     assert_eq!(open.get(cluster, &format!("{HERE}Sec-Fetch-Site: cross-site\r\n")).await.0, 401);
 
     assert_eq!(
         open.get(cluster, "Host: evil.example\r\n").await.0,
-        401,
+        403,
         "a foreign name that resolves to this machine"
     );
 

@@ -55,13 +55,12 @@ async fn join_has_the_claims_and_parameters_of_the_request() {
         claims.sub = ParticipantIdentity::default();
         claims.jti = Some("old".into());
     });
-    let path = format!("/rtc?access_token={token}&sdk=js&protocol=17&publish=cam&auto_subscribe=0");
+    let path = format!("/rtc?access_token={token}&sdk=js&protocol=17&auto_subscribe=0");
     server.connect(&path).await.expect("session");
 
     let joins = server.rooms.joins.lock().expect("joins");
     let join = joins.first().expect("a join");
-    assert_eq!(join.claims.identity(), "old#cam");
-    assert_eq!(join.claims.video.can_subscribe, Some(false));
+    assert_eq!(join.claims.identity(), "old");
     assert_eq!((join.parameters.client.protocol, join.parameters.auto_subscribe), (17, false));
     assert_eq!(join.parameters.client.address, "127.0.0.1");
 }

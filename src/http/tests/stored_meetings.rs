@@ -175,7 +175,7 @@ async fn browser_keeps_one_identity_for_each_room_and_link_role() {
         assert_eq!(post(&one, "/meet/join", "", request).await.0, 400);
     }
     let guest = join(&one, "", json!({ "room": "a", "link": links[0] })).await.1;
-    assert_eq!(one.get("/rtc/validate?publish=again", &with_token(&guest)).await.0, 401, "a second identity");
+    assert_eq!(one.get("/rtc/validate?publish=again", &with_token(&guest)).await.0, 400, "a second identity");
 }
 
 #[tokio::test]

@@ -28,8 +28,16 @@ export class Node {
     node.#child = spawn(BINARY, [...flags(file), ...args], {
       cwd: node.#directory,
       stdio: ['ignore', 'pipe', 'pipe'],
-      // In development mode, recordings go to the folder of temporary files.
-      env: { ...process.env, RUST_BACKTRACE: '1', TMPDIR: node.#directory, ...environment },
+      env: {
+        ...process.env,
+        RUST_BACKTRACE: '1',
+        // Nodes outside development mode would refuse the secret of the stories.
+        STARLING_TEST_SECRETS: '1',
+        // Without a data_dir, a node stores in one of these folders.
+        TMPDIR: node.#directory,
+        XDG_STATE_HOME: node.#directory,
+        ...environment,
+      },
     });
     for (const stream of [node.#child.stdout, node.#child.stderr]) {
       stream.setEncoding('utf8').on('data', text => {

@@ -27,6 +27,8 @@ function flags() {
   return [
     '--set',
     'development=false',
+    '--data-dir',
+    'none',
     '--bind',
     '127.0.0.1',
     '--keys',

@@ -169,11 +169,11 @@ impl WebhookSender {
     /// The receivers of the configuration, and the key that signs the events for those that a request names without one.
     fn configured(&self, config: &Webhook) -> (Vec<Receiver>, String) {
         let keys = self.keys.get();
-        if keys.secret(&config.api_key).is_some() {
-            return (receiver::configured(config), config.api_key.clone());
-        }
-        // `start_warnings` names the missing key.
-        (Vec::new(), keys.first().map_or("", |(key, _)| key).to_owned())
+        let key = match keys.first() {
+            Some((first, _)) if keys.secret(&config.api_key).is_none() => first,
+            _ => &config.api_key,
+        };
+        (receiver::configured(config, key), key.to_owned())
     }
 
     fn add_event(self: &Arc<Self>, room: RoomKey, pending: &PendingWebhook) {

@@ -71,8 +71,8 @@ pub fn url_problem(url: &str) -> Option<&'static str> {
 }
 
 /// The receivers of the configuration.
-pub(super) fn configured(config: &Webhook) -> Vec<Receiver> {
-    config.urls.iter().map(|url| Receiver { url: url.clone(), api_key: config.api_key.clone() }).collect()
+pub(super) fn configured(config: &Webhook, api_key: &str) -> Vec<Receiver> {
+    config.urls.iter().map(|url| Receiver { url: url.clone(), api_key: api_key.to_owned() }).collect()
 }
 
 /// The receivers of an event that the recording's own request names. Without a signing key, `default_key` signs.
