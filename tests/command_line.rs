@@ -35,7 +35,11 @@ impl Drop for Folder {
 /// Runs the binary without inherited variables. Returns whether it succeeded, and its output with its errors.
 fn starling(arguments: &[&str], environment: &[(&str, &str)]) -> (bool, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_starling"));
-    command.args(arguments).env_clear().envs(environment.iter().copied());
+    command
+        .args(arguments)
+        .env_clear()
+        .env("XDG_STATE_HOME", env!("CARGO_TARGET_TMPDIR"))
+        .envs(environment.iter().copied());
     let Output { status, stdout, stderr } = command.output().expect("the binary runs");
     (status.success(), String::from_utf8([stdout, stderr].concat()).expect("text"))
 }
@@ -88,7 +92,7 @@ fn files_are_read_in_every_form_in_which_editors_save_them() {
 
     for (form, encode) in forms {
         let [cluster_key, keys] = texts.each_ref().map(|(name, text)| folder.file(name, encode(text)));
-        let text = format!("# caf\u{e9}\nkey_file: {keys}\ncluster:\n  key_file: {cluster_key}\n");
+        let text = format!("# caf\u{e9}\nkey_file: {keys}\nroles: [room]\ncluster:\n  key_file: {cluster_key}\n");
         let file = folder.file("node.yaml", encode(&text));
         let (is_accepted, output) = starling(&["config", "check", &file], &[]);
         assert!(is_accepted && output == format!("{file} is a valid configuration\n"), "{form}: {output}");
@@ -188,6 +192,7 @@ fn livekit_configuration_starts_a_node_with_a_warning_for_each_setting_without_e
     node.args(["--config", &file, "--ports-file"])
         .arg(&ports)
         .env_clear()
+        .env("XDG_STATE_HOME", &folder.0)
         .stderr(fs::File::create(&log).expect("a log"));
 
     let mut node = node.spawn().expect("the binary runs");
@@ -283,10 +288,11 @@ fn setup_opens_the_firewall_only_with_its_flag() {
 
     let (is_accepted, output) = setup(&folder, "one", &["--domain", "a.example.org"]);
     assert!(is_accepted && output.contains("  ufw allow 443/tcp\n") && !log.exists(), "{output}");
-    let (is_accepted, output) = setup(&folder, "one", &["--firewall"]);
+    let (is_accepted, output) = setup(&folder, "one", &["--firewall", "--nodes", "192.0.2.0/29"]);
+    let output = output.replace('\'', "");
     let commands = fs::read_to_string(log).expect("the commands");
     assert!(is_accepted && commands.lines().all(|command| output.contains(&format!("  {command}\n"))), "{output}");
-    assert!(commands.contains("ufw allow 7946/udp\n") && commands.ends_with("firewall-cmd --reload\n"), "{commands}");
+    assert!(commands.contains("ufw allow 7882/udp\n") && commands.ends_with("firewall-cmd --reload\n"), "{commands}");
 }
 
 /// Waits up to 20 seconds until a file exists.

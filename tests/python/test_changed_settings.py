@@ -39,5 +39,5 @@ def test_the_join_token_brings_the_settings_of_the_cluster(tmp_path):
     (tmp_path / "logo.svg").write_text("<svg/>")
     token_of(setup("three", "--join", token_of(setup("two", "--join", token))))
     written = (tmp_path / "three/node.yaml").read_text()
-    assert written.endswith(shared) and "node_id" not in written
+    assert shared in written and "node_id" not in written
     assert "has these settings already" in setup("two", "--join", token).stdout

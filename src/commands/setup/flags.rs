@@ -1,6 +1,7 @@
 //! Flags of `starling setup`.
 
 use clap::{Args, Subcommand};
+use starling::config::is_block;
 use std::path::PathBuf;
 
 /// Folder from which the systemd unit reads the configuration.
@@ -46,6 +47,12 @@ pub(crate) struct SetupFlags {
     /// Public IP address of this machine, if it is behind a NAT.
     #[arg(long, value_name = "ADDRESS")]
     pub(super) node_ip: Option<String>,
+    /// Proxy that terminates TLS, as an IP address or a block; may be repeated. Without a domain, the default is this machine.
+    #[arg(long, value_name = "ADDRESS", value_parser = block, conflicts_with = "join")]
+    pub(super) proxy: Vec<String>,
+    /// IP addresses or blocks of all machines of the cluster, with commas. The firewall opens the cluster port only to them.
+    #[arg(long, value_name = "ADDRESSES", value_parser = block, value_delimiter = ',')]
+    pub(super) nodes: Vec<String>,
     /// Open the ports of the node in ufw or firewalld; otherwise the commands are only printed.
     #[arg(long)]
     pub(super) firewall: bool,
@@ -58,4 +65,8 @@ pub(crate) struct SetupFlags {
     /// Only write files: neither start the node nor test it.
     #[arg(long)]
     pub(super) no_start: bool,
+}
+
+fn block(text: &str) -> Result<String, &'static str> {
+    if is_block(text) { Ok(text.to_owned()) } else { Err("expected an IP address or a block such as 10.0.0.0/24") }
 }

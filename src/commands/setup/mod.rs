@@ -45,6 +45,10 @@ const CERTIFICATE_PATIENCE: Duration = Duration::from_secs(60);
 const NO_DOMAIN: &str = "--domain is missing: give the DNS name that browsers open, or '' if a proxy provides HTTPS; on a further \
                          machine, give --join with the token of the first one";
 
+/// Error of a further machine, whose cluster port would stay closed.
+const NO_NODES: &str = "--nodes is missing: give the IP addresses or the network of all machines of the cluster, to which \
+                        --firewall opens the cluster port";
+
 /// Runs `starling setup` or `starling setup check`.
 ///
 /// # Errors
@@ -57,13 +61,18 @@ pub(crate) fn run(arguments: &Setup) -> Result<(), AnyError> {
     }
 
     let flags = &arguments.flags;
+    let joins = flags.join.is_some() || !flags.seed.is_empty();
+    if flags.firewall && joins && flags.nodes.is_empty() {
+        return Err(NO_NODES.into());
+    }
+
     let file = flags.folder.join(machine::NODE_FILE);
     let token = flags.join.as_deref().map(machine::read_token).transpose()?;
     let Configured { config, environment, has_changed } = configure(flags, &file, token)?;
-    open_firewall(&config, flags.firewall)?;
+    open_firewall(&config, flags)?;
 
     let is_started = !flags.no_start && start(flags, &file, has_changed)?;
-    print_next_machine(&config, environment, shared_settings(&read_file(&file)?), flags.firewall);
+    print_next_machine(&config, environment, shared_settings(&read_file(&file)?), flags);
     if is_started {
         println!();
         test(&file, CERTIFICATE_PATIENCE)?;
@@ -143,6 +152,10 @@ fn complete(config: &mut Config, flags: &SetupFlags, token: Option<JoinToken>) -
     match &mut terminal {
         Some(terminal) => terminal.ask_settings(config, flags, token.is_some(), machine::is_private())?,
         None if token.is_none() && flags.domain.is_empty() => return Err(NO_DOMAIN.into()),
+        None if token.is_none() && config.tls.domain.is_empty() && config.trusted_proxies.is_empty() => {
+            config.trusted_proxies = settings::LOCAL_PROXY.map(str::to_owned).into();
+            println!("The node trusts a proxy on this machine. For one elsewhere, give --proxy with its address.");
+        }
         None => {}
     }
 
@@ -154,6 +167,10 @@ fn write(config: &mut Config, shared: &str, file: &Path) -> Result<(), AnyError>
     let previous = config.clone();
     // The file must not have the section twice.
     config.meetings.private &= shared.is_empty();
+    if shared.lines().any(|line| line.starts_with("trusted_proxies:")) {
+        config.trusted_proxies.clear();
+    }
+
     let mut text = settings::file_text(config, &file.display().to_string());
     if !shared.is_empty() {
         text += &format!("\n# Settings from the join token, which are the same on all nodes.\n{shared}");
@@ -201,27 +218,29 @@ fn environment(config: &Config, flags: &SetupFlags, token: Option<JoinToken>) ->
 }
 
 /// Prints the commands that open the ports, and runs them if the user has asked for it.
-fn open_firewall(config: &Config, is_wanted: bool) -> Result<(), AnyError> {
-    let installed: Vec<Firewall> =
-        Firewall::ALL.into_iter().filter(|firewall| starling::has_program(firewall.program())).collect();
-    if installed.is_empty() {
-        let ports = firewall::ports(config).into_iter().map(|(port, protocol)| match port.first == port.last {
-            true => format!("{}/{protocol}", port.first),
-            false => format!("{}-{}/{protocol}", port.first, port.last),
-        });
-        let ports = ports.collect::<Vec<_>>().join(", ");
-        println!("\nBrowsers and other nodes need these ports: {ports}. This machine has neither ufw nor firewalld.");
-        return Ok(());
-    }
+fn open_firewall(config: &Config, flags: &SetupFlags) -> Result<(), AnyError> {
+    let rules = firewall::rules(config, &flags.nodes);
+    let installed = Firewall::ALL.into_iter().filter(|firewall| starling::has_program(firewall.program()));
+    let commands: Vec<Vec<String>> = installed.flat_map(|firewall| firewall.commands(&rules)).collect();
 
-    let hint = if is_wanted { "" } else { "; --firewall runs these commands" };
-    println!("\nPorts for browsers and other nodes{hint}:");
-    let commands: Vec<Vec<String>> = installed.iter().flat_map(|firewall| firewall.commands(config)).collect();
+    if commands.is_empty() {
+        let ports = rules.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+        println!("\nThe node needs these ports: {ports}. This machine has neither ufw nor firewalld.");
+    } else {
+        let hint = if flags.firewall { "" } else { "; --firewall runs these commands" };
+        println!("\nPorts of the node{hint}:");
+    }
     for command in &commands {
-        println!("  {}", command.join(" "));
+        println!("  {}", firewall::for_shell(command));
+    }
+    if flags.nodes.is_empty() {
+        let port = config.cluster.port;
+        println!(
+            "Further machines also need port {port} for TCP and UDP: repeat this command with --nodes and their addresses."
+        );
     }
 
-    if is_wanted { commands.iter().try_for_each(|command| machine::run(command)) } else { Ok(()) }
+    if flags.firewall { commands.iter().try_for_each(|command| machine::run(command)) } else { Ok(()) }
 }
 
 /// Starts the service, or restarts it with a new configuration. False if this machine has no service for the node.
@@ -242,12 +261,16 @@ fn print_next_machine(
     config: &Config,
     environment: BTreeMap<String, String>,
     shared_settings: String,
-    has_firewall: bool,
+    flags: &SetupFlags,
 ) {
     let mut token = JoinToken::new(config, machine::seeds(config), environment);
     token.shared_settings = shared_settings;
     let token = token.to_text();
-    let firewall = if has_firewall { " --firewall" } else { "" };
+    let firewall = match (flags.firewall, flags.nodes.as_slice()) {
+        (false, _) => String::new(),
+        (true, []) => " --firewall --nodes ADDRESSES".to_owned(),
+        (true, nodes) => format!(" --firewall --nodes {}", nodes.join(",")),
+    };
     println!(
         "\nThis adds the next machine, after `starling` is installed there:\n\n starling setup{firewall} --join {token}\n\n\
          The token contains the keys of the cluster. Shells store commands in their history: bash leaves out those that begin \

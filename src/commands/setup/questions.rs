@@ -2,6 +2,7 @@
 
 use super::flags::SetupFlags;
 use super::join_token::JoinToken;
+use super::settings::LOCAL_PROXY;
 use starling::config::Config;
 use std::io::{BufRead, Error, ErrorKind, Read as _, Write};
 
@@ -70,6 +71,13 @@ impl Terminal<'_> {
             let default = config.tls.email.clone();
             let question = "E-mail address for messages of the certificate authority";
             self.ask_setting(config, question, &default, |config, answer| config.tls.email = answer.to_owned())?;
+        }
+
+        if !has_token && flags.proxy.is_empty() && config.tls.domain.is_empty() {
+            let question = "IP addresses from which the proxy connects";
+            self.ask_setting(config, question, &LOCAL_PROXY.join(" "), |config, answer| {
+                config.trusted_proxies = answer.split_whitespace().map(str::to_owned).collect();
+            })?;
         }
 
         if !has_token && flags.seed.is_empty() {
@@ -149,7 +157,7 @@ mod tests {
     #[test]
     fn flags_leave_fewer_questions() {
         let flags = SetupFlags { domain: vec![String::new()], storage: Some(String::new()), ..SetupFlags::default() };
-        assert_eq!(answered(&flags, "\n\n").1, 2);
+        assert_eq!(answered(&flags, "\n\n\n").1, 3);
         assert!(answered(&flags, "\n").0.is_err(), "the input ends before the second answer");
     }
 }

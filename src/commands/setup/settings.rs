@@ -3,17 +3,18 @@
 use super::flags::SetupFlags;
 use super::join_token::JoinToken;
 use serde_json::Value;
-use starling::config::{Cluster, Config, PortRange, Sources, Tls, load};
+use starling::config::{Cluster, Config, PortRange, SYSTEM_DATA_DIR, Sources, Tls, load};
 use starling_protocol::keys::{KeyRing, Secret};
 
-/// Data directory of the systemd unit.
-const DATA_DIR: &str = "/var/lib/starling";
+/// Addresses of a proxy on this machine.
+pub(crate) const LOCAL_PROXY: [&str; 2] = ["127.0.0.1", "::1"];
 
 /// Settings that `starling setup` writes.
 type Setting = (&'static str, fn(&Config, &Config) -> bool);
-const SETTINGS: [Setting; 7] = [
+const SETTINGS: [Setting; 8] = [
     ("tls.domain", |one, other| one.tls.domain == other.tls.domain),
     ("tls.email", |one, other| one.tls.email == other.tls.email),
+    ("trusted_proxies", |one, other| one.trusted_proxies == other.trusted_proxies),
     ("storage", |one, other| one.storage == other.storage),
     ("rtc.node_ip", |one, other| one.rtc.node_ip == other.rtc.node_ip),
     ("cluster.seeds", |one, other| one.cluster.seeds == other.cluster.seeds),
@@ -68,6 +69,9 @@ pub(crate) fn apply(config: &mut Config, token: Option<&JoinToken>, flags: &Setu
     if let Some(domain) = given(&flags.domain) {
         config.tls.domain = domain;
     }
+    if let Some(proxies) = given(&flags.proxy) {
+        config.trusted_proxies = proxies;
+    }
     if let Some(seeds) = given(&flags.seed) {
         config.cluster.seeds = seeds;
     }
@@ -100,7 +104,7 @@ pub(crate) fn complete(config: &mut Config, api_key: (String, String), cluster_k
         config.cluster.key = Secret::new(cluster_key);
     }
     if config.data_dir.is_empty() {
-        config.data_dir = DATA_DIR.to_owned();
+        config.data_dir = SYSTEM_DATA_DIR.to_owned();
     }
 }
 
@@ -129,6 +133,11 @@ pub(crate) fn file_text(config: &Config, path: &str) -> String {
         .collect::<String>();
 
         text.push('\n');
+    }
+
+    if !config.trusted_proxies.is_empty() {
+        text += "# Proxies that terminate TLS, and name their clients in X-Forwarded-For.\n";
+        text += &format!("trusted_proxies: {}\n\n", list(&config.trusted_proxies));
     }
 
     text += &format!("data_dir: {}\n", quoted(&config.data_dir));
