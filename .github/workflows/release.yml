@@ -61,7 +61,7 @@ jobs:
         run: |
           sha256sum --check SHA256SUMS
           gh release create "$GITHUB_REF_NAME" --draft --verify-tag --title "Starling ${GITHUB_REF_NAME#v}" \
-            --notes "Read docs/upgrading.md before you upgrade." ./*
+            --notes "Read CHANGELOG.md before you upgrade." ./*
         env:
           GH_TOKEN: ${{ github.token }}
           GH_REPO: ${{ github.repository }}
