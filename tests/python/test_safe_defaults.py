@@ -134,7 +134,7 @@ def test_token_opens_no_second_identity(node: Node, room_name: str) -> None:
 
 @pytest.fixture
 def other_machine() -> Iterator[Namespaces]:
-    with closing(Namespaces(1, "plain", "10.79.0")) as network:
+    with closing(Namespaces(1, "plain", "10.79.71")) as network:
         yield network
 
 
@@ -169,7 +169,7 @@ def test_passwords_and_cookies_need_https(other_machine: Namespaces, tmp_path: P
 
 def test_logins_pass_a_trusted_proxy(other_machine: Namespaces) -> None:
     (address,) = other_machine.addresses
-    flags = (*users(), "--bind", address, "--set=trusted_proxies=[10.79.0.0/24]")
+    flags = (*users(), "--bind", address, "--set=trusted_proxies=[10.79.71.0/24]")
     with RemoteNode(flags, prefix=other_machine.prefix(0)) as node:
         for path in LOGINS:
             assert log_in(f"http://{node.address}{path}", headers={"X-Forwarded-For": "203.0.113.5"}).cookies
