@@ -191,7 +191,7 @@ fn objects_config(config: &Config) -> ObjectsConfig {
 }
 
 /// Directory for recordings and objects: the data directory, or a temporary one for a node with the development key.
-fn storage_directory(config: &Config) -> Option<PathBuf> {
+pub(crate) fn storage_directory(config: &Config) -> Option<PathBuf> {
     let directory = crate::cluster::data_dir(config);
     let is_temporary = config.is_open_to_all() && !config.declines_data_dir();
     directory.or_else(|| is_temporary.then(|| std::env::temp_dir().join("starling-development")))

@@ -31,7 +31,7 @@ pub(super) struct Kept {
 impl Retention {
     pub(super) fn new(config: &Config) -> Self {
         Self {
-            has_storage: !config.declines_data_dir() || !config.storage.is_empty(),
+            has_storage: crate::rooms::storage_directory(config).is_some() || !config.storage.is_empty(),
             attendance: config.report.keep,
             content: config.report.content_retention(),
             recordings: config.recording.keep,
