@@ -278,7 +278,10 @@ impl Config {
         self.transcription.add_errors(&mut errors);
         errors.extend(self.admin.validate().err());
         self.meetings.add_errors(&mut errors);
-        errors.extend(relations::errors(self));
+        errors.extend(relations::openid_error(&self.meetings.openid));
+        errors.extend(relations::demo_error(&self.meetings, self.development, self.is_open_to_all()));
+        errors.extend(relations::webhook_key_error(&self.webhook, &self.keys));
+        errors.extend(relations::metrics_error(&self.prometheus));
 
         if !self.report.keep.is_zero() && self.report.keep_content > self.report.keep {
             let value = format!("{}s", self.report.keep_content.as_secs());

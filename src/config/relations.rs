@@ -1,15 +1,13 @@
 //! Checks of settings whose omission would silently admit strangers or drop data.
 
-use super::Config;
 use super::error::ConfigError;
+use super::meetings::{Meetings, OpenId};
+use super::section::Prometheus;
 use starling_openid::EVERY_DOMAIN;
+use starling_protocol::keys::KeyRing;
+use starling_webhooks::Webhook;
 
-pub(super) fn errors(config: &Config) -> impl Iterator<Item = ConfigError> {
-    [openid_error(config), webhook_key_error(config), metrics_error(config), demo_error(config)].into_iter().flatten()
-}
-
-fn openid_error(config: &Config) -> Option<ConfigError> {
-    let openid = &config.meetings.openid;
+pub(super) fn openid_error(openid: &OpenId) -> Option<ConfigError> {
     if !openid.issuer.is_empty() && openid.domains.is_empty() && openid.groups.is_empty() {
         return Some(ConfigError::OpenIdAdmitsAll);
     }
@@ -23,23 +21,23 @@ fn openid_error(config: &Config) -> Option<ConfigError> {
 }
 
 /// Without API keys there is nothing to compare: `config check` accepts a file whose keys come from a flag.
-fn webhook_key_error(config: &Config) -> Option<ConfigError> {
-    if config.webhook.urls.is_empty() || config.keys.is_empty() {
+pub(super) fn webhook_key_error(webhook: &Webhook, keys: &KeyRing) -> Option<ConfigError> {
+    if webhook.urls.is_empty() || keys.is_empty() {
         return None;
     }
 
     let name = "webhook.api_key";
-    match config.webhook.api_key.as_str() {
-        "" if config.keys.iter().count() == 1 => None,
+    match webhook.api_key.as_str() {
+        "" if keys.iter().count() == 1 => None,
         "" => Some(ConfigError::Bounds { name, value: "empty".into(), bounds: "set if there are several API keys" }),
-        key if config.keys.secret(key).is_some() => None,
+        key if keys.secret(key).is_some() => None,
         // The value may be a secret in the wrong place.
         _ => Some(ConfigError::Bounds { name, value: "unknown".into(), bounds: "the name of one of the API keys" }),
     }
 }
 
-fn metrics_error(config: &Config) -> Option<ConfigError> {
-    let is_open = config.prometheus.username.is_empty() && !config.prometheus.password.is_empty();
+pub(super) fn metrics_error(prometheus: &Prometheus) -> Option<ConfigError> {
+    let is_open = prometheus.username.is_empty() && !prometheus.password.is_empty();
     is_open.then(|| ConfigError::Bounds {
         name: "prometheus.username",
         value: "empty".into(),
@@ -47,10 +45,10 @@ fn metrics_error(config: &Config) -> Option<ConfigError> {
     })
 }
 
-fn demo_error(config: &Config) -> Option<ConfigError> {
-    let bounds = match config.development {
-        false if config.meetings.demo => "false outside development mode",
-        true if config.meetings.has_demo_user() && !config.is_open_to_all() => "false on a node with its own API keys",
+pub(super) fn demo_error(meetings: &Meetings, is_development: bool, is_open_to_all: bool) -> Option<ConfigError> {
+    let bounds = match is_development {
+        false if meetings.demo => "false outside development mode",
+        true if meetings.has_demo_user() && !is_open_to_all => "false on a node with its own API keys",
         _ => return None,
     };
     Some(ConfigError::Bounds { name: "meetings.demo", value: "true".into(), bounds })
