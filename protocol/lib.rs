@@ -11,12 +11,14 @@ pub mod keys;
 pub mod limits;
 mod names;
 pub mod partial_message;
+mod realm;
 pub mod response;
 pub mod subroom;
 pub mod text_file;
 pub mod token;
 
 pub use names::{ParticipantIdentity, RoomName};
+pub use realm::Realm;
 
 /// Definitions of LiveKit's server API and signalling, a `google.protobuf.FileDescriptorSet`: services, field names and types, for JSON. The
 /// development manual has the command that made the file from the definitions in the crate livekit-protocol.

@@ -12,6 +12,11 @@ use std::collections::BTreeMap;
 
 pub use crate::keys::{KeyRing, KeyRingError, Secret};
 
+/// Name of the ingress that *Stream from OBS* creates, the only one that a host may manage.
+pub const PAGE_INGRESS_NAME: &str = "OBS";
+/// Identity of that ingress's participant.
+pub const PAGE_INGRESS_IDENTITY: &str = "obs";
+
 /// The claims of an access token.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -39,12 +44,18 @@ pub struct Claims {
     #[serde(skip_serializing_if = "is_zero")]
     pub issued_ms: i64,
     /// Extension: the login or the application's user behind a token for a meeting, such as `password:ada`, `openid:ID`,
-    /// `bigbluebutton:USER_ID` or `jitsi:ID`. Empty for a guest.
+    /// `bbb:APPLICATION:USER_ID` or `jitsi:ID`. Empty for a guest.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub account: String,
     /// Extension: the holder got this token for a token of Jitsi, which need not name a user.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub from_jitsi: bool,
+    /// Extension: the token enters only rooms of this realm; `None` = all rooms of its name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub meeting_realm: Option<crate::Realm>,
+    /// Extension: hash of the account that has made the host link behind the token.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub link_author: Option<u64>,
     /// Display name.
     pub name: String,
     /// `standard`, `ingress`, `egress`, `sip`, `agent`, `connector`, `bridge`; empty = standard.
@@ -234,6 +245,20 @@ impl Claims {
     #[must_use]
     pub fn person(&self) -> &str {
         if self.video.meeting_page && !self.account.is_empty() { &self.account } else { self.identity() }
+    }
+
+    /// The realm of a room that the holder opens. Callers and the encoder of *Stream from OBS* often come before the host, whose realm
+    /// is not known yet.
+    #[must_use]
+    pub fn opens_as(&self) -> Option<crate::Realm> {
+        let is_page_encoder = self.sub == PAGE_INGRESS_IDENTITY && self.name == PAGE_INGRESS_NAME;
+        match self.kind.as_str() {
+            _ if self.meeting_realm.is_some() => self.meeting_realm,
+            "sip" if self.video.meeting_page => None,
+            "ingress" if is_page_encoder => None,
+            _ if self.video.meeting_page => Some(crate::Realm::Page),
+            _ => Some(crate::Realm::Application),
+        }
     }
 
     /// Unix time at which the token was issued, in milliseconds; 0 = unknown.

@@ -5,8 +5,8 @@ use serde_json::{Map, Value};
 use std::collections::BTreeSet;
 
 /// Settings that a reload adopts.
-const ADOPTED: [&str; 7] =
-    ["link_key", "keys", "key_file", "log_level", "logging.level", "admin.users", "admin.session"];
+const ADOPTED: [&str; 8] =
+    ["link_key", "keys", "key_file", "log_level", "logging.level", "admin.users", "admin.session", "meetings.users"];
 /// Sections that a reload adopts.
 const ADOPTED_SECTIONS: [&str; 3] = ["limit.", "scaling.", "webhook."];
 
@@ -34,6 +34,7 @@ pub fn adopt(running: &mut Config, new: &Config) -> ChangedSettings {
     running.logging.level.clone_from(&new.logging.level);
     running.admin.users.clone_from(&new.admin.users);
     running.admin.session = new.admin.session;
+    running.meetings.users.clone_from(&new.meetings.users);
     running.limit.clone_from(&new.limit);
     running.webhook.clone_from(&new.webhook);
 

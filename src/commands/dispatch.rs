@@ -41,6 +41,7 @@ pub(crate) fn run() -> Result<(), AnyError> {
         Command::Report { command } => objects::report(&command, now_s),
         Command::File { command } => objects::file(&command, now_s),
         Command::User { command: UserCommand::Offboard(arguments) } => user::offboard(&arguments, now_s),
+        Command::User { command: UserCommand::Readmit(arguments) } => user::readmit(&arguments, now_s),
         Command::Erase { command } => objects::erase(&command, now_s),
         Command::Backup(arguments) => backup::backup(&arguments, now_s),
         Command::Restore(arguments) => backup::restore(&arguments, now_s),

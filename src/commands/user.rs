@@ -11,8 +11,18 @@ type AnyError = Box<dyn std::error::Error + Send + Sync>;
 
 #[derive(Subcommand)]
 pub(crate) enum UserCommand {
-    /// End a user's logins on all nodes, give the user's meetings to somebody else, and name what remains.
+    /// End a user's logins and refuse new ones, give the user's meetings to somebody else, and name what remains.
     Offboard(Offboard),
+    /// Let an offboarded user log in again.
+    Readmit(Readmit),
+}
+
+#[derive(Args)]
+pub(crate) struct Readmit {
+    /// The name or the account that was offboarded.
+    user: String,
+    #[command(flatten)]
+    flags: ApiFlags,
 }
 
 #[derive(Args)]
@@ -51,6 +61,13 @@ pub(crate) fn offboard(arguments: &Offboard, now_s: fn() -> i64) -> Result<(), A
     ];
     print_answer(flags, &done, &report.concat());
 
+    Ok(())
+}
+
+pub(crate) fn readmit(Readmit { user, flags }: &Readmit, now_s: fn() -> i64) -> Result<(), AnyError> {
+    let path = format!("/admin/api/v1/users/{}/readmit", encode_segment(user));
+    let done = run(flags, now_s, async |client| client.post_patiently(&path, &json!({})).await)?;
+    print_answer(flags, &done, &format!("{} can log in again.", text(&done["account"])));
     Ok(())
 }
 

@@ -19,7 +19,7 @@ pub enum MeetingAccess {
     #[default]
     #[serde(alias = "false")]
     Off,
-    /// Any room is open to everybody.
+    /// Everybody joins meetings by their names.
     Open,
     /// Guests need a link, and users log in.
     Link,
@@ -92,7 +92,7 @@ impl OpenId {
 pub struct Meetings {
     /// Access without a token from an application.
     pub access: MeetingAccess,
-    /// Whether a meeting with an owner belongs to the owner and the co-owners, so that other users are guests there.
+    /// Whether only the owner and the co-owners of a meeting are its hosts by their login.
     pub private: bool,
     /// Users who may log in with a password.
     pub users: Vec<MeetingUser>,
@@ -129,7 +129,7 @@ impl Default for Meetings {
     fn default() -> Self {
         Self {
             access: MeetingAccess::default(),
-            private: false,
+            private: true,
             users: Vec::new(),
             session: 7 * 24 * 3_600,
             openid: OpenId::default(),

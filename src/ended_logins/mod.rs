@@ -1,4 +1,4 @@
-//! Logins that have ended before their cookies expire: by a logout, or because an operator has ended all logins of an account.
+//! Logins that have ended before their cookies expire: by a logout, or because an operator has offboarded the account.
 //! Cookies are signed tokens that every node accepts, so every node has the whole table.
 
 mod stamp;
@@ -6,6 +6,7 @@ mod table;
 
 pub(crate) use stamp::LoginStamp;
 
+use starling_access::Alias;
 use starling_cluster::messaging::{ClusterHandle, MessageHandler};
 use starling_runtime::calls::Unavailable;
 use starling_runtime::clock;
@@ -64,14 +65,24 @@ impl EndedLogins {
         self.registry.is_complete()
     }
 
+    /// The time since this node's start, as long as its own disk is its only source.
+    pub(crate) fn time_unconfirmed(&self) -> Option<Duration> {
+        self.registry.time_unconfirmed()
+    }
+
     /// The table, for backups.
     pub(crate) fn table(&self) -> &dyn ExportedTable {
         &self.registry
     }
 
-    /// The stamp for a new login.
-    pub(crate) fn begin(&self, account: &str) -> LoginStamp {
-        self.registry.table().begin(account, rand::random(), now_ms())
+    /// The stamp for a new login; `None` for an offboarded account.
+    pub(crate) fn begin(&self, account: &str) -> Option<LoginStamp> {
+        let table = self.registry.table();
+        (!table.is_offboarded(Alias::of(account))).then(|| table.begin(account, rand::random(), now_ms()))
+    }
+
+    pub(crate) fn is_offboarded(&self, account: Alias) -> bool {
+        self.registry.table().is_offboarded(account)
     }
 
     pub(crate) fn has_ended(&self, account: &str, stamp: LoginStamp) -> bool {
@@ -99,10 +110,17 @@ impl EndedLogins {
         self.store(&[change]).await
     }
 
-    /// Ends all logins and meeting tokens of these accounts on all nodes.
+    /// Ends all logins and meeting tokens of these accounts on all nodes, and refuses new ones.
     pub(crate) async fn end_all(&self, accounts: &[String]) -> Result<(), Unavailable> {
         let end = |account: &String| self.registry.table().end_all(account, now_ms());
         let changes: Vec<AccountRow> = accounts.iter().map(end).collect();
+        self.store(&changes).await
+    }
+
+    /// Lets these accounts log in again.
+    pub(crate) async fn readmit(&self, accounts: &[String]) -> Result<(), Unavailable> {
+        let readmit = |account: &String| self.registry.table().readmit(account);
+        let changes: Vec<AccountRow> = accounts.iter().filter_map(readmit).collect();
         self.store(&changes).await
     }
 
@@ -111,7 +129,7 @@ impl EndedLogins {
         if self.registry.store().await {
             Ok(())
         } else {
-            Err(Unavailable::new("the storage has not accepted the end of the login, so a restart may undo it"))
+            Err(Unavailable::new("the storage has not accepted the change of the login, so a restart may undo it"))
         }
     }
 }

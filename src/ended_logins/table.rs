@@ -5,6 +5,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
+use starling_access::Alias;
 use starling_cluster::messaging::Topic;
 use starling_tables::{Table, all_but_latest};
 use std::borrow::Cow;
@@ -46,8 +47,10 @@ impl Logout {
 pub(super) struct AccountRow {
     /// Hash of the account, so that the table holds no names.
     key: String,
-    /// Latest end of all logins; 0 = none. It also ends the meeting tokens up to this date.
+    /// Latest offboarding; 0 = none. It ends all logins, and the meeting tokens up to this date.
     ended_ms: i64,
+    /// The latest `ended_ms` after which an operator has let the account log in again.
+    readmitted_ms: i64,
     /// A date after those of all the account's meeting tokens, by the clocks of the nodes that issued them.
     newest_token_ms: i64,
     logouts: BTreeSet<Logout>,
@@ -63,6 +66,7 @@ impl AccountRow {
 
     fn merge(&mut self, other: Self) {
         self.ended_ms = self.ended_ms.max(other.ended_ms);
+        self.readmitted_ms = self.readmitted_ms.max(other.readmitted_ms);
         self.newest_token_ms = self.newest_token_ms.max(other.newest_token_ms);
         self.logged_out_until_ms = self.logged_out_until_ms.max(other.logged_out_until_ms);
         self.expires_ms = self.expires_ms.max(other.expires_ms);
@@ -73,6 +77,10 @@ impl AccountRow {
         }
         let until_ms = self.logged_out_until_ms;
         self.logouts.retain(|logout| logout.issued_ms > until_ms);
+    }
+
+    fn is_offboarded(&self) -> bool {
+        self.ended_ms > self.readmitted_ms
     }
 
     fn ends_nothing(&self) -> bool {
@@ -113,14 +121,30 @@ impl LoginTable {
 
     pub(super) fn has_ended(&self, account: &str, stamp: LoginStamp) -> bool {
         self.row(account).is_some_and(|row| {
-            stamp.after_ms < row.ended_ms
+            row.is_offboarded()
+                || stamp.after_ms < row.ended_ms
                 || stamp.issued_ms <= row.logged_out_until_ms
                 || row.logouts.contains(&Logout::of(stamp))
         })
     }
 
     pub(super) fn ends_token(&self, account: &str, issued_ms: i64) -> bool {
-        self.row(account).is_some_and(|row| row.ended_ms > 0 && issued_ms <= row.ended_ms)
+        self.row(account).is_some_and(|row| row.is_offboarded() || row.ended_ms > 0 && issued_ms <= row.ended_ms)
+    }
+
+    /// Whether the account with this alias must not log in. An alias and a key are beginnings of the same hash.
+    pub(super) fn is_offboarded(&self, account: Alias) -> bool {
+        let prefix = URL_SAFE_NO_PAD.encode(&account.0[..6]);
+        let mut rows = self.rows.range(prefix.clone()..).take_while(|(key, _)| key.starts_with(&prefix));
+        rows.any(|(key, row)| {
+            row.is_offboarded() && URL_SAFE_NO_PAD.decode(key).is_ok_and(|hash| hash.starts_with(&account.0))
+        })
+    }
+
+    /// Lets an offboarded account log in again. Its earlier logins and tokens stay ended.
+    pub(super) fn readmit(&self, account: &str) -> Option<AccountRow> {
+        let row = self.row(account).filter(|row| row.is_offboarded())?;
+        Some(AccountRow { readmitted_ms: row.ended_ms, ..row.clone() })
     }
 
     /// Ends one login, which would last until `until_s`.
@@ -280,7 +304,11 @@ mod tests {
         table.merge(table.end_all(ADA, NOW_MS));
         assert!(table.has_ended(ADA, login));
         assert!(table.ends_token(ADA, token.issued_ms));
+        assert!(table.is_offboarded(Alias::of(ADA)) && !table.is_offboarded(Alias::of(BOB)));
+        assert!(table.has_ended(ADA, table.begin(ADA, 3, NOW_MS)));
 
+        table.merge(table.readmit(ADA).expect("an offboarded account"));
+        assert!(table.has_ended(ADA, login) && !table.is_offboarded(Alias::of(ADA)));
         let later_login = table.begin(ADA, 2, NOW_MS - HOUR_MS);
         let later_token = table.date_token(ADA, NOW_MS - HOUR_MS);
         assert!(!table.has_ended(ADA, later_login));

@@ -3,6 +3,7 @@
 use super::refusal::Refusal;
 use super::state::HttpState;
 use crate::ended_logins::EndedLogins;
+use starling_access::Alias;
 use starling_cluster::messaging::ClusterHandle;
 use starling_runtime::calls::Unavailable;
 use starling_runtime::clock;
@@ -14,6 +15,15 @@ use tokio::task::JoinSet;
 /// The account of a user of the admin page. Its logouts are stored apart from those of the meeting page.
 pub(super) fn admin_account(name: &str) -> String {
     format!("admin:{name}")
+}
+
+/// The accounts of `password:NAME` or `openid:ID` on both pages.
+fn accounts_of(account: &str) -> Result<Vec<String>, Refusal> {
+    match account.split_once(':') {
+        Some(("password", name)) if !name.is_empty() => Ok(vec![account.to_owned(), admin_account(name)]),
+        Some(("openid", id)) if !id.is_empty() => Ok(vec![account.to_owned()]),
+        _ => Err(Refusal::Body("the account must be password:NAME or openid:ID".into())),
+    }
 }
 
 impl HttpState {
@@ -55,18 +65,25 @@ impl HttpState {
         Ok(logins.as_ref())
     }
 
-    /// Ends the present logins of `password:NAME` or `openid:ID` on all nodes, and those of `NAME` to the admin page. The user can
-    /// log in again.
+    /// Ends the present logins of `password:NAME` or `openid:ID` on all nodes, and those of `NAME` to the admin page. The user cannot
+    /// log in until [`Self::readmit`].
     ///
     /// # Errors
     /// [`Refusal`] for another form of account, and if the change cannot be stored.
     pub(crate) async fn end_logins(&self, account: &str) -> Result<(), Refusal> {
-        let accounts = match account.split_once(':') {
-            Some(("password", name)) if !name.is_empty() => vec![account.to_owned(), admin_account(name)],
-            Some(("openid", id)) if !id.is_empty() => vec![account.to_owned()],
-            _ => return Err(Refusal::Body("the account must be password:NAME or openid:ID".into())),
-        };
-        Ok(self.logins().await?.end_all(&accounts).await?)
+        Ok(self.logins().await?.end_all(&accounts_of(account)?).await?)
+    }
+
+    /// Lets an offboarded user log in again.
+    ///
+    /// # Errors
+    /// As [`Self::end_logins`].
+    pub(crate) async fn readmit(&self, account: &str) -> Result<(), Refusal> {
+        Ok(self.logins().await?.readmit(&accounts_of(account)?).await?)
+    }
+
+    pub(crate) fn is_offboarded(&self, account: Alias) -> bool {
+        self.ended_logins.get().is_some_and(|logins| logins.is_offboarded(account))
     }
 
     /// Whether [`Self::end_logins`] has ended the account's meeting token with this date.

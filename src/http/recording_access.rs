@@ -4,14 +4,17 @@
 //! | kind | ends when |
 //! |---|---|
 //! | plain, from a host or an application | it expires, or the meeting's owner stops sharing |
+//! | of a user, made as a host | the same, or the user loses the rights to the meeting |
 //! | of a past meeting's page | the owner stops sharing that page |
 //! | of the owner | a day has passed, or the owner stops sharing any page of the meeting |
 
 use super::clock;
+use super::meetings::authors::Authors;
 use super::recording_link::{self, RECORDING_LINKS, SAME_LINK_S, short_expiry};
 use super::refusal::Refusal;
 use super::state::HttpState;
 use starling_access::derived_keys::derive_all;
+use starling_egress::EgressFilter;
 use starling_meeting::breakouts::main_room_or_self;
 use starling_protocol::RoomName;
 use starling_revocation::Revocation;
@@ -51,7 +54,15 @@ pub(super) fn for_viewers(id: &str) -> String {
 
 /// Whether a link of any kind opens this recording.
 pub(super) async fn opens(state: &HttpState, link: &str, id: &str) -> Result<bool, Refusal> {
-    if is_link(state, link, id) {
+    if !is_signed_for(state, link, id).await? {
+        return Ok(false);
+    }
+    state.require_confirmed().await?;
+    Ok(true)
+}
+
+async fn is_signed_for(state: &HttpState, link: &str, id: &str) -> Result<bool, Refusal> {
+    if is_link(state, link, id) || has_entitled_author(state, link, id).await? {
         return Ok(!is_unshared(state, id).await?);
     }
     let Some(node) = state.services()?.rooms.node() else { return Ok(false) };
@@ -62,6 +73,20 @@ pub(super) async fn opens(state: &HttpState, link: &str, id: &str) -> Result<boo
     let Some(meeting) = state.stored_meetings().await?.get(&room) else { return Ok(false) };
     let mut subjects = meeting.shares().map(|share| for_page(id, share)).chain([for_owner(id, &meeting)]);
     Ok(subjects.any(|subject| is_link(state, link, &subject)))
+}
+
+async fn has_entitled_author(state: &HttpState, link: &str, id: &str) -> Result<bool, Refusal> {
+    let keys = derive_all(&state.keys.get(), RECORDING_LINKS);
+    let now_s = clock::now_s();
+    if !recording_link::has_author(link, id, &keys, now_s) {
+        return Ok(false);
+    }
+
+    let filter = EgressFilter { id: id.to_owned(), ..EgressFilter::default() };
+    let Some(recording) = state.services()?.rooms.recordings(filter).await?.pop() else { return Ok(false) };
+    state.stored_meetings().await?;
+    let authors = Authors::of(state, RoomName::from_ref(&recording.room_name));
+    Ok(authors.entitled.iter().any(|author| recording_link::is_by(link, id, *author, &keys, now_s)))
 }
 
 /// Whether the owner has withdrawn the plain links of a recording.

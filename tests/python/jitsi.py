@@ -11,9 +11,13 @@ SECRET = "secret-of-mattermost".ljust(64, "x")
 FLAGS = ("--set", f"integrations.jitsi={json.dumps({'mattermost': SECRET})}")
 
 
+def signed(room: str, application: str = "mattermost", secret: str = SECRET, **user) -> str:
+    """Jitsi's token for a room, or with `*` for all."""
+    return jwt.encode({"iss": application, "room": room, "exp": int(time.time()) + 600, "context": {"user": user}}, secret)
+
+
 def join(node, room: str, **user) -> str:
     """The access token that the meeting page gets for a user of the application."""
-    signed = jwt.encode({"iss": "mattermost", "room": room, "exp": int(time.time()) + 600, "context": {"user": user}}, SECRET)
-    status, text = post(node, "/meet/join", "", {"room": room, "name": user["name"], "jwt": signed})
+    status, text = post(node, "/meet/join", "", {"room": room, "name": user["name"], "jwt": signed(room, **user)})
     assert status == 200, text
     return json.loads(text)["token"]

@@ -13,6 +13,8 @@ MODERATOR, ATTENDEE, FORMER_ATTENDEE = {"moderator"}, {"attendee"}, {"former att
 MEMBER, SERVER = {"member"}, {"server"}
 # Logins to the meeting page, without a token.
 OWNER, COLLEAGUE = {"owner"}, {"colleague"}
+# An application's token with all grants for another room. It is judged by the rows that name a thing of the meeting.
+NEIGHBOUR = {"neighbour"}
 MONITOR, VIEWER, OPERATOR = {"monitor"}, {"viewer"}, {"operator"}
 
 HOSTS = HOST | COHOST | MODERATOR
@@ -22,7 +24,7 @@ READERS = VIEWER | OPERATOR
 ADMINS = MONITOR | READERS
 INVITERS = HOSTS | INVITEE | SERVER | OPERATOR
 NOBODY: set[str] = set()
-EVERYBODY = PRESENT | INVITEE | REMOVED | FORMER_ATTENDEE | SERVER | USERS | ADMINS | {"stranger"}
+EVERYBODY = PRESENT | INVITEE | REMOVED | FORMER_ATTENDEE | SERVER | USERS | ADMINS | NEIGHBOUR | {"stranger"}
 
 
 @dataclass(frozen=True)
@@ -125,8 +127,11 @@ RECORDINGS = [
 ]
 
 START_PAGE = [
-    Row("POST /meet/join", USERS, {"room": "another", "name": "Eve"}, succeeds=True),
-    Row("POST /meet/live", USERS, {"room": "another"}, succeeds=True),
+    *(
+        Row(f"POST /meet/{path}", allowed, {"room": room}, succeeds=True)
+        for room, allowed in (("{free_name}", USERS), ("{meeting}", OWNER), ("{application_room}", NOBODY))
+        for path in ("join", "live")
+    ),
     Row("GET /meet/exists", USERS, path="/meet/exists?room=another", succeeds=True),
     *rows(USERS, "GET /meet/meetings", "POST /meet/meetings", "GET /meet/past", "GET /meet/recordings"),
     *rows(USERS, "DELETE /meet/recordings/{id}", "POST /meet/recordings/{id}/transcribe", "DELETE /meet/past/{room}/{id}"),
@@ -205,7 +210,7 @@ ADMIN_API = [
     *admin(OPERATOR, "GET", "backup"),
     *admin(OPERATOR, "POST", "imports imports/check"),
     *admin(OPERATOR, "POST", "restore files/{id}/delete reports/{sid}/delete meetings/{room}/delete meetings/{room}/erase people/{identity}/erase"),
-    *admin(OPERATOR, "POST", "users/{user}/offboard rebalance"),
+    *admin(OPERATOR, "POST", "users/{user}/offboard users/{user}/readmit rebalance"),
     *admin(OPERATOR, "POST", " ".join(f"nodes/{{node}}/{verb}" for verb in ("cordon", "uncordon", "drain", "undrain", "forget", "roles"))),
     *admin(OPERATOR, "POST", " ".join(f"recordings/{{id}}/{verb}" for verb in ("delete", "link", "pause", "resume", "retry", "stop", "transcribe"))),
     *admin(OPERATOR, "POST", " ".join(f"rooms/{{room}}/{verb}" for verb in ("close", "move", "record", "stream", "participants/{identity}/remove"))),
@@ -218,6 +223,16 @@ ENTRANCES = [
 ]
 
 TABLE = [*PUBLIC, *OWN_SECRETS, *MEETING, *RECORDINGS, *START_PAGE, *SERVER_API, *ADMIN_API, *ENTRANCES]
+
+# The links that an owner has made: whether each still works once its author is no longer one.
+LINKS_OF_FORMER_OWNER = {
+    "guest link": True,
+    "host link": False,
+    "host link of that link's holder": False,
+    "shared page": False,
+    "link to a recording": False,
+    "recording on the start page": False,
+}
 
 # The entrances without HTTP, by the secret that their user presents: whether it opens the meeting at each moment.
 MOMENTS = ("in the meeting", "after a removal", "after a dead host", "after the end", "after its withdrawal")

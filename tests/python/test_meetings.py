@@ -63,10 +63,11 @@ def test_withdrawn_links_are_refused_after_the_death_and_restart_of_all_nodes():
         until("the room's other links are withdrawn too", lambda: command(two, "meeting", "withdraw", "weekly board").returncode == 0)
         two.kill()
         for name in ("one", "two"):
-            cluster.start(name, seeds=[])
+            cluster.start(name)
+        cluster.await_all()
         # The node that was dead meanwhile learns the rest from the other one.
-        assert join(cluster.nodes["one"], single)[0] == 410
-        assert [join(cluster.nodes["two"], path)[0] for path in (single, other, kept)] == [410, 410, 200]
+        for node in cluster.nodes.values():
+            assert [join(node, path)[0] for path in (single, other, kept)] == [410, 410, 200]
 
 
 @pytest.fixture

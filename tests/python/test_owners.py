@@ -5,7 +5,6 @@ import json
 from contextlib import closing
 from functools import cache
 
-import jitsi
 import pytest
 import requests
 from bigbluebutton import ask_room
@@ -24,8 +23,6 @@ from test_storage import ask
 from test_stored_meetings import User, entry_of, with_login
 
 from cluster import Cluster, admin, cluster_of, command, get, operate, post, request, until
-
-PRIVATE = ("--set", "meetings.private=true")
 
 
 @cache
@@ -71,7 +68,7 @@ def close(node, room: str, session: Session) -> str:
 
 @pytest.mark.gate
 def test_private_meeting_belongs_to_its_owner_and_co_owners():
-    with cluster_of("one", "two", args=(*with_staff(), *PRIVATE)) as cluster:
+    with cluster_of("one", "two", args=with_staff()) as cluster:
         one, two = cluster.nodes.values()
         ada, bob, cem = (Colleague(one, name) for name in ("ada", "bob", "cem"))
         made = ada.ask(one, "POST", "meetings", title="Board", entry="waiting", keep_content=True, co_owners=["bob"])
@@ -98,7 +95,7 @@ def test_private_meeting_belongs_to_its_owner_and_co_owners():
 
 
 def test_co_owners_are_named_by_address_id_or_group():
-    with closing(OpenIdProvider()) as provider, Node((*with_staff(), *PRIVATE, *provider.settings())) as node:
+    with closing(OpenIdProvider()) as provider, Node((*with_staff(), *provider.settings())) as node:
         named = ["Eve@example.org", "openid:u-7", "group:Year 7"]
         room = Colleague(node, "ada").ask(node, "POST", "meetings", title="Maths", co_owners=named)["room"]
         many = [f"group {number}" for number in range(300)]
@@ -121,7 +118,7 @@ def test_co_owners_are_named_by_address_id_or_group():
 
 @pytest.mark.gate
 def test_removed_co_owner_leaves_the_meeting_and_the_others_stay():
-    with closing(OpenIdProvider()) as provider, Node((*with_staff(), *PRIVATE, *provider.settings())) as node:
+    with closing(OpenIdProvider()) as provider, Node((*with_staff(), *provider.settings())) as node:
         ada = Colleague(node, "ada")
         room, link = ada.ask(node, "POST", "meetings", title="Maths", co_owners=["bob", "group:Year 7", "group:Year 8"])["path"].split("/")[2:]
         users = [
@@ -152,7 +149,7 @@ def test_removed_co_owner_leaves_the_meeting_and_the_others_stay():
 
 @pytest.mark.gate
 def test_host_who_stores_a_meeting_with_a_token_alone_is_its_owner():
-    with Node((*with_staff(), *PRIVATE)) as node:
+    with Node(with_staff()) as node:
         ada, bob = Colleague(node, "ada"), Colleague(node, "bob")
         for room, path, body in [("art", "/meet/links", {"room": "art", "title": "Art"}), ("music", "/meet/room/entry/mode", {"mode": "waiting"})]:
             with Session(node, host := ada.token(node, room)):
@@ -161,24 +158,22 @@ def test_host_who_stores_a_meeting_with_a_token_alone_is_its_owner():
 
 
 @pytest.mark.gate
-def test_typed_name_gives_no_room_of_an_ingress_or_a_nameless_jitsi_user():
-    with cluster_of("one", args=(*with_staff(), *jitsi.FLAGS)) as cluster:
+def test_typed_name_gives_no_room_of_an_ingress():
+    with cluster_of("one", args=with_staff()) as cluster:
         node = cluster.nodes["one"]
         ada = Colleague(node, "ada")
         ada.token(node, "team", title="Team")
 
         def send_from(identity: str) -> None:
-            ingress = {"input_type": "WHIP_INPUT", "room_name": "team", "participant_identity": identity}
+            ingress = {"input_type": "WHIP_INPUT", "room_name": "team", "participant_identity": identity, "participant_name": identity.upper()}
             key = json.loads(post(node, "/twirp/livekit.Ingress/CreateIngress", token("team", "app", {"ingressAdmin": True}), ingress)[1])[
                 "stream_key"
             ]
             assert request(node, "POST", "/whip", {"Authorization": f"Bearer {key}", **SDP}, OFFER)[0] == 201
 
         send_from("camera")
-        with Session(node, ada.token(node, "team")) as session:
-            close(node, "team", session)
-        with Session(node, jitsi.join(node, "team", name="Eve")), Session(node, ada.token(node, "team")) as session:
-            close(node, "team", session)
+        assert ada.role(node, "team") == "link_required"
+        operate(node, "rooms/team/close")
         send_from("obs")
         with Session(node, ada.token(node, "team")) as session:
             until("the room is hers", lambda: ada.ask(node, "GET", "meetings/team/attendance")["sessions"])
@@ -188,11 +183,11 @@ def test_typed_name_gives_no_room_of_an_ingress_or_a_nameless_jitsi_user():
 
 @pytest.mark.gate
 def test_typed_name_gives_no_rooms_of_applications_or_colleagues():
-    with cluster_of("one", args=with_staff()) as cluster:
+    with cluster_of("one", args=(*with_staff(), "--set", "meetings.private=false")) as cluster:
         node = cluster.nodes["one"]
         ada, bob = Colleague(node, "ada"), Colleague(node, "bob")
         foreign = []
-        with Session(node, token("team", "patient-1")) as running, Session(node, ada.token(node, "team", title="Team")):
+        with Session(node, bob.token(node, "team")) as running, Session(node, ada.token(node, "team", title="Team")):
             assert ada.ask(node, "GET", "meetings/team/attendance")["sessions"] == []
             foreign.append(close(node, "team", running))
         with Session(node, ada.token(node, "team")) as first, Session(node, token("team", "patient-2")):
@@ -202,7 +197,7 @@ def test_typed_name_gives_no_rooms_of_applications_or_colleagues():
         with Session(node, bob.token(node, "team")) as early, Session(node, ada.token(node, "team")):
             until("the room is hers", lambda: ada.ask(node, "GET", "meetings/team/attendance")["sessions"])
             own = close(node, "team", early)
-        with Session(node, token("locked", "patient")) as running, Session(node, host := ada.token(node, "locked")):
+        with Session(node, bob.token(node, "locked")) as running, Session(node, host := ada.token(node, "locked")):
             headers = {"Authorization": f"Bearer {host}"}
             assert ada.browser.post(f"http://{node.address}/meet/room/locks/set", json={"locks": {"chat": True}}, headers=headers, timeout=10).ok
             foreign.append(close(node, "locked", running))
@@ -226,14 +221,13 @@ async def test_title_gives_no_later_recordings_of_an_application(tmp_path):
         async with joined(f"ws://{node.address}", token("clinic", "patient")) as patient:
             await patient.publish_audio()
             recording = json.loads(post(node, "/twirp/livekit.Egress/StartRoomCompositeEgress", recorder, request)[1])["egress_id"]
-            with Session(node, ada.token(node, "clinic")):
-                await asyncio.to_thread(until, "the recording is listed", lambda: recording in str(admin(node, "recordings")))
-                assert (ada.ask(node, "GET", "recordings")["recordings"], ada.past(node)) == ([], [])
-                assert ada.send(node, "DELETE", f"recordings/{recording}").status_code == 404
+            await asyncio.to_thread(until, "the recording is listed", lambda: recording in str(admin(node, "recordings")))
+            assert (ada.ask(node, "GET", "recordings")["recordings"], ada.past(node)) == ([], [])
+            assert ada.send(node, "DELETE", f"recordings/{recording}").status_code == 404
 
 
 def test_offboarding_outlives_an_absent_node_a_restart_and_an_older_backup(tmp_path):
-    with cluster_of("one", "two", "three", args=(*with_staff(), *PRIVATE)) as cluster:
+    with cluster_of("one", "two", "three", args=with_staff()) as cluster:
         one, two, three = cluster.nodes.values()
         ada, bob, cem = (Colleague(one, name) for name in ("ada", "bob", "cem"))
         made = ada.ask(one, "POST", "meetings", title="Board")
@@ -256,7 +250,7 @@ def test_offboarding_outlives_an_absent_node_a_restart_and_an_older_backup(tmp_p
             done = run(one, "user", "offboard", "ada", "--to", "bob")
             present.receive("leave")
             waiting.receive("leave")
-        assert done == planned and "meetings.users" in done["remaining"][0]
+        assert done == planned and "guest links" in done["remaining"][0]
         assert [done[key] for key in ("transferred", "co_owner_removed", "disconnected")] == [[room], [shared], sorted([shared, guarded])]
         expected = {(room, "new owner"), (shared, "co-owner removed"), (shared, "offboarded"), (guarded, "offboarded")}
         until("the trail has each change", lambda: expected <= {(each.get("room"), each.get("detail")) for each in entries(one)})
@@ -269,7 +263,10 @@ def test_offboarding_outlives_an_absent_node_a_restart_and_an_older_backup(tmp_p
         run(three, "restore", tmp_path / "before.tar")
         for node in (one, two, three):
             until("the meeting is bob's", lambda node=node: bob.rooms(node) == [room] and bob.past(node) == [past])
-            assert (ada.send(node, "GET", "meetings").status_code, Colleague(node, "ada").rooms(node)) == (401, [])
+            assert (
+                ada.send(node, "GET", "meetings").status_code,
+                ada.send(node, "POST", "session", user="ada", password="correct horse").status_code,
+            ) == (401, 401)
             assert join(node, made["path"])[1]["role"] == "guest"
 
 
@@ -277,7 +274,7 @@ def test_offboarding_outlives_an_absent_node_a_restart_and_an_older_backup(tmp_p
 def test_released_node_blocks_co_owners_and_offboarding(release):
     with Cluster(with_staff()) as cluster:
         cluster.start("old", binary=release.binary())
-        new = cluster.start("new", *PRIVATE)
+        new = cluster.start("new")
         cluster.await_all()
         ada = Colleague(new, "ada")
         assert "node old needs an upgrade" in ada.send(new, "POST", "meetings", title="Board", co_owners=["bob"]).text
@@ -295,5 +292,5 @@ def test_typed_meeting_of_a_released_node_keeps_its_past_meetings(release):
             until("the room is recorded", lambda: admin(old, "meetings")["meetings"][0]["room_sids"])
             past = close(old, "team", session)
         old.stop()
-        new = cluster.start("one", *PRIVATE)
+        new = cluster.start("one")
         assert (Colleague(new, "ada").past(new), Colleague(new, "bob").role(new, "team")) == ([past], "link_required")

@@ -2,18 +2,24 @@
 
 import itertools
 import json
+import os
 import re
+import subprocess
 import time
 from contextlib import ExitStack
+from pathlib import Path
+from types import SimpleNamespace
 
 import jitsi
 import pytest
+from agent_worker import Worker
 from bigbluebutton import FLAGS, Application, ask_room
-from node import KEY, ROOT, SECRET, Node, admin_token, claims, server_token, sign, token
+from node import BINARY, KEY, ROOT, SECRET, Node, admin_token, claims, server_token, sign, token
 from released import releases_with
-from role_table import TABLE, Row
+from role_table import LINKS_OF_FORMER_OWNER, TABLE, Row
 from signal_client import Session, join_path
 from test_audit import entries
+from test_chart import rendered
 from test_ingress import OFFER
 from test_passwords import hash_of
 from test_persons import claims_of, identity_of, next_token, refusal, room_service
@@ -49,13 +55,17 @@ def test_every_route_has_a_row_in_the_table():
     assert {row.route for row in TABLE} == documented_routes()
 
 
-def private_meetings() -> tuple[str, ...]:
-    users = json.dumps([{"name": name, "password_hash": hash_of("correct horse")} for name in ("ada", "bob")])
-    return ("--set", "meetings.access=link", "--set", "meetings.private=true", "--set", f"meetings.users={users}")
+def logins() -> tuple[str, ...]:
+    users = json.dumps([{"name": name, "password_hash": hash_of("correct horse")} for name in ("ada", "bob", "cem", "dan")])
+    return ("--set", "meetings.access=link", "--set", f"meetings.users={users}")
 
 
 def bearer(access: str) -> dict:
     return {"Authorization": f"Bearer {access}"}
+
+
+def names_the_meeting(row: Row) -> bool:
+    return bool(re.search(r"\{(meeting|past_meeting|recording|earlier_recording|file)\}", f"{row.path} {row.body}"))
 
 
 class School:
@@ -72,7 +82,9 @@ class School:
         self.links = {
             role: self.ask(bearer(self.server), "/meet/links", room=self.room, role=role)["path"].split("/")[-1] for role in ("guest", "host")
         }
-        self.names = {"meeting": self.room}
+        self.names = {"meeting": self.room, "application_room": "clinic"}
+        self.neighbour = sign(claims(sub=None, video={**grants, "agent": False, "room": "clinic", "onlyRoom": True}))
+        self.ask(bearer(self.server), "/twirp/livekit.RoomService/CreateRoom", name="clinic", empty_timeout=3600)
 
         earlier = self.ask(self.owner, "/meet/join", room=self.room, name="Ada")["token"]
         self.enter(earlier)
@@ -110,6 +122,56 @@ class School:
         ask_room(self.node, host, "entry/cohost", identity=identity_of(guest))
         return next_token(session, is_host=True)
 
+    def new_job(self) -> str:
+        """The token with which an agent joins the meeting."""
+        worker = self.stack.enter_context(Worker(self.node))
+        worker.register("minutes")
+        self.ask(bearer(self.server), "/twirp/livekit.AgentDispatchService/CreateDispatch", room=self.room, agent_name="minutes")
+        return worker.accept()[1].token
+
+    def begin(self) -> dict[str, str]:
+        """Begins the meeting, with a recording and a file. Returns the participants' tokens by their roles."""
+        host = self.by_link("host")
+        self.enter(host)
+        self.names["recording"] = self.record(host)
+        self.names["file"] = self.ask(bearer(host), "/files?name=plan.txt")["id"]
+        return {"host": host, "cohost": self.new_cohost(host), "guest": self.by_link("guest"), "member": token(self.room, "member")}
+
+    def name_co_owners(self, *names: str) -> None:
+        body = json.dumps({"co_owners": names})
+        assert request(self.node, "PATCH", f"/meet/meetings/{self.room}", {**self.owner, **JSON}, body)[0] == 200
+
+    def links_by(self, login: dict) -> dict[str, str]:
+        """One link of each kind that an owner can make, as the paths at which their pages ask for access."""
+
+        def invite(access: str, role: str) -> str:
+            return self.ask(bearer(access), "/meet/links", room=self.room, role=role)["path"].split("/")[-1]
+
+        def of_meeting(link: str) -> str:
+            return f"/meet/session?room={self.room}&link={link}"
+
+        def of_recording(path: str) -> str:
+            return "/recordings/{}/status?link={}".format(*path.split("/")[2:])
+
+        host = self.ask(login, "/meet/join", room=self.room)["token"]
+        self.enter(host)
+        host_link = invite(host, "host")
+        holder = self.ask({}, "/meet/join", room=self.room, link=host_link)["token"]
+        past = f"/meet/past/{self.names['past_meeting']}"
+        listed = json.loads(request(self.node, "GET", "/meet/recordings", login)[1])["recordings"]
+        return {
+            "guest link": of_meeting(invite(host, "guest")),
+            "host link": of_meeting(host_link),
+            "host link of that link's holder": of_meeting(invite(holder, "host")),
+            "shared page": f"{past}?link={self.ask(login, f'{past}/link')['path'].split('/')[-1]}",
+            "link to a recording": of_recording(self.ask(bearer(host), f"/recordings/{self.names['recording']}/links")["path"]),
+            "recording on the start page": of_recording(next(each["path"] for each in listed if each["path"])),
+        }
+
+    def working(self, links: dict[str, str]) -> dict[str, bool]:
+        answers = {kind: get(self.node, path) for kind, path in links.items()}
+        return {kind: status == 200 and not json.loads(text).get("problem") for kind, (status, text, _) in answers.items()}
+
     def send(self, row: Row, headers: dict) -> tuple[int, str]:
         method, route = row.route.split()
         if route.startswith("/rtc"):
@@ -139,8 +201,9 @@ class School:
         """The rows whose outcome for these credentials is not that of the role in the table."""
         if role in ("owner", "colleague"):
             self.names["spare_meeting"] = self.ask(self.owner, "/meet/meetings", title="Spare")["room"]
+        self.names["free_name"] = f"free-{next(self.turn)}"
         found = []
-        for row in TABLE:
+        for row in filter(names_the_meeting, TABLE) if role == "neighbour" else TABLE:
             status, text = self.send(row, headers)
             is_refused = status in (401, 403, 429) or (status == 404 and row.succeeds) or any(words in text for words in HIDDEN)
             is_allowed = not is_refused and status < (300 if row.succeeds else 500)
@@ -161,7 +224,7 @@ class School:
             self.enter(access)
             found += self.differences(role, bearer(access))
         others = {role: bearer(admin_token(role)) for role in ("monitor", "viewer", "operator")}
-        others |= {"stranger": {}, "server": bearer(self.server), "invitee": bearer(self.by_link("host"))}
+        others |= {"stranger": {}, "server": bearer(self.server), "neighbour": bearer(self.neighbour), "invitee": bearer(self.by_link("host"))}
         others |= {"owner": self.log_in("ada"), "colleague": self.log_in("bob")}
         for role, headers in others.items():
             self.enter(present["host"])
@@ -171,13 +234,10 @@ class School:
 
 @pytest.mark.gate
 def test_roles_have_their_rights_until_a_removal_or_the_end_also_after_a_dead_host(production):
-    with cluster_of("one", "two", "three", args=(*FLAGS, *private_meetings())) as cluster, ExitStack() as stack:
+    with cluster_of("one", "two", "three", args=(*FLAGS, *logins())) as cluster, ExitStack() as stack:
         school = School(cluster, stack)
-        host = school.by_link("host")
-        school.enter(host)
-        school.names["recording"] = school.record(host)
-        school.names["file"] = school.ask(bearer(host), "/files?name=plan.txt")["id"]
-        present = {"host": host, "cohost": school.new_cohost(host), "guest": school.by_link("guest"), "member": token(school.room, "member")}
+        present = school.begin()
+        host = present["host"]
         assert school.differences_of_all(present) == []
 
         listed = school.ask(bearer(host), "/twirp/livekit.Egress/ListEgress", room_name=school.room)["items"]
@@ -215,15 +275,54 @@ def test_roles_have_their_rights_until_a_removal_or_the_end_also_after_a_dead_ho
         assert [line for role, access in ended.items() for line in school.differences("stranger", bearer(access), f"last meeting's {role}")] == []
 
 
+def written_by(source: str, folder: Path) -> tuple[str, ...]:
+    """Flags of a node with the configuration file that this way of installing writes."""
+    file = folder / "node.yaml"
+    if source == "setup":
+        subprocess.run([BINARY, "setup", "--no-start", "--folder", folder, "--domain", ""], capture_output=True, check=True)
+    elif source == "package":
+        subprocess.run([ROOT / "deploy/debian/first-configuration", folder], env={"PATH": os.environ["PATH"], "STARLING_BINARY": BINARY}, check=True)
+    elif source == "chart":
+        file.write_text(next(each["data"]["node.yaml"] for each in rendered("ConfigMap", "replicas=1") if "node.yaml" in each["data"]))
+    else:
+        return ()
+    return ("--config", str(file), *(() if source == "chart" else ("--cluster-port", "0")))
+
+
+@pytest.mark.gate("nothing")
+@pytest.mark.parametrize("source", ["nothing", "setup", "package", "chart"])
+def test_every_installation_gives_each_caller_only_its_rights(production, source, tmp_path):
+    with Node((*written_by(source, tmp_path), "--data-dir", str(tmp_path / "data"), *logins())) as node, ExitStack() as stack:
+        school = School(SimpleNamespace(nodes={"one": node}), stack)
+        present = school.begin()
+        found = school.differences_of_all(present)
+        school.enter(job := school.new_job())
+        found += school.differences("member", bearer(job), "agent's job")
+
+        def differences_after(end, login: dict, role: str, holder: str) -> list[str]:
+            school.enter(present["host"])
+            links = school.links_by(login)
+            assert school.working(links) == dict.fromkeys(LINKS_OF_FORMER_OWNER, True)
+            end()
+            wrong = [f"{holder}: {kind}" for kind, works in school.working(links).items() if works != LINKS_OF_FORMER_OWNER[kind]]
+            return wrong + school.differences(role, login, holder)
+
+        school.owner = school.log_in("ada")
+        school.name_co_owners("cem")
+        found += differences_after(school.name_co_owners, school.log_in("cem"), "colleague", "removed co-owner")
+        found += differences_after(lambda: operate(node, "users/ada/offboard", to="dan"), school.owner, "stranger", "offboarded owner")
+        assert found == []
+
+
 def test_users_of_jitsi_and_bigbluebutton_have_the_rights_of_their_roles(production):
-    args = (*FLAGS, *jitsi.FLAGS, *private_meetings())
+    args = (*FLAGS, *jitsi.FLAGS, *logins())
     with cluster_of("one", "two", "three", args=args) as cluster, Application(cluster) as app, ExitStack() as stack:
         school = School(cluster, stack)
         app.call("create", meetingID="lesson", name="Lesson", record="true")
         numbers = itertools.count()
 
         def by_jitsi(is_host: bool) -> str:
-            return jitsi.join(school.node, school.room, id=f"user-{next(numbers)}", name="Ada", moderator=is_host)
+            return jitsi.join(school.node, "standup", id=f"user-{next(numbers)}", name="Ada", moderator=is_host)
 
         def by_bigbluebutton(is_host: bool) -> str:
             return app.join(meetingID="lesson", userID=f"user-{next(numbers)}", fullName="Ada", role="MODERATOR" if is_host else "VIEWER")
@@ -359,7 +458,7 @@ def test_host_revokes_only_the_tokens_that_exist(production):
 
 @pytest.mark.gate
 def test_private_meeting_stays_closed_to_former_hosts_and_later_guests(production):
-    with cluster_of("one", args=private_meetings()) as cluster, ExitStack() as stack:
+    with cluster_of("one", args=logins()) as cluster, ExitStack() as stack:
         school = School(cluster, stack)
         node = school.node
         path = f"/meet/meetings/{school.room}"
@@ -367,9 +466,6 @@ def test_private_meeting_stays_closed_to_former_hosts_and_later_guests(productio
 
         def join_as(user: dict, **fields) -> str:
             return school.ask(user, "/meet/join", room=school.room, **fields)["token"]
-
-        def name_co_owners(names: list[str]) -> None:
-            assert request(node, "PATCH", path, {**school.owner, **JSON}, json.dumps({"co_owners": names}))[0] == 200
 
         def uses_of(access: str) -> tuple[int, int]:
             return post(node, "/meet/links", access, {"room": school.room, "role": "host"})[0], get(node, "/rtc/validate", access)[0]
@@ -379,10 +475,10 @@ def test_private_meeting_stays_closed_to_former_hosts_and_later_guests(productio
         status, text, _ = request(node, "DELETE", path, school.owner)
         assert (status, json.loads(text)["code"]) == (409, "meeting_running")
 
-        name_co_owners(["bob"])
+        school.name_co_owners("bob")
         unused = join_as(bob)
         assert uses_of(unused) == (200, 200)
-        name_co_owners([])
+        school.name_co_owners()
         assert uses_of(unused) == (403, 401)
 
         guest = join_as(bob, link=school.links["guest"])

@@ -1,17 +1,20 @@
 //! Jitsi's tokens: HS256, with the application's id as the issuer.
 
 use crate::{AVATAR_ATTRIBUTE, web_address};
+use aws_lc_rs::digest::{SHA256, digest};
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
-use starling_protocol::RoomName;
 use starling_protocol::token::{Claims, KeyRing, TokenError, check_dates, verify_signature};
+use starling_protocol::{Realm, RoomName};
 
 /// Longest id of a user. It becomes part of the keys of a meeting's records.
 const ID_BYTES_MAX: usize = 256;
 
 /// The person that an application sends into a room.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Visitor {
+    /// The realm of the application's rooms.
+    pub realm: Realm,
     /// Application, id and name. People who share a browser differ in it.
     pub user: String,
     /// `jitsi:APPLICATION:ID`; `None` if the token has no id.
@@ -45,6 +48,13 @@ impl Visitor {
     }
 }
 
+/// The realm of the rooms of the application with this id.
+#[must_use]
+pub fn realm_of(application: &str) -> Realm {
+    let hash = digest(&SHA256, application.as_bytes());
+    Realm::Jitsi(u64::from_be_bytes(hash.as_ref().first_chunk().copied().unwrap_or_default()))
+}
+
 /// Verifies a token for a room.
 ///
 /// # Errors
@@ -68,6 +78,7 @@ pub fn verify(token: &str, room: &RoomName, applications: &KeyRing, now_s: i64) 
     // Moodle's plugin takes `affiliation` from a parameter of the browser, so `moderator` goes first.
     let is_owner = text("affiliation").map(|role| ["owner", "moderator", "teacher"].contains(&role));
     Ok(Visitor {
+        realm: realm_of(claims["iss"].as_str().unwrap_or_default()),
         user: format!("jitsi:{}{}{}", claims["iss"], user["id"], user["name"]),
         account: account(&claims["iss"], &user["id"])?,
         name: text("name").map(str::to_owned),

@@ -2,11 +2,6 @@
 
 use starling_protocol::RoomName;
 
-/// Name of the ingress that *Stream from OBS* creates, the only one that a host may manage.
-pub const PAGE_INGRESS_NAME: &str = "OBS";
-/// Identity of that ingress's participant.
-pub const PAGE_INGRESS_IDENTITY: &str = "obs";
-
 /// The thing that a caller wants to do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Action {

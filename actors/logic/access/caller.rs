@@ -1,6 +1,8 @@
 //! The holder of an access token, with the facts that the cluster has about that token.
 
+use crate::denial::Denial;
 use starling_actor_types::standing::{Participation, Standing};
+use starling_protocol::Realm;
 use starling_protocol::token::{Claims, VideoGrants};
 use std::net::IpAddr;
 
@@ -67,6 +69,18 @@ impl Caller {
         let grants = &self.claims.video;
         let is_older = self.unused_hosts_ms > 0 && self.claims.issue_time_ms() <= self.unused_hosts_ms;
         grants.meeting_page && grants.room_admin && is_older && !self.is_refreshed()
+    }
+
+    /// Refuses a token for a name under which another realm has opened a room since. Its holder could otherwise prepare that room.
+    ///
+    /// # Errors
+    /// [`Denial`] unless the holder has entered the room.
+    pub fn check_realm(&self) -> Result<(), Denial> {
+        let realm = self.standing.as_ref().and_then(|standing| standing.realm);
+        if Realm::differ(realm, self.claims.meeting_realm) && !self.has_entered() {
+            return Err(Denial::NotInMeeting);
+        }
+        Ok(())
     }
 
     pub(crate) fn participation(&self) -> Participation {

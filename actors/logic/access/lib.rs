@@ -15,7 +15,7 @@ mod ownership;
 mod policy;
 mod role;
 
-pub use action::{Action, Object, PAGE_INGRESS_IDENTITY, PAGE_INGRESS_NAME, Recording};
+pub use action::{Action, Object, Recording};
 pub use administration::{AdminAction, AdminRefusal, AdminRole};
 pub use caller::Caller;
 pub use denial::Denial;
@@ -25,3 +25,4 @@ pub use ownership::{
     email_name,
 };
 pub use role::Role;
+pub use starling_protocol::token::{PAGE_INGRESS_IDENTITY, PAGE_INGRESS_NAME};

@@ -6,14 +6,15 @@
 //! | 25 | validity, seconds; all ones: as long as the meeting's series |
 //! | 2 | role: 0 = guest, 1 = host |
 //! | 5 | number, which distinguishes links of the same second |
-//! | 64 | HMAC-SHA256 of the fields above and the name of the room, truncated |
+//! | 64 | HMAC-SHA256 of the fields above, the name of the room and the [`Issuer`], truncated |
 
+use super::ownership::Alias;
 use super::role::Role;
 use aws_lc_rs::{constant_time, hmac};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use starling_protocol::RoomName;
 use starling_protocol::keys::{KeyRing, Secret};
+use starling_protocol::{Realm, RoomName};
 
 /// Longest validity of a link, seconds: 366 days.
 pub const VALIDITY_MAX_S: i64 = 366 * 24 * 3_600;
@@ -31,6 +32,57 @@ pub enum LinkError {
     Expired,
 }
 
+/// The maker of a link. The link has no space for it, so a node tries all issuers that the room can have.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Issuer {
+    /// An operator, an application, or a meeting with an owner.
+    Cluster,
+    /// A host in a room without an owner. The link opens only rooms of the host's realm.
+    Host(Realm),
+    /// A user. Only host links name one, because a guest's invitation outlasts its author's rights.
+    User(Alias),
+}
+
+impl Issuer {
+    /// The issuer of a new link, by the user and the realm behind its maker's role.
+    #[must_use]
+    pub fn of(role: Role, author: Option<Alias>, realm: Option<Realm>, has_owner: bool) -> Self {
+        match (author, realm) {
+            (Some(author), _) if role == Role::Host => Self::User(author),
+            (_, Some(realm)) if !has_owner => Self::Host(realm),
+            _ => Self::Cluster,
+        }
+    }
+
+    /// The user with whose rights the link ends.
+    #[must_use]
+    pub fn author(self) -> Option<Alias> {
+        if let Self::User(author) = self { Some(author) } else { None }
+    }
+
+    /// The realm whose rooms the link opens; `None` = all.
+    #[must_use]
+    pub fn realm(self) -> Option<Realm> {
+        match self {
+            Self::Cluster => None,
+            Self::Host(realm) => Some(realm),
+            Self::User(_) => Some(Realm::Page),
+        }
+    }
+
+    /// The bytes that follow the room's name in the signed text. UTF-8 has no byte `0xff`, so they are no part of a name.
+    fn suffix(self) -> Vec<u8> {
+        let (kind, number) = match self {
+            Self::Cluster => return Vec::new(),
+            Self::Host(Realm::Application) => (0, 0),
+            Self::Host(Realm::Page) => (1, 0),
+            Self::Host(Realm::Jitsi(application)) => (2, application),
+            Self::User(author) => (3, author.into()),
+        };
+        [&[0xff, kind][..], &u64::to_be_bytes(number)].concat()
+    }
+}
+
 /// The fields of a link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MeetingLink {
@@ -42,6 +94,8 @@ pub struct MeetingLink {
     pub role: Role,
     /// Number below 32.
     pub number: u8,
+    /// Its maker.
+    pub issuer: Issuer,
 }
 
 impl MeetingLink {
@@ -58,22 +112,27 @@ impl MeetingLink {
     /// Text of the link for a room, after the room's name in the URL.
     pub fn encode(&self, room: &RoomName, secret: &Secret) -> String {
         let fields = self.fields();
-        URL_SAFE_NO_PAD.encode([fields, authentication_code(&fields, room, secret)].concat())
+        URL_SAFE_NO_PAD.encode([fields, authentication_code(&fields, room, self.issuer, secret)].concat())
     }
 
-    /// Reads a link. Any of the keys may have signed it, so that links stay valid when a key is added.
+    /// Reads a link of one of these issuers. Any of the keys may have signed it, so that links stay valid when a key is added.
     ///
     /// # Errors
     /// [`LinkError`].
-    pub fn decode(text: &str, room: &RoomName, keys: &KeyRing, now_s: i64) -> Result<Self, LinkError> {
+    pub fn decode(
+        text: &str,
+        room: &RoomName,
+        keys: &KeyRing,
+        issuers: &[Issuer],
+        now_s: i64,
+    ) -> Result<Self, LinkError> {
         let bytes = URL_SAFE_NO_PAD.decode(text).map_err(|_| LinkError::Invalid)?;
         let (fields, code) = bytes.split_first_chunk::<FIELDS_BYTES>().ok_or(LinkError::Invalid)?;
-        let is_signed = |secret: &Secret| {
-            constant_time::verify_slices_are_equal(&authentication_code(fields, room, secret), code).is_ok()
+        let is_signed_by = |issuer: &Issuer| {
+            let mut codes = keys.iter().map(|(_, secret)| authentication_code(fields, room, *issuer, secret));
+            codes.any(|expected| constant_time::verify_slices_are_equal(&expected, code).is_ok())
         };
-        if !keys.iter().any(|(_, secret)| is_signed(secret)) {
-            return Err(LinkError::Invalid);
-        }
+        let issuer = issuers.iter().copied().find(is_signed_by).ok_or(LinkError::Invalid)?;
 
         let fields = u64::from_be_bytes(*fields);
         let role = match fields >> 5 & 3 {
@@ -85,7 +144,7 @@ impl MeetingLink {
         let part = |value: u64| i64::try_from(value).unwrap_or_default();
         let created_at = part(fields >> 32);
         let validity_s = part(fields >> 7 & 0x1ff_ffff);
-        let link = Self { created_at, validity_s, role, number: (fields & 31) as u8 };
+        let link = Self { created_at, validity_s, role, number: (fields & 31) as u8, issuer };
         if link.expires_at() <= now_s { Err(LinkError::Expired) } else { Ok(link) }
     }
 
@@ -103,9 +162,9 @@ impl MeetingLink {
 }
 
 /// The first bytes of the HMAC. The fields have a fixed length, so that they cannot be mistaken for a part of the name.
-fn authentication_code(fields: &[u8; FIELDS_BYTES], room: &RoomName, secret: &Secret) -> [u8; 8] {
+fn authentication_code(fields: &[u8; FIELDS_BYTES], room: &RoomName, issuer: Issuer, secret: &Secret) -> [u8; 8] {
     let key = hmac::Key::new(hmac::HMAC_SHA256, secret.reveal().as_bytes());
-    let tag = hmac::sign(&key, &[fields, room.as_bytes()].concat());
+    let tag = hmac::sign(&key, &[fields, room.as_bytes(), &issuer.suffix()].concat());
     let mut code = [0; 8];
     code.copy_from_slice(&tag.as_ref()[..8]);
     code
@@ -119,7 +178,7 @@ mod tests {
     const DAY: i64 = 24 * 3_600;
 
     fn link() -> MeetingLink {
-        MeetingLink { created_at: NOW, validity_s: 7 * DAY, role: Role::Host, number: 7 }
+        MeetingLink { created_at: NOW, validity_s: 7 * DAY, role: Role::Host, number: 7, issuer: Issuer::Cluster }
     }
 
     fn keys() -> KeyRing {
@@ -137,7 +196,8 @@ mod tests {
                 let link = MeetingLink { role, validity_s, ..link() };
                 let text = link.encode(&"weekly-board".into(), &secret());
                 assert_eq!(text.len(), 22);
-                let decode = |now_s| MeetingLink::decode(&text, &"weekly-board".into(), &keys(), now_s);
+                let decode =
+                    |now_s| MeetingLink::decode(&text, &"weekly-board".into(), &keys(), &[Issuer::Cluster], now_s);
                 assert_eq!([decode(NOW), decode(NOW + validity_s - 1)], [Ok(link); 2]);
                 assert_eq!(decode(NOW + validity_s), Err(LinkError::Expired));
             }
@@ -147,7 +207,9 @@ mod tests {
     #[test]
     fn changed_and_foreign_links_are_invalid() {
         let text = link().encode(&"room".into(), &secret());
-        let decode = |text: &str, room: &str, keys: &KeyRing| MeetingLink::decode(text, &room.into(), keys, NOW);
+        let decode = |text: &str, room: &str, keys: &KeyRing| {
+            MeetingLink::decode(text, &room.into(), keys, &[Issuer::Cluster], NOW)
+        };
         for (index, _) in text.char_indices() {
             let other = if text.as_bytes()[index] == b'A' { "B" } else { "A" };
             let mut changed = text.clone();
@@ -173,6 +235,26 @@ mod tests {
     fn id_distinguishes_links_but_is_none() {
         let other = MeetingLink { number: 8, ..link() };
         assert_ne!(link().id(), other.id());
-        assert_eq!(MeetingLink::decode(&link().id(), &"room".into(), &keys(), NOW), Err(LinkError::Invalid));
+        let decoded = MeetingLink::decode(&link().id(), &"room".into(), &keys(), &[Issuer::Cluster], NOW);
+        assert_eq!(decoded, Err(LinkError::Invalid));
+    }
+
+    #[test]
+    fn link_is_valid_only_for_its_own_issuer() {
+        let issuers = [
+            Issuer::Cluster,
+            Issuer::Host(Realm::Page),
+            Issuer::Host(Realm::Jitsi(7)),
+            Issuer::User(7.into()),
+            Issuer::User(8.into()),
+        ];
+        for issuer in issuers {
+            let link = MeetingLink { issuer, ..link() };
+            let text = link.encode(&"room".into(), &secret());
+            let decode = |issuers: &[Issuer]| MeetingLink::decode(&text, &"room".into(), &keys(), issuers, NOW);
+            let others: Vec<_> = issuers.into_iter().filter(|other| *other != issuer).collect();
+            assert_eq!(decode(&issuers), Ok(link));
+            assert_eq!(decode(&others), Err(LinkError::Invalid));
+        }
     }
 }

@@ -1,6 +1,7 @@
 //! The admission and the role of people who join a meeting without an application.
 
 use crate::ownership::Relation;
+use starling_protocol::Realm;
 
 /// The setting `meetings.access`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -8,7 +9,7 @@ pub enum AccessMode {
     /// Joining needs an application's token.
     #[default]
     Off,
-    /// Any room is open to everybody.
+    /// Everybody joins the meetings of the page by their names.
     Open,
     /// Guests need a link.
     Link,
@@ -25,7 +26,7 @@ pub struct Venue {
     pub is_of_application: bool,
     /// Whether the name is that of a breakout room.
     pub is_breakout_room: bool,
-    /// Whether only the owner and the co-owners are hosts by their login.
+    /// The setting `meetings.private`: only the owner and the co-owners are hosts by their login.
     pub is_private: bool,
     /// Whether the meeting has an owner.
     pub has_owner: bool,
@@ -33,6 +34,18 @@ pub struct Venue {
     pub is_reserved: bool,
     /// Whether the meeting has a waiting room, a lock or another rule for guests.
     pub restricts_guests: bool,
+    /// Whether the name has a stored meeting or a running room.
+    pub is_taken: bool,
+    /// The realm of the running room.
+    pub realm: Option<Realm>,
+}
+
+impl Venue {
+    /// Whether the running room is not one of the meeting page. A name from the start page is random, so its rooms always are.
+    #[must_use]
+    pub fn is_foreign(&self) -> bool {
+        !self.is_reserved && Realm::differ(self.realm, Some(Realm::Page))
+    }
 }
 
 /// The link in a request.
@@ -43,10 +56,10 @@ pub enum ShownLink {
     Missing,
     /// The link is invalid, expired or withdrawn.
     Refused,
-    /// A valid link for guests.
-    Guest,
-    /// A valid link for hosts.
-    Host,
+    /// A valid link for guests, with the realm of its issuer.
+    Guest(Option<Realm>),
+    /// A valid link for hosts, with the realm of its issuer.
+    Host(Option<Realm>),
 }
 
 /// A person who requests a token.
@@ -63,6 +76,8 @@ pub enum Applicant {
     Visitor {
         /// `None` if the application assigns no roles.
         is_host: Option<bool>,
+        /// The realm of the application.
+        realm: Realm,
     },
 }
 
@@ -73,6 +88,8 @@ pub enum EntryRefusal {
     Off,
     /// Only its application lets people into the room.
     ApplicationRoom,
+    /// The room or the meeting is of another realm than the applicant.
+    OtherRealm,
     /// People enter breakout rooms through the main room.
     BreakoutRoom,
     /// The applicant has not logged in.
@@ -102,10 +119,16 @@ impl Applicant {
     /// # Errors
     /// [`EntryRefusal`].
     pub fn admit(self, venue: &Venue) -> Result<(), EntryRefusal> {
+        self.check_credentials(venue)?;
+        if Realm::differ(venue.realm, self.realm(venue)) { Err(EntryRefusal::OtherRealm) } else { Ok(()) }
+    }
+
+    fn check_credentials(self, venue: &Venue) -> Result<(), EntryRefusal> {
         let Self::Browser { login, link } = self else {
             return match venue {
                 Venue { is_of_application: true, .. } => Err(EntryRefusal::ApplicationRoom),
                 Venue { is_breakout_room: true, .. } => Err(EntryRefusal::BreakoutRoom),
+                Venue { has_owner: true, .. } => Err(EntryRefusal::OtherRealm),
                 _ => Ok(()),
             };
         };
@@ -122,16 +145,38 @@ impl Applicant {
         }
     }
 
+    /// The realm to which the applicant's token is confined; `None` if it enters every room of the name.
+    #[must_use]
+    pub fn realm(self, venue: &Venue) -> Option<Realm> {
+        match self {
+            Self::Visitor { realm, .. } => Some(realm),
+            _ if venue.is_reserved => None,
+            // An owner has chosen the name, and has its links.
+            _ if venue.has_owner || self.is_host_by_login(venue) => Some(Realm::Page),
+            Self::Browser { link: ShownLink::Guest(realm) | ShownLink::Host(realm), .. } => realm,
+            Self::Browser { .. } => Some(Realm::Page),
+        }
+    }
+
+    /// Whether the applicant is a user who has typed a free name, and so becomes the owner of a new meeting.
+    #[must_use]
+    pub fn opens_meeting(self, venue: &Venue) -> bool {
+        let has_typed_name = matches!(self, Self::Browser { login: Some(_), link: ShownLink::Missing });
+        has_typed_name && venue.is_private && !venue.is_taken && !venue.is_breakout_room
+    }
+
     /// Whether the login alone admits the applicant.
     #[must_use]
     pub fn enters_by_login(self, venue: &Venue) -> bool {
-        match self {
-            Self::Browser { login: Some(Relation::Colleague), .. } => {
-                !venue.is_private || venue.access != AccessMode::Link
-            }
-            Self::Browser { login, .. } => login.is_some(),
-            Self::Visitor { .. } => false,
-        }
+        let has_login = matches!(self, Self::Browser { login: Some(_), .. });
+        self.is_host_by_login(venue) || has_login && venue.access != AccessMode::Link && !venue.is_foreign()
+    }
+
+    fn is_host_by_login(self, venue: &Venue) -> bool {
+        let Self::Browser { login: Some(relation), .. } = self else { return false };
+        let are_all_users_hosts = !venue.is_private && venue.access != AccessMode::Login;
+        let is_entitled = relation != Relation::Colleague || are_all_users_hosts || self.opens_meeting(venue);
+        is_entitled && !venue.is_foreign()
     }
 
     /// The highest role that the link, the login and the access mode give.
@@ -141,27 +186,22 @@ impl Applicant {
     pub fn role(self, venue: &Venue) -> Result<RoleDecision, EntryRefusal> {
         self.admit(venue)?;
 
-        let (login, link) = match self {
-            Self::Visitor { is_host: Some(true) } => return Ok(RoleDecision::Host),
-            Self::Visitor { is_host: Some(false) } => return Ok(RoleDecision::Guest),
-            Self::Visitor { is_host: None } => return Ok(role_by_arrival(venue, false)),
-            Self::Browser { login, link } => (login, link),
+        let link = match self {
+            Self::Visitor { is_host: Some(true), .. } => return Ok(RoleDecision::Host),
+            Self::Visitor { is_host: Some(false), .. } => return Ok(RoleDecision::Guest),
+            Self::Visitor { is_host: None, .. } => return Ok(role_by_arrival(venue, false)),
+            Self::Browser { link, .. } => link,
         };
 
-        let is_host_by_login = match login {
-            Some(Relation::Owner | Relation::CoOwner) => true,
-            Some(Relation::Colleague) => !venue.is_private && venue.access != AccessMode::Login,
-            None => false,
-        };
-        if is_host_by_login || link == ShownLink::Host {
+        if self.is_host_by_login(venue) || matches!(link, ShownLink::Host(_)) {
             return Ok(RoleDecision::Host);
         }
-        if venue.access == AccessMode::Link {
+        if venue.access == AccessMode::Link || venue.is_foreign() {
             return Ok(RoleDecision::Guest);
         }
 
         // The main room has the waiting room, and its hosts decide who goes where.
-        let has_link = link == ShownLink::Guest;
+        let has_link = matches!(link, ShownLink::Guest(_));
         if venue.is_breakout_room && !has_link {
             return Err(EntryRefusal::BreakoutRoom);
         }
@@ -173,7 +213,7 @@ impl Applicant {
 fn role_by_arrival(venue: &Venue, has_link: bool) -> RoleDecision {
     // Otherwise a guest who comes early would be the host, and pass the waiting room.
     let has_own_host = venue.is_reserved || venue.restricts_guests && (venue.has_owner || has_link);
-    if venue.is_private {
+    if venue.is_private && venue.has_owner {
         RoleDecision::Guest
     } else if has_own_host {
         RoleDecision::HostIfReturning
@@ -185,11 +225,14 @@ fn role_by_arrival(venue: &Venue, has_link: bool) -> RoleDecision {
 #[cfg(test)]
 mod tests {
     use super::AccessMode::{Link, Login, Open};
-    use super::EntryRefusal::{ApplicationRoom, BreakoutRoom, LinkRefused, LinkRequired, LoginRequired};
+    use super::EntryRefusal::{ApplicationRoom, BreakoutRoom, LinkRefused, LinkRequired, LoginRequired, OtherRealm};
     use super::RoleDecision::{Guest, Host, HostIfFirstOrReturning, HostIfReturning};
     use super::*;
 
     const COLLEAGUE: Option<Relation> = Some(Relation::Colleague);
+    const GUEST_LINK: ShownLink = ShownLink::Guest(None);
+    const HOST_LINK: ShownLink = ShownLink::Host(None);
+    const JITSI: Realm = Realm::Jitsi(1);
 
     /// The roles with `open`, `link` and `login`.
     fn roles(login: Option<Relation>, link: ShownLink, venue: Venue) -> [Result<RoleDecision, EntryRefusal>; 3] {
@@ -197,19 +240,64 @@ mod tests {
     }
 
     fn private() -> Venue {
-        Venue { is_private: true, has_owner: true, ..Venue::default() }
+        Venue { is_private: true, has_owner: true, is_taken: true, ..Venue::default() }
+    }
+
+    /// All venues with a running room of this realm, under a name that somebody has typed.
+    fn running(realm: Realm) -> Vec<Venue> {
+        let venue = |access, flags: u8| Venue {
+            access,
+            is_private: flags & 1 != 0,
+            has_owner: flags & 2 != 0,
+            restricts_guests: flags & 4 != 0,
+            is_breakout_room: flags & 8 != 0,
+            is_taken: true,
+            realm: Some(realm),
+            ..Venue::default()
+        };
+        [Open, Link, Login].into_iter().flat_map(|access| (0..16).map(move |flags| venue(access, flags))).collect()
     }
 
     #[test]
     fn colleague_is_a_guest_of_a_private_meeting() {
         assert_eq!(roles(COLLEAGUE, ShownLink::Missing, private()), [Ok(Guest), Err(LinkRequired), Ok(Guest)]);
         assert_eq!(roles(COLLEAGUE, ShownLink::Refused, private()), [Ok(Guest), Err(LinkRefused), Ok(Guest)]);
-        assert_eq!(roles(COLLEAGUE, ShownLink::Guest, private()), [Ok(Guest); 3]);
-        assert_eq!(roles(COLLEAGUE, ShownLink::Host, private()), [Ok(Host); 3]);
+        assert_eq!(roles(COLLEAGUE, GUEST_LINK, private()), [Ok(Guest); 3]);
+        assert_eq!(roles(COLLEAGUE, HOST_LINK, private()), [Ok(Host); 3]);
 
         let breakout = Venue { is_breakout_room: true, ..private() };
         let refusals = [Err(BreakoutRoom), Err(LinkRequired), Err(BreakoutRoom)];
         assert_eq!(roles(COLLEAGUE, ShownLink::Missing, breakout), refusals);
+    }
+
+    #[test]
+    fn user_hosts_a_free_name_but_no_taken_one() {
+        let free = Venue { is_private: true, ..Venue::default() };
+        assert_eq!(roles(COLLEAGUE, ShownLink::Missing, free), [Ok(Host); 3]);
+
+        let first = Ok(HostIfFirstOrReturning);
+        let taken = Venue { is_taken: true, ..free };
+        assert_eq!(roles(COLLEAGUE, ShownLink::Missing, taken), [first, Err(LinkRequired), first]);
+    }
+
+    #[test]
+    fn only_a_link_from_outside_opens_a_room_of_another_realm() {
+        let page = Some(Realm::Page);
+        let links = [ShownLink::Missing, ShownLink::Refused, ShownLink::Guest(page), ShownLink::Host(page)];
+        for venue in [Realm::Application, JITSI].into_iter().flat_map(running) {
+            let visitor = Applicant::Visitor { is_host: Some(true), realm: Realm::Jitsi(2) };
+            assert!(visitor.role(&venue).is_err(), "{venue:?}");
+
+            for login in [None, COLLEAGUE, Some(Relation::CoOwner), Some(Relation::Owner)] {
+                for link in links {
+                    assert!(Applicant::Browser { login, link }.role(&venue).is_err(), "{login:?} {link:?} {venue:?}");
+                }
+
+                let may_enter = !venue.has_owner && (login.is_some() || venue.access != Login);
+                let role = Applicant::Browser { login, link: GUEST_LINK }.role(&venue);
+                assert_eq!(role.ok(), may_enter.then_some(Guest), "{login:?} {venue:?}");
+            }
+        }
     }
 
     #[test]
@@ -228,17 +316,20 @@ mod tests {
         assert_eq!(roles(None, ShownLink::Refused, plain), [Err(LinkRefused), Err(LinkRefused), Err(LoginRequired)]);
 
         let restricted = Venue { restricts_guests: true, ..plain };
-        assert_eq!(roles(None, ShownLink::Guest, restricted), [Ok(HostIfReturning), Ok(Guest), Err(LoginRequired)]);
+        assert_eq!(roles(None, GUEST_LINK, restricted), [Ok(HostIfReturning), Ok(Guest), Err(LoginRequired)]);
 
         let foreign = Venue { is_of_application: true, ..plain };
-        assert_eq!(roles(COLLEAGUE, ShownLink::Host, foreign), [Err(ApplicationRoom); 3]);
+        assert_eq!(roles(COLLEAGUE, HOST_LINK, foreign), [Err(ApplicationRoom); 3]);
     }
 
     #[test]
-    fn visitor_without_a_role_is_a_guest_of_a_private_meeting() {
-        let roles =
-            |venue: Venue| [None, Some(false), Some(true)].map(|is_host| Applicant::Visitor { is_host }.role(&venue));
-        assert_eq!(roles(private()), [Ok(Guest), Ok(Guest), Ok(Host)]);
-        assert_eq!(roles(Venue::default()), [Ok(HostIfFirstOrReturning), Ok(Guest), Ok(Host)]);
+    fn visitor_enters_only_the_rooms_of_its_application() {
+        let roles = |venue: Venue| {
+            [None, Some(false), Some(true)].map(|is_host| Applicant::Visitor { is_host, realm: JITSI }.role(&venue))
+        };
+        let own = Venue { realm: Some(JITSI), is_private: true, ..Venue::default() };
+        assert_eq!(roles(own), [Ok(HostIfFirstOrReturning), Ok(Guest), Ok(Host)]);
+        assert_eq!(roles(private()), [Err(OtherRealm); 3]);
+        assert_eq!(roles(Venue { realm: Some(Realm::Page), ..own }), [Err(OtherRealm); 3]);
     }
 }

@@ -33,6 +33,18 @@ impl Alias {
     }
 }
 
+impl From<u64> for Alias {
+    fn from(number: u64) -> Self {
+        Self(number.to_be_bytes())
+    }
+}
+
+impl From<Alias> for u64 {
+    fn from(alias: Alias) -> Self {
+        Self::from_be_bytes(alias.0)
+    }
+}
+
 /// The name of the co-owner with this address.
 #[must_use]
 pub fn email_name(address: &str) -> String {

@@ -20,6 +20,9 @@ pub enum JoinError {
     /// cannot read the variant, and reports the room as unavailable.
     #[error("a host has removed you for the rest of this meeting")]
     Banned,
+    /// An application or another side has opened the room. A released signal node reports the room as unavailable.
+    #[error("this room belongs to somebody else: joining needs a link or a token from there")]
+    OtherRealm,
     /// The token names no identity.
     #[error("identity cannot be empty")]
     IdentityEmpty,
@@ -111,7 +114,7 @@ impl JoinError {
             | Self::RoomNameTooLong { .. }
             | Self::UnknownPreset { .. }
             | Self::ParticipantFieldTooLong { .. } => 400,
-            Self::Banned => 403,
+            Self::Banned | Self::OtherRealm => 403,
             Self::RoomNotFound => 404,
             Self::RoomFull { .. } => 429,
             Self::NodeFull { .. } | Self::NoCapacity { .. } | Self::Unavailable { .. } => 503,

@@ -1,8 +1,8 @@
 //! A person's place in a running meeting. The meeting's main room reports it, and the access policy decides by it.
 
 use serde::{Deserialize, Serialize};
-use starling_protocol::ParticipantIdentity;
 use starling_protocol::token::Claims;
+use starling_protocol::{ParticipantIdentity, Realm};
 
 /// The holder of a token that Starling has issued for a meeting.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -64,4 +64,6 @@ pub struct Standing {
     pub room_sid: String,
     /// Unix time at which the main room was created, milliseconds.
     pub started_ms: i64,
+    /// The side that has opened the room.
+    pub realm: Option<Realm>,
 }

@@ -65,6 +65,11 @@ impl Revocations {
         self.registry.complete().await
     }
 
+    /// The time since this node's start, as long as its own disk is its only source.
+    pub fn time_unconfirmed(&self) -> Option<Duration> {
+        self.registry.time_unconfirmed()
+    }
+
     /// Waits until the withdrawn links are stored; returns false if the storage fails. The node then keeps trying.
     pub async fn store_links(&self) -> bool {
         self.registry.store().await

@@ -23,5 +23,13 @@ impl CoOwnerLogin {
 
 /// The hash of an account or another name, which an erasure can leave in place.
 pub(super) fn key_of(name: &str) -> String {
-    format!("{:016x}", u64::from_be_bytes(Alias::of(name).0))
+    key_of_alias(Alias::of(name))
+}
+
+pub(super) fn key_of_alias(alias: Alias) -> String {
+    format!("{:016x}", u64::from(alias))
+}
+
+pub(super) fn alias_of_key(key: &str) -> Option<Alias> {
+    u64::from_str_radix(key, 16).ok().map(Alias::from)
 }

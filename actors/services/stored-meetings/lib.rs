@@ -15,7 +15,7 @@ pub use schedule::{Schedule, ScheduleFields};
 pub use settings::{Change, Settings, TITLE_CHARS_MAX};
 pub use table::TooManyMeetings;
 
-use starling_access::{Alias, User};
+use starling_access::{Alias, Relation, User};
 use starling_cluster::messaging::{ClusterHandle, MessageHandler};
 use starling_protocol::RoomName;
 use starling_runtime::calls::Unavailable;
@@ -25,6 +25,7 @@ use starling_tables::{Calls, ExportedTable, Registry, Table, next_version};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 use table::{StoredMeetingTable, USE_INTERVAL_MS};
 
 /// Meetings of other owners in the lists of a co-owner; beyond them the oldest are left out.
@@ -63,6 +64,11 @@ impl StoredMeetings {
     /// Whether [`Self::complete`] would return at once.
     pub fn is_complete(&self) -> bool {
         self.0.is_complete()
+    }
+
+    /// The time since this node's start, as long as its own disk is its only source.
+    pub fn time_unconfirmed(&self) -> Option<Duration> {
+        self.0.time_unconfirmed()
     }
 
     /// The meeting of a room.
@@ -107,7 +113,7 @@ impl StoredMeetings {
 
     /// Gives the meetings of an account to its successor, and removes the co-owners with these names, on every node.
     pub async fn offboard(&self, account: &str, names: &BTreeSet<String>, successor: Option<&str>) {
-        let is_affected = |it: &StoredMeeting| it.owner() == Some(account) || !it.co_owners().is_disjoint(names);
+        let is_affected = |it: &StoredMeeting| it.is_held_by(account) || !it.co_owners().is_disjoint(names);
         let mut meetings = self.page("", usize::MAX, is_affected);
         for meeting in &mut meetings {
             let now = next_version((0, 0));
@@ -121,6 +127,7 @@ impl StoredMeetings {
             {
                 meeting.transfer(successor, now);
             }
+            meeting.end_rights_of(account, now);
         }
 
         self.0.publish_all(&meetings).await;
@@ -184,14 +191,28 @@ impl StoredMeetings {
         }
     }
 
-    /// Shares the page of a past meeting, or with `None` stops that.
-    pub async fn set_share(&self, room: &RoomName, sid: &str, share: Option<Share>) -> Result<(), TooManyMeetings> {
-        let Some(mut meeting) = self.get(room) else { return Ok(()) };
-        if !meeting.set_share(sid, share, next_version((0, 0))) {
+    /// Shares the page of a past meeting in the name of a user. A page that is shared already keeps its link and its author.
+    pub async fn share(&self, room: &RoomName, sid: &str, user: &User, new: Share) -> Result<Share, TooManyMeetings> {
+        let Some(mut meeting) = self.get(room) else { return Ok(new) };
+        if meeting.relation(user) == Relation::CoOwner {
+            meeting.record_co_owner(user, clock::calendar().unix_ms);
+        }
+
+        let first = meeting.share(sid).unwrap_or(Share { author: Some(Alias::of(&user.account).into()), ..new });
+        let share = Share { is_complete: new.is_complete, ..first };
+        if !meeting.set_share(sid, Some(share), next_version((0, 0))) {
             return Err(TooManyMeetings::Shared);
         }
         self.0.publish(meeting).await;
-        Ok(())
+        Ok(share)
+    }
+
+    /// Stops sharing the page of a past meeting.
+    pub async fn unshare(&self, room: &RoomName, sid: &str) {
+        if let Some(mut meeting) = self.get(room) {
+            meeting.set_share(sid, None, next_version((0, 0)));
+            self.0.publish(meeting).await;
+        }
     }
 
     /// Waits until all changes are in the storage.

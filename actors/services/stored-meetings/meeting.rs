@@ -1,14 +1,14 @@
 //! One stored meeting. Each setting has a version of its own, so that changes of different settings at different nodes all last.
 
-use super::co_owner_login::{CoOwnerLogin, key_of};
+use super::co_owner_login::{CoOwnerLogin, alias_of_key, key_of, key_of_alias};
 use super::room_use::{OtherRoom, RoomUse, SeenRoom};
 use super::schedule::{Schedule, ScheduleFields};
 use super::settings::{Change, Settings};
 use serde::{Deserialize, Serialize};
-use starling_access::{Relation, User};
+use starling_access::{Alias, Relation, User};
 use starling_meeting::Lock;
-use starling_protocol::RoomName;
 use starling_protocol::limits::TOKEN_LEEWAY_SECONDS;
+use starling_protocol::{Realm, RoomName};
 use starling_tables::{Version, all_but_latest, version_after};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -44,6 +44,9 @@ pub struct Share {
     pub key: u32,
     /// Whether readers also see the attendance and the breakout rooms.
     pub is_complete: bool,
+    /// The [`Alias`] of the user who has shared the page. Released versions store none.
+    #[serde(skip_serializing_if = "is_default")]
+    pub author: Option<u64>,
 }
 
 /// A meeting, as nodes exchange and store it.
@@ -98,6 +101,9 @@ pub struct StoredMeeting {
     /// Rooms of this name that are not the owner's, by sid.
     #[serde(skip_serializing_if = "is_default")]
     pub other_rooms: BTreeMap<String, OtherRoom>,
+    /// The realm of the last caller who has requested the PIN.
+    #[serde(skip_serializing_if = "is_default")]
+    pin_realm: Versioned<Option<Realm>>,
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
@@ -127,9 +133,34 @@ impl StoredMeeting {
 
     /// Whether this account is the owner, or has joined as one of the present co-owners.
     pub fn is_held_by(&self, account: &str) -> bool {
-        self.owner() == Some(account)
-            || self.co_owners().contains(account)
-            || self.co_owner_logins.get(&key_of(account)).is_some_and(|login| login.holds_among(self.co_owners()))
+        self.is_held_by_alias(Alias::of(account))
+    }
+
+    /// Like [`Self::is_held_by`], for the alias of an account.
+    pub fn is_held_by_alias(&self, account: Alias) -> bool {
+        let login = self.co_owner_logins.get(&key_of_alias(account));
+        login.is_some_and(|login| login.holds_among(self.co_owners()))
+            || self.holder_names().any(|name| Alias::of(name) == account)
+    }
+
+    /// The owner's account and the names of the co-owners.
+    pub fn holder_names(&self) -> impl Iterator<Item = &str> {
+        self.owner().into_iter().chain(self.co_owners().iter().map(String::as_str))
+    }
+
+    /// The aliases of [`Self::holder_names`], and of all accounts that have acted as co-owners.
+    pub fn accounts(&self) -> impl Iterator<Item = Alias> {
+        let logins = self.co_owner_logins.keys().filter_map(|key| alias_of_key(key));
+        self.holder_names().map(Alias::of).chain(logins)
+    }
+
+    /// The realm whose rooms a caller with the PIN enters; `None` = all.
+    pub fn pin_realm(&self) -> Option<Realm> {
+        match self.owner() {
+            _ if self.is_reserved() => None,
+            Some(_) => Some(Realm::Page),
+            None => self.pin_realm.1,
+        }
     }
 
     /// Whether this account has joined as a co-owner, and is none now.
@@ -157,6 +188,27 @@ impl StoredMeeting {
     /// Gives the meeting to another owner.
     pub(super) fn transfer(&mut self, to: &str, now: Version) {
         self.successor = (version_after(self.successor.0, now), Some(to.to_owned()));
+        if let Some(origin) = &mut self.origin {
+            origin.owner = Some(to.to_owned());
+        }
+    }
+
+    /// Ends the links of an offboarded account, also if it is a co-owner by a group.
+    pub(super) fn end_rights_of(&mut self, account: &str, now: Version) {
+        if let Some(login) = self.co_owner_logins.get_mut(&key_of(account)) {
+            *login = CoOwnerLogin { at_ms: now.0.max(login.at_ms + 1), names: BTreeSet::new() };
+        }
+        self.end_links_of_former(now);
+    }
+
+    /// Ends the links of users who are no longer owners. A share without an author may be theirs too.
+    fn end_links_of_former(&mut self, now: Version) {
+        let has_author = |share: Share| share.author.is_some_and(|author| self.is_held_by_alias(author.into()));
+        let orphans = self.shares.iter().filter(|(_, (_, share))| share.is_some_and(|share| !has_author(share)));
+        let sids: Vec<String> = orphans.map(|(sid, _)| sid.clone()).collect();
+        for sid in sids {
+            self.set_share(&sid, None, now);
+        }
         self.end_owner_links(now);
     }
 
@@ -336,11 +388,14 @@ impl StoredMeeting {
         for (lock, is_locked) in &change.locks {
             set(self.locks.entry(lock.name().to_owned()).or_default(), Some(*is_locked), now);
         }
-        if change.co_owners.as_ref().is_some_and(|new| !new.is_superset(self.co_owners())) {
-            self.end_owner_links(now);
+        set(&mut self.pin_realm, change.pin_realm, now);
+
+        let loses_co_owner = change.co_owners.as_ref().is_some_and(|new| !new.is_superset(self.co_owners()));
+        set(&mut self.co_owners, change.co_owners.clone(), now);
+        if loses_co_owner {
+            self.end_links_of_former(now);
         }
 
-        set(&mut self.co_owners, change.co_owners.clone(), now);
         if let Some(room) = &change.foreign_room {
             self.record_room(room, RoomUse::Foreign);
         }
@@ -386,6 +441,7 @@ impl StoredMeeting {
         later(&mut self.keeps_content, other.keeps_content);
         later(&mut self.key_check, other.key_check);
         later(&mut self.schedule, other.schedule);
+        later(&mut self.pin_realm, other.pin_realm);
         later(&mut self.links_withdrawn_s, other.links_withdrawn_s);
         later(&mut self.unshared_ms, other.unshared_ms);
 

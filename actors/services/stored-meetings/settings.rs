@@ -3,6 +3,7 @@
 use super::room_use::SeenRoom;
 use super::schedule::Schedule;
 use starling_meeting::Lock;
+use starling_protocol::Realm;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Longest title, characters: as long as a room name that is typed on the meeting page.
@@ -69,6 +70,8 @@ pub struct Change {
     pub schedule: Option<Option<Schedule>>,
     /// The names of all co-owners.
     pub co_owners: Option<BTreeSet<String>>,
+    /// The realm of the host or the application that requests the PIN.
+    pub pin_realm: Option<Option<Realm>>,
     /// A room of other people that is running when the meeting is first stored.
     pub foreign_room: Option<SeenRoom>,
 }

@@ -1,6 +1,7 @@
-//! Ends a user's logins, gives the user's meetings to somebody else, and names what remains.
+//! The offboarding of a user, which ends the logins and gives the meetings to somebody else, and its reversal.
 
 use super::answer::{Answer, COMMON, answer};
+use super::body::Empty;
 use super::change_request::ChangeRequest;
 use crate::audit::AuditAction;
 use crate::http::meetings::co_owners::require_ownership;
@@ -8,7 +9,7 @@ use crate::http::meetings::presence::visits_of;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
 use serde::{Deserialize, Serialize};
-use starling_access::email_name;
+use starling_access::{Alias, email_name};
 use starling_protocol::RoomName;
 use starling_runtime::journal::EventFacts;
 use starling_stored_meetings::{StoredMeeting, StoredMeetings};
@@ -49,8 +50,8 @@ struct Offboarding {
     remaining: Vec<String>,
 }
 
-/// Ends the logins of a user on all nodes, gives the user's meetings to another one, and removes the user from running meetings and as a
-/// co-owner.
+/// Ends the logins of a user on all nodes and refuses new ones, gives the user's meetings to another one, and removes the user from
+/// running meetings and as a co-owner.
 #[utoipa::path(post, path = "/users/{user}/offboard", tag = "act", request_body = OffboardingRequest,
     params(("user" = String, Path, description = "A name in meetings.users or admin.users, password:NAME, or openid:ID")),
     responses((status = 200, body = Offboarding), (status = "default", description = COMMON)))]
@@ -98,7 +99,7 @@ pub(super) async fn offboard(change: ChangeRequest<OffboardingRequest>) -> Answe
         }
     }
 
-    let mut remaining = remaining_access(state, &account, request);
+    let mut remaining = remaining_access(&account, request);
     let disconnected = disconnect(state, &account, request.dry_run, &mut remaining).await;
     if !request.dry_run {
         for room in &disconnected {
@@ -116,6 +117,47 @@ pub(super) async fn offboard(change: ChangeRequest<OffboardingRequest>) -> Answe
     })
 }
 
+/// The result of a readmission.
+#[derive(Debug, Serialize, ToSchema)]
+struct Readmission {
+    /// The account that can log in again.
+    account: String,
+}
+
+/// Lets an offboarded user log in again. The user's meetings stay with their new owner.
+#[utoipa::path(post, path = "/users/{user}/readmit", tag = "act",
+    params(("user" = String, Path, description = "A name in meetings.users or admin.users, password:NAME, or openid:ID")),
+    responses((status = 200, body = Readmission), (status = "default", description = COMMON)))]
+pub(super) async fn readmit(change: ChangeRequest<Empty>) -> Answer {
+    let state = &*change.state;
+    let name = &change.target;
+    state.logins().await?;
+
+    let mut accounts = accounts_named(name);
+    accounts.retain(|account| state.is_offboarded(Alias::of(account)));
+    let account = match accounts.as_slice() {
+        [account] => account.clone(),
+        [] => return Err(Refusal::Unknown("offboarded user")),
+        _ => return Err(ambiguous(name, &accounts)),
+    };
+
+    state.readmit(&account).await?;
+    change.record("readmit user", EventFacts::default());
+    answer(Readmission { account })
+}
+
+/// The accounts that a name can stand for.
+fn accounts_named(name: &str) -> Vec<String> {
+    match name.split_once(':') {
+        Some(("password" | "openid", id)) if !id.is_empty() => vec![name.to_owned()],
+        _ => vec![format!("password:{name}"), format!("openid:{name}")],
+    }
+}
+
+fn ambiguous(name: &str, accounts: &[String]) -> Refusal {
+    Refusal::Body(format!("{name:?} is ambiguous: write {}", accounts.join(" or ")))
+}
+
 fn rooms_where(stored: &StoredMeetings, is_wanted: impl Fn(&StoredMeeting) -> bool) -> Vec<RoomName> {
     stored.page("", usize::MAX, is_wanted).into_iter().map(|meeting| meeting.room).collect()
 }
@@ -126,12 +168,9 @@ fn find_account(state: &HttpState, stored: &StoredMeetings, name: &str, is_force
         return Err(Refusal::Body(format!("a user's name has {} bytes, but may have {NAME_BYTES_MAX}", name.len())));
     }
 
-    let mut candidates = match name.split_once(':') {
-        Some(("password" | "openid", id)) if !id.is_empty() => vec![name.to_owned()],
-        _ => vec![format!("password:{name}"), format!("openid:{name}")],
-    };
+    let mut candidates = accounts_named(name);
     let is_vouched_for = is_forced && candidates.len() == 1 && name.starts_with("openid:");
-    candidates.retain(|account| is_vouched_for || !settings_with(state, account).is_empty() || stored.names(account));
+    candidates.retain(|account| is_vouched_for || is_configured(state, account) || stored.names(account));
 
     match candidates.as_slice() {
         [account] => Ok(account.clone()),
@@ -139,7 +178,7 @@ fn find_account(state: &HttpState, stored: &StoredMeetings, name: &str, is_force
             "no such user: neither the configuration nor a stored meeting has {name:?}; an account at the provider without meetings \
              needs the form openid:ID, and force"
         ))),
-        _ => Err(Refusal::Body(format!("{name:?} is ambiguous: write {}", candidates.join(" or ")))),
+        _ => Err(ambiguous(name, &candidates)),
     }
 }
 
@@ -148,47 +187,28 @@ fn find_successor(state: &HttpState, stored: &StoredMeetings, name: &str, is_for
     let account = find_account(state, stored, name, is_forced)?;
     let config = &state.meetings.config;
     let can_log_in = match account.strip_prefix("password:") {
-        Some(name) => config.users.iter().any(|user| user.name == name),
+        Some(name) => state.meetings.has_user(name),
         None => !config.openid.issuer.is_empty(),
     };
-    if !can_log_in {
+    if !can_log_in || state.is_offboarded(Alias::of(&account)) {
         return Err(Refusal::Body(format!("to is {account}, who cannot log in to the meeting page")));
     }
 
     Ok(account)
 }
 
-/// The settings that have the user of this account.
-fn settings_with(state: &HttpState, account: &str) -> Vec<&'static str> {
-    let Some(name) = account.strip_prefix("password:") else { return Vec::new() };
-    let mut settings = Vec::new();
-    if state.meetings.config.users.iter().any(|user| user.name == name) {
-        settings.push("meetings.users");
-    }
-    if state.admin.config.get().users.iter().any(|user| user.name == name) {
-        settings.push("admin.users");
-    }
-    settings
+/// Whether `meetings.users` or `admin.users` has the user of this account.
+fn is_configured(state: &HttpState, account: &str) -> bool {
+    let Some(name) = account.strip_prefix("password:") else { return false };
+    state.meetings.has_user(name) || state.admin.config.get().users.iter().any(|user| user.name == name)
 }
 
-fn remaining_access(state: &HttpState, account: &str, request: &OffboardingRequest) -> Vec<String> {
-    let login = |setting| format!("the user can log in again: remove the entry in {setting} on every node");
-    let mut remaining: Vec<String> = settings_with(state, account).into_iter().map(login).collect();
-    if account.starts_with("openid:") {
-        remaining.push(
-            "the user can log in again, and is then a co-owner by any group: disable the account at the provider"
-                .into(),
-        );
-        if request.email.is_none() {
-            remaining
-                .push("meetings that name the user as a co-owner by address: repeat with the email address".into());
-        }
+fn remaining_access(account: &str, request: &OffboardingRequest) -> Vec<String> {
+    let mut remaining =
+        vec!["guest links and PINs that the user has: `starling meeting withdraw ROOM` ends them".to_owned()];
+    if account.starts_with("openid:") && request.email.is_none() {
+        remaining.push("meetings that name the user as a co-owner by address: repeat with the email address".into());
     }
-
-    remaining
-        .push("host links, guest links and PINs that the user has: `starling meeting withdraw ROOM` ends them".into());
-    remaining
-        .push("links to recordings and shared pages that the user has: the new owner can stop sharing them".into());
     remaining
 }
 

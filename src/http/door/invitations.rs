@@ -10,8 +10,8 @@ use crate::http::state::HttpState;
 use axum::extract::{ConnectInfo, FromRequestParts};
 use axum::http::request::Parts;
 use starling_access::{Action, Caller, Object};
-use starling_protocol::RoomName;
 use starling_protocol::token::Claims;
+use starling_protocol::{Realm, RoomName};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
@@ -71,6 +71,11 @@ impl Inviter {
             Self::Token(caller) => Some(&caller.claims),
             Self::Operator(..) => None,
         }
+    }
+
+    /// The realm to which the caller is confined, and with it the caller's invitations.
+    pub(crate) fn realm(&self) -> Option<Realm> {
+        self.claims()?.meeting_realm
     }
 
     /// An event of the audit trail with the caller as its actor.

@@ -11,6 +11,7 @@ pub(super) mod standing;
 pub(super) mod watcher;
 
 use super::access::query;
+use super::meetings::authors::has_lost_author;
 use super::refusal::Refusal;
 use super::state::HttpState;
 use axum::extract::{ConnectInfo, FromRequestParts};
@@ -114,11 +115,12 @@ async fn identify(state: &HttpState, claims: Claims, action: Action) -> Result<C
 
     caller.is_revoked =
         is_revoked(state, &caller.claims)? || is_token_of_former(state, &caller.claims, dates.unused_hosts_ms);
-    caller.unused_hosts_ms = dates.unused_hosts_ms;
+    caller.unused_hosts_ms = if has_lost_author(state, &caller.claims) { i64::MAX } else { dates.unused_hosts_ms };
 
     let needs_standing = action.needs_standing() || caller.must_have_entered();
     if caller.has_meeting_role() && needs_standing && !caller.is_revoked {
         caller.standing = standing_of(state, &caller.claims).await?;
+        caller.check_realm()?;
     }
     Ok(caller)
 }
@@ -127,7 +129,9 @@ fn is_revoked(state: &HttpState, claims: &Claims) -> Result<bool, Refusal> {
     let rooms = &state.services()?.rooms;
     let room = &claims.video.room;
     let in_main_room = main_room(room).is_some_and(|(main, _)| rooms.is_token_revoked(&main, claims));
-    let is_offboarded = claims.video.meeting_page && state.is_login_ended(&claims.account, claims.issue_time_ms());
+    let has_left = state.meetings.is_removed_user(&claims.account)
+        || state.is_login_ended(&claims.account, claims.issue_time_ms());
+    let is_offboarded = claims.video.meeting_page && has_left;
     Ok(is_offboarded || in_main_room || rooms.is_token_revoked(room, claims))
 }
 

@@ -27,6 +27,15 @@ pub(crate) async fn standing_of(state: &HttpState, claims: &Claims) -> Result<Op
     }
 }
 
+/// The facts of the running meeting with this name, apart from any person; `None` if it is not running.
+///
+/// # Errors
+/// [`Refusal`] if the room does not answer.
+pub(crate) async fn running_meeting(state: &HttpState, room: &RoomName) -> Result<Option<Standing>, Refusal> {
+    let video = VideoGrants { room: room.clone(), ..VideoGrants::default() };
+    standing_of(state, &Claims { video, ..Claims::default() }).await
+}
+
 /// The meeting's facts about the participant whom a request names. Without a meeting, the identity is the person.
 ///
 /// # Errors

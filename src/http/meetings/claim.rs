@@ -2,6 +2,7 @@
 
 use super::refusal::MeetingRefusal;
 use super::settings::{ask_room, origin};
+use crate::http::door::standing::running_meeting;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
 use serde::Deserialize;
@@ -9,8 +10,8 @@ use serde_json::json;
 use starling_meeting::method::AttendanceMethod;
 use starling_node::RoomCall;
 use starling_objects::Report;
-use starling_protocol::RoomName;
 use starling_protocol::livekit as lk;
+use starling_protocol::{Realm, RoomName};
 use starling_stored_meetings::{Change, SeenRoom, StoredMeeting};
 
 /// The answer to `attendance/recorded`.
@@ -32,6 +33,29 @@ pub(super) async fn change_or_claim(
         _ => None,
     };
     Ok(stored.change(room, origin(owner), &Change { foreign_room, ..change }).await?)
+}
+
+/// Makes a user the owner of a free name.
+///
+/// # Errors
+/// [`MeetingRefusal`] at a limit of meetings, and if a colleague at another node was faster.
+pub(super) async fn claim(state: &HttpState, room: &RoomName, account: &str) -> Result<(), MeetingRefusal> {
+    change_or_claim(state, room, Some(account.to_owned()), Change::default()).await?;
+    let meeting = state.stored_meetings().await?.get(room);
+    if meeting.is_some_and(|meeting| meeting.owner() == Some(account)) {
+        Ok(())
+    } else {
+        Err(MeetingRefusal::LinkRequired)
+    }
+}
+
+/// Whether an application is using the name that the meeting's owner has typed.
+pub(super) async fn has_foreign_room(state: &HttpState, meeting: &StoredMeeting) -> Result<bool, Refusal> {
+    if meeting.owner().is_none() || meeting.is_reserved() {
+        return Ok(false);
+    }
+    let realm = running_meeting(state, &meeting.room).await?.and_then(|running| running.realm);
+    Ok(Realm::differ(realm, Some(Realm::Page)))
 }
 
 /// The running room with this name, unless nobody but this account has been in it.

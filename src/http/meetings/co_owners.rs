@@ -26,8 +26,8 @@ pub(super) async fn changed_co_owners(
     present: &BTreeSet<String>,
 ) -> Result<Option<BTreeSet<String>>, Refusal> {
     let Some(typed) = typed else { return Ok(None) };
-    let config = &state.meetings.config;
-    let users = config.users.iter().map(|user| user.name.as_str()).collect();
+    let users = state.meetings.users.get();
+    let users = users.iter().map(|user| user.name.as_str()).collect();
     let directory = Directory { users, has_provider: state.meetings.provider.is_some() };
     let names = co_owner_names(&typed, present, &directory).map_err(|error| Refusal::Body(error.to_string()))?;
     if names == *present {

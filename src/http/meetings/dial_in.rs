@@ -84,6 +84,9 @@ impl DialIn {
         };
 
         let mut rooms = state.bigbluebutton.get().ok_or(Refusal::Starting)?.rooms_with_pin(given).await?;
+        if is_offered(&state) && rooms.is_empty() {
+            state.require_confirmed().await?;
+        }
         if is_offered(&state) {
             rooms.extend(state.stored_meetings().await?.page("", 2, has_it).into_iter().map(|meeting| meeting.room));
         }
@@ -113,6 +116,11 @@ impl Meetings for DialIn {
 
         Box::pin(async move {
             let state = self.state.upgrade().ok_or(Refusal::Draining).map_err(refused)?;
+            if join.claims.video.meeting_page {
+                let meeting = state.meetings.stored.get().and_then(|stored| stored.get(&join.claims.video.room));
+                join.claims.meeting_realm = meeting.and_then(|meeting| meeting.pin_realm());
+            }
+
             door::joins::admit_claims(&state, &mut join).await.map_err(refused)?;
             let claims = join.claims.clone();
             LocalSession::open(&self.rooms, join).await.inspect(|_| record_join(&state, &claims))

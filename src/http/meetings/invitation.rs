@@ -14,7 +14,7 @@ use axum::extract::{Path, State};
 use axum::http::{HeaderMap, Uri, header};
 use axum::response::{IntoResponse, Response};
 use starling_access::Role;
-use starling_access::link::{MeetingLink, VALIDITY_MAX_S, VALIDITY_OF_SERIES};
+use starling_access::link::{Issuer, MeetingLink, VALIDITY_MAX_S, VALIDITY_OF_SERIES};
 use starling_protocol::RoomName;
 use starling_stored_meetings::{StoredMeeting, calendar_file};
 use std::sync::Arc;
@@ -44,6 +44,7 @@ pub(super) fn guest_path(state: &HttpState, meeting: &StoredMeeting) -> Result<S
         validity_s,
         role: Role::Guest,
         number: index % 32,
+        issuer: Issuer::Cluster,
     };
 
     // Fewer links than these can be withdrawn one by one.

@@ -1,15 +1,16 @@
 //! `POST /meet/join`: a token for a link, for a login, or for everybody, as `meetings.access` says.
 
 use super::breakouts;
-use super::claim::change_or_claim;
+use super::claim::{change_or_claim, claim};
+use super::link_check::{check_link, check_series};
 use super::login::{MeetingUser, user};
 use super::refusal::MeetingRefusal;
 use super::retention::Kept;
 use super::settings::{ask_room, checked_title, is_success, room_config};
-use super::state::LINKS;
 use super::webinar;
 use crate::audit::{AuditAction, AuditEvent, actor_of};
 use crate::config::MeetingAccess;
+use crate::http::door::standing::running_meeting;
 use crate::http::json_body::read_json;
 use crate::http::refusal::Refusal;
 use crate::http::response::json;
@@ -22,10 +23,8 @@ use axum::response::Response;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use starling_access::Role;
-use starling_access::derived_keys::derive_all;
 use starling_access::identity::{Browser, random_identity};
-use starling_access::link::{LinkError, MeetingLink};
-use starling_access::{AccessMode, Applicant, EntryRefusal, Relation, RoleDecision, ShownLink, User, Venue};
+use starling_access::{AccessMode, Alias, Applicant, EntryRefusal, Relation, RoleDecision, ShownLink, User, Venue};
 use starling_integrations::bigbluebutton::is_meeting_room;
 use starling_integrations::jitsi::{self, Visitor};
 use starling_meeting::Caller;
@@ -102,12 +101,18 @@ pub(super) async fn join(
         secret,
         room: &request.room,
         user: entitlement.account().or(entitlement.visitor.as_ref().map(|visitor| &*visitor.user)),
-        has_host_link: matches!(entitlement.applicant, Applicant::Browser { link: ShownLink::Host, .. }),
+        has_host_link: matches!(entitlement.applicant, Applicant::Browser { link: ShownLink::Host(_), .. }),
     });
     browser.as_ref().map(Browser::check).transpose().map_err(|error| Refusal::Body(error.to_string()))?;
 
     let keys = state.keys.get();
     let (key, secret) = keys.first().ok_or(Refusal::Starting)?;
+    if let Some(account) = entitlement.account()
+        && entitlement.applicant.opens_meeting(&entitlement.venue)
+    {
+        claim(&state, &request.room, account).await?;
+    }
+
     let stored = state.stored_meetings().await?;
     let meeting = stored.get(&request.room);
     let as_host = browser.map(|browser| browser.identity(Role::Host, secret));
@@ -130,6 +135,8 @@ pub(super) async fn join(
     let identity = browser.map_or_else(|| random_identity(name), |browser| browser.identity(role, secret));
     let mut claims = role.claims(&request.room, identity, name.to_owned(), now);
     claims.account = entitlement.account().unwrap_or_default().to_owned();
+    claims.meeting_realm = entitlement.applicant.realm(&entitlement.venue);
+    claims.link_author = entitlement.link_author.map(u64::from);
 
     // The clock of the node that ended earlier tokens may be ahead.
     let ended_ms = state.services()?.rooms.meeting_dates(&request.room).latest_ms();
@@ -178,6 +185,8 @@ pub(super) struct Entitlement {
     user: Option<User>,
     /// The holder of a valid token of Jitsi.
     visitor: Option<Visitor>,
+    /// The user who has made the host link.
+    link_author: Option<Alias>,
     /// Whether the holder may have the link of the whole series, which outlasts other links.
     pub(super) covers_series: bool,
 }
@@ -201,6 +210,8 @@ async fn venue(state: &HttpState, room: &RoomName) -> Result<(Venue, Option<Stor
     };
 
     let has_owner = meeting.as_ref().is_some_and(|meeting| meeting.owner().is_some());
+    let is_reserved = meeting.as_ref().is_some_and(StoredMeeting::is_reserved);
+    let running = if room.is_empty() || is_reserved { None } else { running_meeting(state, room).await? };
     let venue = Venue {
         access: match config.access {
             MeetingAccess::Off => AccessMode::Off,
@@ -210,16 +221,18 @@ async fn venue(state: &HttpState, room: &RoomName) -> Result<(Venue, Option<Stor
         },
         is_of_application: is_meeting_room(room),
         is_breakout_room: main.is_some(),
-        is_private: config.private && has_owner,
+        is_private: config.private,
         has_owner,
-        is_reserved: meeting.as_ref().is_some_and(StoredMeeting::is_reserved),
+        is_reserved,
+        is_taken: meeting.is_some() || running.is_some(),
+        realm: running.and_then(|running| running.realm),
         restricts_guests: meeting.as_ref().is_some_and(|meeting| meeting.settings().restrict_guests()),
     };
     Ok((venue, meeting))
 }
 
 /// Checks a token of Jitsi. A login counts for nothing then, because any site may control the page.
-async fn entitlement_by_jwt(
+pub(super) async fn entitlement_by_jwt(
     state: &HttpState,
     room: &RoomName,
     jwt: &str,
@@ -227,9 +240,9 @@ async fn entitlement_by_jwt(
 ) -> Result<Entitlement, MeetingRefusal> {
     let visitor = jitsi::verify(jwt, room, &state.integrations.jitsi, now).map_err(MeetingRefusal::Jwt)?;
     let (venue, _) = venue(state, room).await?;
-    let applicant = Applicant::Visitor { is_host: visitor.is_host };
+    let applicant = Applicant::Visitor { is_host: visitor.is_host, realm: visitor.realm };
     applicant.admit(&venue)?;
-    Ok(Entitlement { applicant, venue, user: None, visitor: Some(visitor), covers_series: false })
+    Ok(Entitlement { applicant, venue, user: None, visitor: Some(visitor), link_author: None, covers_series: false })
 }
 
 /// Checks link and login.
@@ -247,6 +260,10 @@ pub(super) async fn entitlement(
         return Err(MeetingRefusal::Off);
     }
 
+    if link.is_some() || user(state, headers, now).is_some() {
+        state.require_confirmed().await?;
+    }
+
     // The wait for the stored meetings comes first: a node that has just started learns of withdrawals meanwhile.
     let (venue, meeting) = venue(state, room).await?;
     let user = user(state, headers, now).map(MeetingUser::into_user);
@@ -254,8 +271,8 @@ pub(super) async fn entitlement(
     let checked = link.map(|link| check_series(state, room, check_link(state, room, link, now)?, now)).transpose();
     let link = match &checked {
         Ok(None) => ShownLink::Missing,
-        Ok(Some(link)) if link.role == Role::Host => ShownLink::Host,
-        Ok(Some(_)) => ShownLink::Guest,
+        Ok(Some(link)) if link.role == Role::Host => ShownLink::Host(link.issuer.realm()),
+        Ok(Some(link)) => ShownLink::Guest(link.issuer.realm()),
         Err(_) => ShownLink::Refused,
     };
 
@@ -269,7 +286,8 @@ pub(super) async fn entitlement(
     let covers_series = applicant.enters_by_login(&venue)
         || venue.access == AccessMode::Open
         || valid_link.is_some_and(|link| link.is_of_series());
-    Ok(Entitlement { applicant, venue, user, visitor: None, covers_series })
+    let link_author = valid_link.and_then(|link| link.issuer.author());
+    Ok(Entitlement { applicant, venue, user, visitor: None, link_author, covers_series })
 }
 
 /// The role that the policy gives. `as_host` is the identity that the browser has as a host.
@@ -349,40 +367,4 @@ async fn has_attended(
     let attendance: serde_json::Value = serde_json::from_slice(reply.body.as_ref()).unwrap_or_default();
     let mut people = attendance["report"]["participants"].as_array().into_iter().flatten();
     Ok(identity.is_some_and(|identity| people.any(|person| person["identity"] == *identity)))
-}
-
-/// Checks a link, also whether it was withdrawn.
-pub(super) fn check_link(
-    state: &HttpState,
-    room: &RoomName,
-    link: &str,
-    now: i64,
-) -> Result<MeetingLink, MeetingRefusal> {
-    let link =
-        MeetingLink::decode(link, room, &derive_all(&state.keys.get(), LINKS), now).map_err(|error| match error {
-            LinkError::Invalid => MeetingRefusal::LinkInvalid,
-            LinkError::Expired => MeetingRefusal::LinkExpired,
-        })?;
-    if state.services()?.rooms.is_link_withdrawn(room, &link.id(), link.created_at) {
-        return Err(MeetingRefusal::LinkWithdrawn);
-    }
-    Ok(link)
-}
-
-/// The link of a series has no expiry of its own, and outlasts the table of withdrawals: its meeting decides.
-fn check_series(
-    state: &HttpState,
-    room: &RoomName,
-    link: MeetingLink,
-    now: i64,
-) -> Result<MeetingLink, MeetingRefusal> {
-    // Callers check again once the table is complete.
-    let Some(stored) = state.meetings.stored.get().filter(|it| link.is_of_series() && it.is_complete()) else {
-        return Ok(link);
-    };
-    match stored.get(room).filter(|meeting| link.created_at >= meeting.first_link_s()) {
-        None => Err(MeetingRefusal::LinkWithdrawn),
-        Some(meeting) if meeting.is_series_over(now) => Err(MeetingRefusal::LinkExpired),
-        Some(_) => Ok(link),
-    }
 }

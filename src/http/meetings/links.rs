@@ -1,10 +1,11 @@
 //! Links to meetings, which hosts, applications and operators create and withdraw.
 
-use super::join::check_link;
+use super::authors::{author_behind, has_lost_author};
+use super::link_check::check_link;
 use super::login::login_behind;
 use super::refusal::MeetingRefusal;
 use super::removal::withdraw_all;
-use super::settings::{self, Entry, SettingsRequest};
+use super::settings::{self, Entry, SettingsRequest, origin};
 use super::state::LINKS;
 use crate::audit::AuditAction;
 use crate::http::access::public_url;
@@ -21,10 +22,12 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use starling_access::Action;
 use starling_access::Role;
-use starling_access::link::{MeetingLink, VALIDITY_MAX_S};
+use starling_access::link::{Issuer, MeetingLink, VALIDITY_MAX_S};
+use starling_access::{Action, Denial};
+use starling_integrations::bigbluebutton::is_meeting_room;
 use starling_meeting::Lock;
+use starling_meeting::breakouts::main_room;
 use starling_protocol::RoomName;
 use starling_revocation::Revocation;
 use starling_stored_meetings::Change;
@@ -88,6 +91,10 @@ pub(super) async fn create(
 ) -> Result<Response, MeetingRefusal> {
     let LinkRequest { room, role, expires_s, title, entry, wait_for_host, locks } = read_json(&headers, &body)?;
     inviter.may(if role == Role::Host { Action::InviteHost } else { Action::Invite }, &room)?;
+    if inviter.claims().is_some_and(|claims| has_lost_author(&state, claims)) {
+        return Err(Refusal::from(Denial::Role("the link by which you are a host has ended")).into());
+    }
+
     let who = inviter.name();
     state.limits.get().check_room_name(&room).map_err(Refusal::from)?;
 
@@ -100,13 +107,19 @@ pub(super) async fn create(
     let change = SettingsRequest { title, entry, wait_for_host, locks, ..SettingsRequest::default() }.change()?;
     if change != Change::default() {
         settings::change(&state, &room, inviter.claims().and_then(login_behind), &change).await?;
-    } else if let Some(stored) = state.meetings.stored.get() {
-        stored.record_use(&room).await;
+    } else {
+        keep_name(&state, &room).await;
     }
+
+    let meeting = state.meetings.stored.get().and_then(|stored| stored.get(&room));
+    let has_owner = meeting.is_some_and(|meeting| meeting.owner().is_some());
+    let author = inviter.claims().and_then(|claims| author_behind(&state, claims));
+    let issuer = Issuer::of(role, author, inviter.realm(), has_owner);
 
     // A link that is created right after all links of the room were withdrawn is valid.
     let created_at = clock::now_s().max(state.services()?.rooms.links_withdrawn_until(&room) + 1);
-    let link = MeetingLink { created_at, validity_s, role, number: NEXT_NUMBER.fetch_add(1, Ordering::Relaxed) % 32 };
+    let number = NEXT_NUMBER.fetch_add(1, Ordering::Relaxed) % 32;
+    let link = MeetingLink { created_at, validity_s, role, number, issuer };
     let path = link_path(&state, &room, &link, request_key(&state, &headers).as_deref())?;
     state.services()?.rooms.note_link(&room, created_at).await;
 
@@ -117,6 +130,19 @@ pub(super) async fn create(
     let url = format!("{}{path}", public_url(&state, &headers));
     let answer = json!(CreatedLink { url, path, role, expires_at: link.expires_at() });
     Ok(json(StatusCode::OK, &answer))
+}
+
+/// Keeps the room's name stored while it has links. Otherwise a user could claim the name, and host the link's guests.
+async fn keep_name(state: &HttpState, room: &RoomName) {
+    let Some(stored) = state.meetings.stored.get() else { return };
+    let can_be_claimed = state.meetings.config.private && main_room(room).is_none() && !is_meeting_room(room);
+    if stored.get(room).is_some() || !can_be_claimed {
+        return stored.record_use(room).await;
+    }
+
+    if let Err(error) = stored.change(room, origin(None), &Change::default()).await {
+        tracing::warn!(room = room.as_str(), %error, "a user can claim the name of this link's room");
+    }
 }
 
 /// `/m/ROOM`.
@@ -157,6 +183,8 @@ pub(super) async fn withdraw(
 }
 
 async fn withdraw_one(state: &HttpState, room: &RoomName, link: &str) -> Result<(), MeetingRefusal> {
+    // The meeting has the possible authors of the link.
+    state.stored_meetings().await?;
     let rooms = &state.services()?.rooms;
     match check_link(state, room, link, clock::now_s()) {
         Ok(link) => {

@@ -3,9 +3,11 @@
 
 mod aliases;
 mod attendance;
+pub(super) mod authors;
 pub(super) mod breakouts;
 mod claim;
 pub(super) mod co_owners;
+mod confirmation;
 mod connection_check;
 pub(crate) mod dial_in;
 mod embed;
@@ -14,6 +16,7 @@ mod invitation;
 pub(super) mod jitsi;
 mod join;
 pub(crate) mod languages;
+mod link_check;
 mod links;
 mod live_preview;
 pub(super) mod login;
@@ -38,6 +41,7 @@ mod telephone;
 #[cfg(test)]
 mod typescript;
 mod user_audit;
+mod users;
 pub(super) mod watch_link;
 mod webinar;
 

@@ -3,7 +3,7 @@
 use super::ownership::{LoggedIn, permit};
 use super::refusal::MeetingRefusal;
 use crate::http::egress_facts::{NS_PER_S, RecordingState, duration_s, has_file, started_ns, status};
-use crate::http::recording_access::{for_owner, is_unshared, short_link};
+use crate::http::recording_access::{for_owner, short_link};
 use crate::http::refusal::Refusal;
 use crate::http::response::json;
 use crate::http::state::HttpState;
@@ -37,7 +37,7 @@ pub(super) async fn list(
 
     let mut recordings = Vec::new();
     for (info, meeting) in own {
-        recordings.push(body(&state, info, meeting).await?);
+        recordings.push(body(&state, info, meeting)?);
     }
     Ok(json(StatusCode::OK, &json!({ "recordings": recordings })))
 }
@@ -72,13 +72,12 @@ fn meeting_of<'a>(info: &EgressInfo, meetings: &'a [StoredMeeting]) -> Option<&'
     meetings.iter().find(|it| it.room == room && it.took_place_in(&info.room_id, started_ns(info) / 1_000_000))
 }
 
-async fn body(state: &HttpState, info: &EgressInfo, meeting: &StoredMeeting) -> Result<Value, Refusal> {
+fn body(state: &HttpState, info: &EgressInfo, meeting: &StoredMeeting) -> Result<Value, Refusal> {
     let id = &info.egress_id;
     let status = status(info);
     let path = match status {
         RecordingState::Failed => None,
-        _ if is_unshared(state, id).await? => Some(format!("/r/{id}/{}", short_link(state, &for_owner(id, meeting))?)),
-        _ => Some(watch::recording_path(state, id)?),
+        _ => Some(format!("/r/{id}/{}", short_link(state, &for_owner(id, meeting))?)),
     };
 
     Ok(json!({

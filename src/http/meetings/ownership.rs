@@ -19,7 +19,9 @@ impl FromRequestParts<Arc<HttpState>> for LoggedIn {
     type Rejection = MeetingRefusal;
 
     async fn from_request_parts(parts: &mut Parts, state: &Arc<HttpState>) -> Result<Self, MeetingRefusal> {
-        logged_in(state, &parts.headers).map(Self)
+        let user = logged_in(state, &parts.headers)?;
+        state.require_confirmed().await?;
+        Ok(Self(user))
     }
 }
 

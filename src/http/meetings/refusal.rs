@@ -29,6 +29,8 @@ pub(crate) enum MeetingRefusal {
     BreakoutRoom,
     #[error("this meeting belongs to an application: join it from there")]
     ApplicationRoom,
+    #[error("this room belongs to somebody else: joining needs a link or a token from there")]
+    OtherRealm,
     #[error("only the owner of this meeting may delete it or change its co-owners")]
     OwnerOnly,
     #[error("this meeting is still running: end it first")]
@@ -75,7 +77,7 @@ impl MeetingRefusal {
             Self::LinkInvalid | Self::Jwt(_) => Some(RefusalCode::LinkInvalid),
             Self::LinkExpired => Some(RefusalCode::LinkExpired),
             Self::LinkWithdrawn => Some(RefusalCode::LinkWithdrawn),
-            Self::LinkRequired | Self::ApplicationRoom => Some(RefusalCode::LinkRequired),
+            Self::LinkRequired | Self::ApplicationRoom | Self::OtherRealm => Some(RefusalCode::LinkRequired),
             Self::LoginRequired => Some(RefusalCode::LoginRequired),
             Self::TooMany(_) => Some(RefusalCode::TooManyMeetings),
             Self::Running => Some(RefusalCode::MeetingRunning),
@@ -90,6 +92,7 @@ impl From<EntryRefusal> for MeetingRefusal {
         match refusal {
             EntryRefusal::Off => Self::Off,
             EntryRefusal::ApplicationRoom => Self::ApplicationRoom,
+            EntryRefusal::OtherRealm => Self::OtherRealm,
             EntryRefusal::BreakoutRoom => Self::BreakoutRoom,
             EntryRefusal::LoginRequired => Self::LoginRequired,
             EntryRefusal::LinkRequired => Self::LinkRequired,
@@ -103,7 +106,7 @@ impl IntoResponse for MeetingRefusal {
         let status = match &self {
             Self::Off => StatusCode::NOT_FOUND,
             Self::LinkInvalid | Self::BreakoutRoom | Self::ApplicationRoom | Self::Jwt(_) => StatusCode::FORBIDDEN,
-            Self::OwnerOnly => StatusCode::FORBIDDEN,
+            Self::OwnerOnly | Self::OtherRealm => StatusCode::FORBIDDEN,
             Self::LinkExpired | Self::LinkWithdrawn => StatusCode::GONE,
             Self::LinkRequired | Self::LoginRequired => StatusCode::UNAUTHORIZED,
             Self::TooMany(_) | Self::Running | Self::RecordingUnfinished => StatusCode::CONFLICT,

@@ -1,5 +1,6 @@
 //! Withdrawal of all links to a meeting, and its deletion by its owner or an operator.
 
+use super::claim::has_foreign_room;
 use super::past::sessions::{Archive, Session};
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
@@ -26,13 +27,13 @@ pub(super) async fn withdraw_all(state: &HttpState, room: &RoomName) -> Result<(
     Ok(())
 }
 
-/// Without its stored meeting, the running room would be open to every user as a host.
+/// Without its stored meeting, the running room would lose its hosts and its waiting room.
 pub(super) async fn is_private_and_running(state: &HttpState, meeting: &StoredMeeting) -> Result<bool, Refusal> {
     if !state.meetings.config.private || meeting.owner().is_none() {
         return Ok(false);
     }
     let running = state.services()?.rooms.list_rooms(vec![meeting.room.clone()]).await?;
-    Ok(!running.is_empty())
+    Ok(!running.is_empty() && !has_foreign_room(state, meeting).await?)
 }
 
 /// Ends the hosts' tokens for a room that have not been used to enter it. Their holders could create new links with them.

@@ -55,6 +55,7 @@ pub(crate) async fn update_token(state: &HttpState, join: &mut Join) -> Result<(
     let grants = &join.claims.video;
     if grants.meeting_page && !join.parameters.reconnect {
         state.stored_meetings().await?;
+        state.require_confirmed().await?;
     }
 
     if let Some(meeting) = meeting_of(state, grants).filter(|meeting| meeting.room == grants.room)

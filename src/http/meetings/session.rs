@@ -93,14 +93,14 @@ pub(super) async fn session(State(state): State<Arc<HttpState>>, uri: Uri, heade
 
     let answer = Entrance {
         access: config.access,
-        passwords: is_on && !config.users.is_empty(),
+        passwords: is_on && !state.meetings.users.get().is_empty(),
         openid: is_on && state.meetings.provider.is_some(),
         user: user(&state, &headers, now).map(|user| user.name),
         problem,
         title,
         viewer: is_viewer,
         brand,
-        demo: config.has_demo_user(),
+        demo: state.meetings.has_demo_user(),
         kept,
         next_start: schedule.as_ref().and_then(|schedule| schedule.next_start(now)),
         calendar: schedule.is_some() && entitlement.is_ok_and(|it| it.covers_series),

@@ -1,6 +1,6 @@
 //! Settings of stored meetings in requests, in tokens and in running rooms.
 
-use super::claim::change_or_claim;
+use super::claim::{change_or_claim, has_foreign_room};
 use super::refusal::MeetingRefusal;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
@@ -134,7 +134,10 @@ pub(super) async fn change(
     }
 
     let meeting = change_or_claim(state, room, owner, change.clone()).await?;
-    let (applied, is_stored) = tokio::join!(apply_to_room(state, room, change), stored.store());
+    let apply = async {
+        if has_foreign_room(state, &meeting).await? { Ok(()) } else { apply_to_room(state, room, change).await }
+    };
+    let (applied, is_stored) = tokio::join!(apply, stored.store());
     is_stored.map_err(Refusal::from)?;
     applied?;
     Ok(meeting)

@@ -4,8 +4,9 @@ use super::embed_origins::EmbedOrigins;
 use super::languages::Languages;
 use super::retention::Retention;
 use super::running_streams::RunningStreams;
-use crate::config::{Config, Logo, Meetings};
+use crate::config::{Config, Logo, MeetingAccess, MeetingUser, Meetings};
 use starling_openid::Provider;
+use starling_runtime::live_setting::LiveSetting;
 use starling_stored_meetings::StoredMeetings;
 use std::sync::{Arc, OnceLock};
 
@@ -20,6 +21,10 @@ pub(super) const OPENID_LOGINS: &str = "starling meeting OpenID Connect login";
 #[derive(Debug)]
 pub(crate) struct MeetingState {
     pub(crate) config: Meetings,
+    /// `meetings.users` after the last reload.
+    pub(crate) users: LiveSetting<Vec<MeetingUser>>,
+    /// Set if the node has started without the other members of its cluster.
+    pub(super) lone_start: OnceLock<()>,
     pub(super) logo: Option<Logo>,
     pub(crate) languages: Languages,
     pub(super) retention: Retention,
@@ -50,7 +55,25 @@ impl MeetingState {
             provider: Provider::new(config.meetings.openid.settings()),
             public_url: config.public_url().unwrap_or_default(),
             embed_origins: EmbedOrigins::new(config),
+            users: LiveSetting::new(config.meetings.users.clone()),
+            lone_start: OnceLock::new(),
             config: config.meetings.clone(),
         }
+    }
+
+    /// Whether the user `demo` exists. A reload can end the demo, but not begin it.
+    pub(super) fn has_demo_user(&self) -> bool {
+        self.config.has_demo_user() && self.users.get().is_empty()
+    }
+
+    /// Whether `meetings.users` has this name.
+    pub(crate) fn has_user(&self, name: &str) -> bool {
+        self.users.get().iter().any(|user| user.name == name)
+    }
+
+    /// Whether the account is that of a user whom `meetings.users` no longer has. A node without the meeting page lacks the list.
+    pub(crate) fn is_removed_user(&self, account: &str) -> bool {
+        let has_list = self.config.access != MeetingAccess::Off && !self.has_demo_user();
+        has_list && account.strip_prefix("password:").is_some_and(|name| !self.has_user(name))
     }
 }

@@ -69,7 +69,8 @@ pub(super) async fn describe(
     let mut dial_in = None;
     if is_offered(&state) && !is_meeting_room(&room) && main_room(&room).is_none() {
         let stored = state.stored_meetings().await?;
-        let meeting = stored.change(&room, origin(None), &Change::default()).await?;
+        let change = Change { pin_realm: Some(inviter.realm()), ..Change::default() };
+        let meeting = stored.change(&room, origin(None), &change).await?;
         stored.store().await.map_err(Refusal::from)?;
         dial_in = DialInBody::of(&state, &meeting)?;
     }

@@ -71,6 +71,7 @@ pub(super) async fn nodes(
 }
 
 async fn webinar(state: &HttpState, room: &RoomName, uri: &Uri) -> Result<StoredMeeting, Refusal> {
+    state.require_confirmed().await?;
     let link = query(uri).remove("link").unwrap_or_default();
     let meeting = state.stored_meetings().await?.get(room);
     meeting

@@ -78,8 +78,8 @@ async fn access_mode_decides_who_joins_and_who_is_host() {
     // The room "empty" has no other participant, and the room "busy" has one.
     let cases = [
         (Off, ["off", "off", "off", "off", "off"]),
-        (Open, ["host", "guest", "guest", "host", "host"]),
-        (Link, ["link_required", "link_required", "guest", "host", "host"]),
+        (Open, ["host", "guest", "guest", "host", "guest"]),
+        (Link, ["link_required", "link_required", "guest", "host", "link_required"]),
         (Login, ["login_required", "login_required", "login_required", "login_required", "guest"]),
     ];
 
@@ -107,7 +107,7 @@ async fn access_mode_decides_who_joins_and_who_is_host() {
 async fn typing_the_name_of_a_breakout_room_does_not_open_it() {
     let server = meetings(MeetingAccess::Open).await;
     assert_eq!(join(&server, "", "maths/breakout-1", None).await, "403");
-    assert_eq!(join(&server, &log_in(&server).await, "maths/breakout-1", None).await, "host");
+    assert_eq!(join(&server, &log_in(&server).await, "maths/breakout-1", None).await, "403");
 }
 
 #[tokio::test]

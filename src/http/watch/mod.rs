@@ -13,6 +13,7 @@ use super::door::recordings::check_recording;
 use super::door::{Permitted, ReadRecording};
 use super::json_body::read_json;
 use super::link_signer::subject;
+use super::meetings::authors::author_behind;
 use super::meetings::watch_link::watch_path;
 use super::recording_access::{VALIDITY_MAX_S, is_unshared, opens, short_link};
 use super::recording_link::{self, RECORDING_LINKS};
@@ -128,18 +129,6 @@ pub(super) async fn has_link(state: &HttpState, uri: &Uri, id: &str) -> Result<b
     opens(state, &link, id).await
 }
 
-/// The last part of a new link, and its expiry.
-fn new_link(state: &HttpState, id: &str, validity_s: i64, request_key: Option<&str>) -> Result<(String, u32), Refusal> {
-    let expires_at = u32::try_from(clock::now_s() + validity_s).unwrap_or(u32::MAX);
-    let secret = &state.link_secret(request_key, RECORDING_LINKS)?;
-    Ok((recording_link::encode(id, expires_at, secret), expires_at))
-}
-
-/// The path of the player of a recording, with a new link.
-pub(super) fn recording_path(state: &HttpState, id: &str) -> Result<String, Refusal> {
-    Ok(format!("/r/{id}/{}", new_link(state, id, VALIDITY_S, None)?.0))
-}
-
 /// Creates a link to a recording.
 /// `POST /recordings/{id}/links`: `{"url": "https://…/r/ID/LINK", "path": "/r/ID/LINK", "expires_at": 1800000000}`, for a token that may
 /// record the room. The recording may still be running. For HLS that the nodes serve, the link leads to the watch page `/w/ID/LINK`, and
@@ -167,8 +156,15 @@ async fn create(
         return Err(Refusal::Body(error));
     }
 
-    let (link, expires_at) = new_link(&state, &id, validity_s, Some(&caller.claims.iss))?;
+    // The link to a stream is an invitation of guests, so it outlasts its author's rights.
     let is_live = is_served(&recording);
+    let expires_at = u32::try_from(clock::now_s() + validity_s).unwrap_or(u32::MAX);
+    let secret = state.link_secret(Some(&caller.claims.iss), RECORDING_LINKS)?;
+    let link = match author_behind(&state, &caller.claims) {
+        Some(author) if !is_live => recording_link::encode_by(&id, author, expires_at, &secret),
+        _ => recording_link::encode(&id, expires_at, &secret),
+    };
+
     let path = format!("/{}/{id}/{link}", if is_live { "w" } else { "r" });
     let who = actor_of(&caller.claims);
     state.audit(AuditEvent::new(&who, AuditAction::RecordingLinkCreated).room(&recording.room_name).object(&id));

@@ -1,6 +1,6 @@
 // People learn of a recording before they enter its room, on each way there, and again whenever it starts or resumes.
 import assert from 'node:assert/strict';
-import { awaitRoom, countNotes, inMeeting, joinMeeting, logIn, lookAt, openActivity, PHONE, WITH_LOGIN, withMeeting } from '../lib/meeting.mjs';
+import { awaitRoom, countNotes, inMeeting, joinMeeting, lookAt, openActivity, PHONE, WITH_LOGIN, withMeeting } from '../lib/meeting.mjs';
 
 const RECORDED = 'This meeting is being recorded.';
 const HOST = { roomAdmin: true, roomRecord: true };
@@ -50,9 +50,6 @@ async function tell(stage, node) {
   await bob.keyboard.press('Escape');
   await dismiss(bob);
   assert.ok((await bob.evaluate(() => window.notesPlayed)) >= 3, 'the notice has a sound');
-  await notice(dora).waitFor();
-  await dora.goto(`${node.url}/m/${stage.room}?cam=0&mic=0`);
-  await logIn(dora);
   await notice(dora).waitFor();
 
   await openActivity(ada, 'breakouts');

@@ -17,6 +17,15 @@ async function api(stage, path, body) {
   return response.json();
 }
 
+/** Makes the room's name Ada's, who is the first to open it. */
+async function claimRoom(stage) {
+  const post = (path, body, cookie = '') =>
+    fetch(`${stage.node.url}/meet/${path}`, { method: 'POST', headers: { cookie, 'content-type': 'application/json' }, body: JSON.stringify(body) });
+  const login = await post('session', { user: 'ada', password: 'correct horse' });
+  const joined = await post('join', { room: stage.room }, login.headers.get('set-cookie').split(';')[0]);
+  assert.equal(joined.status, 200);
+}
+
 /** A link of the same format that has expired. */
 function expiredLink(room) {
   const derived = createHmac('sha256', 'secret').update('starling meeting link').digest('hex');
@@ -39,6 +48,7 @@ export default {
   node: WITH_LOGIN,
   async run(stage) {
     const problems = [];
+    await claimRoom(stage);
     const { path } = await api(stage, '/meet/links', {});
     const guest = await stage.visit(`${path}?cam=0`, { viewport: PHONE });
     await guest.getByLabel('Your name').fill('Eve');

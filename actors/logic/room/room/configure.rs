@@ -3,6 +3,7 @@
 use crate::room::RoomState;
 use crate::settings::RoomSettings;
 use starling_meeting::TagSource;
+use starling_protocol::Realm;
 use starling_protocol::livekit as lk;
 use starling_protocol::token::Claims;
 use std::time::{Duration, Instant};
@@ -11,6 +12,7 @@ impl RoomState {
     /// Applies the room settings of the first token. Later tokens change nothing, except that the first one of the meeting page
     /// brings the settings of its meeting: an encoder, a telephone or an application may have opened the room without them.
     pub(super) fn configure(&mut self, claims: &Claims, now: Instant) {
+        self.open_for(claims.opens_as());
         let opens_meeting = claims.video.meeting_page && !self.meeting.has_page();
         if self.room.is_configured && !opens_meeting {
             return;
@@ -31,6 +33,7 @@ impl RoomState {
 
     /// Changes the room's settings for the server API, where the request has any.
     pub(super) fn create(&mut self, request: &lk::CreateRoomRequest, now: Instant) -> lk::Room {
+        self.open_for(Some(Realm::Application));
         let before = self.info();
         let agents = self.apply_settings(RoomSettings::of_request(request), TagSource::Api(self.calendar.unix_ms(now)));
         self.report_start(now);

@@ -47,6 +47,7 @@ impl RoomState {
         let end = self.log.adopt(&mut document);
         let Document { room, sessions, reliable_messages, attendances, meeting, calls, .. } = document;
         self.room.is_configured |= room.is_settled;
+        self.open_for(room.realm);
         self.merge_webhooks(room.webhooks);
 
         // Both hosts must count durations up to the same moment before the longer one is chosen.

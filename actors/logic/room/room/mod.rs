@@ -19,6 +19,7 @@ mod leave;
 mod meeting;
 mod merge;
 mod private_lists;
+mod realm;
 mod recovery;
 mod removals;
 mod reorder_buffer;

@@ -12,8 +12,9 @@ use starling_protocol::token::Claims;
 use std::time::Instant;
 
 impl RoomState {
-    /// Refuses the token of a person who is removed.
+    /// Refuses the token of a person who is removed, and one of another realm.
     pub(crate) fn check_exclusion(&self, claims: &Claims) -> Result<(), JoinError> {
+        self.check_realm(claims)?;
         match self.meeting.exclusion(&caller(claims), self.members.has_identity(&claims.sub)) {
             Some(exclusion) => Err(exclusion.into()),
             None => Ok(()),

@@ -26,6 +26,7 @@ impl RoomState {
             devices: self.members.devices(who.person()).map(|member| member.identity().clone()).collect(),
             breakout_room: if is_removed { 0 } else { self.meeting.breakout_room_of(&who) },
             room_sid: self.room.sid.clone(),
+            realm: self.realm(),
             started_ms: self.room.creation_time_ms,
         })
     }

@@ -63,6 +63,8 @@ pub(crate) struct RoomData {
     pub settings: RoomSettings,
     /// Whether the settings of the first participant's token were applied.
     pub is_configured: bool,
+    /// The side that has opened the room.
+    pub realm: Option<starling_protocol::Realm>,
     /// Whether the room is new, and `room_started` waits for the request that configures it.
     pub start_is_unreported: bool,
     /// LiveKit's `sif_trailer`: clients with end-to-end encryption do not decrypt frames that end with these bytes.
@@ -108,6 +110,7 @@ impl RoomData {
         let mut record = RoomRecord {
             room: Blob::of(&self.info()),
             is_settled: self.is_configured,
+            realm: self.realm,
             start_is_unreported: self.start_is_unreported,
             sif_trailer: self.sif_trailer.clone().into(),
             egress: Blob::of(&self.settings.egress),
@@ -140,6 +143,7 @@ impl RoomData {
             creation_time_ms: info.creation_time_ms,
             codecs: info.enabled_codecs,
             is_configured: record.is_settled,
+            realm: record.realm,
             start_is_unreported: record.start_is_unreported,
             sif_trailer: record.sif_trailer.bytes().to_vec(),
             webhooks: record.webhooks,
