@@ -13,6 +13,7 @@ use super::meetings::authors::Authors;
 use super::recording_link::{self, RECORDING_LINKS, SAME_LINK_S, short_expiry};
 use super::refusal::Refusal;
 use super::state::HttpState;
+use starling_access::Alias;
 use starling_access::derived_keys::derive_all;
 use starling_egress::EgressFilter;
 use starling_meeting::breakouts::main_room_or_self;
@@ -41,6 +42,17 @@ pub(super) fn is_link(state: &HttpState, link: &str, subject: &str) -> bool {
 
 pub(super) fn for_owner(id: &str, meeting: &StoredMeeting) -> String {
     format!("{id} owner {} {}", meeting.created_ms(), meeting.last_unshared_ms())
+}
+
+/// The owner's link to a recording. Only a link with an author leads to one that is not in the catalog yet.
+pub(super) fn owner_link(state: &HttpState, id: &str, meeting: &StoredMeeting) -> Result<String, Refusal> {
+    let subject = for_owner(id, meeting);
+    if state.services()?.rooms.node().is_some_and(|node| node.objects().entry(id).is_some()) {
+        return short_link(state, &subject);
+    }
+
+    let secret = state.link_secret(None, RECORDING_LINKS)?;
+    Ok(recording_link::encode_by(id, Alias::of(&subject), short_expiry(clock::now_s()), &secret))
 }
 
 pub(super) fn for_page(id: &str, share: Share) -> String {
@@ -83,10 +95,13 @@ async fn has_entitled_author(state: &HttpState, link: &str, id: &str) -> Result<
     }
 
     let filter = EgressFilter { id: id.to_owned(), ..EgressFilter::default() };
-    let Some(recording) = state.services()?.rooms.recordings(filter).await?.pop() else { return Ok(false) };
-    state.stored_meetings().await?;
-    let authors = Authors::of(state, RoomName::from_ref(&recording.room_name));
-    Ok(authors.entitled.iter().any(|author| recording_link::is_by(link, id, *author, &keys, now_s)))
+    let recording = state.services()?.rooms.recordings(filter).await?.pop().ok_or(Refusal::Unknown("recording"))?;
+    let room = main_room_or_self(RoomName::from_ref(&recording.room_name));
+    let meeting = state.stored_meetings().await?.get(&room);
+
+    let mut authors = Authors::of(state, &room).entitled;
+    authors.extend(meeting.map(|meeting| Alias::of(&for_owner(id, &meeting))));
+    Ok(authors.iter().any(|author| recording_link::is_by(link, id, *author, &keys, now_s)))
 }
 
 /// Whether the owner has withdrawn the plain links of a recording.

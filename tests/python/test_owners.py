@@ -83,7 +83,7 @@ def test_private_meeting_belongs_to_its_owner_and_co_owners():
             write_notes(two, host, "minutes")
             past = f"past/{room}/{close(two, room, session)}"
         until("the co-owner reads the notes", lambda: "minutes" in bob.send(one, "GET", past).text)
-        assert [(user.rooms(one), len(user.past(one))) for user in (bob, cem)] == [([room], 1), ([], 0)]
+        assert [(user.rooms(one), len(user.past(one))) for user in (bob, cem)] == [([room], 1), (["unowned"], 0)]
         assert bob.ask(one, "PATCH", own, title="The Board", co_owners=["bob"])["is_owner"] is False
         for method, path, body in [("DELETE", own, {}), ("DELETE", past, {}), ("PATCH", own, {"co_owners": ["bob", "cem"]})]:
             assert [user.send(two, method, path, **body).status_code for user in (bob, cem)] == [403, 404], path

@@ -13,6 +13,7 @@ from node import BINARY, Node, admin_token
 from released import releases_with
 from signal_client import open_feed
 from test_cluster_join import with_clock
+from test_tables import start_as_last
 from websockets.exceptions import ConnectionClosed
 
 from cluster import Cluster, cluster_of, command, get, request
@@ -147,7 +148,7 @@ def test_a_logout_ends_the_login_on_all_nodes_and_over_a_restart():
         assert_ended(cluster.start("one"))
         for node in cluster.nodes.values():
             node.kill()
-        assert_ended(cluster.start("two"))
+        assert_ended(start_as_last(cluster, "two"))
 
 
 def test_many_logouts_of_one_user_revive_no_login_and_a_backup_keeps_them(tmp_path):

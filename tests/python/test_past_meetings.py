@@ -200,6 +200,7 @@ async def test_erasing_a_person_removes_their_messages_and_deleting_a_meeting_it
 
         with Session(node, later := series.host(node)):
             assert by_token(later) == (401, 401), "the host of another date"
+            operate(node, f"rooms/{series.room}/close")
         series.ada.ask(node, "DELETE", f"recordings/{ids[0]}")
         assert statuses() == [404, 200]
         series.ada.ask(node, "DELETE", f"meetings/{series.room}")

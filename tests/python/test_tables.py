@@ -53,6 +53,12 @@ def folder_of(cluster, name: str) -> Path:
     return Path(cluster.directory.name) / name
 
 
+def start_as_last(cluster, name: str, **options) -> Node:
+    """Starts a node whose members are gone for good, so that it does not wait for their tables."""
+    (folder_of(cluster, name) / "members.json").unlink(missing_ok=True)
+    return cluster.start(name, **options)
+
+
 def halve(path: Path) -> None:
     path.write_bytes(path.read_bytes()[: path.stat().st_size // 2])
 
@@ -83,7 +89,7 @@ def test_tables_removals_and_webhooks_survive_the_end_of_all_nodes():
         links = fill(cluster.nodes[host])
         power_off(one, two)
         webhooks.is_down = False
-        node = cluster.start(host)
+        node = start_as_last(cluster, host)
         assert_whole(node, links)
         assert get(node, "/rtc/validate", access)[0] == 401
         until("the last event arrives", lambda: ("room_finished", "") in webhooks.names("talk"))
@@ -198,7 +204,7 @@ def test_other_nodes_restore_a_bad_disk(fault, tmp_path):
         until("the file is given up", lambda: fault != "cut-json" or any(file.parent.glob("storage/meetings/*.imported")))
         new_link(two, "later", "--title", "Later")
         power_off(one, two)
-        two = cluster.start("two")
+        two = start_as_last(cluster, "two")
         assert_whole(two, links)
         assert ([each["room"] for each in admin(two, "meetings")["meetings"]], join(two, deleted)[0]) == (["board", "later"], 410)
 
@@ -333,4 +339,4 @@ def test_a_single_node_keeps_its_tables_in_a_rollback_beside_a_second_one(releas
         assert_whole(old, links)
         second.stop()
         old.stop()
-        assert_whole(cluster.start("single", binary=release.binary()), links)
+        assert_whole(start_as_last(cluster, "single", binary=release.binary()), links)

@@ -3,7 +3,7 @@
 use super::ownership::{LoggedIn, permit};
 use super::refusal::MeetingRefusal;
 use crate::http::egress_facts::{NS_PER_S, RecordingState, duration_s, has_file, started_ns, status};
-use crate::http::recording_access::{for_owner, short_link};
+use crate::http::recording_access::owner_link;
 use crate::http::refusal::Refusal;
 use crate::http::response::json;
 use crate::http::state::HttpState;
@@ -77,7 +77,7 @@ fn body(state: &HttpState, info: &EgressInfo, meeting: &StoredMeeting) -> Result
     let status = status(info);
     let path = match status {
         RecordingState::Failed => None,
-        _ => Some(format!("/r/{id}/{}", short_link(state, &for_owner(id, meeting))?)),
+        _ => Some(format!("/r/{id}/{}", owner_link(state, id, meeting)?)),
     };
 
     Ok(json!({

@@ -88,6 +88,11 @@ async fn access_mode_decides_who_joins_and_who_is_host() {
     let host = link(&links, "busy", "host").await;
     for (access, expected) in cases {
         let server = meetings(access).await;
+        if access != Off {
+            // Otherwise the name would be free, and the user its owner.
+            link(&server, "busy", "guest").await;
+        }
+
         let user = log_in(&server).await;
         let found = [
             join(&server, "", "empty", None).await,

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { createHmac } from 'node:crypto';
 import { accessibilityProblems } from '../lib/axe.mjs';
-import { accessToken } from '../lib/token.mjs';
 import { clickButton, inMeeting, logIn, PHONE, WITH_LOGIN } from '../lib/meeting.mjs';
+import { accessToken } from '../lib/token.mjs';
 
 const SMALL_PHONE = { width: 360, height: 640 };
 
