@@ -206,6 +206,8 @@ class School:
         for row in filter(names_the_meeting, TABLE) if role == "neighbour" else TABLE:
             status, text = self.send(row, headers)
             is_refused = status in (401, 403, 429) or (status == 404 and row.succeeds) or any(words in text for words in HIDDEN)
+            if "{*call}" in row.route:
+                is_refused = is_refused or "API is off" in text
             is_allowed = not is_refused and status < (300 if row.succeeds else 500)
             if row.route.startswith(("GET /recordings/{id}/transcript", "POST /admin", "GET /admin/api")) or "{id}" in (row.path or row.route):
                 # These answer 404 for a missing thing, after the decision.
@@ -311,7 +313,7 @@ def test_every_installation_gives_each_caller_only_its_rights(production, source
         school.name_co_owners("cem")
         found += differences_after(school.name_co_owners, school.log_in("cem"), "colleague", "removed co-owner")
         found += differences_after(lambda: operate(node, "users/ada/offboard", to="dan"), school.owner, "stranger", "offboarded owner")
-        assert found == []
+        assert not found, "\n".join(found)
 
 
 def test_users_of_jitsi_and_bigbluebutton_have_the_rights_of_their_roles(production):
