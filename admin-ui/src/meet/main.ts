@@ -28,7 +28,7 @@ import { isDemoHost, setDemoHost, tabSecret } from './demo-login';
 import { applyAppearance, Embedding } from './embed';
 import { findKey, rememberOwnKey, watchKey } from './encryption/key-store';
 import type { MeetingKey } from './encryption/meeting-key';
-import { calendarPath, ENTRY_PROBLEMS, ENTRY_TEXTS, enter, type EntryProblem, invitations, logOut, meetingPath, readEntry, takeLoginFailure } from './entry';
+import { calendarPath, ENTRY_PROBLEMS, ENTRY_TEXTS, type EntryProblem, enter, invitations, logOut, meetingPath, readEntry, takeLoginFailure } from './entry';
 import type { JitsiFrame } from './jitsi/frame.svelte';
 import { readFragment } from './jitsi/link';
 import { joinFailure, LiveSession } from './live';
@@ -335,8 +335,21 @@ function showLobby(): Lobby {
 
 /** Shows the meeting, or a page on which the user waits until a host lets them in. */
 function enterMeeting(session: LiveSession, tracks: readonly LocalTrack[]): void {
+  const noteDevices = (): void => {
+    const isOn = (kind: string): boolean => tracks.some((track) => track.kind === kind && !track.isMuted);
+    meeting = { ...meeting, mic: isOn('audio'), camera: isOn('video') };
+  };
+  // A reload joins again without the lobby, so it must find a device off that the user has turned off while waiting.
+  const storeDevices = (): void => {
+    if (currentScreen()?.kind !== 'waiting') return;
+    noteDevices();
+    storeMeeting(meeting);
+  };
+  for (const track of tracks) track.on('muted', storeDevices).on('unmuted', storeDevices);
+
   waitForHost(session, {
     waits(admission) {
+      noteDevices();
       meeting = { ...passed(session), room: session.roomName };
       storeMeeting(meeting);
       showScreen({
@@ -353,8 +366,7 @@ function enterMeeting(session: LiveSession, tracks: readonly LocalTrack[]): void
     },
     admitted: () => showMeeting(session, tracks),
     ended(reason) {
-      const isOn = (kind: string): boolean => tracks.some((track) => track.kind === kind && !track.isMuted);
-      meeting = { ...meeting, mic: isOn('audio'), camera: isOn('video') };
+      noteDevices();
       for (const track of tracks) track.stop();
       showFarewell(session, reason);
     },
@@ -454,12 +466,22 @@ function passed(session: LiveSession): CurrentMeeting {
   return { ...meeting, pass: needsPass ? session.credentials.token : undefined };
 }
 
+/** Stores the devices of a lobby that a reload would skip, as while the page waits for space in the meeting. */
+function storeLobby(): void {
+  const screen = currentScreen();
+  const next = meetingBeforeReload() ?? (params.autojoin ? meeting : undefined);
+  if (screen?.kind !== 'lobby' || !next) return;
+  const { wantsMic, wantsCamera } = screen.lobby.preview;
+  storeMeeting({ ...next, mic: wantsMic, camera: wantsCamera });
+}
+
 for (const event of ['beforeunload', 'pagehide']) {
   addEventListener(event, () => {
     if (unloading) return;
     // Before the LiveKit client, whose listener runs later, turns the devices off.
     const me = live?.people().find((person) => person.isLocal);
     if (live && me) storeMeeting({ ...passed(live), name: me.name, mic: me.micOn, camera: me.cameraOn });
+    storeLobby();
     unloading = true;
     // The browser stays on the page if the new address is a download.
     setTimeout(() => (unloading = false), 2000);
