@@ -31,6 +31,7 @@ export default {
       await ada.getByRole('dialog').getByText('The whiteboard appears only while someone presents it').waitFor();
       await check(ada, 'dialog');
       await stage.screenshot(ada, 'meet-record');
+      await ada.check('[name=share]');
       await ada.click('[data-control=start-recording]');
       await ada.getByText('The recording will be available here').first().waitFor();
       for (const page of [ada, bob]) await page.getByText('Recording', { exact: true }).first().waitFor();

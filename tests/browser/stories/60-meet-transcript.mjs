@@ -11,6 +11,7 @@ export default {
   modes: [null],
   run: whileAdaReads(['one'], async (stage, { nodes, endpoint, ada, bob, captioned }) => {
     await ada.click('[data-control=record]');
+    await ada.check('[name=share]');
     await ada.click('[data-control=start-recording]');
     const [path, id] = await until('the link', () => bob.evaluate(() => /\/r\/(EG_\w+)\/[\w-]+/.exec(sessionStorage.getItem('starling.recordings'))));
     for (const text of ['One.', 'Two.', 'Three.']) await captioned(ada, text);

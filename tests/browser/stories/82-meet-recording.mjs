@@ -22,6 +22,7 @@ export default {
       const bob = await open(1, 'Bob');
       await ada.click('[data-control=record]');
       await ada.getByRole('combobox', { name: 'Layout' }).selectOption('audio-only');
+      await ada.check('[name=share]');
       await ada.click('[data-control=start-recording]');
       await until('Bob has the link', () => bob.evaluate(() => sessionStorage.getItem('starling.recordings')?.includes('/r/EG_')));
       await sleep(RECORDED_MS);

@@ -13,8 +13,8 @@ import {
   killHost,
   launchPoll,
   logIn,
-  newMeeting,
   lookAt,
+  newMeeting,
   openActivity,
   say,
   WITH_LOGIN,
@@ -56,6 +56,7 @@ async function hold({ ada, bob, nodes, endpoint }, path) {
   await inMeeting(ada);
   await ada.click('[data-control=record]');
   await ada.getByRole('combobox', { name: 'Layout' }).selectOption('audio-only');
+  await ada.check('[name=share]');
   await ada.click('[data-control=start-recording]');
   await bob.goto(`${nodes[1].url}${path}?cam=0&name=Bob`);
   await bob.getByText('The chat and other data are kept').click();

@@ -14,7 +14,7 @@
   const task = new Task();
   const encrypted = $derived(meeting.session.encryptedPeople());
   let layout = $state(LAYOUTS.find(name => name === recall('recording.layout')) ?? 'speaker');
-  let isShared = $state(true);
+  let isShared = $state(false);
 
   async function start(): Promise<void> {
     remember('recording.layout', layout);
