@@ -8,15 +8,18 @@ use crate::service::{EgressService, now_ns};
 use ractor::ActorRef;
 use starling_objects::{EndedRecording, Objects, Person};
 use starling_protocol::ParticipantIdentity;
-use starling_room_logic::hide_secrets;
+use starling_protocol::livekit::{EgressInfo, EgressStatus};
+use starling_room_logic::{Plan, hide_secrets};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::task::{JoinError, spawn_blocking};
 
 /// Recordings that go into the catalog together.
 const BATCH_MAX: usize = 2_000;
-/// Age up to which a recording that enters the catalog is transcribed. An upgrade must not send a whole archive to the endpoint.
-const TRANSCRIBED_AGE_NS: i64 = 600_000_000_000;
+/// Age up to which a recording that enters the catalog counts as new. An upgrade must neither send a whole archive to the transcription
+/// endpoint, nor delete the copies of earlier deliveries.
+const NEW_AGE_NS: i64 = 600_000_000_000;
 
 /// Reads the recordings that the service needs at once. Archived ones that still have segments follow as an event, so that the time of
 /// a start does not grow with the archive.
@@ -80,6 +83,7 @@ impl EgressService {
 
         self.is_archiving = true;
         let transcribes = self.captions.is_some();
+        let capture_keep = self.retention.capture;
         let objects = Arc::clone(&self.shared.objects);
         let disk = self.disk_store.clone();
         let myself = myself.clone();
@@ -87,7 +91,7 @@ impl EgressService {
         tokio::spawn(async move {
             let files = disk.clone();
             let described = spawn_blocking(move || {
-                Vec::from_iter(ended.into_iter().map(|it| describe(it, files.as_ref(), transcribes)))
+                Vec::from_iter(ended.into_iter().map(|it| describe(it, files.as_ref(), transcribes, capture_keep)))
             });
             let ended = described.await.unwrap_or_default();
 
@@ -127,15 +131,28 @@ impl EgressService {
     }
 }
 
-fn describe(recording: Recording, disk: Option<&DiskStore>, transcribes: bool) -> EndedRecording {
+fn describe(
+    recording: Recording,
+    disk: Option<&DiskStore>,
+    transcribes: bool,
+    capture_keep: Duration,
+) -> EndedRecording {
     let is_kept = recording.is_undelivered();
     let is_new_file = recording.has_new_file;
     let mut info = recording.egress;
+    let is_new = is_new_file || now_ns() - info.updated_at < NEW_AGE_NS;
+    let delivered_keep = if is_new && is_in_own_bucket(&info) { capture_keep } else { Duration::ZERO };
+
     hide_secrets(&mut info);
     let participants = disk.and_then(|disk| disk.manifest(&info.egress_id)).into_iter().flat_map(|it| it.participants);
     let people = participants
         .flat_map(|it| [Person::with_identity(ParticipantIdentity::from_ref(&it.identity)), Person::named(&it.name)])
         .collect();
-    let is_transcribed = transcribes && (is_new_file || now_ns() - info.updated_at < TRANSCRIBED_AGE_NS);
-    EndedRecording { info, people, is_new_file, is_kept, is_transcribed }
+    EndedRecording { info, people, is_new_file, is_kept, is_transcribed: transcribes && is_new, delivered_keep }
+}
+
+/// Whether the file that the cluster keeps has reached a bucket that the request names.
+fn is_in_own_bucket(info: &EgressInfo) -> bool {
+    let names_bucket = |plan: Plan| plan.files.first().is_some_and(|file| file.bucket.is_some());
+    info.status() == EgressStatus::EgressComplete && Plan::of_request(info.request.as_ref()).is_ok_and(names_bucket)
 }

@@ -29,7 +29,9 @@ pub(crate) async fn export(
     }
 
     let running = rooms.egress().archive_all().await?;
-    let objects = rooms.objects().select(|it| Some((it.id.clone(), it.bytes()))).await;
+    let mut objects = rooms.objects().select(|it| Some((it.id.clone(), it.bytes()))).await;
+    // A restore skips an old chat file unless it already has the kept chat that refers to it.
+    objects.sort_by_key(|(id, _)| Kind::of(id) == Some(Kind::File));
     let summary = Summary {
         created_ms: clock::calendar().unix_ms,
         bytes: objects.iter().map(|it| it.1).sum(),

@@ -53,6 +53,12 @@ pub(super) struct SentFile {
     bytes: u64,
 }
 
+impl From<ChatFile> for SentFile {
+    fn from(ChatFile { id, name, bytes }: ChatFile) -> Self {
+        Self { id, name, bytes }
+    }
+}
+
 /// Routes of chat files.
 pub(super) fn router() -> Router<Arc<HttpState>> {
     Router::new()
@@ -131,7 +137,7 @@ fn new_file(caller: &Caller, name: String) -> NewFile {
 }
 
 fn created(file: ChatFile) -> Response {
-    json(StatusCode::CREATED, &json!(SentFile { id: file.id, name: file.name, bytes: file.bytes }))
+    json(StatusCode::CREATED, &json!(SentFile::from(file)))
 }
 
 /// Refuses a file of an earlier meeting in the room.
@@ -155,16 +161,27 @@ async fn download(
     method: Method,
     headers: HeaderMap,
 ) -> Result<Response, Refusal> {
-    let file = Arc::new(find(&state, &caller, &id).await?);
-    let rooms = Arc::clone(&state.services()?.rooms);
+    let file = find(&state, &caller, &id).await?;
     check_age(&state, &caller, &id)?;
+    send(&state, file, &method, &headers).await
+}
+
+/// The response with a file that the sender of the request may have.
+pub(super) async fn send(
+    state: &HttpState,
+    file: ChatFile,
+    method: &Method,
+    headers: &HeaderMap,
+) -> Result<Response, Refusal> {
+    let file = Arc::new(file);
+    let rooms = Arc::clone(&state.services()?.rooms);
 
     // Once the response has begun, a failure can only break it off.
     let first = rooms.read_file(&file, 0).await.ok_or_else(|| Unavailable::new("the file cannot be read"))?;
     let content_type = "application/octet-stream";
     let download = Download { name: &file.name, length: file.bytes, content_type, is_shown: false };
     let reader = Arc::clone(&file);
-    let mut response = download.answer(&method, &headers, move |at| {
+    let mut response = download.answer(method, headers, move |at| {
         let rooms = Arc::clone(&rooms);
         let file = Arc::clone(&reader);
         let first = (at == 0).then(|| first.clone());

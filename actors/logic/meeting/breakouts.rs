@@ -23,7 +23,7 @@ const ROOM_NAME_BYTES_MAX: usize = 100;
 const MESSAGE_BYTES_MAX: usize = 2_000;
 /// Longest time for which breakout rooms are open, and that without a timer: the main room closes after it if all have left.
 const MINUTES_MAX: usize = 240;
-/// Interval at which open breakout rooms receive the rules again, in case they have missed a change.
+/// Interval at which open breakout rooms receive the rules again. That repairs a missed change, and keeps empty rooms open.
 const SHARING_INTERVAL_MS: i64 = 10_000;
 
 const MINUTE_MS: i64 = 60_000;
@@ -267,9 +267,10 @@ fn end_ms(minutes: Option<usize>, now_ms: i64) -> Result<i64, MeetingError> {
 }
 
 impl Meeting {
-    /// Whether the room has to stay open without participants: they are in its breakout rooms, or its main room lacks their work.
+    /// Whether the room has to stay open without participants: they are in its breakout rooms, its own round is open, or its
+    /// main room lacks their work.
     pub fn has_breakouts(&self) -> bool {
-        self.records.contains(PLAN) || self.next_handover_ms().is_some()
+        self.records.contains(PLAN) || self.group_open_until_ms().is_some() || self.next_handover_ms().is_some()
     }
 
     /// A participant who is in a breakout room.
@@ -413,6 +414,7 @@ impl Meeting {
         self.end_groups();
         self.check_places(&plan, &places)?;
         self.records.put(PLAN, &plan, now_ms)?;
+        self.next_sharing_ms = now_ms + SHARING_INTERVAL_MS;
 
         for (key, place) in self.places() {
             self.records.change(&key, &Place { next: Some(0), ..place }, now_ms);

@@ -1,12 +1,15 @@
 //! History of the chat, for participants who join late. It observes the messages that LiveKit's clients send: text streams with the
 //! topic `lk.chat`, `ChatMessage` packets, and the JSON packets of older clients and of the server API.
 
+pub(crate) mod archive;
 mod deletion;
 
 use crate::Meeting;
-use crate::records::Records;
+use crate::files::is_file_id;
+use crate::records::{CHAT as PREFIX, Records};
 use crate::request::{Caller, MeetingError, read};
 use crate::text_stream::{FinishedStream, TEXT_BYTES_MAX, TextStreams};
+use archive::{Archive, Archived};
 use serde::{Deserialize, Serialize};
 use starling_actor_types::shared_content::Post;
 use starling_protocol::ParticipantIdentity;
@@ -24,8 +27,10 @@ pub(crate) const JSON_TOPICS: [&str; 2] = ["lk-chat-topic", "lk-chat-update-topi
 const MESSAGES_MAX: usize = 500;
 /// Bytes of the history. The oldest messages are dropped first.
 const HISTORY_BYTES_MAX: usize = 768 * 1024;
-/// Prefix of the records.
-const PREFIX: &str = "chat/";
+/// Quarters of the history beyond which a guest's new message displaces their own oldest one instead of everybody's.
+const QUARTERS_OF_GUEST: usize = 3;
+/// Attribute of a message with a file.
+const FILE_ID: &str = "file.id";
 /// Digits of the time in the keys, so that their order is that of the messages.
 const TIME_DIGITS: usize = 14;
 
@@ -93,6 +98,14 @@ impl StoredMessage {
         to.is_empty() || self.sender == *identity || to.iter().any(|recipient| recipient == identity)
     }
 
+    /// `None` for a private message.
+    fn archived(self) -> Option<Archived> {
+        let Message { id, identity, name, is_host, text, at, to, mut attributes, .. } = self.message;
+        let file = attributes.remove(FILE_ID).filter(|file| is_file_id(file.as_bytes())).unwrap_or_default();
+        let post = Post { at_ms: at, identity, name, text, file };
+        to.is_empty().then_some(Archived { id, sender: self.sender, is_host, post })
+    }
+
     fn bytes(&self) -> usize {
         let Message { id, text, to, reply_to, attributes, .. } = &self.message;
         let attributes = attributes.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>();
@@ -131,9 +144,16 @@ pub(crate) fn public_history(records: &Records) -> Option<serde_json::Value> {
     (!messages.is_empty()).then(|| serde_json::json!(GroupChat { messages }))
 }
 
-/// The same for a report.
-pub(crate) fn public_messages(records: &Records) -> Vec<Post> {
-    public(records).map(|Message { at, identity, name, text, .. }| Post { at_ms: at, identity, name, text }).collect()
+/// The messages to everybody for a report, with those of the archive, oldest first.
+pub(crate) fn public_messages(records: &Records, is_deleted: impl Fn(&str, &ParticipantIdentity) -> bool) -> Vec<Post> {
+    let history = records.with_prefix::<StoredMessage>(PREFIX).filter_map(|(_, stored)| stored.archived());
+    // The merge after a network partition brings messages twice, and brings deleted ones back.
+    let all = archive::messages(records).chain(history).filter(|it| !is_deleted(&it.id, &it.post.identity));
+    let distinct: BTreeMap<_, _> = all.map(|it| ((it.id, it.post.identity.clone()), it.post)).collect();
+
+    let mut posts: Vec<Post> = distinct.into_values().collect();
+    posts.sort();
+    posts
 }
 
 impl Meeting {
@@ -153,31 +173,19 @@ impl Meeting {
 #[derive(Debug, Default)]
 pub(crate) struct Chat {
     streams: TextStreams,
+    pub(crate) archive: Archive,
 }
 
 impl Chat {
-    /// Stores the message if the packet completes one. Returns whether it is a new one.
-    pub(crate) fn observe(
-        &mut self,
-        records: &mut Records,
-        sender: &Caller,
-        packet: &lk::DataPacket,
-        now_ms: i64,
-    ) -> bool {
-        let change = match &packet.value {
+    /// Returns the change if the packet completes one.
+    pub(crate) fn read(&mut self, sender: &Caller, packet: &lk::DataPacket) -> Option<Change> {
+        match &packet.value {
             Some(Value::ChatMessage(chat)) => {
                 Some(Change::new(&chat.id, &chat.message, recipients(packet), chat.deleted))
             }
             Some(Value::User(user)) if JSON_TOPICS.contains(&user.topic()) => from_json(user, recipients(packet)),
             _ => self.read_stream(sender, packet).map(Change::from),
-        };
-
-        change.is_some_and(|change| {
-            let author = ParticipantIdentity::from(&packet.participant_identity);
-            let before = latest(records);
-            change.apply(records, sender, &author, now_ms);
-            latest(records) > before
-        })
+        }
     }
 
     /// Reads a packet of a text stream; returns the stream if it has ended.
@@ -198,7 +206,7 @@ impl Chat {
 }
 
 /// A new, edited or deleted message.
-struct Change {
+pub(crate) struct Change {
     message: Message,
     is_deleted: bool,
 }
@@ -208,36 +216,98 @@ impl Change {
         let message = Message { id: id.into(), text: text.into(), to, ..Message::default() };
         Self { message, is_deleted }
     }
+}
 
-    /// A message with the id of an earlier one of its author replaces it, unless they have different recipients: the others would read
-    /// what was not for them.
-    fn apply(self, records: &mut Records, sender: &Caller, author: &ParticipantIdentity, now_ms: i64) {
-        let Self { mut message, is_deleted } = self;
+impl Meeting {
+    /// Applies a change, and returns whether it is a new message. A message with the id of an earlier one of its author replaces it,
+    /// unless they have different recipients: the others would read what was not for them.
+    pub(crate) fn change_chat(
+        &mut self,
+        Change { mut message, is_deleted }: Change,
+        sender: &Caller,
+        author: &ParticipantIdentity,
+        now_ms: i64,
+    ) -> bool {
         if message.id.is_empty() || (message.text.is_empty() && !is_deleted) {
-            return;
+            return false;
         }
 
         message.identity = author.clone();
-        let key = key_of(records, &message);
-        let before = key.as_ref().and_then(|key| records.get::<StoredMessage>(key));
-        if let (Some(key), Some(before)) = (key, before) {
+        if let Some(key) = key_of(&self.records, &message)
+            && let Some(before) = self.records.get::<StoredMessage>(&key)
+        {
             if before.sender != sender.identity || before.message.to != message.to {
-                return;
-            }
-            if is_deleted {
-                return records.remove(&key);
+                return false;
             }
 
             let edited = edit(&before.message, message);
-            if edited != before.message {
-                store(records, &key, &StoredMessage { message: edited, ..before }, now_ms);
+            if is_deleted {
+                self.records.remove(&key);
+            } else if edited != before.message {
+                self.store_message(&key, StoredMessage { message: edited, ..before }, now_ms);
             }
-        } else if !is_deleted {
-            message.at = now_ms.max(latest(records) + 1);
-            message.name = if *author == sender.identity { sender.name.clone() } else { String::new() };
-            message.is_host = *author == sender.identity && sender.is_host;
-            let key = format!("{PREFIX}{:0TIME_DIGITS$}{}", message.at, key_end(&message));
-            store(records, &key, &StoredMessage { sender: sender.identity.clone(), message }, now_ms);
+            return false;
+        }
+
+        let is_own = |archived: &Archived| archived.sender == sender.identity && message.to.is_empty();
+        if let Some(mut archived) = self.chat.archive.take(&mut self.records, &message.id, author, is_own, now_ms) {
+            if !is_deleted {
+                archived.post.text = message.text;
+                self.chat.archive.add(&mut self.records, &archived, now_ms);
+            }
+            return false;
+        }
+        if is_deleted {
+            return false;
+        }
+
+        message.at = now_ms.max(latest(&self.records) + 1);
+        message.name = if *author == sender.identity { sender.name.clone() } else { String::new() };
+        message.is_host = *author == sender.identity && sender.is_host;
+        let key = format!("{PREFIX}{:0TIME_DIGITS$}{}", message.at, key_end(&message));
+        self.store_message(&key, StoredMessage { sender: sender.identity.clone(), message }, now_ms);
+        self.records.contains(&key)
+    }
+
+    /// Stores a message, and displaces older ones beyond the limits.
+    fn store_message(&mut self, key: &str, stored: StoredMessage, now_ms: i64) {
+        if stored.bytes() > TEXT_BYTES_MAX {
+            return;
+        }
+
+        // Polls, notes and drawings share the limit of the records.
+        while self.records.put(key, &stored, now_ms).is_err() {
+            if !self.displace_message(&stored, now_ms) {
+                return self.archive_message(stored, now_ms);
+            }
+        }
+
+        while exceeds(self.records.sizes(PREFIX), 4) {
+            self.displace_message(&stored, now_ms);
+        }
+    }
+
+    /// Removes one message from the history to make space for a new one. Returns `false` if the history is empty.
+    fn displace_message(&mut self, new: &StoredMessage, now_ms: i64) -> bool {
+        let author = Some(new.message.identity.as_str());
+        let own = || self.records.sizes(PREFIX).filter(move |(key, _)| author_in(key) == author);
+        let is_flood = !new.message.is_host && exceeds(own(), QUARTERS_OF_GUEST);
+        let oldest = if is_flood { own().next() } else { self.records.sizes(PREFIX).next() };
+        let Some(key) = oldest.map(|(key, _)| key.to_owned()) else { return false };
+
+        let displaced = self.records.get(&key);
+        self.records.remove(&key);
+        if let Some(displaced) = displaced {
+            self.archive_message(displaced, now_ms);
+        }
+        true
+    }
+
+    fn archive_message(&mut self, stored: StoredMessage, now_ms: i64) {
+        if self.keeps_content()
+            && let Some(archived) = stored.archived()
+        {
+            self.chat.archive.add(&mut self.records, &archived, now_ms);
         }
     }
 }
@@ -295,33 +365,16 @@ fn latest(records: &Records) -> i64 {
     last.and_then(|(key, _)| key.get(PREFIX.len()..PREFIX.len() + TIME_DIGITS)?.parse().ok()).unwrap_or_default()
 }
 
-/// Stores a message, and drops the oldest ones beyond the limits.
-fn store(records: &mut Records, key: &str, message: &StoredMessage, now_ms: i64) {
-    if message.bytes() > TEXT_BYTES_MAX {
-        return;
-    }
-
-    // Polls, notes and drawings share the limit of the records.
-    while records.put(key, message, now_ms).is_err() {
-        if !drop_oldest(records) {
-            return;
-        }
-    }
-
-    while is_too_large(records) {
-        drop_oldest(records);
-    }
+/// The author's identity in a message's key.
+fn author_in(key: &str) -> Option<&str> {
+    let (id_bytes, rest) = key.get(PREFIX.len() + TIME_DIGITS + 1..)?.split_once('/')?;
+    rest.get(id_bytes.parse::<usize>().ok()? + 1..)
 }
 
-fn is_too_large(records: &Records) -> bool {
-    let sizes = records.sizes(PREFIX).map(|(_, bytes)| bytes);
-    let (messages, bytes) = sizes.fold((0, 0), |(messages, sum), bytes| (messages + 1, sum + bytes));
-    messages > MESSAGES_MAX || bytes > HISTORY_BYTES_MAX
-}
-
-fn drop_oldest(records: &mut Records) -> bool {
-    let oldest = records.sizes(PREFIX).next().map(|(key, _)| key.to_owned());
-    oldest.inspect(|key| records.remove(key)).is_some()
+/// Whether these records take more than so many quarters of the history.
+fn exceeds<'a>(sizes: impl Iterator<Item = (&'a str, usize)>, quarters: usize) -> bool {
+    let (messages, bytes) = sizes.fold((0, 0), |(messages, sum), (_, bytes)| (messages + 1, sum + bytes));
+    messages > MESSAGES_MAX / 4 * quarters || bytes > HISTORY_BYTES_MAX / 4 * quarters
 }
 
 #[cfg(test)]

@@ -109,10 +109,6 @@ impl Meeting {
         ended.iter().for_each(|key| self.records.remove(key));
     }
 
-    pub(crate) fn has_cohosts(&self) -> bool {
-        self.records.sizes(COHOSTS).next().is_some()
-    }
-
     /// The roles by person.
     pub(crate) fn copy_cohosts(&self) -> BTreeMap<String, Cohost> {
         let keys = self.records.sizes(COHOSTS).map(|(key, _)| key);

@@ -14,12 +14,13 @@ use crate::lock_set::{Lock, Locks};
 use crate::method::DocumentsMethod;
 use crate::records::{Records, digest};
 use crate::request::{Caller, MeetingError, read};
+use crate::shares::SharedLimit;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use serde::{Deserialize, Serialize};
 use starling_actor_types::blob::Blob;
 use starling_protocol::ParticipantIdentity;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::mem::ManuallyDrop;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -62,12 +63,14 @@ impl Name {
         }
     }
 
-    fn too_large(self) -> MeetingError {
+    /// One guest gets a half, because one person often draws for a whole group.
+    fn limit(self) -> SharedLimit {
         let what = match self {
             Self::Notes => "size of the notes in bytes",
             Self::Whiteboard => "size of the whiteboard in bytes",
         };
-        MeetingError::TooLarge { what, max: self.bytes_max() }
+        let max = self.bytes_max();
+        SharedLimit { what, max, of_guest: max / 2, of_guests: max / 8 * 7 }
     }
 
     fn bytes_max(self) -> usize {
@@ -216,12 +219,17 @@ impl Documents {
         let inserts = check_update(update).map_err(|error| invalid("update", error))?;
         let document = self.open.entry(name).or_insert_with(|| Document::load(records, name));
 
+        let author = (name, caller.identity.clone());
+        let check = |document: &Document| {
+            let own = || self.written.get(&author).map_or(0, |written| document.bytes_of(written)) + update.len();
+            name.limit().check(caller.is_host, document.bytes() + update.len(), own)
+        };
+
         // People can always delete.
-        if inserts && document.bytes() + update.len() > name.bytes_max() {
+        records.keeps_reserve &= inserts;
+        if inserts && check(document).is_err() {
             document.merge_records(records, name, now_ms);
-            if document.bytes() + update.len() > name.bytes_max() {
-                return Err(name.too_large());
-            }
+            check(document)?;
         }
 
         let Some(Applied { change, complete, inserted, deleted }) = document.apply(update) else {
@@ -230,7 +238,6 @@ impl Documents {
         };
 
         if let Some(change) = &change {
-            let author = (name, caller.identity.clone());
             if !inserted.is_empty() {
                 self.written.entry(author.clone()).or_default().merge_with(inserted.clone());
             }
@@ -266,6 +273,12 @@ impl Documents {
             transaction.get_text("text").map(|text| text.get_string(&transaction)).unwrap_or_default()
         };
         self.open.get(&Name::Notes).map_or_else(|| text(&Document::load(records, Name::Notes)), text)
+    }
+
+    /// The whiteboard as one update; empty if it has no content.
+    pub(crate) fn whiteboard(&self, records: &Records) -> Vec<u8> {
+        let update = |document: &Document| if document.size() > 0 { document.encode() } else { Vec::new() };
+        self.open.get(&Name::Whiteboard).map_or_else(|| update(&Document::load(records, Name::Whiteboard)), update)
     }
 
     fn open(&mut self, records: &Records, name: Name) -> &mut Document {
@@ -325,6 +338,18 @@ impl Document {
 
     fn bytes(&self) -> usize {
         self.records.values().sum()
+    }
+
+    /// Bytes that the Yjs clients with these insertions take in the document.
+    fn bytes_of(&self, written: &IdSet) -> usize {
+        let transaction = self.doc.transact();
+        let all = transaction.state_vector();
+        let own: BTreeSet<ClientID> = written.iter().map(|(client, _)| *client).collect();
+        let others = all.iter().filter(|(client, _)| !own.contains(client));
+        let others: StateVector = others.map(|(client, clock)| (*client, *clock)).collect();
+
+        // Each difference also lists all deletions.
+        transaction.encode_diff_v1(&others).len().saturating_sub(transaction.encode_diff_v1(&all).len())
     }
 
     /// Number of characters or map entries.

@@ -4,6 +4,13 @@ use crate::request::{Caller, MeetingError, Reply, read};
 use crate::{Lock, Meeting};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
+use std::collections::BTreeSet;
+
+/// Pictures of one whiteboard: as many as a room has chat files.
+const PICTURES_MAX: usize = 1_000;
+/// Prefix and greatest length of the ids of chat files.
+const FILE_PREFIX: &[u8] = b"FI_";
+const FILE_ID_BYTES_MAX: usize = 64;
 
 /// Body of [`crate::method::InternalMethod::FileAccess`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,7 +48,20 @@ pub enum Presence {
     Never,
 }
 
+/// Whether a text has the form of a chat file's id.
+pub(crate) fn is_file_id(id: &[u8]) -> bool {
+    id.len() <= FILE_ID_BYTES_MAX
+        && id.strip_prefix(FILE_PREFIX).is_some_and(|it| it.iter().all(u8::is_ascii_alphanumeric))
+}
+
 impl Meeting {
+    /// The ids of the chat files on a whiteboard. They are strings in JSON, which Yjs stores as plain UTF-8.
+    pub(crate) fn pictures_on(&self, whiteboard: &[u8]) -> BTreeSet<String> {
+        let ids = whiteboard.split(|byte| *byte == b'"').filter(|id| is_file_id(id));
+        let ids = ids.filter_map(|id| String::from_utf8(id.to_vec()).ok());
+        ids.filter(|id| !self.is_file_deleted(id)).take(PICTURES_MAX).collect()
+    }
+
     /// Answers [`crate::method::InternalMethod::FileAccess`].
     pub fn file_access(&self, who: &Caller, presence: Presence, body: &[u8]) -> Reply {
         let checked = read(body).and_then(|request| {

@@ -33,6 +33,7 @@ mod request;
 mod restrictions;
 pub mod room_replies;
 mod rules;
+mod shares;
 mod slides;
 mod tags;
 mod text_stream;
@@ -154,6 +155,7 @@ impl Meeting {
         self.settle_cohosts();
         self.polls.tallies.clear();
         self.questions.tallies = None;
+        self.chat.archive.reset();
         self.documents.restored(&self.records);
     }
 
@@ -177,7 +179,10 @@ impl Meeting {
 
     /// Performs a request of a participant, whose body is JSON.
     pub fn handle_request(&mut self, caller: &Caller, method: &Method, body: &[u8], now_ms: i64) -> Reply {
+        self.records.keeps_reserve = !caller.is_host && !matches!(method, Method::Internal(_));
         let result = self.check_request(caller, method).and_then(|()| self.perform(caller, method, body, now_ms));
+        self.records.keeps_reserve = false;
+
         self.handle_timeout(now_ms);
         Reply::of(result)
     }
@@ -252,7 +257,8 @@ impl Meeting {
 
     /// Observes a message that a participant sends to others. Each message arrives here once, in the sender's order.
     pub fn observe(&mut self, sender: &Caller, packet: &lk::DataPacket, now_ms: i64) {
-        if self.chat.observe(&mut self.records, sender, packet, now_ms) {
+        let author = || ParticipantIdentity::from(&packet.participant_identity);
+        if self.chat.read(sender, packet).is_some_and(|change| self.change_chat(change, sender, &author(), now_ms)) {
             self.count(sender, Act::Chat);
         } else if messages::is_reaction(packet) {
             self.count(sender, Act::Reaction);
@@ -278,6 +284,7 @@ impl Meeting {
             self.documents.poll_timeout(),
             self.next_breakout_deadline(),
             self.next_handover_ms(),
+            self.group_open_until_ms(),
         ]
         .into_iter()
         .flatten()

@@ -162,11 +162,6 @@ impl Meeting {
         self.share_rules(now_ms);
     }
 
-    /// Whether a breakout room that has missed a copy of the rules would treat somebody wrongly.
-    pub(crate) fn has_shared_rules(&self) -> bool {
-        self.has_lock_rules() || self.key_check().is_some() || self.has_cohosts() || self.has_removals()
-    }
-
     /// Answers [`crate::method::InternalMethod::ReadRules`] in a main room.
     pub(crate) fn copy_rules(&self) -> Value {
         let rules = self.records.with_prefix(RULES).map(|(key, is_locked)| (key.to_owned(), is_locked)).collect();
@@ -185,6 +180,7 @@ impl Meeting {
     /// Performs [`crate::method::InternalMethod::InheritRules`] in a breakout room.
     pub(crate) fn inherit_rules(&mut self, body: &[u8], now_ms: i64) -> Result<Value, MeetingError> {
         let RulesCopy { revision, rules, removals, cohosts, has_page, language, state, round } = read(body)?;
+        let is_open = round.is_some();
         if self.records.get::<i64>(INHERITED).is_none_or(|known| known < revision) {
             self.records.put_apart(INHERITED, &revision, now_ms);
             round.inspect(|round| self.begin_round(round, now_ms));
@@ -207,6 +203,7 @@ impl Meeting {
             }
         }
 
+        self.confirm_round(is_open, now_ms);
         Ok(json!({}))
     }
 

@@ -3,6 +3,7 @@
 use crate::method::PollsMethod;
 use crate::records::Records;
 use crate::request::{Caller, MeetingError, check_id, read};
+use crate::shares::SharedLimit;
 use crate::throttle::Throttle;
 use crate::{Lock, Locks};
 use serde::{Deserialize, Serialize};
@@ -12,7 +13,7 @@ use starling_protocol::ParticipantIdentity;
 use std::collections::BTreeMap;
 
 /// Polls of one meeting.
-const POLLS_MAX: usize = 100;
+const POLLS: SharedLimit = SharedLimit::in_quarters("number of polls", 100);
 /// Length of a question, characters.
 const QUESTION_MAX: usize = 500;
 /// Options of one poll.
@@ -216,9 +217,10 @@ fn create(records: &mut Records, caller: &Caller, request: CreateRequest, now_ms
     if records.get::<Poll>(&poll_key(&id)).is_some() {
         return Ok(());
     }
-    if records.with_prefix::<Poll>("polls/").count() >= POLLS_MAX {
-        return Err(MeetingError::TooLarge { what: "number of polls", max: POLLS_MAX });
-    }
+
+    let polls = || records.with_prefix::<Poll>("polls/").map(|(_, poll)| poll);
+    let own = || polls().filter(|poll| caller.is_author(&poll.author, &poll.author_account)).count() + 1;
+    POLLS.check(caller.is_host, polls().count() + 1, own)?;
 
     let question = question.trim().to_owned();
     let options = trimmed(options);

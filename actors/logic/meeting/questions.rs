@@ -221,6 +221,7 @@ pub(crate) fn all(records: &Records) -> Vec<Post> {
         identity: it.author,
         name: it.author_name,
         text: it.text,
+        file: String::new(),
     };
     let mut posts: Vec<Post> = records.with_prefix(ASKED).map(post).collect();
     posts.sort();

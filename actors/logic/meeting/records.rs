@@ -14,11 +14,17 @@ use std::collections::{BTreeMap, BTreeSet};
 pub const RECORDS_BYTES_MAX: usize = 3 * 1024 * 1024;
 /// Number of records.
 const RECORDS_MAX: usize = 20_000;
+/// Bytes besides the chat, and number of records, up to which guests may write. Hosts then still have space beside a full chat.
+const GUESTS_BYTES_MAX: usize = 2 * 1024 * 1024;
+const GUESTS_RECORDS_MAX: usize = 19_000;
+/// Prefix of the chat's history, which makes its own space.
+pub(crate) const CHAT: &str = "chat/";
 /// Bytes of a record besides its key and value.
 const RECORD_BYTES: usize = 32;
 /// Prefixes of the records with limits of their own. They take no space from what participants write, and participants cannot use up
 /// their space.
-const APART: [&str; 12] = [
+const APART: [&str; 13] = [
+    "archive/",
     "captions/",
     "deleted/",
     "departures/",
@@ -71,6 +77,8 @@ pub struct Records {
     changed: BTreeSet<String>,
     /// Number of changes to the records with rules.
     rules_version: u64,
+    /// Whether the present writer is a guest, who has to leave the hosts' reserve free.
+    pub(crate) keeps_reserve: bool,
 }
 
 fn size(key: &str, record: &Record) -> usize {
@@ -131,15 +139,25 @@ impl Records {
     /// # Errors
     /// [`MeetingError::TooLarge`] if the meeting has too many records.
     pub fn put<T: Serialize>(&mut self, key: &str, value: &T, now_ms: i64) -> Result<(), MeetingError> {
-        let too_large =
-            MeetingError::TooLarge { what: "shared content of the meeting in bytes", max: RECORDS_BYTES_MAX };
+        let what = "shared content of the meeting in bytes";
+        let too_large = MeetingError::TooLarge { what, max: RECORDS_BYTES_MAX };
         let value = Blob::from(encode(value).map_err(|_| too_large.clone())?);
         let before = self.all.get(key);
         let record = Record { at_ms: now_ms.max(before.map_or(0, |before| before.at_ms + 1)), value };
         let bytes = self.bytes - before.map_or(0, |before| size(key, before)) + size(key, &record);
         let grows = bytes > self.bytes;
-        if grows && (bytes > RECORDS_BYTES_MAX || (before.is_none() && self.count >= RECORDS_MAX)) {
+        let exceeds =
+            |bytes_max, count_max| grows && (bytes > bytes_max || (before.is_none() && self.count >= count_max));
+        if exceeds(RECORDS_BYTES_MAX, RECORDS_MAX) {
             return Err(too_large);
+        }
+
+        let chat_bytes = || self.sizes(CHAT).map(|(_, bytes)| bytes).sum::<usize>();
+        if self.keeps_reserve
+            && exceeds(GUESTS_BYTES_MAX, GUESTS_RECORDS_MAX)
+            && exceeds(GUESTS_BYTES_MAX + chat_bytes(), GUESTS_RECORDS_MAX)
+        {
+            return Err(MeetingError::HostReserve { what, max: GUESTS_BYTES_MAX });
         }
 
         self.insert(key.into(), record);

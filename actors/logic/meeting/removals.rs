@@ -162,10 +162,6 @@ impl Meeting {
         }
     }
 
-    pub(crate) fn has_removals(&self) -> bool {
-        [REMOVED, REVOKED, BANNED].iter().any(|prefix| self.records.sizes(prefix).next().is_some())
-    }
-
     pub(crate) fn copy_removals(&self) -> RemovalsCopy {
         RemovalsCopy {
             removed: self.records.with_prefix::<()>(REMOVED).map(|(person, ())| person.into()).collect(),

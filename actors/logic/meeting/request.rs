@@ -104,6 +104,22 @@ pub enum MeetingError {
         /// The limit.
         max: usize,
     },
+    /// A guest has used up their part of a shared limit.
+    #[error("{what} exceeds the limit of {max} for one guest")]
+    GuestShare {
+        /// The thing, with its unit.
+        what: &'static str,
+        /// The part of one guest.
+        max: usize,
+    },
+    /// The rest of a shared limit is for hosts.
+    #[error("{what} exceeds the limit of {max} for guests; the rest is for hosts")]
+    HostReserve {
+        /// The thing, with its unit.
+        what: &'static str,
+        /// The total up to which guests may add.
+        max: usize,
+    },
 }
 
 impl MeetingError {
@@ -127,7 +143,7 @@ impl MeetingError {
             | Self::Removed => 403,
             Self::Deleted(_) => 410,
             Self::Conflict(_) => 409,
-            Self::TooLarge { .. } => 413,
+            Self::TooLarge { .. } | Self::GuestShare { .. } | Self::HostReserve { .. } => 413,
         }
     }
 }

@@ -4,19 +4,20 @@
 use crate::events::Event;
 use crate::method::SlidesMethod;
 use crate::request::{Caller, MeetingError, read};
+use crate::shares::SharedLimit;
 use crate::{Lock, Meeting};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use starling_protocol::ParticipantIdentity;
 use std::collections::BTreeMap;
 
-const DECKS_MAX: usize = 100;
+const DECK_COUNT: SharedLimit = SharedLimit::in_quarters("number of slide decks", 100);
 /// Length of an id, a name, a problem or a colour, bytes.
 const TEXT_MAX: usize = 512;
 /// Points of all strokes on one page.
 const POINTS_MAX: usize = 20_000;
 /// Size of all drawings, which leaves room for the chat and the documents.
-const DRAWINGS_BYTES_MAX: usize = 512 * 1024;
+const DRAWING_BYTES: SharedLimit = SharedLimit::in_quarters("size of all drawings on slides in bytes", 512 * 1024);
 
 const DECKS: &str = "slides/decks/";
 /// Prefix of the strokes of a page: `ID/PAGE`.
@@ -161,11 +162,8 @@ impl Meeting {
             return Ok(());
         }
 
-        // Guests cannot use up the places of hosts.
-        let max = if caller.is_host { DECKS_MAX } else { DECKS_MAX / 2 };
-        if self.records.sizes(DECKS).count() >= max {
-            return Err(MeetingError::TooLarge { what: "number of slide decks", max });
-        }
+        let own = || self.decks().filter(|deck| deck.is_for(caller)).count() + 1;
+        DECK_COUNT.check(caller.is_host, self.records.sizes(DECKS).count() + 1, own)?;
 
         let Deck { id, name, problem, starts, .. } = deck;
         let owner = caller.identity.clone();
@@ -228,13 +226,12 @@ impl Meeting {
             return Err(MeetingError::TooLarge { what: "number of points on one slide", max: POINTS_MAX });
         }
 
-        let others = self.records.sizes(DRAWINGS).filter(|(other, _)| *other != key).map(|(_, bytes)| bytes);
-        if others.sum::<usize>() > DRAWINGS_BYTES_MAX {
-            return Err(MeetingError::TooLarge {
-                what: "size of all drawings on slides in bytes",
-                max: DRAWINGS_BYTES_MAX,
-            });
-        }
+        let other_pages = |prefix: &str| -> usize {
+            self.records.sizes(prefix).filter(|(other, _)| *other != key).map(|(_, bytes)| bytes).sum()
+        };
+        let own_decks = self.decks().filter(|deck| deck.is_for(caller));
+        let own = || own_decks.map(|deck| other_pages(&format!("{DRAWINGS}{}/", deck.id))).sum();
+        DRAWING_BYTES.check(caller.is_host, other_pages(DRAWINGS), own)?;
 
         self.records.put(&key, &strokes, now_ms)
     }

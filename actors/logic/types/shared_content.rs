@@ -1,7 +1,8 @@
-//! The public chat, notes, polls and questions of a room, as they were at its end.
+//! The public chat, notes, whiteboard, polls and questions of a room, as they were at its end.
 
 use serde::{Deserialize, Serialize};
 use starling_protocol::ParticipantIdentity;
+use std::collections::BTreeSet;
 
 /// The content of one room. It has no private messages, and names no voters.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -17,6 +18,12 @@ pub struct SharedContent {
     pub polls: Vec<PollResult>,
     /// Questions of a webinar, oldest first.
     pub questions: Vec<Post>,
+    /// A Yjs update in base64; empty for a blank whiteboard.
+    pub whiteboard: String,
+    /// Ids of the chat files on the whiteboard.
+    pub pictures: BTreeSet<String>,
+    /// Number of the public messages for which the room had no space.
+    pub omitted_messages: usize,
 }
 
 /// A chat message or a question.
@@ -31,6 +38,9 @@ pub struct Post {
     pub name: String,
     /// Plain text.
     pub text: String,
+    /// Id of the message's chat file; empty for none.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub file: String,
 }
 
 /// A poll with its totals.
@@ -49,6 +59,18 @@ impl SharedContent {
     /// Identities of the authors of messages and questions.
     pub fn authors(&self) -> impl Iterator<Item = &ParticipantIdentity> {
         self.chat.iter().chain(&self.questions).map(|post| &post.identity)
+    }
+
+    /// Ids of the chat files in the messages and on the whiteboard.
+    pub fn files(&self) -> impl Iterator<Item = &String> {
+        self.chat.iter().map(|post| &post.file).filter(|file| !file.is_empty()).chain(&self.pictures)
+    }
+
+    /// Removes the whiteboard and the references to chat files.
+    pub fn keep_only_text(&mut self) {
+        self.whiteboard.clear();
+        self.pictures.clear();
+        self.chat.iter_mut().for_each(|post| post.file.clear());
     }
 
     /// Removes the messages and questions of some authors.

@@ -37,7 +37,8 @@ impl Retention {
             Kind::File => self.files,
             Kind::Report | Kind::Connections => self.reports,
         };
-        (!keep.is_zero()).then(|| entry.about.kept_since_ms.saturating_add(millis(keep)))
+        let keep_ms = [millis(keep), entry.delivered_keep_ms.0].into_iter().filter(|ms| *ms > 0).min()?;
+        Some(entry.about.kept_since_ms.saturating_add(keep_ms))
     }
 
     /// The shortest time that is not forever.

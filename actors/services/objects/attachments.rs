@@ -2,7 +2,7 @@
 //! and that is copied, backed up and deleted like a transcript.
 
 use crate::entry::{Description, Entry};
-use crate::keys::{ATTACHMENT_MARK, TRANSCRIPTS};
+use crate::keys::{ATTACHMENT_MARK, TIMELINE, TRANSCRIPTS};
 use crate::reads::no_copy;
 use crate::service::Objects;
 use base64::prelude::{BASE64_STANDARD, Engine};
@@ -85,7 +85,7 @@ impl Attachment for Chat {
 }
 
 impl Attachment for Timeline {
-    const NAME: &str = "recordedtimes";
+    const NAME: &str = TIMELINE;
 }
 
 impl Previews {

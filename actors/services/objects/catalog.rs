@@ -1,7 +1,7 @@
 //! The table of all objects, with indexes by time and by room.
 
 use crate::entry::{Entry, TranscriptState};
-use crate::keys::{ATTACHMENT_MARK, Kind, room_tag};
+use crate::keys::{ATTACHMENT_MARK, CONTENT_PART, Kind, TIMELINE, room_tag};
 use starling_cluster::messaging::Topic;
 use starling_protocol::RoomName;
 use starling_tables::{Table, all_but_latest};
@@ -33,8 +33,26 @@ pub struct Catalog {
     by_time: BTreeSet<(Kind, i64, Arc<str>)>,
     by_room: BTreeSet<(u128, Arc<str>)>,
     pending_transcripts: BTreeSet<Arc<str>>,
+    /// Ids of chat files, each with that of a shared content that refers to it.
+    referred_files: BTreeSet<(String, Arc<str>)>,
     /// Entries that were merged since this node last compared them with its disk.
     unchecked: RefCell<BTreeSet<Arc<str>>>,
+}
+
+impl Entry {
+    /// Whether this is the chat, notes, whiteboard and polls of a room.
+    #[must_use]
+    pub fn is_shared_content(&self) -> bool {
+        self.id.ends_with(CONTENT_PART)
+    }
+
+    /// Whether this shared content keeps a chat file. A client can name any file in a message, so it has to be of the same meeting.
+    #[must_use]
+    pub fn keeps_file(&self, file: &Self) -> bool {
+        self.files.0.contains(&file.id)
+            && self.room_tag() == file.room_tag()
+            && self.about.started_ms / 1_000 <= file.about.time_ms / 1_000
+    }
 }
 
 impl Catalog {
@@ -58,6 +76,17 @@ impl Catalog {
     pub fn of_room(&self, room: &RoomName) -> impl Iterator<Item = &Entry> + use<'_> {
         let tag = room_tag(room);
         self.by_room.range((tag, "".into())..).take_while(move |it| it.0 == tag).filter_map(|(_, id)| self.entry(id))
+    }
+
+    /// Whether an object outlasts its own retention: a chat file of a kept chat or whiteboard, or the chat that a recording shows.
+    pub fn is_needed(&self, entry: &Entry) -> bool {
+        if entry.is_shared_content() {
+            return self.of_room(&entry.about.room).any(|other| other.id.ends_with(TIMELINE));
+        }
+
+        let references = self.referred_files.range((entry.id.clone(), "".into())..);
+        let contents = references.take_while(|(file, _)| *file == entry.id);
+        contents.filter_map(|(_, content)| self.get(content)).any(|content| content.keeps_file(entry))
     }
 
     /// The ids of the recordings that wait for their transcripts.
@@ -98,6 +127,9 @@ impl Catalog {
         let (id, entry) = self.entries.remove_entry(id)?;
         self.by_time.remove(&(entry.kind(), entry.about.time_ms, Arc::clone(&id)));
         self.pending_transcripts.remove(&id);
+        for file in &entry.files.0 {
+            self.referred_files.remove(&(file.clone(), Arc::clone(&id)));
+        }
         self.by_room.remove(&(entry.room_tag(), id));
         Some(entry)
     }
@@ -144,6 +176,7 @@ impl Table for Catalog {
         if !entry.is_deleted() {
             self.by_time.insert((entry.kind(), entry.about.time_ms, Arc::clone(&id)));
             self.by_room.insert((entry.room_tag(), Arc::clone(&id)));
+            self.referred_files.extend(entry.files.0.iter().map(|file| (file.clone(), Arc::clone(&id))));
         }
 
         if entry.transcript.is_some_and(|job| job.state == TranscriptState::Pending) {

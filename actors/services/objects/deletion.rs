@@ -20,13 +20,14 @@ const PARALLEL_DELETES: usize = 16;
 const APPLIED_MAX: usize = 8;
 
 impl Objects {
-    /// Deletes objects from the bucket and from all living nodes, with their connection logs and transcripts.
+    /// Deletes objects from the bucket and from all living nodes, with their connection logs and transcripts. The shared content of a
+    /// room is not deleted with its report.
     ///
     /// # Errors
     /// If one of them fails. After a failure of the bucket or of this node's disk, the object is still listed.
     pub async fn delete(&self, mut entries: Vec<Entry>) -> Result<(), Unavailable> {
-        let parts: Vec<Entry> =
-            entries.iter().flat_map(|it| Vec::from_iter(self.catalog().parts_of(&it.id).cloned())).collect();
+        let parts = entries.iter().flat_map(|it| Vec::from_iter(self.catalog().parts_of(&it.id).cloned()));
+        let parts: Vec<Entry> = parts.filter(|part| !part.is_shared_content()).collect();
         entries.splice(..0, parts);
         self.bury(&entries, Reason::Request).await?;
         self.store_catalog().await?;

@@ -14,6 +14,8 @@ pub(crate) const CONTENT_PART: &str = "-sharedcontent";
 /// Stands between the id of a recording and the name of an attachment. It sorts before the versions of a transcript, of which
 /// released nodes read the last one.
 pub(crate) const ATTACHMENT_MARK: &str = "-00";
+/// Name of the attachment by which a recording shows the chat of its room.
+pub(crate) const TIMELINE: &str = "recordedtimes";
 pub(crate) const RECORDINGS: &str = "recordings";
 
 /// The kind of an object, which follows from its id.

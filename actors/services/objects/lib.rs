@@ -1,7 +1,7 @@
 //! Objects: recordings, chat files and reports. Each is in the bucket or on two nodes, and a table on every node, the catalog, has its
 //! size, its checksum and its copies. `docs/design/object-storage.md` explains the rules.
 //!
-//! - `entry`, `catalog`, `keys`: that table, and the names of objects
+//! - `entry` with `sparse`, `catalog`, `keys`: that table, and the names of objects
 //! - `plan`: decides what happens to a copy, without I/O
 //! - `service`: the state of a node
 //! - `own_copies`, `reads`, `writes`, `transfers`, `deletion`, `restore`: operations on objects of any kind
@@ -38,6 +38,7 @@ mod reservations;
 mod restore;
 mod retention;
 mod service;
+mod sparse;
 #[cfg(test)]
 mod tests;
 mod transcripts;

@@ -9,7 +9,9 @@ use serde_json::json;
 use starling_protocol::livekit::{EgressInfo, EgressStatus};
 use starling_runtime::blob::Blob;
 use starling_runtime::calls::Unavailable;
+use starling_runtime::clock::millis;
 use starling_storage::{ObjectError, Store, failure};
+use std::time::Duration;
 
 /// Versions order the results of two attempts by completion, then by length, and last by time in milliseconds. So the partial file of
 /// a node that was cut off never replaces the whole one.
@@ -30,6 +32,8 @@ pub struct EndedRecording {
     pub is_kept: bool,
     /// The file gets a transcript, if it is new to the catalog.
     pub is_transcribed: bool,
+    /// Time for which the recording stays because an application's own bucket has it; zero if only the retention applies.
+    pub delivered_keep: Duration,
 }
 
 impl Entry {
@@ -86,10 +90,11 @@ impl Objects {
 
     async fn add_recording(
         &self,
-        EndedRecording { info, people, is_new_file, is_kept, is_transcribed }: EndedRecording,
+        EndedRecording { info, people, is_new_file, is_kept, is_transcribed, delivered_keep }: EndedRecording,
     ) -> Result<(), Unavailable> {
         let id = &info.egress_id;
         let mut entry = Entry { people, ..Entry::of_recording(&info) };
+        entry.delivered_keep_ms.0 = millis(delivered_keep);
         let known = self.entry(id).unwrap_or_default();
         let failed = |error| failure("read", id, &error);
 

@@ -11,21 +11,25 @@ use crate::wire::{StorageAnswer, StorageCall, to_json};
 use bytes::{Bytes, BytesMut};
 use futures_util::{StreamExt, stream};
 use starling_actor_types::connection_log::ConnectionLog;
-use starling_actor_types::report::Report;
+use starling_actor_types::report::{Attendance, Report};
 use starling_actor_types::shared_content::SharedContent;
 use starling_cluster::member::MemberId;
 use starling_protocol::{ParticipantIdentity, RoomName};
 use starling_runtime::calls::Unavailable;
 use starling_runtime::node_calls::other_nodes;
 use starling_storage::{Store, failure, log_failure};
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-/// Pause after the first failed attempt to write a report. Each further pause is longer by the same time: ten minutes for all attempts.
+/// Pause after the first failed attempt to write a report. Each further pause is longer by the same time, up to [`ATTEMPTS_MIN`].
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
-const ATTEMPTS_MAX: u32 = 24;
+/// Attempts that each report gets, in ten minutes.
+const ATTEMPTS_MIN: u32 = 24;
+/// Reports that wait in memory for longer than that, until the storage works again.
+const WAITING_MAX: usize = 2_000;
 const REPORT_BYTES_MAX: usize = 64 << 20;
 
 impl Entry {
@@ -35,10 +39,10 @@ impl Entry {
         Self::new(report_key(sid), Description::default())
     }
 
-    /// Whether this is the chat, notes and polls of a room.
+    /// The same for its chat, notes, whiteboard and polls.
     #[must_use]
-    pub fn is_shared_content(&self) -> bool {
-        self.id.ends_with(CONTENT_PART)
+    pub fn of_shared_content(sid: &str) -> Self {
+        Self::of_report(&format!("{sid}{CONTENT_PART}"))
     }
 }
 
@@ -94,6 +98,23 @@ impl Objects {
         Ok(report.content.map(|content| (*content, self.expiry_ms(&part))))
     }
 
+    /// The participants that a report or a shared content names. Those of a content are its authors.
+    ///
+    /// # Errors
+    /// As [`Self::report`].
+    pub async fn people_in(&self, entry: &Entry) -> Result<Option<Report>, Unavailable> {
+        if !entry.is_shared_content() {
+            return self.report(&entry.id).await;
+        }
+
+        let Some(part) = self.catalog().get(&entry.id).cloned() else { return Ok(None) };
+        let mut report = self.without_erased(&part.id, self.read_report(&part).await?.0);
+        if let Some(content) = report.content.take() {
+            report.participants = authors(&content, &report.participants);
+        }
+        Ok(Some(report))
+    }
+
     /// Deletes the chat, notes and polls that the rooms with this name have kept.
     ///
     /// # Errors
@@ -130,15 +151,19 @@ impl Objects {
         metrics::histogram!("livekit_room_duration_seconds").record(lasted_ms as f64 / 1_000.0);
 
         tokio::spawn(async move {
-            for attempt in 1..=ATTEMPTS_MAX {
+            for attempt in 1..=u32::MAX {
                 if objects.write_anywhere(&report).await {
                     metrics::counter!("starling_rooms_reported_total").increment(1);
                     break;
                 }
-                if attempt == ATTEMPTS_MAX {
+
+                let may_wait = objects.home(Kind::Report).is_ok()
+                    && objects.pending_reports.load(Ordering::Acquire) <= WAITING_MAX;
+                if attempt >= ATTEMPTS_MIN && !may_wait {
                     tracing::error!(room = report.sid, "report of a room lost: no storage accepted it");
+                    break;
                 }
-                tokio::time::sleep(RETRY_PAUSE * attempt).await;
+                tokio::time::sleep(RETRY_PAUSE * attempt.min(ATTEMPTS_MIN)).await;
             }
 
             objects.pending_reports.fetch_sub(1, Ordering::AcqRel);
@@ -160,7 +185,11 @@ impl Objects {
     pub async fn add_report(&self, id: &str, mut report: Report) -> Result<(), Unavailable> {
         // The content comes first: once the report exists, readers take the room's data as complete.
         if let Some(content) = report.content.take_if(|_| id == room_sid(id)) {
-            let part = Report { content: Some(content), participants: Vec::new(), ..report.clone() };
+            let part = Report {
+                participants: authors(&content, &report.participants),
+                content: Some(content),
+                ..report.clone()
+            };
             self.store_report(&format!("{id}{CONTENT_PART}"), part).await?;
         }
         self.store_report(id, report).await
@@ -184,7 +213,9 @@ impl Objects {
         let ended_ms = new.as_ref().map(|it| it.ended_ms).filter(|it| (1..now_ms() - 3_600_000).contains(it));
         let about = Description { kept_since_ms: ended_ms.unwrap_or(self.time().latest_ms), ..Description::default() };
         let entry = self.entry(id).unwrap_or_else(|| Entry::new(report_key(id), about));
-        if !entry.is_valid() || entry.is_deleted() || self.catalog().is_deleted(room_sid(id)) {
+        // Stored content can outlast its report, and erasures still have to change it.
+        let stands_alone = entry.is_shared_content() && entry.content.is_some();
+        if !entry.is_valid() || entry.is_deleted() || !stands_alone && self.catalog().is_deleted(room_sid(id)) {
             return Ok(());
         }
 
@@ -308,6 +339,18 @@ impl Objects {
     }
 }
 
+/// The identities and accounts of the authors, by which an erasure finds their messages once the report has gone.
+fn authors(content: &SharedContent, participants: &[Attendance]) -> Vec<Attendance> {
+    let accounts: BTreeMap<_, _> = participants.iter().map(|it| (&it.identity, &it.account)).collect();
+    let identities: BTreeSet<_> = content.authors().filter(|identity| !identity.is_empty()).collect();
+    let author = |identity: &ParticipantIdentity| Attendance {
+        identity: identity.clone(),
+        account: accounts.get(identity).copied().cloned().unwrap_or_default(),
+        ..Attendance::default()
+    };
+    identities.into_iter().map(author).collect()
+}
+
 fn room_sid(id: &str) -> &str {
     id.split_once('-').map_or(id, |(sid, _)| sid)
 }
@@ -325,6 +368,7 @@ pub(crate) fn described(mut entry: Entry, report: &Report, bytes: &[u8], version
     entry.people.extend(report.participants.iter().flat_map(Person::all_of));
     entry.people.extend(report.connections.iter().map(|it| Person::with_identity(&it.identity)));
     entry.people.extend(report.content.iter().flat_map(|it| it.authors()).map(Person::with_identity));
+    entry.files.0.extend(report.content.iter().flat_map(|it| it.files()).cloned());
 
     entry.about = Description {
         version,

@@ -56,7 +56,9 @@ impl Objects {
         body: &mut (dyn Stream<Item = io::Result<Bytes>> + Send + Unpin),
     ) -> Result<bool, PutError> {
         let id = entry.id.clone();
-        if id.split_once('-').is_some_and(|(whole, _)| self.catalog().is_deleted(whole)) {
+        // The chat of a recording outlasts the retention of its report.
+        let is_needed = self.catalog().is_needed(&entry);
+        if !is_needed && id.split_once('-').is_some_and(|(whole, _)| self.catalog().is_deleted(whole)) {
             return Ok(false);
         }
 

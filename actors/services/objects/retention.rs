@@ -50,7 +50,7 @@ impl Objects {
 
     /// Whether the retention has passed, by this node's clock and settings. That is not enough to delete the object.
     pub fn is_expired(&self, entry: &Entry) -> bool {
-        self.own_vote().has_expired(entry)
+        self.own_vote().has_expired(entry) && !self.catalog().is_needed(entry)
     }
 
     /// The end of an object's retention by this node's settings; `None` if it is kept forever.
@@ -85,12 +85,17 @@ impl Objects {
     }
 
     pub(crate) async fn delete_due(&self, mut due: Vec<(Reason, Entry)>, running_rooms: &RunningRooms) {
+        let is_due =
+            |(reason, entry): &(Reason, Entry)| *reason != Reason::Retention || !self.catalog().is_needed(entry);
+        due.retain(is_due);
         if due.iter().any(|(_, entry)| entry.kind() == Kind::File) {
             // Files stay while their room runs. If a node does not answer, its rooms are unknown, so all files stay.
             let running: Option<BTreeSet<u128>> = running_rooms().await.map(|all| all.iter().map(room_tag).collect());
             due.retain(|(_, it)| {
                 it.kind() != Kind::File || running.as_ref().is_some_and(|all| !all.contains(&it.room_tag()))
             });
+            // A room may have ended and stored its content meanwhile.
+            due.retain(is_due);
         }
 
         // An object that cannot be deleted must not hold up the others.

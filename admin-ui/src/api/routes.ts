@@ -257,7 +257,11 @@ options: Array<[string, number]>, voters: number, };
 /**
  * A chat message or a question.
  */
-export type PastPost = { at: number, name: string, text: string, };
+export type PastPost = { at: number, name: string, text: string,
+/**
+ * The message's file, unless it was deleted.
+ */
+file?: SentFile, };
 
 export type PastRecording = { id: string,
 /**
@@ -360,13 +364,21 @@ export type RefusalCode = "off" | "link_expired" | "link_invalid" | "link_withdr
 export type Role = "guest" | "host";
 
 /**
- * The public chat, notes, polls and questions of one room.
+ * The public chat, notes, whiteboard, polls and questions of one room.
  */
 export type RoomContent = {
 /**
  * 0 for the main room.
  */
-breakout: number, chat: Array<PastPost>, notes: string, polls: Array<PastPoll>, questions: Array<PastPost>, expires_at: number | null, };
+breakout: number, chat: Array<PastPost>,
+/**
+ * Number of the public messages for which the room had no space.
+ */
+omitted_messages: number, notes: string,
+/**
+ * A Yjs update in base64; empty for a blank whiteboard.
+ */
+whiteboard: string, polls: Array<PastPoll>, questions: Array<PastPost>, expires_at: number | null, };
 
 /**
  * A file in the chat.

@@ -14,6 +14,7 @@ function period(seconds: number): string {
 
 export function keptText({ content_s, attendance_s, recordings_s, files_s }: Kept): string {
   if (retention.isEncrypted) return t('keptAttendance', { attendance: period(attendance_s) });
-  const rest = t('keptData', { attendance: period(attendance_s), files: period(files_s), recordings: period(recordings_s) });
-  return content_s === null ? rest : `${t('keptContent', { period: period(content_s) })} ${rest}`;
+  const periods = { attendance: period(attendance_s), files: period(files_s), recordings: period(recordings_s) };
+  if (content_s === null) return t('keptData', periods);
+  return `${t('keptContent', { period: period(content_s) })} ${t('keptOtherData', periods)}`;
 }

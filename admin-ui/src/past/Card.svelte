@@ -5,7 +5,7 @@
   import IconButton from '../shared/controls/IconButton.svelte';
 
   interface Props {
-    part: 'recording' | 'notes' | 'chat' | 'polls' | 'questions' | 'attendance';
+    part: 'recording' | 'notes' | 'whiteboard' | 'chat' | 'polls' | 'questions' | 'attendance';
     breakout?: number;
     expiresAt: number | null;
     action?: ComponentProps<typeof IconButton> | undefined;

@@ -21,6 +21,7 @@
 
   /** Interval of the requests while something is not ready, or after a failure, milliseconds. */
   const REFRESH_MS = 4000;
+  const PARTS = ['chat', 'notes', 'whiteboard', 'polls', 'questions'] as const;
   const START = `${basePath}/meet`;
 
   let { entry }: { entry: Entrance | undefined } = $props();
@@ -32,9 +33,7 @@
   let isSharing = $state(false);
   const title = $derived(refusal ? t(refusal) : meeting?.title);
   const isOwner = $derived(isOwnersPage && meeting?.is_owner !== false);
-  const rooms = $derived(
-    meeting?.rooms.filter(({ chat, notes, polls, questions }) => [chat, notes, polls, questions].some(it => it.length > 0)) ?? [],
-  );
+  const rooms = $derived(meeting?.rooms.filter(room => PARTS.some(part => room[part].length > 0)) ?? []);
   const isPending = $derived(
     Boolean(problem) || meeting?.running || meeting?.recordings.some(({ status }) => status === 'recording' || status === 'preparing'),
   );

@@ -84,7 +84,7 @@ pub(super) async fn connections(
     ))
 }
 
-/// Deletes the report of a past meeting from every copy.
+/// Deletes the report of a past meeting from every copy: its attendance and call quality. A kept chat stays.
 #[utoipa::path(post, path = "/reports/{sid}/delete", tag = "act", request_body = Empty,
     params(("sid" = String, Path, description = "Session id of the room")),
     responses((status = 200, body = Done), (status = "default", description = COMMON)))]

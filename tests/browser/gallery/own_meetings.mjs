@@ -37,7 +37,7 @@ export const OWN_MEETINGS = {
 };
 
 const expires_at = STARTED + DAYS_90;
-const room = { chat: [], polls: [], questions: [], expires_at };
+const room = { chat: [], omitted_messages: 0, whiteboard: '', polls: [], questions: [], expires_at };
 
 export const PAST_MEETING = {
   '/meet/past/maths/RM_a': {

@@ -41,6 +41,8 @@ impl Meeting {
         );
         self.next_recall_ms = now_ms;
         self.announce_breakouts(now_ms);
+        // The rules now lack the round, so that empty rooms end.
+        self.share_rules(now_ms);
         self.update_breakouts(now_ms);
     }
 
@@ -56,8 +58,7 @@ impl Meeting {
             return Some(self.next_recall_ms);
         }
         let recall = (plan.former_rooms > 0).then_some(self.next_recall_ms);
-        let sharing = self.has_shared_rules().then_some(self.next_sharing_ms);
-        [Some(plan.ends_at_ms), recall, sharing].into_iter().flatten().min()
+        [Some(plan.ends_at_ms), recall, Some(self.next_sharing_ms)].into_iter().flatten().min()
     }
 
     /// Closes breakout rooms whose time is over, and calls everybody back until all had the time to reconnect.
@@ -72,7 +73,7 @@ impl Meeting {
             }
             Some(_) => self.recall(plan.all_rooms(), now_ms),
             None => {
-                if self.has_shared_rules() && self.next_sharing_ms <= now_ms {
+                if self.next_sharing_ms <= now_ms {
                     self.share_rules(now_ms);
                 }
                 if plan.former_rooms > 0 && plan.opened_at_ms + RECALL_MS <= now_ms {

@@ -1,20 +1,19 @@
 //! Messages that hosts have deleted. A record of each keeps its author from sending it again as an edit, and its file from being
 //! downloaded.
 
-use super::{Message, PREFIX, StoredMessage, key_end, key_of};
+use super::{FILE_ID, Message, PREFIX, StoredMessage, archive, key_end, key_of};
 use crate::Meeting;
 use crate::events::{ChatDeletion, Event};
 use crate::records::digest;
 use crate::request::{Caller, MeetingError, read};
 use serde_json::{Value, json};
+use starling_actor_types::shared_content::Post;
 use starling_protocol::ParticipantIdentity;
 
 /// Records of deleted messages, and as many of files. The oldest are dropped first.
 const DELETED_MAX: usize = 1_000;
 const MESSAGES: &str = "deleted/messages/";
 const FILES: &str = "deleted/files/";
-/// Attribute of a message with a file.
-const FILE_ID: &str = "file.id";
 
 impl Meeting {
     /// Deletes a message. Pages also show messages that the history lacks, such as lossy ones, so all receive the event for these.
@@ -39,9 +38,19 @@ impl Meeting {
             }
         }
 
+        self.delete_archived(&deletion, now_ms);
         self.records.mark(MESSAGES, &digest(key_end(&named).as_bytes()), DELETED_MAX, now_ms);
         self.send(to, &Event::ChatDeleted(deletion));
         Ok(json!({}))
+    }
+
+    fn delete_archived(&mut self, ChatDeletion { id, identity }: &ChatDeletion, now_ms: i64) {
+        let Some(deleted) = self.chat.archive.take(&mut self.records, id, identity, |_| true, now_ms) else { return };
+        let Post { file, at_ms, .. } = deleted.post;
+        let is_earlier = |other: archive::Archived| other.post.file == file && other.post.at_ms < at_ms;
+        if !file.is_empty() && !archive::messages(&self.records).any(is_earlier) {
+            self.records.mark(FILES, &digest(file.as_bytes()), DELETED_MAX, now_ms);
+        }
     }
 
     pub(crate) fn is_message_deleted(&self, id: &str, author: &ParticipantIdentity) -> bool {

@@ -247,3 +247,90 @@ let id = id.to_string();
         messages(&mut meeting, "bob");
     }
 }
+
+fn keeping() -> Meeting {
+    let mut meeting = Meeting::default();
+    meeting.set_keeps_content(true, NOW_MS);
+    meeting
+}
+
+fn kept_texts(meeting: &Meeting) -> Vec<String> {
+    meeting.kept_content().unwrap().chat.into_iter().map(|post| post.text).collect()
+}
+
+#[test]
+fn a_flood_displaces_and_omits_only_its_senders_messages() {
+    let mut meeting = keeping();
+    send(&mut meeting, "ada", &[], inline("first", "agenda"));
+    for number in 0..200 {
+        send(&mut meeting, "eve", &[], inline(&number.to_string(), &"x".repeat(30_000)));
+    }
+    assert_eq!(texts(&mut meeting, "late")[0], "agenda");
+
+    for number in 0..2 * MESSAGES_MAX {
+        send(&mut meeting, "bob", &[], inline(&number.to_string(), "later"));
+    }
+    let kept = meeting.kept_content().unwrap();
+    let count = |author: &str| kept.chat.iter().filter(|post| post.identity == author).count();
+    assert_eq!([count("ada"), count("bob"), count("eve") + kept.omitted_messages], [1, 2 * MESSAGES_MAX, 200]);
+    assert!(kept.omitted_messages > 100);
+}
+
+#[test]
+fn the_archive_holds_about_fifteen_thousand_lines_of_guests() {
+    let mut records = Records::default();
+    let mut archive = Archive::default();
+    let mut add = |number: u32| {
+        let id = crate::records::digest(&number.to_be_bytes());
+        let sender = ParticipantIdentity::from(format!("guest-{}", number % 300));
+        let text = format!("Could you explain exercise {} once more?", &crate::records::digest(id.as_bytes())[..24]);
+        let at_ms = NOW_MS + i64::from(number) * 777;
+        let post = Post { at_ms, identity: sender.clone(), name: sender.to_string(), text, file: String::new() };
+        archive.add(&mut records, &Archived { id, sender, is_host: false, post }, NOW_MS);
+        archive::omitted(&records) > 0
+    };
+    let lines = (0..30_000).position(&mut add).expect("a limit");
+    assert!((13_000..18_000).contains(&lines), "{lines}");
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(2))]
+
+    #[test]
+    fn the_kept_chat_is_the_public_one_after_all_changes(
+        steps in prop::collection::vec((0..4_usize, 0..40_u8, any::<prop::sample::Index>()), 1_200..1_500),
+    ) {
+        let mut meeting = keeping();
+        let mut expected: Vec<(&str, String, String)> = Vec::new();
+        for (step, (from, kind, earlier)) in steps.into_iter().enumerate() {
+            let text = format!("{step} {}", "word ".repeat(30));
+            let index = earlier.index(expected.len().max(1));
+            match (kind, expected.get(index).cloned()) {
+                (0, _) => meeting = Meeting::restore(meeting.records().clone()),
+                (1..4, _) => send(&mut meeting, PEOPLE[from], &["joe"], inline(&step.to_string(), "private")),
+                (4..6, Some((author, id, _))) => {
+                    send(&mut meeting, author, &[], inline(&id, &text));
+                    expected[index].2 = text;
+                }
+                (6, Some((author, id, _))) => {
+                    let deletion = lk::ChatMessage { id, deleted: true, ..Default::default() };
+                    send(&mut meeting, author, &[], Value::ChatMessage(deletion));
+                    expected.remove(index);
+                }
+                (7, Some((author, id, _))) => {
+                    let host = Caller { is_host: true, ..caller("host") };
+                    let body = serde_json::json!({ "id": id, "identity": author }).to_string();
+                    meeting.handle_request(&host, &"chat/delete".into(), body.as_bytes(), NOW_MS);
+                    expected.remove(index);
+                }
+                _ => {
+                    send(&mut meeting, PEOPLE[from], &[], inline(&step.to_string(), &text));
+                    expected.push((PEOPLE[from], step.to_string(), text));
+                }
+            }
+        }
+
+        let expected: Vec<String> = expected.into_iter().map(|(.., text)| text).collect();
+        prop_assert_eq!(kept_texts(&meeting), expected);
+    }
+}

@@ -134,7 +134,8 @@ fn a_new_host_receives_the_changes_that_died_with_the_old_one() {
 #[test]
 fn a_full_document_accepts_deletions_only_and_names_its_limit() {
     let mut meeting = Meeting::default();
-    let ada = Page::new(1);
+    let mut ada = Page::new(1);
+    ada.me.is_host = true;
     json_of(&ada.send(&mut meeting, "notes", &ada.write(0, 0, &"x".repeat(200_000))));
     let refused = Page::new(2);
     let reply = refused.send(&mut meeting, "notes", &refused.write(0, 0, &"y".repeat(100_000)));
@@ -335,7 +336,7 @@ fn version_before_a_wipe_outlives_further_changes_and_the_host() {
     assert_eq!(post(&mut meeting, &pupil.me, "versions", &json!({ "document": "notes" })).status, 403);
 
     for round in 0..100 {
-        let bytes = if round < 8 { 100_000 } else { 64 };
+        let bytes = if round < 8 { 60_000 } else { 64 };
         json_of(&pupil.send(&mut meeting, "notes", &pupil.write(0, u32::MAX, &noise(round, bytes))));
         let stored: usize = meeting.records.sizes("versions/").map(|(_, bytes)| bytes).sum();
         assert!(stored < 2 * 256 * 1024, "{stored} bytes");

@@ -19,17 +19,16 @@ const RETRY_MS: i64 = 3_000;
 const ATTEMPTS_MS: i64 = 60_000;
 /// Members of one group. The earliest one loses access first.
 const MEMBERS_MAX: usize = 2_000;
-/// Pictures of one whiteboard: as many as a room has chat files.
-const PICTURES_MAX: usize = 1_000;
-/// Prefix and greatest length of the ids of chat files.
-const FILE_PREFIX: &[u8] = b"FI_";
-const FILE_ID_BYTES_MAX: usize = 64;
+/// Least time for which an empty room stays open after its main room has last confirmed the round. It outlasts the replacement of that
+/// room's host.
+const OPEN_MS: i64 = 120_000;
 
 const OWN: &str = "groups/own/";
 const ROUND: &str = "groups/own/round";
 const MEMBERS: &str = "groups/own/members/";
 const ACCOUNTS: &str = "groups/own/accounts/";
 const HANDOVER: &str = "groups/own/handover";
+const OPEN_UNTIL: &str = "groups/own/open_until";
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -52,6 +51,20 @@ impl Meeting {
         }
         self.records.remove_prefix(OWN);
         self.records.put_apart(ROUND, round, now_ms);
+    }
+
+    /// Keeps the room open while its round lasts, so that a group that has left finds its notes, whiteboard and chat again.
+    pub(crate) fn confirm_round(&mut self, is_open: bool, now_ms: i64) {
+        if !is_open {
+            self.records.remove(OPEN_UNTIL);
+        } else if self.records.get::<i64>(OPEN_UNTIL).is_none_or(|until_ms| until_ms < now_ms + OPEN_MS) {
+            self.records.put_apart(OPEN_UNTIL, &(now_ms + 2 * OPEN_MS), now_ms);
+        }
+    }
+
+    /// `None` if the round is over, or nobody has entered the room.
+    pub(crate) fn group_open_until_ms(&self) -> Option<i64> {
+        self.records.get(OPEN_UNTIL).filter(|_| self.records.contains(HANDOVER))
     }
 
     pub(crate) fn join_group(&mut self, who: &Caller, now_ms: i64) {
@@ -80,6 +93,10 @@ impl Meeting {
     }
 
     pub(crate) fn update_handover(&mut self, now_ms: i64) {
+        if self.group_open_until_ms().is_some_and(|until_ms| until_ms <= now_ms) {
+            self.records.remove(OPEN_UNTIL);
+        }
+
         let is_due = |handover: &Handover| handover.next_ms.is_some_and(|at_ms| at_ms <= now_ms);
         let Some(handover) = self.records.get(HANDOVER).filter(is_due) else { return };
         self.send_work(&handover);
@@ -99,7 +116,7 @@ impl Meeting {
     fn send_work(&mut self, &Handover { began_at_ms, version, .. }: &Handover) {
         let documents = self.documents.contents(&self.records);
         let whiteboard = documents.get("whiteboard").map_or(&[][..], Vec::as_slice);
-        let pictures = file_ids(whiteboard).filter(|id| !self.is_file_deleted(id)).take(PICTURES_MAX).collect();
+        let pictures = self.pictures_on(whiteboard);
         // Members could not read the saved chat of an encrypted meeting.
         let history = if self.key_check().is_some() { None } else { chat::public_history(&self.records) };
         let chat = history.map(|history| (CHAT, history.to_string().into_bytes()));
@@ -119,13 +136,6 @@ impl Meeting {
             self.effects.push_back(MeetingEffect::Breakout(BreakoutEffect::HandOver { work: work.into() }));
         }
     }
-}
-
-/// The ids of chat files in a document. They are strings in JSON, which Yjs stores as plain UTF-8.
-fn file_ids(document: &[u8]) -> impl Iterator<Item = String> {
-    let strings = document.split(|byte| *byte == b'"');
-    let ids = strings.filter(|id| id.starts_with(FILE_PREFIX) && id.len() <= FILE_ID_BYTES_MAX);
-    ids.filter_map(|id| String::from_utf8(id.to_vec()).ok())
 }
 
 fn compress(content: &[u8]) -> Option<Blob> {

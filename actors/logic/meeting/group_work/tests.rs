@@ -48,6 +48,7 @@ fn closed() -> (Meeting, Meeting) {
     say(&mut room, "public", &[]);
     say(&mut room, "private", &["ben"]);
     ask(&mut main, "host", "breakouts/close", &json!({}));
+    ask(&mut room, "", "inherit-rules", &ask(&mut main, "", "read-rules", &json!({})));
     room.leave(&"ana".into(), 1_000);
 
     (main, room)
@@ -90,6 +91,28 @@ fn members_and_hosts_read_the_work_after_both_hosts_have_died() {
     assert_eq!(listed(&mut main, "cem"), json!([]));
     assert_eq!(ask(&mut main, "cem", "breakouts/work", &chat), 404);
     assert_eq!(ask(&mut main, "cem", "find-picture", &json!(PICTURE)), 404);
+}
+
+#[test]
+fn empty_room_stays_open_while_its_main_room_confirms_the_round() {
+    let mut main = Meeting::default();
+    let mut room = Meeting::default();
+    ask(&mut main, "host", "breakouts/open", &json!({ "id": "1", "rooms": ["Red"] }));
+    let rules = ask(&mut main, "", "read-rules", &json!({})).to_string();
+    let confirm = |room: &mut Meeting, now_ms| {
+        room.handle_request(&person(""), &"inherit-rules".into(), rules.as_bytes(), now_ms);
+    };
+    confirm(&mut room, 1_000);
+    room.enter(&person("ana"), 1_000).unwrap();
+    room.leave(&"ana".into(), 1_000);
+
+    for minute in 1..=60 {
+        room.handle_timeout(minute * 60_000);
+        assert!(room.has_breakouts(), "minute {minute}");
+        confirm(&mut room, minute * 60_000);
+    }
+    room.handle_timeout(room.poll_timeout().unwrap());
+    assert!(!room.has_breakouts(), "the main room has gone");
 }
 
 #[test]

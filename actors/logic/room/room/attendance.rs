@@ -4,6 +4,7 @@
 use crate::room::RoomState;
 use serde_json::json;
 use starling_actor_types::report::Report;
+use starling_meeting::application_rooms::id_of_room;
 use starling_meeting::method::AttendanceMethod;
 use starling_meeting::{Caller, Reply};
 use starling_protocol::livekit as lk;
@@ -39,7 +40,14 @@ impl RoomState {
     }
 
     pub(super) fn with_content(&self, report: Report) -> Report {
-        Report { content: self.meeting.kept_content(), ..report }
+        let mut content = self.meeting.kept_content();
+        // Only the player of its recording shows the content of an application's meeting, and it offers no files.
+        if let Some(content) = &mut content
+            && id_of_room(&report.room).is_some()
+        {
+            content.keep_only_text();
+        }
+        Report { content, ..report }
     }
 
     fn recorded_report(&self) -> Report {

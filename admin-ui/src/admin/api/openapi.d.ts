@@ -633,7 +633,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Deletes the report of a past meeting from every copy. */
+        /** Deletes the report of a past meeting from every copy: its attendance and call quality. A kept chat stays. */
         post: operations["delete_report"];
         delete?: never;
         options?: never;

@@ -1,10 +1,10 @@
 <!-- Table of recordings with their progress, files and operations. -->
 <script lang="ts">
   import { duration, size } from '../../meet/core/format';
-  import { pathOf } from '../core/route';
-  import { isPaused, recordingTone, waitingTime, workers } from '../core/recording';
-  import { moment } from '../core/text';
   import { connection } from '../connection.svelte';
+  import { isPaused, recordingTone, waitingTime, workers } from '../core/recording';
+  import { pathOf } from '../core/route';
+  import { moment } from '../core/text';
   import { Operation } from '../operation.svelte';
   import { PagedList } from '../paged-list.svelte';
   import DeleteButton from './DeleteButton.svelte';
@@ -46,7 +46,7 @@
               <button class="plain" onclick={run(`Retry ${recording.room}`, recording.id, 'retry')}>Retry</button>
             {/if}
             {#if mayAct && recording.ended_ms && recording.status !== 'ending'}
-              <DeleteButton what={`the recording of ${recording.room}`} text="This permanently deletes the file from every node." request={() => connection.post('/recordings/{id}/delete', { id: recording.id }, {})} {operation} after={list.refresh} />
+              <DeleteButton what={`the recording of ${recording.room}`} text="This permanently deletes the recording and its transcript from every node." request={() => connection.post('/recordings/{id}/delete', { id: recording.id }, {})} {operation} after={list.refresh} />
             {/if}
           </td>
         </tr>

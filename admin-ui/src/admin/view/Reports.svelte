@@ -1,15 +1,15 @@
 <!-- Past meetings: participants with their times, devices and connection quality. -->
 <script lang="ts">
-  import type { Attendance, Report } from '../api/types';
   import { duration } from '../../meet/core/format';
-  import { moment } from '../core/text';
+  import type { Attendance, Report } from '../api/types';
   import { connection } from '../connection.svelte';
+  import { moment } from '../core/text';
   import { Operation } from '../operation.svelte';
   import { PagedList } from '../paged-list.svelte';
+  import CallQuality from './CallQuality.svelte';
   import DeleteButton from './DeleteButton.svelte';
   import PagedTable from './PagedTable.svelte';
   import PageHeader from './PageHeader.svelte';
-  import CallQuality from './CallQuality.svelte';
   import Scroll from './Scroll.svelte';
 
   const list = new PagedList('reports', 10_000);
@@ -53,7 +53,7 @@
           <td>{moment(report.started_ms)}</td>
           <td class="number">{duration(report.ended_ms - report.started_ms)}</td>
           <td class="number">{report.people}</td>
-          <td class="acts"><DeleteButton what={`the report of ${report.room}`} text="This permanently deletes the attendance from every node. Recordings stay." request={() => connection.post('/reports/{sid}/delete', { sid: report.sid }, {})} {operation} after={afterDeletion} /></td>
+          <td class="acts"><DeleteButton what={`the report of ${report.room}`} text="This permanently deletes the attendance and call quality from every node. Recordings and any kept chat, notes and whiteboard stay." request={() => connection.post('/reports/{sid}/delete', { sid: report.sid }, {})} {operation} after={afterDeletion} /></td>
         </tr>
       {/each}
     </tbody>

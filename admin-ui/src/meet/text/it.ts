@@ -115,7 +115,7 @@ export const it: Texts = {
   coOwnersHint:
     'Nomi utente, indirizzi email o group:NOME, uno per riga. I comproprietari sono organizzatori e vedono le riunioni passate e le registrazioni.',
   isCoOwner: 'Sei tra i comproprietari',
-  keepContent: 'Conserva la chat pubblica, le note e i sondaggi',
+  keepContent: 'Conserva la chat pubblica, le note, la lavagna e i sondaggi',
   setDate: 'Imposta una data',
   startsAt: 'Data e ora',
   timeZone: 'Fuso orario',
@@ -140,12 +140,14 @@ export const it: Texts = {
   watchLinkHint: 'Questo link non cambia. Mostra il webinar dopo che avrai scelto «{goLive}» e «{watchPage}».',
   addToCalendar: 'Aggiungi al calendario',
   keptContent:
-    'La chat pubblica, le note, i sondaggi e le domande vengono conservati ({period}) e il proprietario della riunione può condividerli. I messaggi privati non vengono conservati.',
+    'La chat pubblica con i suoi file, le note, la lavagna, i sondaggi e le domande vengono conservati ({period}) e il proprietario della riunione può condividerli. I messaggi privati non vengono conservati.',
   keptData: 'Il server conserva le presenze ({attendance}), i file della chat ({files}) ed eventuali registrazioni e trascrizioni ({recordings}).',
+  keptOtherData: 'Il server conserva le presenze ({attendance}), gli altri file ({files}) ed eventuali registrazioni e trascrizioni ({recordings}).',
   untilDeleted: 'fino all’eliminazione',
   keptUntil: 'Si conserva fino al giorno {date}',
-  onlyWhiteboardEnds:
-    'Il proprietario della riunione troverà la chat pubblica, le note e i sondaggi in «Riunioni passate», ma non la lavagna, i file della chat o i messaggi privati.',
+  contentStays:
+    'Il proprietario della riunione troverà la chat pubblica, le note, la lavagna e i sondaggi in «Riunioni passate». I messaggi privati non vengono conservati.',
+  omittedMessages: 'La chat era troppo lunga per essere conservata per intero. Messaggi mancanti: {number}',
   pastMeetings: 'Riunioni passate',
   noPastMeetings: 'Le tue riunioni compaiono qui poco dopo la fine, con registrazioni, note e presenze.',
   openPast: 'Apri',
@@ -642,6 +644,8 @@ export const it: Texts = {
   cancelHelp: 'Annulla richiesta di aiuto',
   roomNeedsHelp: '{room} chiede aiuto.',
   groupWork: 'Lavoro dei sottogruppi',
+  closeRoomsAndSave: 'Chiudi le stanze e salva il lavoro dei sottogruppi',
+  noGroupWorkYet: 'Ancora niente. Il lavoro di un gruppo compare qui quando i suoi membri sono rientrati.',
   groupWorkText: 'Ogni gruppo e gli organizzatori possono salvare questo lavoro fino alla fine della riunione.',
   tooLargeToKeep: 'Contenuto troppo grande da conservare: {part}',
   messageToAllRooms: 'Messaggio a tutte le stanze',

@@ -115,7 +115,7 @@ export const pl: Texts = {
   coOwnersHint:
     'Nazwy użytkowników, adresy e-mail lub group:NAZWA, po jednym w wierszu. Współwłaściciele są gospodarzami i widzą minione spotkania oraz nagrania.',
   isCoOwner: 'Jesteś współwłaścicielem',
-  keepContent: 'Zachowuj czat publiczny, notatki i ankiety',
+  keepContent: 'Zachowuj czat publiczny, notatki, tablicę i ankiety',
   setDate: 'Ustal termin',
   startsAt: 'Data i godzina',
   timeZone: 'Strefa czasowa',
@@ -140,12 +140,15 @@ export const pl: Texts = {
   watchLinkHint: 'Ten link się nie zmienia. Webinar pojawi się pod nim, gdy wybierzesz „{goLive}” i „{watchPage}”.',
   addToCalendar: 'Dodaj do kalendarza',
   keptContent:
-    'Czat publiczny, notatki, ankiety i pytania są przechowywane ({period}), a właściciel spotkania może je udostępniać. Wiadomości prywatne nie są przechowywane.',
+    'Czat publiczny wraz z plikami, notatki, tablica, ankiety i pytania są przechowywane ({period}), a właściciel spotkania może je udostępniać. Wiadomości prywatne nie są przechowywane.',
   keptData: 'Serwer przechowuje listę obecności ({attendance}), pliki z czatu ({files}) oraz ewentualne nagrania i transkrypcje ({recordings}).',
+  keptOtherData:
+    'Serwer przechowuje listę obecności ({attendance}), pozostałe pliki ({files}) oraz ewentualne nagrania i transkrypcje ({recordings}).',
   untilDeleted: 'do czasu usunięcia',
   keptUntil: 'Przechowywane do {date}',
-  onlyWhiteboardEnds:
-    'Właściciel spotkania znajdzie w sekcji „Minione spotkania” czat publiczny, notatki i ankiety, ale nie tablicę, pliki z czatu ani wiadomości prywatne.',
+  contentStays:
+    'Właściciel spotkania znajdzie czat publiczny, notatki, tablicę i ankiety w sekcji „Minione spotkania”. Wiadomości prywatne nie są przechowywane.',
+  omittedMessages: 'Czat był zbyt długi, aby zachować go w całości. Brakujące wiadomości: {number}',
   pastMeetings: 'Minione spotkania',
   noPastMeetings: 'Twoje spotkania pojawią się tu wkrótce po zakończeniu, wraz z nagraniami, notatkami i listą obecności.',
   openPast: 'Otwórz',
@@ -667,6 +670,8 @@ export const pl: Texts = {
   cancelHelp: 'Anuluj prośbę o pomoc',
   roomNeedsHelp: '{room} prosi o pomoc.',
   groupWork: 'Materiały z pokoi podgrup',
+  closeRoomsAndSave: 'Zamknij pokoje podgrup i zapisz ich materiały',
+  noGroupWorkYet: 'Na razie nic tu nie ma. Materiały grupy pojawią się po powrocie jej członków.',
   groupWorkText: 'Każda grupa i gospodarze mogą zapisać te materiały do końca spotkania.',
   tooLargeToKeep: 'Za duży rozmiar, aby zachować: {part}',
   messageToAllRooms: 'Napisz do wszystkich pokoi',

@@ -115,7 +115,7 @@ export const tr: Texts = {
   coOwnersHint:
     'Her satıra bir kullanıcı adı, e-posta adresi veya group:AD yazın. Ortak sahipler oturum sahibi olur, geçmiş toplantıları ve kayıtları görür.',
   isCoOwner: 'Ortak sahipsiniz',
-  keepContent: 'Genel sohbeti, notları ve anketleri sakla',
+  keepContent: 'Genel sohbeti, notları, beyaz tahtayı ve anketleri sakla',
   setDate: 'Tarih belirle',
   startsAt: 'Tarih ve saat',
   timeZone: 'Saat dilimi',
@@ -139,12 +139,15 @@ export const tr: Texts = {
   invitationWatch: 'Ya da yalnızca izleyin: {link}',
   watchLinkHint: 'Bu bağlantı değişmez. “{goLive}” ve “{watchPage}” seçeneklerini belirlediğinizde web seminerini gösterir.',
   addToCalendar: 'Takvime ekle',
-  keptContent: 'Genel sohbet, notlar, anketler ve sorular saklanır ({period}); toplantının sahibi bunları paylaşabilir. Özel mesajlar saklanmaz.',
+  keptContent:
+    'Dosyalarıyla birlikte genel sohbet, notlar, beyaz tahta, anketler ve sorular saklanır ({period}); toplantının sahibi bunları paylaşabilir. Özel mesajlar saklanmaz.',
   keptData: 'Sunucu; katılım listesini ({attendance}), sohbet dosyalarını ({files}) ve varsa kayıtlarla transkriptleri ({recordings}) saklar.',
+  keptOtherData: 'Sunucu; katılım listesini ({attendance}), diğer dosyaları ({files}) ve varsa kayıtlarla transkriptleri ({recordings}) saklar.',
   untilDeleted: 'silinene kadar',
   keptUntil: '{date} tarihine kadar saklanır',
-  onlyWhiteboardEnds:
-    'Toplantının sahibi genel sohbeti, notları ve anketleri “Geçmiş toplantılar” bölümünde bulabilir; beyaz tahta, sohbet dosyaları ve özel mesajlar orada yer almaz.',
+  contentStays:
+    'Toplantının sahibi genel sohbeti, notları, beyaz tahtayı ve anketleri “Geçmiş toplantılar” bölümünde bulabilir. Özel mesajlar saklanmaz.',
+  omittedMessages: 'Sohbet, tamamı saklanamayacak kadar uzundu. Eksik mesaj sayısı: {number}',
   pastMeetings: 'Geçmiş toplantılar',
   noPastMeetings: 'Toplantılarınız bittikten kısa süre sonra kayıtları, notları ve katılım listeleriyle burada görünür.',
   openPast: 'Aç',
@@ -642,6 +645,8 @@ export const tr: Texts = {
   cancelHelp: 'Yardım isteğini iptal et',
   roomNeedsHelp: '{room} yardım istiyor.',
   groupWork: 'Grup odalarındaki çalışmalar',
+  closeRoomsAndSave: 'Grup odalarını kapat ve çalışmaları kaydet',
+  noGroupWorkYet: 'Henüz bir şey yok. Bir grubun çalışması, üyeleri döndüğünde burada görünür.',
   groupWorkText: 'Her grup ve oturum sahipleri bu çalışmaları toplantı bitene kadar kaydedebilir.',
   tooLargeToKeep: 'Saklanamayacak kadar büyük: {part}',
   messageToAllRooms: 'Tüm odalara mesaj gönder',

@@ -1,6 +1,7 @@
 //! The JSON of past meetings. Times are seconds since the epoch.
 
 use crate::http::egress_facts::RecordingState;
+use crate::http::files::SentFile;
 use crate::http::meetings::attendance::Person;
 use serde::{Deserialize, Serialize};
 use starling_protocol::RoomName;
@@ -75,14 +76,18 @@ pub(crate) struct PastRecording {
     pub expires_at: Option<i64>,
 }
 
-/// The public chat, notes, polls and questions of one room.
+/// The public chat, notes, whiteboard, polls and questions of one room.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub(crate) struct RoomContent {
     /// 0 for the main room.
     pub breakout: usize,
     pub chat: Vec<PastPost>,
+    /// Number of the public messages for which the room had no space.
+    pub omitted_messages: usize,
     pub notes: String,
+    /// A Yjs update in base64; empty for a blank whiteboard.
+    pub whiteboard: String,
     pub polls: Vec<PastPoll>,
     pub questions: Vec<PastPost>,
     pub expires_at: Option<i64>,
@@ -95,6 +100,10 @@ pub(crate) struct PastPost {
     pub at: i64,
     pub name: String,
     pub text: String,
+    /// The message's file, unless it was deleted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, ts(optional))]
+    pub(super) file: Option<SentFile>,
 }
 
 #[derive(Serialize)]

@@ -85,7 +85,8 @@ pub(crate) async fn erase(
         let files = session.objects.into_iter().filter(|entry| entry.kind() == Kind::File);
         // A tombstone also stops a report that is not written yet.
         let breakouts = session.rooms.iter().skip(1).map(|(sid, _)| Entry::of_report(sid));
-        node.objects().delete(files.chain(breakouts).collect()).await.map_err(Refusal::from)?;
+        let contents = session.rooms.iter().map(|(sid, _)| Entry::of_shared_content(sid));
+        node.objects().delete(files.chain(contents).chain(breakouts).collect()).await.map_err(Refusal::from)?;
 
         // The main report goes last: as long as it exists, the owner can repeat the request.
         node.objects().delete(vec![Entry::of_report(&session.id)]).await.map_err(Refusal::from)?;

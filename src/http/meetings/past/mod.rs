@@ -18,6 +18,7 @@ pub(super) fn router() -> Router<Arc<HttpState>> {
         .route("/p/{room}/{id}/{link}", get(assets::past))
         .route("/meet/past", get(page::list))
         .route("/meet/past/{room}/{id}", get(page::read).delete(deletion::delete_session))
+        .route("/meet/past/{room}/{id}/files/{file}", get(page::download))
         .route("/meet/past/{room}/{id}/link", post(sharing::share).delete(sharing::unshare))
         .route("/meet/recordings/{id}", delete(deletion::delete_recording))
 }

@@ -5,6 +5,7 @@ use super::sessions::{Archive, Session, number_of};
 use super::sharing::{page_path, share_of_link, shared_path};
 use crate::http::access::query;
 use crate::http::egress_facts::{RecordingState, duration_s, started_ns, status};
+use crate::http::files::{self, SentFile};
 use crate::http::meetings::attendance::{Person, session as attendance};
 use crate::http::meetings::ownership::{LoggedIn, own_meeting, permit};
 use crate::http::meetings::presence::{RoomAttendance, running_room};
@@ -14,17 +15,17 @@ use crate::http::refusal::Refusal;
 use crate::http::response::json;
 use crate::http::state::HttpState;
 use axum::extract::{Path, Query, State};
-use axum::http::{StatusCode, Uri};
+use axum::http::{HeaderMap, Method, StatusCode, Uri};
 use axum::response::Response;
 use serde::Deserialize;
 use serde_json::json;
 use starling_access::OwnerAction;
 use starling_actor_types::shared_content::PollResult;
-use starling_objects::{Objects, Post, SharedContent};
+use starling_objects::{ChatFile, Entry, Objects, Post, SharedContent};
 use starling_protocol::RoomName;
 use starling_stored_meetings::{Share, StoredMeeting};
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// Past meetings in one response.
@@ -35,6 +36,34 @@ const PAGE_SIZE: usize = 20;
 struct ListQuery {
     /// `next` of the previous response.
     before: Option<i64>,
+}
+
+/// The sender of a request for the page of a past meeting.
+struct Reader {
+    meeting: StoredMeeting,
+    /// `None` for the owner and the co-owners.
+    share: Option<Share>,
+    may_delete: bool,
+}
+
+impl Reader {
+    async fn identify(
+        state: &HttpState,
+        room: &RoomName,
+        id: &str,
+        uri: &Uri,
+        login: Result<LoggedIn, MeetingRefusal>,
+    ) -> Result<Self, MeetingRefusal> {
+        if let Some(link) = query(uri).get("link") {
+            let (meeting, share) = share_of_link(state, room, id, link).await?;
+            return Ok(Self { meeting, share: Some(share), may_delete: false });
+        }
+
+        let LoggedIn(user) = login?;
+        let meeting = own_meeting(state, &user, room, OwnerAction::Read).await?;
+        let may_delete = permit(&user, &meeting, OwnerAction::Delete).is_ok();
+        Ok(Self { meeting, share: None, may_delete })
+    }
 }
 
 /// Lists the past meetings of the logged-in user, the newest first.
@@ -51,7 +80,7 @@ pub(super) async fn list(
     for meeting in &meetings {
         let is_listed = |it: &Session| {
             before.is_none_or(|before| it.started_ms < before)
-                && (it.object(&it.id).is_some() || it.recordings().next().is_some())
+                && (it.record().is_some() || it.recordings().next().is_some())
         };
         newest.extend(archive.sessions(meeting).into_iter().filter(is_listed).map(|session| (meeting, session)));
         newest.sort_by_key(|(_, session)| Reverse(session.started_ms));
@@ -70,24 +99,14 @@ pub(super) async fn list(
     Ok(json(StatusCode::OK, &json!(PastList { past, next })))
 }
 
-/// Recordings, chat, notes, polls and attendance of a past meeting, for its owner or with its link.
+/// Recordings, chat, notes, whiteboard, polls and attendance of a past meeting, for its owner or with its link.
 pub(super) async fn read(
     State(state): State<Arc<HttpState>>,
     Path((room, id)): Path<(RoomName, String)>,
     uri: Uri,
     login: Result<LoggedIn, MeetingRefusal>,
 ) -> Result<Response, MeetingRefusal> {
-    let mut may_delete = false;
-    let (meeting, share) = match query(&uri).get("link") {
-        Some(link) => share_of_link(&state, &room, &id, link).await.map(|(meeting, share)| (meeting, Some(share)))?,
-        None => {
-            let LoggedIn(user) = login?;
-            let meeting = own_meeting(&state, &user, &room, OwnerAction::Read).await?;
-            may_delete = permit(&user, &meeting, OwnerAction::Delete).is_ok();
-            (meeting, None)
-        }
-    };
-
+    let Reader { meeting, share, may_delete } = Reader::identify(&state, &room, &id, &uri, login).await?;
     let archive = Archive::open(&state).await?;
     let session = archive.session(&meeting, &id)?;
     let objects = archive.objects;
@@ -95,9 +114,10 @@ pub(super) async fn read(
     let recordings = recordings(&state, objects, &meeting, &session, share).await?;
 
     let mut rooms = Vec::new();
-    for (sid, number) in session.rooms.iter().filter(|(_, number)| is_complete || *number == 0) {
+    for (sid, number) in shown_rooms(&session, share) {
         let content = objects.shared_content(sid).await.map_err(Refusal::from)?;
-        rooms.extend(content.map(|(content, expires_ms)| content_body(*number, content, expires_ms)));
+        let files = kept_files(&session, sid);
+        rooms.extend(content.map(|(content, expires_ms)| content_body(*number, content, &files, expires_ms)));
     }
 
     let people = if is_complete { people(&state, objects, &room, &session).await? } else { None };
@@ -120,13 +140,42 @@ pub(super) async fn read(
     Ok(json(StatusCode::OK, &json!(body)))
 }
 
+/// A file of the public chat or the whiteboard of a past meeting, for its owner or with its link.
+pub(super) async fn download(
+    State(state): State<Arc<HttpState>>,
+    Path((room, id, file)): Path<(RoomName, String, String)>,
+    uri: Uri,
+    method: Method,
+    headers: HeaderMap,
+    login: Result<LoggedIn, MeetingRefusal>,
+) -> Result<Response, MeetingRefusal> {
+    let Reader { meeting, share, .. } = Reader::identify(&state, &room, &id, &uri, login).await?;
+    let session = Archive::open(&state).await?.session(&meeting, &id)?;
+    let kept = shown_rooms(&session, share).find_map(|(sid, _)| kept_files(&session, sid).remove(&file));
+    Ok(files::send(&state, kept.ok_or(Refusal::Unknown("file"))?, &method, &headers).await?)
+}
+
+/// The sids and numbers of the rooms whose content a reader gets.
+fn shown_rooms(session: &Session, share: Option<Share>) -> impl Iterator<Item = &(String, usize)> {
+    session.rooms.iter().filter(move |(_, number)| *number == 0 || share.is_none_or(|share| share.is_complete))
+}
+
+/// The chat files that the content of a room keeps, by their ids.
+fn kept_files(session: &Session, sid: &str) -> BTreeMap<String, ChatFile> {
+    let Some(content) = session.object(&Entry::of_shared_content(sid).id) else { return BTreeMap::new() };
+    let files = session.objects.iter().filter(|entry| content.keeps_file(entry));
+    files
+        .map(|it| (it.id.clone(), ChatFile { id: it.id.clone(), name: it.file_name().into(), bytes: it.bytes() }))
+        .collect()
+}
+
 fn summary(meeting: &StoredMeeting, session: &Session) -> Summary {
     Summary {
         id: session.id.clone(),
         room: meeting.room.clone(),
         title: meeting.title_when(session.started_ms).unwrap_or(&meeting.room).to_owned(),
         started_at: session.started_ms / 1_000,
-        ended_at: session.object(&session.id).map(|report| report.about.time_ms / 1_000),
+        ended_at: session.record().map(|report| report.about.time_ms / 1_000),
     }
 }
 
@@ -172,18 +221,26 @@ async fn recordings(
     Ok(bodies)
 }
 
-fn content_body(breakout: usize, content: SharedContent, expires_ms: Option<i64>) -> RoomContent {
-    let post = |Post { at_ms, identity, name, text }| PastPost {
+fn content_body(
+    breakout: usize,
+    content: SharedContent,
+    files: &BTreeMap<String, ChatFile>,
+    expires_ms: Option<i64>,
+) -> RoomContent {
+    let post = |Post { at_ms, identity, name, text, file }| PastPost {
         at: at_ms / 1_000,
         name: if name.is_empty() { identity.into() } else { name },
         text,
+        file: files.get(&file).cloned().map(SentFile::from),
     };
     let poll = |PollResult { question, options, voters }| PastPoll { question, options, voters };
 
     RoomContent {
         breakout,
         chat: content.chat.into_iter().map(post).collect(),
+        omitted_messages: content.omitted_messages,
         notes: content.notes,
+        whiteboard: content.whiteboard,
         polls: content.polls.into_iter().map(poll).collect(),
         questions: content.questions.into_iter().map(post).collect(),
         expires_at: expires_ms.map(|ms| ms / 1_000),

@@ -24,11 +24,17 @@ pub(crate) struct Session {
     pub(super) objects: Vec<Entry>,
     /// Recordings and streams, oldest first, including those that have not finished.
     pub(super) egresses: Vec<EgressInfo>,
+    is_report_deleted: bool,
 }
 
 impl Session {
     pub(super) fn object(&self, id: &str) -> Option<&Entry> {
         self.objects.iter().find(|entry| entry.id == id)
+    }
+
+    /// The report of the main room or, once that has gone, its shared content. Both have the room's times.
+    pub(super) fn record(&self) -> Option<&Entry> {
+        if self.is_report_deleted { self.object(&Entry::of_shared_content(&self.id).id) } else { self.object(&self.id) }
     }
 
     pub(super) fn recordings(&self) -> impl Iterator<Item = &EgressInfo> {
@@ -67,7 +73,10 @@ impl<'a> Archive<'a> {
 
         drop(catalog);
         let mut sessions = group(meeting, objects, recent);
-        sessions.retain(|it| !it.objects.is_empty() || !self.objects.catalog().is_deleted(&it.id));
+        for session in &mut sessions {
+            session.is_report_deleted = self.objects.catalog().is_deleted(&session.id);
+        }
+        sessions.retain(|it| !it.objects.is_empty() || !it.is_report_deleted);
         sessions
     }
 
@@ -79,6 +88,11 @@ impl<'a> Archive<'a> {
 /// The number of a breakout room, or 0 for a main room.
 pub(super) fn number_of(room: &RoomName) -> usize {
     main_room(room).map_or(0, |(_, number)| number)
+}
+
+/// The id of the report or recording that an entry is a part of, or else its own.
+fn whole_id(entry: &Entry) -> &str {
+    entry.id.split_once('-').map_or(&entry.id, |(whole, _)| whole)
 }
 
 /// Each main room is a session, with the breakout rooms that opened before the next one.
@@ -95,8 +109,9 @@ fn group(meeting: &StoredMeeting, objects: Vec<Entry>, mut egresses: Vec<EgressI
 
     // Without these, the files and breakout rooms of other people would count for the session before theirs.
     let others = meeting.other_rooms.iter().map(|(sid, room)| (sid, (room.created_s * 1_000 + 999, room.breakout)));
-    let reports = objects.iter().filter(|entry| entry.kind() == Kind::Report);
-    let reported = reports.map(|it| (&it.id, (it.about.started_ms, number_of(&it.about.room))));
+    let reports = objects.iter().filter(|entry| entry.kind() == Kind::Report || entry.is_shared_content());
+    let reports: Vec<(String, &Entry)> = reports.map(|entry| (whole_id(entry).to_owned(), entry)).collect();
+    let reported = reports.iter().map(|(sid, it)| (sid, (it.about.started_ms, number_of(&it.about.room))));
     let mut rooms = Vec::from_iter(BTreeMap::from_iter(recorded.chain(others).chain(joined).chain(reported)));
     rooms.sort_by_key(|(_, start)| *start);
 
@@ -125,7 +140,7 @@ fn group(meeting: &StoredMeeting, objects: Vec<Entry>, mut egresses: Vec<EgressI
         let index = match entry.kind() {
             // A chat file names no sid.
             Kind::File => sessions.iter().rposition(|it| it.started_ms / 1_000 <= entry.about.time_ms / 1_000),
-            _ => entry.id.split('-').next().and_then(|id| owners.get(id)).copied(),
+            _ => owners.get(whole_id(&entry)).copied(),
         };
         if let Some(index) = index {
             sessions[index].objects.push(entry);

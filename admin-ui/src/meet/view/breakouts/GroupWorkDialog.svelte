@@ -4,9 +4,9 @@
   import type { GroupWork, WorkPart } from '../../../api/room';
   import Icon from '../../../shared/controls/Icon.svelte';
   import { WORK_PARTS } from '../../core/breakouts';
+  import { requestProblem } from '../../request-problem';
   import type { Meeting } from '../../state/meeting.svelte';
   import { currentLocale, t } from '../../text';
-  import { requestProblem } from '../../request-problem';
   import Dialog from '../common/Dialog.svelte';
 
   const LABELS = { notes: 'saveNotes', whiteboard: 'saveWhiteboard', chat: 'saveChat' } as const;
@@ -46,6 +46,8 @@
         <p class="hint bad">{t('tooLargeToKeep', { part: t(part) })}</p>
       {/each}
     </fieldset>
+  {:else}
+    <p class="hint" role="status">{t('noGroupWorkYet')}</p>
   {/each}
   <p class="note error" role="alert">{problem}</p>
 </Dialog>

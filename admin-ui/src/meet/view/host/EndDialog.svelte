@@ -30,6 +30,11 @@
     close();
   }
 
+  /** The main room offers the work of a group once its room has closed. */
+  async function saveOpenRooms(): Promise<void> {
+    if (await meeting.breakouts.ask('breakouts/close', {})) meeting.dialog = 'group-work';
+  }
+
   onMount(() => {
     for (const name of ['notes', 'whiteboard'] as const) {
       const check = async (): Promise<unknown> => (await loadVersions()).isBlank(await documents.read(name)) && blank.add(name);
@@ -40,7 +45,7 @@
 
 <Confirm
   title={t('endForAllQuestion')}
-  text={t(keepsContent() ? 'onlyWhiteboardEnds' : 'saveBeforeEnd')}
+  text={t(keepsContent() ? 'contentStays' : 'saveBeforeEnd')}
   verb={t('endForAll')}
   cancel={t('cancel')}
   act={end}
@@ -52,7 +57,11 @@
         <Icon name={saved.has(name) ? 'check' : 'save'} />{label}
       </button>
     {/each}
-    {#if meeting.breakouts.work.length > 0}
+    {#if meeting.breakouts.plan.open && !meeting.isEncrypted}
+      <button type="button" class="secondary whole-row" data-save="open-rooms" onclick={saveOpenRooms}>
+        <Icon name="save" />{t('closeRoomsAndSave')}
+      </button>
+    {:else if meeting.breakouts.work.length > 0}
       <button type="button" class="secondary" onclick={() => (meeting.dialog = 'group-work')}><Icon name="save" />{t('groupWork')}</button>
     {/if}
   </div>

@@ -42,7 +42,7 @@
     <p class="note error" role="alert">{task.problem}</p>
   {/if}
   {#if host}
-    <p>{t(isLast ? (keepsContent() ? 'onlyWhiteboardEnds' : 'leaveLast') : 'leaveOthers')}</p>
+    <p>{t(isLast ? (keepsContent() ? 'contentStays' : 'leaveLast') : 'leaveOthers')}</p>
   {/if}
   {#if host && !isLast && (meeting.isLive || meeting.recording !== 'off')}
     <p><b>{t('leaveRecorded')}</b></p>
