@@ -41,7 +41,7 @@ export default {
       await newMeeting(ada, 'Workshop');
       await ada.getByLabel('Use a waiting room').uncheck();
       await ada.click('[data-control=save-meeting]');
-      const link = node.url + new URL(/http\S+/.exec(await ada.inputValue('[name=invitation]'))[0]).pathname;
+      const link = node.url + new URL(await ada.locator('.start-link').textContent()).pathname;
       await followLink(ada, link, 'Ada');
       await inMeeting(ada);
 
