@@ -70,7 +70,7 @@
           <li>
             <b><bdi>{name || t('server')}</bdi></b> <small>{times.format(at * 1000)}</small>
             {#if file}
-              {@const label = `${file.name} (${size(file.bytes, currentLocale())})`}
+              {const label = $derived(`${file.name} (${size(file.bytes, currentLocale())})`)}
               <a class="past-text" href={basePath + filePath(file)} download={file.name} onclick={event => saveFile(event, file)}>{label}</a>
             {:else}
               <div class="past-text">{text}</div>
